@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -115,11 +116,12 @@ func TestChaosFindsBugs(t *testing.T) {
 		{name: "lease-ends", run: `\S+`, body: registryBody(neverRecovers), slow: true},
 		{name: "regrant", run: `\S+,\S+`, body: registryBody(stopsAtFailedRecovery), slow: true},
 		{name: "regrants-once", run: `\S+,\S+`, body: registryBody(recoversOnce), slow: true},
-		{name: "holder-sleeps", run: `cut-off\S+`, body: lockBody(never), slow: true},
+		{name: "holder-sleeps", run: `\S*cut-off\S+`, body: lockBody(never), slow: true},
 		{name: "revoked", run: `expired@\S+`, body: trustLease, options: etcdtest.Options{ExpireLeases: true}},
 		{name: "lag", run: `late-event@event`, body: trustLaggingCache},
 		{name: "setup", run: `refused@Put\S+:key51`, body: ignoreErrorAfterSetup, options: etcdtest.Options{Runs: 30}, slow: true},
 		{name: "timeout", run: `delayed@Put\S+`, body: trustTimeout, options: etcdtest.Options{DelayWrites: true}},
+		{name: "old-lease", run: `overtaken@Put\S+`, body: registryBody(flawless), options: etcdtest.Options{DelayWrites: true}},
 		{name: "spin", run: `compacted@Watch`, body: spinOnCompactedWatch, slow: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -130,7 +132,7 @@ func TestChaosFindsBugs(t *testing.T) {
 			if c.slow && !*all {
 				t.Skip("it needs many runs: use -all")
 			}
-			output := runChild(t, "^TestChaosFindsBugs$/^"+c.name+"$")
+			output := runChild(t, "^TestChaosFindsBugs$/^"+c.name+"$", "-test.failfast")
 			require.Regexp(t, "--- FAIL: "+t.Name()+"/"+c.run+" ", output)
 			t.Log(regexp.MustCompile(`run \d+ failed`).FindString(output))
 		})
@@ -164,7 +166,7 @@ func TestChaosFailureReadsAsAStory(t *testing.T) {
 }
 
 func TestChaosNamesWhatItLeftOut(t *testing.T) {
-	const summary = `3 runs passed, 2 with a fault; limits: 8 more with one fault .* by Options.Runs; never tried: late-request, `
+	const summary = `3 runs passed, 2 with a fault; limits: 9 more with one fault .* by Options.Runs; never tried: late-request, `
 	if inChild(t, "PASS", summary) {
 		etcdtest.Chaos(t, retryAfterDeadline, etcdtest.Options{Runs: 3})
 	}
@@ -210,7 +212,9 @@ func readKeys(t *testing.T, etcd *etcdtest.Cluster, keys int) (failed []int) {
 func TestChaosTriesSecondFaultAlone(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if !isChild() {
-		require.Regexp(t, `one fault is enough to fail the test: begin with the run refused@[^,]+:key2\n`, runChild(t, "^"+t.Name()+"$"))
+		output := runChild(t, "^"+t.Name()+"$")
+		require.Regexp(t, `(?s)its story comes at the end.* 1\. refused@[^,]+:key2 `, output)
+		require.Equal(t, 1, strings.Count(output, "again: "))
 		return
 	}
 	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) { require.NotContains(t, readKeys(t, etcd, 3), 1) })
@@ -248,7 +252,7 @@ func TestChaosSkipsRunThatMutexStops(t *testing.T) {
 }
 
 func TestChaosNamesBlockingCondition(t *testing.T) {
-	if !inChild(t, "PASS", `a condition of Eventually blocked past its limit, and then held \(chaos_output_test.go:\d+\)`) {
+	if !inChild(t, "PASS", `a condition of Eventually or Await blocked past its limit, and then held \(chaos_output_test.go:\d+\)`) {
 		return
 	}
 	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {

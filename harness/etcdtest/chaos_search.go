@@ -11,12 +11,16 @@ import (
 type faultSearch struct {
 	options Options
 	queue   chaos.Queue
+	shared  chaos.Shared
+	floods  bool // even the healthy run does
 	runs    int
 	gaps    [len(chaosLimits)]tally
 }
 
 func newFaultSearch(o Options) strategy {
 	s := &faultSearch{options: o}
+	s.shared.Filter, _ = o.filter() // resolve has checked it
+	s.queue.Filter = s.shared.Filter
 	s.queue.Runs = o.Runs - 1 // after the healthy one
 	if !o.NoFaults {
 		s.queue.Faults = o.Faults
@@ -25,7 +29,7 @@ func newFaultSearch(o Options) strategy {
 }
 
 func (s *faultSearch) newRun(plan chaos.Plan) plannedRun {
-	return faultRun{Run: chaos.NewRun(plan), plan: plan, search: s}
+	return faultRun{Run: chaos.NewRun(plan, &s.shared), plan: plan, search: s}
 }
 
 func (s *faultSearch) parse(name string) (plannedRun, bool) {
@@ -43,13 +47,19 @@ func (s *faultSearch) next() (plannedRun, bool) {
 }
 
 var chaosLimits = [...]limit{
-	chaos.MissedPoint: {text: "the point of a fault did not come again"},
-	chaos.BusyLine:    {text: fmt.Sprintf("only the first %d requests of a line were points", chaos.MaxPoints)},
-	chaos.LongLease:   {text: fmt.Sprintf("a lease may survive the outages of %v, but not ExpireLeases", chaos.OutageTime)},
-	chaos.AfterSettle: {text: "a write or a new watch came after Settle, and could get no fault"},
-	chaos.NoSettle:    {text: "the test ended without Settle, so what the code does later was not tested"},
-	chaos.Excused:     {text: "LeaseLost was true, so what it excuses was not tested"},
-	chaos.LateResult:  {"a condition of Eventually blocked past its limit, and then held", "give its requests a short timeout"},
+	chaos.MissedPoint:  {text: "the point of a fault did not come again"},
+	chaos.BusyLine:     {text: fmt.Sprintf("only the first %d requests of a line were points", chaos.MaxPoints)},
+	chaos.LongLease:    {text: fmt.Sprintf("a lease may survive the outages of %v, but not ExpireLeases", chaos.OutageTime)},
+	chaos.AfterSettle:  {text: "a write or a new watch came after Settle, and could get no fault"},
+	chaos.NoSettle:     {text: "the test ended without Settle, so what the code does later was not tested"},
+	chaos.Excused:      {text: "LeaseLost was true, so what it excuses was not tested"},
+	chaos.LateResult:   {"a condition of Eventually or Await blocked past its limit, and then held", "give its requests a short timeout"},
+	chaos.OpenCheck:    {text: "a check was failing when it ended, within its limit so far"},
+	chaos.BlockedCheck: {text: "a check of Always or Recovers blocked, and checked nothing meanwhile"},
+	chaos.Flood: {
+		fmt.Sprintf("a request flooded etcd: it was repeated %d times with no pause and no change", chaos.FloodSize),
+		"pause between the attempts",
+	},
 }
 
 func (s *faultSearch) limits() (limits []limit) {
@@ -63,6 +73,7 @@ func (s *faultSearch) limits() (limits []limit) {
 	if untried := s.queue.Untried(); len(untried) > 0 {
 		limits = append(limits, limit{text: "never tried: " + strings.Join(untried, ", ")})
 	}
+	limits = append(limits, s.filterLimits()...)
 	if s.options.KillCallers {
 		limits = append(limits, limit{"only Explore has Options.KillCallers", "remove it"})
 	}
@@ -73,6 +84,35 @@ func (s *faultSearch) limits() (limits []limit) {
 		}
 	}
 	return limits
+}
+
+// filterLimits counts what Options.Without has removed, and names the entries that have had no effect.
+func (s *faultSearch) filterLimits() (limits []limit) {
+	var removed []string
+	for _, e := range s.queue.Filter.Without {
+		removed = append(removed, fmt.Sprintf("%d with %s", s.queue.Removed[e], e))
+	}
+	if len(removed) > 0 && !s.options.NoFaults {
+		limits = append(limits, limit{text: "left out by Options.Without: " + strings.Join(removed, ", ")})
+	}
+
+	var unmet []string
+	for _, e := range s.queue.Filter.With {
+		if s.queue.Added[e] == 0 {
+			unmet = append(unmet, e.String())
+		}
+	}
+	if len(unmet) > 0 {
+		limits = append(limits, limit{text: "no point allowed " + strings.Join(unmet, ", ")})
+	}
+	return limits
+}
+
+func (s *faultSearch) unasked() []string {
+	if s.options.NoFaults {
+		return nil
+	}
+	return s.queue.Filter.Unasked()
 }
 
 func describeLeft(single, several int) string {
@@ -111,6 +151,10 @@ func (r faultRun) queueFurther(o outcome) { r.search.queue.Extend(r.plan, o.Chao
 
 func (r faultRun) countPass(o outcome) {
 	for gap, example := range o.Chaos.Gaps {
+		if gap == chaos.Flood && (r.isFirst() || r.search.floods) {
+			r.search.floods = true
+			continue // no fault is to blame, and the test may do it on purpose
+		}
 		r.search.gaps[gap].add(example)
 	}
 }

@@ -1,6 +1,7 @@
 package etcdtest_test
 
 import (
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/guard"
@@ -87,7 +89,9 @@ func TestChaosPassesWithTLSAndLogin(t *testing.T) {
 }
 
 func TestChaosPassesRegistry(t *testing.T) {
-	passesChaos(t, etcdtest.Options{Runs: 2, Members: 3, ExpireLeases: true, DelayWrites: true}, registryBody(flawless))
+	// An overtaken write puts the key back under an old lease: see TestChaosFindsBugs.
+	options := etcdtest.Options{Runs: 2, Members: 3, ExpireLeases: true, DelayWrites: true, Without: "overtaken"}
+	passesChaos(t, options, registryBody(flawless))
 }
 
 func TestChaosPassesLock(t *testing.T) {
@@ -146,15 +150,17 @@ func plainValues(s guard.Snapshot) map[string]string {
 	return values
 }
 
+var everyFault = strings.Join(chaos.KindNames(), " ")
+
 func TestChaosPassesGuard(t *testing.T) {
-	passesChaos(t, etcdtest.Options{Runs: 4, Members: 3}, func(t *testing.T, etcd *etcdtest.Cluster) {
+	passesChaos(t, etcdtest.Options{Runs: 4, Members: 3, With: everyFault}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put("/s/a", "1")
 		requireFreshView(t, etcd, OpenCache(t.Context(), etcd.Endpoints()).All)
 	})
 }
 
 func TestChaosPassesManager(t *testing.T) {
-	passesChaos(t, etcdtest.Options{Runs: 4, Members: 3}, func(t *testing.T, etcd *etcdtest.Cluster) {
+	passesChaos(t, etcdtest.Options{Runs: 4, Members: 3, With: everyFault}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put("/s/a", "1")
 		registration := manager.Registration{Keys: []manager.KeyValue{{Key: "/nodes/a", Value: "up"}}}
 		m := must(manager.New(manager.Config{Prefixes: []string{"/s/"}, Registration: registration}))

@@ -11,7 +11,7 @@ import (
 
 // connections tracks the gRPC connections of a bubble, so that they can be closed for a library that has no Close.
 type connections struct {
-	all    sync.Map     // the keys are *grpc.ClientConn
+	all    sync.Map     // the number of requests as an *atomic.Int64, by *grpc.ClientConn
 	open   atomic.Int64 // calls and streams
 	frozen atomic.Bool
 
@@ -22,13 +22,24 @@ type connections struct {
 // quickCalls is how many calls after the body take no time. The others do, or else a loop without a pause would stop the clock.
 const quickCalls = 1000
 
-// begin notes a call or a stream.
-func (c *connections) begin(cc *grpc.ClientConn) {
-	c.all.Store(cc, nil)
+// begin notes a call or a stream, and returns the counter for its requests.
+func (c *connections) begin(cc *grpc.ClientConn) *atomic.Int64 {
+	counter, _ := c.all.LoadOrStore(cc, new(atomic.Int64))
 	c.open.Add(1)
 	if c.bodyOver.Load() && c.lateCalls.Add(1) > quickCalls {
 		time.Sleep(10 * time.Millisecond)
 	}
+	return counter.(*atomic.Int64)
+}
+
+// requests returns the number of requests on some connections.
+func (c *connections) requests(matches func(*grpc.ClientConn) bool) (sum int) {
+	for cc, counter := range c.all.Range {
+		if matches(cc.(*grpc.ClientConn)) {
+			sum += int(counter.(*atomic.Int64).Load())
+		}
+	}
+	return sum
 }
 
 func (c *connections) dialOptions() []grpc.DialOption {
@@ -56,7 +67,7 @@ func (c *connections) waitIfFrozen(ctx context.Context) {
 func (c *connections) interceptUnary(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
-	c.begin(cc)
+	c.begin(cc).Add(1)
 	defer c.open.Add(-1)
 	defer c.waitIfFrozen(ctx)
 	return invoke(ctx, method, request, response, cc, options...)
@@ -65,20 +76,26 @@ func (c *connections) interceptUnary(
 func (c *connections) interceptStream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	c.begin(cc)
+	requests := c.begin(cc)
 	context.AfterFunc(ctx, func() { c.open.Add(-1) })
 	defer c.waitIfFrozen(ctx)
 	s, err := open(ctx, desc, cc, method, options...)
 	if err != nil {
 		return nil, err
 	}
-	return trackedStream{ClientStream: s, ctx: ctx, connections: c}, nil
+	return trackedStream{ClientStream: s, ctx: ctx, connections: c, requests: requests}, nil
 }
 
 type trackedStream struct {
 	grpc.ClientStream
 	ctx         context.Context
 	connections *connections
+	requests    *atomic.Int64
+}
+
+func (s trackedStream) SendMsg(m any) error {
+	s.requests.Add(1)
+	return s.ClientStream.SendMsg(m)
 }
 
 func (s trackedStream) RecvMsg(m any) error {

@@ -29,12 +29,12 @@ func (t *tally) add(example string) {
 
 // coverage is what the runs of an exploration have tested.
 type coverage struct {
-	passed        int
-	faulted       int // of those that passed
-	skipped       tally
-	skippedFaults tally    // of those, the ones with a fault in their plan
-	injected      bool     // the test has injected a fault
-	missed        []string // the injected faults that have hit in no run
+	passed, failed int
+	faulted        int // of those that passed
+	skipped        tally
+	skippedFaults  tally    // of those, the ones with a fault in their plan
+	injected       bool     // the test has injected a fault
+	missed         []string // the injected faults that have hit in no run
 }
 
 func (c *coverage) countPass(run plannedRun, o outcome) {
@@ -66,13 +66,16 @@ func (c *coverage) countSkip(run plannedRun, reason string) {
 
 // limits lists what the runs have not covered.
 func (e *exploration) limits() (limits []limit) {
+	if e.stop != "" {
+		limits = append(limits, limit{text: e.stop})
+	}
 	if e.skipped.runs > 0 {
 		limits = append(limits, limit{fmt.Sprintf("%d more skipped", e.skipped.runs), "the first was " + e.skipped.example})
 	}
-	if filtered := e.runs - e.passed - e.skipped.runs; filtered > 0 {
+	if filtered := e.runs - e.passed - e.failed - e.skipped.runs; filtered > 0 {
 		limits = append(limits, limit{text: fmt.Sprintf("%d more left out by -run or -skip", filtered)})
 	}
-	if e.stalled == maxStalls {
+	if e.stalled >= maxStalls {
 		limits = append(limits, limit{text: fmt.Sprintf("cut short after the clock had stopped in %d", maxStalls)})
 	}
 
@@ -99,30 +102,42 @@ func (e *exploration) summary() string {
 		limits = append(limits, l.text)
 	}
 
-	passed := fmt.Sprintf("%s passed, %d with a fault", format.Plural(e.passed, "run", "runs"), e.faulted)
+	summary := fmt.Sprintf("%s passed, %d with a fault", format.Plural(e.passed, "run", "runs"), e.faulted)
 	if len(limits) > 0 {
-		return passed + "; limits: " + strings.Join(limits, "; ")
+		summary += "; limits: " + strings.Join(limits, "; ")
+	} else if e.failed == 0 {
+		summary += "; that is " + e.strategy.scope()
 	}
-	return passed + "; that is " + e.strategy.scope()
+	if unasked := e.strategy.unasked(); len(unasked) > 0 {
+		summary += "; not asked for with Options.With: " + strings.Join(unasked, ", ")
+	}
+	return summary
 }
 
-// conclude logs the summary, and ends the test if the runs have covered too little.
+// conclude logs the summary, and ends the test if runs have failed, or have covered too little.
 func (e *exploration) conclude(t *testing.T) {
 	t.Helper()
 	if err := e.strategy.check(); err != nil {
 		t.Fatalf("etcdtest: %v", err)
 	}
-	if e.skippedFaults.runs > 0 && e.faulted == 0 {
+	if e.skippedFaults.runs > 0 && e.faulted+e.failed == 0 {
 		t.Fatalf("etcdtest: every run with a fault was skipped: remove the cause, or set Options.NoFaults\nthe first was %s",
 			e.skippedFaults.example)
 	}
 
+	e.logStories(t)
 	t.Log(e.summary())
 	var failures []string
 	for _, l := range e.limits() {
 		if e.options.Strict && l.advice != "" {
 			failures = append(failures, fmt.Sprintf("etcdtest: Options.Strict: %s: %s", l.text, l.advice))
 		}
+	}
+	if e.stop == outOfTime {
+		failures = append(failures, "etcdtest: the search did not end before the test's deadline: raise -timeout, or lower Options.Runs")
+	}
+	if groups := e.groups(); len(groups) > 0 {
+		failures = append(failures, listGroups(groups))
 	}
 	if len(failures) > 0 {
 		t.Fatal(strings.Join(failures, "\n"))

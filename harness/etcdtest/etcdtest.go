@@ -20,6 +20,7 @@
 package etcdtest
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -32,7 +33,7 @@ import (
 // which belongs to the bubble. If the test fails, Run logs the timeline of faults, leaders and watches, and calls t.FailNow.
 func Run(t *testing.T, body func(t *testing.T, etcd *Cluster), options ...Options) {
 	t.Helper()
-	b := &bubble{options: resolve(t, options, Options{Members: 3}), body: body, idle: new(idleLines)}
+	b := &bubble{ctx: context.Background(), options: resolve(t, options, Options{Members: 3}), body: body, idle: new(idleLines)}
 	b.options.rejectChaosOptions(t)
 	requireVirtual(t, b.options)
 

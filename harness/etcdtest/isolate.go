@@ -41,7 +41,7 @@ func (e *exploration) serve(order *isolate.Order) {
 	}
 
 	run, _ := e.strategy.parse(order.Run) // the parent has printed it
-	err := order.Serve(func(journal io.Writer) any {
+	err := order.Serve(t, func(journal io.Writer) any {
 		t.Helper()
 		run.(faultRun).KeepJournal(journal)
 		var o outcome
@@ -70,6 +70,8 @@ func (e *exploration) runInChild(t *testing.T, run faultRun) (o outcome) {
 
 	err := json.Unmarshal(exit.Result, &o)
 	switch {
+	case exit.Killed && !o.Failed:
+		return outcome{OutOfTime: true}
 	case !exit.Began:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
 		t.Errorf("etcdtest: Options.Isolate: a new process did not reach this call (%s): each repeats TestMain and this test alone, "+
@@ -78,15 +80,29 @@ func (e *exploration) runInChild(t *testing.T, run faultRun) (o outcome) {
 	case err != nil:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
 		t.Errorf("etcdtest: the process ended during the run (%s)", exit.Status())
-		return outcome{Failed: true, Story: chaos.ReadStory(exit.Journal)}
+		o.Story = chaos.ReadStory(exit.Journal)
 	case o.Failed:
 		t.Fail()
 	case exit.Err != nil:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
-		t.Errorf("etcdtest: the body passed, but its process failed (%s): deferred calls, cleanups and TestMain run after each run",
-			exit.Status())
+		t.Errorf("etcdtest: the body passed, but its process failed (%s): cleanups, deferred calls, and the rest of parent tests "+
+			"and of TestMain follow each run", exit.Status())
 	}
 	o.Failed = t.Failed()
+	if o.Failed && o.Unsafe == "" && e.passesAlone(run) {
+		t.Log("etcdtest: this run passes when no other runs beside it, so its faults may not be the cause. " +
+			"The runs share a file or a port, which needs -parallel 1, or the test fails at random")
+	}
 	o.Unsafe = "" // whatever the run has left has ended with its process
 	return o
+}
+
+// passesAlone repeats a failed run that may have met another, and reports whether it passes now.
+func (e *exploration) passesAlone(run faultRun) bool {
+	if e.children.Workers == 1 || e.runs == 1 {
+		return false
+	}
+	e.children.Wait()
+	exit := e.children.Await(run.name(), nil)
+	return exit.Err == nil && exit.Result != nil
 }

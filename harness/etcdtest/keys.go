@@ -2,6 +2,7 @@ package etcdtest
 
 import (
 	"context"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -106,9 +107,16 @@ func (c *Cluster) request(verb, key string, attempt func(context.Context, harnes
 	if key == "" {
 		c.fixture.t.Fatalf("etcdtest: %s: the key is empty, and etcd needs at least one byte", verb)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	if err := c.cluster.Ask(ctx, attempt); err != nil {
-		c.fixture.t.Fatalf("etcdtest: %s %s failed for %v: %v", verb, format.Value(key), patience, err)
+	for {
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		err := c.cluster.Ask(ctx, attempt)
+		cancel()
+		if err == nil {
+			return
+		}
+		if time.Since(began) < patience || !c.fixture.chaos.DisturbedSince(began) { // Always can make an outage last longer
+			c.fixture.t.Fatalf("etcdtest: %s %s failed for %v: %v", verb, format.Value(key), patience, err)
+		}
 	}
 }

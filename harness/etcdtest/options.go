@@ -2,9 +2,13 @@ package etcdtest
 
 import (
 	"cmp"
+	"fmt"
+	"os"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 )
 
@@ -25,7 +29,7 @@ type Options struct {
 	Auth bool
 	// Strict fails the test if a fault of [Cluster.Inject] never met its request, or if Explore skipped a run or could not order a request.
 	// It accepts the bounds Runs and Deviations, renewals of leases, and callers that wait for each other. In Chaos, it fails on a
-	// skipped run, and on a condition of Eventually that blocked past its limit.
+	// skipped run, on a flood of requests, and on a condition of Eventually or Await that blocked past its limit.
 	Strict bool
 
 	// The other fields are for Explore and Chaos, which ignores Deviations, Steps and KillCallers.
@@ -36,7 +40,7 @@ type Options struct {
 	Faults int
 	// NoFaults leaves only the orders, or the healthy run of Chaos.
 	NoFaults bool
-	// Runs is how many runs there are at most. Zero: 2,000, and 300 in Chaos.
+	// Runs is how many runs there are at most. Zero: 2,000, and 300 in Chaos. The environment variable STORMWATCH_RUNS raises it.
 	Runs int
 	// Steps is how many steps of a run can deviate. A caller that has not returned after 50 times as many fails. Zero: 200.
 	Steps int
@@ -44,11 +48,18 @@ type Options struct {
 	// ExpireLeases adds a fault: before one of a caller's requests, its leases are revoked at once, whatever their TTL. They are those that
 	// it has granted or used, and those that its client had before Race, unless another caller has used them. Chaos revokes all.
 	ExpireLeases bool
-	// DelayWrites adds a fault: a write times out, and is applied later, at the latest when Race returns. In Chaos, after 300 ms.
+	// DelayWrites adds a fault: a write times out, and is applied later, at the latest when Race returns. In Chaos, after 300 ms, or
+	// after the next write of its instance.
 	DelayWrites bool
 	// KillCallers adds a fault: a caller dies. Its later requests fail without reaching etcd, and its leases are no longer renewed. It
 	// need not return.
 	KillCallers bool
+
+	// Without lists the faults that Chaos leaves out, to accept a weakness: "hung-leader refused@LeaseRevoke lost@Put:shop.go". An entry
+	// is a kind of fault, with an optional method and file. A failure prints the entries that cover it.
+	Without string
+	// With lists, in the same way, the faults that Chaos tries only on request, such as "refusing half-open keys-deleted hung-member".
+	With string
 
 	// Isolate gives each run of Chaos a new process, as many at once as the flag -parallel allows. Runs then share no global state, and a
 	// crash, an exit or an endless loop is one failed run. The other functions reject it, and each t can use it once.
@@ -72,25 +83,63 @@ func resolve(t testing.TB, options []Options, defaults Options) Options {
 		t.Fatalf("etcdtest: got %d Options: set all fields in one", len(options))
 	case min(o.Deviations, o.Faults, o.Runs, o.Steps) < 0 || o.Timeout < 0:
 		t.Fatal("etcdtest: a bound in Options is negative: use zero for the default, or math.MaxInt for no bound")
-	case o.NoFaults && o.Faults+len(o.optionalFaults()) > 0:
+	case o.NoFaults && o.asksForFaults():
 		t.Fatal("etcdtest: Options has NoFaults, and also asks for faults: remove one of them")
+	}
+
+	if _, err := o.filter(); err != nil {
+		t.Fatalf("etcdtest: %v", err)
 	}
 
 	o.Members = cmp.Or(o.Members, defaults.Members)
 	o.Timeout = cmp.Or(o.Timeout, time.Hour)
 	o.Faults = cmp.Or(o.Faults, defaults.Faults)
 	o.Deviations = cmp.Or(o.Deviations, max(o.Faults, o.Faults+1)) // the sum may overflow
-	o.Runs = cmp.Or(o.Runs, defaults.Runs)
+	o.Runs = max(cmp.Or(o.Runs, defaults.Runs), leastRuns(t))
 	o.Steps = cmp.Or(o.Steps, 200)
 	return o
+}
+
+// leastRuns returns the number of runs that the environment asks for, or zero.
+func leastRuns(t testing.TB) int {
+	t.Helper()
+	const variable = "STORMWATCH_RUNS"
+	runs, err := strconv.Atoi(cmp.Or(os.Getenv(variable), "0"))
+	if err != nil || runs < 0 {
+		t.Fatalf("etcdtest: %s is %q: want a number of runs, such as 3000", variable, os.Getenv(variable))
+	}
+	return runs
+}
+
+func (o Options) asksForFaults() bool {
+	return o.Faults > 0 || o.With != "" || len(o.optionalFaults()) > 0
 }
 
 // rejectChaosOptions ends the test if it has set an option that only Chaos has.
 func (o Options) rejectChaosOptions(t testing.TB) {
 	t.Helper()
-	if o.Isolate {
-		t.Fatal("etcdtest: only Chaos has Options.Isolate: remove it, or use Chaos")
+	if o.Isolate || o.With != "" || o.Without != "" {
+		t.Fatal("etcdtest: only Chaos has Options.Isolate, With and Without: remove them, or use Chaos")
 	}
+}
+
+// filter returns the choice of faults for Chaos.
+func (o Options) filter() (f chaos.Filter, err error) {
+	with := o.With
+	if o.ExpireLeases {
+		with += " expired"
+	}
+	if o.DelayWrites {
+		with += " delayed overtaken"
+	}
+
+	if f.With, err = chaos.ParseEntries(with); err != nil {
+		return f, fmt.Errorf("Options.With has %w", err)
+	}
+	if f.Without, err = chaos.ParseEntries(o.Without); err != nil {
+		return f, fmt.Errorf("Options.Without has %w", err)
+	}
+	return f, nil
 }
 
 // faults returns the faults that Explore tries.

@@ -2,16 +2,23 @@ package etcdtest
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
+
+// selectedName is the name of the subtest for a run that the flag -run has named.
+const selectedName = "selected"
 
 // outcome is how a run has ended. It may come from another process, as JSON.
 type outcome struct {
 	Failed bool
+	// OutOfTime means that the deadline of the test has cut it short.
+	OutOfTime bool
 	// Skip is why the run has tested nothing, and Stalled means that its clock has stopped.
 	Skip    string
 	Stalled bool
@@ -38,8 +45,13 @@ func (e *exploration) subtest(t *testing.T, name string, run plannedRun) (o outc
 		}
 
 		switch {
+		case o.Failed && maySimplify(run) && name != selectedName:
+			t.Logf("this is run %d; its story comes at the end, unless fewer faults fail the test too", e.runs)
 		case o.Failed:
-			e.logFailure(t, run, o)
+			t.Log(e.describeFailure(run, o))
+		case o.OutOfTime:
+			e.runs--
+			t.Skip(outOfTime)
 		case o.Skip != "":
 			e.countSkip(run, o.Skip)
 			t.Skip(o.Skip)
@@ -47,13 +59,25 @@ func (e *exploration) subtest(t *testing.T, name string, run plannedRun) (o outc
 			e.countPass(run, o)
 		}
 	})
-	o.Failed = !passed
+	if !passed {
+		o.Failed = true
+		e.failed++
+	}
 	return o
+}
+
+// maySimplify reports whether a failed run may have more faults than its failure needs.
+func maySimplify(run plannedRun) bool {
+	r, isChaos := run.(faultRun)
+	return isChaos && len(r.plan) > 1
 }
 
 // execute calls the body once, and fails t if the run fails.
 func (e *exploration) execute(t *testing.T, run plannedRun) outcome {
 	t.Helper()
+	if e.ctx.Err() != nil {
+		return outcome{OutOfTime: true}
+	}
 	if e.children != nil {
 		return e.runInChild(t, run.(faultRun))
 	}
@@ -63,11 +87,15 @@ func (e *exploration) execute(t *testing.T, run plannedRun) outcome {
 func (e *exploration) runInBubble(t *testing.T, run plannedRun) outcome {
 	t.Helper()
 	failedBefore := e.parent.Failed()
-	b := &bubble{options: e.options, body: e.body, idle: &e.idle, leaks: &e.leaks}
+	b := &bubble{ctx: e.ctx, options: e.options, body: e.body, idle: &e.idle, leaks: &e.leaks}
 	run.attach(b)
 	err := b.run(t)
 	o := outcomeOf(run, b)
 
+	if errors.Is(err, errOutOfTime) {
+		e.parent.Logf("etcdtest: the run %s: %v", run.name(), err)
+		return outcome{OutOfTime: true, Failed: t.Failed(), Story: run.Story()}
+	}
 	if e.parent.Failed() && !failedBefore && !t.Failed() {
 		o.Unsafe = "it has failed the outer t, as a testify suite does, so later failures could not be told from passes"
 		t.Fail()
@@ -118,10 +146,15 @@ func outcomeOf(run plannedRun, b *bubble) outcome {
 	return o
 }
 
-func (e *exploration) logFailure(t *testing.T, run plannedRun, o outcome) {
-	t.Helper()
-	t.Logf("run %d failed:\n%s\nagain: %s", e.runs, o.Story, shell.GoTest(e.name+"/"+run.name()))
-	if o.PlanError != "" {
-		t.Logf("that command may not repeat it, since %s", o.PlanError)
+// describeFailure returns the story of the last run, and the command that repeats it.
+func (e *exploration) describeFailure(run plannedRun, o outcome) string {
+	again := shell.GoTest(e.name + "/" + run.name())
+	if arguments, isPlain := strings.CutPrefix(again, "go test "); isPlain && replay.Built() { // it was built with -c
+		again = "stormwatch test " + arguments
 	}
+	text := fmt.Sprintf("run %d failed:\n%s\nagain: %s", e.runs, o.Story, again)
+	if o.PlanError != "" {
+		text += "\nthat command may not repeat it, since " + o.PlanError
+	}
+	return text
 }

@@ -36,15 +36,16 @@ func inChild(t *testing.T, result string, patterns ...string) bool {
 		require.Regexp(t, pattern, output)
 	}
 
-	again := regexp.MustCompile(`(?s)run \d+ (failed:.*again: go test [^\n]+ -run '([^']+)')`).FindStringSubmatch(output)
+	again := regexp.MustCompile(`(?s)run \d+ (failed:.*?again: go test [^\n]+ -run '([^']+)')`).FindStringSubmatch(output)
 	if again != nil && !strings.Contains(output, "may not repeat") {
 		require.Contains(t, runChild(t, again[2]), "run 1 "+again[1], "the command repeats only that run")
 	}
 	return false
 }
 
-func runChild(t *testing.T, pattern string) string {
+func runChild(t *testing.T, pattern string, flags ...string) string {
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=2m", "-test.run="+pattern)
+	child.Args = append(child.Args, flags...)
 	child.Env = append(os.Environ(), childVariable+"=1")
 	output, _ := child.CombinedOutput() // which has the result
 	require.NotContains(t, string(output), "DATA RACE")
@@ -80,11 +81,11 @@ func TestPassNamesOtherGoroutines(t *testing.T) {
 
 func TestLostUpdateReadsAsAStory(t *testing.T) {
 	const story = `run 3 failed:
- +1  A  Range /counter  0 keys      subjects_test.go:\d+
- +2  B  Range /counter  0 keys      subjects_test.go:\d+
- +3  B  Put /counter    revision 2  subjects_test.go:\d+
+ +1  A  Range /counter  0 keys, revision 1  subjects_test.go:\d+
+ +2  B  Range /counter  0 keys, revision 1  subjects_test.go:\d+
+ +3  B  Put /counter    revision 2 +subjects_test.go:\d+
  +   B  returns
- +4  A  Put /counter    revision 3  subjects_test.go:\d+
+ +4  A  Put /counter    revision 3 +subjects_test.go:\d+
  +   A  returns
  +again: go test `
 	if inChild(t, "FAIL", story) {
@@ -212,7 +213,7 @@ func TestMutexHeldDuringRequestsPasses(t *testing.T) {
 }
 
 func TestMissingUnlockFails(t *testing.T) {
-	if inChild(t, "FAIL", `deadlock.*\n +caller B waits at output_test.go:\d+.*\n +caller A had returned after the fault at step 1`) {
+	if inChild(t, "FAIL", `deadlock.*\n +caller B waits at .*output_test.go:\d+.*\n +caller A had returned after the fault at step 1`) {
 		exploreMutex(t, func(*sync.Mutex) {})
 	}
 }

@@ -1,13 +1,18 @@
 package etcdtest
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/isolate"
 )
 
 // maxStalls is how many stalled runs end an exploration. Each keeps its etcd server in memory until the process exits.
 const maxStalls = 50
+
+// outOfTime is why a search stops shortly before the deadline of its test.
+const outOfTime = "stopped by -timeout"
 
 const unreachedAdvice = "give the code etcd.Endpoints(), or use Start"
 
@@ -19,6 +24,8 @@ type strategy interface {
 	// limits lists what the runs have not covered. Without any, they have covered the scope.
 	limits() []limit
 	scope() string
+	// unasked lists the faults that Options.With could add.
+	unasked() []string
 	// check returns an error if the runs have passed without testing anything.
 	check() error
 }
@@ -47,7 +54,7 @@ func search(t *testing.T, body func(*testing.T, *Cluster), o Options, newStrateg
 	t.Helper()
 	requireVirtual(t, o)
 	if isolate.Own != nil {
-		e := exploration{parent: t, options: o, body: body, strategy: newStrategy(o)}
+		e := exploration{ctx: context.Background(), parent: t, options: o, body: body, strategy: newStrategy(o)}
 		e.serve(isolate.Own)
 		return
 	}
@@ -57,15 +64,27 @@ func search(t *testing.T, body func(*testing.T, *Cluster), o Options, newStrateg
 
 	inOwnTest(t, func(own *testing.T) {
 		own.Helper()
+		ctx, cancel := beforeDeadline(t)
+		defer cancel()
 		var children *isolate.Pool
 		if o.Isolate {
-			children = isolate.NewPool(t, own)
-			defer children.Close()
+			children = isolate.NewPool(ctx, t, own)
+			defer children.Wait()
 		}
 		exploreSelected(own, func() *exploration {
-			return &exploration{parent: t, name: own.Name(), options: o, body: body, strategy: newStrategy(o), children: children}
+			return &exploration{ctx: ctx, parent: t, name: own.Name(), options: o, body: body, strategy: newStrategy(o), children: children}
 		})
 	})
+}
+
+// beforeDeadline returns a context that leaves a test the time to report, before Go ends it with nothing but stacks.
+func beforeDeadline(t *testing.T) (context.Context, context.CancelFunc) {
+	deadline, ok := t.Deadline()
+	if !ok {
+		return context.WithCancel(context.Background())
+	}
+	margin := min(time.Second/2+time.Until(deadline)/10, 5*time.Second)
+	return context.WithDeadline(context.Background(), deadline.Add(-margin))
 }
 
 // exploreSelected tries the run that the flag -run names, if any, and then all runs.
@@ -81,7 +100,9 @@ func exploreSelected(t *testing.T, begin func() *exploration) {
 	// The flag lets only this subtest run, but all that are below it.
 	passed := t.Run(run.name(), func(selected *testing.T) {
 		selected.Helper()
-		e.try(selected, "selected", run)
+		if o := e.subtest(selected, selectedName, run); o.Failed {
+			selected.FailNow()
+		}
 		selected.Logf("the run %s does not fail, so all runs follow", run.name())
 		begin().tryAll(selected)
 	})
@@ -93,8 +114,10 @@ func exploreSelected(t *testing.T, begin func() *exploration) {
 // exploration is one search through the runs of a body.
 type exploration struct {
 	coverage
-	parent   *testing.T // the test that has called Explore or Chaos
-	name     string     // of the test whose subtests the runs are
+	failures
+	ctx      context.Context // ends when the test is out of time
+	parent   *testing.T      // the test that has called Explore or Chaos
+	name     string          // of the test whose subtests the runs are
 	options  Options
 	body     func(*testing.T, *Cluster)
 	strategy strategy
@@ -105,62 +128,34 @@ type exploration struct {
 	stalled  int
 }
 
-// tryAll runs each plan as a subtest, until one fails.
+// tryAll runs each plan as a subtest.
 func (e *exploration) tryAll(t *testing.T) {
 	t.Helper()
-	for e.stalled < maxStalls {
+	for e.stalled < maxStalls && e.stop == "" {
 		run, ok := e.strategy.next()
 		if !ok {
 			break
 		}
-
-		o := e.try(t, run.name(), run)
-		if e.passed == 0 {
-			t.Skip("etcdtest: the first run was skipped or not selected, so nothing was explored")
-		}
-		run.queueFurther(o)
+		e.try(t, run)
 	}
 	e.conclude(t)
 }
 
-// try runs a plan as a subtest. If it fails, the test ends.
-func (e *exploration) try(t *testing.T, name string, run plannedRun) outcome {
+// try runs a plan as a subtest, and acts on its outcome. A failure ends the test, unless Chaos can go on.
+func (e *exploration) try(t *testing.T, run plannedRun) {
 	t.Helper()
-	o := e.subtest(t, name, run)
-	if !o.Failed {
-		return o
+	o := e.subtest(t, run.name(), run)
+	failed, isChaos := run.(faultRun)
+	switch {
+	case o.Failed && isChaos && !run.isFirst():
+		e.noteFailure(t, failed, o)
+	case o.Failed:
+		t.FailNow()
+	case o.OutOfTime:
+		e.stop = outOfTime
+	case e.passed == 0:
+		t.Skip("etcdtest: the first run was skipped or not selected, so nothing was explored")
+	default:
+		run.queueFurther(o)
 	}
-
-	if failed, ok := run.(faultRun); ok && o.Unsafe == "" {
-		e.rejectSharedState(t, failed)
-		for _, simpler := range failed.search.queue.Simpler(failed.plan) {
-			if e.subtest(t, simpler.String(), failed.search.newRun(simpler)).Failed {
-				t.Fatalf("etcdtest: one fault is enough to fail the test: begin with the run %s", simpler)
-			}
-		}
-	}
-	t.FailNow()
-	return o
-}
-
-// rejectSharedState repeats the healthy run after a failure, and ends the test if it fails now.
-func (e *exploration) rejectSharedState(t *testing.T, failed faultRun) {
-	t.Helper()
-	if e.passed == 0 {
-		return
-	}
-	passed := t.Run("healthy-again", func(t *testing.T) {
-		t.Helper()
-		e.execute(t, failed.search.newRun(nil))
-	})
-	if passed {
-		return
-	}
-
-	advice := "make all state in the body, or set Options.Isolate"
-	if e.options.Isolate {
-		advice = "even with Options.Isolate, runs share files and ports"
-	}
-	t.Fatalf("etcdtest: the healthy run passed at first, but fails when it is repeated, so %s may not be the cause. "+
-		"The runs share state, or the test fails at random: %s", failed.name(), advice)
 }

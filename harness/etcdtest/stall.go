@@ -158,8 +158,10 @@ func describeWaits(all []goroutine.Info) string {
 		who := "a goroutine"
 		if caller := explore.CallerOf(g); caller != "" {
 			who = "caller " + caller
+		} else if g.Calls("github.com/stormwatch/stormwatch/harness/etcdtest.(*bubble).test") {
+			who = "the test"
 		}
-		site := cmp.Or(goroutine.Site(g.Frames), g.Creator.Function)
+		site := cmp.Or(goroutine.Path(g.Frames), g.Creator.Function)
 		if g.IsBusy() {
 			lines = append(lines, fmt.Sprintf("  %s runs at %s", who, site))
 			continue

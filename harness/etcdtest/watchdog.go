@@ -1,6 +1,7 @@
 package etcdtest
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -20,7 +21,10 @@ const (
 )
 
 // errSpin means that a goroutine never waits. It keeps running until the process exits.
-var errSpin = fmt.Errorf("virtual time has stood still for %v: it passes only while all goroutines wait, so loops must pause", busyLimit)
+var errSpin = fmt.Errorf("virtual time has stood still for %v: it does not pass while a goroutine computes or is in a system call, "+
+	"so loops must pause", busyLimit)
+
+var errOutOfTime = errors.New("it had not ended when the test's deadline came near")
 
 // await blocks until the bubble has ended, or returns the reason why it will not.
 func (b *bubble) await() error {
@@ -32,17 +36,24 @@ func (b *bubble) await() error {
 		case <-b.ended:
 			return nil
 		case <-b.timedOut:
+			if b.outOfTime.Load() {
+				return errOutOfTime
+			}
 			return fmt.Errorf("the test has not returned after %v of virtual time (Options.Timeout)\n%s",
 				b.options.Timeout, describeWaits(b.testGoroutines()))
 		case <-time.After(lookInterval):
 		}
 
+		wasOutOfTime := b.outOfTime.Swap(b.ctx.Err() != nil)
 		computing := goroutine.OthersAreRunnable()
 		unmoved += work.lap(computing)
 		if b.seconds.Load() != before {
 			unmoved = 0
 			stalled = 0
 			continue
+		}
+		if wasOutOfTime && unmoved > 4*lookInterval {
+			return fmt.Errorf("%w\n%s", errOutOfTime, describeWaits(b.testGoroutines()))
 		}
 		if unmoved >= busyLimit {
 			return fmt.Errorf("%w\n%s", errSpin, describeWaits(b.testGoroutines()))

@@ -10,7 +10,9 @@ import (
 )
 
 // infrastructureRE matches the functions that run in any test on etcd, whatever the code under test is.
-var infrastructureRE = regexp.MustCompile(`^(bufio|context|crypto|internal|io|net|os|reflect|runtime|sync|testing|time)[./]|` +
+var infrastructureRE = regexp.MustCompile(`^(archive|bufio|bytes|cmp|compress|container|context|crypto|database|encoding|errors|expvar|` +
+	`fmt|hash|html|internal|io|iter|log|maps|math|mime|net|os|path|reflect|regexp|runtime|slices|sort|strconv|strings|sync|syscall|` +
+	`testing|text|time|unicode|unique|vendor|weak)[./]|` +
 	`^(go\.etcd\.io|go\.opentelemetry\.io|golang\.org/x|google\.golang\.org|github\.com/grpc-ecosystem|github\.com/stretchr)/|` +
 	`^github\.com/stormwatch/stormwatch/harness[./]`)
 
@@ -56,6 +58,23 @@ func CallSite() func() string {
 		frames := framesOf(counters)
 		return Site(frames[slices.IndexFunc(frames, Frame.entersGRPC)+1:])
 	}
+}
+
+// Callers returns the caller's stack, the innermost frame first.
+func Callers() []Frame {
+	counters := make([]uintptr, 64)
+	return framesOf(counters[:runtime.Callers(2, counters)])
+}
+
+// Path is [Site], after the lines in test files that lead to it: "shop_test.go:30 > shop.go:12 > mutex.go:80".
+func Path(frames []Frame) string {
+	var lines []string
+	for _, f := range slices.Backward(frames[slices.IndexFunc(frames, Frame.isInOwnModule)+1:]) {
+		if strings.Contains(f.Position, "_test.go:") {
+			lines = append(lines, path.Base(f.Position))
+		}
+	}
+	return strings.Join(slices.Compact(append(lines, Site(frames))), " > ")
 }
 
 func framesOf(counters []uintptr) (frames []Frame) {

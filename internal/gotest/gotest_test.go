@@ -235,3 +235,12 @@ func TestPatchesAreTriedWithTheUsersCgo(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "1", cgo)
 }
+
+func TestExcludedVersionAndOldForkAreNamed(t *testing.T) {
+	ours := manifest{Require: []module{{"excluded", "v1.1.0"}, {"forked", "v1.1.0"}, {"free", "v1.1.0"}}}
+	theirs := manifest{Exclude: ours.Require[:1], Replace: []replacement{{module{Path: "forked"}, module{"fork", "v1.0.0"}}}}
+	var notes strings.Builder
+	b := build{notes: &notes}
+	b.noteObstacles(project{modules: []manifest{theirs}}, ours)
+	require.Regexp(t, `^.*needs excluded v1.1.0.*\n.*needs forked v1.1.0.*\n$`, notes.String())
+}

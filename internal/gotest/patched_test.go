@@ -79,6 +79,6 @@ func TestTwoPackagesPassOnThePatchedRuntime(t *testing.T) {
 func TestSpinIsNamedOnThePatchedRuntime(t *testing.T) {
 	status, output := testShop(t, "-run=TestSpin", "-timeout=5m", "./cart")
 	require.Equal(t, 1, status)
-	require.Regexp(t, `loops must pause\n +a goroutine runs at cart_test.go:\d+`, output)
+	require.Regexp(t, `loops must pause\n +the test runs at cart_test.go:\d+\n`, output)
 	t.Log(output)
 }

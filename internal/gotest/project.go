@@ -17,13 +17,13 @@ const stormwatchModule = "github.com/stormwatch/stormwatch"
 
 // manifest is a go.mod or a go.work, as the go command prints it.
 type manifest struct {
-	dir           string
-	Module        module
-	Go, Toolchain string
-	Godebug       []setting
-	Use           []struct{ DiskPath string }
-	Require       []module
-	Replace       []replacement
+	dir              string
+	Module           module
+	Go, Toolchain    string
+	Godebug          []setting
+	Use              []struct{ DiskPath string }
+	Require, Exclude []module
+	Replace          []replacement
 }
 
 type (

@@ -111,6 +111,20 @@ func (b *build) replacements(p project, ours manifest) (all []replacement) {
 	return all
 }
 
+// noteObstacles names the user's lines that keep out a version which Stormwatch requires. They are deliberate, so they stay.
+func (b *build) noteObstacles(p project, ours manifest) {
+	for _, needed := range ours.Require {
+		for _, m := range p.modules {
+			used := p.root.replaced(m.replaced(needed))
+			isOldFork := used.Path != needed.Path && isOlder(used.Version, needed.Version)
+			if isOldFork || slices.Contains(m.Exclude, needed) {
+				b.notef("Stormwatch needs %s %s, which %s excludes or replaces: if the build fails, remove that line for these tests",
+					needed.Path, needed.Version, m.Module.Path)
+			}
+		}
+	}
+}
+
 // isOlder compares two versions of a module. It returns false if either is none.
 func isOlder(a, b string) bool {
 	first, err := semver.NewVersion(strings.TrimPrefix(a, "v"))

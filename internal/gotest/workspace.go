@@ -30,6 +30,7 @@ func (b *build) enterWorkspace(ctx context.Context, p project) error {
 
 	original := p
 	if i := slices.IndexFunc(p.modules, manifest.isStormwatch); i >= 0 {
+		b.noteObstacles(p, p.modules[i])
 		p.root.Replace = b.replacements(p, p.modules[i])
 	}
 	if err := b.useWorkspace(p); err != nil {

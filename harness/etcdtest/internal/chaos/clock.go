@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 const (
@@ -21,36 +20,57 @@ const (
 
 // clock knows since when the code has had a cluster that works.
 type clock struct {
-	excuses   int       // faults in force that the code can only wait out
-	firstHit  time.Time // of a fault
-	calmSince time.Time
-	healed    time.Time // when the last incident ended
-	awaited   time.Time // the limit of the Eventually that waits
-	settling  bool
-	finished  bool
-
-	lastRequest time.Time
-	burst       map[string]int // the requests since the last pause, by their method and keys
-	burstSize   int
+	excuses  map[client]*excuse // by the client that was cut off; zero for all other faults
+	firstHit time.Time          // of a fault
+	lastEnd  time.Time          // of any excuse
+	healed   time.Time          // when the last incident ended
+	victim   client             // of that incident
+	awaited  time.Time          // the limit of the Eventually that waits
+	settling bool
+	finished bool
 }
 
-func (c *clock) restart() {
-	c.calmSince = time.Now()
+// excuse is some of the faults that the code can only wait out.
+type excuse struct {
+	inForce int
+	end     time.Time
+}
+
+func (c *clock) excuseOf(victim client) *excuse {
+	if c.excuses[victim] == nil {
+		c.excuses[victim] = new(excuse)
+	}
+	return c.excuses[victim]
+}
+
+func (c *clock) restart(victim client) { c.excuseUntil(victim, time.Now()) }
+
+func (c *clock) excuseUntil(victim client, end time.Time) {
+	c.excuseOf(victim).end = later(c.excuseOf(victim).end, end)
+	c.lastEnd = later(c.lastEnd, end)
 	if c.firstHit.IsZero() {
-		c.firstHit = c.calmSince
+		c.firstHit = end
 	}
 }
 
 // disturb excuses the code until end is first called. obstructs means that it may lose a lease meanwhile.
 func (r *Run) disturb(obstructs bool) (end func()) {
 	endObstacle := r.obstruct(obstructs)
-	r.locked(func() { r.clock.excuses++ })
+	endExcuse := r.excuse(client{})
 	return sync.OnceFunc(func() {
 		endObstacle()
+		endExcuse()
+	})
+}
+
+// excuse begins an excuse, which lasts until end is first called.
+func (r *Run) excuse(victim client) (end func()) {
+	r.locked(func() { r.clock.excuseOf(victim).inForce++ })
+	return sync.OnceFunc(func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.clock.excuses--
-		r.clock.restart()
+		r.clock.excuseOf(victim).inForce--
+		r.clock.restart(victim)
 	})
 }
 
@@ -77,16 +97,38 @@ func (r *Run) isRedialing() bool {
 	return false
 }
 
-// calmSince returns start, or the later time at which the code was last excused. While it is excused, that is the next poll.
-func (r *Run) calmSince(start time.Time) time.Time {
-	redialing := r.isRedialing()
+// excuseRedial excuses the code until the next poll if a client is redialing, and reports whether one is.
+func (r *Run) excuseRedial() bool {
+	if !r.isRedialing() {
+		return false
+	}
+	r.locked(func() { r.clock.excuseUntil(r.clock.victim, time.Now().Add(pollInterval)) })
+	return true
+}
+
+// calmSince returns start, or the later time at which the code was last excused. While it is excused, that is in the future. Without a run
+// or excuses, it returns start.
+func (r *Run) calmSince(start time.Time, excuses Excuses) time.Time {
+	if r == nil || excuses == nil {
+		return start
+	}
+	r.excuseRedial()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if redialing || r.clock.excuses > 0 {
-		r.clock.calmSince = time.Now().Add(pollInterval)
+	for victim, e := range r.clock.excuses {
+		switch {
+		case !excuses(victim):
+		case e.inForce > 0:
+			start = later(start, time.Now().Add(pollInterval))
+		default:
+			start = later(start, e.end)
+		}
 	}
-	return later(start, r.clock.calmSince)
+	return start
 }
+
+// DisturbedSince reports whether an outage or a delay has been in force since a time. r may be nil.
+func (r *Run) DisturbedSince(start time.Time) bool { return r.calmSince(start, Outages).After(start) }
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
@@ -111,10 +153,10 @@ func Poll(deadline func() time.Time, condition func() bool) bool {
 }
 
 // Eventually reports whether a condition holds before the code has gone without an excuse for the time of limit.
-func (r *Run) Eventually(limit time.Duration, condition func() bool) bool {
+func (r *Run) Eventually(name string, limit time.Duration, condition func() bool) bool {
 	start := time.Now()
 	deadline := func() time.Time {
-		end := r.calmSince(start).Add(limit)
+		end := r.calmSince(start, everyFault).Add(limit)
 		r.locked(func() { r.clock.awaited = later(r.clock.awaited, end) })
 		return end
 	}
@@ -122,7 +164,7 @@ func (r *Run) Eventually(limit time.Duration, condition func() bool) bool {
 	holds := Poll(deadline, condition)
 	isLate := time.Since(deadline()) > pollInterval
 
-	e := &event{who: "test", what: "Eventually", result: "holds", site: goroutine.CallSite()()}
+	e := &event{who: "test", what: name, result: "holds", site: r.env.TestSite()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.clock.awaited = time.Now() // another that still waits raises it at its next poll
@@ -151,11 +193,11 @@ func (r *Run) outlastEventually() {
 // Settle is a point. It then blocks until the code has had time to recover from the last fault, and lets no other begin.
 func (r *Run) Settle(c *harness.Cluster) {
 	time.Sleep(time.Second) // what is only late arrives first
-	r.Act(c, "Settle", "")
+	r.Act(c, settleMethod, "")
 	r.locked(func() { r.clock.settling = true })
 
 	start := time.Now()
-	for !r.trySettle(r.calmSince(start)) {
+	for !r.trySettle(r.calmSince(start, everyFault)) {
 		time.Sleep(time.Second)
 	}
 }
@@ -167,34 +209,12 @@ func (r *Run) trySettle(calmSince time.Time) bool {
 	defer r.mu.Unlock()
 	need := recoveryTime
 	if r.hits > 0 {
-		trouble := min(r.clock.calmSince.Sub(r.clock.firstHit), OutageTime+maxRedial)
+		trouble := min(r.clock.lastEnd.Sub(r.clock.firstHit), OutageTime+maxRedial)
 		need = max(need, trouble, min(r.leases.longestTTL, maxTTL)*3/2)
 	}
-	if r.incident != nil || time.Since(later(calmSince, r.clock.calmSince)) < need {
+	if r.incident != nil || time.Since(later(calmSince, r.clock.lastEnd)) < need {
 		return false
 	}
 	r.cancel()
 	return true
-}
-
-// pace lets time pass in a loop without a pause, which would stop the clock. Other requests take no time, so a mutex may be held over them.
-func (r *Run) pace(m *message) {
-	const longBurst = 200
-	var pause time.Duration
-	r.locked(func() {
-		c := &r.clock
-		if time.Since(c.lastRequest) >= time.Millisecond {
-			c.burst = map[string]int{}
-			c.burstSize = 0
-		}
-		c.burstSize++
-		c.burst[m.event.what]++
-
-		if c.burstSize > longBurst {
-			// The pause grows while one request is repeated, so that an endless loop stays cheap.
-			pause = max(time.Millisecond, time.Duration(c.burst[m.event.what])*time.Microsecond)
-		}
-		c.lastRequest = later(c.lastRequest, time.Now().Add(pause))
-	})
-	time.Sleep(pause)
 }

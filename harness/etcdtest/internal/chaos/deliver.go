@@ -4,12 +4,10 @@ import (
 	"context"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
-	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
 const (
@@ -22,23 +20,54 @@ const (
 )
 
 func refuse(r *Run, m *message) error {
-	r.noteResult(m.event, "")
 	r.disturb(m.obstructs)()
 	if !m.is(writes) {
 		r.update(m.event, func() { m.event.fault = "times out" })
-		return explore.ErrReadTimeout
 	}
-	_, err := intercept.Refuse(intercept.Call{Request: request.Request{Kind: request.Kind{Method: m.method}}})
-	return status.Convert(err).Err()
+	return r.refusal(m)
+}
+
+// refusal returns the error for a request that etcd does not serve, and adds it to the story.
+func (r *Run) refusal(m *message) error {
+	err := explore.Refusal(m.request, func(ctx context.Context) {
+		defer r.disturb(true)()
+		r.noteResult(m.event, "until its deadline")
+		<-ctx.Done()
+	})
+	r.noteResult(m.event, reason(err))
+	return err
 }
 
 func loseResponse(r *Run, m *message) error {
-	if err := m.send(); err != nil || r.ctx.Err() != nil { // a call for a lock may return after Settle
-		return err
-	}
-	r.locked(r.clock.restart)
-	return rpctypes.ErrGRPCTimeoutDueToLeaderFail
+	var answer error
+	lost := explore.LoseResponse(m.ctx, func() error {
+		answer = m.send()
+		return answer
+	})
+	return r.replaceAnswer(answer, lost)
 }
+
+func breakConnection(r *Run, m *message) error {
+	answer := m.send()
+	return r.replaceAnswer(answer, m.unlessAbandoned(intercept.ErrBroken))
+}
+
+// replaceAnswer returns the error of a fault, or etcd's answer if the faults have ended: a call for a lock may return after Settle.
+func (r *Run) replaceAnswer(answer, fault error) error {
+	if r.ctx.Err() != nil {
+		return answer
+	}
+	r.disturb(false)()
+	return fault
+}
+
+func renewLate(_ *Run, m *message) error {
+	m.answeredLate = true
+	return m.send()
+}
+
+// renewalDelay returns about the longest delay that a lease survives if it is renewed after a third of its TTL, as clientv3 does.
+func renewalDelay(ttl time.Duration) time.Duration { return min(ttl*2/5, stallTime) }
 
 func deliverLate(r *Run, m *message) error { return r.sendAfter(m, lateTime) }
 
@@ -46,7 +75,7 @@ func stall(r *Run, m *message) error { return r.sendAfter(m, stallTime) }
 
 // sendAfter delays a message on its way. The story shows the result of a request where it arrives.
 func (r *Run) sendAfter(m *message, delay time.Duration) error {
-	if m.is(isUnary) {
+	if m.is(isRequest) {
 		r.noteResult(m.event, "")
 	}
 	m.event = r.hold(m, m.withinDeadline(delay))
@@ -76,19 +105,49 @@ func outlastDeadline(r *Run, m *message) error {
 	return m.unlessAbandoned(err)
 }
 
-// delayWrite answers a write with a timeout, and applies it later, unless its client has closed.
 func delayWrite(r *Run, m *message) error {
+	r.applyLater(m, lateTime)
+	return intercept.ErrDelayed
+}
+
+// overtakeWrite delays a write until the next one of its client has been applied.
+func overtakeWrite(r *Run, m *message) error {
+	applyNow := r.applyLater(m, stallTime)
+	r.locked(func() { r.overtaken[m.client] = applyNow })
+	return intercept.ErrDelayed
+}
+
+// sendOvertaken applies the write that waits for a client's next one, if any.
+func (r *Run) sendOvertaken(from client) {
+	var applyNow func()
+	r.locked(func() {
+		applyNow = r.overtaken[from]
+		delete(r.overtaken, from)
+	})
+	if applyNow != nil {
+		applyNow()
+	}
+}
+
+// applyLater applies a write after a delay, or when applyNow is called, unless its client has closed.
+func (r *Run) applyLater(m *message, delay time.Duration) (applyNow func()) {
 	r.noteResult(m.event, "")
 	send := m.detach()
 	end := r.disturb(false)
+	wait, endWait := context.WithTimeout(r.ctx, delay)
+	applied := make(chan struct{})
 	r.background.Go(func() {
+		defer close(applied)
 		defer end()
-		r.sleep(lateTime)
+		<-wait.Done()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(m.ctx), stallTime)
 		defer cancel()
-		r.note(&event{who: m.event.who, what: m.event.what, result: "arrives late: " + send(ctx), site: m.event.site})
+		r.note(&event{who: m.event.who, what: m.event.what, result: "arrives late: " + send(ctx), site: m.event.site, important: true})
 	})
-	return rpctypes.ErrGRPCTimeout
+	return func() {
+		endWait()
+		<-applied
+	}
 }
 
 // withinDeadline shortens a delay, so that the message is still in time.

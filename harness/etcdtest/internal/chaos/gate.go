@@ -23,16 +23,30 @@ import (
 // actionPause comes before each action of the test. The code gets to react to the one before, unless a fault delays it.
 const actionPause = 10 * time.Millisecond
 
+// These stand for the method in the points that are no request.
+const (
+	eventMethod  = "event"
+	settleMethod = "Settle"
+)
+
 // message is a request, an event, or an action of the test.
 type message struct {
 	client
-	ctx         context.Context
-	method      string
-	key         string // the same for all messages about one thing
-	traits      trait
-	unconnected bool // it cannot reach etcd
-	obstructs   bool // its fault may keep the code from renewing a lease
-	event       *event
+	ctx          context.Context
+	method, site string // they name its point
+	key          string // the same for all messages about one thing
+	traits       trait
+	unconnected  bool // it cannot reach etcd
+	obstructs    bool // its fault may keep the code from renewing a lease
+	event        *event
+
+	// These are only for requests.
+	request         request.Request
+	revision, lease int64
+	wantsProgress   bool
+	answeredLate    bool   // a fault delays the response on its stream
+	chain           string // its identity
+	repeats         int    // how many of the same have come before it without a pause
 
 	send func() error
 	// detach copies a unary request, and returns a function that sends the copy whatever has become of its caller.
@@ -52,7 +66,8 @@ func (m *message) isNewWork() bool {
 // newMessage returns a message of the calling goroutine, for which sending does nothing.
 func newMessage(ctx context.Context, from client, traits trait, method string, keys delivery.Range) *message {
 	m := &message{client: from, ctx: ctx, traits: traits, method: method, key: request.Pattern(keys), send: func() error { return nil }}
-	m.event = &event{who: from.String(), what: method, site: goroutine.CallSite()()}
+	m.site = goroutine.CallSite()()
+	m.event = &event{who: from.String(), what: method, site: m.site}
 	if keys.Key != "" {
 		m.event.what += " " + keys.String()
 	}
@@ -63,25 +78,34 @@ func newMessage(ctx context.Context, from client, traits trait, method string, k
 func newRequest(ctx context.Context, from client, traits trait, method string, body any) *message {
 	described, _ := request.Of(body)
 	m := newMessage(ctx, from, traits, cmp.Or(described.Method, path.Base(method)), described.Keys)
-	if described.Class()&(request.Write|request.Swap|request.Lease) != 0 {
+	m.event.result = "no response"
+	m.request, _ = request.OfCall(method, body)
+	if m.request.Writes() {
 		m.traits |= writes
+	}
+	if m.request.Writes() && path.Dir(method) == path.Dir(pb.KV_Put_FullMethodName) {
+		m.traits |= writesKeys
 	}
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= maxDeadline {
 		m.traits |= hasDeadline
 	}
 
-	revision := int64(0)
 	switch body := body.(type) {
 	case *pb.RangeRequest:
-		revision = body.GetRevision()
+		m.revision = body.GetRevision()
 	case *pb.WatchCreateRequest:
-		revision = body.GetStartRevision()
-	case *pb.LeaseKeepAliveRequest:
-		m.key = fmt.Sprint(body.GetID())
+		m.revision = body.GetStartRevision()
+		m.wantsProgress = body.GetProgressNotify()
+	case interface{ GetID() int64 }:
+		m.lease = body.GetID()
 	}
-	if revision > 0 {
+	if m.is(isRenewal) {
+		m.key = fmt.Sprint(m.lease)
+		m.event.routine = true
+	}
+	if m.revision > 0 {
 		m.traits |= hasRevision
-		m.event.revision = revision
+		m.event.revision = m.revision
 	}
 	return m
 }
@@ -89,7 +113,9 @@ func newRequest(ctx context.Context, from client, traits trait, method string, b
 // Act is the point before an action of the test.
 func (r *Run) Act(c *harness.Cluster, method, key string) {
 	time.Sleep(actionPause)
-	_ = r.pass(newMessage(r.ctx, client{cluster: c}, isAction, method, delivery.Range{Key: key})) // no fault fails an action
+	m := newMessage(r.ctx, client{cluster: c}, isAction, method, delivery.Range{Key: key})
+	m.event.site = r.env.TestSite()
+	_ = r.pass(m) // no fault fails an action
 }
 
 // DialOptions make points of a client's messages.
@@ -121,10 +147,6 @@ func (r *Run) interceptUnary(
 	}
 
 	m := newRequest(ctx, from, isUnary, method, body)
-	m.event.result = "no response"
-	if r.env.DelayWrites && m.is(writes) && path.Dir(method) == path.Dir(pb.KV_Put_FullMethodName) {
-		m.traits |= mayDelay
-	}
 	var answered time.Time
 	m.send = func() error {
 		err := invoke(ctx, method, body, response, cc, options...)
@@ -134,6 +156,9 @@ func (r *Run) interceptUnary(
 			result = "not sent: " + status.Code(err).String() // gRPC's text fills a line
 		}
 		r.noteResult(m.event, result)
+		if err == nil && m.is(writesKeys) {
+			r.sendOvertaken(from)
+		}
 		return err
 	}
 	m.detach = func() func(context.Context) string {
@@ -149,6 +174,9 @@ func (r *Run) interceptUnary(
 	err := r.pass(m)
 	if err == nil {
 		r.noteLease(from, body, response, answered)
+		r.noteAnswer(m, response)
+	} else if ctx.Err() == nil && !m.unconnected {
+		r.noteAnswer(m, nil)
 	}
 	return err
 }

@@ -1,15 +1,11 @@
 package chaos
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 const (
@@ -27,24 +23,43 @@ type incident struct {
 	event *event // its beginning, in the story
 
 	// The kind's begin sets these.
-	heals    []func() error
-	length   time.Duration
-	compacts bool // at its end
+	heals     []func() error
+	length    time.Duration
+	compacts  bool // at its end
+	permanent bool // its end heals nothing
 	// lingers means that a majority serves, so that the code can fail over. It excuses nothing, and outlasts the limit of Eventually.
 	lingers bool
 
-	blocking bool // requests do not reach etcd; the run's mu guards it
+	// The run's mu guards these.
+	blocking bool // requests do not reach etcd
+	refusing bool // writes fail at once
 }
 
-// blocks reports whether the incident, which may be nil, keeps the requests of a client from etcd. The caller holds the run's mu.
-func (i *incident) blocks(c client) bool {
+// victim returns the client that the incident hits, or zero if it hits all.
+func (i *incident) victim() client {
+	if i.kind.perClient {
+		return i.client
+	}
+	return client{}
+}
+
+// blocks reports whether the incident, which may be nil, keeps a message from etcd. The caller holds the run's mu.
+func (i *incident) blocks(m *message) bool {
 	if i == nil || !i.blocking {
-		return false
+		return i.refuses(m)
 	}
 	if i.kind.perClient {
-		return c == i.client
+		return m.client == i.client
 	}
-	return c.cluster == i.cluster
+	return m.cluster == i.cluster
+}
+
+// refuses reports whether the incident, which may be nil, refuses a message. The caller holds the run's mu.
+func (i *incident) refuses(m *message) bool {
+	if i == nil || !i.refusing || m.cluster != i.cluster {
+		return false
+	}
+	return m.is(writes) && m.is(isUnary) && !m.unconnected
 }
 
 // HoldIncidents waits for an incident that is beginning, and lets no other begin until release is called.
@@ -58,7 +73,7 @@ func (i *incident) start() {
 	r := i.run
 	i.event = &event{who: i.subject(), fault: i.kind.story}
 	r.note(i.event)
-	endExcuse := r.disturb(false)
+	endExcuse := r.excuse(i.victim())
 	endObstacle := r.obstruct(i.kind.obstructs)
 	release := r.HoldIncidents()
 	i.check(i.kind.begin(i))
@@ -78,7 +93,12 @@ func (i *incident) start() {
 		end()
 		return
 	}
-	go end()
+	go func() {
+		end()
+		for r.ctx.Err() == nil && r.excuseRedial() { // a check that blocks would not notice
+			r.sleep(pollInterval)
+		}
+	}()
 	time.Sleep(time.Millisecond) // the clients notice, before the message goes on
 }
 
@@ -89,14 +109,20 @@ func (i *incident) last() {
 	if i.lingers {
 		r.outlastEventually()
 	}
+	if i.length > 0 {
+		i.outlastChecks()
+	}
 	if i.compacts && r.ctx.Err() == nil {
 		r.note(&event{who: i.cluster.Name(), fault: "etcd compacts"})
 		i.check(compact(i))
 	}
 
-	defer r.disturb(false)()
-	r.locked(func() { i.blocking = false })
-	if i.length > 0 {
+	defer r.excuse(i.victim())()
+	r.locked(func() {
+		i.blocking = false
+		i.refusing = false
+	})
+	if i.length > 0 && !i.permanent {
 		r.note(&event{who: i.subject(), result: "the fault ends", important: true})
 	}
 	for _, heal := range slices.Backward(i.heals) {
@@ -106,7 +132,10 @@ func (i *incident) last() {
 		_, err := i.awaitLeader()
 		i.check(err)
 	}
-	r.locked(func() { r.clock.healed = time.Now() })
+	r.locked(func() {
+		r.clock.healed = time.Now()
+		r.clock.victim = i.victim()
+	})
 }
 
 func (i *incident) subject() string {
@@ -132,68 +161,4 @@ func (i *incident) inject(f harness.Fault) error {
 	}
 	i.heals = append(i.heals, heal)
 	return nil
-}
-
-// block injects faults that keep requests from etcd.
-func (i *incident) block(faults ...harness.Fault) (err error) {
-	// A stream that has just been opened reaches etcd first. Otherwise gRPC would retry it under a mutex, which stops the clock.
-	time.Sleep(time.Microsecond)
-
-	i.length = OutageTime
-	i.run.locked(func() { i.blocking = true })
-	for _, f := range faults {
-		err = errors.Join(err, i.inject(f))
-	}
-	return err
-}
-
-func outage(i *incident) error {
-	var resets []harness.Fault
-	for _, m := range i.cluster.Members() {
-		resets = append(resets, fault.Reset(m))
-	}
-	return i.block(resets...)
-}
-
-func cutOff(i *incident) error { return i.block(fault.BlackholeManager(i.cluster, i.number)) }
-
-// disconnect is cutOff without the open connections, in whose buffers the events would survive a compaction.
-func disconnect(i *incident) error {
-	err := cutOff(i)
-	for _, m := range i.cluster.Members() {
-		cluster.Requests(i.cluster).Disconnect(i.number, m.Name())
-	}
-	return err
-}
-
-func compacting(begin func(*incident) error) func(*incident) error {
-	return func(i *incident) error {
-		i.compacts = true
-		return begin(i)
-	}
-}
-
-// compact writes elsewhere first, so that even a watch that has missed nothing cannot resume.
-func compact(i *incident) error {
-	_, err := cluster.Requests(i.cluster).Compact(context.Background())
-	return err
-}
-
-func endWatches(i *incident) error {
-	for _, w := range cluster.Requests(i.cluster).Watches() {
-		w.End()
-	}
-	return nil
-}
-
-func compactWatches(i *incident) error {
-	for _, w := range cluster.Requests(i.cluster).Watches() {
-		_ = w.Compact(context.Background()) // its client may have closed it meanwhile
-	}
-	return nil
-}
-
-func revokeLeases(i *incident) error {
-	i.run.NoteRevocation(i.cluster)
-	return i.inject(fault.LoseLease(i.cluster))
 }

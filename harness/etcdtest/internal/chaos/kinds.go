@@ -11,11 +11,13 @@ const (
 	isEvent                     // a response of a watch
 	isAction                    // the test's Put, Delete or Settle
 
-	writes      // it may change keys or leases
+	writes      // it may change etcd
 	hasDeadline // one that a fault can outlast
 	hasRevision // it reads or watches from a given revision
-	mayDelay    // it writes keys, and the test has set DelayWrites
-	mayExpire   // there is a lease, and the test has set ExpireLeases
+	writesKeys
+	renewsAgain // it renews a lease that has been renewed before
+	leased      // the cluster has a lease of a client
+	notifiable  // a watch can get the progress notification that it has asked for
 	watched     // the cluster serves a watch
 	replicated  // the cluster has several members
 
@@ -26,58 +28,136 @@ const (
 // kind is a kind of fault. It either changes the way of one message, or is an incident in the cluster that begins before the message.
 type kind struct {
 	name, story string
-	at          trait // a message must have one of these
-	needs       trait // and all of these
+	family      string // of the kinds that tend to show the same bugs; empty: it is alone
+	at          trait  // a message must have one of these
+	needs       trait  // and all of these
 
 	deliver func(r *Run, m *message) error
 	begin   func(i *incident) error
 
-	fails        bool // its request returns an error
-	hitsRecovery bool // it can follow any other fault
-	obstructs    bool // it lasts long enough to keep code from renewing a lease
-	perClient    bool // it hits one client
+	sequel       string // an incident that is worth trying at the next message of the same line
+	optional     bool   // a test must ask for it
+	hitsRecovery bool   // it can follow any other fault
+	obstructs    bool   // it lasts long enough to keep code from renewing a lease
+	perClient    bool   // it hits one client
 }
 
 func (k *kind) isIncident() bool { return k.begin != nil }
 
+// fails reports whether its request returns an error.
+func (k *kind) fails() bool { return k.family == errorFamily }
+
+const (
+	errorFamily  = "error"
+	delayFamily  = "delay"
+	watchFamily  = "broken watch"
+	outageFamily = "outage"
+	hangFamily   = "hang"
+)
+
 // kinds lists the faults in the order in which they are first tried.
 var kinds = []*kind{
-	{name: "refused", story: "refused", at: isRequest &^ isWatch, deliver: refuse, fails: true, hitsRecovery: true},
-	{name: "lost", story: "response lost", at: isUnary, needs: writes, deliver: loseResponse, fails: true, hitsRecovery: true},
-	{name: "late-request", story: "arrives late", at: isRequest, deliver: deliverLate, hitsRecovery: true},
-	{name: "late-response", story: "answered late", at: isUnary, deliver: respondLate, hitsRecovery: true},
-	{name: "late-event", story: "arrives late", at: isEvent, deliver: deliverLate},
+	{name: "refused", story: "refused", family: errorFamily, at: isRequest &^ isWatch, deliver: refuse, hitsRecovery: true},
+	{name: "lost", story: "response lost", family: errorFamily, at: isUnary, needs: writes, deliver: loseResponse, hitsRecovery: true},
+	{name: "late-request", story: "arrives late", family: delayFamily, at: isRequest, deliver: deliverLate, hitsRecovery: true},
+	{name: "late-response", story: "answered late", family: delayFamily, at: isUnary, deliver: respondLate, hitsRecovery: true},
+	{name: "late-event", story: "arrives late", family: delayFamily, at: isEvent, deliver: deliverLate},
 	{
-		name: "deadline", story: "no response before its deadline", at: isUnary, needs: hasDeadline, deliver: outlastDeadline,
-		fails: true, hitsRecovery: true, obstructs: true,
+		name: "deadline", story: "no response before its deadline", family: errorFamily,
+		at: isUnary, needs: hasDeadline, deliver: outlastDeadline, hitsRecovery: true, obstructs: true,
 	},
-	{name: "stalled-request", story: "arrives late", at: isRequest &^ isRenewal, deliver: stall, obstructs: true},
-	{name: "stalled-response", story: "answered late", at: isUnary, deliver: stallResponse, obstructs: true},
-	{name: "stalled-event", story: "arrives late", at: isEvent, deliver: stall},
-	{name: "delayed", story: "times out, still on its way", at: isUnary, needs: mayDelay, deliver: delayWrite, fails: true},
-
-	{name: "compacted", story: "etcd compacts", at: isRequest, needs: hasRevision, begin: compact, hitsRecovery: true},
-	{name: "watch-ends", story: "the watches' streams end", at: isAction | isEvent, needs: watched, begin: endWatches},
-	{name: "watch-compacted", story: "a compaction cancels the watches", at: isAction | isEvent, needs: watched, begin: compactWatches},
-	{name: "expired", story: "the leases are revoked", at: anywhere, needs: mayExpire, begin: revokeLeases, hitsRecovery: true},
-	{name: "outage", story: "etcd is unreachable", at: anywhere, begin: outage, obstructs: true},
-	{name: "outage-compacted", story: "etcd is unreachable", at: anywhere, begin: compacting(outage), obstructs: true},
-	{name: "cut-off", story: "its traffic is blocked", at: anywhere, begin: cutOff, obstructs: true, perClient: true},
+	{name: "stalled-request", story: "arrives late", family: delayFamily, at: isRequest &^ isRenewal, deliver: stall, obstructs: true},
+	{name: "stalled-response", story: "answered late", family: delayFamily, at: isUnary, deliver: stallResponse, obstructs: true},
+	{name: "stalled-event", story: "arrives late", family: delayFamily, at: isEvent, deliver: stall},
 	{
-		name: "cut-off-compacted", story: "it is disconnected, and its traffic blocked", at: anywhere, needs: watched,
-		begin: compacting(disconnect), obstructs: true, perClient: true,
+		name: "delayed", story: "times out, still on its way", family: errorFamily,
+		at: isUnary, needs: writesKeys, deliver: delayWrite, optional: true,
+	},
+
+	{name: "compacted", story: "etcd compacts", family: watchFamily, at: isRequest, needs: hasRevision, begin: compact, hitsRecovery: true},
+	{name: "watch-ends", story: "the watches' streams end", family: watchFamily, at: isAction | isEvent, needs: watched, begin: endWatches},
+	{
+		name: "watch-compacted", story: "a compaction cancels the watches", family: watchFamily,
+		at: isAction | isEvent, needs: watched, begin: compactWatches,
+	},
+	{
+		name: "expired", story: "the leases are revoked", family: outageFamily,
+		at: anywhere, needs: leased, begin: revokeLeases, hitsRecovery: true, optional: true,
+	},
+	{name: "outage", story: "etcd is unreachable", family: outageFamily, at: anywhere, begin: outage, obstructs: true},
+	{
+		name: "outage-compacted", story: "etcd is unreachable", family: outageFamily,
+		at: anywhere, begin: compacting(outage), obstructs: true,
+	},
+	{name: "cut-off", story: "its traffic is blocked", family: outageFamily, at: anywhere, begin: cutOff, obstructs: true, perClient: true},
+	{
+		name: "cut-off-compacted", story: "it is disconnected, and its traffic blocked", family: watchFamily,
+		at: anywhere, needs: watched, begin: compacting(disconnect), obstructs: true, perClient: true,
 	},
 
 	{name: "leader-moves", story: "the leadership moves", at: isAction | isRenewal, needs: replicated, begin: moveLeader, obstructs: true},
 	{name: "leader-dies", story: "the leader dies", at: anywhere, needs: replicated, begin: killLeader, obstructs: true},
 	{
-		name: "slow-disk", story: "the disk of a leader that serves a watch is slow", at: anywhere, needs: replicated | watched,
-		begin: slowDisk, obstructs: true,
+		name: "slow-disk", story: "the disk of a leader that serves a watch is slow",
+		at: anywhere, needs: replicated | watched, begin: slowDisk, obstructs: true,
 	},
 	{
-		name: "hung-leader", story: "the disk of a leader that serves a watch hangs", at: anywhere, needs: replicated | watched,
-		begin: hangDisk, obstructs: true,
+		name: "hung-leader", story: "the disk of a leader that serves a watch hangs", family: hangFamily,
+		at: anywhere, needs: replicated | watched, begin: hangDisk, obstructs: true,
 	},
 	{name: "no-progress", story: "progress is dropped", at: isAction | isEvent, needs: replicated | watched, begin: dropProgress},
-	{name: "no-quorum", story: "the quorum is lost", at: anywhere, needs: replicated, begin: loseQuorum, obstructs: true},
+	{
+		name: "no-quorum", story: "the quorum is lost", family: outageFamily,
+		at: anywhere, needs: replicated, begin: loseQuorum, obstructs: true,
+	},
+
+	{
+		name: "broken", story: "the connection breaks before the response", family: errorFamily,
+		at: isUnary, needs: writes, deliver: breakConnection,
+	},
+	{
+		name: "late-renewal", story: "answered late", family: delayFamily,
+		at: isRenewal, needs: renewsAgain, deliver: renewLate, sequel: "cut-off",
+	},
+	{
+		name: "restart", story: "etcd is down, and no lease runs out",
+		at: isRenewal, needs: renewsAgain, begin: restart, obstructs: true,
+	},
+	{name: "progress", story: "etcd reports progress", at: isAction, needs: notifiable, begin: notifyProgress},
+
+	{
+		name: "overtaken", story: "times out, still on its way", family: errorFamily,
+		at: isUnary, needs: writesKeys, deliver: overtakeWrite, optional: true,
+	},
+	{
+		name: "refusing", story: "etcd refuses writes",
+		at: isUnary, needs: writes, begin: refuseWrites, hitsRecovery: true, obstructs: true, optional: true,
+	},
+	{name: "half-open", story: "the open connections go silent for good", at: anywhere, begin: halfOpen, obstructs: true, optional: true},
+	{
+		name: "keys-deleted", story: "the leased keys are deleted, but not their leases",
+		at: anywhere, needs: leased, begin: deleteKeys, optional: true,
+	},
+	{
+		name: "hung-member", story: "the disk of a member hangs", family: hangFamily,
+		at: anywhere, needs: replicated, begin: hangMember, obstructs: true, optional: true,
+	},
+}
+
+// kindNamed returns nil if there is no such kind.
+func kindNamed(name string) *kind {
+	for _, k := range kinds {
+		if k.name == name {
+			return k
+		}
+	}
+	return nil
+}
+
+// KindNames returns the names of all faults.
+func KindNames() (names []string) {
+	for _, k := range kinds {
+		names = append(names, k.name)
+	}
+	return names
 }

@@ -33,7 +33,8 @@ type leaseID struct {
 // lease lasts from its last renewal until it runs out.
 type lease struct {
 	period
-	owner client
+	owner   client
+	renewed bool
 }
 
 type period struct{ from, to time.Time } // to is zero until it is known
@@ -45,13 +46,27 @@ func (p period) overlaps(other *period) bool {
 	return other.to.IsZero() || !other.to.Before(p.from)
 }
 
-func (l *leases) hasAny(c *harness.Cluster) bool {
+// of returns the ids of the leases in a cluster, sorted.
+func (l *leases) of(c *harness.Cluster) (ids []int64) {
 	for id := range l.live {
 		if id.cluster == c {
-			return true
+			ids = append(ids, id.id)
 		}
 	}
-	return false
+	slices.Sort(ids)
+	return ids
+}
+
+func (l *leases) traitsOf(m *message) trait {
+	if m.is(isRenewal) && l.live[leaseID{m.cluster, m.lease}].renewed {
+		return leased | renewsAgain
+	}
+	for id := range l.live {
+		if id.cluster == m.cluster {
+			return leased
+		}
+	}
+	return 0
 }
 
 // obstruct notes that a fault may keep the code from renewing its leases until end is called, if it obstructs.
@@ -68,8 +83,9 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expireLeases()
+	_, renewed := response.(*pb.LeaseKeepAliveResponse)
 	extend := func(id int64, ttl time.Duration) {
-		r.leases.live[leaseID{from.cluster, id}] = lease{period{answered, answered.Add(ttl - leaseMargin)}, from}
+		r.leases.live[leaseID{from.cluster, id}] = lease{period{answered, answered.Add(ttl - leaseMargin)}, from, renewed}
 	}
 
 	switch response := response.(type) {
@@ -82,7 +98,7 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 		if ttl > 0 {
 			extend(response.GetID(), ttl)
 		}
-		if ttl >= OutageTime && !r.env.ExpireLeases {
+		if ttl >= OutageTime && !r.shared.Filter.offers(placement{fault: kindNamed("expired")}) {
 			r.gaps[LongLease] = "TTL " + ttl.String()
 		}
 		r.leases.longestTTL = max(r.leases.longestTTL, ttl)

@@ -56,14 +56,18 @@ func hangDisk(i *incident) error {
 	return i.onWatchedLeader(fault.HangDisk)
 }
 
-func dropProgress(i *incident) error {
+func hangMember(i *incident) error { return i.lingerOnWatched(fault.HangDisk) }
+
+func dropProgress(i *incident) error { return i.lingerOnWatched(fault.DropProgress) }
+
+func (i *incident) lingerOnWatched(f func(harness.Referrer) fault.Fault) error {
 	i.length = OutageTime
 	i.lingers = true
 	m, err := i.watchedMember()
 	if err != nil {
 		return err
 	}
-	return i.inject(fault.DropProgress(m))
+	return i.inject(f(m))
 }
 
 func loseQuorum(i *incident) error {

@@ -12,7 +12,6 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -62,8 +61,10 @@ func (p Plan) last() *kind {
 	if len(p) == 0 {
 		return nil
 	}
-	return p[len(p)-1].fault
+	return p.end().fault
 }
+
+func (p Plan) end() placement { return p[len(p)-1] }
 
 const emptyPlan = "healthy"
 
@@ -88,12 +89,12 @@ func ParsePlan(text string) (p Plan, ok bool) {
 		if match == nil {
 			return nil, false
 		}
-		i := slices.IndexFunc(kinds, func(k *kind) bool { return k.name == match[1] })
-		if i < 0 {
+		fault := kindNamed(match[1])
+		if fault == nil {
 			return nil, false
 		}
 		victim, _ := strconv.Atoi(cmp.Or(match[2], "1")) // digits
-		p = append(p, placement{fault: kinds[i], victim: victim, point: match[3]})
+		p = append(p, placement{fault: fault, victim: victim, point: match[3]})
 	}
 	return p, true
 }

@@ -11,14 +11,17 @@ const (
 	recoveryRound = 3
 	// recoveryDepth is how many messages of a source can count as the recovery from a fault.
 	recoveryDepth = 2
-	// maxSimpler bounds the runs that follow a failure.
-	maxSimpler = 30
 )
 
 // Queue holds the plans that have yet to run. It returns first the plan that is least like those before it.
 type Queue struct {
 	// Faults bounds each plan, and Runs is how many plans will run at most.
 	Faults, Runs int
+	Filter       Filter
+
+	// Added and Removed count the plans that each entry of the filter has selected.
+	Added, Removed map[Entry]int
+	Failures       []*Failure
 
 	candidates []*candidate
 	healthy    map[string]int // the messages of the healthy run
@@ -55,6 +58,8 @@ func (q *Queue) Extend(plan Plan, result Result) {
 	if len(plan) == 0 {
 		q.healthy = result.Totals
 		q.tries = map[group]*int{}
+		q.Added = map[Entry]int{}
+		q.Removed = map[Entry]int{}
 		q.seen = map[followUp]bool{}
 	} else {
 		previous = lastAlone(plan)
@@ -74,7 +79,7 @@ func (q *Queue) Extend(plan Plan, result Result) {
 }
 
 // lastAlone returns the group of the plans that have only the last fault of a plan, at the same line.
-func lastAlone(plan Plan) group { return group{fault: plan.last(), line: plan[len(plan)-1].line()} }
+func lastAlone(plan Plan) group { return group{fault: plan.last(), line: plan.end().line()} }
 
 // rankOffers orders the points of each line: its first, its last before Settle, and then the first of each key, the second, and so on. So a
 // loop that sets up a test does not use up the runs.
@@ -104,26 +109,44 @@ func rankOffers(offers []offer) []int {
 // admitFollowUp reports whether a fault hits the recovery in a run, and no similar run has offered it.
 func (q *Queue) admitFollowUp(after group, o offer, p placement) bool {
 	previous := after.fault
+	if p.fault.name == previous.sequel && o.Line == after.line {
+		return o.N == 1 && q.isNew(followUp{after, p})
+	}
+
 	again := p.fault == previous && previous.isIncident() // code may recover only once
 	if o.N > recoveryDepth || !again && !p.fault.hitsRecovery {
 		return false
 	}
 
 	isExtra := o.Total > q.healthy[o.Source]
-	isRetry := previous.fails && o.Line == after.line
+	isRetry := previous.fails() && o.Line == after.line
 	if !isExtra && !isRetry && !previous.isIncident() {
 		return false
 	}
+	return q.isNew(followUp{after, p})
+}
 
-	key := followUp{after, p}
+func (q *Queue) isNew(key followUp) bool {
 	isNew := !q.seen[key]
 	q.seen[key] = true
 	return isNew
 }
 
 func (q *Queue) push(plan Plan, p placement, line string, rank int) {
+	if e, ok := firstMatch(q.Filter.With, p); ok {
+		q.Added[e]++
+	}
+	if e, ok := firstMatch(q.Filter.Without, p); ok {
+		q.Removed[e]++
+		return
+	}
+	longer := append(slices.Clip(plan), p)
+	if q.leaveOutIfFailed(longer) {
+		return
+	}
+
 	q.candidates = append(q.candidates, &candidate{
-		plan:       append(slices.Clip(plan), p),
+		plan:       longer,
 		rank:       rank,
 		kindTries:  q.counter(group{fault: p.fault}),
 		lineTries:  q.counter(group{after: anyFault, fault: p.fault, line: line}),
@@ -189,20 +212,6 @@ func (q *Queue) due() []*candidate {
 	return slices.DeleteFunc(slices.Clone(q.candidates), func(c *candidate) bool { return len(c.plan) > 1 })
 }
 
-// Simpler returns plans that have yet to run, and have only the last of a plan's several faults, at the same line.
-func (q *Queue) Simpler(plan Plan) (plans []Plan) {
-	if len(plan) < 2 {
-		return nil
-	}
-	alone := q.tries[lastAlone(plan)]
-	for _, c := range q.candidates {
-		if c.groupTries == alone && len(plans) < maxSimpler {
-			plans = append(plans, c.plan)
-		}
-	}
-	return plans
-}
-
 // cost returns what orders the candidates, the most important first.
 func (q *Queue) cost(c *candidate) []int {
 	novelty := len(kinds)
@@ -221,8 +230,11 @@ func (q *Queue) round(c *candidate) int {
 		return *c.groupTries
 	}
 
+	if c.plan[len(c.plan)-2].fault.sequel == c.plan.last().name {
+		return *c.groupTries
+	}
 	round := recoveryRound + *c.groupTries
-	if !c.plan.last().fails { // a recovery mishandles an error more often than a delay
+	if !c.plan.last().fails() { // a recovery mishandles an error more often than a delay
 		round++
 	}
 	return round

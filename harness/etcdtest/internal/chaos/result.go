@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -41,7 +42,20 @@ const (
 	NoSettle
 	// Excused means that LeaseLost returned true.
 	Excused
+	// OpenCheck means that the check of a Monitor was failing when it ended.
+	OpenCheck
+	// BlockedCheck means that the check of a Monitor blocked without an excuse.
+	BlockedCheck
+	// Flood means that a request was repeated FloodSize times.
+	Flood
 )
+
+// noteGap keeps the first example of a gap. r may be nil.
+func (r *Run) noteGap(gap Gap, example string) {
+	if r != nil {
+		r.locked(func() { r.gaps[gap] = cmp.Or(r.gaps[gap], example) })
+	}
+}
 
 // Result returns the result so far.
 func (r *Run) Result() Result {

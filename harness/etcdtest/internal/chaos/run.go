@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -26,14 +28,23 @@ type Env struct {
 	World *harness.BareWorld
 	// Locate returns the cluster of a connection, and the number of its client. The cluster is nil if the connection gets no faults.
 	Locate func(*grpc.ClientConn) (*harness.Cluster, int)
-	// ExpireLeases and DelayWrites add the faults of these options.
-	ExpireLeases, DelayWrites bool
+	// TestSite returns the line of the test that has called.
+	TestSite func() string
+}
+
+// Shared is what the runs of a search have in common.
+type Shared struct {
+	Filter Filter
+
+	watchSites sync.Map // the last line that has watched some keys
 }
 
 // Run is one run of a test under a plan. It is safe for concurrent use.
 type Run struct {
 	plan       Plan
+	shared     *Shared
 	env        Env
+	dumps      atomic.Int64 // see watchSite
 	began      time.Time
 	ctx        context.Context // ends when no fault may begin or last any more
 	cancel     context.CancelFunc
@@ -56,6 +67,11 @@ type Run struct {
 	events   []*event
 	journal  *json.Encoder // nil unless the run keeps one
 	gaps     map[Gap]string
+
+	traffic      traffic
+	failing      map[*Monitor]time.Time
+	watchStreams []*watchStream
+	overtaken    map[client]func() // sends a write that waits for its client's next one
 }
 
 // client is an instance of the code under test, as one cluster sees it. The test has the number zero.
@@ -65,17 +81,22 @@ type client struct {
 }
 
 // NewRun returns a run that has not begun.
-func NewRun(plan Plan) *Run {
+func NewRun(plan Plan, shared *Shared) *Run {
 	return &Run{
-		plan:    plan,
-		gaps:    map[Gap]string{},
-		keys:    map[source]map[string]int{},
-		counts:  map[source]int{},
-		totals:  map[source]int{},
-		offered: map[string]int{},
-		conns:   map[*grpc.ClientConn]bool{},
-		clients: map[client]bool{},
-		leases:  leases{live: map[leaseID]lease{}},
+		plan:      plan,
+		shared:    shared,
+		gaps:      map[Gap]string{},
+		keys:      map[source]map[string]int{},
+		counts:    map[source]int{},
+		totals:    map[source]int{},
+		offered:   map[string]int{},
+		conns:     map[*grpc.ClientConn]bool{},
+		clients:   map[client]bool{},
+		leases:    leases{live: map[leaseID]lease{}},
+		clock:     clock{excuses: map[client]*excuse{}},
+		traffic:   traffic{answers: map[string][]answer{}, revisions: map[uint64]int64{}},
+		failing:   map[*Monitor]time.Time{},
+		overtaken: map[client]func(){},
 	}
 }
 
@@ -91,11 +112,11 @@ func (r *Run) Begin(env Env) {
 
 // Finish ends the story and the faults. It blocks until the clients are connected again, which the test's cleanup may need.
 func (r *Run) Finish() {
-	redialing := r.isRedialing()
+	isExcused := r.calmSince(time.Now(), everyFault).After(time.Now())
 	r.locked(func() {
 		r.expireLeases()
 		end := &event{who: "test", what: "ends"}
-		if redialing || r.clock.excuses > 0 {
+		if isExcused {
 			end.result = "before the code could recover: see Settle"
 		}
 		r.record(end)
@@ -146,11 +167,19 @@ func (r *Run) pass(m *message) error {
 		started.start()
 	}
 
-	r.locked(func() { r.record(m.event) })
-	if fault == nil {
-		return m.send()
+	isRefused := false
+	r.locked(func() {
+		r.record(m.event)
+		isRefused = r.incident.refuses(m)
+	})
+	switch {
+	case fault != nil:
+		return fault.deliver(r, m)
+	case isRefused:
+		runtime.Gosched() // as during a round trip, others send their requests before this one is answered
+		return r.refusal(m)
 	}
-	return fault.deliver(r, m)
+	return m.send()
 }
 
 func traitsOf(c *harness.Cluster) (traits trait) {
@@ -168,13 +197,14 @@ func (r *Run) arrive(m *message, redialing bool) (*kind, *incident) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expireLeases()
-	if r.env.ExpireLeases && r.leases.hasAny(m.cluster) {
-		m.traits |= mayExpire
+	m.traits |= r.leases.traitsOf(m)
+	if m.is(isAction) && len(r.notifiable(m.cluster)) > 0 {
+		m.traits |= notifiable
 	}
 	if r.ctx.Err() != nil && !r.clock.finished && m.isNewWork() {
 		r.gaps[AfterSettle] = cmp.Or(r.gaps[AfterSettle], m.event.site)
 	}
-	if r.ctx.Err() != nil || m.unconnected || r.incident.blocks(m.client) {
+	if r.ctx.Err() != nil || m.unconnected || r.incident.blocks(m) {
 		return nil, nil
 	}
 	if !m.is(isAction) {
@@ -190,7 +220,7 @@ func (r *Run) arrive(m *message, redialing bool) (*kind, *incident) {
 		r.offer(p, possible)
 		return nil, nil
 	}
-	if !slices.Contains(possible, r.plan[r.hits]) {
+	if !slices.Contains(possible, r.plan[r.hits]) || r.shared.Filter.removes(r.plan[r.hits]) {
 		return nil, nil
 	}
 	return r.hit(m)
@@ -198,7 +228,7 @@ func (r *Run) arrive(m *message, redialing bool) (*kind, *incident) {
 
 // count returns the point of a message. The caller holds r.mu.
 func (r *Run) count(m *message) point {
-	from := source{line: lineName(m.method, m.event.site), client: m.number}
+	from := source{line: lineName(m.method, m.site), client: m.number}
 	if r.keys[from] == nil {
 		r.keys[from] = map[string]int{}
 	}
@@ -236,7 +266,7 @@ func (r *Run) placements(m *message, p point, healthy bool) (possible []placemen
 			possible = append(possible, placement{k, 1, name})
 		}
 	}
-	return possible
+	return slices.DeleteFunc(possible, func(p placement) bool { return !r.shared.Filter.offers(p) })
 }
 
 // offer keeps the faults at a point for further plans. The caller holds r.mu.
@@ -258,7 +288,7 @@ func (r *Run) hit(m *message) (*kind, *incident) {
 	next := r.plan[r.hits]
 	r.hits++
 	clear(r.counts)
-	r.clock.restart()
+	r.clock.restart(client{})
 
 	if next.fault.isIncident() {
 		r.background.Add(1)

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+
+	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 )
@@ -17,6 +20,7 @@ type event struct {
 	revision                int64 // from which it reads or watches
 	fault                   string
 	important               bool // it is always shown, as a fault is
+	routine                 bool // of several that are alike, only the last is shown
 }
 
 func (c client) String() string {
@@ -57,16 +61,31 @@ func (r *Run) noteResult(e *event, result string) {
 	})
 }
 
+// noteCreation moves the request for a watch to the time at which etcd has created it, since that decides which changes it gets.
+func (r *Run) noteCreation(e *event, result string) {
+	r.noteResult(e, result)
+	r.update(e, func() { e.at += e.took })
+}
+
+// reason returns an error's text, short enough for a column.
+func reason(err error) string { return fmt.Sprintf("%.70s", status.Convert(err).Message()) }
+
 // row is an event as text.
 type row struct {
 	At        time.Duration
 	Text      string
 	Subject   string // the same for events that repeat each other
 	Important bool
+	Routine   bool
 }
 
 func (e *event) row() row {
-	return row{At: e.at, Text: e.String(), Subject: e.who + e.what + e.site, Important: e.important || e.fault != ""}
+	r := row{At: e.at, Text: e.String(), Subject: e.who + e.what + e.site, Important: e.important || e.fault != ""}
+	if e.routine && !r.Important {
+		r.Routine = true
+		r.Subject += e.result
+	}
+	return r
 }
 
 // Story returns the events so far, one per line, without most repetitions. It shows no values, which may be secret.
@@ -82,6 +101,7 @@ func (r *Run) Story() string {
 
 func formatStory(rows []row) string {
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.At, b.At) })
+	rows = collapseRoutine(rows)
 
 	var lines []string
 	next := 0
@@ -95,6 +115,32 @@ func formatStory(rows []row) string {
 		next = i + 1
 	}
 	return explore.Table(lines)
+}
+
+// collapseRoutine keeps only the last of the routine rows that are alike between two important ones, and adds their number to it.
+func collapseRoutine(rows []row) (kept []row) {
+	last := map[string]int{}
+	counts := map[int]int{}
+	for _, r := range slices.Backward(rows) {
+		if r.Important {
+			clear(last)
+		}
+		if i, ok := last[r.Subject]; ok {
+			counts[i]++
+			continue
+		}
+		if r.Routine {
+			last[r.Subject] = len(kept)
+		}
+		kept = append(kept, r)
+	}
+
+	for i, others := range counts {
+		site := strings.LastIndex(kept[i].Text, "\t")
+		kept[i].Text = fmt.Sprintf("%s (the last of %d)%s", kept[i].Text[:site], others+1, kept[i].Text[site:])
+	}
+	slices.Reverse(kept)
+	return kept
 }
 
 // selectEvents returns the indexes of the events to show. Between two important ones, those are the first and the last few that are no

@@ -8,9 +8,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
-
-	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
 func (r *Run) interceptStream(
@@ -27,28 +24,36 @@ func (r *Run) interceptStream(
 		cancel()
 		return nil, err
 	}
-	return &stream{ClientStream: opened, run: r, from: from, method: method, ctx: ctx, cancel: cancel}, nil
+	s := &stream{ClientStream: opened, run: r, from: from, method: method, ctx: ctx, cancel: cancel, sendLock: make(chan struct{}, 1)}
+	if method == pb.Watch_Watch_FullMethodName {
+		return newWatchStream(s), nil
+	}
+	return s, nil
 }
 
 // stream makes points of the messages of a gRPC stream.
 type stream struct {
 	grpc.ClientStream
-	run     *Run
-	from    client
-	method  string
-	ctx     context.Context
-	cancel  context.CancelFunc
-	refusal atomic.Pointer[error] // with which a fault has ended the stream
+	run      *Run
+	from     client
+	method   string
+	ctx      context.Context
+	cancel   context.CancelFunc
+	refusal  atomic.Pointer[error] // with which a fault has ended the stream
+	sendLock chan struct{}         // a fault may send too
+
+	pending []*message // the requests without a response, which etcd answers in order; the run's mu guards it
 }
 
 // SendMsg sends a request. As in gRPC, the error of a server that refuses it ends the stream, and comes from RecvMsg.
 func (s *stream) SendMsg(body any) (err error) {
 	m := s.messageOf(body)
 	if m == nil {
-		return s.ClientStream.SendMsg(body)
+		return s.send(body)
 	}
 	m.send = func() error {
-		err = s.ClientStream.SendMsg(body)
+		s.run.locked(func() { s.pending = append(s.pending, m) })
+		err = s.send(body)
 		return nil
 	}
 
@@ -60,6 +65,12 @@ func (s *stream) SendMsg(body any) (err error) {
 	return err
 }
 
+func (s *stream) send(body any) error {
+	s.sendLock <- struct{}{}
+	defer func() { <-s.sendLock }()
+	return s.ClientStream.SendMsg(body)
+}
+
 // messageOf returns nil for a request that is no point.
 func (s *stream) messageOf(body any) *message {
 	switch body := body.(type) {
@@ -69,43 +80,68 @@ func (s *stream) messageOf(body any) *message {
 		return newRequest(s.ctx, s.from, isRenewal, s.method, body)
 	case *pb.WatchRequest:
 		if create := body.GetCreateRequest(); create != nil {
-			return newRequest(s.ctx, s.from, isWatch, s.method, create)
+			m := newRequest(s.ctx, s.from, isWatch, s.method, create)
+			if m.event.site == "" {
+				m.event.site = s.run.watchSite(m)
+			}
+			return m
 		}
 	}
 	return nil
 }
 
-// RecvMsg receives a response. A late event holds up those behind it.
+// takePending returns the request that a response answers, or nil.
+func (s *stream) takePending() (m *message) {
+	s.run.locked(func() {
+		if len(s.pending) > 0 {
+			m = s.pending[0]
+			s.pending = s.pending[1:]
+		}
+	})
+	return m
+}
+
+// RecvMsg receives a response. A late one holds up those behind it.
 func (s *stream) RecvMsg(response any) error {
 	err := s.ClientStream.RecvMsg(response)
 	if refusal := s.refusal.Load(); refusal != nil {
 		return *refusal
 	}
-
-	watch, isWatch := response.(*pb.WatchResponse)
-	switch {
-	case err != nil:
-		if isWatch && s.ctx.Err() == nil {
-			s.run.note(&event{who: s.from.String(), what: "watch stream ends", result: status.Code(err).String()})
-		}
-		s.cancel()
-	case !isWatch:
-		s.run.noteLease(s.from, nil, response, time.Now())
-	case watch.GetCompactRevision() > 0:
-		reason := fmt.Sprint("compacted at revision ", watch.GetCompactRevision())
-		s.run.note(&event{who: s.from.String(), what: "watch ends", result: reason})
-	case len(watch.GetEvents()) > 0:
-		return s.run.pass(s.eventOf(watch))
+	if err != nil {
+		s.end(err)
+		return err
 	}
-	return err
+
+	m := s.takePending()
+	if m == nil {
+		return nil
+	}
+	s.run.noteAnswer(m, response)
+	renewal, ok := response.(*pb.LeaseKeepAliveResponse)
+	if !ok {
+		s.run.noteResult(m.event, "ok")
+		return nil
+	}
+
+	answered := time.Now()
+	ttl := time.Duration(renewal.GetTTL()) * time.Second
+	if ttl > 0 {
+		s.run.noteResult(m.event, fmt.Sprint("TTL ", ttl))
+	} else {
+		s.run.noteResult(m.event, "lease not found")
+	}
+	if m.answeredLate {
+		s.run.hold(m, m.withinDeadline(renewalDelay(ttl)))
+	}
+	s.run.noteLease(s.from, nil, response, answered)
+	return nil
 }
 
-func (s *stream) eventOf(response *pb.WatchResponse) *message {
-	first := response.GetEvents()[0]
-	m := newMessage(s.ctx, s.from, isEvent, "event", delivery.Range{Key: string(first.GetKv().GetKey())})
-	m.event.result = fmt.Sprintf("%s, revision %d", first.GetType(), first.GetKv().GetModRevision())
-	if more := len(response.GetEvents()) - 1; more > 0 {
-		m.event.result += fmt.Sprintf(", and %d more", more)
+// end gives the stream's error to the requests without a response, unless the client has ended it.
+func (s *stream) end(err error) {
+	defer s.cancel()
+	for m := s.takePending(); m != nil && s.ctx.Err() == nil; m = s.takePending() {
+		s.run.noteResult(m.event, reason(err))
+		s.run.noteAnswer(m, nil)
 	}
-	return m
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"testing"
 	"time"
 )
 
@@ -53,7 +54,8 @@ func (o *Order) exitWithParent() {
 }
 
 // Serve calls run, and leaves its result for the parent as JSON. What run writes to the journal survives a crash.
-func (o *Order) Serve(run func(journal io.Writer) (result any)) error {
+func (o *Order) Serve(t *testing.T, run func(journal io.Writer) (result any)) error {
+	t.Helper()
 	journal, err := os.Create(filepath.Join(o.Dir, journalFile))
 	if err != nil {
 		return err

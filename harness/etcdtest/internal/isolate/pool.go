@@ -10,7 +10,6 @@ import (
 	"flag"
 	"slices"
 	"testing"
-	"time"
 )
 
 // Pool starts the processes for the runs of one test. It is not safe for concurrent use.
@@ -20,26 +19,18 @@ type Pool struct {
 
 	order   Order
 	ctx     context.Context
-	cancel  context.CancelFunc
 	exits   map[string]*Exit // by run; nil while its process runs
 	ended   chan *Exit
 	running int
 }
 
-// NewPool returns a pool for the runs that are subtests of own. caller is the test that has asked for them.
-func NewPool(caller, own *testing.T) *Pool {
+// NewPool returns a pool for the runs that are subtests of own. caller is the test that has asked for them. The processes are killed
+// when ctx ends.
+func NewPool(ctx context.Context, caller, own *testing.T) *Pool {
 	p := &Pool{order: Order{Caller: caller.Name(), Test: own.Name()}, exits: map[string]*Exit{}, ended: make(chan *Exit)}
 	p.Workers = flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int)
-	p.ctx, p.cancel = beforeDeadline(own)
+	p.ctx = ctx
 	return p
-}
-
-// beforeDeadline returns a context that leaves a test the time to report a process that hangs.
-func beforeDeadline(t *testing.T) (context.Context, context.CancelFunc) {
-	if deadline, ok := t.Deadline(); ok {
-		return context.WithTimeout(context.Background(), time.Until(deadline)/100*98)
-	}
-	return context.WithCancel(context.Background())
 }
 
 // Await blocks until the process of a run has ended. Meanwhile, free workers begin the runs that are likely to follow.
@@ -74,10 +65,9 @@ func (p *Pool) collect() {
 	p.running--
 }
 
-// Close waits for the remaining processes. Killing them would skip the cleanup of their TestMain.
-func (p *Pool) Close() {
+// Wait blocks until no process runs. Killing them would skip the cleanup of their TestMain.
+func (p *Pool) Wait() {
 	for p.running > 0 {
 		p.collect()
 	}
-	p.cancel()
 }

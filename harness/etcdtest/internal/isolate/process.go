@@ -3,13 +3,11 @@ package isolate
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -33,6 +31,8 @@ type Exit struct {
 	Output, OtherOutput string
 	// Err is nil if the exit status was zero.
 	Err error
+	// Killed means that the pool's context has ended it.
+	Killed bool
 
 	run string
 }
@@ -55,15 +55,13 @@ func execute(ctx context.Context, o Order) *Exit {
 	defer os.RemoveAll(o.Dir)
 
 	exit.Err = runProcess(ctx, o)
-	if exit.Err != nil && ctx.Err() != nil {
-		exit.Err = errors.New("killed, as the test's -timeout was near")
-	}
+	exit.Killed = exit.Err != nil && ctx.Err() != nil
 
 	// The process may have ended before it wrote any of these.
 	exit.Result, _ = os.ReadFile(filepath.Join(o.Dir, resultFile))
 	exit.Journal, _ = os.ReadFile(filepath.Join(o.Dir, journalFile))
-	output, _ := os.ReadFile(filepath.Join(o.Dir, outputFile))
-	exit.setOutput(string(output))
+	exit.Began = exit.Journal != nil
+	exit.Output, exit.OtherOutput = readOutput(filepath.Join(o.Dir, outputFile))
 	return exit
 }
 
@@ -114,24 +112,4 @@ func arguments(test string) []string {
 		flags--
 	}
 	return slices.Concat(startArgs[:flags], overrides, startArgs[flags:])
-}
-
-var (
-	// framingRE matches what package testing adds to a test's output: marked lines, the marks around errors, and indentation.
-	framingRE = regexp.MustCompile(`(?m)\x16.*\n|^\x0f?    |[\x0e\x0f]`)
-	// bystandersRE matches a crash with all stacks. The group is the part up to the end of the first.
-	bystandersRE = regexp.MustCompile(`(?ms)^(fatal error: .*?\n\ngoroutine .*?\n)\ngoroutine .*`)
-)
-
-func (e *Exit) setOutput(all string) {
-	all = framingRE.ReplaceAllString(all, "")
-	if e.Err != nil {
-		all = bystandersRE.ReplaceAllString(all, "$1")
-	}
-
-	before, rest, began := strings.Cut(all, beginMark)
-	during, after, _ := strings.Cut(rest, endMark)
-	e.Began = began
-	e.Output = during
-	e.OtherOutput = before + after
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -32,6 +33,13 @@ func (c *Cluster) observe(ctx context.Context) {
 			if was := beliefs[m]; was.Member == "" || was.Down != now.Down || was.Leads != now.Leads || now.Leads && was.Term != now.Term {
 				c.run.Recorder.Belief(now)
 				beliefs[m] = now
+			}
+		}
+
+		if c.run.Bare && len(members) == 1 && now.member != "" {
+			select { // a lone member stays the leader, and each look costs a Go test as much as a tick of raft
+			case <-time.After(time.Second):
+			case <-ctx.Done():
 			}
 		}
 	})

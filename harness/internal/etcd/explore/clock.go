@@ -1,6 +1,7 @@
 package explore
 
 import (
+	"context"
 	"slices"
 	"syscall"
 	"time"
@@ -28,7 +29,7 @@ func (r *race) stepTime() time.Duration {
 // pause blocks until nothing can run, and lets d pass. It returns false without that if a mutex stops the clock, or a waiting request would
 // lose more than half of its timeout.
 func (r *race) pause(d time.Duration) bool {
-	if !r.Bubble.Settle() {
+	if !r.settle() {
 		r.run.locked(func() { r.run.noteGap(Mutex, r.waiting...) })
 		starveWaiters()
 		return false
@@ -42,8 +43,28 @@ func (r *race) pause(d time.Duration) bool {
 		return false
 	}
 	time.Sleep(d)
-	r.Bubble.Settle()
+	r.settle()
 	return true
+}
+
+// settle blocks until nothing can run, and reports whether the clock can move then. If it cannot, the waits of awaitDeadline end first.
+func (r *race) settle() bool {
+	for !r.Bubble.Settle() {
+		select {
+		case r.clockStopped <- struct{}{}:
+		default:
+			return false
+		}
+	}
+	return true
+}
+
+// awaitDeadline blocks until a context ends, or a mutex stops the clock. The caller may hold that mutex.
+func (r *race) awaitDeadline(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-r.clockStopped:
+	}
 }
 
 // gather gives the other callers a moment after one has woken. Timers of the same length are as far apart as the starts of their callers.

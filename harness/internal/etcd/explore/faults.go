@@ -55,11 +55,12 @@ func (c *call) isWatch() bool { return c.method == pb.Watch_Watch_FullMethodName
 
 func (c *call) isRenewal() bool { return c.method == pb.Lease_LeaseKeepAlive_FullMethodName }
 
-// isWrite reports whether a call may change keys or leases.
-func (c *call) isWrite() bool {
-	described, _ := request.Of(c.request)
-	return described.Class()&(request.Write|request.Swap|request.Lease) != 0
+func (c *call) describe() request.Request {
+	described, _ := request.OfCall(c.method, c.request)
+	return described
 }
+
+func (c *call) isWrite() bool { return c.describe().Writes() }
 
 // chooseFault returns the plan's fault for a call. The caller holds r.mu.
 func (r *Run) chooseFault(c *call) Fault {
@@ -83,25 +84,19 @@ func (r *Run) chooseFault(c *call) Fault {
 }
 
 // perform carries out a call under a fault, and returns the error that its caller gets.
-func (r *Run) perform(c *call, fault Fault, send func() error) error {
+func (r *Run) perform(ctx context.Context, c *call, fault Fault, send func() error) error {
 	if err := r.dropIfDead(c); err != nil {
 		return err
 	}
 
-	described, _ := request.Of(c.request)
-	intercepted := intercept.Call{Request: described, Apply: func(context.Context) (any, error) { return nil, send() }}
-	switch {
-	case fault == Refused && !c.isWrite():
-		return ErrReadTimeout
-	case fault == Refused:
-		_, err := intercept.Refuse(intercepted)
-		return status.Convert(err).Err()
-	case fault == Lost:
-		_, err := intercept.LoseResponse(intercepted)
-		return err
-	case fault == Delayed:
+	switch fault {
+	case Refused:
+		return Refusal(c.describe(), c.caller.race.awaitDeadline)
+	case Lost:
+		return LoseResponse(ctx, send)
+	case Delayed:
 		r.delay(c)
-		return rpctypes.ErrGRPCTimeout
+		return intercept.ErrDelayed
 	}
 	return send()
 }

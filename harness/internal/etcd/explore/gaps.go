@@ -101,7 +101,7 @@ func (r *Run) noteUnorderedWatch(c *call, w *watcher) {
 	}
 
 	for _, g := range goroutine.InBubble(goroutine.Current().Bubble) {
-		if gap, ok := r.unorderedGap(g.Label(callerLabel)); ok && g.Calls(watchFunction) {
+		if gap, ok := r.unorderedGap(g.Label(callerLabel)); ok && g.Calls(WatchFunction) {
 			c.site = func() string { return goroutine.Site(g.Frames) }
 			r.noteGap(gap, c)
 		}

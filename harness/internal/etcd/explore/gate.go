@@ -84,7 +84,7 @@ func (r *Run) pass(ctx context.Context, c *call, send func() error) error {
 	if c.caller == nil {
 		return sendAndNote()
 	}
-	return r.perform(c, fault, sendAndNote)
+	return r.perform(ctx, c, fault, sendAndNote)
 }
 
 func (r *Run) noteResult(c *call, err error) {

@@ -52,7 +52,8 @@ type race struct {
 	callers []*caller
 	changed chan struct{} // gets a value when a request arrives or a caller returns
 
-	earlierLeases []lease // from before the race
+	clockStopped  chan struct{} // see awaitDeadline
+	earlierLeases []lease       // from before the race
 
 	waiting []*call
 	current int // the index of the caller whose turn it is
@@ -111,6 +112,7 @@ func (r *Run) newRace(env Env, callers int) (*race, error) {
 	}
 
 	r.race = &race{Env: env, run: r, began: time.Now(), changed: make(chan struct{}, 1), earlierLeases: slices.Clone(r.leases)}
+	r.race.clockStopped = make(chan struct{})
 	for i := range callers {
 		c := &caller{race: r.race, index: i, name: string(rune('A' + i)), conns: map[*grpc.ClientConn]bool{}}
 		r.race.callers = append(r.race.callers, c)

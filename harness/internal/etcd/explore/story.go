@@ -136,13 +136,11 @@ func DescribeResult(response any, err error) string {
 	}
 	switch r := response.(type) {
 	case *pb.RangeResponse:
-		if len(r.GetKvs()) == 1 {
-			return fmt.Sprintf("found, from revision %d", r.GetKvs()[0].GetModRevision())
-		}
+		keys := format.Plural(len(r.GetKvs()), "key", "keys")
 		if len(r.GetKvs()) == 0 && r.GetCount() > 0 { // it asks only for the count, or a filter has removed the keys
-			return fmt.Sprintf("0 keys of %d", r.GetCount())
+			keys += fmt.Sprint(" of ", r.GetCount())
 		}
-		return format.Plural(len(r.GetKvs()), "key", "keys")
+		return fmt.Sprintf("%s, revision %d", keys, r.GetHeader().GetRevision())
 	case *pb.PutResponse:
 		return fmt.Sprintf("revision %d", r.GetHeader().GetRevision())
 	case *pb.DeleteRangeResponse:

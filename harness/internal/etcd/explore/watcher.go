@@ -14,7 +14,7 @@ import (
 
 // clientv3 sends the requests for watches from a goroutine that all users of a stream share, the sender, while each waits in Watch.
 const (
-	watchFunction  = "go.etcd.io/etcd/client/v3.(*watcher).Watch"
+	WatchFunction  = "go.etcd.io/etcd/client/v3.(*watcher).Watch"
 	senderFunction = "go.etcd.io/etcd/client/v3.(*watchGRPCStream).run"
 )
 
@@ -156,7 +156,7 @@ func (r *Run) unservedWatchers() (found []*watcher) {
 		if caller == nil || caller.isDead() {
 			continue
 		}
-		if line := g.LineIn(watchFunction); line > 0 && !served[g.ID] {
+		if line := g.LineIn(WatchFunction); line > 0 && !served[g.ID] {
 			site := goroutine.Site(g.Frames)
 			found = append(found, &watcher{id: g.ID, caller: caller, site: func() string { return site }, line: line})
 		}

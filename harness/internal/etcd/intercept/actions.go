@@ -24,6 +24,12 @@ func LoseResponse(c Call) (any, error) {
 	return nil, rpctypes.ErrGRPCTimeoutDueToLeaderFail
 }
 
+// ErrDelayed is the error for a write that times out, and is still applied later.
+var ErrDelayed = rpctypes.ErrGRPCTimeout
+
+// ErrBroken is gRPC's error for a call whose connection ends.
+var ErrBroken = status.Error(codes.Unavailable, "error reading from server: EOF")
+
 // Stall leaves a request unanswered until etcd's own timeout, as during an election, or until the client gives up.
 func (r *Requests) Stall(c Call) (any, error) {
 	timer := time.NewTimer(r.Timeout())

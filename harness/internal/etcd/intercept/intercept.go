@@ -160,10 +160,7 @@ func (r *Requests) pass(ctx context.Context, member, method string, message any,
 	if !needed && !hasFailpoints() {
 		return apply(ctx)
 	}
-	described, known := request.Of(message)
-	if !known && method != "" {
-		described = request.OfOther(method, message)
-	}
+	described, known := request.OfCall(method, message)
 	manager := wire.Caller(ctx)
 	if described.Method == "" || manager < 0 {
 		return apply(ctx)

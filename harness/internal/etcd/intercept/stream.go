@@ -8,9 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -185,7 +183,7 @@ func (w *Watch) End() {
 	}
 
 	w.stream.requests.Disconnect(w.Manager, w.stream.member)
-	w.stream.end(status.Error(codes.Unavailable, "error reading from server: EOF"))
+	w.stream.end(ErrBroken)
 }
 
 // Compact lets the watch fall behind, compacts the cluster, and cancels the watch as etcd then does.

@@ -1,6 +1,10 @@
 package request
 
-import "path"
+import (
+	"maps"
+	"path"
+	"slices"
+)
 
 // otherClasses has the calls for which [Of] has no kind. A fault hits one only if it names its method, as the trials of a job do.
 var otherClasses = map[string]Class{
@@ -17,13 +21,26 @@ var otherClasses = map[string]Class{
 	"Defragment": Write, "MoveLeader": Write, "Downgrade": Write,
 }
 
-// OfOther describes a call for which [Of] has no kind, by the full name of its gRPC method.
-func OfOther(fullMethod string, message any) Request {
-	r, _ := Of(message)
+// OfCall describes any call, given the full name of its gRPC method. It returns false if [Of] has no kind for it.
+func OfCall(fullMethod string, message any) (r Request, known bool) {
+	r, known = Of(message)
+	if known || fullMethod == "" {
+		return r, known
+	}
+
 	r.Method = path.Base(fullMethod)
 	if r.Method == "Range" {
 		r.Method = "SerializableRange"
 	}
+	return r, false
+}
 
-	return r
+// Writes reports whether requests of the kind may change etcd: its keys, leases, users, roles or members.
+func (k Kind) Writes() bool { return k.Class()&(Write|Swap|Lease) != 0 }
+
+// AllMethods returns the methods of all calls, sorted.
+func AllMethods() []string {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(classes)), maps.Keys(otherClasses))
+	slices.Sort(all)
+	return all
 }

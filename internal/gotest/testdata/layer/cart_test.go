@@ -1,6 +1,8 @@
 package cart
 
 import (
+	"bytes"
+	"encoding/json"
 	"sync"
 	"testing"
 	"time"
@@ -24,7 +26,9 @@ func TestMutex(t *testing.T) {
 
 func TestSpin(t *testing.T) {
 	etcdtest.Run(t, func(*testing.T, *etcdtest.Cluster) {
+		document := bytes.Repeat([]byte(" "), 1000)
 		for began := time.Now(); time.Since(began) == 0; {
+			_ = json.Valid(document)
 		}
 	})
 }

@@ -1,0 +1,180 @@
+package etcdtest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
+
+// only returns the options for a few runs with one kind of fault.
+func only(kind string, runs int) etcdtest.Options {
+	others := slices.DeleteFunc(chaos.KindNames(), func(name string) bool { return name == kind })
+	return etcdtest.Options{With: kind, Without: strings.Join(others, " "), Faults: 1, Runs: runs, Strict: true}
+}
+
+// heartbeat reads a key every second. Its check fails while it has had no response for three.
+func heartbeat(t *testing.T, etcd *etcdtest.Cluster) (check func() error) {
+	client := etcd.Client()
+	var last atomic.Value
+	last.Store(time.Now())
+	go func() {
+		for ; t.Context().Err() == nil; time.Sleep(time.Second) {
+			if _, err := client.Get(t.Context(), "/k"); err == nil {
+				last.Store(time.Now())
+			}
+		}
+	}()
+	return func() error {
+		if time.Since(last.Load().(time.Time)) > 3*time.Second {
+			return errors.New("no heartbeat")
+		}
+		return nil
+	}
+}
+
+func TestWhichFaultsExcuseACheck(t *testing.T) {
+	type assertion = func(*etcdtest.Cluster, time.Duration, func() error) func()
+	always := (*etcdtest.Cluster).Always
+	recovers := func(etcd *etcdtest.Cluster, d time.Duration, check func() error) func() {
+		return etcd.Recovers(d, check)
+	}
+	other := func(etcd *etcdtest.Cluster, d time.Duration, check func() error) func() {
+		return etcd.Instance(2).Recovers(d, check)
+	}
+	rival := func(etcd *etcdtest.Cluster, d time.Duration, check func() error) func() {
+		return etcd.Recovers(d, check, etcd.Instance(2))
+	}
+
+	for name, c := range map[string]struct {
+		fault   string
+		assert  assertion
+		excused bool
+	}{
+		"always-outage":    {"outage", always, false},
+		"recovers-outage":  {"outage", recovers, true},
+		"recovers-cut-off": {"cut-off", recovers, true},
+		"recovers-silence": {"half-open", recovers, false},
+		"other-cut-off":    {"cut-off", other, false},
+		"rival-cut-off":    {"cut-off", rival, false},
+		"rival-outage":     {"outage", rival, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			limit := 5 * time.Second
+			if !c.excused {
+				limit = 5 * time.Minute // longer than any fault, unless that waits for the check
+			}
+			if !c.excused && !isChild() {
+				require.Regexp(t, `assertions_test.go:\d+: etcdtest: the check of \w+ failed for longer than 5m0s: no heartbeat`,
+					runChild(t, t.Name()))
+				return
+			}
+			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				c.assert(etcd, limit, heartbeat(t, etcd))
+				etcd.Settle()
+			}, only(c.fault, 2))
+		})
+	}
+}
+
+// failingFor returns a check that fails for some time from now.
+func failingFor(d time.Duration) func() error {
+	began := time.Now()
+	return func() error {
+		if time.Since(began) < d {
+			return fmt.Errorf("wrong for %v", d)
+		}
+		return nil
+	}
+}
+
+func TestAssertionsKeepTheirLimitsInRun(t *testing.T) {
+	if !isChild() {
+		output := runChild(t, t.Name())
+		require.Regexp(t, `Always failed for longer than 1s: wrong for 1.01s`, output)
+		require.Regexp(t, `Always failed for longer than 0s: wrong for 1ms`, output)
+		require.Regexp(t, `Await did not hold within 5s: wrong for 6s`, output)
+		require.Equal(t, 2, strings.Count(output, "failed for longer"))
+		return
+	}
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Always(time.Second, failingFor(time.Second))
+		etcd.Always(time.Second, failingFor(1010*time.Millisecond))
+		etcd.Always(0, failingFor(time.Millisecond))
+		stop := etcd.Recovers(3*time.Second, failingFor(time.Hour))
+		etcd.Await(2*time.Second, failingFor(2*time.Second))
+		stop()
+		etcd.Await(5*time.Second, failingFor(6*time.Second))
+	}, etcdtest.Options{Members: 1})
+}
+
+func TestCheckThatFailsAtTheEndIsNamed(t *testing.T) {
+	if !inChild(t, "PASS", `in 1, a check was failing when it ended.*Always at assertions_test.go:\d+: wrong for 1h`) {
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		readOnce(t, etcd)
+		etcd.Always(time.Minute, failingFor(time.Hour))
+	}, etcdtest.Options{NoFaults: true})
+}
+
+func TestAwaitOutlastsAnOutageInItsCheck(t *testing.T) {
+	passesChaos(t, etcdtest.Options{Runs: 10}, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		etcd.Await(time.Second, func() error {
+			_, err := client.Get(t.Context(), "/k")
+			return err
+		})
+	})
+}
+
+func TestRequestsCountsOnlyThoseOfTheCode(t *testing.T) {
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Put("/k", "v")
+		must(etcd.DirectClient().Get(t.Context(), "/k"))
+		require.Zero(t, etcd.Requests())
+
+		client := ownClient(etcd.Instance(2))
+		defer client.Close()
+		client.Watch(t.Context(), "/k")
+		must(client.KeepAliveOnce(t.Context(), must(client.Grant(t.Context(), 10)).ID))
+		require.Equal(t, 3, etcd.Requests())
+	}, etcdtest.Options{NoFaults: true})
+}
+
+func TestOnlyALoopWithoutPauseOrChangeIsAFlood(t *testing.T) {
+	read := func(client *clientv3.Client, key int) { _, _ = client.Get(context.Background(), fmt.Sprint("/", key)) }
+	for name, step := range map[string]func(*clientv3.Client, int){
+		"flood":   func(client *clientv3.Client, _ int) { read(client, 0) },
+		"backlog": read,
+		"crowd":   func(client *clientv3.Client, _ int) { go read(client, 0) },
+		"changes": func(client *clientv3.Client, _ int) { must(client.Put(context.Background(), "/k", "")) },
+		"pauses": func(client *clientv3.Client, _ int) {
+			read(client, 0)
+			time.Sleep(5 * time.Millisecond)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if name == "flood" && !inChild(t, "FAIL", `Strict: in 1, a request flooded etcd.*Range /0 at assertions_test.go:\d+`) {
+				return
+			}
+			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				client := etcd.Client()
+				for i := range 300 * len(readKeys(t, etcd, 1)) {
+					step(client, i)
+				}
+				time.Sleep(time.Second)
+			}, only("refused", 2))
+		})
+	}
+}

@@ -1,0 +1,83 @@
+package chaos
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Failure is a group of plans that most likely fail for one cause, since their last faults are of one family.
+type Failure struct {
+	// Plan is the simplest of them that has failed.
+	Plan Plan
+	// LeftOut counts those that will not run.
+	LeftOut int
+	// Entries select them all.
+	Entries []Entry
+}
+
+// family returns what the faults that tend to show one bug have in common. For a fault on a message, that includes its line.
+func (p placement) family() string {
+	family := cmp.Or(p.fault.family, p.fault.name)
+	if p.fault.isIncident() {
+		return family
+	}
+	return family + "@" + p.line()
+}
+
+// cover adds the narrowest entry that selects a fault wherever its family has it.
+func (f *Failure) cover(p placement) {
+	e := Entry{fault: p.fault}
+	if !p.fault.isIncident() {
+		method, files := p.place()
+		e.method = method
+		e.file = files[0]
+	}
+	if !slices.Contains(f.Entries, e) {
+		f.Entries = append(f.Entries, e)
+	}
+}
+
+// Fail notes that a plan with a fault has failed, and returns its group. From then on, only simpler plans of that group run.
+func (q *Queue) Fail(plan Plan) *Failure {
+	f := q.failureOf(plan)
+	if f == nil {
+		f = new(Failure)
+		q.Failures = append(q.Failures, f)
+	}
+	f.Plan = plan
+	f.cover(plan.end())
+	q.candidates = slices.DeleteFunc(q.candidates, func(c *candidate) bool { return q.leaveOutIfFailed(c.plan) })
+	return f
+}
+
+func (q *Queue) failureOf(plan Plan) *Failure {
+	for _, f := range q.Failures {
+		if f.Plan.end().family() == plan.end().family() {
+			return f
+		}
+	}
+	return nil
+}
+
+// leaveOutIfFailed counts a plan for its group and returns true, if a plan of that group with no more faults has failed.
+func (q *Queue) leaveOutIfFailed(plan Plan) bool {
+	f := q.failureOf(plan)
+	if f == nil || len(plan) < len(f.Plan) {
+		return false
+	}
+	f.LeftOut++
+	f.cover(plan.end())
+	return true
+}
+
+// PopSimpler removes a plan that has only the last of a plan's several faults, at the same line. It does not count toward Runs.
+func (q *Queue) PopSimpler(plan Plan) (Plan, bool) {
+	alone := q.tries[lastAlone(plan)]
+	i := slices.IndexFunc(q.candidates, func(c *candidate) bool { return c.groupTries == alone })
+	if i < 0 {
+		return nil, false
+	}
+	simpler := q.candidates[i].plan
+	q.candidates = slices.Delete(q.candidates, i, i+1)
+	return simpler, true
+}

@@ -1,0 +1,111 @@
+package chaos
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/names"
+)
+
+// Entry selects faults by their kind, and optionally by the method and the file of their point: "refused@Range:cache.go". It has no line,
+// which any edit would change.
+type Entry struct {
+	fault        *kind
+	method, file string
+}
+
+func (e Entry) String() string {
+	if e.method == "" {
+		return e.fault.name
+	}
+	return e.fault.name + "@" + lineName(e.method, e.file)
+}
+
+// ParseEntries reads entries that are separated by spaces or commas.
+func ParseEntries(text string) (entries []Entry, err error) {
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+		e, err := parseEntry(word)
+		if err != nil {
+			return nil, fmt.Errorf("%q: %w", word, err)
+		}
+		if !slices.Contains(entries, e) {
+			entries = append(entries, e)
+		}
+	}
+	return entries, nil
+}
+
+var fileRE = regexp.MustCompile(`^[^:/]+\.go$`)
+
+func parseEntry(word string) (Entry, error) {
+	name, place, hasPlace := strings.Cut(word, "@")
+	method, file, hasFile := strings.Cut(place, ":")
+	methods := append(request.AllMethods(), eventMethod, settleMethod)
+	e := Entry{fault: kindNamed(name), method: method, file: reservedRE.ReplaceAllString(file, "-")}
+	switch {
+	case e.fault == nil:
+		return e, names.Unknown("fault", name, KindNames())
+	case hasPlace && !slices.Contains(methods, method):
+		return e, names.Unknown("method", method, methods)
+	case hasFile && !fileRE.MatchString(file):
+		return e, errors.New("want a file without a folder or a line, as in refused@Range:cache.go")
+	}
+	return e, nil
+}
+
+func (e Entry) matches(p placement) bool {
+	if e.fault != p.fault || e.method == "" {
+		return e.fault == p.fault
+	}
+	method, files := p.place()
+	return e.method == method && (e.file == "" || slices.Contains(files, e.file))
+}
+
+var lineNumberRE = regexp.MustCompile(`:\d+-?`)
+
+// place returns the method of its point, and the files of the call site. The first file is the user's, or empty.
+func (p placement) place() (method string, files []string) {
+	method, site, _ := strings.Cut(p.line(), ":")
+	return method, lineNumberRE.Split(site, -1)
+}
+
+// Filter chooses the faults of a test.
+type Filter struct {
+	// With adds optional faults, and Without removes any.
+	With, Without []Entry
+}
+
+func firstMatch(entries []Entry, p placement) (Entry, bool) {
+	for _, e := range entries {
+		if e.matches(p) {
+			return e, true
+		}
+	}
+	return Entry{}, false
+}
+
+// offers reports whether a fault is a default one, or has been asked for.
+func (f Filter) offers(p placement) bool {
+	_, wanted := firstMatch(f.With, p)
+	return wanted || !p.fault.optional
+}
+
+func (f Filter) removes(p placement) bool {
+	_, removed := firstMatch(f.Without, p)
+	return removed
+}
+
+// Unasked returns the names of the optional faults that no entry mentions.
+func (f Filter) Unasked() (unasked []string) {
+	for _, k := range kinds {
+		mentions := func(e Entry) bool { return e.fault == k }
+		if k.optional && !slices.ContainsFunc(slices.Concat(f.With, f.Without), mentions) {
+			unasked = append(unasked, k.name)
+		}
+	}
+	return unasked
+}

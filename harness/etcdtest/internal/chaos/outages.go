@@ -1,0 +1,160 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+)
+
+// block injects faults that keep requests from etcd.
+func (i *incident) block(faults ...harness.Fault) (err error) {
+	// A stream that has just been opened reaches etcd first. Otherwise gRPC would retry it under a mutex, which stops the clock.
+	time.Sleep(time.Microsecond)
+
+	i.length = OutageTime
+	i.run.locked(func() { i.blocking = true })
+	for _, f := range faults {
+		err = errors.Join(err, i.inject(f))
+	}
+	return err
+}
+
+func outage(i *incident) error {
+	var resets []harness.Fault
+	for _, m := range i.cluster.Members() {
+		resets = append(resets, fault.Reset(m))
+	}
+	return i.block(resets...)
+}
+
+func cutOff(i *incident) error { return i.block(fault.BlackholeManager(i.cluster, i.number)) }
+
+// disconnect is cutOff without the open connections, in whose buffers the events would survive a compaction.
+func disconnect(i *incident) error {
+	err := cutOff(i)
+	for _, m := range i.cluster.Members() {
+		cluster.Requests(i.cluster).Disconnect(i.number, m.Name())
+	}
+	return err
+}
+
+func compacting(begin func(*incident) error) func(*incident) error {
+	return func(i *incident) error {
+		i.compacts = true
+		return begin(i)
+	}
+}
+
+// compact writes elsewhere first, so that even a watch that has missed nothing cannot resume.
+func compact(i *incident) error {
+	_, err := cluster.Requests(i.cluster).Compact(context.Background())
+	return err
+}
+
+func endWatches(i *incident) error {
+	for _, w := range cluster.Requests(i.cluster).Watches() {
+		w.End()
+	}
+	return nil
+}
+
+func compactWatches(i *incident) error {
+	for _, w := range cluster.Requests(i.cluster).Watches() {
+		_ = w.Compact(context.Background()) // its client may have closed it meanwhile
+	}
+	return nil
+}
+
+func revokeLeases(i *incident) error {
+	i.run.NoteRevocation(i.cluster)
+	return i.inject(fault.LoseLease(i.cluster))
+}
+
+// deleteKeys takes the locks from their holders, as the loss of their leases would.
+func deleteKeys(i *incident) error {
+	if !hasLeasedKey(i.cluster) {
+		i.run.noteResult(i.event, "there are none")
+		return nil
+	}
+	i.run.locked(func() { i.run.leases.lost = true })
+	return i.inject(fault.DeleteKeys(i.cluster))
+}
+
+func hasLeasedKey(c *harness.Cluster) (found bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	err := c.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
+		all, err := d.Get(ctx, "", clientv3.WithPrefix())
+		found = err == nil && slices.ContainsFunc(all.Kvs, func(kv *mvccpb.KeyValue) bool { return kv.Lease != 0 })
+		return err
+	})
+	return found && err == nil
+}
+
+// refuseWrites stands for an overloaded cluster. Renewals do not go through raft, and pass.
+func refuseWrites(i *incident) error {
+	i.length = troubleTime
+	i.run.locked(func() { i.refusing = true })
+	return nil
+}
+
+// halfOpen excuses the code until gRPC's earliest ping.
+func halfOpen(i *incident) (err error) {
+	const shortestKeepalive = 10 * time.Second
+	i.run.locked(func() { i.run.clock.excuseUntil(client{}, time.Now().Add(shortestKeepalive)) })
+	i.length = OutageTime
+	i.lingers = true
+	i.permanent = true
+	for _, m := range i.cluster.Members() {
+		err = errors.Join(err, i.inject(fault.HalfOpen(m)))
+	}
+	return err
+}
+
+// restart is what clients see of a restart that outlasts their leases: an outage, after which each lease has its full TTL. The members
+// stay up, so that the test's own requests, watches and leases are not disturbed.
+func restart(i *incident) error {
+	r := i.run
+	var ids []int64
+	var ttl time.Duration
+	r.locked(func() {
+		ids = r.leases.of(i.cluster)
+		ttl = min(r.leases.longestTTL, maxTTL)
+	})
+	err := outage(i)
+	i.length = min(ttl+2*time.Second, OutageTime)
+
+	r.background.Go(func() {
+		defer r.disturb(false)()
+		for r.ctx.Err() == nil && (i.isInForce() || r.isRedialing()) {
+			i.renew(ids)
+			r.sleep(time.Second)
+		}
+		r.note(&event{who: i.cluster.Name(), result: "the old leases have their full TTL again", important: true})
+		r.sleep(ttl) // a lease that its client has given up is in the way until then
+	})
+	return err
+}
+
+func (i *incident) isInForce() bool {
+	i.run.mu.Lock()
+	defer i.run.mu.Unlock()
+	return i.run.incident == i
+}
+
+func (i *incident) renew(ids []int64) {
+	for _, id := range ids {
+		_ = i.cluster.Ask(i.run.ctx, func(ctx context.Context, d harness.Direct) error { // the test may have revoked it
+			_, err := d.KeepAliveOnce(ctx, clientv3.LeaseID(id))
+			return err
+		})
+	}
+}

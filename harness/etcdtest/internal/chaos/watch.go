@@ -1,0 +1,166 @@
+package chaos
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+)
+
+// watchStream follows the watches of a stream, and makes points of their events.
+type watchStream struct {
+	*stream
+	notifications []*pb.WatchResponse // that a fault has made, and that are yet to be received
+
+	// The run's mu guards these.
+	watches     map[int64]*message // the requests of the open watches, by etcd's id
+	revision    int64              // of the last response
+	progressDue bool               // a fault has requested progress
+}
+
+func newWatchStream(s *stream) *watchStream {
+	r := s.run
+	w := &watchStream{stream: s, watches: map[int64]*message{}}
+	r.locked(func() { r.watchStreams = append(r.watchStreams, w) })
+	context.AfterFunc(s.ctx, func() {
+		r.locked(func() {
+			r.watchStreams = slices.DeleteFunc(r.watchStreams, func(other *watchStream) bool { return other == w })
+		})
+	})
+	return w
+}
+
+// RecvMsg receives a response. A late event holds up those behind it.
+func (w *watchStream) RecvMsg(into any) error {
+	response, ok := into.(*pb.WatchResponse)
+	if !ok { // the code has its own copy of etcd's types
+		return w.ClientStream.RecvMsg(into)
+	}
+	if len(w.notifications) > 0 {
+		proto.Reset(response)
+		proto.Merge(response, w.notifications[0])
+		w.notifications = w.notifications[1:]
+		return nil
+	}
+
+	if err := w.ClientStream.RecvMsg(response); err != nil {
+		if w.ctx.Err() == nil {
+			w.run.note(&event{who: w.from.String(), what: "watch stream ends", result: reason(err)})
+		}
+		w.end(err)
+		return err
+	}
+	w.track(response)
+	if w.takeProgress(response) {
+		return w.RecvMsg(response)
+	}
+	if len(response.GetEvents()) > 0 {
+		return w.run.pass(w.eventOf(response))
+	}
+	return nil
+}
+
+// track notes that a response creates, serves or ends a watch.
+func (w *watchStream) track(response *pb.WatchResponse) {
+	r := w.run
+	var m *message
+	if response.GetCreated() {
+		m = w.takePending()
+	}
+	r.locked(func() {
+		w.revision = max(w.revision, response.GetHeader().GetRevision())
+		m = cmp.Or(m, w.watches[response.GetWatchId()])
+		if response.GetCanceled() {
+			delete(w.watches, response.GetWatchId())
+		} else if m != nil {
+			w.watches[response.GetWatchId()] = m
+		}
+	})
+	if m == nil {
+		return
+	}
+
+	why := response.GetCancelReason()
+	if response.GetCompactRevision() > 0 {
+		why = fmt.Sprint("compacted at revision ", response.GetCompactRevision())
+	}
+	if response.GetCreated() {
+		r.noteCreation(m.event, cmp.Or(why, fmt.Sprint("created, revision ", response.GetHeader().GetRevision())))
+	} else if why != "" {
+		r.note(&event{who: w.from.String(), what: "watch ends", result: why, site: m.event.site})
+	}
+	if why != "" || len(response.GetEvents()) > 0 { // until then, another watch of the same keys repeats nothing
+		r.noteAnswer(m, response)
+	}
+}
+
+func (w *watchStream) eventOf(response *pb.WatchResponse) *message {
+	first := response.GetEvents()[0]
+	m := newMessage(w.ctx, w.from, isEvent, eventMethod, delivery.Range{Key: string(first.GetKv().GetKey())})
+	m.event.result = fmt.Sprintf("%s, revision %d", first.GetType(), first.GetKv().GetModRevision())
+	if more := len(response.GetEvents()) - 1; more > 0 {
+		m.event.result += fmt.Sprintf(", and %d more", more)
+	}
+	return m
+}
+
+// notifiable returns a cluster's streams on which a watch has asked for progress notifications, and for which etcd would answer a request
+// for progress: it does not while a watch begins in the future. The caller holds r.mu.
+func (r *Run) notifiable(c *harness.Cluster) (streams []*watchStream) {
+	for _, w := range r.watchStreams {
+		wanted := false
+		begun := true
+		for _, m := range w.watches {
+			wanted = wanted || m.wantsProgress
+			begun = begun && m.revision <= w.revision
+		}
+		if w.from.cluster == c && wanted && begun {
+			streams = append(streams, w)
+		}
+	}
+	return streams
+}
+
+// notifyProgress gets from etcd now the notifications that it would send after ten quiet minutes.
+func notifyProgress(i *incident) error {
+	r := i.run
+	var streams []*watchStream
+	r.locked(func() { streams = r.notifiable(i.cluster) })
+	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: new(pb.WatchProgressRequest)}}
+	for _, w := range streams {
+		r.locked(func() { w.progressDue = true })
+		_ = w.send(request) // its client may have closed it meanwhile
+		time.Sleep(time.Microsecond)
+		r.locked(func() { w.progressDue = false }) // etcd ignores the request while a watch catches up
+	}
+	return nil
+}
+
+// takeProgress turns the response to a fault's request into a notification for each watch that wants one. It returns false for any other.
+func (w *watchStream) takeProgress(response *pb.WatchResponse) bool {
+	r := w.run
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !w.progressDue || response.GetCreated() || response.GetWatchId() != clientv3.InvalidWatchID {
+		return false
+	}
+
+	w.progressDue = false
+	for _, id := range slices.Sorted(maps.Keys(w.watches)) {
+		if m := w.watches[id]; m.wantsProgress {
+			w.notifications = append(w.notifications, &pb.WatchResponse{Header: response.GetHeader(), WatchId: id})
+			result := fmt.Sprint("no events, revision ", response.GetHeader().GetRevision())
+			r.record(&event{who: w.from.String(), what: "progress", result: result, site: m.event.site})
+		}
+	}
+	return true
+}

@@ -1,0 +1,43 @@
+package etcdtest
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// testSite returns the line of the test that has called a method of Cluster. As t.Log does, it passes over helpers.
+func (f *fixture) testSite() string {
+	frames := goroutine.Callers()
+	helpers := f.helpers()
+	others := slices.DeleteFunc(slices.Clone(frames), func(frame goroutine.Frame) bool { return helpers[frame.Function] })
+	if site := goroutine.Site(others); site != "" {
+		return site
+	}
+	return goroutine.Site(frames)
+}
+
+// helpers returns the functions that have called t.Helper. Package testing does not export them, so with another Go there may be none.
+func (f *fixture) helpers() map[string]bool {
+	owner := []string{"common"}
+	if f.connections != nil {
+		owner = []string{"common", "parent"} // the t of a bubble keeps them there
+	}
+	mu, muErr := inprocess.Field[sync.RWMutex]("helpers", f.t, append(owner, "mu")...)
+	counters, err := inprocess.Field[map[uintptr]struct{}]("helpers", f.t, append(owner, "helperPCs")...)
+	if muErr != nil || err != nil {
+		return nil
+	}
+
+	mu.RLock()
+	defer mu.RUnlock()
+	functions := map[string]bool{}
+	for counter := range *counters {
+		frame, _ := runtime.CallersFrames([]uintptr{counter}).Next()
+		functions[frame.Function] = true
+	}
+	return functions
+}
