@@ -42,6 +42,7 @@ func newExplain(c Catalogue) *cobra.Command {
 			"a problem\tits cause, its fix, and the settings of each client library; see list --problems\n" +
 			"haproxy\ta configuration that fixes several problems without a change to the program\n" +
 			"a fault\twhat it does, and how to write it; see list --faults\n" +
+			"a fault of Chaos\twhat it does in a Go test, such as lost or hung-leader\n" +
 			"a scenario\twhat happens, what is allowed, and how Go managers do in virtual time; see list\n" +
 			"a check\twhat it requires: " + strings.Join(checkNames(), ", ") + "\n\n" +
 			"Exit status: 0, even if a Go manager fails; 2 on a usage error; 3 if a run could not be completed.",

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/model/chaosfault"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
@@ -27,7 +29,25 @@ func allTopics() []topic {
 		return topic{d.Name, problemKind, d.Summary, func(out io.Writer) { fmt.Fprintf(out, "# %s\n\n%s\n\n", d, d.Explanation()) }}
 	})
 	haproxy := topic{haproxyTopic, problemKind, "leave a bad member without changing the program", explainHAProxy}
-	return slices.Concat(problems, []topic{haproxy}, mapSlice(checkNames(), checkTopic), mapSlice(fault.All(), faultTopic))
+	return slices.Concat(problems, []topic{haproxy}, mapSlice(checkNames(), checkTopic), mapSlice(fault.All(), faultTopic), chaosTopics())
+}
+
+// chaosTopics returns the faults of etcdtest.Chaos. One whose name also stands for a fault of a schedule, as restart does, explains both.
+func chaosTopics() (topics []topic) {
+	for _, group := range chaosfault.Groups {
+		for _, f := range group.Faults {
+			topics = append(topics, topic{f.Name, "fault", "a fault of etcdtest.Chaos", func(out io.Writer) {
+				for _, namesake := range mapSlice(fault.All(), faultTopic) {
+					if topicKey(namesake.name) == topicKey(f.Name) {
+						namesake.print(out)
+					}
+				}
+				fmt.Fprintf(out, "# %s: a fault of etcdtest.Chaos\n\n%s\n\n", f.Name, strings.TrimSpace(f.Effect+" "+group.Condition))
+				fmt.Fprintf(out, "To leave it out, set Options.Without to %q. More: docs/failed-test.md\n\n", f.Name)
+			}})
+		}
+	}
+	return topics
 }
 
 // topicKey returns a name without what users type in several ways: case, spaces, hyphens, and the arguments of a fault.
@@ -36,12 +56,15 @@ func topicKey(name string) string {
 	return strings.NewReplacer(" ", "", "-", "", "_", "").Replace(strings.ToLower(name))
 }
 
+// chaosPointRE matches what follows the first fault in the name of a run of Chaos.
+var chaosPointRE = regexp.MustCompile(`(:client\d+)?@\S*`)
+
 // findTopic returns the topic that args begin with, and how many of them name it: the name of a check needs no quotes.
 func findTopic(args []string) (found topic, words int) {
 	const mostWords = 3
 	all := allTopics()
 	for words = min(mostWords, len(args)); words > 0; words-- {
-		name := strings.Join(args[:words], " ")
+		name := chaosPointRE.ReplaceAllString(strings.Join(args[:words], " "), "")
 		i := slices.IndexFunc(all, func(t topic) bool { return t.name == name })
 		if i < 0 && words == 1 {
 			i = slices.IndexFunc(all, func(t topic) bool { return topicKey(t.name) == topicKey(name) })

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/model/chaosfault"
 )
 
 // explainWith returns what explain prints in a catalogue whose scenarios have the given names, and need no run.
@@ -113,4 +115,28 @@ func TestExplainSuggestsOnlySimilarNames(t *testing.T) {
 		require.Equal(t, exitUsage, c.code, name)
 		require.True(t, strings.HasSuffix(c.stderr, want+"\n"), c.stderr)
 	}
+}
+
+func TestExplainKnowsTheFaultsOfChaos(t *testing.T) {
+	require.Regexp(t, `^# cut-off: .*\n\nThe traffic of one instance`, explainWith(t, nil, "cut-off:client2@Put:shop_test.go:12"))
+	require.Regexp(t, `(?s)^# HalfOpen.*\n# half-open: .*Options.With names it`, explainWith(t, nil, "half-open"))
+}
+
+func TestGeneratedPageOfChaosFaults(t *testing.T) {
+	const file = "../../docs/chaos-faults.md"
+	page := "# The faults of Chaos\n\nThese names appear in the runs of [`Chaos`](chaos.md), and in its options " +
+		"[`With` and `Without`](failed-test.md#accepting-a-weakness).\n`stormwatch explain NAME` prints the same texts. " +
+		"No fault cuts off a follower from its peers; for that, use `Inject`.\n"
+	for _, group := range chaosfault.Groups {
+		page += "\n## " + strings.TrimSpace(group.Title+"\n\n"+group.Condition) + "\n\n| fault | effect |\n| --- | --- |\n"
+		for _, f := range group.Faults {
+			page += "| `" + f.Name + "` | " + f.Effect + " |\n"
+		}
+	}
+	if *update {
+		require.NoError(t, os.WriteFile(file, []byte(page), 0o644))
+	}
+	saved, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.Equal(t, page, string(saved), "run make docs to regenerate it")
 }
