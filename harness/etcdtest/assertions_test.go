@@ -178,3 +178,29 @@ func TestOnlyALoopWithoutPauseOrChangeIsAFlood(t *testing.T) {
 		})
 	}
 }
+
+func TestWatchesThatNoLeaderEndsAreAFlood(t *testing.T) {
+	if !inChild(t, "FAIL", `a request flooded etcd.*Watch /k at assertions_test.go`) {
+		return
+	}
+	options := only("no-quorum", 2)
+	options.Members = 3
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(t.Context()), 10*time.Second)
+		defer cancel()
+		for client := etcd.Client(); ctx.Err() == nil && etcd.Requests() < 500; {
+			drain(client.Watch(ctx, "/k"))
+		}
+	}, options)
+}
+
+func TestSettleWaitsForAFailingCheck(t *testing.T) {
+	if !inChild(t, "FAIL", `Recovers failed for longer than 5m0s`) {
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		_, err := etcd.Client().Get(t.Context(), "/k")
+		etcd.Recovers(5*time.Minute, func() error { return err })
+		etcd.Settle()
+	}, only("refused", 2))
+}

@@ -85,6 +85,9 @@ func (e *exploration) rejectSharedState(t *testing.T, failed faultRun) {
 	if e.options.Isolate {
 		advice = "even with Options.Isolate, runs share files and ports"
 	}
+	if e.promise != nil {
+		e.promise.Broken = false
+	}
 	e.logStories(t)
 	t.Fatalf("etcdtest: the healthy run passed at first, but fails when it is repeated, so %s may not be the cause. "+
 		"The runs share state, or the test fails at random: %s", failed.name(), advice)
@@ -108,13 +111,19 @@ func (e *exploration) logStories(t *testing.T) {
 }
 
 // listGroups names the simplest run of each group, and the entries of Options.Without that would accept it.
-func listGroups(groups []*chaos.Failure) string {
+func (e *exploration) listGroups() string {
+	groups := e.groups()
+	option := "Without"
+	if e.promise != nil {
+		option = "Waive"
+	}
+
 	lines := []string{fmt.Sprintf("etcdtest: %s of runs failed. The runs like them were left out, and may hide other bugs:",
 		format.Plural(len(groups), "group", "groups"))}
 	for i, group := range groups {
 		lines = append(lines,
 			fmt.Sprintf("%d. %s (%d left out)", i+1, group.Plan, group.LeftOut),
-			fmt.Sprintf("   to accept it, Without: %q", strings.Trim(fmt.Sprint(group.Entries), "[]")))
+			fmt.Sprintf("   to accept it, %s: %q", option, strings.Trim(fmt.Sprint(group.Entries), "[]")))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/promise"
 )
 
 // faultSearch is the strategy of Chaos.
@@ -17,9 +18,14 @@ type faultSearch struct {
 	gaps    [len(chaosLimits)]tally
 }
 
-func newFaultSearch(o Options) strategy {
+// newFaultSearch returns the search of a test. p is nil outside package contract.
+func newFaultSearch(o Options, p *promise.Search) strategy {
 	s := &faultSearch{options: o}
 	s.shared.Filter, _ = o.filter() // resolve has checked it
+	if p != nil {
+		s.shared.Filter.Only = p.Tries
+		s.queue.FavorRefusals = true
+	}
 	s.queue.Filter = s.shared.Filter
 	s.queue.Runs = o.Runs - 1 // after the healthy one
 	if !o.NoFaults {
@@ -56,6 +62,8 @@ var chaosLimits = [...]limit{
 	chaos.LateResult:   {"a condition of Eventually or Await blocked past its limit, and then held", "give its requests a short timeout"},
 	chaos.OpenCheck:    {text: "a check was failing when it ended, within its limit so far"},
 	chaos.BlockedCheck: {text: "a check of Always or Recovers blocked, and checked nothing meanwhile"},
+	chaos.NoProgress:   {text: "etcd had no progress to report, since nothing was written after the watch began"},
+	chaos.Unready:      {text: "another flaw kept the promise from being tested"},
 	chaos.Flood: {
 		fmt.Sprintf("a request flooded etcd: it was repeated %d times with no pause and no change", chaos.FloodSize),
 		"pause between the attempts",

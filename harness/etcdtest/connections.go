@@ -2,11 +2,14 @@ package etcdtest
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // connections tracks the gRPC connections of a bubble, so that they can be closed for a library that has no Close.
@@ -14,19 +17,22 @@ type connections struct {
 	all    sync.Map     // the number of requests as an *atomic.Int64, by *grpc.ClientConn
 	open   atomic.Int64 // calls and streams
 	frozen atomic.Bool
+	dead   sync.Map // the keys are the tags of disconnect
 
 	bodyOver  atomic.Bool
-	lateCalls atomic.Int64 // since the body is over
+	lateCalls atomic.Int64 // since the body is over, or on dead connections
 }
 
 // quickCalls is how many calls after the body take no time. The others do, or else a loop without a pause would stop the clock.
 const quickCalls = 1000
 
+var errDisconnected = status.Error(codes.Canceled, "etcdtest: the process has exited")
+
 // begin notes a call or a stream, and returns the counter for its requests.
 func (c *connections) begin(cc *grpc.ClientConn) *atomic.Int64 {
 	counter, _ := c.all.LoadOrStore(cc, new(atomic.Int64))
 	c.open.Add(1)
-	if c.bodyOver.Load() && c.lateCalls.Add(1) > quickCalls {
+	if (c.bodyOver.Load() || c.isDead(cc)) && c.lateCalls.Add(1) > quickCalls {
 		time.Sleep(10 * time.Millisecond)
 	}
 	return counter.(*atomic.Int64)
@@ -58,8 +64,27 @@ func (c *connections) close() {
 	}
 }
 
-func (c *connections) waitIfFrozen(ctx context.Context) {
-	if c.frozen.Load() {
+// disconnect freezes and closes the connections whose target has a tag, now and later, as if their process had exited.
+func (c *connections) disconnect(tag string) {
+	c.dead.Store(tag, nil)
+	for cc := range c.all.Range {
+		if cc := cc.(*grpc.ClientConn); strings.Contains(cc.Target(), tag) {
+			_ = cc.Close() // its owner may have closed it
+		}
+	}
+}
+
+func (c *connections) isDead(cc *grpc.ClientConn) bool {
+	for tag := range c.dead.Range {
+		if strings.Contains(cc.Target(), tag.(string)) {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *connections) waitIfFrozen(ctx context.Context, cc *grpc.ClientConn) {
+	if c.frozen.Load() || c.isDead(cc) {
 		<-ctx.Done()
 	}
 }
@@ -69,7 +94,10 @@ func (c *connections) interceptUnary(
 ) error {
 	c.begin(cc).Add(1)
 	defer c.open.Add(-1)
-	defer c.waitIfFrozen(ctx)
+	defer c.waitIfFrozen(ctx, cc)
+	if c.isDead(cc) {
+		return errDisconnected
+	}
 	return invoke(ctx, method, request, response, cc, options...)
 }
 
@@ -78,17 +106,21 @@ func (c *connections) interceptStream(
 ) (grpc.ClientStream, error) {
 	requests := c.begin(cc)
 	context.AfterFunc(ctx, func() { c.open.Add(-1) })
-	defer c.waitIfFrozen(ctx)
+	defer c.waitIfFrozen(ctx, cc)
+	if c.isDead(cc) {
+		return nil, errDisconnected
+	}
 	s, err := open(ctx, desc, cc, method, options...)
 	if err != nil {
 		return nil, err
 	}
-	return trackedStream{ClientStream: s, ctx: ctx, connections: c, requests: requests}, nil
+	return trackedStream{ClientStream: s, ctx: ctx, conn: cc, connections: c, requests: requests}, nil
 }
 
 type trackedStream struct {
 	grpc.ClientStream
 	ctx         context.Context
+	conn        *grpc.ClientConn
 	connections *connections
 	requests    *atomic.Int64
 }
@@ -99,6 +131,6 @@ func (s trackedStream) SendMsg(m any) error {
 }
 
 func (s trackedStream) RecvMsg(m any) error {
-	defer s.connections.waitIfFrozen(s.ctx)
+	defer s.connections.waitIfFrozen(s.ctx, s.conn)
 	return s.ClientStream.RecvMsg(m)
 }

@@ -136,8 +136,8 @@ func (e *exploration) conclude(t *testing.T) {
 	if e.stop == outOfTime {
 		failures = append(failures, "etcdtest: the search did not end before the test's deadline: raise -timeout, or lower Options.Runs")
 	}
-	if groups := e.groups(); len(groups) > 0 {
-		failures = append(failures, listGroups(groups))
+	if len(e.groups()) > 0 {
+		failures = append(failures, e.listGroups())
 	}
 	if len(failures) > 0 {
 		t.Fatal(strings.Join(failures, "\n"))

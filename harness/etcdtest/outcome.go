@@ -73,15 +73,20 @@ func maySimplify(run plannedRun) bool {
 }
 
 // execute calls the body once, and fails t if the run fails.
-func (e *exploration) execute(t *testing.T, run plannedRun) outcome {
+func (e *exploration) execute(t *testing.T, run plannedRun) (o outcome) {
 	t.Helper()
 	if e.ctx.Err() != nil {
 		return outcome{OutOfTime: true}
 	}
 	if e.children != nil {
-		return e.runInChild(t, run.(faultRun))
+		o = e.runInChild(t, run.(faultRun))
+	} else {
+		o = e.runInBubble(t, run)
 	}
-	return e.runInBubble(t, run)
+	if e.promise != nil {
+		return e.judgePromise(t, run, o)
+	}
+	return o
 }
 
 func (e *exploration) runInBubble(t *testing.T, run plannedRun) outcome {
@@ -89,6 +94,10 @@ func (e *exploration) runInBubble(t *testing.T, run plannedRun) outcome {
 	failedBefore := e.parent.Failed()
 	b := &bubble{ctx: e.ctx, options: e.options, body: e.body, idle: &e.idle, leaks: &e.leaks}
 	run.attach(b)
+	if e.promise != nil {
+		e.promise.Run = b.chaos
+		e.promise.Disconnect = b.connections.disconnect
+	}
 	err := b.run(t)
 	o := outcomeOf(run, b)
 
@@ -101,7 +110,7 @@ func (e *exploration) runInBubble(t *testing.T, run plannedRun) outcome {
 		t.Fail()
 	}
 	if errors.Is(err, errSpin) {
-		o.Unsafe = "its loop still runs"
+		o.Unsafe = "its loop still runs, which Options.Isolate prevents"
 	}
 	if s, ok := errors.AsType[*stall](err); ok && !s.isDeadlock() {
 		o.Stalled = true
@@ -110,7 +119,7 @@ func (e *exploration) runInBubble(t *testing.T, run plannedRun) outcome {
 		t.Error(strings.Join(append([]string{err.Error()}, b.departures()...), "\n"))
 	}
 
-	if t.Failed() || e.options.Isolate { // its process may still fail
+	if t.Failed() || e.options.Isolate || o.Chaos.Problem != "" { // it may still fail
 		o.Story = run.Story()
 	}
 	switch first := run.isFirst(); {
@@ -120,6 +129,7 @@ func (e *exploration) runInBubble(t *testing.T, run plannedRun) outcome {
 		}
 	case b.skipped.Load():
 		o.Skip = "the test called t.Skip"
+	case e.promise != nil:
 	case first && o.Skip != "":
 		t.Errorf("nothing was tested: %s", o.Skip)
 	case first && run.whyEmpty() != "":
@@ -151,6 +161,9 @@ func (e *exploration) describeFailure(run plannedRun, o outcome) string {
 	again := shell.GoTest(e.name + "/" + run.name())
 	if arguments, isPlain := strings.CutPrefix(again, "go test "); isPlain && replay.Built() { // it was built with -c
 		again = "stormwatch test " + arguments
+	}
+	if !e.showsStory(run) {
+		return "for its story: " + again
 	}
 	text := fmt.Sprintf("run %d failed:\n%s\nagain: %s", e.runs, o.Story, again)
 	if o.PlanError != "" {

@@ -70,8 +70,9 @@ func TestRecipeForShutdown(t *testing.T) {
 		time.Sleep(5 * time.Second) // unlike Await, this gives no extra time for an outage
 		require.True(t, stopped.Load(), "it has not stopped")
 
+		etcd.Settle() // when it reconnects, clientv3 may still send a watch that was cancelled
 		requests := etcd.Requests()
-		etcd.Settle()
+		time.Sleep(time.Minute)
 		require.Equal(t, requests, etcd.Requests(), "it still uses etcd")
 		require.Empty(t, etcd.List("/nodes/"))
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/isolate"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/promise"
 )
 
 // maxStalls is how many stalled runs end an exploration. Each keeps its etcd server in memory until the process exits.
@@ -53,9 +54,11 @@ type plannedRun interface {
 func search(t *testing.T, body func(*testing.T, *Cluster), o Options, newStrategy func(Options) strategy) {
 	t.Helper()
 	requireVirtual(t, o)
+	begin := func(ctx context.Context) *exploration {
+		return &exploration{ctx: ctx, parent: t, options: o, body: body, strategy: newStrategy(o), promise: promise.Of(t)}
+	}
 	if isolate.Own != nil {
-		e := exploration{ctx: context.Background(), parent: t, options: o, body: body, strategy: newStrategy(o)}
-		e.serve(isolate.Own)
+		begin(context.Background()).serve(isolate.Own)
 		return
 	}
 	if o.Isolate {
@@ -72,7 +75,10 @@ func search(t *testing.T, body func(*testing.T, *Cluster), o Options, newStrateg
 			defer children.Wait()
 		}
 		exploreSelected(own, func() *exploration {
-			return &exploration{ctx: ctx, parent: t, name: own.Name(), options: o, body: body, strategy: newStrategy(o), children: children}
+			e := begin(ctx)
+			e.name = own.Name()
+			e.children = children
+			return e
 		})
 	})
 }
@@ -121,7 +127,8 @@ type exploration struct {
 	options  Options
 	body     func(*testing.T, *Cluster)
 	strategy strategy
-	children *isolate.Pool // nil without Options.Isolate
+	children *isolate.Pool   // nil without Options.Isolate
+	promise  *promise.Search // nil outside package contract
 	idle     idleLines
 	leaks    leaks
 	runs     int
@@ -137,6 +144,9 @@ func (e *exploration) tryAll(t *testing.T) {
 			break
 		}
 		e.try(t, run)
+	}
+	if e.promise != nil && e.promise.Untested != "" && e.failed == 0 {
+		t.Skip(e.promise.Untested)
 	}
 	e.conclude(t)
 }

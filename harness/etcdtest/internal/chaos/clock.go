@@ -152,22 +152,28 @@ func Poll(deadline func() time.Time, condition func() bool) bool {
 	}
 }
 
-// Eventually reports whether a condition holds before the code has gone without an excuse for the time of limit.
-func (r *Run) Eventually(name string, limit time.Duration, condition func() bool) bool {
+// Await reports whether a condition holds before the code has gone without an excuse for the time of limit.
+func (r *Run) Await(limit time.Duration, excuses Excuses, condition func() bool) bool {
 	start := time.Now()
 	deadline := func() time.Time {
-		end := r.calmSince(start, everyFault).Add(limit)
+		end := r.calmSince(start, excuses).Add(limit)
 		r.locked(func() { r.clock.awaited = later(r.clock.awaited, end) })
 		return end
 	}
-	deadline() // the first check may block
-	holds := Poll(deadline, condition)
-	isLate := time.Since(deadline()) > pollInterval
+	deadline()                                              // the first check may block
+	defer r.locked(func() { r.clock.awaited = time.Now() }) // another that still waits raises it at its next poll
+	return Poll(deadline, condition)
+}
+
+// Eventually is Await for a user's assertion with a name, which the story shows.
+func (r *Run) Eventually(name string, limit time.Duration, condition func() bool) bool {
+	start := time.Now()
+	holds := r.Await(limit, EveryFault, condition)
+	isLate := time.Since(r.calmSince(start, EveryFault).Add(limit)) > pollInterval
 
 	e := &event{who: "test", what: name, result: "holds", site: r.env.TestSite()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.clock.awaited = time.Now() // another that still waits raises it at its next poll
 	if !holds {
 		e.result = "does not hold within " + limit.String()
 	} else if isLate {
@@ -197,8 +203,11 @@ func (r *Run) Settle(c *harness.Cluster) {
 	r.locked(func() { r.clock.settling = true })
 
 	start := time.Now()
-	for !r.trySettle(r.calmSince(start, everyFault)) {
+	for !r.trySettle(r.calmSince(start, EveryFault)) {
 		time.Sleep(time.Second)
+	}
+	if r.Faulted() {
+		r.outlastChecks(func(*Monitor) bool { return false })
 	}
 }
 

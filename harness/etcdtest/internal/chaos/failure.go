@@ -24,6 +24,9 @@ func (p placement) family() string {
 	return family + "@" + p.line()
 }
 
+// Has reports whether a plan with a fault belongs to the group.
+func (f *Failure) Has(plan Plan) bool { return f.Plan.end().family() == plan.end().family() }
+
 // cover adds the narrowest entry that selects a fault wherever its family has it.
 func (f *Failure) cover(p placement) {
 	e := Entry{fault: p.fault}
@@ -52,7 +55,7 @@ func (q *Queue) Fail(plan Plan) *Failure {
 
 func (q *Queue) failureOf(plan Plan) *Failure {
 	for _, f := range q.Failures {
-		if f.Plan.end().family() == plan.end().family() {
+		if f.Has(plan) {
 			return f
 		}
 	}

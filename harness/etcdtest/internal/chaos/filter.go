@@ -49,6 +49,8 @@ func parseEntry(word string) (Entry, error) {
 	switch {
 	case e.fault == nil:
 		return e, names.Unknown("fault", name, KindNames())
+	case method == "Get":
+		return e, errors.New("etcd calls that method Range")
 	case hasPlace && !slices.Contains(methods, method):
 		return e, names.Unknown("method", method, methods)
 	case hasFile && !fileRE.MatchString(file):
@@ -57,11 +59,17 @@ func parseEntry(word string) (Entry, error) {
 	return e, nil
 }
 
+// txnRE matches the names that transactions get from their content.
+var txnRE = regexp.MustCompile(`^(Txn|CompareAnd)`)
+
 func (e Entry) matches(p placement) bool {
 	if e.fault != p.fault || e.method == "" {
 		return e.fault == p.fault
 	}
 	method, files := p.place()
+	if e.method == "Txn" && txnRE.MatchString(method) {
+		method = e.method
+	}
 	return e.method == method && (e.file == "" || slices.Contains(files, e.file))
 }
 
@@ -77,6 +85,8 @@ func (p placement) place() (method string, files []string) {
 type Filter struct {
 	// With adds optional faults, and Without removes any.
 	With, Without []Entry
+	// Only narrows the kinds, without counting what it leaves out. It may be nil.
+	Only func(kind string) bool
 }
 
 func firstMatch(entries []Entry, p placement) (Entry, bool) {
@@ -90,6 +100,9 @@ func firstMatch(entries []Entry, p placement) (Entry, bool) {
 
 // offers reports whether a fault is a default one, or has been asked for.
 func (f Filter) offers(p placement) bool {
+	if f.Only != nil && !f.Only(p.fault.name) {
+		return false
+	}
 	_, wanted := firstMatch(f.With, p)
 	return wanted || !p.fault.optional
 }
@@ -97,6 +110,11 @@ func (f Filter) offers(p placement) bool {
 func (f Filter) removes(p placement) bool {
 	_, removed := firstMatch(f.Without, p)
 	return removed
+}
+
+// Removes reports whether Without leaves out a kind of fault altogether.
+func (f Filter) Removes(name string) bool {
+	return slices.Contains(f.Without, Entry{fault: kindNamed(name)})
 }
 
 // Unasked returns the names of the optional faults that no entry mentions.

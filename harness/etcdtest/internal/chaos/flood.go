@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -20,6 +19,8 @@ const (
 type traffic struct {
 	answers   map[string][]answer // those that no repetition has followed yet, by the identity of their request
 	revisions map[uint64]int64    // the newest of each cluster, by its id
+	flood     string              // the first request that has flooded etcd
+	lastUse   *message            // the last request about keys or leases
 
 	lastRequest time.Time
 	burst       map[string]int // the requests since the last pause, by their method and keys
@@ -51,9 +52,12 @@ func (r *Run) countRepeat(m *message) {
 	}
 	t.answers[m.chain] = answers
 
-	if m.repeats == FloodSize && !r.clock.finished {
-		example := fmt.Sprintf("%s at %s, in the run %s", m.event.what, cmp.Or(m.event.site, "an unknown line"), r.plan)
-		r.gaps[Flood] = cmp.Or(r.gaps[Flood], example)
+	if m.repeats == FloodSize && t.flood == "" && !r.clock.finished {
+		t.flood = m.String()
+		r.gaps[Flood] = fmt.Sprintf("%s, in the run %s", m, r.plan)
+	}
+	if m.key != "" || m.is(writes) {
+		t.lastUse = m
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"strings"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -54,6 +55,11 @@ type message struct {
 }
 
 func (m *message) is(t trait) bool { return m.traits&t != 0 }
+
+// String returns its method, keys and line.
+func (m *message) String() string {
+	return strings.TrimSuffix(m.event.what+" at "+m.event.site, " at ")
+}
 
 // isNewWork reports whether a message writes, or creates a watch.
 func (m *message) isNewWork() bool {

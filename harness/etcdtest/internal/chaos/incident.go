@@ -20,7 +20,8 @@ type incident struct {
 	client
 	run   *Run
 	kind  *kind
-	event *event // its beginning, in the story
+	until <-chan struct{} // replaces its length if it is scripted
+	event *event          // its beginning, in the story
 
 	// The kind's begin sets these.
 	heals     []func() error
@@ -105,12 +106,16 @@ func (i *incident) start() {
 // last waits for the end of the incident, and heals it.
 func (i *incident) last() {
 	r := i.run
-	r.sleep(i.length)
+	if i.until != nil && i.length > 0 {
+		<-i.until
+	} else {
+		r.sleep(i.length)
+	}
 	if i.lingers {
 		r.outlastEventually()
 	}
 	if i.length > 0 {
-		i.outlastChecks()
+		r.outlastChecks(i.excuses)
 	}
 	if i.compacts && r.ctx.Err() == nil {
 		r.note(&event{who: i.cluster.Name(), fault: "etcd compacts"})

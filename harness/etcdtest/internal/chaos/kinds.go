@@ -17,7 +17,7 @@ const (
 	writesKeys
 	renewsAgain // it renews a lease that has been renewed before
 	leased      // the cluster has a lease of a client
-	notifiable  // a watch can get the progress notification that it has asked for
+	notifiable  // a watch has asked for progress notifications
 	watched     // the cluster serves a watch
 	replicated  // the cluster has several members
 
@@ -37,6 +37,7 @@ type kind struct {
 
 	sequel       string // an incident that is worth trying at the next message of the same line
 	optional     bool   // a test must ask for it
+	refuses      bool   // requests fail without an effect
 	hitsRecovery bool   // it can follow any other fault
 	obstructs    bool   // it lasts long enough to keep code from renewing a lease
 	perClient    bool   // it hits one client
@@ -57,7 +58,7 @@ const (
 
 // kinds lists the faults in the order in which they are first tried.
 var kinds = []*kind{
-	{name: "refused", story: "refused", family: errorFamily, at: isRequest &^ isWatch, deliver: refuse, hitsRecovery: true},
+	{name: "refused", story: "refused", family: errorFamily, at: isRequest &^ isWatch, deliver: refuse, refuses: true, hitsRecovery: true},
 	{name: "lost", story: "response lost", family: errorFamily, at: isUnary, needs: writes, deliver: loseResponse, hitsRecovery: true},
 	{name: "late-request", story: "arrives late", family: delayFamily, at: isRequest, deliver: deliverLate, hitsRecovery: true},
 	{name: "late-response", story: "answered late", family: delayFamily, at: isUnary, deliver: respondLate, hitsRecovery: true},
@@ -120,7 +121,7 @@ var kinds = []*kind{
 		at: isRenewal, needs: renewsAgain, deliver: renewLate, sequel: "cut-off",
 	},
 	{
-		name: "restart", story: "etcd is down, and no lease runs out",
+		name: "restart", story: "etcd is down, and keeps the renewed leases",
 		at: isRenewal, needs: renewsAgain, begin: restart, obstructs: true,
 	},
 	{name: "progress", story: "etcd reports progress", at: isAction, needs: notifiable, begin: notifyProgress},
@@ -131,7 +132,7 @@ var kinds = []*kind{
 	},
 	{
 		name: "refusing", story: "etcd refuses writes",
-		at: isUnary, needs: writes, begin: refuseWrites, hitsRecovery: true, obstructs: true, optional: true,
+		at: isUnary, needs: writes, begin: refuseWrites, refuses: true, hitsRecovery: true, obstructs: true, optional: true,
 	},
 	{name: "half-open", story: "the open connections go silent for good", at: anywhere, begin: halfOpen, obstructs: true, optional: true},
 	{

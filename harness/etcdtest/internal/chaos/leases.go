@@ -46,10 +46,10 @@ func (p period) overlaps(other *period) bool {
 	return other.to.IsZero() || !other.to.Before(p.from)
 }
 
-// of returns the ids of the leases in a cluster, sorted.
-func (l *leases) of(c *harness.Cluster) (ids []int64) {
-	for id := range l.live {
-		if id.cluster == c {
+// renewedIn returns the ids of a cluster's leases that have been renewed, sorted.
+func (l *leases) renewedIn(c *harness.Cluster) (ids []int64) {
+	for id, lease := range l.live {
+		if id.cluster == c && lease.renewed {
 			ids = append(ids, id.id)
 		}
 	}

@@ -40,7 +40,8 @@ type Monitor struct {
 // Excuses reports whether a fault that the code can only wait out excuses it. The victim is zero unless the fault cuts off one client.
 type Excuses func(victim client) bool
 
-func everyFault(client) bool { return true }
+// EveryFault excuses the code for outages, delays and all cut-offs.
+func EveryFault(client) bool { return true }
 
 // Outages excuses the code for outages and delays, but for no cut-off.
 func Outages(victim client) bool { return victim == client{} }
@@ -102,7 +103,7 @@ func (m *Monitor) poll() {
 func (m *Monitor) check() error {
 	began := time.Now()
 	err := m.Check()
-	if time.Since(began) > slowCheck && time.Since(m.Run.calmSince(began, everyFault)) > slowCheck {
+	if time.Since(began) > slowCheck && time.Since(m.Run.calmSince(began, EveryFault)) > slowCheck {
 		m.Run.noteGap(BlockedCheck, m.Site)
 	}
 
@@ -160,16 +161,15 @@ func (r *Run) noteFailing(m *Monitor, since time.Time) {
 	}
 }
 
-// outlastChecks blocks until each check that is failing now, and that the incident does not excuse, has held or has reached its limit.
-// Otherwise, the end of the incident would rescue code that never copes with it.
-func (i *incident) outlastChecks() {
-	r := i.run
+// outlastChecks blocks until each check that is failing now without an excuse has held, has reached its limit, or has been stopped.
+// Otherwise, the end of an incident or of the test would rescue code that never copes.
+func (r *Run) outlastChecks(isExcused func(*Monitor) bool) {
 	var failing map[*Monitor]time.Time
 	r.locked(func() { failing = maps.Clone(r.failing) })
-	maps.DeleteFunc(failing, func(m *Monitor, since time.Time) bool { return since.IsZero() || i.excuses(m) })
+	maps.DeleteFunc(failing, func(m *Monitor, since time.Time) bool { return since.IsZero() || isExcused(m) })
 
-	for len(failing) > 0 && r.ctx.Err() == nil {
-		r.sleep(pollInterval)
+	for len(failing) > 0 {
+		time.Sleep(pollInterval)
 		r.locked(func() {
 			maps.DeleteFunc(failing, func(m *Monitor, since time.Time) bool { return !r.failing[m].Equal(since) })
 		})

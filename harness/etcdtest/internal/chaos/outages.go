@@ -120,13 +120,13 @@ func halfOpen(i *incident) (err error) {
 }
 
 // restart is what clients see of a restart that outlasts their leases: an outage, after which each lease has its full TTL. The members
-// stay up, so that the test's own requests, watches and leases are not disturbed.
+// stay up, so that the test's own requests, watches and leases are not disturbed. Nor is a lease that serves as a timer.
 func restart(i *incident) error {
 	r := i.run
 	var ids []int64
 	var ttl time.Duration
 	r.locked(func() {
-		ids = r.leases.of(i.cluster)
+		ids = r.leases.renewedIn(i.cluster)
 		ttl = min(r.leases.longestTTL, maxTTL)
 	})
 	err := outage(i)

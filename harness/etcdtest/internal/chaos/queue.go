@@ -18,6 +18,8 @@ type Queue struct {
 	// Faults bounds each plan, and Runs is how many plans will run at most.
 	Faults, Runs int
 	Filter       Filter
+	// FavorRefusals tries them twice as often, for a small search whose healthy run has each line in a start and in a recovery.
+	FavorRefusals bool
 
 	// Added and Removed count the plans that each entry of the filter has selected.
 	Added, Removed map[Entry]int
@@ -226,6 +228,9 @@ func (q *Queue) round(c *candidate) int {
 	if len(c.plan) == 1 {
 		if q.popped%recoveryShare == 0 && *c.kindTries > 0 {
 			return *c.groupTries + recoveryRound + q.popped // after every plan with several faults
+		}
+		if q.FavorRefusals && c.plan.last().refuses {
+			return *c.groupTries/2 - 1
 		}
 		return *c.groupTries
 	}

@@ -12,6 +12,8 @@ type Result struct {
 	Gaps   map[Gap]string
 	Totals map[string]int // messages, by their source
 	Offers []offer
+	// Problem is how a promise of package contract is broken.
+	Problem string
 }
 
 // offer is a point after the last fault of a plan, with the faults that could have hit it.
@@ -46,8 +48,12 @@ const (
 	OpenCheck
 	// BlockedCheck means that the check of a Monitor blocked without an excuse.
 	BlockedCheck
+	// NoProgress means that etcd has ignored a request for progress, as it does while a watch catches up or begins in the future.
+	NoProgress
 	// Flood means that a request was repeated FloodSize times.
 	Flood
+	// Unready means that a component did not get to where its promise is tested.
+	Unready
 )
 
 // noteGap keeps the first example of a gap. r may be nil.
@@ -61,7 +67,7 @@ func (r *Run) noteGap(gap Gap, example string) {
 func (r *Run) Result() Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	result := Result{Gaps: maps.Clone(r.gaps), Totals: map[string]int{}, Offers: slices.Clone(r.offers)}
+	result := Result{Gaps: maps.Clone(r.gaps), Totals: map[string]int{}, Offers: slices.Clone(r.offers), Problem: r.problem}
 	if r.hits < len(r.plan) {
 		result.Gaps[MissedPoint] = r.plan.String()
 	}

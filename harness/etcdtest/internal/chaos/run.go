@@ -67,6 +67,7 @@ type Run struct {
 	events   []*event
 	journal  *json.Encoder // nil unless the run keeps one
 	gaps     map[Gap]string
+	problem  string
 
 	traffic      traffic
 	failing      map[*Monitor]time.Time
@@ -112,7 +113,7 @@ func (r *Run) Begin(env Env) {
 
 // Finish ends the story and the faults. It blocks until the clients are connected again, which the test's cleanup may need.
 func (r *Run) Finish() {
-	isExcused := r.calmSince(time.Now(), everyFault).After(time.Now())
+	isExcused := r.calmSince(time.Now(), EveryFault).After(time.Now())
 	r.locked(func() {
 		r.expireLeases()
 		end := &event{who: "test", what: "ends"}

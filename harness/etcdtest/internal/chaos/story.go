@@ -32,12 +32,14 @@ func (c client) String() string {
 
 func (r *Run) note(e *event) { r.locked(func() { r.record(e) }) }
 
+func (r *Run) storyHasEnded() bool { return r.clock.finished || r.problem != "" }
+
 // record adds an event to the story. The caller holds r.mu.
 func (r *Run) record(e *event) { r.recordAt(time.Now(), e) }
 
 func (r *Run) recordAt(at time.Time, e *event) {
 	e.at = at.Sub(r.began)
-	if !r.clock.finished {
+	if !r.storyHasEnded() {
 		e.index = len(r.events)
 		r.events = append(r.events, e)
 		r.writeJournal(e)
@@ -48,7 +50,7 @@ func (r *Run) recordAt(at time.Time, e *event) {
 func (r *Run) update(e *event, change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.clock.finished {
+	if !r.storyHasEnded() {
 		change()
 		r.writeJournal(e)
 	}

@@ -42,7 +42,9 @@ type stream struct {
 	refusal  atomic.Pointer[error] // with which a fault has ended the stream
 	sendLock chan struct{}         // a fault may send too
 
-	pending []*message // the requests without a response, which etcd answers in order; the run's mu guards it
+	// The run's mu guards these.
+	pending []*message // the requests without a response, which etcd answers in order
+	ended   error      // why, unless the client has ended it
 }
 
 // SendMsg sends a request. As in gRPC, the error of a server that refuses it ends the stream, and comes from RecvMsg.
@@ -54,6 +56,7 @@ func (s *stream) SendMsg(body any) (err error) {
 	m.send = func() error {
 		s.run.locked(func() { s.pending = append(s.pending, m) })
 		err = s.send(body)
+		s.failPending()
 		return nil
 	}
 
@@ -137,10 +140,22 @@ func (s *stream) RecvMsg(response any) error {
 	return nil
 }
 
-// end gives the stream's error to the requests without a response, unless the client has ended it.
 func (s *stream) end(err error) {
-	defer s.cancel()
-	for m := s.takePending(); m != nil && s.ctx.Err() == nil; m = s.takePending() {
+	if s.ctx.Err() == nil {
+		s.run.locked(func() { s.ended = err })
+		s.failPending()
+	}
+	s.cancel()
+}
+
+// failPending answers the pending requests if the stream has ended. A member without a leader ends it before its first request.
+func (s *stream) failPending() {
+	var err error
+	s.run.locked(func() { err = s.ended })
+	if err == nil {
+		return
+	}
+	for m := s.takePending(); m != nil; m = s.takePending() {
 		s.run.noteResult(m.event, reason(err))
 		s.run.noteAnswer(m, nil)
 	}

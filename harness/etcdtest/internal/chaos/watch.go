@@ -23,7 +23,6 @@ type watchStream struct {
 
 	// The run's mu guards these.
 	watches     map[int64]*message // the requests of the open watches, by etcd's id
-	revision    int64              // of the last response
 	progressDue bool               // a fault has requested progress
 }
 
@@ -77,7 +76,6 @@ func (w *watchStream) track(response *pb.WatchResponse) {
 		m = w.takePending()
 	}
 	r.locked(func() {
-		w.revision = max(w.revision, response.GetHeader().GetRevision())
 		m = cmp.Or(m, w.watches[response.GetWatchId()])
 		if response.GetCanceled() {
 			delete(w.watches, response.GetWatchId())
@@ -113,17 +111,11 @@ func (w *watchStream) eventOf(response *pb.WatchResponse) *message {
 	return m
 }
 
-// notifiable returns a cluster's streams on which a watch has asked for progress notifications, and for which etcd would answer a request
-// for progress: it does not while a watch begins in the future. The caller holds r.mu.
+// notifiable returns a cluster's streams on which a watch has asked for progress notifications. The caller holds r.mu.
 func (r *Run) notifiable(c *harness.Cluster) (streams []*watchStream) {
+	wantsProgress := func(m *message) bool { return m.wantsProgress }
 	for _, w := range r.watchStreams {
-		wanted := false
-		begun := true
-		for _, m := range w.watches {
-			wanted = wanted || m.wantsProgress
-			begun = begun && m.revision <= w.revision
-		}
-		if w.from.cluster == c && wanted && begun {
+		if w.from.cluster == c && slices.ContainsFunc(slices.Collect(maps.Values(w.watches)), wantsProgress) {
 			streams = append(streams, w)
 		}
 	}
@@ -140,7 +132,12 @@ func notifyProgress(i *incident) error {
 		r.locked(func() { w.progressDue = true })
 		_ = w.send(request) // its client may have closed it meanwhile
 		time.Sleep(time.Microsecond)
-		r.locked(func() { w.progressDue = false }) // etcd ignores the request while a watch catches up
+		r.locked(func() {
+			if w.progressDue {
+				r.gaps[NoProgress] = r.plan.String()
+			}
+			w.progressDue = false
+		})
 	}
 	return nil
 }

@@ -15,25 +15,17 @@ const maxDumps = 8
 // watchSite returns the line that has asked for a watch. clientv3 sends the request from a goroutine of its own, so only a dump shows that
 // line. A watch that resumes has no caller. It gets the last line that has watched its keys, as does any watch once dumps are dear.
 func (r *Run) watchSite(m *message) string {
-	keys := strings.Map(dropDigit, m.key)
-	known, isKnown := r.shared.watchSites.Load(keys)
+	known, isKnown := r.shared.watchSites.Load(m.key)
 	dumps := int(r.dumps.Add(1))
 	isCheap := dumps <= maxDumps && !goroutine.Crowded()
 	if isCheap || !isKnown && dumps <= maxDumps*maxDumps {
 		if site := findWatchSite(); site != "" {
-			r.shared.watchSites.Store(keys, site)
+			r.shared.watchSites.Store(m.key, site)
 			return site
 		}
 	}
 	site, _ := known.(string)
 	return site
-}
-
-func dropDigit(r rune) rune {
-	if '0' <= r && r <= '9' {
-		return -1
-	}
-	return r
 }
 
 // findWatchSite is called by clientv3's sender. It returns the lines of the calls of Watch that may have made the current request.

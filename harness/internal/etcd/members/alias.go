@@ -16,7 +16,10 @@ func Alias(url string, client int) string {
 	return strings.Replace(url, "://", fmt.Sprintf("://client%d-", client), 1)
 }
 
-var aliasRE = regexp.MustCompile(`^client(\d)-(.*)`)
+// ProcessTag returns a prefix for a member's host name that makes it an alias for a client, and differs for each of its processes.
+func ProcessTag(client, process int) string { return fmt.Sprintf("client%dp%d-", client, process) }
+
+var aliasRE = regexp.MustCompile(`^client(\d)(?:p\d+)?-(.*)`)
 
 // SplitAlias takes the host and port of an [Alias], and returns the member's and the client's number. That is zero for any other address.
 func SplitAlias(alias string) (address string, client int) {

@@ -33,16 +33,17 @@ var Groups = []Group{
 			"is written and deleted."},
 		{"watch-ends", `All watches lose their stream. One that requires a leader gets "no leader", and any other loses its connection.`},
 		{"watch-compacted", "All watches fall behind a compaction, so etcd cancels them."},
-		{"progress", "Each watch with WithProgressNotify gets a response without events, as it would after ten quiet minutes."},
+		{"progress", "Each watch with WithProgressNotify gets a response without events, as it would after ten quiet minutes. " +
+			"For a watch from the next revision, some key must have been written since."},
 	}},
 	{Title: "Outages and cut-offs", Faults: []Fault{
 		{"outage", "No instance can connect for 70 s. etcd keeps running, so leases expire."},
 		{"outage-compacted", "No instance can connect for 70 s, and etcd compacts before they are back."},
 		{"cut-off", "The traffic of one instance is held up for 70 s, without an error. The others can work, and its leases expire."},
 		{"cut-off-compacted", "One instance loses its connections and is cut off for 70 s. etcd compacts before it is back."},
-		{"restart", "No instance can connect for a little longer than the longest TTL, up to 70 s. Then each lease has its full TTL " +
-			"again, as after a restart of etcd. That TTL counts as part of the outage. The members stay up for the test's own " +
-			"requests."},
+		{"restart", "No instance can connect until its renewed leases would have run out, for at most 70 s. Then those leases have " +
+			"their full TTL again, as after a restart of etcd. That TTL counts as part of the outage. The test's own requests and other " +
+			"leases are not affected."},
 	}},
 	{Title: "Faults of a cluster", Condition: "Such a fault needs Options.Members of 3 or 5.", Faults: []Fault{
 		{"leader-moves", "Another member becomes the leader."},

@@ -1,0 +1,200 @@
+package contract
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// TestCache tests a component that follows some keys, such as a service discovery or a configuration.
+//
+// The test writes addresses under short names, and entry says how the component expects each to be stored. For a cache of one key, it
+// ignores the name. values returns what the cache has now, in any order and any form: only the addresses in those texts count. If the
+// component publishes changes instead, collect them in a [View].
+func TestCache(
+	t *testing.T,
+	entry func(name, addr string) (key, value string),
+	start func(p Process) (values func() []string, stop func() error, err error),
+	options ...Options,
+) {
+	t.Helper()
+	if key, _ := entry("a", "10.0.9.9:1"); key == "" {
+		t.Fatal("contract: entry returns an empty key: want one that the cache follows, such as \"/services/\" + name")
+	}
+	testRules(t, cacheRules(entry), func(_ *run, p Process) (c component, err error) {
+		c.values, c.stop, err = start(p)
+		if err == nil && c.values == nil {
+			err = errors.New("the adapter has returned nil for values")
+		}
+		return c, err
+	}, options)
+}
+
+const deletes = "deletes"
+
+func cacheRules(entry entryFunc) []rule {
+	k := kind(func(r *run) workload { return newCache(r, entry) })
+	on := func(test func(*cache)) func(*run) { return func(r *run) { test(newCache(r, entry)) } }
+	needs := []string{deletes}
+	return slices.Concat(
+		[]rule{{name: "follows", sentence: "it loads its keys, and follows new and changed ones", test: on((*cache).testFollows)}},
+		k.conduct(),
+		[]rule{
+			{name: deletes, sentence: "it forgets deleted keys, and no others", test: on((*cache).testDeletes)},
+			{name: "bursts", sentence: "it copes with many keys, and many changes at once", needs: needs, test: on((*cache).testBursts)},
+			{name: "start", sentence: "it misses no change while it starts", runs: otherRuns, test: on((*cache).testStart)},
+			{
+				name: "compaction", sentence: "it catches up after etcd has compacted what it missed",
+				fault: "cut-off-compacted", needs: needs, test: on((*cache).testCompaction),
+			},
+			{name: "long-outage", sentence: "it follows again after an outage of ten minutes", fault: "outage", test: k.testLongOutage},
+			{
+				name: "recovers", sentence: "it catches up in time after any fault",
+				runs: recoveryRuns, needs: needs, test: on((*cache).testRecovers),
+			},
+			{name: "steady", sentence: "it never drops a key that has not changed", runs: otherRuns, test: on((*cache).testSteady)},
+		},
+		k.silentFaults("stale-watch", "long-outage"),
+	)
+}
+
+// begin ends with an event, so that a flaw in the start is not taken for a later one.
+func (c *cache) begin() check {
+	c.put("a", "b")
+	c.own = c.start(1)
+	time.Sleep(time.Second)
+	c.put("b")
+	return c.isCurrent
+}
+
+func (c *cache) disturb() {
+	c.try("watch-compacted", 0)()
+	c.put("b")
+}
+
+// probe makes two changes, since the first may only be read in a recovery that never watches again.
+func (c *cache) probe() {
+	for range 2 {
+		c.put("b")
+		c.expect(c.isCurrent)
+	}
+}
+
+func (*cache) expectGone() {}
+
+func (c *cache) testFollows() {
+	c.put("a", "b")
+	c.own = c.start(1)
+	c.expect(c.isCurrent)
+	for _, name := range []string{"c", "a"} {
+		time.Sleep(c.TTL)
+		c.put(name)
+		c.expect(c.isCurrent)
+	}
+}
+
+func (c *cache) testDeletes() {
+	c.steady(c)
+	c.put("ab")
+	c.store("moved", c.addrOf("a")) // an address may be under two keys for a while
+	for _, name := range []string{"a", "b", "ab", "moved"} {
+		c.remove(name)
+		time.Sleep(time.Second)
+		c.expect(c.isCurrent)
+	}
+	c.probe()
+}
+
+func (c *cache) testBursts() {
+	const loaded, burst = 1100, 200
+	direct := c.etcd.DirectClient()
+	commit := func(what string, ops ...clientv3.Op) {
+		c.chaos.Note(0, what, "")
+		if _, err := direct.Txn(c.t.Context()).Then(ops...).Commit(); err != nil {
+			c.skip("the test's own write has failed: " + err.Error())
+		}
+	}
+	put := func(name string) clientv3.Op { return clientv3.OpPut(c.record(name, c.newAddr())) }
+
+	for i := range loaded + burst {
+		if i == loaded {
+			c.expect(c.begin())
+		}
+		commit("Put of a new key", put(fmt.Sprint("n", i)))
+	}
+	c.expect(c.isCurrent)
+
+	if c.hasSeveralKeys() {
+		ops := []clientv3.Op{put("c")}
+		for _, key := range c.forget("a") {
+			ops = append(ops, clientv3.OpDelete(key))
+		}
+		commit("Txn with several changes", append(ops, put("b"))...)
+		c.expect(c.isCurrent)
+	}
+}
+
+func (c *cache) testStart() {
+	c.put("a")
+	c.own = c.start(1)
+	c.put("b", "a")
+	time.Sleep(100 * time.Millisecond)
+	c.put("c")
+	c.expect(c.isCurrent)
+	c.probe()
+}
+
+// change deletes a key, changes one and adds one.
+func (c *cache) change(deleted, added string) {
+	c.remove(deleted)
+	c.put("b", added)
+}
+
+func (c *cache) testCompaction() {
+	c.steady(c)
+	for _, names := range [][2]string{{"a", "c"}, {"c", "d"}} {
+		end := c.inject("cut-off-compacted", 1)
+		c.change(names[0], names[1])
+		time.Sleep(time.Second)
+		end()
+		c.expect(c.isCurrent)
+		time.Sleep(c.TTL)
+		c.probe()
+	}
+}
+
+func (c *cache) testRecovers() {
+	c.assume(c.begin())
+	c.change("a", "c")
+	c.expect(c.isCurrent)
+	c.remove("b", "c")
+	c.expect(c.isCurrent)
+	c.disturbUnlessFaulted(c)
+	time.Sleep(c.TTL)
+	c.expect(c.ifFaulted(c.isCurrent))
+	c.etcd.Settle()
+	if c.etcd.Faulted() {
+		c.probe()
+	}
+}
+
+func (c *cache) testSteady() {
+	if !c.hasSeveralKeys() {
+		c.skip("it has only one key")
+	}
+	c.assume(c.begin())
+	addr := c.addrOf("a")
+	loaded := c.own.current.Load()
+	c.monitor(0, nil, func() error {
+		if c.own.current.Load() == loaded && !addrsOf(loaded)[addr] { // a new process begins empty
+			return fmt.Errorf("it lacks %s for a while", addr)
+		}
+		return nil
+	})
+	c.disturb()
+	c.etcd.Settle()
+}

@@ -1,0 +1,269 @@
+package contract
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// These are the promises that others refer to.
+const (
+	stops           = "stops"
+	stopsInRecovery = "stops-in-recovery"
+	lostLease       = "lost-lease"
+	hungLeader      = "hung-leader"
+)
+
+const (
+	// recoveryRuns is the size of the search for a lasting failure, and otherRuns that of most others.
+	recoveryRuns = 200
+	floodRuns    = 40 // with three members, so that the quorum can be lost
+	otherRuns    = 50
+
+	longOutage = 10 * time.Minute
+)
+
+// workload is what the promises that all kinds share need to know about a kind.
+type workload interface {
+	// begin starts the instances, and returns a check that they work.
+	begin() check
+	// disturb makes them recover, and returns at once.
+	disturb()
+	// probe breaks the promise unless they still work.
+	probe()
+	// expectGone breaks it unless etcd is rid of them, after they have been stopped.
+	expectGone()
+}
+
+// kind makes the workload for a run.
+type kind func(*run) workload
+
+// steady starts the instances, and waits until they are past their first renewals.
+func (r *run) steady(w workload) {
+	works := w.begin()
+	r.assume(works)
+	time.Sleep(r.TTL + 2*time.Second)
+	r.assume(works)
+}
+
+// disturbUnlessFaulted makes the instances recover, so that one fault can hit the requests of their recovery.
+func (r *run) disturbUnlessFaulted(w workload) {
+	if !r.etcd.Faulted() {
+		w.disturb()
+	}
+}
+
+// ifFaulted returns a check that holds until the search has placed a fault. A flaw that needs none has a scripted promise, and would
+// otherwise end the search at its first run.
+func (r *run) ifFaulted(c check) check {
+	return func() error {
+		if !r.etcd.Faulted() {
+			return nil
+		}
+		return c()
+	}
+}
+
+// conduct returns the promises about what a component costs, and how it ends.
+func (k kind) conduct() []rule {
+	return []rule{
+		{name: stops, sentence: "it stops when told to, and leaves no watch or renewed lease", runs: otherRuns, test: k.testStop},
+		{
+			name: stopsInRecovery, sentence: "it also stops while it recovers from a fault",
+			runs: otherRuns, needs: []string{stops}, test: k.testStopInRecovery,
+		},
+		{name: "no-leaks", sentence: "it leaves no goroutine behind", needs: []string{stops}, test: k.testLeaks},
+		{
+			name: "no-flood", sentence: "it pauses between its attempts", fix: "no-backoff", test: k.testFlood,
+			runs: floodRuns, members: 3, only: "refusing no-quorum outage-compacted expired compacted",
+		},
+	}
+}
+
+func (k kind) testStop(r *run) {
+	w := k(r)
+	_ = r.wait(r.Within, chaos.EveryFault, w.begin()) // it must stop even if it does not work
+	time.Sleep(time.Second)
+	r.stopAll()
+	r.expectStopped(w)
+}
+
+// testStopInRecovery stops the instances in the middle of the run's fault. If none comes, it stops them during an outage.
+func (k kind) testStopInRecovery(r *run) {
+	w := k(r)
+	awaitFault := func() bool {
+		deadline := time.Now().Add(r.TTL)
+		return chaos.Poll(func() time.Time { return deadline }, r.etcd.Faulted)
+	}
+
+	w.begin()
+	if !awaitFault() {
+		w.disturb()
+	}
+	endOutage := func() {}
+	if !awaitFault() {
+		endOutage = r.try("outage", 0)
+		time.Sleep(2 * r.TTL)
+	}
+
+	r.stopAll()
+	time.Sleep(time.Second)
+	endOutage()
+	r.expectStopped(w)
+}
+
+// stopAll tells the instances to stop, the last one first, which is the least likely to lead.
+func (r *run) stopAll() {
+	for _, i := range slices.Backward(r.allInstances()) {
+		if !i.ended.Load() {
+			i.end(byStop)
+		}
+	}
+}
+
+func (r *run) haveEnded() error {
+	for _, i := range r.allInstances() {
+		if err := i.hasEnded(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) expectStopped(w workload) {
+	r.expect(r.haveEnded)
+	r.etcd.Settle()
+	window := max(r.TTL, 30*time.Second) // Settle has lasted three times as long
+	if r.chaos.Activity(time.Now().Add(-window)) != nil {
+		time.Sleep(r.Within + window)
+		r.require(r.chaos.Activity(time.Now().Add(-window)))
+	}
+	w.expectGone()
+}
+
+// testLeaks looks for goroutines that pile up, since a library may start some once and for all.
+func (k kind) testLeaks(r *run) {
+	const rounds = 3
+	w := k(r)
+	after := func(rounds int, disturb func()) (goroutines map[string]int, exits int) {
+		for range rounds {
+			r.assume(w.begin())
+			disturb()
+			time.Sleep(r.TTL)
+			r.stopAll()
+			r.assume(r.haveEnded)
+		}
+		time.Sleep(r.Within)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return countGoroutines(), r.exits
+	}
+
+	for pass, disturb := range []func(){func() {}, w.disturb} {
+		before, exitsBefore := after(1, disturb)
+		now, exits := after(rounds, disturb)
+		if exits > exitsBefore && pass == 0 {
+			r.skip("its process exits even without a fault")
+		}
+		for _, place := range slices.Sorted(maps.Keys(now)) {
+			if left := now[place] - before[place]; left >= rounds && exits == exitsBefore { // an exit frees everything
+				r.require(fmt.Errorf("%d rounds of start and stop leave %d goroutines %s", rounds, left, place))
+			}
+		}
+	}
+}
+
+// countGoroutines counts those of the bubble by their place. Places in the code under test sort first.
+func countGoroutines() map[string]int {
+	counts := map[string]int{}
+	for _, g := range goroutine.InBubble(goroutine.Current().Bubble) {
+		if site := goroutine.Site(g.Frames); site != "" {
+			counts["at "+site]++
+		} else {
+			counts["that belong to a client or a stream, such as those from "+g.Creator.Function]++
+		}
+	}
+	return counts
+}
+
+func (k kind) testFlood(r *run) {
+	const window, most = 10 * time.Second, 2000 // for a loop that changes etcd, which Chaos does not call a flood
+	began := time.Now()
+	before := 0
+	r.monitor(0, nil, func() error {
+		if flood := r.chaos.Flood(); flood != "" {
+			return fmt.Errorf("it repeats %s %d times without a pause", flood, chaos.FloodSize)
+		}
+		if time.Since(began) < window {
+			return nil
+		}
+
+		sent := r.etcd.Requests() - before
+		began = time.Now()
+		before += sent
+		if sent > most {
+			return fmt.Errorf("it sends %d requests in %v", sent, window)
+		}
+		return nil
+	})
+
+	w := k(r)
+	_ = r.wait(r.Within, chaos.EveryFault, w.begin()) // a flood may be why it does not work
+	r.disturbUnlessFaulted(w)
+	time.Sleep(r.TTL)
+	r.etcd.Settle()
+}
+
+func (k kind) testLongOutage(r *run) {
+	w := k(r)
+	r.steady(w)
+	r.outlastOutage(w)
+}
+
+func (r *run) outlastOutage(w workload) {
+	end := r.try("outage", 0)
+	time.Sleep(longOutage)
+	end()
+	r.Within += longOutage // a pause that doubles is that long by now
+	w.probe()
+}
+
+// silentFaults returns the promises about faults that give no error, which plain code breaks. hungFix is the fix for a hung leader.
+func (k kind) silentFaults(hungFix string, needs ...string) []rule {
+	return []rule{
+		{
+			name: hungLeader, sentence: "it leaves a leader whose disk hangs",
+			fault: hungLeader, members: 3, fix: hungFix, needs: needs, test: k.testHungLeader,
+		},
+		{
+			name: "half-open", sentence: "it leaves a connection that has gone silent",
+			fault: "half-open", fix: "no-keepalive", needs: needs, test: k.testHalfOpen,
+		},
+	}
+}
+
+// testHungLeader hangs each member in turn, since only a watch shows which one the component depends on.
+func (k kind) testHungLeader(r *run) {
+	w := k(r)
+	r.steady(w)
+	for _, member := range r.etcd.Cluster().Members() {
+		for tries := 0; !member.Leads() && tries < 5; tries++ {
+			r.try("leader-moves", 0)()
+		}
+		end := r.inject(hungLeader, 0)
+		w.probe()
+		end()
+		time.Sleep(r.TTL)
+	}
+}
+
+func (k kind) testHalfOpen(r *run) {
+	w := k(r)
+	r.steady(w)
+	r.inject("half-open", 0)
+	w.probe()
+}

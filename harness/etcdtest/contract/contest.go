@@ -1,0 +1,98 @@
+package contract
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// contest is the workload of an election, or of a lock that each instance wants to hold.
+type contest struct {
+	*run
+	role  string // "leader" or "holder"
+	leave ending
+	led   sync.Map // whether each instance led when it was last seen
+}
+
+func (c *contest) join(numbers ...int) (joined []*instance) {
+	for _, number := range numbers {
+		joined = append(joined, c.start(number))
+		time.Sleep(50 * time.Millisecond)
+	}
+	return joined
+}
+
+// leaders returns the instances that lead, and adds the changes to the story. One that has been told to end does not count.
+func (c *contest) leaders() (leaders []*instance) {
+	for _, i := range c.allInstances() {
+		running := i.current.Load()
+		leads := running != nil && running.leads()
+		if leads {
+			leaders = append(leaders, i)
+		}
+
+		led, _ := c.led.Swap(i, leads)
+		if leads && led != true {
+			c.chaos.Note(i.number, "is the "+c.role, "")
+		} else if !leads && led == true && running != nil {
+			c.chaos.Note(i.number, "has stepped down", "")
+		}
+	}
+	return leaders
+}
+
+func (c *contest) atLeastOne() error {
+	if len(c.leaders()) == 0 {
+		return fmt.Errorf("there is no %s", c.role)
+	}
+	return nil
+}
+
+func (c *contest) atMostOne() error {
+	if all := c.leaders(); len(all) > 1 {
+		return fmt.Errorf("clients %d and %d are both the %s", all[0].number, all[1].number, c.role)
+	}
+	return nil
+}
+
+func (c *contest) exactlyOne() error { return cmp.Or(c.atLeastOne(), c.atMostOne()) }
+
+// leader waits for a leader with expect or assume, and returns it.
+func (c *contest) leader(wait func(check)) (leader *instance) {
+	wait(func() error {
+		all := c.leaders()
+		if len(all) == 0 {
+			return fmt.Errorf("there is no %s", c.role)
+		}
+		leader = all[0]
+		return nil
+	})
+	return leader
+}
+
+func (c *contest) skipIfBlind() {
+	if c.blind.Load() {
+		c.skip("the lock has no way to report its loss")
+	}
+}
+
+func (c *contest) begin() check {
+	c.join(1, 2)
+	return c.exactlyOne
+}
+
+func (c *contest) disturb() { c.try("expired", 0)() }
+
+// probe kills the leader, which shows that the other instance still competes, and then replaces it.
+func (c *contest) probe() {
+	leader := c.leader(c.expect)
+	leader.end(byKill)
+	c.expect(c.atLeastOne)
+	c.join(leader.number)
+}
+
+func (c *contest) expectGone() {
+	c.join(3)
+	c.expect(c.atLeastOne)
+}

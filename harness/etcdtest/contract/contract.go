@@ -1,0 +1,67 @@
+// Package contract has ready-made tests for the four things that most code builds on etcd: [TestCache], [TestRegistration],
+// [TestElection] and [TestLock]. You write an adapter that starts your component. The workload, the faults and the assertions are ours:
+//
+//	contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
+//		return Register(p.Context, p.Endpoints, p.Addr, p.TTL)
+//	})
+//
+// An adapter should neither retry nor assert. If it returns an error, its process exits, and another is started a second later. The
+// function stop must end the component by itself. If it is nil, ending p.Context must.
+//
+// Each promise is a subtest that calls [etcdtest.Chaos], so the limits of that package apply. With the flag -short, only the scripted runs
+// remain. The test ends with a table of the promises: kept, broken, waived or not tested. docs/contract.md lists them.
+package contract
+
+import (
+	"context"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+)
+
+// Process is what one copy of a component gets.
+type Process struct {
+	// Context ends when the process exits, and in place of a nil stop.
+	Context context.Context
+	// Client has keepalives. The adapter need not close it.
+	Client *clientv3.Client
+	// Endpoints are URLs for code that makes its own client.
+	Endpoints []string
+	// Addr identifies this copy, as host:port.
+	Addr string
+	// TTL is for its leases.
+	TTL time.Duration
+
+	number int
+	failed chan<- error
+}
+
+// Fail says that the component has reported an error and given up. Its process exits without calling stop, and is started again a second
+// later, as by a supervisor. Fail returns at once. It does nothing if err is nil, or the component has been told to stop.
+func (p Process) Fail(err error) {
+	if err == nil {
+		return
+	}
+	select {
+	case p.failed <- err:
+	default:
+	}
+}
+
+// Options are the optional last argument of each test.
+type Options struct {
+	// TTL is that of the component's leases, in whole seconds. If it has a fixed one, set that. Zero: 10 s.
+	TTL time.Duration
+	// Within is how long it may take to start, recover, take over or stop while etcd works. Zero: a minute and two TTLs.
+	Within time.Duration
+	// Grace is how long two may lead or hold the lock at once. Zero: 2 s, since clientv3 notices a lease's end a second late.
+	Grace time.Duration
+	// Waive lists promises not to test, and faults to leave out as in [etcdtest.Options.Without]: "hung-leader refused@LeaseRevoke".
+	Waive string
+	// Chaos is passed on. Its Runs apply to each promise that is tested by a search.
+	Chaos etcdtest.Options
+
+	_ struct{}
+}

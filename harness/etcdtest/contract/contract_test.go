@@ -1,0 +1,194 @@
+package contract_test
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/internal/shell"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+var all = flag.Bool("all", false, "test every subject, with its whole search")
+
+const childVariable = "STORMWATCH_TEST_CHILD"
+
+// report is what a test of a contract has printed.
+type report string
+
+// inChild runs a subject in a process of its own, where it may fail. promises is a pattern for the flag -run.
+func inChild(t *testing.T, subject func(*testing.T), promises string, flags ...string) report {
+	t.Helper()
+	if os.Getenv(childVariable) != "" {
+		subject(t)
+		t.SkipNow()
+	}
+
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run="+shell.TestPattern(t.Name())+"/"+promises)
+	child.Args = append(child.Args, flags...)
+	child.Env = append(os.Environ(), childVariable+"=1")
+	output, _ := child.CombinedOutput() // which has the result
+	t.Log("processor time:", child.ProcessState.UserTime()+child.ProcessState.SystemTime())
+	require.NotContains(t, string(output), "DATA RACE")
+	return report(regexp.MustCompile(`(?m)^(=== | *--- PASS).*\n`).ReplaceAll(output, nil))
+}
+
+// promises returns those with a status in the table.
+func (r report) promises(status string) (names []string) {
+	for _, row := range regexp.MustCompile(`(?m)^ +`+status+`  +(\S+)`).FindAllStringSubmatch(string(r), -1) {
+		names = append(names, row[1])
+	}
+	return names
+}
+
+func requireAll(t *testing.T) {
+	if !*all && os.Getenv(childVariable) == "" {
+		t.Skip("it needs many runs: use -all")
+	}
+}
+
+func electionOn(newLock lockMaker) func(*testing.T) {
+	return func(t *testing.T) {
+		contract.TestElection(t, func(p contract.Process) (func() bool, func() error, error) { return flawless.campaign(p, newLock) })
+	}
+}
+
+func lockOn(newLock lockMaker) func(*testing.T) {
+	return func(t *testing.T) {
+		contract.TestLock(t, func(p contract.Process) (contract.LockFunc, func() error, error) {
+			return newLock(p.Client, p), nil, nil
+		})
+	}
+}
+
+func TestSoundSubjectsKeepAllPromises(t *testing.T) {
+	requireAll(t)
+	for name, subject := range map[string]func(*testing.T){
+		"guard":         func(t *testing.T) { contract.TestCache(t, entry, guardedCache) },
+		"polling-cache": func(t *testing.T) { contract.TestCache(t, entry, pollingCache) },
+		"manager": func(t *testing.T) {
+			contract.TestRegistration(t, managedRegistration, contract.Options{TTL: 45 * time.Second})
+		},
+		"rewriting":        func(t *testing.T) { contract.TestRegistration(t, rewritingRegistration) },
+		"leased-election":  electionOn(leasedLock),
+		"swapped-election": electionOn(swappedLock),
+		"leased-lock":      lockOn(leasedLock),
+		"swapped-lock":     lockOn(swappedLock),
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := inChild(t, subject, "")
+			require.NotEmpty(t, r.promises("kept"), r)
+			require.Empty(t, r.promises("(?:broken|not tested)"), r)
+		})
+	}
+}
+
+var kinds = map[string]func(flaw, *testing.T){
+	"cache":        func(f flaw, t *testing.T) { contract.TestCache(t, entry, f.cache) },
+	"registration": func(f flaw, t *testing.T) { contract.TestRegistration(t, f.registration) },
+	"election":     func(f flaw, t *testing.T) { contract.TestElection(t, f.election) },
+	"lock":         func(f flaw, t *testing.T) { contract.TestLock(t, f.lock) },
+}
+
+func TestPlainCodeBreaksOnlyUnderSilentFaults(t *testing.T) {
+	for kind, want := range map[string]string{
+		"cache":        "hung-leader",
+		"registration": "keys-deleted",
+		"election":     "hung-leader keys-deleted",
+		"lock":         "hung-leader keys-deleted",
+	} {
+		t.Run(kind, func(t *testing.T) {
+			r := inChild(t, func(t *testing.T) { kinds[kind](flawless, t) }, "", fmt.Sprint("-test.short=", !*all))
+			require.Subset(t, r.promises("broken"), strings.Fields(want), r)
+			require.Subset(t, []string{"hung-leader", "keys-deleted"}, r.promises("broken"), r)
+			require.Contains(t, r, "fix: stormwatch explain ")
+		})
+	}
+}
+
+func TestEachFlawBreaksItsPromise(t *testing.T) {
+	const common = "stops stops-in-recovery no-leaks no-flood recovers half-open "
+	for kind, flaws := range map[string]string{
+		"cache":        common + "follows deletes bursts start compaction long-outage steady",
+		"registration": common + "registers expires neighbours predecessor lost-lease long-outage",
+		"election":     common + "one-leader takeover steps-down expired-waiter lost-lease exclusive",
+		"lock":         "one-holder handover takeover steps-down expired-waiter exclusive",
+	} {
+		for name := range strings.FieldsSeq(flaws) {
+			t.Run(kind+"-"+name, func(t *testing.T) {
+				if name == "recovers" || name == "no-flood" {
+					requireAll(t)
+				}
+				r := inChild(t, func(t *testing.T) { kinds[kind](flaw(name), t) }, "^"+name+"$", "-test.failfast")
+				require.Equal(t, []string{name}, r.promises("broken"), r)
+				require.Regexp(t, `(?s)broken promise "[^"]+": .*run \d+ failed:`, r)
+			})
+		}
+	}
+}
+
+func TestOneFlawHasFewStories(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		options := contract.Options{Waive: "keys-deleted no-leaks", Chaos: etcdtest.Options{Runs: 10}}
+		contract.TestRegistration(t, flaw("lost-lease").registration, options)
+	}, "")
+	require.Equal(t, []string{"lost-lease", "recovers"}, r.promises("broken"), r)
+	require.Equal(t, []string{"no-leaks", "keys-deleted"}, r.promises("waived"))
+	require.Contains(t, r.promises("not tested"), "long-outage")
+	require.Equal(t, 2, strings.Count(string(r), "again: "))
+}
+
+// Its goroutine outlives the failure, with a client of its own that would renew the lease for ever.
+func TestComponentThatGivesUpIsStartedAgain(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		starts := 0
+		contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
+			starts++
+			if starts > 1 {
+				return flawless.registration(p)
+			}
+			time.AfterFunc(100*time.Millisecond, func() { p.Fail(errors.New("it gives up")) })
+			p.Context = context.Background()
+			_, err = flaw("half-open").registration(p)
+			return nil, err
+		}, contract.Options{Chaos: etcdtest.Options{Isolate: true, Runs: 1}})
+	}, "^(stops|expires)$")
+	require.Equal(t, []string{"stops", "expires"}, r.promises("kept"), r)
+}
+
+func TestLockThatCannotReportItsLossIsNotBlamed(t *testing.T) {
+	r := inChild(t, lockOn(func(client *clientv3.Client, p contract.Process) contract.LockFunc {
+		return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
+			unlock, _, err = flawless.lockWith(client, p)(ctx)
+			return unlock, nil, err
+		}
+	}), "", "-test.skip=/hung-leader", fmt.Sprint("-test.short=", !*all))
+	require.Empty(t, r.promises("broken"), r)
+	require.Regexp(t, `not tested +keys-deleted +the lock has no way to report its loss`, r)
+}
+
+func TestBadOptionsAreExplained(t *testing.T) {
+	for advice, options := range map[string]contract.Options{
+		"want whole seconds":          {TTL: 10},
+		"use zero for the default":    {Within: -1},
+		"the promises are registers,": {Waive: "lost-leese"},
+	} {
+		t.Run(advice, func(t *testing.T) {
+			require.Contains(t, inChild(t, func(t *testing.T) { contract.TestRegistration(t, flawless.registration, options) }, ""), advice)
+		})
+	}
+}

@@ -1,0 +1,196 @@
+package contract
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
+
+// TestElection tests a candidate that campaigns until it is stopped. All copies must join one election. leads reports whether this one
+// acts as the leader now.
+func TestElection(t *testing.T, start func(p Process) (leads func() bool, stop func() error, err error), options ...Options) {
+	t.Helper()
+	testRules(t, contestRules("leader", byStop), func(_ *run, p Process) (c component, err error) {
+		c.leads, c.stop, err = start(p)
+		if err == nil && c.leads == nil {
+			err = errors.New("the adapter has returned nil for leads")
+		}
+		return c, err
+	}, options)
+}
+
+// contestRules returns the promises of an election or a lock. role is the word for the winner, and leave how an instance makes way.
+func contestRules(role string, leave ending) []rule {
+	k := kind(func(r *run) workload { return &contest{run: r, role: role, leave: leave} })
+	on := func(test func(*contest)) func(*run) { return func(r *run) { test(k(r).(*contest)) } }
+	const takeover, stepsDown = "takeover", "steps-down"
+	return slices.Concat(
+		[]rule{{name: "one-" + role, sentence: "one of three instances becomes the " + role, test: on((*contest).testOne)}},
+		k.conduct(),
+		[]rule{
+			{
+				name: "handover", sentence: "a " + role + " or a waiting instance that leaves makes way for the next",
+				runs: otherRuns, needs: []string{stops}, test: on((*contest).testHandover),
+			},
+			{
+				name: takeover, sentence: "another takes over from a " + role + " that is cut off, and is then left alone",
+				fault: "cut-off", test: on((*contest).testTakeover),
+			},
+			{
+				name: stepsDown, sentence: "a " + role + " that is cut off steps down in time",
+				fault: "cut-off", fix: "lock-held-too-long", test: on((*contest).testStepsDown),
+			},
+			{
+				name: "expired-waiter", sentence: "an instance whose lease ran out while it waited does not become a second " + role,
+				fault: "cut-off", fix: "expired-waiter", test: on((*contest).testExpiredWaiter),
+			},
+			{
+				name: lostLease, sentence: "it competes again after its lease was revoked, or ran out in a long outage",
+				needs: []string{takeover, stepsDown}, test: on((*contest).testLostLease),
+			},
+			{
+				name: "exclusive", sentence: "no fault leaves two " + role + "s for long",
+				runs: otherRuns, needs: []string{stepsDown}, test: on((*contest).testExclusive),
+			},
+			{
+				name: "recovers", sentence: "there is a " + role + " in time after any fault, and a successor",
+				runs: recoveryRuns, needs: []string{takeover}, test: on((*contest).testRecovers),
+			},
+		},
+		k.silentFaults("stale-watch", lostLease),
+		[]rule{{
+			name: "keys-deleted", sentence: "a " + role + " notices if its key is deleted while its lease lives",
+			fault: "keys-deleted", fix: "lock-held-too-long", needs: []string{stepsDown}, test: on((*contest).testKeysDeleted),
+		}},
+	)
+}
+
+func (c *contest) testOne() {
+	c.monitor(c.Grace, nil, c.atMostOne)
+	c.join(1, 2, 3)
+	c.expect(c.exactlyOne)
+	time.Sleep(c.TTL / 2)
+}
+
+func (c *contest) testHandover() {
+	all := c.join(1, 2, 3)
+	leader := c.leader(c.assume)
+	waiter := all[leader.number%len(all)]
+	waiter.end(c.leave)
+	time.Sleep(time.Second)
+	if c.lockedLate.Load() && !c.etcd.Faulted() {
+		c.require(fmt.Errorf("the cancelled call of client %d reports success, while client %d has the lock", waiter.number, leader.number))
+	}
+	leader.end(c.leave)
+	c.expect(leader.hasEnded)
+	c.expect(waiter.hasEnded)
+	c.expect(c.atLeastOne)
+}
+
+// cutOffLeader returns the former leader, and an error unless another has taken over in time.
+func (c *contest) cutOffLeader() (former *instance, end func(), err error) {
+	former = c.leader(c.assume)
+	end = c.inject("cut-off", former.number)
+	return former, end, c.wait(c.Within, chaos.Outages, func() error {
+		if !slices.ContainsFunc(c.leaders(), func(i *instance) bool { return i != former }) {
+			return fmt.Errorf("no other instance is the %s", c.role)
+		}
+		return nil
+	})
+}
+
+func (c *contest) testTakeover() {
+	c.keepLocks.Store(true)
+	c.steady(c)
+	former, end, err := c.cutOffLeader()
+	c.require(err)
+	end()
+	time.Sleep(c.TTL)
+	former.end(c.leave)
+
+	c.monitor(c.Grace, nil, c.atMostOne) // the former one may have deleted its successor's key
+	c.join(3)
+	time.Sleep(c.Within + c.Grace)
+}
+
+func (c *contest) testStepsDown() {
+	c.steady(c)
+	c.skipIfBlind()
+	c.monitor(c.Grace, nil, c.atMostOne)
+	if _, _, err := c.cutOffLeader(); err != nil {
+		c.skip("it did not get that far: " + err.Error())
+	}
+	time.Sleep(c.Grace + time.Second)
+}
+
+func (c *contest) testExpiredWaiter() {
+	c.keepLocks.Store(true)
+	c.steady(c)
+	leader := c.leader(c.assume)
+	c.monitor(c.Grace, nil, c.atMostOne)
+	end := c.inject("cut-off", 3-leader.number)
+	time.Sleep(3 * c.TTL)
+	end()
+
+	c.join(3)
+	time.Sleep(c.Within)
+	leader.end(c.leave)
+	time.Sleep(c.Within + c.Grace)
+}
+
+func (c *contest) testLostLease() {
+	c.steady(c)
+	for range 2 {
+		c.disturb()
+		c.expect(c.atLeastOne)
+		time.Sleep(2 * c.TTL)
+	}
+	c.probe()
+	c.outlastOutage(c)
+}
+
+// testExclusive allows more than the grace once a lease is lost: a revoked one is noticed only at a renewal, which may be late.
+func (c *contest) testExclusive() {
+	const longestDelay = 10 * time.Second
+	unless := func(excused func() bool) check {
+		return func() error {
+			if err := c.atMostOne(); err != nil && !excused() {
+				return err
+			}
+			return nil
+		}
+	}
+	c.monitor(c.Grace, nil, unless(c.etcd.LeaseLost))
+	c.monitor(c.Grace+c.TTL+longestDelay, nil, unless(c.blind.Load))
+
+	c.begin()
+	c.etcd.Settle()
+	c.join(3)
+	time.Sleep(c.Grace + c.TTL + longestDelay + time.Second)
+}
+
+func (c *contest) testRecovers() {
+	c.begin()
+	c.monitor(c.Within, chaos.Outages, c.ifFaulted(c.atLeastOne))
+	time.Sleep(c.TTL)
+	c.disturbUnlessFaulted(c)
+	time.Sleep(c.TTL)
+	c.etcd.Settle()
+	if c.etcd.Faulted() {
+		c.probe()
+	}
+}
+
+func (c *contest) testKeysDeleted() {
+	c.steady(c)
+	c.skipIfBlind()
+	c.monitor(c.Within, nil, c.atMostOne)
+	c.inject("keys-deleted", 0)()
+	c.join(3)
+	time.Sleep(c.TTL)
+	c.expect(c.exactlyOne)
+}

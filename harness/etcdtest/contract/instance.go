@@ -1,0 +1,264 @@
+package contract
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+)
+
+// retryPause is how long a supervisor waits before it starts a process again, and a caller before it asks for a lock again.
+const retryPause = time.Second
+
+// component is what an adapter has started. It has the functions of its kind.
+type component struct {
+	stop     func() error
+	values   func() []string
+	leads    func() bool
+	withdraw func() // gives up a lock, or the wait for it, while the component lives on
+}
+
+// starter calls an adapter.
+type starter func(*run, Process) (component, error)
+
+// process stands for a process of the operating system. It outlives a component that is stopped, so that leftovers show.
+type process struct {
+	tag       string // is in its endpoints and in no others, so a library's cache of clients does not outlive it
+	endpoints []string
+	client    *clientv3.Client
+}
+
+// ending is how an instance is told to end.
+type ending string
+
+const (
+	byStop       ending = "is told to stop"
+	byKill       ending = "is killed"
+	byWithdrawal ending = "gives up the lock"
+)
+
+// instance is one copy of the component, under a supervisor.
+type instance struct {
+	run     *run
+	number  int
+	addr    string
+	endings chan ending
+
+	current atomic.Pointer[component] // nil unless it has started, and has not been told to end
+	lastErr atomic.Pointer[error]     // of a start or a stop, or from Fail
+	ended   atomic.Bool
+}
+
+// start starts an instance in the background. Each address is a prefix of the next, which shows code that confuses them.
+func (r *run) start(number int) *instance {
+	i := &instance{run: r, number: number, addr: "10.0.0.1:8" + strings.Repeat("0", number), endings: make(chan ending, 1)}
+	r.mu.Lock()
+	r.instances = append(r.instances, i)
+	r.mu.Unlock()
+
+	go i.supervise()
+	time.Sleep(time.Millisecond)
+	return i
+}
+
+func (r *run) allInstances() []*instance {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Clone(r.instances)
+}
+
+// lastError returns an addition to a problem if an instance is down with an error, or "".
+func (r *run) lastError() string {
+	for _, i := range r.allInstances() {
+		if err := i.lastErr.Load(); err != nil {
+			return fmt.Sprintf(" (the last error of client %d: %v)", i.number, *err)
+		}
+	}
+	return ""
+}
+
+// end tells the instance to end, unless it has been told before. It does not wait for that.
+func (i *instance) end(how ending) {
+	select {
+	case i.endings <- how:
+		i.run.chaos.Note(i.number, string(how), "")
+		time.Sleep(time.Millisecond)
+	default:
+	}
+}
+
+func (i *instance) hasEnded() error {
+	if !i.ended.Load() {
+		return fmt.Errorf("the call that ends client %d has not returned", i.number)
+	}
+	return nil
+}
+
+func (i *instance) supervise() {
+	defer i.ended.Store(true)
+	defer i.run.recoverPanic()
+	for !i.live() {
+		select {
+		case <-time.After(retryPause):
+		case <-i.endings:
+			return
+		}
+	}
+}
+
+// live starts the component once, and blocks until it fails or is told to end. It returns false if it should be started again.
+func (i *instance) live() (over bool) {
+	process, err := i.run.processOf(i.number)
+	if err != nil {
+		return false // a fault has hit its login
+	}
+	l := i.begin(process)
+
+	for started := l.started; ; started = nil {
+		select {
+		case <-started:
+			if l.err == nil {
+				i.lastErr.Store(nil)
+				i.current.Store(&l.component)
+				continue
+			}
+			i.exit(l, l.err)
+			return false
+		case err := <-l.failed:
+			i.exit(l, err)
+			return false
+		case how := <-i.endings:
+			i.current.Store(nil)
+			i.finish(l, how)
+			return true
+		}
+	}
+}
+
+// life is one call of the adapter.
+type life struct {
+	cancel  context.CancelFunc
+	failed  chan error
+	started chan struct{} // is closed once the fields below are set
+
+	component
+	err error
+}
+
+var errNoReturn = errors.New("the adapter did not return")
+
+func (i *instance) begin(in *process) *life {
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &life{cancel: cancel, failed: make(chan error, 1), started: make(chan struct{}), err: errNoReturn}
+	p := Process{Context: ctx, Client: in.client, Endpoints: slices.Clone(in.endpoints), Addr: i.addr, TTL: i.run.TTL}
+	p.number = i.number
+	p.failed = l.failed
+	i.run.chaos.Note(i.number, "starts", "")
+	go func() {
+		defer close(l.started)
+		defer i.run.recoverPanic()
+		l.component, l.err = i.run.starter(i.run, p)
+	}()
+	return l
+}
+
+// finish blocks until a component has ended as it was told to.
+func (i *instance) finish(l *life, how ending) {
+	if how == byKill {
+		i.exit(l, nil)
+		return
+	}
+	select {
+	case <-l.started:
+	default:
+		l.cancel() // there is no stop yet
+		<-l.started
+	}
+
+	if l.withdraw != nil {
+		l.withdraw()
+	}
+	switch {
+	case l.err != nil:
+		i.exit(l, nil)
+	case l.withdraw != nil && len(l.failed) > 0: // it could not unlock
+		i.exit(l, <-l.failed)
+	case how == byWithdrawal:
+	case l.stop == nil:
+		l.cancel()
+	default:
+		result := ""
+		if err := l.stop(); err != nil {
+			i.lastErr.Store(&err)
+			result = err.Error()
+		}
+		i.run.chaos.Note(i.number, "stop returns", result)
+	}
+}
+
+// exit ends the instance's process. Go cannot kill its goroutines, but nothing of theirs reaches etcd any more. cause may be nil.
+func (i *instance) exit(l *life, cause error) {
+	r := i.run
+	i.current.Store(nil)
+	if cause != nil {
+		i.lastErr.Store(&cause)
+		r.chaos.Note(i.number, "exits", cause.Error())
+	}
+
+	r.mu.Lock()
+	tag := r.processes[i.number].tag
+	delete(r.processes, i.number)
+	r.exits++
+	r.mu.Unlock()
+
+	r.disconnect(tag)
+	l.cancel()
+}
+
+// processOf returns the current process of an instance, or a new one. If the last component has closed its client, it gets another.
+func (r *run) processOf(number int) (p *process, err error) {
+	config := r.etcd.Instance(number).Config()
+	r.mu.Lock()
+	p = r.processes[number]
+	if p == nil {
+		r.spawned++
+		p = &process{tag: members.ProcessTag(number, r.spawned)}
+		for _, url := range r.etcd.Endpoints() {
+			p.endpoints = append(p.endpoints, strings.Replace(url, "://", "://"+p.tag, 1))
+		}
+		r.processes[number] = p
+	}
+	r.mu.Unlock()
+
+	if p.client == nil || p.client.Ctx().Err() != nil {
+		config.Endpoints = p.endpoints
+		config.DialKeepAliveTime = 10 * time.Second
+		config.DialKeepAliveTimeout = 3 * time.Second
+		p.client, err = clientv3.New(config)
+	}
+	return p, err
+}
+
+// tidy stops the components and closes their clients, so that the run's memory is freed.
+func (r *run) tidy() {
+	all := r.allInstances()
+	for _, i := range all {
+		i.end(byStop)
+	}
+	time.Sleep(retryPause)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, i := range all {
+		if p := r.processes[i.number]; p != nil && i.ended.Load() && p.client != nil {
+			go p.client.Close()
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package contract
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
+
+const (
+	// shortestTTL is what etcd raises any shorter one to.
+	shortestTTL = 2 * time.Second
+	// longestLimit keeps the virtual time of a run affordable.
+	longestLimit = time.Hour
+)
+
+// settings are the options with their defaults, and with the waived faults moved to Chaos.Without.
+type settings struct {
+	Options
+	waived []string // promises
+	filter chaos.Filter
+}
+
+func newSettings(options []Options, promises []string) (s settings, err error) {
+	if len(options) > 1 {
+		return s, fmt.Errorf("got %d Options: set all fields in one", len(options))
+	}
+	if len(options) == 1 {
+		s.Options = options[0]
+	}
+	if err := s.setLimits(); err != nil {
+		return s, err
+	}
+
+	for word := range strings.FieldsSeq(strings.ReplaceAll(s.Waive, ",", " ")) {
+		_, err := chaos.ParseEntries(word)
+		switch {
+		case err == nil:
+			s.Chaos.Without += " " + word
+		case slices.Contains(promises, word):
+			s.waived = append(s.waived, word)
+		default:
+			return s, fmt.Errorf("Options.Waive has %w; the promises are %s", err, strings.Join(promises, ", "))
+		}
+	}
+
+	if _, err = chaos.ParseEntries(s.Chaos.With); err == nil {
+		s.filter.Without, err = chaos.ParseEntries(s.Chaos.Without)
+	}
+	if err != nil {
+		return s, fmt.Errorf("Options.Chaos has %w", err)
+	}
+	return s, nil
+}
+
+func (s *settings) setLimits() error {
+	if min(s.Within, s.Grace) < 0 || max(s.TTL, s.Within, s.Grace) > longestLimit {
+		return errors.New("a time in Options is negative or above an hour: use zero for the default")
+	}
+	s.TTL = cmp.Or(s.TTL, 10*time.Second)
+	s.Within = cmp.Or(s.Within, time.Minute+2*s.TTL)
+	s.Grace = cmp.Or(s.Grace, 2*time.Second)
+
+	if s.TTL < shortestTTL || s.TTL%time.Second != 0 {
+		return fmt.Errorf("Options.TTL is %v: want whole seconds, at least two, such as 10*time.Second", s.TTL)
+	}
+	if min(s.Within, s.Grace) < time.Millisecond {
+		return errors.New("Options.Within or Grace is below a millisecond: want a duration, such as 30*time.Second")
+	}
+	return nil
+}
+
+func (s settings) waives(name string) bool { return slices.Contains(s.waived, name) }
+
+func (s settings) searches() bool { return !testing.Short() && !s.Chaos.NoFaults }
+
+// chaosOptions returns the options for the runs of a promise.
+func (s settings) chaosOptions(p rule) etcdtest.Options {
+	o := s.Chaos
+	o.Timeout = cmp.Or(o.Timeout, time.Hour+30*(s.Within+s.TTL+s.Grace))
+	o.Members = max(o.Members, p.members)
+
+	if p.runs > 0 && s.searches() {
+		o.Runs = cmp.Or(o.Runs, p.runs)
+		o.With += " expired refusing"
+		return o
+	}
+
+	o.NoFaults = true
+	o.Faults = 0
+	o.With = ""
+	o.ExpireLeases = false
+	o.DelayWrites = false
+	return o
+}

@@ -1,0 +1,143 @@
+package contract
+
+import (
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/promise"
+)
+
+// check returns what is wrong now, as the end of a sentence about the component.
+type check = func() error
+
+// run is one run of one promise. The methods that can end it belong to the goroutine of the body.
+type run struct {
+	settings
+	t          *testing.T
+	etcd       *etcdtest.Cluster
+	chaos      *chaos.Run
+	disconnect func(tag string)
+	starter    starter
+	monitors   []*chaos.Monitor
+	isBroken   atomic.Bool
+
+	// blind means that the component is a lock that cannot report its loss. With keepLocks, its holder does not let go after that.
+	blind, keepLocks atomic.Bool
+	lockedLate       atomic.Bool // a call for the lock has succeeded after its context had ended
+
+	mu        sync.Mutex
+	instances []*instance
+	processes map[int]*process // the current one of each instance's number
+	spawned   int
+	exits     int
+}
+
+func newRun(t *testing.T, etcd *etcdtest.Cluster, s settings, start starter, search *promise.Search) *run {
+	return &run{
+		settings: s, t: t, etcd: etcd, chaos: search.Run, disconnect: search.Disconnect, starter: start, processes: map[int]*process{},
+	}
+}
+
+// end stops the monitors, and with tidy the components, once the story has ended.
+func (r *run) end(tidy bool) {
+	for _, m := range r.monitors {
+		m.Stop()
+	}
+	if tidy && !r.isBroken.Load() {
+		r.t.Cleanup(r.tidy)
+	}
+}
+
+// noteProblem breaks the promise. Any goroutine may call it.
+func (r *run) noteProblem(err error) {
+	r.chaos.NoteProblem(err.Error() + r.lastError())
+	r.isBroken.Store(true)
+	r.disconnect("") // a flood would make the rest of the run slow
+}
+
+// recoverPanic is deferred by the goroutines that call the adapter.
+func (r *run) recoverPanic() {
+	if p := recover(); p != nil {
+		r.noteProblem(fmt.Errorf("it panics: %v\n%s", p, debug.Stack()))
+	}
+}
+
+// require ends the run if there is an error, or the promise is broken already.
+func (r *run) require(err error) {
+	if err != nil {
+		r.noteProblem(err)
+	}
+	if r.isBroken.Load() {
+		r.t.SkipNow() // the search decides whether the problem is a failure
+	}
+}
+
+// skip ends a run that cannot test its promise.
+func (r *run) skip(why string) {
+	r.chaos.NoteUnready(why)
+	r.t.SkipNow()
+}
+
+// wait returns nil once a check holds, or its last error after a limit.
+func (r *run) wait(limit time.Duration, excuses chaos.Excuses, c check) (err error) {
+	r.chaos.Await(limit, excuses, func() bool {
+		r.require(nil)
+		err = c()
+		return err == nil
+	})
+	if err != nil {
+		return fmt.Errorf("after %v, %w", limit, err)
+	}
+	return nil
+}
+
+// expect breaks the promise unless a check holds in time.
+func (r *run) expect(c check) { r.require(r.wait(r.Within, chaos.EveryFault, c)) }
+
+// assume is expect for a check that another promise is about.
+func (r *run) assume(c check) {
+	if err := r.wait(r.Within, chaos.EveryFault, c); err != nil {
+		r.skip("it did not get that far: " + err.Error())
+	}
+}
+
+// monitor breaks the promise if a check keeps failing for longer than a limit. excuses may be nil.
+func (r *run) monitor(limit time.Duration, excuses chaos.Excuses, c check) *chaos.Monitor {
+	m := &chaos.Monitor{Name: "a check", Limit: limit, Check: c, Excuses: excuses, Run: r.chaos}
+	m.OnFailure = func(err error) {
+		cause := errors.Unwrap(err)
+		switch {
+		case cause == nil:
+			r.noteProblem(err)
+		case limit == 0:
+			r.noteProblem(cause)
+		default:
+			r.noteProblem(fmt.Errorf("for more than %v, %w", limit, cause))
+		}
+	}
+	m.Start()
+	r.monitors = append(r.monitors, m)
+	return m
+}
+
+// try begins a fault on an instance, or on all, unless it is waived or has nothing to hit.
+func (r *run) try(fault string, number int) (end func()) {
+	end, _ = r.chaos.Script(fault, r.etcd.Cluster(), number)
+	return end
+}
+
+// inject is try for the fault that a promise is about.
+func (r *run) inject(fault string, number int) (end func()) {
+	end, ok := r.chaos.Script(fault, r.etcd.Cluster(), number)
+	if !ok {
+		r.skip("it has no key with a lease")
+	}
+	return end
+}

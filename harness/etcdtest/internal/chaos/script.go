@@ -1,0 +1,87 @@
+package chaos
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness"
+)
+
+// This file has what the tests of package contract need beyond those of a user.
+
+// Script begins an incident that is not in the plan, once no other is in force. It lasts until end is called, unless it takes no time.
+// number is the client that it hits, if it hits only one. It returns false if the test leaves the fault out, or it has no lease to hit.
+func (r *Run) Script(name string, c *harness.Cluster, number int) (end func(), ok bool) {
+	i := &incident{run: r, kind: kindNamed(name), client: client{c, number}}
+	if r.shared.Filter.Removes(name) {
+		return func() {}, false
+	}
+	for r.isRedialing() || !r.tryReserve(i) {
+		time.Sleep(pollInterval)
+	}
+	if i.kind.needs&leased != 0 && !hasLeasedKey(c) {
+		r.locked(func() { r.incident = nil })
+		return func() {}, false
+	}
+
+	ctx, cancel := context.WithCancel(r.ctx)
+	i.until = ctx.Done()
+	r.background.Add(1)
+	i.start()
+	return func() {
+		cancel()
+		for i.isInForce() {
+			time.Sleep(time.Millisecond)
+		}
+	}, true
+}
+
+func (r *Run) tryReserve(i *incident) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.incident = cmp.Or(r.incident, i)
+	return r.incident == i
+}
+
+// Note adds a line to the story. number is that of a client, or zero for the test.
+func (r *Run) Note(number int, what, result string) {
+	r.note(&event{who: client{number: number}.String(), what: what, result: fmt.Sprintf("%.70s", result)})
+}
+
+// NoteProblem records how a promise is broken, unless an earlier call has, and ends the story.
+func (r *Run) NoteProblem(problem string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expireLeases()
+	r.record(&event{who: "test", what: "the promise is broken"})
+	if !r.clock.finished {
+		r.problem = cmp.Or(r.problem, problem)
+	}
+}
+
+// NoteUnready records why the run cannot test its promise.
+func (r *Run) NoteUnready(why string) { r.noteGap(Unready, why) }
+
+// Flood returns the request that has flooded etcd, or "".
+func (r *Run) Flood() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.traffic.flood
+}
+
+// Activity returns an error if a watch is open, or if a client has used keys or leases since a time.
+func (r *Run) Activity(since time.Time) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, w := range r.watchStreams {
+		for _, m := range w.watches {
+			return fmt.Errorf("its %s is still open", m)
+		}
+	}
+	if m := r.traffic.lastUse; m != nil && m.event.at >= since.Sub(r.began) {
+		return fmt.Errorf("it still sends %s", m)
+	}
+	return nil
+}
