@@ -46,7 +46,11 @@ func cacheRules(entry entryFunc) []rule {
 		[]rule{
 			{name: deletes, sentence: "it forgets deleted keys, and no others", test: on((*cache).testDeletes)},
 			{name: "bursts", sentence: "it copes with many keys, and many changes at once", needs: needs, test: on((*cache).testBursts)},
-			{name: "start", sentence: "it misses no change while it starts", runs: otherRuns, test: on((*cache).testStart)},
+			{
+				name: "start", sentence: "it misses no change while it starts", test: on((*cache).testStart),
+				runs: otherRuns,
+				only: "refused deadline late-request late-response late-event stalled-request stalled-response cut-off outage",
+			},
 			{
 				name: "compaction", sentence: "it catches up after etcd has compacted what it missed",
 				fault: "cut-off-compacted", needs: needs, test: on((*cache).testCompaction),

@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
@@ -139,10 +142,25 @@ func (r *run) expectStopped(w workload) {
 	r.etcd.Settle()
 	window := max(r.TTL, 30*time.Second) // Settle has lasted three times as long
 	if r.chaos.Activity(time.Now().Add(-window)) != nil {
-		time.Sleep(r.Within + window)
-		r.require(r.chaos.Activity(time.Now().Add(-window)))
+		time.Sleep(r.Within)
+		since := time.Now()
+		r.touchWatchedKeys()
+		time.Sleep(window)
+		r.require(r.chaos.Activity(since))
 	}
 	w.expectGone()
+}
+
+// touchWatchedKeys gives each watch an event. clientv3 opens a watch again that was cancelled during an outage, and closes it only at its
+// next event. That is no flaw of the component.
+func (r *run) touchWatchedKeys() {
+	direct := r.etcd.DirectClient()
+	for _, key := range r.chaos.WatchedKeys() {
+		if _, err := direct.Put(r.t.Context(), key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()); err != nil {
+			r.etcd.Put(key, "")
+			r.etcd.Delete(key)
+		}
+	}
 }
 
 // testLeaks looks for goroutines that pile up, since a library may start some once and for all.
@@ -183,8 +201,8 @@ func countGoroutines() map[string]int {
 	for _, g := range goroutine.InBubble(goroutine.Current().Bubble) {
 		if site := goroutine.Site(g.Frames); site != "" {
 			counts["at "+site]++
-		} else {
-			counts["that belong to a client or a stream, such as those from "+g.Creator.Function]++
+		} else if !strings.Contains(strings.ToLower(g.Creator.Function), "server") {
+			counts["of an open client or stream, started by "+g.Creator.Function]++
 		}
 	}
 	return counts

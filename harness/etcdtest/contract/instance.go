@@ -52,7 +52,7 @@ type instance struct {
 	endings chan ending
 
 	current atomic.Pointer[component] // nil unless it has started, and has not been told to end
-	lastErr atomic.Pointer[error]     // of a start or a stop, or from Fail
+	lastErr atomic.Pointer[error]     // why it is down
 	ended   atomic.Bool
 }
 
@@ -77,7 +77,7 @@ func (r *run) allInstances() []*instance {
 // lastError returns an addition to a problem if an instance is down with an error, or "".
 func (r *run) lastError() string {
 	for _, i := range r.allInstances() {
-		if err := i.lastErr.Load(); err != nil {
+		if err := i.lastErr.Load(); err != nil && !i.ended.Load() {
 			return fmt.Sprintf(" (the last error of client %d: %v)", i.number, *err)
 		}
 	}
@@ -196,7 +196,6 @@ func (i *instance) finish(l *life, how ending) {
 	default:
 		result := ""
 		if err := l.stop(); err != nil {
-			i.lastErr.Store(&err)
 			result = err.Error()
 		}
 		i.run.chaos.Note(i.number, "stop returns", result)

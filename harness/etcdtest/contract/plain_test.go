@@ -60,7 +60,10 @@ func (f flaw) repeat(p contract.Process, attempt func(context.Context, *clientv3
 		}
 		cancel()
 		running.Wait()
-		return client.Close()
+		if client != p.Client {
+			return client.Close()
+		}
+		return nil
 	}
 }
 
@@ -201,7 +204,7 @@ func (f flaw) lockWith(client *clientv3.Client, p contract.Process) contract.Loc
 }
 
 func (f flaw) lock(p contract.Process) (lock contract.LockFunc, stop func() error, err error) {
-	return f.lockWith(p.Client, p), p.Client.Close, nil
+	return f.lockWith(p.Client, p), nil, nil
 }
 
 func (f flaw) election(p contract.Process) (leads func() bool, stop func() error, err error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -69,6 +70,19 @@ func (r *Run) Flood() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.traffic.flood
+}
+
+// WatchedKeys returns the first key of each open watch.
+func (r *Run) WatchedKeys() (keys []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, w := range r.watchStreams {
+		for _, m := range w.watches {
+			keys = append(keys, cmp.Or(m.request.Keys.Key, "\x00"))
+		}
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }
 
 // Activity returns an error if a watch is open, or if a client has used keys or leases since a time.
