@@ -9,6 +9,7 @@ COMPUTING += test-properties    # a wrong verdict on a client whose timing is no
 COMPUTING += test-good-managers # a wrong verdict on a good manager, with another workload or seed
 COMPUTING += matrix-flawed      # a scenario that catches no manager any more
 COMPUTING += test-discovery     # a scenario that the guarded example no longer passes
+COMPUTING += test-contract      # a ready-made test that blames a correct component, or misses a flaw that needs a search
 COMPUTING += test-memory        # memory that grows for as long as attend runs
 COMPUTING += test-replay        # a seed that does not replay
 COMPUTING += test-replay-module # a seed that replays here but not in a user's module
@@ -70,6 +71,10 @@ twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/r
 test-discovery: ## the clients of examples/discovery through every scenario
 	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestLibraryNeedsOnlyEndpoints)
 
+test-contract: ## the ready-made tests with their whole searches, on our own subjects and on real libraries
+	go test -count 1 -timeout 3h ./harness/etcdtest/contract -all
+	go -C examples/wild test -count 1 -timeout 3h ./contracts
+
 test-memory: ## attend for a simulated day
 	go test -count 1 -timeout 3h ./harness/cli/internal/attend -run MemoryStopsGrowingAfterTwoHours -day
 
@@ -79,7 +84,7 @@ test-docs: ## every command of every document, as typed
 # Four minutes on two cores. The first time it also downloads and builds Kubernetes' storage and go-zero, which takes another three.
 test-wild: ## tests of widely used libraries: examples/wild
 	go -C examples/wild vet ./...
-	$(call twice,go -C examples/wild test -count 1 -timeout 30m ./...)
+	$(call twice,go -C examples/wild test -count 1 -timeout 30m . ./integration ./promises)
 
 test-programs: ## real programs in other languages: examples/programs. The first run installs them
 	examples/programs/install
@@ -135,7 +140,7 @@ test-replay-module: ## the same in a user's module, which takes a minute to buil
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1
 
 # Packages with goroutines of our own, where the race detector finds what virtual time cannot show.
-RACE := $(addprefix ./harness/,etcdtest embedded point link rpc record schedule internal/client/program internal/client/managers)
+RACE := $(addprefix ./harness/,etcdtest/... embedded point link rpc record schedule internal/client/program internal/client/managers)
 RACE += ./internal/supervisor ./manager/...
 
 race: ## the tests that benefit from the race detector; it needs a C compiler

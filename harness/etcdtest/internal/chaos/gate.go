@@ -160,6 +160,8 @@ func (r *Run) interceptUnary(
 		result := explore.DescribeResult(response, err)
 		if m.unconnected && err != nil {
 			result = "not sent: " + status.Code(err).String() // gRPC's text fills a line
+		} else if err != nil {
+			result = reason(err)
 		}
 		r.noteResult(m.event, result)
 		if err == nil && m.is(writesKeys) {

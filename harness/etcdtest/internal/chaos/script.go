@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
+
+	"google.golang.org/grpc/connectivity"
 
 	"github.com/stormwatch/stormwatch/harness"
 )
@@ -72,14 +75,22 @@ func (r *Run) Flood() string {
 	return r.traffic.flood
 }
 
+// openWatches returns their requests. A closed connection has none, even if its frozen client has not noticed. The caller holds r.mu.
+func (r *Run) openWatches() (all []*message) {
+	for _, w := range r.watchStreams {
+		if w.conn.GetState() != connectivity.Shutdown {
+			all = slices.AppendSeq(all, maps.Values(w.watches))
+		}
+	}
+	return all
+}
+
 // WatchedKeys returns the first key of each open watch.
 func (r *Run) WatchedKeys() (keys []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, w := range r.watchStreams {
-		for _, m := range w.watches {
-			keys = append(keys, cmp.Or(m.request.Keys.Key, "\x00"))
-		}
+	for _, m := range r.openWatches() {
+		keys = append(keys, cmp.Or(m.request.Keys.Key, "\x00"))
 	}
 	slices.Sort(keys)
 	return slices.Compact(keys)
@@ -89,10 +100,8 @@ func (r *Run) WatchedKeys() (keys []string) {
 func (r *Run) Activity(since time.Time) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, w := range r.watchStreams {
-		for _, m := range w.watches {
-			return fmt.Errorf("its %s is still open", m)
-		}
+	if open := r.openWatches(); len(open) > 0 {
+		return fmt.Errorf("its %s is still open", open[0])
 	}
 	if m := r.traffic.lastUse; m != nil && m.event.at >= since.Sub(r.began) {
 		return fmt.Errorf("it still sends %s", m)

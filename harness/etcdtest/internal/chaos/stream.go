@@ -26,7 +26,7 @@ func (r *Run) interceptStream(
 	}
 	s := &stream{ClientStream: opened, run: r, from: from, method: method, ctx: ctx, cancel: cancel, sendLock: make(chan struct{}, 1)}
 	if method == pb.Watch_Watch_FullMethodName {
-		return newWatchStream(s), nil
+		return newWatchStream(s, cc), nil
 	}
 	return s, nil
 }

@@ -10,6 +10,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -19,6 +20,7 @@ import (
 // watchStream follows the watches of a stream, and makes points of their events.
 type watchStream struct {
 	*stream
+	conn          *grpc.ClientConn
 	notifications []*pb.WatchResponse // that a fault has made, and that are yet to be received
 
 	// The run's mu guards these.
@@ -26,9 +28,9 @@ type watchStream struct {
 	progressDue bool               // a fault has requested progress
 }
 
-func newWatchStream(s *stream) *watchStream {
+func newWatchStream(s *stream, conn *grpc.ClientConn) *watchStream {
 	r := s.run
-	w := &watchStream{stream: s, watches: map[int64]*message{}}
+	w := &watchStream{stream: s, conn: conn, watches: map[int64]*message{}}
 	r.locked(func() { r.watchStreams = append(r.watchStreams, w) })
 	context.AfterFunc(s.ctx, func() {
 		r.locked(func() {

@@ -1,0 +1,37 @@
+package contracts
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/go-kit/log"
+	"github.com/grafana/dskit/kv/codec"
+	dskitetcd "github.com/grafana/dskit/kv/etcd"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+)
+
+// It reads the key and then watches it, as dskit's own ring does.
+func TestDskitWatchKey(t *testing.T) {
+	if matchesRecord(t) {
+		return
+	}
+	entry := func(_, addr string) (key, value string) { return "/ring", addr }
+	contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
+		config := dskitetcd.Config{Endpoints: p.Endpoints, DialTimeout: 10 * time.Second, MaxRetries: 10} // the flags' defaults
+		store, err := dskitetcd.New(config, codec.String{}, log.NewNopLogger())
+		if err != nil {
+			return nil, nil, err
+		}
+		var view contract.View
+		publish := func(value any) bool {
+			view.Replace(fmt.Sprint(value))
+			return true
+		}
+		first, err := store.Get(p.Context, "/ring")
+		publish(first)
+		go store.WatchKey(p.Context, "/ring", publish)
+		return view.Values, nil, err
+	})
+}

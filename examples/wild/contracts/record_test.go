@@ -1,0 +1,63 @@
+package contracts
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+const trackRecord = "../../../docs/track-record/contracts.md"
+
+// matchesRecord runs the test in a child process, and compares its broken promises with the track record. If the flag -run names the test,
+// as it does in the child, matchesRecord only returns false.
+func matchesRecord(t *testing.T) bool {
+	t.Helper()
+	if strings.Contains(flag.Lookup("test.run").Value.String(), t.Name()) {
+		return false
+	}
+	t.Parallel()
+
+	page, err := os.ReadFile(trackRecord)
+	require.NoError(t, err)
+	row := regexp.MustCompile("`" + t.Name() + "` \\|([^|]*)\\|").FindStringSubmatch(string(page))
+	require.NotNil(t, row, "%s has no row for this test", trackRecord)
+	listed := submatches("`(.+?)`", row[1])
+	always := submatches("[^(]`(\\S+?)`", row[1]) // those in parentheses break only at times
+
+	output, _ := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$").Output() // which has the result
+	broken := submatches(`(?m)^ +broken  +(\S+)`, string(output))
+	require.Subset(t, listed, broken, "the track record lacks a broken promise")
+	require.Subset(t, broken, always, "a finding does not hold")
+	return true
+}
+
+func submatches(pattern, text string) (all []string) {
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
+		all = append(all, match[1])
+	}
+	return all
+}
+
+func plainEntry(name, addr string) (key, value string) { return "/service/" + name, addr }
+
+func hostsOf(endpoints []string) (hosts []string) {
+	for _, endpoint := range endpoints {
+		hosts = append(hosts, strings.TrimPrefix(endpoint, "http://"))
+	}
+	return hosts
+}
+
+// noError returns a stop that calls functions without a result.
+func noError(steps ...func()) func() error {
+	return func() error {
+		for _, step := range steps {
+			step()
+		}
+		return nil
+	}
+}
