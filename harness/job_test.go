@@ -99,7 +99,45 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 		"leaves a lock of a day": {
 			trial: refusedPut,
 			job:   harness.Exec{Command: "grant 7 86400; put /lock me 7; put /a done", Check: "has /a done", Within: shortLimit},
-			fails: "recovery", text: "lease already exists",
+			fails: "recovery", text: "the lease of /lock is left  TTL 24h0m0s",
+		},
+		"leaves a lock of a day, which its limit accepts": {
+			quick: true,
+			trial: refusedPut,
+			job: harness.Exec{
+				Command: "grant 7 86400; put /lock me 7; put /a done", Check: "has /a done", Within: harness.Limits{Any: 24 * time.Hour},
+			},
+			text: "leases were revoked",
+		},
+		"leaves a lock that outlasts its limit": {
+			trial: refusedPut,
+			job:   harness.Exec{Command: "grant 7 60; put /lock me 7; put /a done", Check: "has /a done", Within: shortLimit},
+			text:  "the job's lock outlasts the limit",
+		},
+		"relies on a lease that outlasts its limit": {
+			quick: true,
+			trial: killAtPut,
+			job: harness.Exec{
+				Command: `echo >>{dir}/runs; [ $(wc -l <{dir}/runs) -ne 2 ]
+					has /a done || { grant 8 300; echo >>{dir}/pages; put /a done 8; }`,
+				Check: "test $(wc -l <{dir}/pages) = 1", Within: shortLimit,
+			},
+			text: "needed more than two runs",
+		},
+		"notes its work before it writes": {
+			trial: "trial startup; KillJobBefore(alpha, 1, Put:/a)",
+			job:   harness.Exec{Command: "mkdir {dir}/done || exit 0; put /a done", Check: "has /a done", Within: shortLimit},
+			fails: "second run", text: "never arrives",
+		},
+		"gives up on a read, and prints what its setup wrote": {
+			quick: true,
+			trial: "trial startup; RefuseFrom(alpha, 1, Range)",
+			job: harness.Exec{
+				Setup:   "put /a kzx-wpt-1234",
+				Command: "get /a >{dir}/a || get /a >{dir}/a || echo lost kzx-wpt-1234",
+				Check:   "grep kvs {dir}/a",
+			},
+			fails: "end state", text: "lost ***",
 		},
 		"is killed between its marker and its work": {
 			trial: killAtPut,

@@ -80,7 +80,9 @@ func (t *tally) jobNotes() []string {
 	add("a rerun exited with status 0 while your check failed, which is a bug unless it met a lock,",
 		func(j *trial.JobRecord) bool { return j.EarlySuccess })
 	add(failing, func(j *trial.JobRecord) bool { return j.Failing })
-	add("the job's short leases were revoked, to spare the wait for their expiry,", func(j *trial.JobRecord) bool { return j.Revoked })
+	add("the job's leases were revoked, to spare the wait for their expiry,", func(j *trial.JobRecord) bool { return j.Revoked })
+	add("the job's lock outlasts the limit, so it recovered only once that lease was revoked,",
+		func(j *trial.JobRecord) bool { return j.LongLock })
 
 	return notes
 }

@@ -60,6 +60,7 @@ func TestConstructorsAgreeWithParse(t *testing.T) {
 			"HoldWrite(alpha, 1, Delete)":           fault.HoldWrite(alpha, 1, "Delete"),
 			"LoseLeaseBeforeWrite(alpha, 1, Put)":   fault.LoseLeaseBeforeWrite(alpha, 1, "Put"),
 			"KillJob(alpha, 1, Put@2)":              fault.KillJob(alpha, 1, "Put@2"),
+			"KillJobBefore(alpha, 1, Put)":          fault.KillJobBefore(alpha, 1, "Put"),
 			"RefuseFrom(alpha, 1, RoleAdd)":         fault.RefuseFrom(alpha, 1, "RoleAdd"),
 			"RefuseConnections(alpha, 2)":           fault.RefuseConnections(alpha, 2),
 			"DeleteParent(alpha)":                   fault.DeleteParent(alpha),

@@ -47,6 +47,7 @@ var parameters = map[string][]parameter{
 	"SWAP":    {requestParameter{request.Write | request.Swap, "CompareAndPut", true}},
 	"WRITE":   {requestParameter{request.Write | request.Swap, "Delete", false}},
 	"PUT":     {requestParameter{request.Write | request.Swap, "Put", false}},
+	"ACCESS":  {requestParameter{request.Read | request.Write | request.Swap | request.Snapshot, "Put", false}},
 	"READ":    {requestParameter{request.Read, "Range", false}}, "WATCH": {requestParameter{request.Watch, "Watch", false}},
 }
 

@@ -39,6 +39,7 @@ func sampleFaults() map[string]Fault {
 		"LoseLeaseBeforeWrite(alpha, 1, Put:/a)":    atRequest("LoseLeaseBeforeWrite", "Put", "/a"),
 		"HoldWrite(alpha, 1, Delete:/a)":            atRequest("HoldWrite", "Delete", "/a"),
 		"KillJob(alpha, 1, Put:/a)":                 atRequest("KillJob", "Put", "/a"),
+		"KillJobBefore(alpha, 1, Put:/a)":           atRequest("KillJobBefore", "Put", "/a"),
 		"RefuseFrom(alpha, 1, RoleAdd)":             atRequest("RefuseFrom", "RoleAdd", ""),
 		"RefuseConnections(alpha, 1)":               atRequest("RefuseConnections", "", ""),
 

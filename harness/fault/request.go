@@ -44,7 +44,9 @@ var (
 		(*traps.Trap).RefuseConnections)
 	killJob = defineTrap("KillJob", "in a trial, a job is killed after one write, and run again",
 		(*traps.Trap).KillJob)
-	refuseFrom = defineTrap("RefuseFrom", "in a trial, a job's requests are refused from one write on, for 20 s or until it exits",
+	killJobBefore = defineTrap("KillJobBefore", "in a trial, a job is killed just before one write reaches etcd, and run again",
+		(*traps.Trap).KillJobBefore)
+	refuseFrom = defineTrap("RefuseFrom", "in a trial, a job's requests are refused from one read or write on, for 20 s or until it exits",
 		(*traps.Trap).RefuseFrom)
 )
 
@@ -108,7 +110,12 @@ func KillJob(c *harness.Cluster, manager int, kind string) Fault {
 	return killJob.atRequest(c, manager, kind)
 }
 
-// RefuseFrom refuses a job's next write of a kind, and then all its requests but watches, for 20 s or until it exits. It needs
+// KillJobBefore is [KillJob], but etcd never gets the write.
+func KillJobBefore(c *harness.Cluster, manager int, kind string) Fault {
+	return killJobBefore.atRequest(c, manager, kind)
+}
+
+// RefuseFrom refuses a job's next read or write of a kind, and then all its requests but watches, for 20 s or until it exits. It needs
 // [harness.Exec.Job].
 func RefuseFrom(c *harness.Cluster, manager int, kind string) Fault {
 	return refuseFrom.atRequest(c, manager, kind)
@@ -128,7 +135,7 @@ func (k *kind) atRequest(c *harness.Cluster, manager int, text string) Fault {
 var writeFaults = map[string]writeFault{"RefuseRequest": managers.RefuseWrite, "LoseResponse": managers.LoseWriteResponse}
 
 // countingFaults are those that can hit a later request than the next, such as Put@2.
-var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "KillJob", "RefuseFrom"}
+var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "KillJob", "KillJobBefore", "RefuseFrom"}
 
 // defineTrap makes a kind of fault that sets a trap. The record shows it as active until the trap has dealt with its request.
 func defineTrap(name, about string, set func(*traps.Trap)) *kind {

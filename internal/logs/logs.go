@@ -17,12 +17,12 @@ import (
 
 // Folder holds the logs of one run. A nil Folder keeps nothing. Its methods may be called from any goroutine.
 type Folder struct {
-	path    string
-	secrets redact.Secrets
+	path string
 
-	mu    sync.Mutex          // guards the fields below
-	files map[string]*os.File // by name; nil after Close
-	err   error               // the first write that failed
+	mu      sync.Mutex // guards the fields below
+	secrets redact.Secrets
+	files   map[string]*os.File // by name; nil after Close
+	err     error               // the first write that failed
 }
 
 // unsafeChars matches what does not belong in the name of a folder.
@@ -56,10 +56,20 @@ func (f *Folder) Lines(name string) func(line string) {
 	return func(line string) { f.write(name, line) }
 }
 
-func (f *Folder) write(name, line string) {
-	line = f.secrets.Hide(line) + "\n"
+// Hide keeps more secrets out of the lines from now on.
+func (f *Folder) Hide(secrets redact.Secrets) {
+	if f == nil {
+		return
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.secrets = f.secrets.Union(secrets)
+}
+
+func (f *Folder) write(name, line string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	line = f.secrets.Hide(line) + "\n"
 	if f.files == nil || f.err != nil {
 		return
 	}

@@ -27,8 +27,8 @@ type jobLease struct {
 	cluster *cluster.Cluster
 }
 
-// shortLeases returns the job's leases that still exist, with a TTL of up to [delivery.MaxLease].
-func (j *jobRun) shortLeases() (leases []jobLease) {
+// leases returns the job's leases that still exist.
+func (j *jobRun) leases() (leases []jobLease) {
 	for _, c := range j.managers.Clusters {
 		granted := map[clientv3.LeaseID]intercept.Lease{} // the last grant, since a job may choose the same ID in each run
 		for _, l := range cluster.Requests(c).Leases() {
@@ -44,7 +44,7 @@ func (j *jobRun) shortLeases() (leases []jobLease) {
 			return err
 		})
 		for _, one := range existing.Leases {
-			if l, ok := granted[one.ID]; ok && l.TTL <= delivery.MaxLease {
+			if l, ok := granted[one.ID]; ok {
 				leases = append(leases, jobLease{l, c})
 			}
 		}
@@ -53,9 +53,59 @@ func (j *jobRun) shortLeases() (leases []jobLease) {
 	return leases
 }
 
-// leasesUnusedSince returns the short leases that were neither granted nor renewed since an instant.
+// within returns the limit that the user has stated, or zero.
+func (j *jobRun) within() time.Duration {
+	fault := ""
+	if !j.Healthy {
+		fault = j.lastFault().Name
+	}
+	if limit, promised := j.world.Limit(fault); promised {
+		return limit
+	}
+	return 0
+}
+
+func (j *jobRun) longestShortTTL() time.Duration { return max(delivery.MaxLease, j.within()) }
+
+// shortLeases returns the leases that an operator would wait for.
+func (j *jobRun) shortLeases() []jobLease {
+	return slices.DeleteFunc(j.leases(), func(l jobLease) bool { return l.TTL > j.longestShortTTL() })
+}
+
+func (j *jobRun) outlastsLimit(l jobLease) bool { return j.within() > 0 && l.TTL > j.within() }
+
+// isDue reports whether a short lease may be revoked now. One that outlasts the user's limit would still be there during the reruns, and
+// the job may rely on that.
+func (j *jobRun) isDue(l jobLease) bool {
+	isWaiting := j.isRerun() && !j.isTimeUp && !j.hasWorked
+	return !isWaiting || !j.outlastsLimit(l)
+}
+
+func (j *jobRun) dueLeases() []jobLease {
+	return slices.DeleteFunc(j.shortLeases(), func(l jobLease) bool { return !j.isDue(l) })
+}
+
+// logLongLeases adds the first run's leases that were too long to revoke to the story, since one may be the lock that explains it.
+func (j *jobRun) logLongLeases() {
+	const maxShown = 3
+	left := slices.DeleteFunc(j.leases(), func(l jobLease) bool { return !j.isOfFirstRun(l) || l.TTL <= j.longestShortTTL() })
+	for _, l := range left[:min(len(left), maxShown)] {
+		name := "a lease"
+		j.request(l.cluster, func(ctx context.Context, d engine.Direct) error {
+			response, err := d.TimeToLive(ctx, clientv3.LeaseID(l.ID), clientv3.WithAttachedKeys())
+			if err == nil && len(response.Keys) > 0 {
+				name = "the lease of " + delivery.Range{Key: j.secrets.Hide(string(response.Keys[0]))}.String()
+			}
+			return err
+		})
+		result := fmt.Sprintf("TTL %v; if a wait that long is acceptable, set --within %[1]v", l.TTL)
+		j.log.addLine(record.StoryLine{Action: name + " is left", Result: result})
+	}
+}
+
+// leasesUnusedSince returns the due leases that were neither granted nor renewed since an instant.
 func (j *jobRun) leasesUnusedSince(at time.Duration) []jobLease {
-	return slices.DeleteFunc(j.shortLeases(), func(l jobLease) bool { return max(l.Granted, l.Renewed) >= at })
+	return slices.DeleteFunc(j.dueLeases(), func(l jobLease) bool { return max(l.Granted, l.Renewed) >= at })
 }
 
 // forgetLeasesSince keeps the leases of the setup or the check from counting as the job's.
@@ -87,6 +137,9 @@ func (j *jobRun) revokeNext(leases []jobLease) bool {
 	j.run.Note("%s", revoked)
 	j.log.addLine(record.StoryLine{Action: "leases expire", Result: revoked})
 	j.record.Revoked = true
+	if j.isTimeUp && j.outlastsLimit(leases[next]) {
+		j.record.LongLock = true
+	}
 
 	for _, l := range leases {
 		j.request(l.cluster, func(ctx context.Context, d engine.Direct) error {

@@ -91,6 +91,9 @@ func (w *storyWriter) lineOf(e *event) record.StoryLine {
 	case !e.Fault:
 	case w.fault == "KillJob": // the exit has the fault
 		line.Fault = false
+	case w.fault == "KillJobBefore":
+		line.Fault = false
+		line.Result = "never arrives"
 	case w.fault == "LoseResponse":
 		line.Result = "response lost (" + line.Result + ")"
 	case w.fault == "StallRead":

@@ -71,6 +71,7 @@ func (j *jobRun) judge(exit managers.JobExit, failure string) {
 // reject ends the run with a failure, and its story.
 func (j *jobRun) reject(v record.Verdict) {
 	v.Outcome = record.Failed
+	j.logLongLeases()
 	v.Story = j.log.story(j.lastFault().Name, j.secrets.Hide)
 	j.must(j.run.Expect(record.Expectation{Verdict: v}))
 }

@@ -37,7 +37,7 @@ func drawableFaults() (names []string) {
 		if !slices.Contains([]string{
 			"KillAfterWrite", "DeleteAfterWrite", "DeleteParent", "DelayCache",
 			"Upgrade", "LoseName", "Pause", "KillManager", "HangManagerDisk", "HangAPIServer", "KillAPIServer", "HalfOpenAPIServer",
-			"RestoreBumped", "LoseLeaseBeforeWrite", "Failpoint", "KillJob", "RefuseFrom",
+			"RestoreBumped", "LoseLeaseBeforeWrite", "Failpoint", "KillJob", "KillJobBefore", "RefuseFrom",
 		}, d.Name) {
 			names = append(names, d.Name)
 		}

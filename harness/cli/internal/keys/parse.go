@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -53,13 +54,13 @@ func parseKeys(content string) (*savedKeys, error) {
 		p.start = len(content) - len(strings.TrimLeft(content[objects.InputOffset():], " \t\n"))
 		var object jsonObject
 		err := objects.Decode(&object)
-		switch syntax, invalid := errors.AsType[*json.SyntaxError](err); {
+		switch _, invalid := errors.AsType[*json.SyntaxError](err); {
 		case strings.HasPrefix(content[p.start:], "Error: "), errors.Is(err, io.EOF) && p.logged:
 			return nil, p.errorAt(min(p.start, len(content)-1), "it is a message of etcdctl, so the export failed")
 		case errors.Is(err, io.EOF):
 			return &p.savedKeys, p.check()
 		case invalid:
-			return nil, p.errorAt(int(syntax.Offset)-1, "%v", text.ExplainJSON(objects, err))
+			return nil, p.syntaxError(text.ExplainJSON(objects, err))
 		case errors.Is(err, io.ErrUnexpectedEOF):
 			return nil, p.errorAt(len(content)-1, "the file is cut off: %v", err)
 		case err != nil:
@@ -81,6 +82,26 @@ func parseKeys(content string) (*savedKeys, error) {
 func (o jsonObject) isLogLine() bool {
 	levels := []string{`"debug"`, `"info"`, `"warn"`, `"error"`, `"dpanic"`, `"panic"`, `"fatal"`}
 	return slices.Contains(levels, string(o["level"])) && o["ts"] != nil && o["msg"] != nil
+}
+
+var commentRE = regexp.MustCompile(`^(//|/\*|#)`)
+
+// syntaxError returns the error for the current object, which is no JSON. It names what people add when they edit a file by hand.
+func (p *keysParser) syntaxError(cause error) error {
+	offset := p.start
+	err := json.Unmarshal([]byte(p.content[p.start:]), new(json.RawMessage)) // a decoder's offset is not exact after its first object
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		offset += int(syntax.Offset) - 1
+	}
+
+	before := strings.TrimRight(p.content[:offset], " \t\r\n")
+	switch rest := p.content[offset:]; {
+	case commentRE.MatchString(rest):
+		return p.errorAt(offset, "it has a comment, which JSON does not allow: remove it")
+	case strings.HasSuffix(before, ",") && strings.IndexAny(rest, "}]") == 0:
+		return p.errorAt(len(before)-1, "it has a trailing comma, which JSON does not allow: remove it")
+	}
+	return p.errorAt(offset, "%v", cause)
 }
 
 // errorAt returns an error that names the line of an offset.

@@ -2,11 +2,13 @@ package managers
 
 import (
 	"cmp"
+	"context"
 	"errors"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // setupKeysHint follows the advice to add keys, for a user who has made them with a setup command.
@@ -35,7 +37,8 @@ func (g *Group) RunSetup() error {
 	defer stop()
 
 	g.prepared = g.programOf(1)
-	err := g.prepared.RunSetup(ctx, control)
+	var protectErr error
+	err := g.prepared.RunSetup(ctx, control, func() { protectErr = g.protectSetup(ctx) })
 	if _, skipped := errors.AsType[run.SkipError](err); skipped {
 		return err
 	}
@@ -43,11 +46,24 @@ func (g *Group) RunSetup() error {
 		return cmp.Or(g.Run.Check(), run.Usage(err)) // it may have been interrupted
 	}
 	g.Run.Note("the setup command has succeeded")
+	return protectErr
+}
 
+// protectSetup keeps faults from what the setup command has written, and its values out of all output.
+func (g *Group) protectSetup(ctx context.Context) error {
+	written := map[string]string{}
 	for _, c := range g.programClusters() {
-		if err := cluster.ProtectSetup(ctx, c); err != nil {
+		if err := cluster.ProtectSetup(ctx, c, written); err != nil {
 			return err
 		}
 	}
+	if g.Kind.Exec.Kubernetes { // its values are the API server's objects, whose names a failure must show
+		return nil
+	}
+
+	secrets := redact.SecretsIn(written)
+	g.values = g.values.Union(secrets)
+	g.prepared.Values = g.values
+	g.Run.Logs.Hide(secrets)
 	return nil
 }

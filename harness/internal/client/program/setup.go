@@ -18,8 +18,9 @@ import (
 const SetupTimeout = 2 * time.Minute
 
 // RunSetup runs Exec.Setup with the control targets, and blocks until all of its processes are gone. It is called before Launch, which
-// writes the files that hold endpoints again. The error quotes the command's output.
-func (p *Program) RunSetup(ctx context.Context, control []cluster.Target) error {
+// writes the files that hold endpoints again. The error quotes the command's output. ended is called before that output is used, and
+// may add to Values.
+func (p *Program) RunSetup(ctx context.Context, control []cluster.Target, ended func()) error {
 	if why := p.Exec.unreachableReason(p.Exec.Setup, control); why != "" {
 		return run.SkipError("the setup command cannot be run: " + why)
 	}
@@ -51,6 +52,8 @@ func (p *Program) RunSetup(ctx context.Context, control []cluster.Target) error 
 		return fmt.Errorf("run the setup command: %w", err)
 	}
 
+	ended()
+	p.secrets = p.Secrets()
 	output := p.logSetup(result)
 	switch {
 	case result.TimedOut:

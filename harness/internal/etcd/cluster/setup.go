@@ -16,11 +16,12 @@ type setupState struct {
 }
 
 // keysPerPage is how many names one request lists.
-const keysPerPage = 10_000
+const keysPerPage = 1000
 
 // ProtectSetup keeps [Rewrite] away from the keys that exist now, unless they are the workload's Keys, and [Cluster.LoseLeases] from the
-// leases. A program may compare the revision of such a key, so even a write of the same value could disturb it.
-func ProtectSetup(ctx context.Context, c *Cluster) error {
+// leases. A program may compare the revision of such a key, so even a write of the same value could disturb it. It adds the values
+// that the setup has written to written.
+func ProtectSetup(ctx context.Context, c *Cluster, written map[string]string) error {
 	c.setup = setupState{keys: map[string]bool{}, leases: map[clientv3.LeaseID]bool{}}
 
 	request := func(try func(context.Context, engine.Direct) error) error {
@@ -32,7 +33,7 @@ func ProtectSetup(ctx context.Context, c *Cluster) error {
 	page := &clientv3.GetResponse{More: true}
 	for from := "\x00"; page.More; {
 		err := request(func(ctx context.Context, d engine.Direct) (err error) {
-			page, err = d.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithLimit(keysPerPage))
+			page, err = d.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithLimit(keysPerPage))
 			return err
 		})
 		if err != nil {
@@ -43,6 +44,9 @@ func ProtectSetup(ctx context.Context, c *Cluster) error {
 			key := string(kv.Key)
 			if _, given := c.ledger.workload.Keys[key]; !given {
 				c.setup.keys[key] = true
+			}
+			if value := string(kv.Value); value != c.ledger.workload.Keys[key] {
+				written[c.name+"/"+key] = value
 			}
 			from = key + "\x00"
 		}

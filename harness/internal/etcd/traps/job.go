@@ -26,7 +26,18 @@ func (t *Trap) KillJob() {
 	})
 }
 
-// RefuseFrom refuses a write and all later requests but watches, for refusalTime or until all faults are healed.
+// KillJobBefore is KillJob, but the write never reaches etcd.
+func (t *Trap) KillJobBefore() {
+	healed := t.untilHealed()
+	t.catch(func(c intercept.Call) (any, error) {
+		t.recordHit(c.Kind, "a kill just before one %s", t.phrase(c.Kind))
+
+		<-healed.Done()
+		return nil, healed.Err()
+	})
+}
+
+// RefuseFrom refuses a read or a write, and all later requests but watches, for refusalTime or until all faults are healed.
 func (t *Trap) RefuseFrom() {
 	seen := 0
 	isFirst := func(intercept.Call) bool {

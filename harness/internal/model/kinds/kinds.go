@@ -8,7 +8,7 @@ type Kind struct {
 	Name string
 	// Arguments are the parameters of its expression: a CLUSTER, a MEMBER, GROUPS of members, a MANAGER, a METHOD, a VERSION, a DELAY, a
 	// JITTER, a POSITION, a RESOURCE, a failpoint's PATH and TERMS, or a kind of request: any REQUEST that can be refused,
-	// a READ, a WRITE, a PUT, a SWAP, a WATCH.
+	// a READ, a WRITE, a PUT, a SWAP, a WATCH, or an ACCESS, which reads or writes.
 	Arguments string
 	Traits    Trait
 	// Word describes an affected member or manager: "hung".
@@ -110,6 +110,7 @@ var All = []Kind{
 	{"KillAPIServer", "MANAGER", 0, "its API server gone", 0, NoMember},
 	{"KillAfterWrite", "MANAGER POSITION", 0, "killed", 0, NoMember},
 	{"KillJob", "CLUSTER MANAGER PUT", Once | Trial | Job, "", 0, NoMember},
+	{"KillJobBefore", "CLUSTER MANAGER PUT", Once | Trial | Job, "", 0, NoMember},
 	{"KillManager", "MANAGER", 0, "killed", 0, NoMember},
 	{"LoseLease", "CLUSTER", Once | Leases, "", 4, NoMember},
 	{"LoseLeaseBeforeWrite", "CLUSTER MANAGER PUT", Once | Trial, "", 0, NoMember},
@@ -123,7 +124,7 @@ var All = []Kind{
 	{"Pause", "MANAGER", 0, "paused", 0, NoMember},
 	{"Refuse", "MEMBER", 0, "refusing", 3, NoMember},
 	{"RefuseConnections", "CLUSTER MANAGER", Once | Trial, "", 0, NoMember},
-	{"RefuseFrom", "CLUSTER MANAGER PUT", Once | Trial | Job, "", 0, NoMember},
+	{"RefuseFrom", "CLUSTER MANAGER ACCESS", Once | Trial | Job, "", 0, NoMember},
 	{"RefuseRequest", "CLUSTER MANAGER REQUEST", Once, "", 0, NoMember},
 	{"RemoveMember", "MEMBER", Once, "", 2, OneMember},
 	{"Reset", "MEMBER", 0, "reset", 5, NoMember},

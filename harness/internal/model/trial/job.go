@@ -18,6 +18,8 @@ type JobRecord struct {
 	Failing bool
 	// Revoked means that leases were revoked, in place of the wait for their expiry.
 	Revoked bool
+	// LongLock means that one of them outlasted the user's limit, and the reruns had not succeeded within that.
+	LongLock bool
 	// EarlySuccess means that a rerun exited with status 0 while the check failed.
 	EarlySuccess bool
 }
@@ -26,7 +28,7 @@ type JobRecord struct {
 func (r *Record) IsOfJob() bool { return r != nil && r.Job != nil }
 
 // JobFaults are the faults that a trial of a job may have.
-var JobFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "RefuseConnections", "KillJob", "RefuseFrom"}
+var JobFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "RefuseConnections", "KillJob", "KillJobBefore", "RefuseFrom"}
 
 // JobTraffic is what a job sends without a fault.
 type JobTraffic struct {
@@ -161,11 +163,13 @@ func (t target) trials(depth int) (trials []Trial) {
 	var faults []string
 	switch t.Kind.Class() {
 	case request.Write, request.Swap:
-		faults = []string{"RefuseRequest", "LoseResponse", "KillJob", "RefuseFrom"}
-	case request.Lease, request.Snapshot:
+		faults = []string{"RefuseRequest", "LoseResponse", "KillJob", "RefuseFrom", "KillJobBefore"}
+	case request.Lease:
 		faults = []string{"RefuseRequest"}
+	case request.Snapshot:
+		faults = []string{"RefuseRequest", "RefuseFrom"}
 	case request.Read:
-		faults = []string{"StallRead"}
+		faults = []string{"StallRead", "RefuseFrom"}
 	}
 
 	for rank, fault := range faults {

@@ -30,7 +30,7 @@ func TestJobGetsTrialsAtEachPosition(t *testing.T) {
 	same := []string{"Put:/a", "Put:/a", "Put:/a", "Put:/a", "Put:/a", "RoleAdd", "Watch:/a", "LeaseKeepAlive", "LeaseKeepAlive"}
 	p := PlanJob(traffic(append(same, "Put:/random")...), traffic(append(same, "Put:/other", "Range:/rare")...))
 
-	require.Len(t, p.Trials, 7*4+1)
+	require.Len(t, p.Trials, 7*5+1)
 	require.Subset(t, plannedFaults(p), []string{
 		"RefuseRequest(alpha, 1, Put@4:/a)", "LoseResponse(alpha, 1, Put@6)", "KillJob(alpha, 1, RoleAdd)", "RefuseFrom(alpha, 1, Put:/a)",
 	})
@@ -40,7 +40,8 @@ func TestJobGetsTrialsAtEachPosition(t *testing.T) {
 func TestParallelRequestsKeepTheirKeys(t *testing.T) {
 	p := PlanJob(traffic("Range:/a", "Range:/b"), traffic("Range:/b", "Range:/a"))
 
-	require.Equal(t, []string{"StallRead(alpha, 1, Range:/a)", "StallRead(alpha, 1, Range:/b)"}, plannedFaults(p))
+	require.Equal(t, []string{"StallRead(alpha, 1, Range:/a)", "StallRead(alpha, 1, Range:/b)"}, plannedFaults(p)[:2])
+	require.Contains(t, plannedFaults(p), "RefuseFrom(alpha, 1, Range:/b)")
 	require.Equal(t, "StallRead(alpha, 1, Range@2)", p.Trials[1].ByPosition)
 }
 
