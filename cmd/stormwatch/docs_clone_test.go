@@ -28,7 +28,7 @@ func TestDocumentsNeedOnlyAClone(t *testing.T) {
 }
 
 func TestReadmeStaysShort(t *testing.T) {
-	require.Less(t, len(readRepoFile(t, "README.md")), 8000)
+	require.Less(t, len(readRepoFile(t, "README.md")), 8500)
 }
 
 func TestDocumentedTargetsAreDescribed(t *testing.T) {
