@@ -35,6 +35,8 @@ func (e *exploration) judgePromise(t *testing.T, run plannedRun, o outcome) outc
 		o.Skip = "" // the summary counts it
 	case o.Skip != "" && run.isFirst():
 		p.Untested, _, _ = strings.Cut(o.Skip, "\n")
+	case o.Skip == "" && o.Faulted:
+		p.Faulted = true
 	}
 	if o.Stalled {
 		p.Stalled++

@@ -3,6 +3,7 @@ package contract
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -52,6 +53,13 @@ func (c *contest) atLeastOne() error {
 func (c *contest) atMostOne() error {
 	if all := c.leaders(); len(all) > 1 {
 		return fmt.Errorf("clients %d and %d are both the %s", all[0].number, all[1].number, c.role)
+	}
+	return nil
+}
+
+func (c *contest) hasOtherLeader(than *instance) error {
+	if !slices.ContainsFunc(c.leaders(), func(i *instance) bool { return i != than }) {
+		return fmt.Errorf("no other instance is the %s", c.role)
 	}
 	return nil
 }

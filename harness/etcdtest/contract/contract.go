@@ -60,7 +60,7 @@ type Options struct {
 	Grace time.Duration
 	// Waive lists promises not to test, and faults to leave out as in [etcdtest.Options.Without]: "hung-leader refused@LeaseRevoke".
 	Waive string
-	// Chaos is passed on. Its Runs apply to each promise that is tested by a search.
+	// Chaos is passed on. Its Runs apply to each promise that is tested by a search. Its Timeout is raised to what they need.
 	Chaos etcdtest.Options
 
 	_ struct{}

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -108,8 +109,8 @@ func TestPlainCodeBreaksOnlyUnderSilentFaults(t *testing.T) {
 	for kind, want := range map[string]string{
 		"cache":        "hung-leader",
 		"registration": "keys-deleted",
-		"election":     "hung-leader keys-deleted",
-		"lock":         "hung-leader keys-deleted",
+		"election":     "keys-deleted",
+		"lock":         "keys-deleted",
 	} {
 		t.Run(kind, func(t *testing.T) {
 			r := inChild(t, func(t *testing.T) { kinds[kind](flawless, t) }, "", fmt.Sprint("-test.short=", !*all))
@@ -165,7 +166,7 @@ func TestComponentThatGivesUpIsStartedAgain(t *testing.T) {
 			p.Context = context.Background()
 			_, err = flaw("half-open").registration(p)
 			return nil, err
-		}, contract.Options{Chaos: etcdtest.Options{Isolate: true, Runs: 1}})
+		}, contract.Options{Chaos: etcdtest.Options{Isolate: true, Runs: 2}})
 	}, "^(stops|expires)$")
 	require.Equal(t, []string{"stops", "expires"}, r.promises("kept"), r)
 }
@@ -191,4 +192,29 @@ func TestBadOptionsAreExplained(t *testing.T) {
 			require.Contains(t, inChild(t, func(t *testing.T) { contract.TestRegistration(t, flawless.registration, options) }, ""), advice)
 		})
 	}
+}
+
+func TestUnlockThatAlwaysFailsBreaksHandover(t *testing.T) {
+	r := inChild(t, lockOn(func(client *clientv3.Client, p contract.Process) contract.LockFunc {
+		return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
+			_, lost, err = flawless.lockWith(client, p)(ctx)
+			return func() error { return errors.New("wrong key") }, lost, err
+		}
+	}), "handover")
+	require.Contains(t, r, "unlock fails without any fault: wrong key")
+}
+
+func TestLeaderThatResignsBeforeItStopsBreaksHandover(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestElection(t, func(p contract.Process) (func() bool, func() error, error) {
+			var draining atomic.Bool
+			leads, resign, err := flawless.election(p)
+			return func() bool { return leads() || draining.Load() }, func() error {
+				draining.Store(leads())
+				defer time.Sleep(20 * time.Second)
+				return resign()
+			}, err
+		})
+	}, "handover")
+	require.Contains(t, r, "still acts as the leader while it stops")
 }

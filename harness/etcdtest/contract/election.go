@@ -50,7 +50,7 @@ func contestRules(role string, leave ending) []rule {
 			},
 			{
 				name: lostLease, sentence: "it competes again after its lease was revoked, or ran out in a long outage",
-				needs: []string{takeover, stepsDown}, test: on((*contest).testLostLease),
+				fault: "expired", needs: []string{takeover, stepsDown}, test: on((*contest).testLostLease),
 			},
 			{
 				name: "exclusive", sentence: "no fault leaves two " + role + "s for long",
@@ -73,7 +73,7 @@ func (c *contest) testOne() {
 	c.monitor(c.Grace, nil, c.atMostOne)
 	c.join(1, 2, 3)
 	c.expect(c.exactlyOne)
-	time.Sleep(c.TTL / 2)
+	time.Sleep(c.TTL/2 + c.Grace)
 }
 
 func (c *contest) testHandover() {
@@ -85,9 +85,43 @@ func (c *contest) testHandover() {
 	if c.lockedLate.Load() && !c.etcd.Faulted() {
 		c.require(fmt.Errorf("the cancelled call of client %d reports success, while client %d has the lock", waiter.number, leader.number))
 	}
+
+	leaving := leader.current.Load() // nil only after a fault
+	c.monitor(c.Grace, nil, func() error {
+		if leaving == nil || c.etcd.Faulted() || leader.ended.Load() {
+			return nil
+		}
+		if leaving.leads() && c.hasOtherLeader(leader) == nil {
+			return fmt.Errorf("client %d still acts as the %s while it stops, although it has a successor", leader.number, c.role)
+		}
+		return nil
+	})
 	leader.end(c.leave)
 	c.expect(leader.hasEnded)
 	c.expect(waiter.hasEnded)
+	c.expect(c.atLeastOne)
+
+	if leaving != nil && c.leave == byWithdrawal {
+		c.lockAgain(leader, leaving)
+	}
+}
+
+// lockAgain checks, in the run without faults, that a former holder's unlock has worked, and that it can take the lock again.
+func (c *contest) lockAgain(former *instance, lock *component) {
+	if !c.etcd.Faulted() {
+		c.etcd.Settle()
+	}
+	if c.etcd.Faulted() {
+		return
+	}
+	if err := former.lastErr.Load(); err != nil {
+		c.require(fmt.Errorf("unlock fails without any fault: %w", *err))
+	}
+
+	c.leader(c.assume).end(byWithdrawal)
+	c.chaos.Note(former.number, "wants the lock again", "")
+	lock.compete()
+	former.current.Store(lock)
 	c.expect(c.atLeastOne)
 }
 
@@ -95,12 +129,7 @@ func (c *contest) testHandover() {
 func (c *contest) cutOffLeader() (former *instance, end func(), err error) {
 	former = c.leader(c.assume)
 	end = c.inject("cut-off", former.number)
-	return former, end, c.wait(c.Within, chaos.Outages, func() error {
-		if !slices.ContainsFunc(c.leaders(), func(i *instance) bool { return i != former }) {
-			return fmt.Errorf("no other instance is the %s", c.role)
-		}
-		return nil
-	})
+	return former, end, c.wait(c.Within, chaos.Outages, func() error { return c.hasOtherLeader(former) })
 }
 
 func (c *contest) testTakeover() {

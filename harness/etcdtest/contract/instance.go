@@ -22,7 +22,8 @@ type component struct {
 	stop     func() error
 	values   func() []string
 	leads    func() bool
-	withdraw func() // gives up a lock, or the wait for it, while the component lives on
+	withdraw func()                   // gives up a lock, or the wait for it, while the component lives on
+	compete  func() (withdraw func()) // asks for it again
 }
 
 // starter calls an adapter.

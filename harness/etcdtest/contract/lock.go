@@ -27,7 +27,7 @@ func TestLock(t *testing.T, start func(p Process) (lock LockFunc, stop func() er
 			return component{}, err
 		}
 		caller := &locker{run: r, process: p, lock: lock}
-		return component{stop: stop, leads: caller.holds.Load, withdraw: caller.begin()}, nil
+		return component{stop: stop, leads: caller.holds.Load, withdraw: caller.begin(), compete: caller.begin}, nil
 	}, options)
 }
 

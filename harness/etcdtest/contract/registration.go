@@ -32,8 +32,8 @@ func registrationRules() []rule {
 			{name: "neighbours", sentence: "it leaves other instances alone", test: on((*registration).testNeighbours)},
 			{name: "predecessor", sentence: "it outlives the lease of a dead predecessor", test: on((*registration).testPredecessor)},
 			{
-				name: lostLease, sentence: "it returns each time its lease is lost",
-				fault: "expired", fix: "lease-not-replaced", test: on((*registration).testLostLease),
+				name: lostLease, sentence: "it gets a new lease each time it loses one",
+				fault: "expired", fix: "lease-not-replaced", needs: []string{"expires"}, test: on((*registration).testLostLease),
 			},
 			{
 				name: "long-outage", sentence: "it returns after an outage of ten minutes",
@@ -113,10 +113,13 @@ func (r *registration) expectGone() {
 }
 
 func (r *registration) testRegisters() {
-	listed := r.begin()
-	r.expect(listed)
-	r.monitor(0, nil, listed)
-	time.Sleep(10 * r.TTL)
+	r.expect(r.begin())
+	r.expectNoGap()
+}
+
+func (r *registration) expectNoGap() {
+	defer r.monitor(0, nil, r.staysListed()).Stop()
+	time.Sleep(5 * r.TTL)
 }
 
 func (r *registration) testExpires() {
@@ -143,10 +146,16 @@ func (r *registration) testPredecessor() {
 
 func (r *registration) testLostLease() {
 	r.steady(r)
-	for range 3 {
-		r.inject("expired", 0)()
+	r.inject("expired", 0)()
+	r.probe()
+	for range 2 {
+		r.disturb()
 		r.probe()
 	}
+
+	r.expectNoGap()
+	r.own.end(byKill)
+	r.expectGone()
 }
 
 func (r *registration) testRecovers() {

@@ -127,7 +127,7 @@ func (s *suite) excuse(p rule) string {
 // conclude records the verdict on a promise, and what it means for the later ones.
 func (s *suite) conclude(t *testing.T, p rule, search *promise.Search) {
 	t.Helper()
-	v := s.verdictOf(t, p, search)
+	v := verdictOf(t, p, search)
 	s.verdicts[p.name] = v
 	s.failing[p.name] = search.Broken || search.Excuse != "" && search.Untested == search.Excuse
 
@@ -143,14 +143,14 @@ func (s *suite) conclude(t *testing.T, p rule, search *promise.Search) {
 	}
 }
 
-func (s *suite) verdictOf(t *testing.T, p rule, search *promise.Search) verdict {
+func verdictOf(t *testing.T, p rule, search *promise.Search) verdict {
 	switch {
 	case search.Broken:
 		return verdict{status: broken}
 	case search.Untested != "" || t.Failed() || t.Skipped():
 		return verdict{notTested, cmp.Or(search.Untested, "see its subtest")}
-	case p.runs > 0 && !s.searches():
-		return verdict{notTested, "its scripted run has passed, but the search was left out"}
+	case p.runs > 0 && !search.Faulted:
+		return verdict{notTested, "its scripted run has passed, but there was no search"}
 	case search.Stalled > 0:
 		return verdict{kept, "but the clock stopped in " + format.Plural(search.Stalled, "run", "runs") + ": use stormwatch test"}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -75,14 +74,17 @@ func reason(err error) string { return fmt.Sprintf("%.70s", status.Convert(err).
 // row is an event as text.
 type row struct {
 	At        time.Duration
-	Text      string
+	Columns   string // all but the last
+	Site      string
 	Subject   string // the same for events that repeat each other
 	Important bool
 	Routine   bool
 }
 
+func (r row) String() string { return r.Columns + "\t" + r.Site }
+
 func (e *event) row() row {
-	r := row{At: e.at, Text: e.String(), Subject: e.who + e.what + e.site, Important: e.important || e.fault != ""}
+	r := row{At: e.at, Columns: e.String(), Site: e.site, Subject: e.who + e.what + e.site, Important: e.important || e.fault != ""}
 	if e.routine && !r.Important {
 		r.Routine = true
 		r.Subject += e.result
@@ -109,11 +111,11 @@ func formatStory(rows []row) string {
 	next := 0
 	for _, i := range selectEvents(rows) {
 		if i == next+1 {
-			lines = append(lines, rows[next].Text)
+			lines = append(lines, rows[next].String())
 		} else if i > next {
 			lines = append(lines, fmt.Sprintf("\t\t(%d more)\t\t", i-next))
 		}
-		lines = append(lines, rows[i].Text)
+		lines = append(lines, rows[i].String())
 		next = i + 1
 	}
 	return explore.Table(lines)
@@ -138,8 +140,7 @@ func collapseRoutine(rows []row) (kept []row) {
 	}
 
 	for i, others := range counts {
-		site := strings.LastIndex(kept[i].Text, "\t")
-		kept[i].Text = fmt.Sprintf("%s (the last of %d)%s", kept[i].Text[:site], others+1, kept[i].Text[site:])
+		kept[i].Columns += fmt.Sprintf(" (the last of %d)", others+1)
 	}
 	slices.Reverse(kept)
 	return kept
@@ -170,7 +171,7 @@ func selectEvents(events []row) (shown []int) {
 	return shown
 }
 
-// String returns the event's five columns.
+// String returns the event's columns, without its site.
 func (e *event) String() string {
 	what := e.what
 	if e.revision > 0 {
@@ -186,5 +187,5 @@ func (e *event) String() string {
 	case e.took >= pollInterval:
 		outcome += fmt.Sprintf(", after %.1fs", e.took.Seconds())
 	}
-	return fmt.Sprintf("%7.3fs\t%s\t%s\t%s\t%s", e.at.Seconds(), e.who, what, outcome, e.site)
+	return fmt.Sprintf("%7.3fs\t%s\t%s\t%s", e.at.Seconds(), e.who, what, outcome)
 }

@@ -23,6 +23,7 @@ type Search struct {
 
 	// Chaos sets these as the search goes on.
 	Broken   bool
+	Faulted  bool   // a run with a fault has reached its end
 	Untested string // why the runs show nothing
 	Stalled  int    // runs in which the clock has stopped
 	Unsafe   string // why no other search should follow
