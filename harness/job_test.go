@@ -124,6 +124,14 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "needed more than two runs",
 		},
+		"is slow to start its rerun, and needs what it has leased": {
+			trial: killAtPut,
+			job: harness.Exec{
+				Command: "if mkdir {dir}/staged; then grant 7 120; put /a staged 7; else sleep 6; fi; has /a staged; put /b done",
+				Check:   "has /b done",
+			},
+			text: "needed a second run",
+		},
 		"notes its work before it writes": {
 			trial: "trial startup; KillJobBefore(alpha, 1, Put:/a)",
 			job:   harness.Exec{Command: "mkdir {dir}/done || exit 0; put /a done", Check: "has /a done", Within: shortLimit},

@@ -81,7 +81,7 @@ func (t *tally) jobNotes() []string {
 		func(j *trial.JobRecord) bool { return j.EarlySuccess })
 	add(failing, func(j *trial.JobRecord) bool { return j.Failing })
 	add("the job's leases were revoked, to spare the wait for their expiry,", func(j *trial.JobRecord) bool { return j.Revoked })
-	add("the job's lock outlasts the limit, so it recovered only once that lease was revoked,",
+	add("the job's lock outlasts the limit: it passed after a lease with a longer TTL was revoked,",
 		func(j *trial.JobRecord) bool { return j.LongLock })
 
 	return notes

@@ -89,18 +89,31 @@ func (j *jobRun) dueLeases() []jobLease {
 func (j *jobRun) logLongLeases() {
 	const maxShown = 3
 	left := slices.DeleteFunc(j.leases(), func(l jobLease) bool { return !j.isOfFirstRun(l) || l.TTL <= j.longestShortTTL() })
-	for _, l := range left[:min(len(left), maxShown)] {
-		name := "a lease"
-		j.request(l.cluster, func(ctx context.Context, d engine.Direct) error {
-			response, err := d.TimeToLive(ctx, clientv3.LeaseID(l.ID), clientv3.WithAttachedKeys())
-			if err == nil && len(response.Keys) > 0 {
-				name = "the lease of " + delivery.Range{Key: j.secrets.Hide(string(response.Keys[0]))}.String()
-			}
-			return err
-		})
+
+	var keyed, empty []record.StoryLine
+	for _, l := range left {
 		result := fmt.Sprintf("TTL %v; if a wait that long is acceptable, set --within %[1]v", l.TTL)
-		j.log.addLine(record.StoryLine{Action: name + " is left", Result: result})
+		if key := j.keyOf(l); key != "" {
+			keyed = append(keyed, record.StoryLine{Action: "the lease of " + key + " is left", Result: result})
+		} else {
+			empty = append(empty, record.StoryLine{Action: "a lease without keys is left", Result: result})
+		}
 	}
+	for _, line := range slices.Concat(keyed, empty)[:min(len(left), maxShown)] {
+		j.log.addLine(line)
+	}
+}
+
+// keyOf returns one of a lease's keys as a story shows it, or "" if it has none.
+func (j *jobRun) keyOf(l jobLease) (key string) {
+	j.request(l.cluster, func(ctx context.Context, d engine.Direct) error {
+		response, err := d.TimeToLive(ctx, clientv3.LeaseID(l.ID), clientv3.WithAttachedKeys())
+		if err == nil && len(response.Keys) > 0 {
+			key = delivery.Range{Key: j.secrets.Hide(string(response.Keys[0]))}.String()
+		}
+		return err
+	})
+	return key
 }
 
 // leasesUnusedSince returns the due leases that were neither granted nor renewed since an instant.
@@ -135,9 +148,9 @@ func (j *jobRun) revokeNext(leases []jobLease) bool {
 
 	revoked := fmt.Sprintf("%s revoked, in place of a wait of up to %v", format.Plural(len(leases), "lease", "leases"), ttl)
 	j.run.Note("%s", revoked)
-	j.log.addLine(record.StoryLine{Action: "leases expire", Result: revoked})
+	j.log.addRevocation(revoked)
 	j.record.Revoked = true
-	if j.isTimeUp && j.outlastsLimit(leases[next]) {
+	if slices.ContainsFunc(leases, func(l jobLease) bool { return j.outlastsLimit(l) && j.keyOf(l) != "" }) {
 		j.record.LongLock = true
 	}
 

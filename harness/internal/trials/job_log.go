@@ -29,8 +29,9 @@ type jobLog struct {
 
 // runLog has the events from the start of one process to that of the next.
 type runLog struct {
-	began  time.Duration
-	events []*event
+	began   time.Duration
+	events  []*event
+	revoked bool // leases were revoked during or after it
 }
 
 // event is a request if it has a step, and otherwise a complete line.
@@ -76,11 +77,19 @@ func (l *jobLog) add(e *event, byJob bool) {
 
 func (l *jobLog) addLine(line record.StoryLine) { l.add(&event{StoryLine: line}, false) }
 
+func (l *jobLog) addRevocation(result string) {
+	l.addLine(record.StoryLine{Action: "leases expire", Result: result})
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.runs[len(l.runs)-1].revoked = true
+}
+
 func (l *jobLog) addExit(exit managers.JobExit) {
 	line := record.StoryLine{Action: "ends", Result: exit.Status}
 	switch {
 	case exit.Killed:
-		line.Result = "killed before it gets the response"
+		line.Result = "killed while it waits for a response"
 		line.Fault = true
 	case exit.Hung:
 		line.Action = "hangs"
@@ -137,6 +146,13 @@ func isChange(class request.Class, response any) bool {
 	}
 
 	return class == request.Write
+}
+
+// hasRequest reports whether the last run has sent one.
+func (l *jobLog) hasRequest() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.runs[len(l.runs)-1].events, func(e *event) bool { return e.Step > 0 })
 }
 
 // writes counts the requests with which the last run has changed etcd.

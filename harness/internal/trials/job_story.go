@@ -13,7 +13,8 @@ import (
 // contextLines is how many lines a long run shows around its start, its end, its fault and its first repeated write.
 const contextLines = 5
 
-// story returns the log of a trial with the named fault. It shows the first two runs, the first rerun that has written, and the last.
+// story returns the log of a trial with the named fault. It shows the first two runs, the first rerun that has written, the first
+// with a revocation, and the last.
 func (l *jobLog) story(fault string, hideSecrets func(string) string) (lines []record.StoryLine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -24,6 +25,7 @@ func (l *jobLog) story(fault string, hideSecrets func(string) string) (lines []r
 
 	w := storyWriter{fault: fault, hideSecrets: hideSecrets, writes: map[string]*event{}}
 	shown := []int{0, 1, 1 + slices.IndexFunc(l.runs[1:], (*runLog).hasWritten), len(l.runs) - 1}
+	shown = append(shown, slices.IndexFunc(l.runs, func(r *runLog) bool { return r.revoked }))
 	previous := 0
 	for i, r := range l.runs {
 		if !slices.Contains(shown, i) {

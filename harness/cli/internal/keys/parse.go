@@ -98,7 +98,7 @@ func (p *keysParser) syntaxError(cause error) error {
 	switch rest := p.content[offset:]; {
 	case commentRE.MatchString(rest):
 		return p.errorAt(offset, "it has a comment, which JSON does not allow: remove it")
-	case strings.HasSuffix(before, ",") && strings.IndexAny(rest, "}]") == 0:
+	case offset == p.start && strings.HasPrefix(rest, ","), strings.HasSuffix(before, ",") && strings.IndexAny(rest, "}]") == 0:
 		return p.errorAt(len(before)-1, "it has a trailing comma, which JSON does not allow: remove it")
 	}
 	return p.errorAt(offset, "%v", cause)

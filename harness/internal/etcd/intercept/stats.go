@@ -82,7 +82,8 @@ func (r *Requests) count(manager int, of Call) (end func(response any, err error
 		defer r.mu.Unlock()
 		r.stats[i].Succeeded = max(r.stats[i].Succeeded, now)
 		if grant, ok := response.(*pb.LeaseGrantResponse); ok {
-			ttl := time.Duration(min(grant.GetTTL(), int64(24*time.Hour/time.Second))) * time.Second // a larger one could overflow
+			const century = 100 * 365 * 24 * 60 * 60
+			ttl := time.Duration(min(grant.GetTTL(), century)) * time.Second // a sum with a larger one could overflow
 			r.leases = append(r.leases, Lease{ID: grant.GetID(), Manager: manager, TTL: ttl, Granted: now})
 		}
 	}

@@ -18,7 +18,7 @@ type JobRecord struct {
 	Failing bool
 	// Revoked means that leases were revoked, in place of the wait for their expiry.
 	Revoked bool
-	// LongLock means that one of them outlasted the user's limit, and the reruns had not succeeded within that.
+	// LongLock means that one of them had a key, and outlasted the user's limit.
 	LongLock bool
 	// EarlySuccess means that a rerun exited with status 0 while the check failed.
 	EarlySuccess bool

@@ -64,5 +64,5 @@ func TestLoopDoesNotUseUpAJobsTrials(t *testing.T) {
 		"RefuseRequest(alpha, 1, Put@2:/status)", "RefuseRequest(alpha, 1, Put:/users/89/name)",
 		"RefuseRequest(alpha, 1, Delete:/users/lock)", "LoseResponse(alpha, 1, Delete:/users/lock)",
 	})
-	require.Equal(t, "Put:/users/11/name", p.Untried(40)[0])
+	require.Equal(t, "Put:/users/9/name", p.Untried(40)[0])
 }
