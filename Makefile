@@ -10,7 +10,8 @@ export GOGC ?= 400
 # The first seed of the tests that take one. make night takes it from the date.
 SEED ?= 1
 
-.PHONY: run help docs test test-module test-examples test-guard test-processes lint bench upgrade-etcd release test-replay test-patched newest-go night
+.PHONY: run help docs test test-catalogue test-module test-examples test-long test-proofs test-commands
+.PHONY: test-guard test-processes lint bench upgrade-etcd release test-replay test-patched newest-go night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -24,8 +25,8 @@ docs: ## the generated parts of the docs: the commands, the scenario index, the 
 
 # Real-time tests mostly wait, so we test more packages at once than there are processors. The slowest start first, and packages that wait
 # run alongside CPU-bound ones.
-AT_ONCE := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 3)
-LONGEST := ./scenarios ./harness ./harness/cli ./cmd/stormwatch ./harness/fault ./harness/lab ./harness/virtual ./harness/cli/internal/attend
+AT_ONCE := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
+LONGEST := ./harness ./harness/cli ./harness/fault ./harness/lab ./harness/virtual
 
 # The compiler and the linker get a lower priority, so that they do not stall the tests that already run.
 GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m
@@ -33,17 +34,38 @@ GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m
 # The scenarios in which the clients of examples/discovery are tested: some of each theme.
 FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
 
-test: ## all tests except the nightly ones, including the separate examples module
+# make test and make test-long divide the tests between them. Of package scenarios, make test has only the CATALOGUE. Of the others, it has
+# all but those whose names begin with one of LONG.
+CATALOGUE := ^(TestScenarios$$|TestCatalogue|Example)
+LONG := TestDocumentedCommandsWork|TestNightlyWorkflow
+LONG := $(LONG)|TestAttend|TestVerdictsUnderExternalFaults|TestNoFailureWhileNoMemberAnswers|TestWriterSurvives
+LONG := $(LONG)|TestShrinkPrints|TestShrinkAccepts|TestShrinkWrites|TestSoakShrinks|TestNoOutputReplacesAnInput
+LONG := $(LONG)|TestEachFlawBreaksItsPromise|TestChaosFindsBugs|TestEveryFaultIsInjected|TestViewlessCodeIsJudged|TestStallingView
+LONG_PACKAGES = $(sort $(dir $(shell grep -rlE --include '*_test.go' '^func ($(LONG))' $(addprefix ./,$(filter-out examples scenarios,$(CODE))))))
+
+test: ## the quick tests: every package, the whole catalogue, and the separate examples module
 	@echo "go test prints the results in package order, so the first ones take minutes."
-	go list -export ./... >/dev/null # compiles, without linking, what both modules would otherwise compile
-	$(MAKE) --no-print-directory -j 2 test-module test-examples
+	go list -export ./... >/dev/null # compiles, without linking, what each of the next three would otherwise compile
+	$(MAKE) --no-print-directory -j 2 test-module test-catalogue test-examples
 
 test-module:
-	$(GO_TEST) -vet=off -p $(AT_ONCE) $(LONGEST) ./... # make lint runs vet
+	$(GO_TEST) -vet=off -p $(AT_ONCE) -skip '^($(LONG))' $(LONGEST) $$(go list ./... | grep -v '/scenarios$$') # make lint runs vet
+
+test-catalogue:
+	$(GO_TEST) -vet=off -run '$(CATALOGUE)' ./scenarios
 
 test-examples:
 	cd examples && $(GO_TEST) -vet=off -p 1 ./bugs ./lab ./proxy ./settings
 	cd examples && $(GO_TEST) -vet=off ./discovery/... -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
+
+test-long: ## the tests that make test leaves to CI: the proofs of the scenarios, the documents' commands, attend and shrinking
+	$(MAKE) --no-print-directory -j 2 test-proofs test-commands
+
+test-proofs:
+	$(GO_TEST) -vet=off -skip '$(CATALOGUE)' ./scenarios
+
+test-commands:
+	$(GO_TEST) -vet=off -run '^($(LONG))' $(LONG_PACKAGES)
 
 # The oldest client that manager/guard supports, and the newest 3.6. The other tests use 3.7.
 CLIENTS := 3.5.21 3.6.17

@@ -21,6 +21,9 @@ jobs:
       fail-fast: false
       matrix:
         go: [1.26.x, 1.27.x]
+        include:
+          - go: 1.27.x
+            flags: --tests-only # the other job lints, and tries the newest Go
     steps:
       - uses: actions/checkout@v7
         with:
@@ -30,4 +33,4 @@ jobs:
           go-version: ${{ matrix.go }}
       # .ci/run can install packages only as root. The runner has the others.
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends haproxy
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.flags }}

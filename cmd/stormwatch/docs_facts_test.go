@@ -42,7 +42,8 @@ func readUnwrapped(t *testing.T, page string) string {
 // A word in code font must occur in the source: a scenario, a field, a Go name or an environment variable, for example.
 func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	// These names belong to other software.
-	const foreign = "setvbuf sudo integration CLOCK_BOOTTIME RenewDeadline generateName Cond create_revision kubernetes-server"
+	const foreign = "setvbuf sudo integration CLOCK_BOOTTIME RenewDeadline generateName Cond create_revision kubernetes-server " +
+		"LookupSRV SIGURG"
 	source := strings.Join([]string{
 		goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/soak.yaml"),
 		foreign,
