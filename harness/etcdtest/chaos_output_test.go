@@ -213,7 +213,7 @@ func TestChaosTriesSecondFaultAlone(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if !isChild() {
 		output := runChild(t, "^"+t.Name()+"$")
-		require.Regexp(t, `(?s)its story comes at the end.* 1\. refused@[^,]+:key2 `, output)
+		require.Regexp(t, `(?s)comes at the end.* 1\. refused@[^,]+:key2 `, output)
 		require.Equal(t, 1, strings.Count(output, "again: "))
 		return
 	}

@@ -111,7 +111,7 @@ func (s *faultSearch) filterLimits() (limits []limit) {
 		}
 	}
 	if len(unmet) > 0 {
-		limits = append(limits, limit{text: "no point allowed " + strings.Join(unmet, ", ")})
+		limits = append(limits, limit{text: "the code gave no occasion for " + strings.Join(unmet, ", ")})
 	}
 	return limits
 }

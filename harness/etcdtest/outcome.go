@@ -46,7 +46,7 @@ func (e *exploration) subtest(t *testing.T, name string, run plannedRun) (o outc
 
 		switch {
 		case o.Failed && maySimplify(run) && name != selectedName:
-			t.Logf("this is run %d; its story comes at the end, unless fewer faults fail the test too", e.runs)
+			t.Logf("this is run %d; more about it comes at the end, unless fewer faults fail the test too", e.runs)
 		case o.Failed:
 			t.Log(e.describeFailure(run, o))
 		case o.OutOfTime:

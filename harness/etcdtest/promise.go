@@ -16,7 +16,8 @@ func (e *exploration) judgePromise(t *testing.T, run plannedRun, o outcome) outc
 	p.Unsafe = cmp.Or(p.Unsafe, o.Unsafe)
 	problem := o.Chaos.Problem
 	unready, isUnready := o.Chaos.Gaps[chaos.Unready]
-	delete(o.Chaos.Gaps, chaos.Flood) // that is a promise of its own
+	delete(o.Chaos.Gaps, chaos.Flood)    // that is a promise of its own
+	delete(o.Chaos.Gaps, chaos.NoSettle) // which the user cannot change
 
 	switch {
 	case o.Failed && o.Story == "": // it has not begun

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
 // TestCache tests a component that follows some keys, such as a service discovery or a configuration.
@@ -178,8 +180,9 @@ func (c *cache) testRecovers() {
 	c.remove("b", "c")
 	c.expect(c.isCurrent)
 	c.disturbUnlessFaulted(c)
-	time.Sleep(c.TTL)
-	c.expect(c.ifFaulted(c.isCurrent))
+	if err := c.wait(c.Within, chaos.EveryFault, c.isCurrent); c.etcd.Faulted() {
+		c.require(err)
+	}
 	c.etcd.Settle()
 	if c.etcd.Faulted() {
 		c.probe()

@@ -98,7 +98,11 @@ func (c *cache) isCurrent() error {
 		delete(extra, c.addrs[key])
 	}
 	for _, addr := range slices.Sorted(maps.Keys(extra)) {
-		if key, ours := c.written[addr]; ours {
+		switch key, ours := c.written[addr]; {
+		case !ours:
+		case c.addrs[key] == "":
+			return fmt.Errorf("it still has %q, which was deleted", key)
+		default:
 			return fmt.Errorf("it still has an old value of %q", key)
 		}
 	}
