@@ -40,7 +40,9 @@ CATALOGUE := ^(TestScenarios$$|TestCatalogue|Example)
 LONG := TestDocumentedCommandsWork|TestNightlyWorkflow
 LONG := $(LONG)|TestAttend|TestVerdictsUnderExternalFaults|TestNoFailureWhileNoMemberAnswers|TestWriterSurvives
 LONG := $(LONG)|TestShrinkPrints|TestShrinkAccepts|TestShrinkWrites|TestSoakShrinks|TestNoOutputReplacesAnInput
-LONG := $(LONG)|TestEachFlawBreaksItsPromise|TestChaosFindsBugs|TestEveryFaultIsInjected|TestViewlessCodeIsJudged|TestStallingView
+LONG := $(LONG)|TestEachFlawBreaksItsPromise|TestChaosFindsBugs|TestEveryFaultIsInjected
+LONG := $(LONG)|TestViewless|TestStallingView|TestJobIsJudged|TestProgramIsJudged|TestControllerIsJudged|TestFailedProgramIsMeasured|TestHAProxyMoves
+LONG := $(LONG)|TestProbeSees|TestProbeMayShow|TestOutputHidesSecrets|TestStalledRunIsRetried|TestFullTempDir|TestGitHubAnnotations|TestChaosPasses
 LONG_PACKAGES = $(sort $(dir $(shell grep -rlE --include '*_test.go' '^func ($(LONG))' $(addprefix ./,$(filter-out examples scenarios,$(CODE))))))
 
 test: ## the quick tests: every package, the whole catalogue, and the separate examples module
@@ -58,7 +60,7 @@ test-examples:
 	cd examples && $(GO_TEST) -vet=off -p 1 ./bugs ./lab ./proxy ./settings
 	cd examples && $(GO_TEST) -vet=off ./discovery/... -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
 
-test-long: ## the tests that make test leaves to CI: the proofs of the scenarios, the documents' commands, attend and shrinking
+test-long: ## the tests that make test leaves to CI: the proofs of the scenarios, the documents' commands, attend and other slow ones
 	$(MAKE) --no-print-directory -j 2 test-proofs test-commands
 
 test-proofs:
