@@ -231,7 +231,7 @@ func (r *run) processOf(number int) (p *process, err error) {
 		r.spawned++
 		p = &process{tag: members.ProcessTag(number, r.spawned)}
 		for _, url := range r.etcd.Endpoints() {
-			p.endpoints = append(p.endpoints, strings.Replace(url, "://", "://"+p.tag, 1))
+			p.endpoints = append(p.endpoints, members.WithTag(url, p.tag))
 		}
 		r.processes[number] = p
 	}

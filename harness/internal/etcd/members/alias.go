@@ -13,8 +13,11 @@ func Alias(url string, client int) string {
 	if client <= 1 {
 		return url
 	}
-	return strings.Replace(url, "://", fmt.Sprintf("://client%d-", client), 1)
+	return WithTag(url, fmt.Sprintf("client%d-", client))
 }
+
+// WithTag returns a URL whose host name has a prefix.
+func WithTag(url, tag string) string { return strings.Replace(url, "://", "://"+tag, 1) }
 
 // ProcessTag returns a prefix for a member's host name that makes it an alias for a client, and differs for each of its processes.
 func ProcessTag(client, process int) string { return fmt.Sprintf("client%dp%d-", client, process) }
