@@ -38,6 +38,18 @@ func (c Census) Exceeds(earlier Census) bool {
 	return false
 }
 
+// IsOnlyCalledFrom reports whether every goroutine of the process that is in a function has this [Site]. It needs no dump.
+func IsOnlyCalledFrom(function, site string) bool {
+	isInFunction := func(returnAddress uintptr) bool { return runtime.FuncForPC(returnAddress-1).Name() == function }
+	for _, record := range profile() {
+		stack := record.Stack()
+		if slices.ContainsFunc(stack, isInFunction) && Site(framesOf(stack)) != site {
+			return false
+		}
+	}
+	return true
+}
+
 // profile returns the innermost calls of each goroutine, the caller first.
 func profile() []runtime.StackRecord {
 	for size := runtime.NumGoroutine(); ; {

@@ -2,6 +2,7 @@ package goroutine
 
 import (
 	"runtime"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -19,6 +20,25 @@ func TestCensusNoticesANewGoroutine(t *testing.T) {
 		go wait()
 		synctest.Wait()
 		require.True(t, TakeCensus().Exceeds(before))
+	})
+}
+
+func TestIsOnlyCalledFrom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const function = "sync.(*WaitGroup).Wait"
+		var group sync.WaitGroup
+		group.Add(1)
+		defer group.Done()
+		require.True(t, IsOnlyCalledFrom(function, "anywhere"))
+
+		var site string
+		go func() { site = Site(Callers()); group.Wait() }() // on one line
+		synctest.Wait()
+		require.True(t, IsOnlyCalledFrom(function, site))
+
+		go func() { group.Wait() }()
+		synctest.Wait()
+		require.False(t, IsOnlyCalledFrom(function, site))
 	})
 }
 

@@ -44,7 +44,7 @@ type Run struct {
 	plan       Plan
 	shared     *Shared
 	env        Env
-	dumps      atomic.Int64 // see watchSite
+	lookups    atomic.Int64 // see watchSite
 	began      time.Time
 	ctx        context.Context // ends when no fault may begin or last any more
 	cancel     context.CancelFunc
