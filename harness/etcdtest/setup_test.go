@@ -59,6 +59,22 @@ func TestSetupBypassesFaults(t *testing.T) {
 	})
 }
 
+func TestDirectClientEndsManyWatchesAtOnce(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		direct := etcd.DirectClient()
+		remaining := direct.Watch(t.Context(), "/k")
+		ctx, cancel := context.WithCancel(t.Context())
+		for range 2000 {
+			direct.Watch(ctx, "/k")
+		}
+
+		cancel()
+		time.Sleep(time.Second)
+		etcd.Put("/k", "v")
+		require.Len(t, (<-remaining).Events, 1)
+	}, etcdtest.Options{Members: 1})
+}
+
 func TestDirectClientFollowsTheLeader(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		direct := etcd.DirectClient()

@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/etcdserver"
-	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
 	"go.etcd.io/etcd/server/v3/proxy/grpcproxy/adapter"
 
@@ -37,12 +36,13 @@ func NewServer(s *etcdserver.EtcdServer) *Server {
 	maintenance := maintenanceClient{
 		pb.NewMaintenanceClient(conn), adapter.MaintenanceServerToMaintenanceClient(maintenanceServer), conn,
 	}
-	client := v3client.New(s)
+	watches := queuedWatches{adapter.WatchServerToWatchClient(v3rpc.NewWatchServer(s))}
+	client := clientv3.NewCtxClient(context.Background(), clientv3.WithZapLogger(s.Logger()))
 	client.KV = clientv3.NewKVFromKVClient(pb.NewKVClient(conn), client)
 	client.Lease = clientv3.NewLeaseFromLeaseClient(leases, client, time.Second)
 	client.Cluster = clientv3.NewClusterFromClusterClient(pb.NewClusterClient(conn), client)
 	client.Auth = clientv3.NewAuthFromAuthClient(pb.NewAuthClient(conn), client)
-	client.Watcher = rootWatcher{client.Watcher, conn}
+	client.Watcher = rootWatcher{clientv3.NewWatchFromWatchClient(watches, client), conn}
 	client.Maintenance = clientv3.NewMaintenanceFromMaintenanceClient(maintenance, client)
 	server.conn = conn
 	server.Server = members.Server{Status: server.status, Direct: engine.Direct{Client: client, Leases: leases, Maintenance: maintenance}}
