@@ -64,7 +64,7 @@ func cacheRules(entry entryFunc) []rule {
 			},
 			{name: "steady", sentence: "it never drops a key that has not changed", runs: otherRuns, test: on((*cache).testSteady)},
 		},
-		k.silentFaults("stale-watch", "long-outage"),
+		k.silentFaults("stale-watch", otherHangs, "long-outage"),
 	)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
@@ -26,6 +27,10 @@ const (
 	recoveryRuns = 200
 	floodRuns    = 40 // with three members, so that the quorum can be lost
 	otherRuns    = 50
+
+	// These are the rounds of hung-leader. gRPC picks members at random, and a plain lock is lucky four times in five.
+	contestHangs = 20
+	otherHangs   = 3
 
 	longOutage = 10 * time.Minute
 )
@@ -251,11 +256,11 @@ func (r *run) outlastOutage(w workload) {
 }
 
 // silentFaults returns the promises about faults that give no error, which plain code breaks. hungFix is the fix for a hung leader.
-func (k kind) silentFaults(hungFix string, needs ...string) []rule {
+func (k kind) silentFaults(hungFix string, hangs int, needs ...string) []rule {
 	return []rule{
 		{
 			name: hungLeader, sentence: "it leaves a leader whose disk hangs",
-			fault: hungLeader, members: 3, fix: hungFix, needs: needs, test: k.testHungLeader,
+			fault: hungLeader, members: 3, fix: hungFix, needs: needs, test: func(r *run) { k.testHungLeader(r, hangs) },
 		},
 		{
 			name: "half-open", sentence: "it leaves a connection that has gone silent",
@@ -264,18 +269,24 @@ func (k kind) silentFaults(hungFix string, needs ...string) []rule {
 	}
 }
 
-// testHungLeader hangs each member in turn, since only a watch shows which one the component depends on.
-func (k kind) testHungLeader(r *run) {
+// testHungLeader hangs two members in each round: the one that serves a watch, and the next in turn, for a component without a watch.
+func (k kind) testHungLeader(r *run, rounds int) {
 	w := k(r)
-	r.steady(w)
-	for _, member := range r.etcd.Cluster().Members() {
-		for tries := 0; !member.Leads() && tries < 5; tries++ {
-			r.try("leader-moves", 0)()
-		}
-		end := r.inject(hungLeader, 0)
+	previous := time.Now()
+	hang := func(member *harness.Member) {
+		r.chaos.BeginStoryAt(previous)
+		previous = time.Now()
+		end, _ := r.chaos.ScriptOn(hungLeader, r.etcd.Cluster(), member) // the promise is waived with its fault
 		w.probe()
 		end()
 		time.Sleep(r.TTL)
+	}
+
+	r.steady(w)
+	members := r.etcd.Cluster().Members()
+	for round := range rounds {
+		hang(nil)
+		hang(members[round%len(members)])
 	}
 }
 

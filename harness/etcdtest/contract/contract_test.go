@@ -109,8 +109,8 @@ func TestPlainCodeBreaksOnlyUnderSilentFaults(t *testing.T) {
 	for kind, want := range map[string]string{
 		"cache":        "hung-leader",
 		"registration": "keys-deleted",
-		"election":     "keys-deleted",
-		"lock":         "keys-deleted",
+		"election":     "hung-leader keys-deleted",
+		"lock":         "hung-leader keys-deleted",
 	} {
 		t.Run(kind, func(t *testing.T) {
 			r := inChild(t, func(t *testing.T) { kinds[kind](flawless, t) }, "", fmt.Sprint("-test.short=", !*all))

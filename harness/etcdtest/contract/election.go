@@ -61,7 +61,7 @@ func contestRules(role string, leave ending) []rule {
 				runs: recoveryRuns, needs: []string{takeover}, test: on((*contest).testRecovers),
 			},
 		},
-		k.silentFaults("stale-watch", lostLease),
+		k.silentFaults("stale-watch", contestHangs, lostLease),
 		[]rule{{
 			name: "keys-deleted", sentence: "a " + role + " notices if its key is deleted while its lease lives",
 			fault: "keys-deleted", fix: "lock-held-too-long", needs: []string{stepsDown}, test: on((*contest).testKeysDeleted),

@@ -83,7 +83,7 @@ func (s settings) searches() bool { return !testing.Short() && !s.Chaos.NoFaults
 // chaosOptions returns the options for the runs of a promise.
 func (s settings) chaosOptions(p rule) etcdtest.Options {
 	o := s.Chaos
-	o.Timeout = max(o.Timeout, time.Hour+30*(s.Within+s.TTL+s.Grace))
+	o.Timeout = max(o.Timeout, time.Hour+5*contestHangs*(s.Within+s.TTL+s.Grace))
 	o.Members = max(o.Members, p.members)
 
 	if p.runs > 0 && s.searches() {

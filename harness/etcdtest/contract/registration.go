@@ -41,7 +41,7 @@ func registrationRules() []rule {
 			},
 			{name: "recovers", sentence: "it returns in time after any fault", runs: recoveryRuns, test: on((*registration).testRecovers)},
 		},
-		k.silentFaults("no-retry", lostLease),
+		k.silentFaults("no-retry", otherHangs, lostLease),
 		[]rule{{
 			name: "keys-deleted", sentence: "it returns if its key is deleted while its lease lives",
 			fault: "keys-deleted", fix: "key-not-rewritten", test: on((*registration).testKeysDeleted),

@@ -18,10 +18,11 @@ const (
 // incident is a fault in a cluster, or between it and its clients. A run has one at a time.
 type incident struct {
 	client
-	run   *Run
-	kind  *kind
-	until <-chan struct{} // replaces its length if it is scripted
-	event *event          // its beginning, in the story
+	run    *Run
+	kind   *kind
+	until  <-chan struct{} // replaces its length if it is scripted
+	member *harness.Member // replaces the watched one if a script has chosen it
+	event  *event          // its beginning, in the story
 
 	// The kind's begin sets these.
 	heals     []func() error

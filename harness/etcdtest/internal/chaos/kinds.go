@@ -103,7 +103,7 @@ var kinds = []*kind{
 		at: anywhere, needs: replicated | watched, begin: slowDisk, obstructs: true,
 	},
 	{
-		name: "hung-leader", story: "the disk of a leader that serves a watch hangs", family: hangFamily,
+		name: "hung-leader", story: "the disk of the leader hangs", family: hangFamily,
 		at: anywhere, needs: replicated | watched, begin: hangDisk, obstructs: true,
 	},
 	{name: "no-progress", story: "progress is dropped", at: isAction | isEvent, needs: replicated | watched, begin: dropProgress},

@@ -88,8 +88,11 @@ func (i *incident) onWatchedLeader(f func(harness.Referrer) fault.Fault) error {
 	return i.inject(f(m))
 }
 
-// watchedMember returns the member that serves the oldest watch, or else the leader.
+// watchedMember returns the member that a script has chosen, the one that serves the oldest watch, or else the leader.
 func (i *incident) watchedMember() (*harness.Member, error) {
+	if i.member != nil {
+		return i.member, nil
+	}
 	if watches := cluster.Requests(i.cluster).Watches(); len(watches) > 0 {
 		return i.cluster.Member(watches[0].Member()), nil
 	}

@@ -51,23 +51,24 @@ type Run struct {
 	background sync.WaitGroup
 	beginning  chan struct{} // a lock that does not stop the clock
 
-	mu       sync.Mutex
-	hits     int                       // how many faults of the plan have begun
-	err      error                     // why a fault could not be injected or healed
-	keys     map[source]map[string]int // the numbers of the keys, by their source without a key
-	counts   map[source]int            // messages since the last fault
-	totals   map[source]int
-	offers   []offer
-	offered  map[string]int // points, by their line
-	conns    map[*grpc.ClientConn]bool
-	clients  map[client]bool // those that have reached etcd
-	incident *incident       // the one that is in force, if any
-	leases   leases
-	clock    clock
-	events   []*event
-	journal  *json.Encoder // nil unless the run keeps one
-	gaps     map[Gap]string
-	problem  string
+	mu         sync.Mutex
+	hits       int                       // how many faults of the plan have begun
+	err        error                     // why a fault could not be injected or healed
+	keys       map[source]map[string]int // the numbers of the keys, by their source without a key
+	counts     map[source]int            // messages since the last fault
+	totals     map[source]int
+	offers     []offer
+	offered    map[string]int // points, by their line
+	conns      map[*grpc.ClientConn]bool
+	clients    map[client]bool // those that have reached etcd
+	incident   *incident       // the one that is in force, if any
+	leases     leases
+	clock      clock
+	events     []*event
+	storyStart time.Duration
+	journal    *json.Encoder // nil unless the run keeps one
+	gaps       map[Gap]string
+	problem    string
 
 	traffic      traffic
 	failing      map[*Monitor]time.Time

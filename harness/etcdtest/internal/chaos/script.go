@@ -18,14 +18,22 @@ import (
 // Script begins an incident that is not in the plan, once no other is in force. It lasts until end is called, unless it takes no time.
 // number is the client that it hits, if it hits only one. It returns false if the test leaves the fault out, or it has no lease to hit.
 func (r *Run) Script(name string, c *harness.Cluster, number int) (end func(), ok bool) {
-	i := &incident{run: r, kind: kindNamed(name), client: client{c, number}}
-	if r.shared.Filter.Removes(name) {
+	return r.script(&incident{run: r, kind: kindNamed(name), client: client{c, number}})
+}
+
+// ScriptOn is Script for a fault on a member. If that is nil, the fault chooses one as usual.
+func (r *Run) ScriptOn(name string, c *harness.Cluster, m *harness.Member) (end func(), ok bool) {
+	return r.script(&incident{run: r, kind: kindNamed(name), client: client{cluster: c}, member: m})
+}
+
+func (r *Run) script(i *incident) (end func(), ok bool) {
+	if r.shared.Filter.Removes(i.kind.name) {
 		return func() {}, false
 	}
 	for r.isRedialing() || !r.tryReserve(i) {
 		time.Sleep(pollInterval)
 	}
-	if i.kind.needs&leased != 0 && !hasLeasedKey(c) {
+	if i.kind.needs&leased != 0 && !hasLeasedKey(i.cluster) {
 		r.locked(func() { r.incident = nil })
 		return func() {}, false
 	}

@@ -98,9 +98,23 @@ func (r *Run) Story() string {
 	defer r.mu.Unlock()
 	var rows []row
 	for _, e := range r.events {
-		rows = append(rows, e.row())
+		if e.at >= r.storyStart {
+			rows = append(rows, e.row())
+		}
+	}
+	if earlier := len(r.events) - len(rows); earlier > 0 {
+		rows = append(rows, row{Columns: fmt.Sprintf("\t\t(%d earlier)\t", earlier), Important: true})
 	}
 	return formatStory(rows)
+}
+
+// BeginStoryAt leaves earlier events out of the story, for a script that repeats itself.
+func (r *Run) BeginStoryAt(t time.Time) {
+	r.locked(func() {
+		if !r.storyHasEnded() {
+			r.storyStart = t.Sub(r.began)
+		}
+	})
 }
 
 func formatStory(rows []row) string {
