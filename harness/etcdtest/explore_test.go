@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"runtime"
 	"slices"
 	"sync"
@@ -319,6 +320,13 @@ func manyRuns(t *testing.T, runs int, each func()) {
 func TestMemoryStaysFlat(t *testing.T) {
 	if !*all {
 		t.Skip("it is slow: -all runs it")
+	}
+	if !isChild() { // on top of what other tests leave behind, the heap varies by more than the limit
+		output := runChild(t, "^"+t.Name()+"$", "-all", "-test.timeout=30m")
+		results := regexp.MustCompile(`(?m)^(=== |    --- PASS).*\n`).ReplaceAllString(output, "")
+		require.Contains(t, results, "--- PASS: "+t.Name()+" ")
+		t.Log(results)
+		return
 	}
 
 	const runs = 10_000
