@@ -74,6 +74,12 @@ func changeVariable[T comparable](changes *variableChanges, name string, variabl
 		changes.err = inprocess.Missing("variables", "there is no "+name)
 	}
 
-	*variable = value
-	changes.undo = append(changes.undo, func() { *variable = before })
+	setVariable(variable, value)
+	changes.undo = append(changes.undo, func() { setVariable(variable, before) })
 }
+
+// setVariable writes without the race detector. The goroutines of an abandoned bubble have read the variable and then blocked for ever. We
+// know that from their stacks, which the detector does not count as synchronization.
+//
+//go:norace
+func setVariable[T any](variable *T, value T) { *variable = value }
