@@ -3,6 +3,7 @@ package etcdtest_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -69,9 +70,15 @@ func TestDirectClientEndsManyWatchesAtOnce(t *testing.T) {
 		}
 
 		cancel()
-		time.Sleep(time.Second)
+		synctest.Wait()
 		etcd.Put("/k", "v")
-		require.Len(t, (<-remaining).Events, 1)
+		synctest.Wait()
+		select {
+		case response := <-remaining:
+			require.Len(t, response.Events, 1)
+		default:
+			t.Fatal("the remaining watch is silent")
+		}
 	}, etcdtest.Options{Members: 1})
 }
 
