@@ -35,6 +35,20 @@ func clusterEffects() []effect {
 			refused := <-c.Watch(ctx, "/test", old)
 			require.ErrorIs(b.t, refused.Err(), rpctypes.ErrCompacted)
 		}},
+		{"a second compaction needs no write in between", func(b *fixture) {
+			c := b.client(b.alpha.Leader())
+			_, err := b.put(c)
+			require.NoError(b.t, err)
+			before, err := c.Get(context.Background(), "/test")
+			require.NoError(b.t, err)
+
+			for range 3 { // a write of the workload may come between two of them
+				b.Inject(fault.Compact(b.alpha))
+			}
+
+			_, err = c.Get(context.Background(), "/test", clientv3.WithRev(before.Header.Revision-1))
+			require.ErrorIs(b.t, err, rpctypes.ErrCompacted)
+		}},
 		{"a defragmentation holds entries back and shrinks the database", func(b *fixture) {
 			m := b.alpha.Followers()[0]
 			c := b.client(b.alpha.Leader())

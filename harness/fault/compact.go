@@ -2,7 +2,10 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"fmt"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/stormwatch/stormwatch/harness"
 )
@@ -19,6 +22,9 @@ var compact = define("Compact", "the cluster's history is compacted up to now: n
 						return fmt.Errorf("read the revision: %w", err)
 					}
 					_, err = d.Compact(ctx, now.Header.Revision)
+					if errors.Is(rpctypes.Error(err), rpctypes.ErrCompacted) { // there was no write since the last compaction
+						return nil
+					}
 					return err
 				})
 			},
@@ -26,5 +32,5 @@ var compact = define("Compact", "the cluster's history is compacted up to now: n
 	})
 
 // Compact compacts the history of a cluster up to its current revision. A watch that resumes at an older one is cancelled with an error
-// that says so, and so is one that has not yet delivered older events.
+// that says so, and so is one that has not yet delivered older events. If the history is compacted already, nothing happens.
 func Compact(c *harness.Cluster) Fault { return compact.onCluster(c) }
