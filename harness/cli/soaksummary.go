@@ -53,7 +53,7 @@ func (sf *summaryFlags) report(cmd *cobra.Command, s *soak.Summary, results *jso
 		appendJobSummary(cmd, s.Markdown)
 	}
 	if len(failed) > 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), verdictLink) // the summary ends with lines to paste
+		fmt.Fprintln(cmd.ErrOrStderr(), verdictLink) // standard output ends with the verdict
 	}
 	errs := []error{results.writeIndented(s)}
 	for _, g := range failed {

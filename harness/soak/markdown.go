@@ -8,10 +8,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// Markdown prints the summary as Markdown, for the summary of a job. Write errors are ignored, as by Print.
+// Markdown prints the summary as Markdown, for the summary of a job. It has the order of Print, and also ignores write errors.
 func (s *Summary) Markdown(out io.Writer) {
 	title := strings.ToUpper(s.title()[:1]) + s.title()[1:]
-	fmt.Fprintf(out, "## %s\n\n%s.\n\n%s.\n", format.EscapeInline(title), format.EscapeInline(s.counts()), s.speed())
+	fmt.Fprintf(out, "## %s\n\n%s.\n", format.EscapeInline(title), s.speed())
+	for _, t := range s.tables() {
+		fmt.Fprintln(out)
+		t.Markdown(out)
+	}
+
 	for _, g := range s.Failures {
 		fmt.Fprintf(out, "\n### %s%s\n", statusPrefix(g.Status), format.EscapeInline(g.Key))
 		if items := s.diagnosisItems(g.Key, ""); items != "" {
@@ -44,12 +49,8 @@ func (s *Summary) Markdown(out io.Writer) {
 	writeList(out, "Not judged", s.Unjudged, func(u Unjudged) string {
 		return fmt.Sprintf("%s, first with seed %d: %s", format.Plural(u.Count, "run", "runs"), u.Seed, format.EscapeInline(u.Cause))
 	})
-	for _, t := range []format.Table{s.recoveryTable(), s.boundTable()} {
-		if len(t.Rows) > 0 {
-			fmt.Fprintln(out)
-			t.Markdown(out)
-		}
-	}
+
+	fmt.Fprintf(out, "\n### Result\n\n%s.\n", format.EscapeInline(s.counts()))
 }
 
 // diagnosisItems returns the diagnoses of a group as the items of a list. A line break comes before each.

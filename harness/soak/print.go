@@ -13,10 +13,21 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// Print prints the summary as plain text. Write errors are ignored; out must remember them if they matter.
+// Print prints the summary as plain text: the statistics, the failures, and last the line of [Summary.Head], which a terminal then still
+// shows. Write errors are ignored; out must remember them if they matter.
 func (s *Summary) Print(out io.Writer) {
-	fmt.Fprintln(out, s.Head())
-	fmt.Fprintf(out, "%s\n", s.speed())
+	for _, t := range s.tables() {
+		t.Text(out, 2)
+		fmt.Fprintln(out)
+	}
+	fmt.Fprintln(out, s.speed())
+
+	s.printFindings(out)
+	fmt.Fprintf(out, "\n%s\n", s.Head())
+}
+
+// printFindings prints the failures, the runs without a verdict, and what to change in the file of known failures.
+func (s *Summary) printFindings(out io.Writer) {
 	for _, g := range s.Failures {
 		fmt.Fprintf(out, "\n%sFAILED %s: %s\n", statusPrefix(g.Status), g.Key, g.runs())
 		s.printDiagnoses(out, g)
@@ -29,7 +40,7 @@ func (s *Summary) Print(out io.Writer) {
 		}
 		fmt.Fprintf(out, "  again: %s\n", g.Again)
 	}
-	if len(s.Failures) > 0 {
+	if len(s.Unexplained)+len(s.newUndiagnosed())+len(s.Gone) > 0 {
 		fmt.Fprintln(out)
 	}
 	for _, u := range s.Unexplained {
@@ -49,12 +60,6 @@ func (s *Summary) Print(out io.Writer) {
 	for _, u := range s.Unjudged {
 		fmt.Fprintf(out, "\n%s: %s, first with seed %d: %s\n  again: %s\n", outcome, format.Plural(u.Count, "run", "runs"), u.Seed, u.Cause,
 			u.Again)
-	}
-	for _, t := range []format.Table{s.recoveryTable(), s.boundTable()} {
-		if len(t.Rows) > 0 {
-			fmt.Fprintln(out)
-			t.Text(out, 2)
-		}
 	}
 	for _, a := range s.knownAdvice() {
 		fmt.Fprintf(out, "\n%s\n  %s\n", a.text, strings.Join(a.lines, "\n  "))
@@ -120,6 +125,11 @@ func (s *Summary) counts() string {
 func (s *Summary) speed() string {
 	elapsed := time.Duration(s.Speed.Elapsed * float64(time.Millisecond)).Round(time.Second)
 	return fmt.Sprintf("%s, %.1f schedules per second, %.1f per worker", elapsed, s.Speed.PerSecond, s.Speed.PerWorker)
+}
+
+// tables returns the tables of statistics that have rows.
+func (s *Summary) tables() []format.Table {
+	return slices.DeleteFunc([]format.Table{s.recoveryTable(), s.boundTable()}, func(t format.Table) bool { return len(t.Rows) == 0 })
 }
 
 func (s *Summary) recoveryTable() format.Table {

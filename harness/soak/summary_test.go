@@ -140,10 +140,22 @@ func TestSummaryMarkdownEscapesEvidence(t *testing.T) {
 	s.Manager, s.Engine = "mine", "virtual"
 	var text bytes.Buffer
 	s.Markdown(&text)
-	require.Contains(t, text.String(), "## Soak of mine on virtual\n\n2 schedules in 0.5 virtual hours")
+	require.Contains(t, text.String(), "## Soak of mine on virtual\n")
 	require.Contains(t, text.String(), `&lt;script&gt; \*x\* \`+"`y\\`"+` \[z\](u) a\_b &amp; |`)
 	require.Contains(t, text.String(),
 		"| bound | n | p50 | max |  |\n| --- | --- | --- | --- | --- |\n| calm | 1 | 25 % | 25 % | never approached |\n")
+}
+
+func TestVerdictComesLast(t *testing.T) {
+	s := summaryOf(t, failedLine(1, "freshness"), Line{Seed: 2, Outcome: record.Passed, Margins: []oracle.Margin{{Bound: "calm"}}})
+
+	var text, markdown bytes.Buffer
+	s.Print(&text)
+	s.Markdown(&markdown)
+
+	const order = `(?s)never approached.*evidence 1.*2 schedules in 0.5 virtual hours: 1 passed, 1 failed, 0 not judged\.?\n$`
+	require.Regexp(t, order, text.String())
+	require.Regexp(t, order, markdown.String())
 }
 
 func TestUnjudgedRunsAreGroupedByCause(t *testing.T) {
