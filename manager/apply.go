@@ -13,7 +13,8 @@ import (
 // Apply makes targets the complete set of managed clusters. It starts managing new clusters, which need not be reachable. It closes
 // clusters that are missing from targets, and blocks until they are closed. A cluster whose target changed gets a new runtime. The old
 // runtime keeps serving, with no time limit, until the new one's watches work. Until then, [View.Pending] is set. If it leads to another
-// cluster, a majority of its endpoints must answer. See [Target] for what counts as a change.
+// cluster, a majority of its endpoints must answer, unless the old cluster has been down for 30 s. See [Target] for what counts as a
+// change.
 //
 // If a target is invalid, Apply returns a [*TargetError] and changes nothing. If ctx ends, Apply returns the context's error, and closing
 // continues in the background.

@@ -22,7 +22,8 @@ type View struct {
 	// Healthy is true while all its watches are healthy and in the same history. It means that updates will arrive, not that they have
 	// arrived; see [guard.Snapshot].
 	Healthy bool
-	// Err is the most recent error. It remains set after recovery, until another error replaces it.
+	// Err is the most recent error. It remains set after recovery, until another error replaces it. While the view is unhealthy and a
+	// configured endpoint leads to another cluster, it also names that endpoint, and wraps [guard.ErrRevisionWentBack].
 	Err error
 	// RegistrationErr is why the registration cannot be read, written or renewed, once Config.RegisterTries attempts have failed. It is nil
 	// again when they succeed. It does not affect Healthy.

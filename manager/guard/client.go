@@ -34,7 +34,7 @@ type Config struct {
 	// come from TLS or Credentials.
 	DialOptions []grpc.DialOption
 	// Predecessor, if not nil, is a client that this one replaces, as after a change of the endpoints. The new client starts with its
-	// cluster and its [Snapshot.History], and so refuses a minority of endpoints that lead elsewhere.
+	// cluster and its [Snapshot.History], and so refuses a minority of endpoints that lead elsewhere while that cluster is alive.
 	Predecessor *Client
 
 	// Options configure the watches. The zero value is suitable for production.
@@ -83,7 +83,7 @@ func Open(cfg Config) (*Client, error) {
 	if cfg.Cluster != "" {
 		cfg.Logger = cfg.Logger.With(zap.String("cluster", cfg.Cluster))
 	}
-	h := &history{}
+	h := newHistory(0, 0)
 	if cfg.Predecessor != nil {
 		h = cfg.Predecessor.pool.history.Load()
 		cfg.Predecessor = nil // so that it can be collected

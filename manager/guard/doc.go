@@ -28,10 +28,13 @@
 //
 // Other members are discovered from the cluster's member list, unless [Options.WithoutSync] is set. On each new connection, the server must
 // report the cluster's id before it is sent a password. It must then return known writes, and again with each probe. Another cluster, or a
-// restored one, is followed only if a majority of the configured endpoints lead to it. A server at a discovered address must be the listed
-// member, and is never contacted in plaintext if every configured endpoint uses TLS. Behind a load balancer, one endpoint may lead to
-// several members, so it is redialed at intervals if a watch has nowhere else to go. etcd's gRPC proxy ignores progress requests, and some
-// versions crash on them. A watch detects the proxy when it starts, and then relies on probes that compare the keys.
+// restored one, is followed at once if a majority of the configured endpoints lead to it. Fewer are enough once the old cluster has
+// completed no linearizable read for 30 s, unless they led elsewhere while it still did.
+//
+// A server at a discovered address must be the listed member, and is never contacted in plaintext if every configured endpoint uses TLS.
+// Behind a load balancer, one endpoint may lead to several members, so it is redialed at intervals if a watch has nowhere else to go.
+// etcd's gRPC proxy ignores progress requests, and some versions crash on them. A watch detects the proxy when it starts, and then relies
+// on probes that compare the keys.
 //
 // All watches of a Client share its connections, with one client per member, and its member list, which is read from the
 // cluster. The Client waits only on channels, timers and contexts, and holds no lock while it waits, so it also runs in a

@@ -21,7 +21,7 @@ var (
 	ErrUnproven = errors.New("no member confirms that the watch is complete")
 	// ErrRevisionWentBack suggests that the cluster was restored from a backup: a member returned a revision older than one already seen,
 	// returned keys that contradict the known keys, or belongs to another cluster. Its response is used only once a majority of the
-	// configured endpoints agree. [Snapshot.History] then increases.
+	// configured endpoints agree, or the old cluster has been down for 30 s. [Snapshot.History] then increases.
 	ErrRevisionWentBack = errors.New("revision went back")
 )
 

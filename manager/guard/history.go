@@ -27,6 +27,12 @@ type history struct {
 	evidence evidence
 	// watches are the running watches that have read this history.
 	watches []*Watch
+	// readAt is when the cluster last completed a linearizable read, or else when the history began.
+	readAt time.Time
+}
+
+func newHistory(number int, clusterID uint64) *history {
+	return &history{number: number, evidence: evidence{clusterID: clusterID}, readAt: time.Now()}
 }
 
 // evidence is what a server must agree with. Take it before a read begins, since the response need not agree with anything later.
@@ -69,6 +75,26 @@ func (h *history) known() evidence {
 	e := h.evidence
 	e.facts = slices.Clone(e.facts)
 	return e
+}
+
+// markRead records that the cluster has completed a linearizable read, and so has a quorum.
+func (h *history) markRead() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.readAt = time.Now()
+}
+
+func (h *history) lastRead() time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.readAt
+}
+
+// watched reports whether a running watch has read this history.
+func (h *history) watched() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.watches) > 0
 }
 
 // record adds what a watch has seen: its revision, and its newest write unless a later one is known.
@@ -152,6 +178,9 @@ func (h *history) read(
 	if IsAnswer(err) && level == linearizable {
 		e.facts = nil // they are forbidden, or in the server's future, which its revision will show
 		resp, err = c.readRanges(ctx, timeout, level, e.appendRequests(ranges)...)
+		if IsAnswer(err) {
+			h.markRead() // etcd checks the permission after it has reached its quorum
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -166,6 +195,9 @@ func (h *history) read(
 		}
 	}
 	h.confirm(e.facts)
+	if level == linearizable {
+		h.markRead()
+	}
 	return resp, nil
 }
 
@@ -201,6 +233,7 @@ func (h *history) checkSnapshot(w *Watch, resp *pb.RangeResponse, known int64) e
 			return f.errorFor(resp.Header)
 		}
 	}
+	h.markRead()
 	return nil
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 // NewEtcdClient creates an ordinary etcd client for writes, leases and elections. It has its own connections, and its requests are not
-// guarded. Its endpoints follow those of c: the configured ones, unless they lead to the wrong server, and the discovered members that c
-// has reached and identified. With a login, NewEtcdClient blocks for up to [Options.DialTimeout].
+// guarded. Its endpoints follow those of c: the configured ones, unless they lead to the wrong server. Only while none of them works,
+// it also uses the discovered members that do. With a login, NewEtcdClient blocks for up to [Options.DialTimeout].
 //
 // The client is closed when ctx ends or c is closed.
 func (c *Client) NewEtcdClient(ctx context.Context) (*clientv3.Client, error) {
@@ -70,13 +70,23 @@ func (c *Client) refreshToken(ctx context.Context, client *clientv3.Client) (ans
 	return err == nil || isDenial(err)
 }
 
-// trustedEndpoints returns the endpoints for an ordinary client, which cannot do without any.
+// trustedEndpoints returns the endpoints for an ordinary client, which cannot do without any. A configured endpoint may be a
+// balancer that keeps clients away from a member in maintenance, so the client goes around it only as a last resort.
 func (p *pool) trustedEndpoints() (list []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, m := range p.members {
-		if m.configured && m.refusal == nil || m.passedWithin(2*p.cfg.Options.SyncInterval+p.cfg.Options.BackoffCap, p.history.Load()) {
+	for _, m := range p.configured {
+		if m.refusal == nil {
 			list = append(list, m.endpoint)
+		}
+	}
+
+	if !slices.ContainsFunc(p.configured, (*member).works) {
+		recently := 2*p.cfg.Options.SyncInterval + p.cfg.Options.BackoffCap
+		for _, m := range p.members[len(p.configured):] {
+			if m.works() && m.passedWithin(recently, p.history.Load()) {
+				list = append(list, m.endpoint)
+			}
 		}
 	}
 	if len(list) == 0 {

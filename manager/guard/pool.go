@@ -29,6 +29,10 @@ type member struct {
 	// checkedAt is when its server was last found right or wrong. refusal is why it is wrong; see vote.go.
 	checkedAt time.Time
 	refusal   error
+	// dissent is nil unless the last server that answered was foreign; see minority.go.
+	dissent *dissent
+	// unreadable is true if the last linearizable read of a round of checks failed.
+	unreadable bool
 	// learner is set from the member list. A learner refuses watches and linearizable reads until it is promoted.
 	learner bool
 	// failedAt and probedAt are pool sequence numbers rather than times, since in virtual time many events happen at the same instant.
@@ -51,11 +55,17 @@ func (m *member) unreachable() bool {
 // usable reports whether a request to the member is likely to be served.
 func (m *member) usable() bool { return !m.learner && m.failures < lostAfter && !m.unreachable() }
 
+// works reports whether an ordinary client can rely on the member. Unlike usable, it does not wait for several failures.
+func (m *member) works() bool {
+	return m.refusal == nil && !m.learner && !m.unreadable && !m.unreachable()
+}
+
 // reset forgets what counts against a member whose endpoint leads to a new server.
 func (m *member) reset() {
 	m.failedAt, m.failures = 0, 0
 	m.quarantinedUntil = time.Time{}
 	m.refusal = nil
+	m.unreadable = false
 }
 
 // pool knows the endpoints of a cluster, configured and discovered, and which of them to prefer. Quarantine and failures

@@ -14,8 +14,9 @@ import (
 //
 //	connect ─► compare ids ─► log in ─► read the history's facts ─► requests
 //
-// One that fails is refused. Only the configuration says which cluster is meant, so only a majority of the configured endpoints begins a
-// new history. Those that do not answer count against it: otherwise an outage would hand the client to whichever etcd has taken one over.
+// One that fails is refused. Only the configuration says which cluster is meant, so only configured endpoints begin a new history. A
+// majority does so at once. Those that do not answer count against it: otherwise a short outage would hand the client to whichever etcd has
+// taken one over. For a long outage, see minority.go.
 
 // client returns the member's client, once its server has shown that it belongs to the current history, and that history. Each step that
 // this takes has its own timeout.
@@ -44,6 +45,7 @@ func (p *pool) recordCheck(m *member, h *history, err error) {
 	case err == nil:
 		m.checkedAt = time.Now()
 		m.refusal = nil
+		m.dissent = nil
 	case errors.Is(err, errWrongMember), isForeign(err):
 		if m.refusal == nil {
 			p.cfg.Logger.Warn("endpoint leads to the wrong server", zap.String("endpoint", m.endpoint), zap.Error(err))
@@ -51,16 +53,17 @@ func (p *pool) recordCheck(m *member, h *history, err error) {
 		}
 		m.checkedAt = time.Now()
 		m.refusal = err
+		m.recordDissent(err)
 		m.client.session().admitted.Store(nil)
 		p.fail(m)
 		m.failures = lostAfter
-		p.countVotes(h)
+		p.countVotes(h, m)
 	}
 }
 
 // countVotes begins the history after h if a majority of the configured endpoints have just shown the same foreign cluster, and are still
-// connected to it. The caller holds the lock.
-func (p *pool) countVotes(h *history) {
+// connected to it. It does so too if the member that was just refused belongs to a minority whose time has come. The caller holds the lock.
+func (p *pool) countVotes(h *history, refused *member) {
 	voters := make(map[uint64][]*member)
 	for _, m := range p.configured {
 		var foreign *foreignError
@@ -69,19 +72,29 @@ func (p *pool) countVotes(h *history) {
 		}
 	}
 
-	for clusterID, majority := range voters {
-		if 2*len(majority) <= len(p.configured) {
-			continue
+	for _, majority := range voters {
+		if 2*len(majority) > len(p.configured) {
+			p.follow(h, majority)
+			return
 		}
-		p.history.Store(&history{number: h.number + 1, evidence: evidence{clusterID: clusterID}})
-		for _, m := range p.members {
-			m.reset()
-			if !slices.Contains(majority, m) {
-				p.fail(m) // the history has no facts yet, and a server of the old one with the same id must not supply them
-			}
-		}
-		p.reviewMembers()
 	}
+	if minority, from := p.minority(h); slices.Contains(minority, refused) && !time.Now().Before(from) {
+		p.follow(h, minority)
+	}
+}
+
+// follow begins the history after h, with the cluster that the voters lead to. The caller holds the lock.
+func (p *pool) follow(h *history, voters []*member) {
+	p.history.Store(newHistory(h.number+1, voters[0].dissent.err.clusterID))
+	for _, m := range p.members {
+		m.reset()
+		if slices.Contains(voters, m) {
+			m.dissent = nil
+		} else {
+			p.fail(m) // the history has no facts yet, and a server of the old one with the same id must not supply them
+		}
+	}
+	p.reviewMembers()
 }
 
 // reviewMembers has the members listed and checked at once, and wakes all watches. The caller holds the lock.
@@ -89,40 +102,4 @@ func (p *pool) reviewMembers() {
 	signal(p.resync)
 	signal(p.recheck)
 	p.wake()
-}
-
-// checkMembers checks the members that the probes leave out, until ctx ends. Otherwise an endpoint that has failed once would have no say
-// for as long as others answer.
-func (p *pool) checkMembers(ctx context.Context) {
-	for pauseUntil(ctx, p.cfg.Options.BackoffCap, p.recheck) {
-		h := p.history.Load()
-		var checking tasks
-		for _, m := range p.dueForCheck() {
-			if c, err := p.dial(m); err == nil {
-				checking.Go(func() { p.recordCheck(m, h, c.check(ctx, h, p.cfg.Options.longestRequest())) })
-			}
-		}
-		checking.Wait()
-	}
-}
-
-// dueForCheck returns the members that have not passed a check for Options.SyncInterval, or all while a configured one is refused.
-func (p *pool) dueForCheck() (due []*member) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	disputed := slices.ContainsFunc(p.configured, func(m *member) bool { return m.refusal != nil })
-	for _, m := range p.members {
-		if m.refusal != nil && time.Since(m.dialedAt) > p.cfg.Options.SyncInterval {
-			p.disconnect(m) // its name may lead to the right server by now
-		}
-		if !m.learner && (disputed || !m.passedWithin(p.cfg.Options.SyncInterval, p.history.Load())) {
-			due = append(due, m)
-		}
-	}
-	return due
-}
-
-// passedWithin reports whether the member's connection has passed a check against h within the given time.
-func (m *member) passedWithin(d time.Duration, h *history) bool {
-	return m.client.session().admitted.Load() == h && time.Since(m.checkedAt) <= d
 }

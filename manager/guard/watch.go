@@ -37,7 +37,8 @@ type Snapshot struct {
 	Proven time.Time
 	// ClusterID is etcd's cluster id, which distinguishes different clusters at the same endpoints; zero until the cluster has answered.
 	ClusterID uint64
-	// Err is the most recent error. It remains set after recovery, until another error replaces it.
+	// Err is the most recent error. It remains set after recovery, until another error replaces it. While the watch is unhealthy and a
+	// configured endpoint leads to another cluster, it also names that endpoint, and wraps [ErrRevisionWentBack].
 	Err error
 }
 
@@ -156,6 +157,9 @@ func (w *Watch) update(err error, change func(s *state)) {
 		next.Err = err
 	case next.Revision > 0 && errors.Is(next.Err, ErrPending):
 		next.Err = nil
+	}
+	if !next.Healthy {
+		next.Err = w.client.pool.withRefusal(next.Err)
 	}
 	w.published.Store(&next)
 	w.state.history.record(next.Revision, w.state.newest)

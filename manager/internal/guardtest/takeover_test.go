@@ -89,7 +89,7 @@ func TestTakeoverNeedsMajority(t *testing.T) {
 	}
 }
 
-func TestOutageGivesTakeoverNoMajority(t *testing.T) {
+func TestShortOutageGivesTakeoverNoMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startTakeover(t, 2, "")
 		require.Equal(t, "alpha", c.owner(t))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/manager"
@@ -25,6 +26,33 @@ func TestClientOutlivesConfiguredMember(t *testing.T) {
 		put(t, client, key, "written")
 		require.ElementsMatch(t, etcd.Endpoints(), client.Endpoints())
 	}, secured)
+}
+
+func TestClientUsesDiscoveredMembersOnlyWhileConfiguredOneFails(t *testing.T) {
+	for name, breaks := range map[string]func(harness.Referrer) fault.Fault{
+		"killed": fault.Kill, "isolated": fault.Isolate, "blackholed": fault.Blackhole,
+	} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				configured := etcd.Cluster().Followers()[0]
+				target := targetOf(etcd, configured)
+				client := start(t, target).client()
+				time.Sleep(10 * time.Second)
+				require.Equal(t, target.Endpoints, client.Endpoints())
+
+				heal := etcd.Inject(breaks(configured))
+				etcd.Put(key, "missed")
+				time.Sleep(10 * time.Second)
+				require.ElementsMatch(t, etcd.Endpoints(), client.Endpoints())
+				time.Sleep(time.Minute)
+				require.ElementsMatch(t, etcd.Endpoints(), client.Endpoints())
+
+				heal()
+				time.Sleep(10 * time.Second)
+				require.Equal(t, target.Endpoints, client.Endpoints())
+			})
+		})
+	}
 }
 
 func TestClientLogsInAfterRestore(t *testing.T) {

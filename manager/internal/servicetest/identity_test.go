@@ -42,7 +42,7 @@ func TestFirstAnswerHoldsUntilOutvoted(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		s.requireValue("alpha")
 		require.NotEmpty(t, alpha.Get(ownKey))
-		require.ElementsMatch(t, alpha.Endpoints(), s.client().Endpoints())
+		require.Equal(t, alpha.Endpoints()[:2], s.client().Endpoints())
 	})
 }
 
@@ -90,7 +90,7 @@ func TestOnlyConfiguredNameMovesViewAndClient(t *testing.T) {
 		}, "service"))
 		client := s.client()
 		time.Sleep(10 * time.Second)
-		require.Len(t, client.Endpoints(), 4)
+		require.Equal(t, []string{"service"}, client.Endpoints())
 
 		named.Store(green)
 		blue.Cut()
@@ -101,7 +101,7 @@ func TestOnlyConfiguredNameMovesViewAndClient(t *testing.T) {
 	})
 }
 
-func TestRestoreNeedsConfiguredMajority(t *testing.T) {
+func TestReloadMakesRestoredMemberMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
 		alpha.Put(key, "saved")
@@ -113,7 +113,7 @@ func TestRestoreNeedsConfiguredMajority(t *testing.T) {
 		alpha.Stop()
 		restore()
 		alpha.Members[0].Refuse.Store(false)
-		time.Sleep(time.Minute)
+		time.Sleep(20 * time.Second)
 		require.False(t, s.view().Healthy)
 		require.Zero(t, s.view().History)
 

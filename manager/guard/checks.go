@@ -1,0 +1,111 @@
+package guard
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// checkMembers checks the members that the probes leave out, until ctx ends. Otherwise an endpoint that has failed once would have no say
+// for as long as others answer.
+func (p *pool) checkMembers(ctx context.Context) {
+	for pauseUntil(ctx, p.untilNextRound(), p.recheck) {
+		h := p.history.Load()
+		read := p.needsReads(h)
+		var checking tasks
+		for _, m := range p.dueForCheck(read) {
+			checking.Go(func() { p.checkMember(ctx, m, h, read) })
+		}
+		checking.Wait()
+	}
+}
+
+// untilNextRound returns the pause before the next round of checks, which ends early when a minority may be followed.
+func (p *pool) untilNextRound() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, from := p.minority(p.history.Load())
+	if left := time.Until(from); left > 0 {
+		return min(left, p.cfg.Options.BackoffCap)
+	}
+	return p.cfg.Options.BackoffCap
+}
+
+// needsReads reports whether a round must also try a linearizable read through each member, since a check passes without a quorum. The
+// reads show whether a disputed history is still alive, and whether an ordinary client needs the discovered members.
+func (p *pool) needsReads(h *history) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.disputed() && time.Since(h.lastRead()) >= p.cfg.Options.BackoffCap {
+		return true
+	}
+
+	beyondDoubt := func(m *member) bool { return m.works() && m.failures == 0 && !m.quarantinedUntil.After(time.Now()) }
+	return len(p.members) > len(p.configured) && !slices.ContainsFunc(p.configured, beyondDoubt)
+}
+
+// disputed reports whether a configured endpoint is refused. The caller holds the lock.
+func (p *pool) disputed() bool {
+	return slices.ContainsFunc(p.configured, func(m *member) bool { return m.refusal != nil })
+}
+
+// dueForCheck returns the members that have not passed a check for Options.SyncInterval. It returns all if asked to, and while a configured
+// one is refused.
+func (p *pool) dueForCheck(all bool) (due []*member) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	all = all || p.disputed()
+	for _, m := range p.members {
+		if m.refusal != nil && time.Since(m.dialedAt) > p.cfg.Options.SyncInterval {
+			p.disconnect(m) // its name may lead to the right server by now
+		}
+		if !m.learner && (all || !m.passedWithin(p.cfg.Options.SyncInterval, p.history.Load())) {
+			due = append(due, m)
+		}
+	}
+	return due
+}
+
+// checkMember checks one member against h, and then reads through it if asked to.
+func (p *pool) checkMember(ctx context.Context, m *member, h *history, read bool) {
+	c, err := p.dial(m)
+	if err != nil {
+		return
+	}
+
+	timeout := p.cfg.Options.RequestTimeout
+	err = c.check(ctx, h, p.cfg.Options.longestRequest())
+	if read && err == nil {
+		p.recordCheck(m, h, nil)
+		_, err = h.read(ctx, c, timeout, linearizable)
+	}
+	p.recordCheck(m, h, err)
+	if read {
+		p.recordRead(m, err == nil || IsAnswer(err))
+	}
+	p.recordWorking(m, isForeign(err) && c.hasLeader(ctx, timeout))
+}
+
+// recordRead records whether a round's linearizable read through a member was answered.
+func (p *pool) recordRead(m *member, answered bool) {
+	if answered {
+		p.markAnswered(m, nil)
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m.unreadable = !answered
+}
+
+// hasLeader reports whether the server has a leader. It needs no login, so a foreign server can be asked.
+func (c *memberClient) hasLeader(ctx context.Context, timeout time.Duration) bool {
+	_, err := c.ping(withStage(clientv3.WithRequireLeader(ctx), identifying), timeout)
+	return err == nil
+}
+
+// passedWithin reports whether the member's connection has passed a check against h within the given time.
+func (m *member) passedWithin(d time.Duration, h *history) bool {
+	return m.client.session().admitted.Load() == h && time.Since(m.checkedAt) <= d
+}

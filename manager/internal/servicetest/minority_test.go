@@ -1,0 +1,247 @@
+package service_test
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager"
+	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
+)
+
+// site has the addresses m0, m1 and m2. Each leads to a fake cluster, at first to the one called "old", or to nothing.
+type site struct {
+	t      *testing.T
+	old    *testcluster.Fake
+	routes sync.Map
+}
+
+func newSite(t *testing.T) *site {
+	s := &site{t: t}
+	s.old = s.cluster("old", 1)
+	s.route(s.old, "m0", "m1", "m2")
+	return s
+}
+
+// cluster starts a cluster that has its name in key.
+func (s *site) cluster(name string, id uint64) *testcluster.Fake {
+	c := testcluster.StartFake(s.t, 3)
+	c.ClusterID = id
+	c.Put(key, name)
+	return c
+}
+
+// route makes addresses lead to a cluster, or to nothing if it is nil. It cuts the connections to the clusters that they led to.
+func (s *site) route(to *testcluster.Fake, addresses ...string) {
+	for _, address := range addresses {
+		before, _ := s.routes.Swap(address, to)
+		if c, _ := before.(*testcluster.Fake); c != nil {
+			c.Cut()
+		}
+	}
+}
+
+func (s *site) target(addresses ...string) manager.Target {
+	return dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
+		to, _ := s.routes.Load(address)
+		if c, _ := to.(*testcluster.Fake); c != nil {
+			return c.Dial(ctx, address)
+		}
+		return nil, errors.New("no server")
+	}, addresses...)
+}
+
+// runSite runs a test with a service that follows the old cluster through all addresses.
+func runSite(t *testing.T, body func(t *testing.T, at *site, s service)) {
+	synctest.Test(t, func(t *testing.T) {
+		at := newSite(t)
+		s := start(t, at.target("m0", "m1", "m2"))
+		time.Sleep(5 * time.Second)
+		body(t, at, s)
+	})
+}
+
+// requireRefusal requires a view that still shows the old cluster, is unhealthy, and says why.
+func (s service) requireRefusal() {
+	s.t.Helper()
+	v := s.view()
+	require.Zero(s.t, v.History)
+	require.False(s.t, v.Healthy)
+	require.ErrorIs(s.t, v.Err, guard.ErrRevisionWentBack)
+}
+
+func TestMinorityIsFollowedAfterThirtySeconds(t *testing.T) {
+	for name, id := range map[string]uint64{"another id": 2, "the same id": 1} {
+		t.Run(name, func(t *testing.T) {
+			runSite(t, func(t *testing.T, at *site, s service) {
+				restored := at.cluster("restored", id)
+				at.route(nil, "m1", "m2")
+				at.route(restored, "m0")
+				time.Sleep(5 * time.Second)
+				for range 23 {
+					time.Sleep(time.Second)
+					s.requireRefusal()
+					require.ErrorContains(t, s.view().Err, `"m0"`)
+				}
+
+				time.Sleep(2500 * time.Millisecond)
+				s.requireValue("restored")
+				require.Equal(t, 1, s.view().History)
+				time.Sleep(5 * time.Second)
+				require.Equal(t, 1, restored.Leases())
+			})
+		})
+	}
+}
+
+func TestReloadDoesNotRestartTheThirtySeconds(t *testing.T) {
+	runSite(t, func(t *testing.T, at *site, s service) {
+		at.route(nil, "m0", "m1", "m2")
+		at.route(at.cluster("restored", 2), "m0")
+		time.Sleep(20 * time.Second)
+
+		s.reload(at.target("m0", "m1"))
+		time.Sleep(11 * time.Second)
+		s.requireValue("restored")
+		require.Nil(t, s.view().Pending)
+		require.Equal(t, 1, s.view().History)
+	})
+}
+
+func TestStrangerBesideLiveClusterHasNoSay(t *testing.T) {
+	for name, lift := range map[string]func(*site, service){
+		"until its id changes": func(at *site, _ service) { at.route(at.cluster("next", 3), "m0") },
+		"until a reload":       func(at *site, s service) { s.reload(at.target("m0", "m1")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			runSite(t, func(t *testing.T, at *site, s service) {
+				at.route(at.cluster("next", 2), "m0")
+				time.Sleep(10 * time.Second)
+				at.route(nil, "m1", "m2")
+				time.Sleep(5 * time.Minute)
+				s.requireRefusal()
+
+				lift(at, s)
+				time.Sleep(12 * time.Second)
+				s.requireValue("next")
+			})
+		})
+	}
+}
+
+func TestStrangerDoesNotBlockRestoredMember(t *testing.T) {
+	runSite(t, func(t *testing.T, at *site, s service) {
+		at.route(at.cluster("stranger", 2), "m0")
+		time.Sleep(10 * time.Second)
+		at.route(nil, "m1", "m2")
+		at.route(at.cluster("restored", 3), "m1")
+		time.Sleep(31 * time.Second)
+		s.requireValue("restored")
+	})
+}
+
+func TestMinoritiesThatDisagreeAreRefused(t *testing.T) {
+	runSite(t, func(t *testing.T, at *site, s service) {
+		at.route(nil, "m0", "m1", "m2")
+		at.route(at.cluster("one", 2), "m0")
+		at.route(at.cluster("another", 3), "m1")
+		time.Sleep(2 * time.Minute)
+		s.requireRefusal()
+
+		at.route(nil, "m1")
+		time.Sleep(7 * time.Second)
+		s.requireValue("one")
+	})
+}
+
+func TestOldClusterReturnsJustAfterStranger(t *testing.T) {
+	runSite(t, func(t *testing.T, at *site, s service) {
+		at.route(nil, "m0", "m1", "m2")
+		time.Sleep(5 * time.Minute)
+
+		stranger := at.cluster("stranger", 2)
+		at.route(stranger, "m0")
+		for stranger.Members[0].Dials.Load() == 0 {
+			time.Sleep(100 * time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		at.route(at.old, "m1", "m2")
+		time.Sleep(time.Minute)
+		s.requireValue("old")
+		require.Zero(t, s.view().History)
+		require.Zero(t, stranger.Leases())
+	})
+}
+
+func TestLiveClusterIsKeptWithoutProbes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		at := newSite(t)
+		target := at.target("m0", "m1", "m2")
+		m, err := manager.New(manager.Config{Prefixes: []string{prefix}, Watch: guard.Options{WithoutProbe: true}})
+		require.NoError(t, err)
+		defer m.Close()
+		s := service{m, t}
+		s.reload(target)
+		time.Sleep(time.Minute)
+
+		at.route(at.cluster("stranger", 2), "m2")
+		time.Sleep(2 * time.Minute)
+		s.requireValue("old")
+		require.Zero(t, s.view().History)
+	})
+}
+
+// The survivor still answers pings and serializable reads. Beta stands for the cluster that was restored on another address.
+func TestRestoreBesideSurvivorWithoutQuorum(t *testing.T) {
+	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
+		restore := beta.Inject(fault.Refuse(beta.Cluster().Members()[0]))
+		s := start(t, mixedTarget(alpha.Endpoints()[:2], beta.Endpoints()[:1]))
+		time.Sleep(5 * time.Second)
+
+		for _, m := range alpha.Cluster().Members()[1:] {
+			alpha.Inject(fault.Kill(m))
+		}
+		lastRead := s.view().Proven()
+		restore()
+		time.Sleep(time.Until(lastRead.Add(29 * time.Second)))
+		s.requireRefusal()
+
+		time.Sleep(4 * time.Second)
+		s.requireValue("beta")
+		time.Sleep(time.Minute)
+		s.requireValue("beta")
+		require.Equal(t, 1, s.view().History)
+		require.NotEmpty(t, beta.Get(ownKey))
+		require.NotContains(t, s.client().Endpoints(), alpha.Endpoints()[0])
+	})
+}
+
+func TestMinorityWithoutQuorumIsNotFollowed(t *testing.T) {
+	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
+		reveal := beta.Inject(fault.Refuse(beta.Cluster().Members()[0]))
+		s := start(t, mixedTarget(alpha.Endpoints()[:2], beta.Endpoints()[:1]))
+		time.Sleep(5 * time.Second)
+
+		for _, m := range beta.Cluster().Members()[1:] {
+			beta.Inject(fault.Kill(m))
+		}
+		heal := alpha.Inject(fault.BlackholeManager(alpha.Cluster(), 1))
+		reveal()
+		time.Sleep(time.Minute)
+		s.requireRefusal()
+
+		heal()
+		time.Sleep(15 * time.Second)
+		s.requireValue("alpha")
+		require.Zero(t, s.view().History)
+	})
+}
