@@ -24,7 +24,11 @@ func newGoClient(m *Manager) (*goClient, error) {
 func (g *goClient) capabilities() Capabilities { return g.goCaps }
 
 func (g *goClient) start() ([]*cluster.Cluster, error) {
-	return g.group.Clusters, g.firstApply(g.group.Clusters)
+	clusters := g.group.Clusters
+	if g.Number == 1 {
+		clusters = g.group.InitialClusters()
+	}
+	return clusters, g.firstApply(clusters)
 }
 
 // firstMember rotates the endpoints with each Apply, like DNS answers.

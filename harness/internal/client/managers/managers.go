@@ -54,6 +54,8 @@ type Group struct {
 	// Placement is where the scenario wants the first manager.
 	Placement map[*cluster.Cluster]*cluster.Member
 	ReadySet  bool // the user has given a program time to start, so it may begin to follow keys late
+	// Omitted are the clusters that the scenario leaves out of the first manager's first configuration.
+	Omitted []*cluster.Cluster
 
 	// Starting means that the fault of a trial disturbs their start.
 	Starting atomic.Bool
@@ -233,6 +235,11 @@ func (g *Group) Start() (*Manager, []*cluster.Cluster, error) {
 	g.mu.Unlock()
 	clusters, err := m.client.start()
 	return m, clusters, err
+}
+
+// InitialClusters returns the clusters that are not Omitted.
+func (g *Group) InitialClusters() []*cluster.Cluster {
+	return slices.DeleteFunc(slices.Clone(g.Clusters), func(c *cluster.Cluster) bool { return slices.Contains(g.Omitted, c) })
 }
 
 // firstApply records the manager's start, subscribes to what it pushes, and gives it its clusters.
