@@ -12,6 +12,8 @@
 // If a cluster should keep its quorum, a step that would cost it is not added: quorum.go counts the disabled members at each instant.
 // Nothing else is predicted. A step that is not possible at its instant, because its member is down for example, is left out by the run.
 //
+// Every fifth storm begins with a stale member in one of several clusters, after a reload or while another is down; see several.go.
+//
 // A few seeds are trials instead, with one of the faults that no storm can have; see trials.go.
 //
 // To change how often something is drawn, change a weight in one of the two tables. To add an incident, add a function and a line.
@@ -69,6 +71,10 @@ func Schedule(seed uint64, space Space) schedule.Schedule {
 		return d.s
 	}
 	d.drawClusters()
+	d.at = d.between(5*space.timing().Election, 12*space.timing().Election)
+	if beginsWithSeveralClusters(seed) {
+		d.drawStaleAmongSeveral()
+	}
 	d.drawIncidents()
 	d.drawRequestFault()
 	return d.finish()
@@ -124,7 +130,6 @@ func (d *drawer) drawWatch() {
 // drawIncidents draws incidents until the storm's time is up, and sometimes closes the manager.
 func (d *drawer) drawIncidents() {
 	t := d.space.timing()
-	d.at = d.between(5*t.Election, 12*t.Election)
 	d.limit = d.at + d.between(t.LeaseTTL/2, 4*t.LeaseTTL)
 	first := d.s.Clusters[0].Name
 	for tries := 0; tries < 30 && d.at < d.limit; tries++ {
