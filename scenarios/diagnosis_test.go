@@ -250,7 +250,8 @@ var wantDiagnoses = map[string]string{
 	"replayed-events":    "resume-from-zero revision-back",
 	"revision-went-back": "ignores-restore",
 	"serializable-read":  "serializable-reads",
-	"stale-watch":        "naive guarded br topology-only no-require-leader no-keepalive probe-same-member one-for-all",
+	"stale-watch": "naive guarded br topology-only no-require-leader no-keepalive probe-same-member one-for-all " +
+		"trusts-followers probes-first-cluster reload-ends-probe probes-initial-clusters",
 	"too-many-pings":     "pinger",
 	"watch-leak":         "forgotten-watch hoards-watches",
 	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up",

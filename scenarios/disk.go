@@ -1,6 +1,9 @@
 package scenarios
 
 import (
+	"fmt"
+	"time"
+
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
@@ -31,6 +34,12 @@ func disk() []harness.Scenario {
 			Summary:  "The leader's disk is slow, but it stays leader. The client must not flap.",
 			Incident: "tikv/pd #7730, #6403: a member judged by its connection, not by its progress",
 			Body:     slowLeaderDisk,
+		},
+		{
+			Name:     "slow-leader-deposed",
+			Summary:  "The leader's disk is so slow that it loses the leadership. It keeps serving the watch, seconds late.",
+			Incident: "tidb #69047: I/O delay on the PD leader cost it the leadership, and the watch stayed there",
+			Body:     func(w *harness.World) { slowLeaderDeposed(w, 3*w.Timing().Election) },
 		},
 		{
 			Name:     "hung-leader-disk-heals",
@@ -113,6 +122,23 @@ func slowLeaderDisk(w *harness.World) {
 	w.Sleep(w.Bounds().Election())
 	slow.RequireSteady(alpha)
 	slow.RequireCalm("alpha", "beta")
+
+	slow.Heal()
+	w.RequireFresh(alpha)
+}
+
+func slowLeaderDeposed(w *harness.World, delay time.Duration) {
+	alpha := w.Cluster("alpha")
+	leader := alpha.Leader()
+	w.StartManager(harness.WatchOn(leader))
+
+	slow := w.Inject(fault.SlowDisk(leader, delay))
+	w.Sleep(w.Timing().Load + w.Bounds().Election()) // the leader misses its heartbeats only once it has a write to save
+	slow.RequireRecovery(alpha)
+	slow.RequireCalm("beta")
+	if alpha.Leader() == leader {
+		w.Abort(fmt.Errorf("%s is still the leader, although each write to its disk takes %v", leader, delay))
+	}
 
 	slow.Heal()
 	w.RequireFresh(alpha)

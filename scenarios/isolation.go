@@ -2,12 +2,13 @@ package scenarios
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// isolation returns the scenarios in which faults in some clusters must not affect the others.
+// isolation returns the scenarios in which each of several clusters must be followed as if it were the only one.
 func isolation() []harness.Scenario {
 	return []harness.Scenario{
 		{
@@ -30,6 +31,33 @@ func isolation() []harness.Scenario {
 			Incident: "tiproxy, topology fetch: simultaneous failures of two clusters were merged into one error",
 			Clusters: clustersOf(3, "alpha", "beta"),
 			Body:     faultsInBothClusters,
+		},
+		{
+			Name:     "last-cluster-hung",
+			Summary:  "The watched leader's disk hangs in the last of three clusters.",
+			Incident: "tiproxy #1104 (review): a background loop served only the primary cluster",
+			Clusters: append(clustersOf(1, "alpha"), clustersOf(3, "beta", "gamma")...),
+			Body:     lastClusterHung,
+		},
+		{
+			Name:     "changed-cluster-hung",
+			Summary:  "Reloads replace a cluster's endpoints one by one. Then the watched leader's disk hangs there.",
+			Incident: "tiproxy #1104 (review): after a reload, readers keep the closed client of the old cluster",
+			Body:     changedClusterHung,
+		},
+		{
+			Name:     "added-cluster-hung",
+			Summary:  "A reload adds a cluster, and the watched leader's disk hangs there. This repeats once it is removed and added back.",
+			Incident: "tiproxy #1104 (review): background loops were bound to the clusters that existed at the start",
+			Clusters: append(clustersOf(1, "alpha"), clustersOf(3, "beta")...),
+			Body:     addedClusterHung,
+		},
+		{
+			Name:     "hung-while-other-cluster-down",
+			Summary:  "The watched leader's disk hangs in one cluster while another is dead, and again while that one is unreachable.",
+			Incident: "pingcap/tiproxy #1149: one unreachable cluster delays topology updates for all",
+			Clusters: append(clustersOf(1, "alpha"), clustersOf(3, "beta")...),
+			Body:     hungWhileOtherClusterDown,
 		},
 	}
 }
@@ -93,4 +121,99 @@ func faultsInBothClusters(w *harness.World) {
 	freeze.Heal()
 	w.RequireFresh(alpha)
 	w.RequireFresh(beta)
+}
+
+func lastClusterHung(w *harness.World) {
+	w.StartManager()
+	clusters := severalClusters(w)
+	last := clusters[len(clusters)-1]
+
+	hangWatchedLeader(w, last, otherClusters(w, last)...)
+}
+
+func changedClusterHung(w *harness.World) {
+	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
+	w.StartManager()
+
+	// No old endpoint is left, so a part of the client that has missed the reloads cannot work by luck.
+	for _, old := range alpha.Members() {
+		w.Sleep(reconfigDelay)
+		w.Inject(fault.AddMember(alpha))
+		w.Manage(alpha, beta)
+
+		w.Sleep(reconfigDelay)
+		w.Inject(fault.RemoveMember(old))
+		w.Manage(alpha, beta)
+	}
+	settle(w, alpha)
+
+	hangWatchedLeader(w, alpha, "beta")
+}
+
+func addedClusterHung(w *harness.World) {
+	alpha, beta := w.Cluster("alpha"), w.Cluster("beta")
+	w.StartManager(harness.Without(beta))
+
+	w.Manage(alpha, beta)
+	settle(w, beta)
+	hangWatchedLeader(w, beta, "alpha")
+
+	w.Manage(alpha)
+	w.Manage(alpha, beta)
+	settle(w, beta)
+	hangWatchedLeader(w, beta, "alpha")
+}
+
+func hungWhileOtherClusterDown(w *harness.World) {
+	w.StartManager()
+	clusters := severalClusters(w)
+	down, other := clusters[0], clusters[1]
+
+	// Attempts to reach a dead cluster fail at once, and those to reach a blackholed one take their whole timeout.
+	for _, newFault := range []func(harness.Referrer) fault.Fault{fault.Kill, fault.Blackhole} {
+		outage, heal := onAll(w, down, newFault)
+		w.Sleep(2 * waitBounds(w).Failover()) // by then even a keepalive has noticed
+		outage.RequireCalm(other.Name())
+
+		hangWatchedLeader(w, other)
+
+		heal()
+		w.Sleep(w.Bounds().Election()) // no fresh view is required until the control client is back
+		w.RequireFresh(down)
+	}
+}
+
+// severalClusters returns the clusters that the manager has. It skips the scenario if there is only one, as for most programs.
+func severalClusters(w *harness.World) []*harness.Cluster {
+	rec := w.Snapshot()
+	clusters := slices.DeleteFunc(w.Clusters(), func(c *harness.Cluster) bool {
+		_, managed := rec.TenureAt(c.Name(), rec.End)
+		return !managed
+	})
+	if len(clusters) < 2 {
+		w.Skip("the scenario is about several clusters, and the client has only one")
+	}
+	return clusters
+}
+
+// settle waits until the manager follows a cluster after a reload, so that the next fault meets its watch and not its first read.
+func settle(w *harness.World, c *harness.Cluster) {
+	w.Sleep(w.Bounds().Attach())
+	w.RequireFresh(c)
+}
+
+// hangWatchedLeader repeats hung-leader-disk in a cluster, so a client that fails only here is failing because of the circumstances. A
+// watch can only be placed at the start, so the leadership moves to the watch instead.
+func hangWatchedLeader(w *harness.World, c *harness.Cluster, calm ...string) {
+	if watched := attachedOrLeader(c); watched != c.Leader() {
+		w.Inject(fault.MoveLeader(watched))
+		w.RequireFresh(c)
+	}
+
+	hang := w.Inject(fault.HangDisk(attachedOrLeader(c)))
+	hang.RequireRecovery(c)
+	hang.RequireCalm(calm...)
+
+	hang.Heal()
+	w.RequireFresh(c)
 }

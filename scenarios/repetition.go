@@ -60,12 +60,7 @@ func repeatedFailovers(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	failOver := func(newFault func(harness.Referrer) fault.Fault) {
-		member := alpha.Leader()
-		if attached := alpha.AttachedMembers(); len(attached) > 0 {
-			member = attached[0]
-		}
-
-		lost := w.Inject(newFault(member))
+		lost := w.Inject(newFault(attachedOrLeader(alpha)))
 		w.RequireFresh(alpha)
 		lost.RequireCalm("beta")
 

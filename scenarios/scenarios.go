@@ -72,6 +72,15 @@ func waitBounds(w *harness.World) bound.Bounds {
 	return w.Bounds()
 }
 
+// attachedOrLeader returns the first member that the manager is attached to, or the leader if there is none.
+func attachedOrLeader(c *harness.Cluster) *harness.Member {
+	member := c.Leader()
+	if attached := c.AttachedMembers(); len(attached) > 0 {
+		member = attached[0]
+	}
+	return member
+}
+
 // onAll injects a fault on every member of a cluster. It returns the first injection, and a function that heals them all.
 func onAll(w *harness.World, c *harness.Cluster, newFault func(harness.Referrer) fault.Fault) (first *harness.Injection, heal func()) {
 	var all []*harness.Injection

@@ -28,8 +28,8 @@ type cluster struct {
 }
 
 // open starts following a cluster, and shows the view before until the first read is complete. The caller holds m.mu.
-func (m *manager) open(t harness.Target, before harness.View) (*cluster, error) {
-	c := &cluster{manager: m, traits: m.traits, target: t}
+func (m *manager) open(t harness.Target, own traits, before harness.View) (*cluster, error) {
+	c := &cluster{manager: m, traits: own, target: t}
 	push := m.push
 	ctx, cancel := context.WithCancel(context.Background())
 	c.cancel = cancel

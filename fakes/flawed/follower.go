@@ -26,10 +26,14 @@ type follower struct {
 	settleTime time.Duration
 	// idleTimeouts is how often the idle timer has fired.
 	idleTimeouts int
+	// hasTurn means that it holds the manager's lock in order to replace its watch.
+	hasTurn bool
 }
 
 // follow reads and watches the prefix repeatedly until ctx ends. A manager that polls only reads.
 func (f *follower) follow(ctx context.Context) {
+	defer f.endTurn()
+
 	var last *member
 	wait, failures := f.traits.retry, 0
 	var err error
@@ -57,6 +61,7 @@ func (f *follower) follow(ctx context.Context) {
 			// If the watch was never created, the whole cluster may be down, and may come back restored from a backup.
 			f.mustRead = f.mustRead || !f.confirmed && !f.traits.ignoresRestore && !f.traits.ignoresCompaction
 			failures++
+			f.awaitTurn(ctx)
 		}
 		if f.confirmed || err == nil {
 			failures = 0
@@ -73,6 +78,21 @@ func (f *follower) follow(ctx context.Context) {
 		}
 		etcd.Pause(ctx, wait)
 		wait = max(f.traits.retry, min(2*wait, f.traits.maxRetry))
+	}
+}
+
+// awaitTurn blocks until no other watch is being replaced, if the manager reconnects in turn.
+func (f *follower) awaitTurn(ctx context.Context) {
+	if f.traits.reconnectsInTurn && !f.hasTurn {
+		f.hasTurn = f.cluster.manager.lock.acquire(ctx)
+	}
+}
+
+// endTurn lets the next watch be replaced.
+func (f *follower) endTurn() {
+	if f.hasTurn {
+		f.hasTurn = false
+		f.cluster.manager.lock.release()
 	}
 }
 
@@ -218,6 +238,7 @@ func (f *follower) watch(ctx context.Context, m *member, from int64) error {
 			}
 			if resp.Created {
 				created()
+				f.endTurn()
 				f.confirmed = true
 				f.cluster.firstServing(m)
 				f.state.markAttached(f.prefix)

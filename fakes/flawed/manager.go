@@ -15,10 +15,11 @@ import (
 
 // manager is the base of the managers in this package: it follows the prefixes of each cluster that it is given.
 type manager struct {
-	setup  harness.Setup
-	order  []string // cluster order in the last Apply
-	traits traits
-	lock   lock // shared by all clusters; only some managers use it
+	setup   harness.Setup
+	order   []string // cluster order in the last Apply
+	initial []string // cluster order in the first Apply
+	traits  traits
+	lock    lock // shared by all clusters; only some managers use it
 
 	mu       sync.Mutex
 	clusters map[string]*cluster
@@ -101,6 +102,9 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	reordered := m.reorder(targets) && m.traits.rebuildsReordered
+	if m.initial == nil {
+		m.initial = m.order
+	}
 	for _, name := range slices.Sorted(maps.Keys(m.clusters)) {
 		c := m.clusters[name]
 		if t, ok := wanted[name]; ok && m.unchanged(c.target, t) && !reordered {
@@ -122,7 +126,9 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 			continue
 		}
 		var before harness.View
-		if i := slices.IndexFunc(gone, func(c *cluster) bool { return c.target.Cluster == t.Cluster }); i >= 0 {
+		i := slices.IndexFunc(gone, func(c *cluster) bool { return c.target.Cluster == t.Cluster })
+		changed := i >= 0
+		if changed {
 			gone[i].cancel() // from now on it publishes nothing
 			before = gone[i].state.last()
 			if m.traits.keepsOldClients {
@@ -130,7 +136,7 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 				gone = slices.Delete(gone, i, i+1)
 			}
 		}
-		c, err := m.open(t, before)
+		c, err := m.open(t, m.traitsFor(t.Cluster, changed), before)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("cluster %s: %w", t.Cluster, err))
 			continue
@@ -139,6 +145,19 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 		opened = append(opened, c)
 	}
 	return opened, gone, errors.Join(errs...)
+}
+
+// traitsFor returns the traits of a cluster that is being opened. changed means that it replaces one of the same name. The caller holds
+// m.mu.
+func (m *manager) traitsFor(name string, changed bool) traits {
+	t := m.traits
+	switch {
+	case t.probesFirstCluster && name != m.initial[0],
+		t.probesInitialClusters && !slices.Contains(m.initial, name),
+		t.losesProbeOnChange && changed:
+		t.probe = 0
+	}
+	return t
 }
 
 // unchanged reports whether a cluster opened for the old target can be kept for the new one.
@@ -254,13 +273,22 @@ type lock chan struct{}
 
 func newLock() lock { return make(lock, 1) }
 
-// hold calls f with the lock held, unless ctx ends first.
-func (l lock) hold(ctx context.Context, f func()) {
+// acquire takes the lock, and reports whether it did so before ctx ended.
+func (l lock) acquire(ctx context.Context) bool {
 	select {
 	case l <- struct{}{}:
+		return true
 	case <-ctx.Done():
-		return
+		return false
 	}
-	defer func() { <-l }()
-	f()
+}
+
+func (l lock) release() { <-l }
+
+// hold calls f with the lock held, unless ctx ends first.
+func (l lock) hold(ctx context.Context, f func()) {
+	if l.acquire(ctx) {
+		defer l.release()
+		f()
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
 
@@ -139,10 +140,30 @@ func (f *follower) probe(ctx context.Context, watched *member) error {
 			continue
 		}
 		etcd.Pause(ctx, f.traits.probeGrace)
-		if !f.state.has(f.prefix, resp) {
+		if f.state.has(f.prefix, resp) {
+			continue
+		}
+		if !f.traits.trustsFollowers || !f.becomesFollower(ctx, watched) {
 			return errStale
 		}
 	}
+}
+
+// becomesFollower gives a member a request timeout to step down, and reports whether it then follows another member.
+func (f *follower) becomesFollower(ctx context.Context, m *member) bool {
+	etcd.Pause(ctx, f.traits.request)
+
+	ctx, cancel := withTimeout(ctx, f.traits.request)
+	defer cancel()
+	client, err := m.etcdClient(ctx)
+	if err != nil {
+		return false
+	}
+	status, err := pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		return false
+	}
+	return status.Leader != 0 && status.Leader != status.Header.MemberId
 }
 
 var errSlow = errors.New("the member answers slowly")

@@ -109,6 +109,11 @@ func table() []row {
 			mutate:  func(t *traits) { t.probesSameMember, t.trustsOpenWatch = true, true },
 		},
 		{
+			name: "trusts-followers", caught: oracle.Freshness{}, proof: "slow-leader-deposed",
+			summary: "Leaves a stale member only if it claims to lead, so it stays on a slow leader that has stepped down (TiDB #69047).",
+			mutate:  func(t *traits) { t.trustsFollowers = true },
+		},
+		{
 			name: "one-for-all", caught: oracle.Freshness{}, proof: "one-watch-silent",
 			summary:   "Assumes that all its watches are alive as long as one delivers events (etcd #8899, #17529).",
 			mutate:    func(t *traits) { t.sharesLiveness = true },
@@ -319,6 +324,26 @@ func table() []row {
 			name: "keeps-handle", caught: oracle.Freshness{}, proof: "endpoints-changed-while-hung",
 			summary: "Keeps stale handles, so readers use the closed runtime of a replaced cluster (tiproxy #1104, review).",
 			mutate:  func(t *traits) { t.keepsHandles = true },
+		},
+		{
+			name: "probes-first-cluster", caught: oracle.Freshness{}, proof: "last-cluster-hung",
+			summary: "Probes only its first cluster (tiproxy #1104, whose background loop had a primary cluster).",
+			mutate:  func(t *traits) { t.probesFirstCluster = true },
+		},
+		{
+			name: "reload-ends-probe", caught: oracle.Freshness{}, proof: "changed-cluster-hung",
+			summary: "Restarts the watches of a cluster that a reload has changed, but not its probe (tiproxy #1104, review).",
+			mutate:  func(t *traits) { t.losesProbeOnChange = true },
+		},
+		{
+			name: "probes-initial-clusters", caught: oracle.Freshness{}, proof: "added-cluster-hung",
+			summary: "Probes only the clusters that it had at its start, and none that a reload adds.",
+			mutate:  func(t *traits) { t.probesInitialClusters = true },
+		},
+		{
+			name: "reconnects-in-turn", caught: oracle.Freshness{}, proof: "hung-while-other-cluster-down",
+			summary: "Replaces one lost watch at a time, so a cluster that is down blocks the failover of all others.",
+			mutate:  func(t *traits) { t.reconnectsInTurn = true },
 		},
 		{
 			name: "nil-primary", caught: oracle.Honesty{}, proof: "leader-moved",

@@ -66,6 +66,8 @@ type mistakes struct {
 
 	// probesSameMember probes through the watched member. sharesLiveness probes no watch while any delivers.
 	probesSameMember, sharesLiveness bool
+	// trustsFollowers stays on a stale member if that follows a leader a request timeout later.
+	trustsFollowers bool
 	// pinned only ever uses the member that served its first watch.
 	pinned bool
 	// maxLostWatches is the number of lost watches after which it gives up on a prefix; zero: never.
@@ -118,6 +120,12 @@ type mistakes struct {
 	pingsIdle bool
 	// sharesClient uses the client of the first cluster for all. sharesLock holds a lock shared by all clusters during requests.
 	sharesClient, sharesLock bool
+	// probesFirstCluster probes only the first cluster of the first Apply, and probesInitialClusters only the clusters of that Apply.
+	probesFirstCluster, probesInitialClusters bool
+	// losesProbeOnChange does not probe a cluster that a reload has changed.
+	losesProbeOnChange bool
+	// reconnectsInTurn holds the lock shared by all clusters from the loss of a watch until the next one is created.
+	reconnectsInTurn bool
 	// stopsForReload applies no event of any cluster while Apply waits for a new one.
 	stopsForReload bool
 	// resolvesOnce resolves all endpoints when it receives them, and dials those addresses from then on.
