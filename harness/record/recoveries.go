@@ -159,7 +159,7 @@ func (v viewHistory) controlRecovery(p period) time.Duration {
 	if !p.paused {
 		at = max(at, v.times.Delivered(committed))
 	}
-	for _, outage := range trouble.Union(v.times.Unreadable) {
+	for _, outage := range trouble.Union(v.times.Unreadable, v.times.Unconfirmed) {
 		if outage.From <= at {
 			at = max(at, outage.To)
 		}

@@ -65,6 +65,11 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 			input.Restored = append(input.Restored, s.At)
 		}
 	}
+	for _, c := range r.TargetChanges {
+		if c.Cluster == cluster {
+			input.Reloaded = append(input.Reloaded, c.At)
+		}
+	}
 	for _, u := range r.Unsure {
 		if u.Cluster == cluster {
 			input.Unknown = append(input.Unknown, trouble.Span{From: u.From, To: u.To, Why: "the true state is unknown"})
@@ -110,7 +115,7 @@ func (r *Record) observations(cluster string) trouble.Observations {
 			continue
 		}
 
-		a := trouble.Answer{Member: s.Member, Sent: s.Sent, Answered: s.Answered}
+		a := trouble.Answer{Member: s.Member, Sent: s.Sent, Answered: s.Answered, Endpoints: s.Endpoints}
 		update := revision{r.History(cluster, s.Answered), s.Revision}
 		switch at, known := committed[update]; {
 		case s.Lease:

@@ -7,6 +7,7 @@ package control
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -30,6 +31,8 @@ type Client struct {
 	// Members returns, by name, the client configuration for each member that the manager can currently know about. served means that a
 	// member has answered recently, so the manager could have read the member list.
 	Members func(served bool) map[string]clientv3.Config
+	// Configured returns the members whose endpoints the manager has been given. Nil: all of Members.
+	Configured func() []string
 	// Epoch returns zero while nothing can be wrong, and the control client is then idle. The value differs after each change, which makes
 	// the control client reconnect, since the manager may have to.
 	Epoch func() int
@@ -88,14 +91,19 @@ func (c *Client) Run(ctx context.Context) {
 		c.round++
 		needsLease := c.NeedsLease != nil && len(configs) > 0 && c.round%leaseRounds == 0 && c.NeedsLease()
 		sent := c.Recorder.Now() // one instant for all members, so that any member's answer counts for the whole round
+		configured := c.configured(configs)
 		for name, config := range configs {
 			if c.members[name] == nil {
 				c.members[name] = c.connect(ctx, name, config)
 			}
 			s := c.members[name]
-			c.running.Go(func() { s.read(sent) })
+			read := record.Sight{Sent: sent}
+			if slices.Contains(configured, name) {
+				read.Endpoints = len(configured)
+			}
+			c.running.Go(func() { s.read(read) })
 			if needsLease {
-				c.running.Go(func() { s.measure(sent, true, s.tryLease) })
+				c.running.Go(func() { s.measure(record.Sight{Sent: sent, Lease: true}, s.tryLease) })
 			}
 		}
 	})
@@ -103,6 +111,13 @@ func (c *Client) Run(ctx context.Context) {
 		s.cancel()
 	}
 	c.running.Wait()
+}
+
+func (c *Client) configured(members map[string]clientv3.Config) []string {
+	if c.Configured == nil {
+		return slices.Collect(maps.Keys(members))
+	}
+	return c.Configured()
 }
 
 // initialWindowSize is HTTP/2's initial flow control window.
@@ -170,12 +185,12 @@ func (m *memberClient) matches(c clientv3.Config) bool {
 }
 
 // read makes one read that needs a quorum.
-func (m *memberClient) read(sent time.Duration) {
+func (m *memberClient) read(sight record.Sight) {
 	if m.reading.Swap(true) && m.parent.Sequential {
 		return
 	}
 	defer m.reading.Store(false)
-	m.measure(sent, false, func(ctx context.Context, client *clientv3.Client) (err error) {
+	m.measure(sight, func(ctx context.Context, client *clientv3.Client) (err error) {
 		if m.parent.Read != nil {
 			err = m.parent.Read(ctx, m.member, client)
 		} else {
@@ -188,9 +203,12 @@ func (m *memberClient) read(sent time.Duration) {
 	})
 }
 
-// measure sends the member a request, and records whether and when it was answered.
-func (m *memberClient) measure(sent time.Duration, lease bool, request func(context.Context, *clientv3.Client) error) {
-	sight := record.Sight{Cluster: m.parent.Cluster, Member: m.member, Sent: sent, Answered: -1, Lease: lease}
+// measure sends the member a request, and records the sight with whether and when it was answered.
+func (m *memberClient) measure(sight record.Sight, request func(context.Context, *clientv3.Client) error) {
+	sight.Cluster = m.parent.Cluster
+	sight.Member = m.member
+	sight.Answered = -1
+
 	ctx, cancel := context.WithTimeout(m.ctx, m.parent.Timeout)
 	defer cancel()
 	select {

@@ -26,23 +26,29 @@ func (m *Manager) startControl(ctx context.Context, c *cluster.Cluster) {
 	listed := map[string]time.Duration{}  // how long each member has been in a readable member list
 	known := map[string]clientv3.Config{} // the members that the manager could know, including those that have left since
 	history := 0
+	var followedAt time.Duration // when the manager has followed the last restore at the latest
+	currentTarget := func() cluster.Target {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.lastTarget[c]
+	}
 	ctl := &control.Client{
 		Cluster: c.Name(), Every: every, Timeout: trouble.ControlTimeout(t), Prefixes: m.group.Workload.Prefixes, Recorder: m.Recorder,
 		Epoch: epoch, ExtraPrefixes: func() []string { return cluster.SampleRewrittenKey(c) },
 		Lease: int64(m.Number), NeedsLease: func() bool { return len(m.group.Workload.Things)+len(m.ownKeys(c)) > 0 },
+		Configured: func() []string { return currentTarget().Members },
 		Members: func(served bool) map[string]clientv3.Config {
-			m.mu.Lock()
-			target := m.lastTarget[c]
-			m.mu.Unlock()
+			target := currentTarget()
 			before, now := history, m.Recorder.Now()
 			m.Recorder.Look(func(r *record.Record) { history = r.History(c.Name(), now) })
 			if history != before { // a restored cluster has new identities, so its members must be discovered again
 				maps.DeleteFunc(known, func(name string, _ clientv3.Config) bool { return !slices.Contains(target.Members, name) })
-				clear(listed)
+				followedAt = now + trouble.RestoreWait
 			}
 			for _, member := range c.Members() {
 				name := member.Name()
-				if listed[name] += every; !served {
+				listed[name] += every
+				if !served || now < followedAt {
 					listed[name] = 0
 				}
 				if slices.Contains(target.Members, name) || t.Sync > 0 && listed[name] >= m.run.Bounds().Discovered() {

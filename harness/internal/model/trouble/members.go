@@ -68,7 +68,7 @@ func (o Observations) expectedUpdates(reads, sent []Answer) []Answer {
 	for _, u := range o.Updates {
 		if !by[u.Sent] && u.Sent <= answered && !mayMiss.Contains(u.Sent) {
 			by[u.Sent] = true
-			all = append(all, Answer{u.Member, u.Sent, -1})
+			all = append(all, Answer{Member: u.Member, Sent: u.Sent, Answered: -1})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b Answer) int { return cmp.Compare(a.Sent, b.Sent) })

@@ -41,6 +41,8 @@ type Observations struct {
 	// Restored are the instants after which everything must be read again, and Unknown the times in which the true state is unknown.
 	Restored []time.Duration
 	Unknown  []Span
+	// Reloaded are the instants at which the manager got a new target.
+	Reloaded []time.Duration
 }
 
 // Change is an instant at which something changed, so that a view may have to recover. Duration is how long that may take; zero: T.
@@ -54,6 +56,8 @@ type Change struct {
 type Answer struct {
 	Member         string
 	Sent, Answered time.Duration
+	// Endpoints is how many endpoints the manager was configured with then, if the member is one of them. Otherwise it is zero.
+	Endpoints int
 }
 
 // Times are the times in which something was wrong with a cluster, each with the reason.
@@ -67,6 +71,8 @@ type Times struct {
 	// Unreadable lists when no client could learn anything. Recovery lists when a view is not checked either, because it may still be
 	// recovering from that, or the true state is unknown.
 	Unreadable, Recovery []Span
+	// Unconfirmed lists when a client might still refuse to follow a restore, see [RestoreWait]. Recovery includes these times.
+	Unconfirmed []Span
 	// NoLease are the times in which no client could hold a lease.
 	NoLease []Span
 	// Late lists when a client got new data late, and by how much.
@@ -183,11 +189,6 @@ func Of(s Observations) (t Times) {
 	_, late := s.Gaps(s.Updates, "")
 	t.Late = append(t.Late, late...)
 	t.Unreadable = append(t.Unreadable, s.withheldSpans()...)
-	for _, at := range s.Restored {
-		if known := s.majorityAnswered(at); known > at+s.Attach() {
-			t.Unreadable = append(t.Unreadable, Span{at, known, "most endpoints had not answered since a restore"})
-		}
-	}
 	t.NoLease, _ = s.Gaps(s.Leases, "no client could hold a lease")
 	after := func(at, long time.Duration, why string) Span { return Span{at, at + cmp.Or(long, s.Regain(1)), why} }
 	for _, c := range s.Changes {
@@ -206,38 +207,16 @@ func Of(s Observations) (t Times) {
 	for _, at := range s.Restored { // a watch may resume past the newest revision: its silence shows that, and it must attach again
 		t.Recovery = append(t.Recovery, after(at, s.Regain(1)+s.Attach(), "the cluster was restored"))
 	}
+	t.Unconfirmed = s.unconfirmedSpans()
+	for _, u := range t.Unconfirmed {
+		u.To += max(s.Regain(1)+s.Attach(), s.limitAfter(u)) // as after the restore itself
+		t.Recovery = append(t.Recovery, u)
+	}
 	t.Recovery = append(t.Recovery, s.Unknown...)
 	for _, spans := range [][]Span{t.Changed, t.Unreadable, t.NoLease} {
 		slices.SortStableFunc(spans, func(a, b Span) int { return cmp.Compare(a.To, b.To) })
 	}
 	return t
-}
-
-// majorityAnswered returns when most of a client's endpoints first answered together after a restore, or End. Until then, a client cannot
-// tell the restore from another etcd at one address. Right after a restore, the control client asks only the configured endpoints.
-func (o Observations) majorityAnswered(restored time.Duration) time.Duration {
-	first := slices.IndexFunc(o.Reads, func(a Answer) bool { return a.Sent > restored })
-	if first < 0 {
-		return restored
-	}
-
-	configured := map[string]bool{}
-	for _, a := range o.Reads[first:] {
-		if a.Sent == o.Reads[first].Sent {
-			configured[a.Member] = true
-		}
-	}
-
-	answers := map[time.Duration]int{} // by round
-	for _, a := range o.Reads[first:] {
-		if configured[a.Member] && a.Answered >= 0 {
-			answers[a.Sent]++
-		}
-		if 2*answers[a.Sent] > len(configured) {
-			return a.Answered
-		}
-	}
-	return o.End
 }
 
 // limitAfter returns how long a view may take to recover from an outage: the longest limit of the faults during it, or zero without one.
