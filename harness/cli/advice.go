@@ -25,12 +25,17 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 	for _, r := range results {
 		for _, v := range r.Verdicts {
 			kind := v.Oracle
-			if v.Evidence == managers.BypassMessage {
+			line := v.Evidence
+			switch {
+			case v.Evidence == managers.BypassMessage:
 				kind = haproxyTopic
+			case v.Cluster != "": // it is about this run, not about the client
+				kind = r.Scenario + " " + v.Cluster
+				line = "in " + r.Scenario + ", " + line
 			}
 			if v.Rule == rule.Untested && !printed[kind] {
 				printed[kind] = true
-				fmt.Fprintln(out, "not tested:", v.Evidence)
+				fmt.Fprintln(out, "not tested:", line)
 			}
 		}
 	}

@@ -22,6 +22,16 @@ func TestOnDemandProgramIsAdvisedToProbe(t *testing.T) {
 	require.Empty(t, advice(&config.Program{Exec: harness.Exec{Ask: "curl", Probe: "curl"}})+advice(&config.Program{})+advice(nil))
 }
 
+func TestStaleEndIsPrintedForEachScenario(t *testing.T) {
+	run := func(scenario string) *harness.Result {
+		stale := record.Verdict{Oracle: "fresh", Rule: rule.Untested, Cluster: "alpha", Evidence: "whether it recovers"}
+		return &harness.Result{Scenario: scenario, Verdicts: []record.Verdict{stale}}
+	}
+	var out strings.Builder
+	printUnchecked(&out, nil, []*harness.Result{run("one"), run("one"), run("two")})
+	require.Equal(t, "not tested: in one, whether it recovers\nnot tested: in two, whether it recovers\n", out.String())
+}
+
 func TestUntestedPartIsPrintedOnce(t *testing.T) {
 	run := func(evidence string) *harness.Result {
 		return &harness.Result{Verdicts: []record.Verdict{{Oracle: "fresh", Rule: rule.Untested, Evidence: evidence}}}

@@ -55,8 +55,16 @@ func All() []Oracle {
 
 // Judge returns the verdicts of all checks on the record of the first manager of a world. Each manager is judged separately, and each check
 // reports its worst verdict. If a check failed for several managers, it has a verdict for each of them. [OneOwner] and [EndState]
-// judge all managers together, and have a verdict for each kind of finding.
-func Judge(r *record.Record) []record.Verdict { return JudgeBy(r, All()...) }
+// judge all managers together, and have a verdict for each kind of finding. A view that is stale at the end, with an excuse, adds a verdict
+// that says that its recovery was not tested.
+func Judge(r *record.Record) []record.Verdict {
+	all := newManagers(r)
+	verdicts := judgeAll(all, All())
+	for _, m := range all {
+		verdicts = append(verdicts, m.staleEnds()...)
+	}
+	return verdicts
+}
 
 // JudgeBy is like Judge, but runs only the given checks, which is faster.
 func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {

@@ -1,0 +1,41 @@
+package oracle
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// The manager is closed at 50 s.
+func TestExcusedStaleEndIsNotTested(t *testing.T) {
+	lateFault := fault("alpha", "Kill", 46, never, record.Allowance{Recovery: at(10)})
+	for name, c := range map[string]struct {
+		history *record.Record
+		want    string
+	}{
+		"no client can read": {
+			run(noReads("alpha", 15, 60), commit("alpha", 20, "t", "1")),
+			"whether the view of alpha recovers: it was 30s old at the end, which was excused (no client could read)",
+		},
+		"T has not passed": {run(lateFault, commit("alpha", 47, "t", "1")), "it was 3s old at the end"},
+		"it is starting":   {run(commit("alpha", 20, "t", "1"), tenures("alpha", 47, never)), "has just been given the cluster"},
+		"it has recovered": {run(noReads("alpha", 15, 40), seen("alpha", 16, 20, "t", "1")), ""},
+		"the usual lag":    {run(lateFault, commit("alpha", 49, "t", "1")), ""},
+		"it has no excuse": {run(commit("alpha", 47, "t", "1")), ""},
+		"it was removed":   {run(noReads("alpha", 15, 60), commit("alpha", 20, "t", "1"), tenures("alpha", 0, 40)), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			untested := slices.DeleteFunc(Judge(c.history), func(v record.Verdict) bool { return v.Rule != rule.Untested })
+			if c.want == "" {
+				require.Empty(t, untested)
+				return
+			}
+			require.Len(t, untested, 1)
+			require.Contains(t, untested[0].Evidence, c.want)
+		})
+	}
+}
