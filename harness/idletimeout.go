@@ -33,7 +33,8 @@ func (i *Injection) RequireIdleTimeout(c *Cluster) {
 		i.idleClusters = append(i.idleClusters, c)
 		w.expect(run.Expectation(oracle, c.Name(), record.Passed, "said on %s after %s", c, record.Stamp(s.report.At-i.startedAt)))
 	case again:
-		w.skipUnlessFailed("its idle timeout fired, but a later report was not seen; if it repeats an equal error, return a new one")
+		w.skipUnlessFailed("its idle timeout fired, but a later report was not seen: either its timer is not set again after it has fired, " +
+			"or it repeats an equal error, which does not change its view")
 	case s.otherError != nil && reached:
 		w.expect(run.Expectation(oracle, c.Name(), record.Failed, "after %s of silence the view of %s had the error %q; %s",
 			record.Stamp(s.longest), c, s.otherError.Text, addMethod))

@@ -120,6 +120,37 @@ func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
 	}
 }
 
+func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+	const bothCauses = "either its timer is not set again after it has fired, or it repeats an equal error"
+	for name, c := range map[string]struct {
+		firesOnce, sameError, clearsError bool
+		outcome                           record.Outcome
+		text                              string
+	}{
+		"new errors":             {clearsError: true, outcome: record.Passed, text: "manager: passed"},
+		"equal errors, cleared":  {sameError: true, clearsError: true, outcome: record.NotAsked, text: bothCauses},
+		"fires once":             {firesOnce: true, outcome: record.NotAsked, text: bothCauses},
+		"fires once and cleared": {firesOnce: true, clearsError: true, outcome: record.Failed, text: "had fired before, but was not reported"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			client := topologyClient()
+			client.keepsWatch = true
+			client.firesOnce = c.firesOnce
+			client.sameError = c.sameError
+			client.clearsError = c.clearsError
+
+			r := executeBriefly(t, 1, scenarioByName(t, "progress-dropped-everywhere"), client.candidate())
+			assert.Equal(t, c.outcome, r.Outcome, r.String())
+			assert.Regexp(t, c.text, r.String())
+		})
+	}
+}
+
 // The client requests progress, so the fix of false-idle-timeout would not help it.
 func TestEarlyTimerOnQuietClusterHasNoDiagnosis(t *testing.T) {
 	if testutil.Delegated(t) {

@@ -28,6 +28,10 @@ type timedClient struct {
 	laterTimer time.Duration // replaces idleTimer once that has fired; zero: it does not
 	writeEvery time.Duration // how often it writes to a key that it watches; zero: never
 
+	keepsWatch  bool // it reports a timeout without ending its watch
+	firesOnce   bool // with keepsWatch, it never sets its timer again
+	clearsError bool // a response clears its view's error
+
 	// move makes it start over on other endpoints. The scenario's body creates the channel.
 	move chan []string
 }
@@ -121,21 +125,37 @@ func (c *timedClient) watch(client *clientv3.Client, prefix string, cache *keyCa
 			if !open {
 				return errors.New("watch closed")
 			}
-			idle = time.Tick(timer)
+			if idle != nil {
+				idle = time.Tick(timer)
+			}
+			if c.clearsError {
+				cache.update(func() { cache.err = nil })
+			}
 			cache.apply(response.Events)
 		case <-progress:
 			_ = watcher.RequestProgress(ctx)
 		case <-idle:
-			if c.sameError {
-				return idleError{errNoProgress, c.declared.IdleTimeout}
-			}
-			err := fmt.Errorf("%w on %s", errNoProgress, prefix)
-			if c.plainError {
+			err := c.timeoutError(prefix)
+			if !c.keepsWatch {
 				return err
 			}
-			return &idleError{err, c.declared.IdleTimeout}
+			cache.update(func() { cache.err = err })
+			if c.firesOnce {
+				idle = nil
+			}
 		}
 	}
+}
+
+func (c *timedClient) timeoutError(prefix string) error {
+	if c.sameError {
+		return idleError{errNoProgress, c.declared.IdleTimeout}
+	}
+	err := fmt.Errorf("%w on %s", errNoProgress, prefix)
+	if c.plainError {
+		return err
+	}
+	return &idleError{err, c.declared.IdleTimeout}
 }
 
 // keyCache holds a client's keys, and publishes each change.

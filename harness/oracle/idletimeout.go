@@ -156,7 +156,8 @@ func missedTimeout(m *manager, w record.Watch) []violation {
 			continue
 		}
 		kept := hasIdleReport(m, w.Cluster, span{From: w.Opened + m.Timing.IdleTimeout/2, To: q.From})
-		if kept && w.Closed != q.To && !hasIdleReport(m, w.Cluster, span{From: idle, To: q.To}) {
+		unreported := w.Closed != q.To && !hasIdleReport(m, w.Cluster, span{From: idle, To: q.To})
+		if kept && unreported && showsIdleError(m, w.Cluster, idle) {
 			continue // it keeps its watch at a timeout, so nothing shows whether it has repeated an equal error
 		}
 		cancelled := isCancelled(m, w, span{From: q.From, To: idle - m.Bounds().IdleLate()})
@@ -172,6 +173,17 @@ func hasIdleReport(m *manager, cluster string, during span) bool {
 	return slices.ContainsFunc(m.Errors, func(e record.ViewError) bool {
 		return e.Cluster == cluster && e.Idle > 0 && (spans{during}).Contains(e.At)
 	})
+}
+
+// showsIdleError reports whether the view of a cluster still had an idle timeout as its error at an instant.
+func showsIdleError(m *manager, cluster string, at time.Duration) bool {
+	for _, e := range slices.Backward(m.Errors) {
+		if e.Cluster == cluster && e.At <= at {
+			cleared := e.Cleared > 0 && e.Cleared <= at
+			return e.Idle > 0 && !cleared
+		}
+	}
+	return false
 }
 
 // isCancelled reports whether the client has ended a watch during a period. Its member does not learn that over a dead connection.

@@ -116,6 +116,24 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
+			name: "it keeps its watch, and has cleared its error",
+			history: run(mute("alpha", 5, 45), watch("alpha", "/k", 0, 49, 50, 6, 18, 18, 45), idleError("alpha", 16, 10),
+				func(r *record.Record) { r.Errors[0].Cleared = at(18) }),
+			evidence: []string{`had fired before, but was not reported in time`},
+		},
+		{
+			name: "it keeps its watch, and clears its error only after the silence",
+			history: run(mute("alpha", 5, 45), watch("alpha", "/k", 0, 49, 50, 6, 18, 18, 45), idleError("alpha", 16, 10),
+				func(r *record.Record) { r.Errors[0].Cleared = at(45) }),
+			want: record.Passed,
+		},
+		{
+			name: "it keeps its watch, and has had another error since",
+			history: run(mute("alpha", 5, 45), watch("alpha", "/k", 0, 49, 50, 6, 18, 18, 45), idleError("alpha", 16, 10),
+				otherError("alpha", 17)),
+			evidence: []string{`had fired before, but was not reported in time`},
+		},
+		{
 			name: "it keeps its watch, and its second report is late",
 			history: run(mute("alpha", 5, 45), watch("alpha", "/k", 0, 49, 50, 6, 18, 18, 45), idleError("alpha", 16, 10),
 				idleError("alpha", 33, 10)),

@@ -283,6 +283,18 @@ func (r *Recorder) Error(e ViewError) {
 	})
 }
 
+// ClearError records that a cluster's view no longer has its last error.
+func (r *Recorder) ClearError(cluster string) {
+	r.update(func(at time.Duration, rec *Record) {
+		for i, e := range slices.Backward(rec.Errors) {
+			if e.Cluster == cluster {
+				rec.Errors[i].Cleared = at
+				return
+			}
+		}
+	})
+}
+
 // Answer records a call to the manager that misbehaved.
 func (r *Recorder) Answer(a Answer) {
 	r.update(func(at time.Duration, rec *Record) {

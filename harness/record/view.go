@@ -34,6 +34,8 @@ type ViewError struct {
 	Cluster string
 	Text    string
 	Idle    time.Duration
+	// Cleared is when the view was first seen without an error again; zero if it was not, or another error came first.
+	Cleared time.Duration
 }
 
 // Answer is a call to the manager that misbehaved: it panicked, took too long, or has not returned. Unseen means that the call returned no

@@ -11,8 +11,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// recordError records a view's error if it is new. The caller holds o.mu.
+// recordError records a view's error if it is new, or that it is gone. The caller holds o.mu.
 func (o *Observer) recordError(err error) {
+	if err == nil && o.err != nil {
+		o.recorder.ClearError(o.cluster)
+	}
+
 	isNew := err != nil && !sameError(err, o.err)
 	o.err = err
 	if isNew {
