@@ -35,6 +35,8 @@ type attachment struct {
 	// probes delivers the results of probes. pending is nil if the reader is behind none.
 	probes  chan probe
 	pending *pendingProbe
+	// sightings delivers what the scouts have seen.
+	sightings chan sighting
 
 	// comparedAt is when the last probe of all keys began. The prober's lock guards it.
 	comparedAt time.Time
@@ -50,7 +52,7 @@ type attachment struct {
 // why it ended.
 func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 	w := r.watch
-	a := &attachment{reader: r, member: m, begun: time.Now(), probes: make(chan probe, 1)}
+	a := &attachment{reader: r, member: m, begun: time.Now(), probes: make(chan probe, 1), sightings: make(chan sighting, 1)}
 	a.quarantineEnd, _ = w.client.pool.status(m)
 	var err error
 	if a.client, err = r.prepare(ctx, m); err != nil {
@@ -174,7 +176,9 @@ func (a *attachment) follow(ctx context.Context) error {
 			w.client.prober.start(a)
 			probeDue.Reset(o.ProbeInterval) // after a late tick, the next one of a ticker would be too early
 		case p := <-a.probes:
-			err = a.evaluate(p)
+			err = a.evaluate(ctx, p)
+		case s := <-a.sightings:
+			err = a.endSlack(s)
 		case <-a.unprovenTimer.C:
 			a.markUnproven()
 		case <-a.grace.C:

@@ -23,7 +23,7 @@ type pendingProbe struct {
 }
 
 // evaluate checks a probe: either the reader has delivered everything, or it has the grace period to deliver the rest.
-func (a *attachment) evaluate(p probe) (err error) {
+func (a *attachment) evaluate(ctx context.Context, p probe) (err error) {
 	a.watch.update(nil, func(s *state) {
 		switch {
 		case !s.current(a.position):
@@ -41,13 +41,13 @@ func (a *attachment) evaluate(p probe) (err error) {
 			a.pending = &pendingProbe{probe: p} // without a deadline: only a later event or comparison can show that it was delivered
 			a.markChecked(p.begun)
 		default:
-			a.startGrace(p)
+			a.startGrace(ctx, p)
 		}
 	})
 	return err
 }
 
-func (a *attachment) startGrace(p probe) {
+func (a *attachment) startGrace(ctx context.Context, p probe) {
 	o := a.watch.cfg.Options
 	grace := o.ProbeGrace + p.latency
 	if p.brief {
@@ -60,6 +60,10 @@ func (a *attachment) startGrace(p probe) {
 
 	a.pending = &pendingProbe{probe: p, lateAfter: time.Now().Add(grace), bytesBefore: a.client.connections.received.Load()}
 	a.grace.Reset(grace + a.slack)
+	if a.slack > 0 {
+		from := a.position.reached + 1
+		a.stream.tasks.Go(func() { a.scout(ctx, from, grace) })
+	}
 }
 
 // endGrace fails if the reader is still behind, unless its link was busy. A member that lags may send a lot too, so each further extension

@@ -36,7 +36,8 @@ type Options struct {
 	ProbeTimeout time.Duration
 	// ProbeGrace is how long a watch may take to catch up with a probe. After a single-key probe, the member has twice as long to report
 	// that it has reached the revision. The time that the probe took is added, since the events take a similar link. Default 300 ms.
-	// While all members are stale, it doubles with each move, up to IdleTimeout, until the watch has not been late for Quarantine.
+	// While all members are stale, it doubles with each move, up to IdleTimeout, until the watch has not been late for Quarantine, or
+	// another member delivers in time again. To find that out, a late watch briefly watches the other members too.
 	ProbeGrace time.Duration
 	// Quarantine is how long a stale or silent member is avoided while there are others. Default 30 s.
 	Quarantine time.Duration

@@ -236,6 +236,27 @@ func (p *pool) quarantine(m *member) {
 	p.wake()
 }
 
+// release ends the quarantine of a member that has delivered events in time, and forgets its failures.
+func (p *pool) release(m *member) {
+	p.markAnswered(m, nil)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	m.quarantinedUntil = time.Time{}
+}
+
+// others returns the members other than m that may serve a watch.
+func (p *pool) others(m *member) (list []*member) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, other := range p.members {
+		if !other.is(m) && !other.learner && other.refusal == nil {
+			list = append(list, other)
+		}
+	}
+	return list
+}
+
 // hasGoodMember reports whether a watch can go to a member that is usable and not in quarantine.
 func (p *pool) hasGoodMember() bool {
 	p.mu.Lock()

@@ -176,3 +176,38 @@ func TestWatchBacksOffWhileAllMembersAreLate(t *testing.T) {
 		require.Positive(t, writeLate(4), "after a calm time, a late member is left again")
 	})
 }
+
+func TestWatchLeavesLateMemberOnceAnotherIsTimely(t *testing.T) {
+	for _, recovered := range []int{0, 1} {
+		t.Run(fmt.Sprint("other member ", recovered), func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				c, err := guard.Open(guard.Config{Endpoints: etcd.Endpoints()})
+				require.NoError(t, err)
+				defer c.Close()
+				w := c.Watch(servicePrefix, nil)
+				time.Sleep(time.Second)
+				write := func(times int) {
+					for n := range times {
+						etcd.Put(numberedService(0), fmt.Sprint(n))
+						time.Sleep(500 * time.Millisecond)
+					}
+				}
+
+				heal := make(map[string]func())
+				for i, member := range etcd.Cluster().Members() {
+					heal[etcd.Endpoints()[i]] = etcd.Inject(fault.DelayWatch(member, 3*time.Second))
+				}
+				write(40)
+				late := w.Snapshot().Endpoint
+				write(10)
+				require.Equal(t, late, w.Snapshot().Endpoint, "it stays while all members are late")
+
+				others := slices.DeleteFunc(slices.Clone(etcd.Endpoints()), func(endpoint string) bool { return endpoint == late })
+				heal[others[recovered]]()
+				write(10)
+				require.Equal(t, others[recovered], w.Snapshot().Endpoint)
+				require.Equal(t, "9", w.Snapshot().Values[numberedService(0)].Value)
+			})
+		})
+	}
+}

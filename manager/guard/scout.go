@@ -1,0 +1,78 @@
+package guard
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// Slack is justified only while all members are late, and a reader that stays on one member cannot see the others recover. Moving to find
+// out would cost a snapshot, and might end on a worse member. So for each grace with slack, a scout watches each other member briefly.
+
+// sighting is how far a member's events got within a grace without slack.
+type sighting struct {
+	member   *member
+	revision int64
+}
+
+// scout watches the other members from a revision for the given time, and reports the one that got furthest.
+func (a *attachment) scout(ctx context.Context, from int64, grace time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+
+	var mu sync.Mutex
+	var best sighting
+	var scouts tasks
+	for _, m := range a.watch.client.pool.others(a.member) {
+		scouts.Go(func() {
+			revision := a.lastEvent(ctx, m, from)
+			mu.Lock()
+			defer mu.Unlock()
+			if revision > best.revision {
+				best = sighting{member: m, revision: revision}
+			}
+		})
+	}
+	scouts.Wait()
+
+	select {
+	case a.sightings <- best:
+	default:
+	}
+}
+
+// lastEvent watches the prefix on m until ctx ends, and returns the revision of the last event; zero if there was none.
+func (a *attachment) lastEvent(ctx context.Context, m *member, from int64) (revision int64) {
+	w := a.watch
+	c, _, err := w.client.pool.client(ctx, m, w.cfg.Options.RequestTimeout)
+	if err != nil {
+		return 0
+	}
+
+	key, end := keysUnder(w.prefix)
+	s := openStream(ctx, c.client, &pb.WatchCreateRequest{Key: key, RangeEnd: end, StartRevision: from}, w.cfg.Options.ProgressInterval)
+	defer s.tasks.Wait()
+	for {
+		select {
+		case response := <-s.responses:
+			for _, event := range response.Events {
+				revision = event.Kv.ModRevision
+			}
+		case <-ctx.Done():
+			return revision
+		}
+	}
+}
+
+// endSlack fails if the reader is still behind a probe, and another member was ahead of it. That member is the next to be picked.
+func (a *attachment) endSlack(s sighting) error {
+	if err := a.drain(); err != nil || a.pending == nil || s.revision <= a.position.reached {
+		return err
+	}
+
+	a.slack = 0
+	a.watch.client.pool.release(s.member)
+	return a.staleError()
+}
