@@ -11,7 +11,7 @@ import (
 // TranscriptOptions say what a transcript shows. With the zero value it shows what happened to the clusters and how the manager reacted, to
 // the millisecond.
 type TranscriptOptions struct {
-	// Updates adds each commit and each change of a view, which are most events of a run.
+	// Updates adds each commit and each change of a view, which are most events of a run. It also lists each repeat of an event.
 	Updates bool
 	// Exact prints instants to the nanosecond.
 	Exact bool
@@ -26,7 +26,7 @@ type Event struct {
 
 // Events are the events of a transcript, in its order.
 func (r *Record) Events(o TranscriptOptions) []Event {
-	lines := r.lines(o)
+	lines := r.transcriptLines(o)
 	events := make([]Event, len(lines))
 	for i, l := range lines {
 		events[i] = l.Event
@@ -40,8 +40,21 @@ func (r *Record) Events(o TranscriptOptions) []Event {
 //
 // The columns are the instant, the cluster, the member and the event; an event may have no cluster or member. Lines of the same instant are
 // sorted by the kind of event, then by cluster, member and text, so that their order does not depend on the Go scheduler.
-func (r *Record) Transcript(o TranscriptOptions) string {
-	lines := r.lines(o)
+//
+// If an event keeps repeating while nothing else changes, only the first and the last are printed, and the last has their number.
+func (r *Record) Transcript(o TranscriptOptions) string { return formatLines(r.transcriptLines(o), o) }
+
+// transcriptLines are the recorded events and the stalls of the views, without repeats unless the options ask for all.
+func (r *Record) transcriptLines(o TranscriptOptions) []line {
+	all := append(r.lines(o), r.stallLines()...)
+	sortLines(all)
+	if o.Updates {
+		return all
+	}
+	return foldRepeats(all)
+}
+
+func formatLines(lines []line, o TranscriptOptions) string {
 	stamps := make([]string, len(lines))
 	var stamp, cluster, member int
 	for i, l := range lines {
@@ -60,9 +73,12 @@ func (r *Record) Transcript(o TranscriptOptions) string {
 	return text.String()
 }
 
-// Digest is a short fingerprint of the whole transcript, with updates and to the nanosecond: 16 hexadecimal digits of its
+// Digest is a short fingerprint of all recorded events, with updates and to the nanosecond: 16 hexadecimal digits of their
 // SHA-256. Two runs with the same digest have the same transcript.
 func (r *Record) Digest() string {
-	sum := sha256.Sum256([]byte(r.Transcript(TranscriptOptions{Updates: true, Exact: true})))
+	full := TranscriptOptions{Updates: true, Exact: true}
+	all := r.lines(full) // the stalls follow from these
+	sortLines(all)
+	sum := sha256.Sum256([]byte(formatLines(all, full)))
 	return hex.EncodeToString(sum[:8])
 }

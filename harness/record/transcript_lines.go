@@ -14,6 +14,9 @@ import (
 type line struct {
 	Event
 	rank rank
+	// pattern is the same for the lines of a cluster and member that count as repeats of each other. If it is empty, the line is never
+	// folded.
+	pattern string
 }
 
 // rank sorts the lines of one instant by their subject: first what is done to a cluster, then its effect on the cluster, then its effect on
@@ -32,6 +35,7 @@ const (
 	rankWatchOpened
 	rankCommit
 	rankView
+	rankStall
 	rankOwner
 	rankError
 	rankKeys
@@ -42,13 +46,12 @@ const (
 	rankEnd
 )
 
-// lines are all events of the record in the order of a transcript.
+// lines are all recorded events, not yet sorted.
 func (r *Record) lines(o TranscriptOptions) []line {
 	l := r.managerLines(o)
 	for _, other := range r.Others {
 		for _, one := range other.managerLines(o) {
-			one.Text = other.Who() + ": " + one.Text
-			l = append(l, one)
+			l = append(l, one.of(other))
 		}
 	}
 	r.faultLines(&l)
@@ -60,22 +63,36 @@ func (r *Record) lines(o TranscriptOptions) []line {
 	for _, n := range r.Notes {
 		switch {
 		case n.Program > 0:
-			n.Text = fmt.Sprintf("program %d: %s", n.Program, n.Text)
+			l.addFoldable(n.At, rankNote, "", "", fmt.Sprintf("program %d: %s", n.Program, n.Text))
 		case n.LeftOut:
-			n.Text = "left out: " + n.Text
+			l.add(n.At, rankNote, "", "", "left out: "+n.Text)
+		default:
+			l.add(n.At, rankNote, "", "", n.Text)
 		}
-		l.add(n.At, rankNote, "", "", n.Text)
 	}
 	for _, e := range r.Checks {
 		l.add(e.At, rankCheck, e.Cluster, "", "check "+e.String())
 	}
 	l.add(r.End, rankEnd, "", "", "end")
+	return l
+}
+
+// sortLines puts lines into the order of a transcript.
+func sortLines(l []line) {
 	slices.SortStableFunc(l, func(a, b line) int {
 		return cmp.Or(
 			cmp.Compare(a.At, b.At), cmp.Compare(a.rank, b.rank),
 			strings.Compare(a.Cluster, b.Cluster), strings.Compare(a.Member, b.Member), strings.Compare(a.Text, b.Text),
 		)
 	})
+}
+
+// of returns the line with the name of a manager other than the first.
+func (l line) of(other *Record) line {
+	l.Text = other.Who() + ": " + l.Text
+	if l.pattern != "" {
+		l.pattern = other.Who() + ": " + l.pattern
+	}
 	return l
 }
 
@@ -84,7 +101,13 @@ type lines []line
 // add appends an event. A text of several lines, such as an error's, stays one line.
 func (l *lines) add(at time.Duration, rank rank, cluster, member, text string) {
 	text = strings.ReplaceAll(strings.TrimSpace(text), "\n", ` \n `)
-	*l = append(*l, line{Event{at, cluster, member, text}, rank})
+	*l = append(*l, line{Event: Event{at, cluster, member, text}, rank: rank})
+}
+
+// addFoldable appends an event that a client may repeat many times, see foldRepeats.
+func (l *lines) addFoldable(at time.Duration, rank rank, cluster, member, text string) {
+	l.add(at, rank, cluster, member, text)
+	(*l)[len(*l)-1].pattern = text
 }
 
 // managerLines describe what the manager did, and what became of its keys.
@@ -219,9 +242,9 @@ func (r *Record) staleLeaders(leader Leader) []Belief {
 
 func (r *Record) watchLines(l *lines) {
 	for _, w := range r.Watches {
-		l.add(w.Opened, rankWatchOpened, w.Cluster, w.Member, "watch opened on "+format.Value(w.Key))
+		l.addFoldable(w.Opened, rankWatchOpened, w.Cluster, w.Member, "watch opened on "+format.Value(w.Key))
 		if w.Closed >= 0 {
-			l.add(w.Closed, rankWatchClosed, w.Cluster, w.Member, "watch closed on "+format.Value(w.Key))
+			l.addFoldable(w.Closed, rankWatchClosed, w.Cluster, w.Member, "watch closed on "+format.Value(w.Key))
 		}
 	}
 }
@@ -310,7 +333,7 @@ func (r *Record) errorLines(l *lines) {
 		if e.Idle > 0 {
 			text = fmt.Sprintf("idle timeout of %v: %s", e.Idle, strings.Join(parts, "\n"))
 		}
-		l.add(e.At, rankError, e.Cluster, "", text)
+		l.addFoldable(e.At, rankError, e.Cluster, "", text)
 	}
 	for _, a := range r.Answers {
 		l.add(a.At, rankError, a.Cluster, "", a.Problem)

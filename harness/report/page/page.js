@@ -220,6 +220,7 @@
       if (known) known.replaceWith(item);
       else at("log").append(item);
     });
+    while (at("log").children.length > run.log.length) at("log").lastElementChild.remove(); // a live transcript shrinks as repeats fold
   }
 
   const word = outcome => outcome === "not asked" ? "skipped" : outcome;
