@@ -43,9 +43,9 @@ func (w *Wire) RoundTrip(r *http.Request, next http.RoundTripper) (*http.Respons
 	w.Request(r)
 	call, known := w.jsonCall(r.URL.Path)
 	send := func() (*http.Response, error) {
-		end := w.beginCall(cmp.Or(call.Method, "other"))
+		pending := w.beginCall(cmp.Or(call.Method, "other"))
 		resp, err := next.RoundTrip(r)
-		end(err != nil || resp.StatusCode >= http.StatusBadRequest)
+		pending.end(err != nil || resp.StatusCode >= http.StatusBadRequest)
 		return resp, err
 	}
 	if !known {

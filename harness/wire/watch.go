@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
@@ -28,9 +29,9 @@ type watchStream struct {
 
 // pendingWatch is a request for a watch that has no response yet.
 type pendingWatch struct {
-	create  *pb.WatchCreateRequest
-	endCall func(failed bool)
-	index   int // in the delivery log's watches; negative if it is not there
+	create *pb.WatchCreateRequest
+	call   pendingCall
+	index  int // in the delivery log's watches; negative if it is not there
 }
 
 // OfNothing reports whether a request is for a watch on an empty key range. etcd refuses it immediately, so clients can use it to see which
@@ -62,7 +63,7 @@ func (s *watchStream) onSend(m any) *pb.WatchCreateRequest {
 
 	create := request.GetCreateRequest()
 	if create != nil {
-		p := pendingWatch{create: create, endCall: s.caller.beginCall(pb.Watch_Watch_FullMethodName), index: -1}
+		p := pendingWatch{create: create, call: s.caller.beginCall(pb.Watch_Watch_FullMethodName), index: -1}
 		if !OfNothing(create) {
 			keys := delivery.Range{Key: string(create.GetKey()), End: string(create.GetRangeEnd())}
 			s.caller.log(func(l *delivery.Log) { p.index = l.BeginWatch(keys) })
@@ -110,10 +111,22 @@ func (s *watchStream) closeAll() {
 		s.closeWatch(id, "")
 	}
 	for _, p := range s.pending {
-		p.endCall(true)
+		if !OfNothing(p.create) {
+			p.call.recordTarget(s.member(), p.create.GetKey(), p.create.GetRangeEnd())
+		}
+		p.call.end(true)
 		s.logWatch(p.index, (*delivery.Log).EndWatch)
 	}
 	s.pending = nil
+}
+
+// member returns the member of a stream that has ended. Asking earlier would keep gRPC from retrying the stream.
+func (s *watchStream) member() string {
+	var to *peer.Peer
+	if s.ClientStream != nil { // the JSON API has none
+		to, _ = peer.FromContext(s.Context())
+	}
+	return s.caller.member(to)
 }
 
 // closeWatch records the end of a watch, and why etcd has cancelled it if it has. The caller holds s.mu.
@@ -137,7 +150,7 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 	if r.GetCreated() && len(s.pending) > 0 {
 		// etcd answers create requests in order.
 		create := s.pending[0].create
-		s.pending[0].endCall(r.GetCanceled() && !OfNothing(create))
+		s.pending[0].call.end(r.GetCanceled() && !OfNothing(create))
 		w := s.caller.newWatch(create, r, s.caller.Recorder.Now())
 		w.index = s.pending[0].index
 		s.open[r.GetWatchId()], s.pending = w, s.pending[1:]
