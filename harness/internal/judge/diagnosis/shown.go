@@ -234,21 +234,45 @@ func mergedSnapshot(f *failure) string {
 	// The read may have been a health check, unless the client has no watch, or one that continued from it.
 	c := u.commit
 	_, _, watches := f.lastWatch()
-	continued := slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
-		return s.Has(c.Key) && u.At-prompt <= s.At && s.At <= f.v.At && s.Revision > c.Revision
-	})
-	had := slices.ContainsFunc(f.Views, func(v record.View) bool {
-		return v.Cluster == c.Cluster && v.At <= f.v.At &&
-			slices.ContainsFunc(v.Changes, func(ch record.Change) bool { return ch.Subject == c.Subject })
-	})
 	switch {
-	case watches && !continued || !had || !f.dropped(u):
+	case watches && !f.continuedFrom(u), !f.showsOldState(c.Subject), !f.dropped(u):
 		return ""
 	case c.Value == "":
 		return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(u.At), u)
 	}
 	return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(u.At),
 		format.Value(c.Key))
+}
+
+// continuedFrom reports whether a watch began where a read, or a later delivery, had left off. A watch that begins further ahead shows
+// that the client has rejected the read, for example after a restore.
+func (f *failure) continuedFrom(read unshown) bool {
+	var reached int64
+	for _, u := range f.log.Updates {
+		if read.At <= u.At && u.At <= f.v.At {
+			reached = max(reached, u.Revision)
+		}
+	}
+
+	return slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
+		inTime := read.At-prompt <= s.At && s.At <= f.v.At
+		continues := read.commit.Revision < s.Revision && (s.FromNow || s.Revision <= reached+1)
+		return s.Has(read.commit.Key) && inTime && continues
+	})
+}
+
+// showsOldState reports whether the client had a view at the failure, in which it had shown a subject since it was given the cluster.
+func (f *failure) showsOldState(subject record.Subject) bool {
+	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
+	shown, absent := false, false
+	for _, v := range f.Views {
+		if v.Cluster != f.v.Cluster || v.At < t.From || v.At > f.v.At {
+			continue
+		}
+		absent = v.Absent
+		shown = shown || slices.ContainsFunc(v.Changes, func(ch record.Change) bool { return ch.Subject == subject })
+	}
+	return shown && !absent
 }
 
 // arrivedAfterCancel reports whether the missing update came on a watch that ended with it. clientv3 may resume a watch that its caller has

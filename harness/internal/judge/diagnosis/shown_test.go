@@ -68,3 +68,50 @@ func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 		})
 	}
 }
+
+// A key is written at 1 s and at 2 s. The client reads it at 3 s, opens a watch, and never shows the second value.
+func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
+	const s = time.Second
+	for _, c := range []struct {
+		name      string
+		watchFrom int64
+		tenure    time.Duration
+		absent    bool
+		want      string
+	}{
+		{name: "it watches from the read", watchFrom: 3, want: "merged-snapshot"},
+		{name: "it watches from a revision of its own", watchFrom: 90},
+		{name: "it had the old value before it was given the cluster again", watchFrom: 3, tenure: 3 * s},
+		{name: "it has no view", watchFrom: 3, absent: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			subject := record.Subject{Name: "/k"}
+			key := delivery.Range{Key: "/k"}
+			log := delivery.New()
+			log.Advance(3*s, 0, false)
+			log.RecordDelivery(0, key, 2, delivery.Read)
+			log.RecordWatch(0, delivery.Start{Range: key, Revision: c.watchFrom})
+
+			r := &record.Record{
+				Run: &record.Run{Timing: bound.Production(), End: 60 * s}, Manager: 1, ManagerClose: -1,
+				Tenures: []record.Tenure{{Cluster: "alpha", From: c.tenure, To: -1}}, Told: map[string]*told.Log{"alpha": (*told.Log)(log)},
+				Views: []record.View{{At: s, Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: "1"}}}},
+			}
+			for n := 1; n <= 2; n++ {
+				at := time.Duration(n) * s
+				r.Commits = append(r.Commits, record.Commit{
+					Begun: at, At: at, Cluster: "alpha", Subject: subject, Key: key.Key, Value: strconv.Itoa(n), Revision: int64(n),
+				})
+			}
+			if c.absent {
+				r.Views = append(r.Views, record.View{At: 4 * s, Cluster: "alpha", Absent: true})
+			}
+
+			verdicts := []record.Verdict{{
+				Oracle: oracle.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: 8 * s,
+			}}
+			Apply(r, verdicts)
+			require.Equal(t, c.want, verdicts[0].Diagnosis)
+		})
+	}
+}
