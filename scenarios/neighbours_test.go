@@ -187,6 +187,20 @@ func runFollower(t *testing.T, c harness.Candidate, scenario string) *harness.Re
 	return harness.Execute(t.Context(), virtual.New(t, 1), s, c, options(1, s, c, ""))
 }
 
+// Like TiDB's, this client reads before each watch. Its one clientv3 client keeps sending a share of the reads to the bad member.
+func TestRoundRobinToABadMemberIsNamed(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	client := follower{rereads: true, watchFor: 500 * time.Millisecond, timeout: 5 * time.Second}
+	r := runFollower(t, client.candidate(), "5s for 40s HangApply(alpha/follower); until 50s")
+
+	require.NotEmpty(t, r.Failed(), r)
+	require.Equal(t, "no-failover", r.Failed()[0].Diagnosis, r)
+	require.Regexp(t, `^After a failure on m\d at \S+, it sent a read there again`, r.Failed()[0].Symptom)
+}
+
 // Each client has the fix of a diagnosis, and fails for a reason that looks alike. Package diagnosis has the case of exits-on-error.
 func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 	testutil.SkipIfShort(t)

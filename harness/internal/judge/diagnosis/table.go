@@ -43,7 +43,10 @@ var table = []Diagnosis{
 
 	// Bad members:
 	{"serializable-read", "it reads old data from a member that is behind", "use linearizable reads", serializableRead},
-	{"no-failover", "it keeps returning to a bad member", "move to the next endpoint after each failure", noFailover},
+	{
+		"no-failover", "it keeps returning to a bad member", "stop using an endpoint that has failed for a while, and use the others",
+		func(f *failure) string { return cmp.Or(noFailover(f), returnedToBadMember(f)) },
+	},
 	{
 		"no-keepalive", "it is slow to leave a dead connection",
 		"set keepalive to 10 s with a timeout of 3 s, or a read timeout",
