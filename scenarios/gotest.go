@@ -10,13 +10,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/reseed"
 )
 
 // Options configure [Test]. The zero value runs the whole catalogue in virtual time.
 type Options struct {
 	// Engine is an engine in real time, such as embedded.Engine{}, which a separate program needs. Nil: virtual time.
 	Engine harness.Engine
-	// Seed is the seed of each run. Zero: 1.
+	// Seed is the seed of each scenario's first run. Zero: 1.
 	Seed uint64
 	// Scenarios are the names of the scenarios to run, in this order. Empty: all.
 	Scenarios []string
@@ -30,6 +31,9 @@ type Options struct {
 // with the reason if its scenario does not apply, and otherwise logs the recovery time and its bound. After a failure, Test ends with a
 // list of the problems, each once and with its fix.
 //
+// In virtual time, a scenario that passes although one fault stalled the view several times is run again with the next seeds, until it
+// fails or has had eight runs.
+//
 // It takes at most one Options. In virtual time, neither t nor a parent of it may be parallel.
 func Test(t *testing.T, c harness.Candidate, options ...Options) {
 	t.Helper()
@@ -42,17 +46,19 @@ func Test(t *testing.T, c harness.Candidate, options ...Options) {
 		t.Fatalf("scenarios.Test: %v", err)
 	}
 
-	seed := cmp.Or(o.Seed, 1)
 	var results []*harness.Result
 	for _, s := range selected {
 		t.Run(s.Name, func(t *testing.T) {
 			t.Helper()
-			engine := o.Engine
-			if engine == nil {
-				engine = virtual.New(t, seed)
-			}
+			result := reseed.Run(cmp.Or(o.Seed, 1), func(seed uint64) *harness.Result {
+				t.Helper()
+				engine := o.Engine
+				if engine == nil {
+					engine = virtual.New(t, seed)
+				}
+				return harness.Run(t, engine, s, c, harness.Options{Seed: seed, Workload: o.Workload})
+			})
 
-			result := harness.Run(t, engine, s, c, harness.Options{Seed: seed, Workload: o.Workload})
 			results = append(results, result)
 			logOrSkip(t, result)
 		})
@@ -94,9 +100,14 @@ func selectScenarios(names []string) ([]harness.Scenario, error) {
 	return selected, nil
 }
 
-// logOrSkip logs a run that passed, and skips the test of a scenario that did not apply. [harness.Run] has reported everything else.
+// logOrSkip logs any repeats and a run that passed, and skips the test of a scenario that did not apply. [harness.Run] has reported
+// everything else.
 func logOrSkip(t *testing.T, r *harness.Result) {
 	t.Helper()
+	if note := reseed.Note(r.Outcome, r.Seed, r.Runs); note != "" {
+		t.Log(note)
+	}
+
 	switch r.Outcome {
 	case record.NotAsked:
 		t.SkipNow()

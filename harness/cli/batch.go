@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/reseed"
 )
 
 // run is one run of a command.
@@ -33,6 +34,9 @@ func (r run) scenario() string { return cmp.Or(r.displayName, r.Scenario.Name) }
 
 // label gives the run's result its name, and the commands that repeat it, its failures and its trials.
 func (r run) label(result *harness.Result) {
+	if result.Runs > 1 {
+		r.Seed = result.Seed
+	}
 	again := func(trial string) string {
 		if trial == "" {
 			return rerunCommand(r.Spec, r.words...)
@@ -71,6 +75,8 @@ type batch struct {
 	workers int
 	// announce prints a failure in real time at once, even if its result has to wait for earlier runs.
 	announce bool
+	// repeats passes each run through [reseed.Run]. The batch must not be lean.
+	repeats bool
 	// json is the value of --json. saveFlags names the other output files.
 	json      string
 	saveFlags saveFlags
@@ -188,7 +194,7 @@ func (b *batch) runOnEngine(e runner.Engine, each func(run, *harness.Result) (mo
 
 		name := b.run(e, part*perChild).name
 		defer b.progress.Begin(name)()
-		results := worker.RunAll(ctx, specs, func(what string) { b.progress.Notify(name, what) })
+		results := b.runSpecs(ctx, worker, specs, func(what string) { b.progress.Notify(name, what) })
 
 		if e.Kind != runner.Virtual && int64(part) > next.Load() {
 			b.announceFailure(name, results[0])
@@ -204,6 +210,20 @@ func (b *batch) runOnEngine(e runner.Engine, each func(run, *harness.Result) (mo
 			next.Add(1)
 		}
 		return true
+	})
+}
+
+// runSpecs returns a result for each spec. Each repeat gets a new process, so that its seed replays by itself.
+func (b *batch) runSpecs(ctx context.Context, worker runner.Worker, specs []runner.Spec, notify func(what string)) []*harness.Result {
+	if !b.repeats {
+		return worker.RunAll(ctx, specs, notify)
+	}
+
+	return mapSlice(specs, func(spec runner.Spec) *harness.Result {
+		return reseed.Run(spec.Seed, func(seed uint64) *harness.Result {
+			spec.Seed = seed
+			return worker.RunAll(ctx, []runner.Spec{spec}, notify)[0]
+		})
 	})
 }
 

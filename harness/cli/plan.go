@@ -28,6 +28,8 @@ type plan struct {
 	known knownFailures
 	// defaultManager is set if the manager is the default, because none was named.
 	defaultManager bool
+	// repeats is set if a doubtful pass is run again with the next seeds.
+	repeats bool
 }
 
 // runAt returns run i of the plan on an engine. Runs are numbered seed by seed. In a search the name contains the seed.
@@ -61,7 +63,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		outputs: newOutputs(cmd, p.inputs...), worker: p.worker, engines: p.engines, run: p.runAt,
 		numRuns: func(runner.Engine) int { return len(p.tasks) * p.seeds.count() },
 		json:    p.json, saveFlags: p.saveFlags, records: p.transcript != "",
-		workers: p.workers, announce: true,
+		workers: p.workers, announce: true, repeats: p.repeats,
 	}
 	if p.client.Program != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), p.timeEstimate())

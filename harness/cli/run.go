@@ -53,6 +53,7 @@ func newRun(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			p.repeats = !a.seeds.given // a range names exactly the seeds to run
 			a.clientFlags.announceFallback(cmd, client)
 			warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
 			return p.run(cmd)

@@ -27,6 +27,7 @@ type resultLine struct {
 	Manager      *string  `json:"manager"`
 	Workload     *string  `json:"workload"`
 	Seed         *uint64  `json:"seed"`
+	Runs         int      `json:"runs"`
 	Outcome      *string  `json:"outcome"`
 	Cause        string   `json:"cause"`
 	Recovery     *float64 `json:"recovery_ms"`

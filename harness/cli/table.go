@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/reseed"
 )
 
 // row is a line of the table: the runs of one scenario on one engine.
@@ -65,6 +66,14 @@ func (rw *row) verdict() string {
 	default:
 		return "known: " + strings.Join(rw.failed, ", ")
 	}
+}
+
+// repeats returns what follows the verdict of a row that stands for a repeated run; otherwise it is empty.
+func (rw *row) repeats() string {
+	if rw.first.Runs <= 1 {
+		return ""
+	}
+	return fmt.Sprintf(" (seed %d, %d runs)", rw.first.Seed, rw.first.Runs)
 }
 
 // rows makes rows of results, in the order in which they come.
@@ -121,10 +130,21 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 		}
 	}
 	p.printSkipped(out, results)
-	for _, note := range conflictNotes(results) {
+	for _, note := range notes(results) {
 		fmt.Fprintf(out, "note: %s\n", note)
 	}
 	fmt.Fprintln(out, outcomeCounts(results))
+}
+
+// notes returns the remarks that follow the problems.
+func notes(results []*harness.Result) []string {
+	all := conflictNotes(results)
+	for _, r := range results {
+		if note := reseed.Note(r.Outcome, r.Seed, r.Runs); note != "" {
+			all = append(all, r.Scenario+": "+note)
+		}
+	}
+	return all
 }
 
 // conflictNotes say, once for each scenario, that only conflicts have kept a controller from failing.
@@ -145,7 +165,7 @@ func conflictNotes(results []*harness.Result) (notes []string) {
 func (p printer) markdown(out io.Writer, results []*harness.Result) {
 	fmt.Fprintf(out, "## Stormwatch: %s\n\n", outcomeCounts(results))
 	p.problemPrinter().PrintMarkdown(out, p.problems(results))
-	for _, note := range conflictNotes(results) {
+	for _, note := range notes(results) {
 		fmt.Fprintf(out, "Note: %s\n\n", format.EscapeInline(note))
 	}
 	tableOf(results, p.search).Markdown(out)
@@ -206,7 +226,7 @@ func tableOf(results []*harness.Result, search bool) format.Table {
 		if r.Job {
 			t.Head[2] = "JOB"
 		}
-		t.Rows = append(t.Rows, []string{r.Scenario, r.Engine, r.Manager, r.Workload, recovery, bound, one.verdict()})
+		t.Rows = append(t.Rows, []string{r.Scenario, r.Engine, r.Manager, r.Workload, recovery, bound, one.verdict() + one.repeats()})
 	}
 	if search {
 		const seeds = 4 // the column

@@ -18,6 +18,7 @@ func NewRun(r *harness.Result, schedule string) Run {
 		Schedule: schedule,
 		Again:    r.Again,
 		Job:      r.Job,
+		Runs:     r.Runs,
 	}
 	if run.Verdicts == nil {
 		run.Verdicts = []record.Verdict{}

@@ -17,6 +17,8 @@ type Run struct {
 	Manager  string `json:"manager"`
 	Workload string `json:"workload"`
 	Seed     uint64 `json:"seed"`
+	// Runs is the number of runs that this one stands for, if a pass was repeated with the next seeds; otherwise zero.
+	Runs int `json:"runs,omitempty"`
 	// Outcome is "passed", "failed", "not asked" or "not judged". Cause says why the run was not judged, or why it was skipped.
 	Outcome record.Outcome `json:"outcome"`
 	Cause   string         `json:"cause,omitempty"`

@@ -20,6 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/reseed"
 )
 
 // Report is a document that runs are added to. The zero value is an empty one. It keeps only what the document needs of each run, not its
@@ -43,6 +44,7 @@ func (r *Report) Add(run report.Run) {
 	}
 	s := r.suites[i]
 	c := testCase{Class: s.class, Name: s.unique(nameOf(run)), Time: seconds(run.Wall / 1000)}
+	c.Output = reseed.Note(run.Outcome, run.Seed, run.Runs)
 	switch run.Outcome {
 	case record.Passed:
 	case record.Failed:
@@ -80,7 +82,7 @@ func nameOf(run report.Run) string {
 	if run.Engine == rank.External { // its scenario is its start time
 		return run.Workload
 	}
-	name := fmt.Sprintf("%s, seed %d", run.Scenario, run.Seed)
+	name := fmt.Sprintf("%s, seed %d", run.Scenario, reseed.FirstSeed(run.Outcome, run.Seed, run.Runs))
 	if run.Inevitable != nil {
 		name += ", shrunk"
 	}
@@ -183,6 +185,7 @@ type testCase struct {
 	Skipped *outcome `xml:"skipped"`
 	Error   *outcome `xml:"error"`
 	Failure *outcome `xml:"failure"`
+	Output  string   `xml:"system-out,omitempty"`
 }
 
 type outcome struct {

@@ -159,6 +159,12 @@ func TestDuplicateCaseNamesAreNumbered(t *testing.T) {
 	}
 }
 
+func TestRepeatedCaseKeepsItsName(t *testing.T) {
+	text := write(t, report.Run{Scenario: "leader-isolated", Seed: 4, Runs: 3, Outcome: record.Failed})
+	require.Contains(t, text, `name="leader-isolated, seed 2"`)
+	require.Regexp(t, `<system-out>.*Seed 4 failed, the last of 3 runs`, text)
+}
+
 func TestEmptyJUnitReportIsValid(t *testing.T) {
 	require.Contains(t, write(t), `<testsuites name="stormwatch" tests="0"`)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
+	"github.com/stormwatch/stormwatch/internal/reseed"
 )
 
 // details are what the script shows of a run that is opened.
@@ -80,6 +81,9 @@ func detailsOf(r report.Run, id string, live bool) (details, error) {
 	d := details{
 		Title: lanes.Title(r), Sentence: lanes.Sentence(r), Words: lanes.Words(r), Verdicts: r.Verdicts,
 		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: rank.OutcomeText(r.Outcome), Job: r.Job,
+	}
+	if note := reseed.Note(r.Outcome, r.Seed, r.Runs); note != "" {
+		d.Sentence += " " + note
 	}
 	o := lanes.Options{ID: id}
 	if from, to, ok := lanes.Focus(r); ok {

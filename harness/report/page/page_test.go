@@ -24,6 +24,15 @@ func TestPageIsDeterministic(t *testing.T) {
 	require.Equal(t, render(t, sample.Many(20), page.Options{}), render(t, sample.Many(20), page.Options{}))
 }
 
+func TestPageShowsRepeats(t *testing.T) {
+	r := sample.HungLeader()
+	r.Seed = 4
+	r.Runs = 3
+	text := render(t, []report.Run{r}, page.Options{})
+	require.Contains(t, text, ">4 (3 runs)<")
+	require.Contains(t, text, "Seed 4 failed, the last of 3 runs.")
+}
+
 func TestPageEscapesRunData(t *testing.T) {
 	r := sample.HungLeader()
 	markup := `</script><!-- <script>alert(1)</script> <img src=x>`

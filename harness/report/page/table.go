@@ -21,6 +21,7 @@ type causeGroup struct {
 type row struct {
 	ID, Scenario, Manager, Engine, Workload string
 	Seed                                    uint64
+	Runs                                    int
 	Verdict, Class, Mark, Failed            string
 	Recovery, Bound                         string
 	RecoveryKey, BoundKey                   float64
@@ -42,7 +43,7 @@ func table(groups [][]report.Run) []causeGroup {
 			one := row{
 				ID: id(n), Scenario: r.Scenario, Manager: r.Manager, Engine: r.Engine, Workload: r.Workload, Seed: r.Seed,
 				Verdict: rank.OutcomeText(r.Outcome), Class: strings.ReplaceAll(string(r.Outcome), " ", "-"),
-				Failed: strings.Join(failedOracles(r), ", "),
+				Failed: strings.Join(failedOracles(r), ", "), Runs: r.Runs,
 			}
 			for _, o := range outcomes {
 				if o.outcome == r.Outcome {

@@ -1,0 +1,102 @@
+package reseed
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// stalledRecord returns the record of one long fault, in which the view shows some updates 3 s late, and then one at once.
+func stalledRecord(stalls int) *record.Record {
+	r := record.Empty()
+	r.Timing = bound.Production()
+	r.End = time.Minute
+	r.Clusters = []record.Cluster{{Name: "alpha", Members: []string{"m1", "m2", "m3"}}}
+	r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+	r.Faults = []record.Fault{{Name: "Isolate", From: 7 * time.Second, To: -1, Scope: record.Scope{Cluster: "alpha"}}}
+
+	for i := range stalls + 3 {
+		at := time.Duration(4*i) * time.Second
+		change := record.Change{Subject: record.Subject{Name: "/key"}, Value: strconv.Itoa(i)}
+		r.Commits = append(r.Commits, record.Commit{Begun: at, At: at, Cluster: "alpha", Subject: change.Subject, Value: change.Value})
+		if 2 <= i && i < 2+stalls { // the first two end the client's start
+			at += 3 * time.Second
+		}
+		r.Views = append(r.Views, record.View{At: at, Cluster: "alpha", Changes: []record.Change{change}})
+	}
+	return r
+}
+
+func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
+	realTime := stalledRecord(2)
+	realTime.Timing.Slack = time.Millisecond
+
+	retried := stalledRecord(1) // from 10 s to 11 s
+	retried.Watches = []record.Watch{
+		{Cluster: "alpha", Closed: 10100 * time.Millisecond},
+		{Cluster: "alpha", Closed: 10900 * time.Millisecond},
+	}
+	left := stalledRecord(1)
+	left.Watches = []record.Watch{retried.Watches[0], retried.Watches[0]}
+
+	for _, c := range []struct {
+		name     string
+		first    *record.Record
+		outcomes map[uint64]record.Outcome // by seed; the others pass
+		calls    int
+		seed     uint64
+		note     string
+	}{
+		{name: "one stall", first: stalledRecord(1), calls: 1, seed: 5},
+		{name: "one stall, whose watches end together", first: left, calls: 1, seed: 5},
+		{name: "one stall with two failures", first: retried, calls: 8, seed: 5, note: "None of the 8 runs failed."},
+		{name: "real time", first: realTime, calls: 1, seed: 5},
+		{name: "failed at once", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{5: record.Failed}, calls: 1, seed: 5},
+		{name: "always passes", first: stalledRecord(2), calls: 8, seed: 5, note: "None of the 8 runs failed."},
+		{
+			name: "skipped later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{12: record.NotAsked},
+			calls: 8, seed: 5, note: "None of the 8 runs failed.",
+		},
+		{
+			name: "fails later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{7: record.Failed},
+			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
+		},
+		{
+			name: "not judged later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{6: record.NotJudged},
+			calls: 2, seed: 6, note: "Seed 6 was not judged, the last of 2 runs.",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			calls := 0
+			r := Run(5, func(seed uint64) *harness.Result {
+				require.EqualValues(t, 5+calls, seed)
+				calls++
+
+				result := &harness.Result{Seed: seed, Outcome: record.Passed, Record: stalledRecord(0), Wall: time.Second}
+				if seed == 5 {
+					result.Record = c.first
+				}
+				if outcome, ok := c.outcomes[seed]; ok {
+					result.Outcome = outcome
+				}
+				return result
+			})
+
+			require.Equal(t, c.calls, calls)
+			require.Equal(t, c.calls, max(r.Runs, 1))
+			require.Equal(t, c.seed, r.Seed)
+			require.Equal(t, time.Duration(calls)*time.Second, r.Wall)
+			require.EqualValues(t, 5, FirstSeed(r.Outcome, r.Seed, r.Runs))
+
+			note := Note(r.Outcome, r.Seed, r.Runs)
+			require.Equal(t, c.note == "", note == "", note)
+			require.Contains(t, note, c.note)
+		})
+	}
+}
