@@ -3,49 +3,56 @@
 package harness_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-func TestReloadSkippedForFixedClusters(t *testing.T) {
+func TestProgramWithOneClusterSkipsSeveralClusters(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	const left = "Apply(beta): the program only knows about alpha, from its command"
-	for _, steps := range []string{"0s Apply(beta); 1s Compact(alpha)", "0s Apply(beta)"} {
-		t.Run(steps, func(t *testing.T) {
-			s, err := schedule.Parse("cluster alpha 1; cluster beta 1; until 2s; " + steps)
-			require.NoError(t, err)
-			r := runCompressed(t, s.Scenario("a-test"), program("count"))
+	for name, why := range map[string]string{
+		"last-cluster-hung":             "the client has only one",
+		"hung-while-other-cluster-down": "the client has only one",
+		"added-cluster-hung":            "reloads need a command that names no cluster",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := runCompressed(t, takeoverScenario(name), program("watch"))
 			require.Equal(t, record.NotAsked, r.Outcome, r)
-			require.Contains(t, r.Cause, left)
-			require.Len(t, schedule.LeftOut(r.Record), 1)
-			require.Contains(t, schedule.LeftOut(r.Record)[0], left)
+			require.Contains(t, r.Cause, why)
 		})
 	}
 }
 
-func TestUnsupportedClustersSkipBeforeStart(t *testing.T) {
-	for clusters, want := range map[string]string{
-		"cluster beta 1":                      "the command needs the cluster {alpha}, and the scenario has only beta",
-		"cluster alpha 1 tls":                 "the scenario has a cluster that requires credentials, which the client does not support",
-		"cluster alpha 1; cluster beta 1 tls": "",
-	} {
-		s, err := schedule.Parse(clusters + "; until 1s")
-		require.NoError(t, err)
-		r := harness.Execute(t.Context(), virtual.New(t, 1), s.Scenario("a-test"), program("count").Candidate(), harness.Options{})
-		if want == "" { // the scenario applies; only the engine is wrong
-			require.Contains(t, r.Cause, "a program needs a real-time engine")
-			continue
-		}
-		require.Equal(t, record.NotAsked, r.Outcome, r)
-		require.Contains(t, r.Cause, want)
-		require.Zero(t, r.Virtual, "nothing was started")
-	}
+// startWithoutBeta is a scenario that ends once the manager has started.
+var startWithoutBeta = harness.Scenario{
+	Name:     "a-test",
+	Clusters: []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}},
+	Body:     func(w *harness.World) { w.StartManager(harness.Without(w.Cluster("beta"))) },
+}
+
+func TestGoManagerNeverGetsOmittedCluster(t *testing.T) {
+	testutil.SkipIfShort(t)
+	r := harness.Run(t, virtual.New(t, 1), startWithoutBeta, scenarios.Reference(), harness.Options{Seed: 1})
+	require.Len(t, r.Record.Tenures, 1)
+	require.Equal(t, "alpha", r.Record.Tenures[0].Cluster)
+}
+
+func TestProgramLosesOmittedClusterInAReload(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	p := program("reload")
+	p.Command = strings.TrimSuffix(p.Command, " alpha={alpha}")
+
+	r := runCompressed(t, startWithoutBeta, p)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	alpha, beta := r.Record.Tenures[0], r.Record.Tenures[1]
+	require.Less(t, r.Record.Until(beta), r.Record.Until(alpha))
 }
