@@ -56,3 +56,22 @@ func TestFailoverBenchmarkMeasuresEveryCase(t *testing.T) {
 		require.LessOrEqual(t, m.Took, m.Bound)
 	}
 }
+
+func TestBenchDistinguishesStallingFromStuck(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	share := func(m bench.Measurement) float64 { return float64(m.Stalled) / float64(m.Length) }
+
+	stuck := failover(bench.Case{Name: "hung", Fault: "HangDisk(alpha/leader)"}, "naive", 1)
+	require.Negative(t, stuck.Took)
+	require.InDelta(t, 0.97, share(stuck), 0.03)
+	require.Greater(t, stuck.Stale, stuck.Stalled)
+
+	// Its events come in batches, 3 s apart, and a view may be 2 s old.
+	stalling := failover(bench.Case{Name: "slow", Fault: "SlowDisk(alpha/leader, 3s)"}, "naive", 1)
+	require.Negative(t, stalling.Took)
+	require.InDelta(t, 0.3, share(stalling), 0.1)
+	require.Less(t, stalling.Stale, stalling.Bound)
+}

@@ -23,8 +23,12 @@ type Series struct {
 
 // Summary summarizes a series. A view that never recovered counts as slower than every other.
 type Summary struct {
-	// Took and Stale are the recoveries and the stalenesses.
+	// Took and Stale are the recoveries and the stalenesses. Both are [Never] for a view that never recovered.
 	Took, Stale Durations
+	// MeasuredStale is Stale with the staleness that such a view had reached.
+	MeasuredStale Durations
+	// StaleShare is the share of all measurements' time, from 0 to 1, in which the view was staler than a calm cluster allows.
+	StaleShare float64
 	// Bound is the largest bound of all measurements.
 	Bound time.Duration
 	// Over counts the recoveries that exceeded their bound or never happened. Never counts only the latter. Broken counts the seeds that
@@ -50,12 +54,17 @@ func (d Durations) Quantile(share float64) (took time.Duration, ok bool) {
 // Summary summarizes the measurements so far.
 func (s *Series) Summary() Summary {
 	var sum Summary
+	var length, stalled time.Duration
 	for _, m := range s.Measured {
 		if m.Failure != "" {
 			sum.Broken++
 			continue
 		}
 		sum.Bound = max(sum.Bound, m.Bound)
+		sum.MeasuredStale = append(sum.MeasuredStale, m.Stale)
+		length += m.Length
+		stalled += m.Stalled
+
 		switch {
 		case m.Took < 0:
 			sum.Never++
@@ -68,6 +77,10 @@ func (s *Series) Summary() Summary {
 	}
 	slices.Sort(sum.Took)
 	slices.Sort(sum.Stale)
+	slices.Sort(sum.MeasuredStale)
+	if length > 0 {
+		sum.StaleShare = float64(stalled) / float64(length)
+	}
 	return sum
 }
 
@@ -91,6 +104,9 @@ type jsonSeries struct {
 	Took     jsonSummary  `json:"took"`
 	Stale    jsonSummary  `json:"stale"`
 	Samples  []jsonSample `json:"samples"`
+
+	MeasuredStale jsonSummary `json:"measured_stale"`
+	StaleShare    *float64    `json:"stale_share"`
 }
 
 type jsonSetting struct {
@@ -110,6 +126,10 @@ type jsonSample struct {
 	Took    *float64 `json:"took_ms"`
 	Stale   *float64 `json:"stale_ms"`
 	Failure string   `json:"failure,omitempty"`
+
+	MeasuredStale *float64 `json:"measured_stale_ms"`
+	Length        *float64 `json:"length_ms"`
+	Stalled       *float64 `json:"stalled_ms"`
 }
 
 // WriteJSON writes the series as one line of JSON, documented in docs/file-formats.md.
@@ -121,7 +141,10 @@ func (s *Series) MarshalJSON() ([]byte, error) {
 	line := jsonSeries{
 		Format: Format, Case: s.Case.Name, Fault: s.Case.Fault, Engine: s.Engine, Manager: s.Manager, Workload: s.Workload,
 		Runs: len(sum.Took), Over: sum.Over, Never: sum.Never, Broken: sum.Broken, Bound: format.Ms(sum.Bound),
-		Took: sum.Took.json(), Stale: sum.Stale.json(), Samples: []jsonSample{},
+		Took: sum.Took.json(), Stale: sum.Stale.json(), Samples: []jsonSample{}, MeasuredStale: sum.MeasuredStale.json(),
+	}
+	if len(sum.Took) > 0 {
+		line.StaleShare = &sum.StaleShare
 	}
 	if s.Set != nil {
 		line.Set = &jsonSetting{s.Set.Name, format.Ms(s.Set.Value)}
@@ -130,6 +153,11 @@ func (s *Series) MarshalJSON() ([]byte, error) {
 		one := jsonSample{Seed: m.Seed, Failure: m.Failure}
 		if m.Failure == "" && m.Took >= 0 {
 			one.Took, one.Stale = milliseconds(m.Took), milliseconds(m.Stale)
+		}
+		if m.Failure == "" {
+			one.MeasuredStale = milliseconds(m.Stale)
+			one.Length = milliseconds(m.Length)
+			one.Stalled = milliseconds(m.Stalled)
 		}
 		line.Samples = append(line.Samples, one)
 	}

@@ -31,6 +31,20 @@ func TestSummarySortsUnrecoveredViewsLast(t *testing.T) {
 	require.False(t, ok)
 }
 
+func TestUnrecoveredViewKeepsItsStaleness(t *testing.T) {
+	s := Series{Measured: []Measurement{
+		{Seed: 1, Took: -1, Stale: 9 * time.Second, Length: 90 * time.Second, Stalled: 24 * time.Second},
+		{Seed: 2, Took: 4 * time.Second, Stale: 3 * time.Second, Length: 10 * time.Second, Stalled: time.Second},
+	}}
+	var line strings.Builder
+	require.NoError(t, s.WriteJSON(&line))
+
+	require.Contains(t, line.String(), `"measured_stale":{"min_ms":3000,"median_ms":3000,"p99_ms":9000,"max_ms":9000},"stale_share":0.25`)
+	require.Contains(t, line.String(), `"stale":{"min_ms":3000,"median_ms":3000,"p99_ms":null,"max_ms":null}`)
+	require.Contains(t, line.String(),
+		`{"seed":1,"took_ms":null,"stale_ms":null,"measured_stale_ms":9000,"length_ms":90000,"stalled_ms":24000}`)
+}
+
 func TestCheckRejectsIgnoredSetting(t *testing.T) {
 	probe := Setting{"probe", 2 * time.Second}
 	require.NoError(t, probe.Check(bound.Production(), harness.Candidate{Name: "suggested"}))

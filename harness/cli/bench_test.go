@@ -20,12 +20,12 @@ func TestBenchMeasuresAndPrintsATable(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(c.stdout), "\n")
 	require.Len(t, lines, 3)
 	require.Equal(t, []string{
-		"CASE", "MANAGER", "RUNS", "MIN", "MEDIAN", "P99", "MAX", "BOUND", "OVER", "NEVER", "STALE", "MEDIAN", "P99",
-		"MAX",
+		"CASE", "MANAGER", "RUNS", "MIN", "MEDIAN", "P99", "MAX", "BOUND", "OVER", "NEVER",
+		"STALE-MEDIAN", "STALE-P99", "STALE-MAX", "STALE-TIME",
 	},
 		strings.Fields(lines[0]))
-	require.Regexp(t, `^member-frozen +polling +2( +\d+\.\d{3}s){5} +0 +0( +\d+\.\d{3}s){3}$`, lines[1])
-	require.Regexp(t, `^member-frozen +watching +2( +never){4} +\d+\.\d{3}s +2 +2( +never){3}$`, lines[2])
+	require.Regexp(t, `^member-frozen +polling +2( +\d+\.\d{3}s){5} +0 +0( +\d+\.\d{3}s){3} +\d+%$`, lines[1])
+	require.Regexp(t, `^member-frozen +watching +2( +never){4} +\d+\.\d{3}s +2 +2( +1\d\d\.\d{3}s){3} +9\d%$`, lines[2])
 	require.Contains(t, c.stderr, "[1/2] member-frozen with the polling manager: 2 runs, ")
 	require.Contains(t, c.stderr, "[2/2] member-frozen with the watching manager: 2 runs, ")
 }
@@ -81,7 +81,7 @@ func TestBenchReportsUnmeasuredRuns(t *testing.T) {
 	testutil.SkipIfShort(t)
 	c := call(t.Context(), "bench", "--runs", "2", "--case", "leader-killed", "--manager", "dying,polling")
 	require.Equal(t, exitNotJudged, c.code)
-	require.Regexp(t, `(?m)^leader-killed +dying +0( +-){5} +0 +0( +-){3}$`, c.stdout)
+	require.Regexp(t, `(?m)^leader-killed +dying +0( +-){5} +0 +0( +-){4}$`, c.stdout)
 	require.Regexp(t, `(?m)^leader-killed +polling +2 +\d`, c.stdout)
 	require.Contains(t, c.stderr,
 		"leader-killed with the dying manager, seed 1: the run's process died: panic: at the disco (exit status 2)\n")

@@ -26,7 +26,7 @@ func printRecoveryTable(out io.Writer, list []*series) {
 	if swept != nil {
 		head += strings.ToUpper(swept.Name) + "\t"
 	}
-	fmt.Fprintln(w, head+"RUNS\tMIN\tMEDIAN\tP99\tMAX\tBOUND\tOVER\tNEVER\tSTALE MEDIAN\tP99\tMAX")
+	fmt.Fprintln(w, head+"RUNS\tMIN\tMEDIAN\tP99\tMAX\tBOUND\tOVER\tNEVER\tSTALE-MEDIAN\tSTALE-P99\tSTALE-MAX\tSTALE-TIME")
 	for _, row := range list {
 		if len(row.Measured) == 0 {
 			continue // the user interrupted bench before this series
@@ -39,13 +39,14 @@ func printRecoveryTable(out io.Writer, list []*series) {
 			fmt.Fprintf(w, "%s\t", row.Set.Value)
 		}
 		s := row.Summary()
-		limit := "-"
+		limit, share := "-", "-"
 		if len(s.Took) > 0 {
 			limit = record.Stamp(s.Bound)
+			share = fmt.Sprintf("%.0f%%", 100*s.StaleShare)
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\n", len(s.Took),
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", len(s.Took),
 			quantile(s.Took, 0), quantile(s.Took, 0.5), quantile(s.Took, 0.99), quantile(s.Took, 1), limit, s.Over, s.Never,
-			quantile(s.Stale, 0.5), quantile(s.Stale, 0.99), quantile(s.Stale, 1))
+			quantile(s.MeasuredStale, 0.5), quantile(s.MeasuredStale, 0.99), quantile(s.MeasuredStale, 1), share)
 	}
 	_ = w.Flush() // Execute reports a write error
 }

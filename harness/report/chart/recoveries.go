@@ -49,8 +49,7 @@ func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 			half, _ := sum.Took.Quantile(0.5)
 			most, _ := sum.Took.Quantile(0.99)
 			median, p99, bound = addPoint(median, half, y), addPoint(p99, most, y), addPoint(bound, sum.Bound, y)
-			p.rows = append(p.rows, row{s.Manager, fmt.Sprintf("median %s, p99 %s, bound %s, %d of %d still stale",
-				inSeconds(half), inSeconds(most), inSeconds(sum.Bound), sum.Never, len(sum.Took))})
+			p.rows = append(p.rows, row{s.Manager, describeRecoveries(sum)})
 		}
 		p.series = []series{
 			{"a recovery", style{shade: lightBlue, shape: draw.CircleGlyph{}}, each},
@@ -64,6 +63,19 @@ func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 		return fmt.Errorf("draw recoveries: %w", err)
 	}
 	return nil
+}
+
+// describeRecoveries returns the text of a row. If most runs have not recovered, it has their staleness instead of quantiles.
+func describeRecoveries(sum bench.Summary) string {
+	tail := fmt.Sprintf("bound %s, %d of %d still stale", inSeconds(sum.Bound), sum.Never, len(sum.Took))
+	half, _ := sum.Took.Quantile(0.5)
+	if half == bench.Never {
+		worst, _ := sum.MeasuredStale.Quantile(1)
+		return fmt.Sprintf("stale %.0f%% of the time, by up to %s, %s", 100*sum.StaleShare, inSeconds(worst), tail)
+	}
+
+	most, _ := sum.Took.Quantile(0.99)
+	return fmt.Sprintf("median %s, p99 %s, %s", inSeconds(half), inSeconds(most), tail)
 }
 
 // addPoint adds a point for a length of time, unless it never ended.

@@ -47,6 +47,15 @@ func TestRecoveriesChartHasRowPerManager(t *testing.T) {
 	require.NotContains(t, svg.String(), "not measured")
 }
 
+func TestRowWithoutRecoveryShowsStaleness(t *testing.T) {
+	s := &bench.Series{Manager: "guarded", Measured: []bench.Measurement{
+		{Took: -1, Bound: 13 * time.Second, Stale: 10 * time.Second, Length: 3 * time.Minute, Stalled: time.Minute},
+	}}
+	var svg strings.Builder
+	require.NoError(t, Recoveries(&svg, "svg", []*bench.Series{s}))
+	require.Contains(t, svg.String(), ">stale 33% of the time, by up to 10.000 s, bound 13.000 s, 1 of 1 still stale</text>")
+}
+
 func TestSweepChartOmitsUnrecoveredQuantiles(t *testing.T) {
 	var svg strings.Builder
 	require.NoError(t, Sweep(&svg, "svg", testSeries()[:4]))
