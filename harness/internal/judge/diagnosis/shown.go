@@ -257,7 +257,8 @@ func (f *failure) continuedFrom(read unshown) bool {
 	return slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
 		inTime := read.At-prompt <= s.At && s.At <= f.v.At
 		continues := read.commit.Revision < s.Revision && (s.FromNow || s.Revision <= reached+1)
-		return s.Has(read.commit.Key) && inTime && continues
+		overlaps := read.At <= s.At && s.Revision == read.Revision
+		return s.Has(read.commit.Key) && inTime && (continues || overlaps)
 	})
 }
 

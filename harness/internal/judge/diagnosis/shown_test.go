@@ -80,6 +80,7 @@ func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 		want      string
 	}{
 		{name: "it watches from the read", watchFrom: 3, want: "merged-snapshot"},
+		{name: "it watches from the revision of the read itself", watchFrom: 2, want: "merged-snapshot"},
 		{name: "it watches from a revision of its own", watchFrom: 90},
 		{name: "it had the old value before it was given the cluster again", watchFrom: 3, tenure: 3 * s},
 		{name: "it has no view", watchFrom: 3, absent: true},
