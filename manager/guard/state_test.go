@@ -158,10 +158,10 @@ func TestProbeIsEvaluatedPerReader(t *testing.T) {
 		require.Equal(t, int64(5), q.since)
 		q.result.at, q.result.newest, q.result.count = 13, 12, 2
 		require.True(t, q.finish(s.client.pool.members[2]))
-		require.NoError(t, ahead.evaluate(<-ahead.probes))
+		require.NoError(t, ahead.evaluate(t.Context(), <-ahead.probes))
 		require.Nil(t, ahead.pending)
 		require.Equal(t, int64(13), ahead.position.reached)
-		require.NoError(t, behind.evaluate(<-behind.probes))
+		require.NoError(t, behind.evaluate(t.Context(), <-behind.probes))
 		require.NotNil(t, behind.pending)
 		require.Equal(t, int64(10), behind.position.reached)
 	})

@@ -85,12 +85,14 @@ func (p *pool) countVotes(h *history, refused *member) {
 
 // follow begins the history after h, with the cluster that the voters lead to. The caller holds the lock.
 func (p *pool) follow(h *history, voters []*member) {
-	p.history.Store(newHistory(h.number+1, voters[0].dissent.err.clusterID))
+	clusterID := voters[0].dissent.err.clusterID
+	p.history.Store(newHistory(h.number+1, clusterID))
 	for _, m := range p.members {
 		m.reset()
-		if slices.Contains(voters, m) {
+		if m.dissent != nil && m.dissent.err.clusterID == clusterID {
 			m.dissent = nil
-		} else {
+		}
+		if !slices.Contains(voters, m) {
 			p.fail(m) // the history has no facts yet, and a server of the old one with the same id must not supply them
 		}
 	}

@@ -103,14 +103,19 @@ func TestMinorityIsFollowedAfterThirtySeconds(t *testing.T) {
 	}
 }
 
+// Only the new target leads to the restored member, so the old one cannot move the view.
 func TestReloadDoesNotRestartTheThirtySeconds(t *testing.T) {
 	runSite(t, func(t *testing.T, at *site, s service) {
 		at.route(nil, "m0", "m1", "m2")
-		at.route(at.cluster("restored", 2), "m0")
 		time.Sleep(20 * time.Second)
 
-		s.reload(at.target("m0", "m1"))
-		time.Sleep(11 * time.Second)
+		moved := &site{t: t}
+		moved.route(moved.cluster("restored", 2), "m0")
+		s.reload(moved.target("m0", "m1"))
+		time.Sleep(8 * time.Second)
+		require.ErrorIs(t, s.view().Pending.Err, guard.ErrRevisionWentBack)
+
+		time.Sleep(3 * time.Second)
 		s.requireValue("restored")
 		require.Nil(t, s.view().Pending)
 		require.Equal(t, 1, s.view().History)
@@ -182,22 +187,31 @@ func TestOldClusterReturnsJustAfterStranger(t *testing.T) {
 	})
 }
 
+// Without probes, the last linearizable read of a healthy cluster may be long ago.
 func TestLiveClusterIsKeptWithoutProbes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		at := newSite(t)
-		target := at.target("m0", "m1", "m2")
-		m, err := manager.New(manager.Config{Prefixes: []string{prefix}, Watch: guard.Options{WithoutProbe: true}})
-		require.NoError(t, err)
-		defer m.Close()
-		s := service{m, t}
-		s.reload(target)
-		time.Sleep(time.Minute)
+	for _, outage := range []time.Duration{0, 20 * time.Second} {
+		t.Run(outage.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				at := newSite(t)
+				m, err := manager.New(manager.Config{Prefixes: []string{prefix}, Watch: guard.Options{WithoutProbe: true}})
+				require.NoError(t, err)
+				defer m.Close()
+				s := service{m, t}
+				s.reload(at.target("m0", "m1", "m2"))
+				time.Sleep(time.Minute)
 
-		at.route(at.cluster("stranger", 2), "m2")
-		time.Sleep(2 * time.Minute)
-		s.requireValue("old")
-		require.Zero(t, s.view().History)
-	})
+				at.route(at.cluster("stranger", 2), "m2")
+				if outage > 0 {
+					resume := at.old.Stop()
+					time.Sleep(outage)
+					resume()
+				}
+				time.Sleep(2 * time.Minute)
+				s.requireValue("old")
+				require.Zero(t, s.view().History)
+			})
+		})
+	}
 }
 
 // The survivor still answers pings and serializable reads. Beta stands for the cluster that was restored on another address.
