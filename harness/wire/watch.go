@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +23,8 @@ type watchStream struct {
 	grpc.ClientStream
 	caller        caller
 	requireLeader bool
+	// release undoes endWith. A stream of the JSON API has none.
+	release func() bool
 
 	mu      sync.Mutex
 	pending []pendingWatch   // in order
@@ -87,11 +91,23 @@ func (s *watchStream) RecvMsg(m any) error {
 		s.cancelAll()
 	}
 	if err != nil {
+		s.release()
 		s.closeAll()
 	} else if response, ok := m.(*pb.WatchResponse); ok {
 		s.onRecv(response)
 	}
 	return err
+}
+
+// endWith records the end of the stream when ctx ends. RecvMsg may not see that: if a response arrives as clientv3 closes a stream, it
+// receives no more.
+func (s *watchStream) endWith(ctx context.Context) {
+	s.release = context.AfterFunc(ctx, func() {
+		if errors.Is(ctx.Err(), context.Canceled) {
+			s.cancelAll()
+		}
+		s.closeAll()
+	})
 }
 
 // cancelAll records that the client has ended all watches of the stream.
