@@ -35,7 +35,7 @@ func isolation() []harness.Scenario {
 		{
 			Name:     "last-cluster-hung",
 			Summary:  "The watched leader's disk hangs in the last of three clusters.",
-			Incident: "tiproxy #1104 (review): a background loop served only the primary cluster",
+			Incident: "tiproxy #1104 (review): the metrics loop assumed a single cluster",
 			Clusters: append(clustersOf(1, "alpha"), clustersOf(3, "beta", "gamma")...),
 			Body:     lastClusterHung,
 		},
@@ -48,7 +48,7 @@ func isolation() []harness.Scenario {
 		{
 			Name:     "added-cluster-hung",
 			Summary:  "A reload adds a cluster, and the watched leader's disk hangs there. This repeats once it is removed and added back.",
-			Incident: "tiproxy #1104 (review): background loops were bound to the clusters that existed at the start",
+			Incident: "like tiproxy #1104 (review), where a reload did not reach every part of the client",
 			Clusters: append(clustersOf(1, "alpha"), clustersOf(3, "beta")...),
 			Body:     addedClusterHung,
 		},

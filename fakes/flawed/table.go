@@ -110,7 +110,7 @@ func table() []row {
 		},
 		{
 			name: "trusts-followers", caught: oracle.Freshness{}, proof: "slow-leader-deposed",
-			summary: "Leaves a stale member only if it claims to lead, so it stays on a slow leader that has stepped down (TiDB #69047).",
+			summary: "Leaves a stale member only if it claims to lead, so it stays on a slow leader that has stepped down.",
 			mutate:  func(t *traits) { t.trustsFollowers = true },
 		},
 		{
@@ -327,12 +327,12 @@ func table() []row {
 		},
 		{
 			name: "probes-first-cluster", caught: oracle.Freshness{}, proof: "last-cluster-hung",
-			summary: "Probes only its first cluster (tiproxy #1104, whose background loop had a primary cluster).",
+			summary: "Probes only its first cluster (like tiproxy #1104, whose metrics loop had a primary cluster).",
 			mutate:  func(t *traits) { t.probesFirstCluster = true },
 		},
 		{
 			name: "reload-ends-probe", caught: oracle.Freshness{}, proof: "changed-cluster-hung",
-			summary: "Restarts the watches of a cluster that a reload has changed, but not its probe (tiproxy #1104, review).",
+			summary: "Restarts the watches of a cluster that a reload has changed, but not its probe (like tiproxy #1104, review).",
 			mutate:  func(t *traits) { t.losesProbeOnChange = true },
 		},
 		{
