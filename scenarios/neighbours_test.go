@@ -198,7 +198,7 @@ func TestRoundRobinToABadMemberIsNamed(t *testing.T) {
 
 	require.NotEmpty(t, r.Failed(), r)
 	require.Equal(t, "no-failover", r.Failed()[0].Diagnosis, r)
-	require.Regexp(t, `^After a failure on m\d at \S+, it sent a read there again`, r.Failed()[0].Symptom)
+	require.Regexp(t, `^After m\d had held it up until \S+, it sent a read there again`, r.Failed()[0].Symptom)
 }
 
 // Each client has the fix of a diagnosis, and fails for a reason that looks alike. Package diagnosis has the case of exits-on-error.

@@ -28,7 +28,7 @@ func (w *Wire) beginCall(method string) pendingCall {
 	return call
 }
 
-// recordTarget records where a call for some keys has failed. It must come before end.
+// recordTarget records where a call for some keys went. It must come before end.
 func (c pendingCall) recordTarget(member string, key, rangeEnd []byte) {
 	if c.wire != nil && member != "" {
 		keys := delivery.Range{Key: string(key), End: string(rangeEnd)}

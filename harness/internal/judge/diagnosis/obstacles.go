@@ -24,10 +24,10 @@ func (f *failure) waits(since time.Duration, method string) []delivery.Wait {
 // lasted returns how long a call waited.
 func (f *failure) lasted(w delivery.Wait) time.Duration { return min(w.To, f.End) - w.From }
 
-// stillWaits reports whether, at the failure, a call of one of the methods had been waiting for longer than a short timeout.
+// stillWaits reports whether, at the failure, the client was waiting for a call of one of the methods that outlasted a short timeout.
 func (f *failure) stillWaits(methods ...string) bool {
 	return slices.ContainsFunc(f.waits(f.v.At, ""), func(w delivery.Wait) bool {
-		return slices.Contains(methods, w.Method) && f.v.At-w.From > shortTimeout
+		return slices.Contains(methods, w.Method) && f.lasted(w) > shortTimeout
 	})
 }
 

@@ -11,12 +11,12 @@ import (
 
 // This file has the facts about a client that uses all members, and does not leave out the one that has failed it.
 
-// returnedToBadMember finds a watcher that lacked an update because it had gone back to a member after a failure there.
+// returnedToBadMember finds a watcher that lacked an update because it had gone back to a member that had held it up before.
 func returnedToBadMember(f *failure) string {
 	missing, known := f.missingUpdate()
 	_, _, watches := f.lastWatch()
 	_, delivered := f.delivered()
-	if !known || !watches || delivered || !f.hasHealthyMember() {
+	if !known || !watches || !f.hasHealthyMember() {
 		return ""
 	}
 	if noKeepalive(f) != "" || noRequireLeader(f) != "" { // a setting is the cheaper fix
@@ -31,14 +31,14 @@ func returnedToBadMember(f *failure) string {
 		}
 
 		timeout := f.firstIdleTimeout(member, fault.From)
-		if f.watchedAgain(member, missing, timeout) {
+		if !delivered && f.watchedAgain(member, missing, timeout) {
 			return fmt.Sprintf("Its watch on %s timed out at %s, and it opened another there while %[1]s was %[3]s.",
 				member, record.Stamp(timeout), fault.Word)
 		}
 
-		first := min(timeout, f.firstFailedCall(member, fault.From))
+		first := min(timeout, f.firstBadCall(member, fault.From))
 		if call, ok := f.calledAgain(member, missing, first); ok {
-			return fmt.Sprintf("After a failure on %s at %s, it sent a %s there again while %[1]s was %[4]s.",
+			return fmt.Sprintf("After %s had held it up until %s, it sent a %s there again while %[1]s was %[4]s.",
 				member, record.Stamp(first), callName(call), fault.Word)
 		}
 	}
@@ -69,13 +69,19 @@ func (f *failure) firstIdleTimeout(member string, since time.Duration) time.Dura
 	return first
 }
 
-// firstFailedCall returns when a read or a new watch first failed on a member, from an instant on; Never if none did.
-func (f *failure) firstFailedCall(member string, since time.Duration) time.Duration {
+// badCalls returns the reads and new watches that failed on a member or outlasted a short timeout there, from an instant on.
+func (f *failure) badCalls(member string, since time.Duration) []delivery.Wait {
+	return slices.DeleteFunc(f.waits(since, ""), func(call delivery.Wait) bool {
+		bad := call.Failed || f.lasted(call) > shortTimeout
+		return call.Member != member || !bad
+	})
+}
+
+// firstBadCall returns when the first of the badCalls ended; Never if there is none.
+func (f *failure) firstBadCall(member string, since time.Duration) time.Duration {
 	first := delivery.Never
-	for _, call := range f.waits(since, "") {
-		if call.Member == member {
-			first = min(first, call.To)
-		}
+	for _, call := range f.badCalls(member, since) {
+		first = min(first, call.To)
 	}
 	return first
 }
@@ -91,13 +97,19 @@ func (f *failure) watchedAgain(member string, missing record.Commit, since time.
 	})
 }
 
-// calledAgain returns a call that left the client without a watch for a missing update: it went to a member after an instant, and failed.
+// calledAgain returns one of the badCalls after an instant that left the client without a watch for a missing update. If the client had the
+// update already, only a call that it was still waiting for at the failure explains why it did not show it.
 func (f *failure) calledAgain(member string, missing record.Commit, after time.Duration) (delivery.Wait, bool) {
-	for _, call := range f.waits(f.lastReceived(missing), "") {
+	since := f.lastReceived(missing)
+	if _, delivered := f.delivered(); delivered {
+		since = f.v.At
+	}
+
+	for _, call := range f.badCalls(member, since) {
 		// Of the watches that are refused together, the log keeps only one.
 		isOfKey := call.Keys.Has(missing.Key) || call.Method == "watch"
 		isLater := after <= call.From && after < call.To
-		if call.Member == member && isOfKey && isLater && !f.hadWatch(missing.Key, call.To) {
+		if isOfKey && isLater && !f.hadWatch(missing.Key, call.To-1) { // a watch may follow at once
 			return call, true
 		}
 	}

@@ -44,7 +44,7 @@ var table = []Diagnosis{
 	// Bad members:
 	{"serializable-read", "it reads old data from a member that is behind", "use linearizable reads", serializableRead},
 	{
-		"no-failover", "it keeps returning to a bad member", "stop using an endpoint that has failed for a while, and use the others",
+		"no-failover", "it keeps returning to a bad member", "stop using that endpoint for a while, and use the others",
 		func(f *failure) string { return cmp.Or(noFailover(f), returnedToBadMember(f)) },
 	},
 	{

@@ -12,7 +12,7 @@ type Wait struct {
 	From, To time.Duration
 	// Retried means that the client made the same kind of call again right after this one had failed.
 	Failed, Retried bool
-	// Member is where a read of values or a request for a watch has failed, and Keys is what it asked for. Both are zero for other calls,
+	// Member is where a read of values or a failed request for a watch went, and Keys is what it asked for. Both are zero for other calls,
 	// and if the member is unknown.
 	Member string
 	Keys   Range
@@ -54,7 +54,7 @@ func (l *Log) EndCall(id int, failed bool) {
 	}
 }
 
-// RecordTarget notes the member and the keys of a call that is about to end in failure.
+// RecordTarget notes the member and the keys of a call that is about to end.
 func (l *Log) RecordTarget(id int, member string, keys Range) {
 	for i, w := range slices.Backward(l.Waits) {
 		if w.id == id {

@@ -1,0 +1,77 @@
+package diagnosis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// m1 is slow from 5 s on. The client's last watch ends at 30 s, and it lacks a write of 31 s until a read returns at 38 s.
+func TestReturnNeedsAnEarlierBadCall(t *testing.T) {
+	const s = time.Second
+	key := delivery.Range{Key: "/k"}
+	read := func(member string, from, to time.Duration, failed bool) delivery.Wait {
+		return delivery.Wait{Method: "range", Member: member, Keys: key, From: from, To: to, Failed: failed}
+	}
+	last := read("m1", 32*s, 38*s, false)
+
+	for _, c := range []struct {
+		name      string
+		waits     []delivery.Wait
+		delivered bool // the write came on the watch
+		want      string
+	}{
+		{name: "a read had failed there", waits: []delivery.Wait{read("m1", 10*s, 11*s, true), last}, want: "no-failover"},
+		{name: "a read had taken seconds there", waits: []delivery.Wait{read("m1", 10*s, 14*s, false), last}, want: "no-failover"},
+		{name: "a read had taken one second there", waits: []delivery.Wait{read("m1", 10*s, 11*s, false), last}, want: "no-retry"},
+		{name: "a read had failed elsewhere", waits: []delivery.Wait{read("m2", 10*s, 11*s, true), last}, want: "no-retry"},
+		{name: "it is the first read there", waits: []delivery.Wait{last}, want: "no-retry"},
+		{
+			name:  "it reads what it has received before it shows it",
+			waits: []delivery.Wait{read("m1", 10*s, 11*s, true), last}, delivered: true, want: "no-failover",
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			log := delivery.New()
+			log.Advance(s, 0, false)
+			log.RecordWatch(0, delivery.Start{Range: key, Revision: 1, RequireLeader: true})
+			log.Advance(30*s, 1, false)
+			log.RecordUse("m1")
+			log.RecordUse("m2")
+			if c.delivered {
+				log.Advance(31*s, 1, false)
+				log.RecordDelivery(0, key, 2, delivery.Event)
+			}
+			log.RecordWatchEnd(0, key, false)
+			log.Waits = c.waits
+
+			slow := record.Fault{Name: "SlowDisk", Word: "slow", On: []string{"m1"}, Scope: record.Scope{Cluster: "alpha"}, From: 5 * s, To: -1}
+			write := record.Commit{
+				Begun: 31 * s, At: 31 * s, Cluster: "alpha", Subject: record.Subject{Name: "/k"}, Key: key.Key, Value: "1", Revision: 2,
+			}
+			r := &record.Record{
+				Run: &record.Run{
+					Timing: bound.Production(), End: 40 * s, Faults: []record.Fault{slow}, Commits: []record.Commit{write},
+					Clusters: []record.Cluster{{Name: "alpha", Members: []string{"m1", "m2", "m3"}}},
+				},
+				Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
+				Connections: []record.Connection{{Cluster: "alpha", Member: "m2", Closed: -1}},
+				Told:        map[string]*told.Log{"alpha": (*told.Log)(log)},
+			}
+
+			verdicts := []record.Verdict{{
+				Oracle: oracle.Freshness{}.Name(), Rule: rule.StaleView, Outcome: record.Failed, Evidence: "stale", At: 33 * s,
+			}}
+			Apply(r, verdicts)
+			require.Equal(t, c.want, verdicts[0].Diagnosis, verdicts[0].Symptom)
+		})
+	}
+}
