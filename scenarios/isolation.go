@@ -47,16 +47,16 @@ func isolation() []harness.Scenario {
 		},
 		{
 			Name:     "added-cluster-hung",
-			Summary:  "A reload adds a cluster, and the watched leader's disk hangs there. This repeats once it is removed and added back.",
+			Summary:  "Reloads add a cluster, remove it and add it back. The watched leader's disk hangs there, and in the unchanged one.",
 			Incident: "like tiproxy #1104 (review), where a reload did not reach every part of the client",
-			Clusters: append(clustersOf(1, "alpha"), clustersOf(3, "beta")...),
+			Clusters: clustersOf(3, "alpha", "beta"),
 			Body:     addedClusterHung,
 		},
 		{
 			Name:     "hung-while-other-cluster-down",
-			Summary:  "The watched leader's disk hangs in one cluster while another is dead, and again while that one is unreachable.",
+			Summary:  "The watched leader's disk hangs in one cluster while another has no quorum, and again while it is unreachable.",
 			Incident: "pingcap/tiproxy #1149: one unreachable cluster delays topology updates for all",
-			Clusters: append(clustersOf(1, "alpha"), clustersOf(3, "beta")...),
+			Clusters: clustersOf(3, "alpha", "beta"),
 			Body:     hungWhileOtherClusterDown,
 		},
 	}
@@ -162,6 +162,7 @@ func addedClusterHung(w *harness.World) {
 	w.Manage(alpha, beta)
 	settle(w, beta)
 	hangWatchedLeader(w, beta, "alpha")
+	hangWatchedLeader(w, alpha, "beta") // the reloads must not have ended anything of the cluster that they left alone
 }
 
 func hungWhileOtherClusterDown(w *harness.World) {
@@ -169,9 +170,7 @@ func hungWhileOtherClusterDown(w *harness.World) {
 	clusters := severalClusters(w)
 	down, other := clusters[0], clusters[1]
 
-	// Attempts to reach a dead cluster fail at once, and those to reach a blackholed one take their whole timeout.
-	for _, newFault := range []func(harness.Referrer) fault.Fault{fault.Kill, fault.Blackhole} {
-		outage, heal := onAll(w, down, newFault)
+	hangDuring := func(outage *harness.Injection, heal func()) {
 		w.Sleep(2 * waitBounds(w).Failover()) // by then even a keepalive has noticed
 		outage.RequireCalm(other.Name())
 
@@ -181,6 +180,12 @@ func hungWhileOtherClusterDown(w *harness.World) {
 		w.Sleep(w.Bounds().Election()) // no fresh view is required until the control client is back
 		w.RequireFresh(down)
 	}
+
+	// Attempts on a cluster without a quorum may fail at once, and those on a blackholed one take their whole timeout. Killing every member
+	// would test gRPC's backoff instead, which is the subject of long-outages.
+	noQuorum := w.Inject(fault.LoseQuorum(down))
+	hangDuring(noQuorum, noQuorum.Heal)
+	hangDuring(onAll(w, down, fault.Blackhole))
 }
 
 // severalClusters returns the clusters that the manager has. It skips the scenario if there is only one, as for most programs.

@@ -37,7 +37,11 @@ func (d *drawer) drawStaleAmongSeveral() {
 	canReload := len(d.space.Told) == 0
 
 	if canReload && circumstances&wasAdded != 0 {
-		d.add(d.at, 0, schedule.Apply{Names: others})
+		kept := others
+		if d.chance(30) { // a reload may also break a cluster that it leaves alone
+			kept = []string{cluster}
+		}
+		d.add(d.at, 0, schedule.Apply{Names: kept})
 		d.at += d.gap()
 		d.reloadAndSettle()
 	}
