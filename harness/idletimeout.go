@@ -28,13 +28,14 @@ func (i *Injection) RequireIdleTimeout(c *Cluster) {
 	again := slices.Contains(i.idleClusters, c)
 	s := i.awaitReaction(c, again)
 	reached := s.longest >= timeout-w.Bounds().IdleLate()
+	overdue := again && s.overdue
 	switch {
-	case s.report != nil:
+	case s.report != nil && !overdue:
 		i.idleClusters = append(i.idleClusters, c)
 		w.expect(run.Expectation(oracle, c.Name(), record.Passed, "said on %s after %s", c, record.Stamp(s.report.At-i.startedAt)))
 	case again:
-		w.skipUnlessFailed("its idle timeout fired, but a later report was not seen: either its timer is not set again after it has fired, " +
-			"or it repeats an equal error, which does not change its view")
+		w.skipUnlessFailed("its idle timeout fired, but no later report was seen in time: either its timer is not set to the same " +
+			"timeout again, or it repeats an equal error, which does not change its view")
 	case s.otherError != nil && reached:
 		w.expect(run.Expectation(oracle, c.Name(), record.Failed, "after %s of silence the view of %s had the error %q; %s",
 			record.Stamp(s.longest), c, s.otherError.Text, addMethod))
@@ -87,13 +88,18 @@ type silence struct {
 	report     *record.ViewError // the first error that names an idle timeout
 	otherError *record.ViewError // the last other error
 	moved      bool              // a watch went to another member
+	overdue    bool              // the report came more than a timeout after the one before, in the same silence of one watch
 }
 
 func silenceSince(r *record.Record, cluster string, since time.Duration) silence {
 	s := silence{moved: len(r.Moved(cluster, since, r.End)) > 0}
+	var previous time.Duration // of the last report before since
 	for _, e := range r.Errors {
 		switch {
-		case e.Cluster != cluster || e.At < since:
+		case e.Cluster != cluster:
+		case e.At < since && e.Idle > 0:
+			previous = e.At
+		case e.At < since:
 		case e.Idle == 0:
 			s.otherError = &e
 		case s.report == nil:
@@ -109,6 +115,9 @@ func silenceSince(r *record.Record, cluster string, since time.Duration) silence
 		for _, gap := range append(slices.Clip(w.Silences), last) {
 			if gap.To > since {
 				s.longest = max(s.longest, gap.To-gap.From)
+			}
+			if s.report != nil && gap.From+r.Timing.IdleTimeout/2 < previous && s.report.At <= gap.To {
+				s.overdue = s.report.At-previous > r.Timing.IdleTimeout+2*r.Bounds().IdleLate()
 			}
 		}
 	}

@@ -123,14 +123,16 @@ func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
 func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
 	testutil.SkipIfShort(t)
 	testutil.Parallel(t)
-	const bothCauses = "either its timer is not set again after it has fired, or it repeats an equal error"
+	const bothCauses = "either its timer is not set to the same timeout again, or it repeats an equal error"
 	for name, c := range map[string]struct {
 		firesOnce, sameError, clearsError bool
+		repeatTimer                       time.Duration
 		outcome                           record.Outcome
 		text                              string
 	}{
 		"new errors":             {clearsError: true, outcome: record.Passed, text: "manager: passed"},
 		"equal errors, cleared":  {sameError: true, clearsError: true, outcome: record.NotAsked, text: bothCauses},
+		"repeats too late":       {repeatTimer: 30 * time.Second, outcome: record.NotAsked, text: bothCauses},
 		"fires once":             {firesOnce: true, outcome: record.NotAsked, text: bothCauses},
 		"fires once and cleared": {firesOnce: true, clearsError: true, outcome: record.Failed, text: "had fired before, but was not reported"},
 	} {
@@ -141,6 +143,7 @@ func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
 			client := topologyClient()
 			client.keepsWatch = true
 			client.firesOnce = c.firesOnce
+			client.repeatTimer = c.repeatTimer
 			client.sameError = c.sameError
 			client.clearsError = c.clearsError
 

@@ -31,6 +31,8 @@ type timedClient struct {
 	keepsWatch  bool // it reports a timeout without ending its watch
 	firesOnce   bool // with keepsWatch, it never sets its timer again
 	clearsError bool // a response clears its view's error
+	// repeatTimer is, with keepsWatch, the time from a report to the next one in the same silence; zero: idleTimer.
+	repeatTimer time.Duration
 
 	// move makes it start over on other endpoints. The scenario's body creates the channel.
 	move chan []string
@@ -140,6 +142,7 @@ func (c *timedClient) watch(client *clientv3.Client, prefix string, cache *keyCa
 				return err
 			}
 			cache.update(func() { cache.err = err })
+			idle = time.Tick(cmp.Or(c.repeatTimer, timer))
 			if c.firesOnce {
 				idle = nil
 			}
