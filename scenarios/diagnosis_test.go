@@ -285,6 +285,18 @@ func TestStaleLeaderIsNamedInTheSymptom(t *testing.T) {
 	}
 }
 
+// Its first missing update here is a transaction whose first key it does not watch.
+func TestStaleWatchIsNamedBesideAnOutage(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := runFollower(t, managerByName(t, "naive"), "cluster beta 3; watch beta/leader; 1s for 50s LoseQuorum(alpha); "+
+		"33s for 15s HangDisk(beta/leader)")
+	require.NotEmpty(t, r.Failed(), r)
+	require.Equal(t, "stale-watch", r.Failed()[0].Diagnosis, r)
+}
+
 func TestHealDoesNotExtendMissedBound(t *testing.T) {
 	if testutil.Delegated(t) {
 		return

@@ -16,6 +16,8 @@ import (
 // lastWatch returns the client's last watch of the key that its stale view lacked.
 func (f *failure) lastWatch() (last delivery.FollowPeriod, start delivery.Start, ok bool) {
 	c, known := f.missingUpdate()
+	// A commit has only the first key of its transaction, and the client may follow another.
+	known = known && slices.ContainsFunc(f.log.Follows, func(w delivery.FollowPeriod) bool { return w.Has(c.Key) })
 	for _, w := range f.log.Follows {
 		if f.stale() && w.Every == 0 && w.From <= f.v.At && (!known || w.Has(c.Key)) && (!ok || w.To >= last.To) {
 			last, ok = w, true
