@@ -3,6 +3,8 @@ package scenarios_test
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -285,4 +288,31 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 			require.Contains(t, strings.Split(c.want, "|"), strings.Join(got, " "), r)
 		})
 	}
+}
+
+// The harness itself has closed the client's only endpoint, which the failure of a check does not show.
+func TestFailedPlacementIsMentioned(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+	pinned := func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
+		target.Endpoints = []string{slices.Min(target.Endpoints)} // that of m1
+		return follower{}.run(ctx, target, publish)
+	}
+	candidate := harness.NewCandidate("pinned", harness.Mirror{FollowTarget: pinned}.New, services.Workload())
+
+	r := runFollower(t, candidate, "watch alpha/m2; until 5s")
+	require.Equal(t, record.Failed, r.Outcome, r)
+	require.Contains(t, fmt.Sprint(r.NotAsked()), "to place it on alpha/m2, the other members refused connections")
+}
+
+func TestRestoreIsNeverCalledTooShort(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := runFollower(t, managerByName(t, "reference"),
+		"5s Backup(alpha); 28s Reset(alpha/m1); 28s Reset(alpha/m2); 30s Restore(alpha); 45s Restore(alpha); until 100s")
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.NotContains(t, r.String(), "a longer Restore")
 }
