@@ -158,6 +158,25 @@ func TestMinorityExcusesRestoreForLimitedTime(t *testing.T) {
 	}
 }
 
+func TestOwnLimitStartsAfterMinorityWait(t *testing.T) {
+	late := func(shown time.Duration) bool {
+		restore := newFault(20*s, 21*s)
+		restore.Allowance = Allowance{Name: Promised, Recovery: 5 * s}
+		r := newRecord(restore)
+		restoredAt(20 * s)(r)
+		configuredReads(20*s, 100*s, 3, "m1")(r)
+		r.Commits = append(r.Commits, commitAt(22*s, first, "2"))
+		r.Views = append(r.Views, viewAt(shown, first, "2"))
+
+		all := r.AllRecoveries("alpha")
+		require.True(t, all[len(all)-1].IsFeasible(), "etcd is not to blame for the wait")
+		return all[len(all)-1].Late
+	}
+
+	require.False(t, late(54*s))
+	require.True(t, late(56*s))
+}
+
 // A run that took the wait for an outage would stop looking at the view.
 func TestRunWaitsOutAMinorityAfterRestore(t *testing.T) {
 	r := newRecord()
@@ -182,6 +201,15 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 	}
 	withheld := newFault(20*s, 40*s)
 	withheld.Scope = ScopeOf("alpha", Withheld, all...)
+	delayed := withheld
+	delayed.Name = "DelayWatch"
+	updateArrives := func(at, delay time.Duration) func(*Record) {
+		return func(r *Record) {
+			c := commitAt(at, first, "2")
+			r.Commits = append(r.Commits, c)
+			r.Sights = append(r.Sights, Sight{Cluster: "alpha", Member: "m1", Answered: at + delay, Revision: c.Revision})
+		}
+	}
 	for _, test := range []struct {
 		name string
 		what []func(*Record)
@@ -256,6 +284,16 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 		{
 			"no limit while each member withholds updates",
 			[]func(*Record){withFault(withheld), controlReads(20*s, 60*s, 0, all...)},
+			"0s any, 1s 2s, 20s any, 43.7s 2s",
+		},
+		{
+			"a limit while each member only delays updates briefly",
+			[]func(*Record){withFault(delayed), controlReads(20*s, 60*s, 0, all...), updateArrives(30*s, 400*ms)},
+			"0s any, 1s 2s, 20s 3.7s, 23.7s 2s, 30s 2.4s, 32.4s 2s, 40s 3.7s, 43.7s 2s",
+		},
+		{
+			"none if the delay outlasts a request",
+			[]func(*Record){withFault(delayed), controlReads(20*s, 60*s, 0, all...), updateArrives(30*s, 3*s)},
 			"0s any, 1s 2s, 20s any, 43.7s 2s",
 		},
 		{

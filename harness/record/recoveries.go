@@ -66,6 +66,11 @@ func (v viewHistory) recoveries() (all []trouble.Recovery) {
 	for _, p := range v.periods() {
 		limit := cmp.Or(p.allowance.Recovery, v.Bounds().Regain(1))
 		due = max(due, p.From+limit)
+		for _, wait := range v.times.Unconfirmed {
+			if wait.From <= due && p.From < wait.To { // the clock starts when the client can no longer doubt a restore
+				due = max(due, wait.To+limit)
+			}
+		}
 
 		r := v.measure(p, due-p.From)
 		r.Fault = p.fault
@@ -159,7 +164,7 @@ func (v viewHistory) controlRecovery(p period) time.Duration {
 	if !p.paused {
 		at = max(at, v.times.Delivered(committed))
 	}
-	for _, outage := range trouble.Union(v.times.Unreadable, v.times.Unconfirmed) {
+	for _, outage := range trouble.Union(v.times.Unreadable) {
 		if outage.From <= at {
 			at = max(at, outage.To)
 		}

@@ -41,7 +41,7 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 		}
 		for _, m := range f.Scope.Members {
 			cut := trouble.Cut{
-				Span: during, Member: m.Member,
+				Span: during, Member: m.Member, Delays: f.Name == "DelayWatch",
 				Unreachable: m.Effect&Unreachable != 0, DropsResponses: m.Effect&Silent != 0, Withheld: m.Effect&Withheld != 0,
 			}
 			switch f.Allowance.Name {

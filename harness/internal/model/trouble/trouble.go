@@ -87,6 +87,8 @@ type Cut struct {
 	Member                                string
 	Unreachable, DropsResponses, Withheld bool
 	Promised                              time.Duration
+	// Delays means that the withheld updates are not lost, but come late.
+	Delays bool
 }
 
 // Late is a time in which a client had to wait.
@@ -234,7 +236,7 @@ func (o Observations) withheldSpans() (spans []Span) {
 	var all []Span
 	withheld := map[string][]Span{} // by member
 	for _, c := range o.Cut {
-		if c.Withheld {
+		if c.Withheld && !o.isBriefDelay(c) {
 			all, withheld[c.Member] = append(all, c.Span), append(withheld[c.Member], c.Span)
 		}
 	}
@@ -258,6 +260,14 @@ func (o Observations) withheldSpans() (spans []Span) {
 		}
 	}
 	return spans
+}
+
+// isBriefDelay reports whether a member's updates came within the request timeout during a cut that delays them. They count as late then.
+func (o Observations) isBriefDelay(c Cut) bool {
+	return c.Delays && slices.ContainsFunc(o.Updates, func(a Answer) bool {
+		during := c.From < a.Sent && a.Answered <= c.To
+		return during && a.Member == c.Member && a.Answered-a.Sent <= o.Timing.RequestTimeout
+	})
 }
 
 // Gaps returns the periods in which a client had to wait for an answer from any member. Waits longer than the request timeout are lost. The
