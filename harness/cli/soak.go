@@ -143,10 +143,10 @@ func (s *soakCommand) run(cmd *cobra.Command, c Catalogue) (err error) {
 	if err != nil {
 		return errors.Join(runErr, wrapSoakError(err))
 	}
-	outcomeErr := s.summaryFlags.report(cmd, summary, results, out)
 	for _, note := range notes {
 		fmt.Fprintln(cmd.ErrOrStderr(), note)
 	}
+	outcomeErr := s.summaryFlags.report(cmd, summary, results, out)
 	if r := s.unusable.Load(); r != nil {
 		printLinks(cmd.ErrOrStderr(), s.client.Program != nil, r)
 	}
