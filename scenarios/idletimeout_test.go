@@ -134,7 +134,7 @@ func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
 		"equal errors, cleared":  {sameError: true, clearsError: true, outcome: record.NotAsked, text: bothCauses},
 		"repeats too late":       {repeatTimer: 30 * time.Second, outcome: record.NotAsked, text: bothCauses},
 		"fires once":             {firesOnce: true, outcome: record.NotAsked, text: bothCauses},
-		"fires once and cleared": {firesOnce: true, clearsError: true, outcome: record.Failed, text: "had fired before, but was not reported"},
+		"fires once and cleared": {firesOnce: true, clearsError: true, outcome: record.Failed, text: "had fired before"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {

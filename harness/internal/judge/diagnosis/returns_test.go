@@ -53,7 +53,9 @@ func TestReturnNeedsAnEarlierBadCall(t *testing.T) {
 			log.RecordWatchEnd(0, key, false)
 			log.Waits = c.waits
 
-			slow := record.Fault{Name: "SlowDisk", Word: "slow", On: []string{"m1"}, Scope: record.Scope{Cluster: "alpha"}, From: 5 * s, To: -1}
+			slow := record.Fault{
+				Name: "SlowDisk", Word: "slow", On: []string{"m1"}, Scope: record.Scope{Cluster: "alpha"}, From: 5 * s, To: -1,
+			}
 			write := record.Commit{
 				Begun: 31 * s, At: 31 * s, Cluster: "alpha", Subject: record.Subject{Name: "/k"}, Key: key.Key, Value: "1", Revision: 2,
 			}
