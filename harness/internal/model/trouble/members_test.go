@@ -20,17 +20,17 @@ func TestMembersInTroubleAreNamed(t *testing.T) {
 		s := Observations{Bounds: bound.Bounds{Timing: bound.Outside()}, End: time.Minute}
 		at := func(second int) time.Duration { return time.Duration(second) * time.Second }
 		for second := range 60 {
-			s.Reads = append(s.Reads, Answer{"m1", at(second), at(second)})
+			s.Reads = append(s.Reads, Answer{Member: "m1", Sent: at(second), Answered: at(second)})
 			if second >= silent && second < back {
-				s.Reads = append(s.Reads, Answer{"m2", at(second), never})
+				s.Reads = append(s.Reads, Answer{Member: "m2", Sent: at(second), Answered: never})
 			} else {
-				s.Reads = append(s.Reads, Answer{"m2", at(second), at(second)})
+				s.Reads = append(s.Reads, Answer{Member: "m2", Sent: at(second), Answered: at(second)})
 			}
 		}
 		for _, second := range written {
-			s.Updates = append(s.Updates, Answer{"m1", at(second), at(second)})
+			s.Updates = append(s.Updates, Answer{Member: "m1", Sent: at(second), Answered: at(second)})
 			if to := through(second); to >= 0 {
-				s.Updates = append(s.Updates, Answer{"m2", at(second), at(to)})
+				s.Updates = append(s.Updates, Answer{Member: "m2", Sent: at(second), Answered: at(to)})
 			}
 		}
 		return s
