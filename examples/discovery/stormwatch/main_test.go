@@ -35,7 +35,8 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 		"back-one-by-one", "progress-answered-events-withheld", "watch-create-unanswered",
 		"quiet-then-frozen", "quiet-then-hung", "both-clusters-hurt", "revision-goes-back", "advertised-address-unreachable",
 		"one-watch-silent", "member-falls-silent", "hung-leader-is-all-it-reaches", "client-cut-off-with-minority", "repeated-failovers",
-		"refused-write-comes-true", hungAndBlackholed().Name,
+		"refused-write-comes-true", "slow-leader-deposed", "last-cluster-hung", "changed-cluster-hung", "added-cluster-hung",
+		"hung-while-other-cluster-down", hungAndBlackholed().Name,
 	} {
 		mistakes[stale] = "freshness"
 	}
