@@ -11,7 +11,9 @@ import (
 // checkMembers checks the members that the probes leave out, until ctx ends. Otherwise an endpoint that has failed once would have no say
 // for as long as others answer.
 func (p *pool) checkMembers(ctx context.Context) {
-	for pauseUntil(ctx, p.untilNextRound(), p.recheck) {
+	began := time.Now()
+	for pauseUntil(ctx, p.untilNextRound(began), p.recheck) {
+		began = time.Now()
 		h := p.history.Load()
 		read := p.needsReads(h)
 		var checking tasks
@@ -22,13 +24,14 @@ func (p *pool) checkMembers(ctx context.Context) {
 	}
 }
 
-// untilNextRound returns the pause before the next round of checks, which ends early when a minority may be followed.
-func (p *pool) untilNextRound() time.Duration {
+// untilNextRound returns the pause after a round of checks. It ends early when a minority may be followed, and at once if that time has
+// come since the round began.
+func (p *pool) untilNextRound(began time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, from := p.minority(p.history.Load())
-	if left := time.Until(from); left > 0 {
-		return min(left, p.cfg.Options.BackoffCap)
+	if from.After(began) {
+		return min(time.Until(from), p.cfg.Options.BackoffCap)
 	}
 	return p.cfg.Options.BackoffCap
 }

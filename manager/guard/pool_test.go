@@ -158,3 +158,24 @@ func TestWitnessPrefersQuarantinedOverFailed(t *testing.T) {
 		require.Same(t, m[2], p.witness(false, m[0]), "both failed")
 	})
 }
+
+// A round waits for each member, so an old one without a quorum can keep it running past the time at which a minority may be followed.
+func TestRoundFollowsAtOnceIfMinorityBecameDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		options, err := Options{}.Complete()
+		require.NoError(t, err)
+		h := newHistory(0, 1)
+		h.watches = []*Watch{{}}
+		p := newPool(Config{Endpoints: []string{"a", "b", "c"}, Options: options}, h)
+		p.members[0].recordDissent(&foreignError{clusterID: 2})
+		p.recordWorking(p.members[0], true)
+
+		time.Sleep(abandonAfter - time.Second)
+		began := time.Now()
+		require.Equal(t, time.Second, p.untilNextRound(began))
+
+		time.Sleep(2 * time.Second)
+		require.LessOrEqual(t, p.untilNextRound(began), time.Duration(0))
+		require.Equal(t, options.BackoffCap, p.untilNextRound(time.Now()), "after a round that began in time")
+	})
+}
