@@ -1,0 +1,161 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/stats"
+	"google.golang.org/grpc/status"
+)
+
+// errMoved ends a call that must start again on another connection. clientv3 resumes its streams after an error with this code.
+var errMoved = status.Error(codes.Unavailable, "failover: this etcd member does not answer, and another does")
+
+// client is what a pool needs of its client. gRPC gives a balancer no such thing, so each call carries it.
+type client struct {
+	conn   *grpc.ClientConn
+	logger func() *zap.Logger
+}
+
+// call is how a pool sees a request or a stream. It travels in the context.
+type call struct {
+	client client
+	// cancel is nil if the call must not move.
+	cancel context.CancelCauseFunc
+	// arriving is true once the response to a read has begun. To read it again would only cost time.
+	arriving atomic.Bool
+	isStream bool
+}
+
+type callKey struct{}
+
+func callOf(ctx context.Context) *call {
+	c, _ := ctx.Value(callKey{}).(*call)
+	return c
+}
+
+// attach returns the context for a call that stays where it is.
+func (c *call) attach(ctx context.Context) context.Context {
+	return context.WithValue(ctx, callKey{}, c)
+}
+
+// attachMovable returns the context for a call that can move. The caller must call c.cancel in the end.
+func (c *call) attachMovable(ctx context.Context) context.Context {
+	ctx, c.cancel = context.WithCancelCause(ctx)
+	return c.attach(ctx)
+}
+
+// errorOf returns errMoved if that is why a call has failed, and otherwise err.
+func errorOf(ctx context.Context, err error) error {
+	if err != nil && errors.Is(context.Cause(ctx), errMoved) {
+		return errMoved
+	}
+	return err
+}
+
+// interceptor attaches a call to the context of each request and stream.
+type interceptor struct {
+	logger func() *zap.Logger
+}
+
+// unary repeats a read when it is moved. clientv3 would not do that for a transaction, or with its retries turned off.
+func (i interceptor) unary(
+	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	// clientv3 makes a connection for a single maintenance call. It needs no probes, and so gets no call.
+	if strings.HasPrefix(method, "/etcdserverpb.Maintenance/") {
+		return next(ctx, method, request, response, cc, options...)
+	}
+	if !isRead(request) {
+		c := &call{client: client{cc, i.logger}}
+		return next(c.attach(ctx), method, request, response, cc, options...)
+	}
+
+	for {
+		c := &call{client: client{cc, i.logger}}
+		attempt := c.attachMovable(ctx)
+		err := next(attempt, method, request, response, cc, options...)
+		c.cancel(nil)
+		if !errors.Is(errorOf(attempt, err), errMoved) {
+			return err
+		}
+	}
+}
+
+// isRead reports whether a request changes nothing. A login counts too, since clientv3 needs one to resume a stream.
+func isRead(request any) bool {
+	switch r := request.(type) {
+	case *pb.RangeRequest, *pb.LeaseTimeToLiveRequest, *pb.LeaseLeasesRequest, *pb.MemberListRequest, *pb.AuthenticateRequest:
+		return true
+	case *pb.TxnRequest:
+		return !slices.ContainsFunc(r.Success, isWrite) && !slices.ContainsFunc(r.Failure, isWrite)
+	}
+	return false
+}
+
+func isWrite(op *pb.RequestOp) bool {
+	if txn := op.GetRequestTxn(); txn != nil {
+		return !isRead(txn)
+	}
+	return op.GetRequestRange() == nil
+}
+
+// stream lets the two streams move that clientv3 resumes by itself.
+func (i interceptor) stream(
+	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	if method != "/etcdserverpb.Watch/Watch" && method != "/etcdserverpb.Lease/LeaseKeepAlive" {
+		return next(ctx, desc, cc, method, options...)
+	}
+
+	c := &call{client: client{cc, i.logger}, isStream: true}
+	ctx = c.attachMovable(ctx)
+	s, err := next(ctx, desc, cc, method, options...)
+	if err != nil {
+		c.cancel(nil)
+		return nil, errorOf(ctx, err)
+	}
+	return movableStream{ClientStream: s, ctx: ctx, call: c}, nil
+}
+
+// movableStream reports a move as errMoved. clientv3 would take a cancellation as final.
+type movableStream struct {
+	grpc.ClientStream
+	ctx  context.Context
+	call *call
+}
+
+func (s movableStream) SendMsg(m any) error {
+	return errorOf(s.ctx, s.ClientStream.SendMsg(m))
+}
+
+func (s movableStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if err != nil {
+		s.call.cancel(nil)
+	}
+	return errorOf(s.ctx, err)
+}
+
+// responseObserver notes when the response to a read begins.
+type responseObserver struct{}
+
+func (responseObserver) HandleRPC(ctx context.Context, event stats.RPCStats) {
+	if _, isHeader := event.(*stats.InHeader); !isHeader {
+		return
+	}
+	if c := callOf(ctx); c != nil && !c.isStream {
+		c.arriving.Store(true)
+	}
+}
+
+func (responseObserver) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
+func (responseObserver) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (responseObserver) HandleConn(context.Context, stats.ConnStats)                       {}

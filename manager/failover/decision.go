@@ -1,0 +1,171 @@
+package failover
+
+// This file makes every decision: when to probe, when to leave a connection, and when to try a new one. It has no clock, lock or network.
+
+// round counts the intervals since a client's first request, from 1. Each round probes all connections at once.
+type round int
+
+const (
+	// proof is the number of answers in a row with which a connection overtakes another, or is trusted again.
+	proof = 3
+	// A server that has refused maxRefusals probes in a row is probed only every refusedPause, since etcd logs or counts each refusal.
+	maxRefusals        = 5
+	refusedPause round = 30
+)
+
+// result is the outcome of a probe.
+type result struct {
+	// answered is true if the member has shown that it is up to date.
+	answered bool
+	// refused is true if the server does not serve this probe, however healthy it is. A refusal can be an answer too.
+	refused bool
+	// clusterID is zero if it is unknown.
+	clusterID uint64
+}
+
+// health is what the probes have shown about one connection.
+type health struct {
+	// lastProbe is the round in which the last probe began, and probing is true until it has ended.
+	lastProbe round
+	probing   bool
+	// waitingSince is the round of the first probe after the last answer, or zero if there is none.
+	waitingSince round
+	// answers are the rounds of the last probes that were answered in a row, up to proof.
+	answers   []round
+	refusals  int
+	clusterID uint64
+	// avoided is true from when the connection is overtaken until it has proven itself again.
+	avoided bool
+}
+
+// due reports whether the connection gets a probe in this round.
+func (h *health) due(now round) bool {
+	if h.probing {
+		return false
+	}
+	return h.refusals < maxRefusals || now >= h.lastProbe+refusedPause
+}
+
+func (h *health) beginProbe(now round) {
+	h.probing = true
+	h.lastProbe = now
+	if h.waitingSince == 0 {
+		h.waitingSince = now
+	}
+}
+
+func (h *health) endProbe(r result) {
+	h.probing = false
+	if r.refused {
+		h.refusals++
+	} else {
+		h.refusals = 0
+	}
+	if !r.answered {
+		h.answers = nil
+		return
+	}
+
+	h.waitingSince = 0
+	if r.clusterID != 0 {
+		h.clusterID = r.clusterID
+	}
+	h.answers = append(h.answers, h.lastProbe)
+	if len(h.answers) >= proof {
+		h.answers = h.answers[len(h.answers)-proof:]
+		h.avoided = false
+	}
+}
+
+// disconnect forgets the server, since the next one at this address may be another. An avoided connection must still prove itself.
+func (h *health) disconnect() {
+	*h = health{probing: h.probing, avoided: h.avoided}
+}
+
+// avoid records that the connection was overtaken.
+func (h *health) avoid() {
+	h.avoided = true
+	h.answers = nil
+}
+
+// waited returns for how many rounds the connection has been without an answer.
+func (h *health) waited(now round) round {
+	if h.waitingSince == 0 {
+		return 0
+	}
+	return now - h.waitingSince
+}
+
+// overtakes reports whether h has answered three probes in a row, all begun while other was waiting for an answer. It compares members, not
+// times, so an election, an overloaded cluster and a slow client move nothing.
+func (h *health) overtakes(other *health) bool {
+	if len(h.answers) < proof || other.waitingSince == 0 {
+		return false
+	}
+
+	bothKnown := h.clusterID != 0 && other.clusterID != 0
+	if bothKnown && h.clusterID != other.clusterID {
+		return false // another cluster has other keys and revisions
+	}
+	return h.answers[0] >= other.waitingSince
+}
+
+// patience keeps a watch from moving for ever. On a slow link, a large response delays the probes behind it, and does so again after each
+// move. So a wait that begins right after a move may last twice as long as the one before.
+type patience struct {
+	lastMove  round // zero before the first
+	lastLimit round
+}
+
+// limit returns for how many rounds a connection must have waited before it is left.
+func (p *patience) limit(h *health) round {
+	sinceMove := h.waitingSince - p.lastMove
+	if p.lastMove > 0 && (sinceMove == 1 || sinceMove == 2) {
+		return 2 * p.lastLimit
+	}
+	return proof - 1 // the rounds from the first of three probes to the last
+}
+
+// recordMove records that calls have left h.
+func (p *patience) recordMove(h *health, now round) {
+	p.lastLimit = p.limit(h)
+	p.lastMove = now
+}
+
+const (
+	// stuckAfter is how long all connections must have waited before a spare one is dialed. Most elections are shorter.
+	stuckAfter round = 2
+	// A spare connection has firstTrial to answer. Each further one has longer, up to lastTrial, so that an outage causes few dials.
+	firstTrial round = 2
+	lastTrial  round = 30
+	// After forgetTrials without a dial, the next trial is a first one again.
+	forgetTrials round = 60
+)
+
+// trials decides when to dial a spare connection. Its zero value allows one at once.
+type trials struct {
+	count         int
+	began, length round // of the last one
+}
+
+// due reports whether to dial a spare connection, in place of the current one if spare is not nil. connected are the regular ones.
+func (t *trials) due(now round, connected []*health, spare *health) bool {
+	for _, h := range connected {
+		if h.waited(now) < stuckAfter {
+			return false
+		}
+	}
+
+	promising := spare != nil && len(spare.answers) > 0
+	return len(connected) > 0 && !promising && now >= t.began+t.length
+}
+
+func (t *trials) begin(now round) {
+	if t.length == 0 || now >= t.began+forgetTrials {
+		t.length = firstTrial
+	} else {
+		t.length = min(t.length+t.length/4+1, lastTrial)
+	}
+	t.began = now
+	t.count++
+}

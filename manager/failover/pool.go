@@ -1,0 +1,239 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/resolver"
+)
+
+// pool is the balancer and the picker of one client. It keeps a connection to each endpoint, and sends requests to them in turn, as
+// gRPC's round_robin does. monitor.go probes them.
+type pool struct {
+	cc balancer.ClientConn
+	// ctx ends when the pool is closed.
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	// mu guards the fields below, and those of each conn.
+	mu       sync.Mutex
+	interval time.Duration
+	// conns has one connection for each endpoint. spare may replace one of them. retired are former ones that still carry movable calls.
+	conns   []*conn
+	spare   *conn
+	retired []*conn
+	// usable are the conns that get new requests. If there are none, err says why.
+	usable []*conn
+	err    error
+	turn   uint
+	// monitor is nil until the first request.
+	monitor *monitor
+}
+
+// conn is a connection to one address. gRPC dials it again when it breaks.
+type conn struct {
+	sub     balancer.SubConn
+	address resolver.Address
+	ready   bool
+	dialErr error
+	health  health
+	calls   map[*call]bool // those that can move
+}
+
+// moveCalls interrupts the calls that can start again elsewhere, and returns their number.
+func (c *conn) moveCalls() (moved int) {
+	for call := range c.calls {
+		if !call.arriving.Load() {
+			call.cancel(errMoved)
+			delete(c.calls, call)
+			moved++
+		}
+	}
+	return moved
+}
+
+func newPool(cc balancer.ClientConn) *pool {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &pool{cc: cc, ctx: ctx, cancel: cancel, turn: uint(rand.Uint32())} // a fleet must not begin on one member
+}
+
+// UpdateClientConnState applies the client's endpoints, at the start and after each SetEndpoints.
+func (p *pool) UpdateClientConnState(state balancer.ClientConnState) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.interval = state.BalancerConfig.(policyConfig).interval()
+
+	var conns []*conn
+	for _, endpoint := range state.ResolverState.Endpoints {
+		address := endpoint.Addresses[0]
+		if find(conns, address) != nil {
+			continue
+		}
+		if c := find(p.conns, address); c != nil {
+			conns = append(conns, c)
+		} else if c := p.dial(address); c != nil {
+			conns = append(conns, c)
+		}
+	}
+
+	for _, c := range p.conns {
+		if !slices.Contains(conns, c) {
+			p.retired = append(p.retired, c)
+		}
+	}
+	p.conns = conns
+	if p.spare != nil && find(conns, p.spare.address) == nil {
+		p.closeSpare()
+	}
+	p.publish()
+	p.closeRetired()
+	return nil
+}
+
+func find(conns []*conn, address resolver.Address) *conn {
+	for _, c := range conns {
+		if c.address.Equal(address) {
+			return c
+		}
+	}
+	return nil
+}
+
+// dial returns a new connection, or nil if the client is closing.
+func (p *pool) dial(address resolver.Address) *conn {
+	c := &conn{address: address, calls: make(map[*call]bool)}
+	options := balancer.NewSubConnOptions{StateListener: func(state balancer.SubConnState) { p.setState(c, state) }}
+	sub, err := p.cc.NewSubConn([]resolver.Address{address}, options)
+	if err != nil {
+		return nil
+	}
+
+	c.sub = sub
+	sub.Connect()
+	return c
+}
+
+func (p *pool) setState(c *conn, state balancer.SubConnState) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.ready = state.ConnectivityState == connectivity.Ready
+	switch state.ConnectivityState {
+	case connectivity.Ready:
+		c.dialErr = nil
+		if c == p.spare {
+			p.monitor.startProbe(c) // the next round would cost the client an interval
+		}
+	case connectivity.TransientFailure:
+		c.dialErr = state.ConnectionError
+	case connectivity.Idle:
+		c.health.disconnect()
+		if !slices.Contains(p.retired, c) {
+			c.sub.Connect()
+		}
+	}
+	p.publish()
+}
+
+// publish chooses the connections for new requests, and wakes the requests that wait for one. An avoided one is better than none.
+func (p *pool) publish() {
+	var trusted, avoided []*conn
+	dialing := false
+	p.err = errors.New("the client has no endpoints")
+	for _, c := range p.conns {
+		switch {
+		case c.ready && c.health.avoided:
+			avoided = append(avoided, c)
+		case c.ready:
+			trusted = append(trusted, c)
+		case c.dialErr == nil:
+			dialing = true
+		default:
+			p.err = c.dialErr
+		}
+	}
+	p.usable = trusted
+	if len(trusted) == 0 {
+		p.usable = avoided
+	}
+
+	state := connectivity.TransientFailure
+	if len(p.usable) > 0 {
+		state = connectivity.Ready
+	} else if dialing {
+		state = connectivity.Connecting
+		p.err = balancer.ErrNoSubConnAvailable
+	}
+	p.cc.UpdateState(balancer.State{ConnectivityState: state, Picker: p})
+}
+
+// Pick chooses the connection for a call, and remembers it if the call can move.
+func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.usable) == 0 {
+		return balancer.PickResult{}, p.err
+	}
+	p.turn++
+	c := p.usable[p.turn%uint(len(p.usable))]
+	picked := balancer.PickResult{SubConn: c.sub}
+
+	call := callOf(info.Ctx)
+	if call == nil {
+		return picked, nil
+	}
+	if p.monitor == nil {
+		p.monitor = startMonitor(p, call.client)
+	}
+	if call.cancel != nil {
+		c.calls[call] = true
+		picked.Done = func(balancer.DoneInfo) {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			delete(c.calls, call)
+		}
+	}
+	return picked, nil
+}
+
+// promoteSpare puts the spare connection in the place of c.
+func (p *pool) promoteSpare(c *conn) {
+	p.conns[slices.Index(p.conns, c)] = p.spare
+	p.spare = nil
+	p.retired = append(p.retired, c)
+	p.publish()
+}
+
+func (p *pool) closeSpare() {
+	if p.spare != nil {
+		p.spare.sub.Shutdown()
+		p.spare = nil
+	}
+}
+
+// closeRetired closes the retired connections that have nothing left to move. gRPC lets their other calls finish.
+func (p *pool) closeRetired() {
+	var open []*conn
+	for _, c := range p.retired {
+		if len(c.calls) > 0 {
+			open = append(open, c)
+		} else {
+			c.sub.Shutdown()
+		}
+	}
+	p.retired = open
+}
+
+// Close ends the probes, and gRPC closes the connections. It must not wait for the monitor, which may be waiting for gRPC.
+func (p *pool) Close() { p.cancel() }
+
+// The connections are never idle, clientv3's resolver has no errors, and each connection has its own StateListener.
+
+func (*pool) ExitIdle()                                                  {}
+func (*pool) ResolverError(error)                                        {}
+func (*pool) UpdateSubConnState(balancer.SubConn, balancer.SubConnState) {}
