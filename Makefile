@@ -69,12 +69,14 @@ test-proofs:
 test-commands:
 	$(GO_TEST) -vet=off -run '^($(LONG))' $(LONG_PACKAGES)
 
-# The oldest client that manager/guard supports, and the newest 3.6. The other tests use 3.7.
+# The oldest client that manager/failover and manager/guard support, and the newest 3.6. The other tests use 3.7.
 CLIENTS := 3.5.21 3.6.17
 
-test-guard: ## manager/guard as a service uses it: copied into another module, with an older etcd client and its gRPC
+# The tests of failover run in a binary that has a second copy of it.
+test-guard: ## manager/failover and manager/guard as a service uses them: copied into another module, with an older etcd client and its gRPC
 	@for client in $(CLIENTS); do \
-		service=$$(mktemp -d) && cp -r manager/guard $$service && \
+		service=$$(mktemp -d) && cp -r manager/failover manager/guard $$service && cp -r manager/failover $$service/second && \
+		printf 'package failover_test\nimport _ "service/second"\n' > $$service/failover/second_test.go && \
 		printf 'module service\ngo 1.23.0\nrequire go.etcd.io/etcd/client/v3 v%s\n' $$client > $$service/go.mod && \
 		(cd $$service && go mod tidy && go vet ./... && go test ./...) && rm -r $$service || exit; \
 	done

@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 )
 
@@ -29,9 +28,10 @@ type call struct {
 	client client
 	// cancel is nil if the call must not move.
 	cancel context.CancelCauseFunc
-	// arriving is true once the response to a read has begun. To read it again would only cost time.
-	arriving atomic.Bool
-	isStream bool
+	// gotMessage is true if a stream has received a message in this round.
+	gotMessage atomic.Bool
+	// arriving is true if the call must stay for now; see isArriving. The pool's lock guards it.
+	arriving bool
 }
 
 type callKey struct{}
@@ -115,7 +115,7 @@ func (i interceptor) stream(
 		return next(ctx, desc, cc, method, options...)
 	}
 
-	c := &call{client: client{cc, i.logger}, isStream: true}
+	c := &call{client: client{cc, i.logger}}
 	ctx = c.attachMovable(ctx)
 	s, err := next(ctx, desc, cc, method, options...)
 	if err != nil {
@@ -140,22 +140,8 @@ func (s movableStream) RecvMsg(m any) error {
 	err := s.ClientStream.RecvMsg(m)
 	if err != nil {
 		s.call.cancel(nil)
+		return errorOf(s.ctx, err)
 	}
-	return errorOf(s.ctx, err)
+	s.call.gotMessage.Store(true)
+	return nil
 }
-
-// responseObserver notes when the response to a read begins.
-type responseObserver struct{}
-
-func (responseObserver) HandleRPC(ctx context.Context, event stats.RPCStats) {
-	if _, isHeader := event.(*stats.InHeader); !isHeader {
-		return
-	}
-	if c := callOf(ctx); c != nil && !c.isStream {
-		c.arriving.Store(true)
-	}
-}
-
-func (responseObserver) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context   { return ctx }
-func (responseObserver) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
-func (responseObserver) HandleConn(context.Context, stats.ConnStats)                       {}

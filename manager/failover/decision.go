@@ -110,27 +110,13 @@ func (h *health) overtakes(other *health) bool {
 	return h.answers[0] >= other.waitingSince
 }
 
-// patience keeps a watch from moving for ever. On a slow link, a large response delays the probes behind it, and does so again after each
-// move. So a wait that begins right after a move may last twice as long as the one before.
-type patience struct {
-	lastMove  round // zero before the first
-	lastLimit round
-}
+// minBulk is more than the probes and gRPC's own frames need in a round.
+const minBulk = 1000
 
-// limit returns for how many rounds a connection must have waited before it is left.
-func (p *patience) limit(h *health) round {
-	sinceMove := h.waitingSince - p.lastMove
-	if p.lastMove > 0 && (sinceMove == 1 || sinceMove == 2) {
-		return 2 * p.lastLimit
-	}
-	return proof - 1 // the rounds from the first of three probes to the last
-}
-
-// recordMove records that calls have left h.
-func (p *patience) recordMove(h *health, now round) {
-	p.lastLimit = p.limit(h)
-	p.lastMove = now
-}
+// isArriving reports whether a large response to a call may be on its way, from what the last round has brought: bytes on the call's
+// connection, and whether the call got a whole message. On a slow link such a response delays the probes behind it, and would do so again
+// after each move. If the bytes belong to other calls, they end once the connection is avoided.
+func isArriving(bytes int64, gotMessage bool) bool { return bytes >= minBulk && !gotMessage }
 
 const (
 	// stuckAfter is how long all connections must have waited before a spare one is dialed. Most elections are shorter.

@@ -47,7 +47,6 @@ func Protect(config clientv3.Config, interval ...time.Duration) clientv3.Config 
 		grpc.WithDefaultServiceConfig(policy.serviceConfig()),
 		grpc.WithChainUnaryInterceptor(interceptor.unary),
 		grpc.WithChainStreamInterceptor(interceptor.stream),
-		grpc.WithStatsHandler(responseObserver{}),
 	}
 	config.DialOptions = slices.Concat(defaults, config.DialOptions, required)
 	return config

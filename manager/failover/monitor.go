@@ -18,7 +18,6 @@ type monitor struct {
 	interval time.Duration
 
 	now       round
-	patience  patience
 	trials    trials
 	lastLogin round
 }
@@ -52,6 +51,7 @@ func (m *monitor) beginRound() {
 	p.closeRetired()
 	m.trySpare()
 	for _, c := range slices.Concat(p.conns, p.retired) {
+		c.markArriving()
 		m.startProbe(c)
 	}
 	if p.spare != nil {
@@ -141,7 +141,7 @@ func (m *monitor) promoteIfBetter(c *conn) bool {
 		return false
 	}
 	old := find(p.conns, c.address)
-	if !m.mustLeave(old, c) {
+	if !c.health.overtakes(&old.health) {
 		return false
 	}
 
@@ -150,15 +150,11 @@ func (m *monitor) promoteIfBetter(c *conn) bool {
 	return true
 }
 
-func (m *monitor) mustLeave(c, better *conn) bool {
-	return better.health.overtakes(&c.health) && c.health.waited(m.now) >= m.patience.limit(&c.health)
-}
-
 // leaveOvertaken leaves each connection that better has overtaken, and returns a log entry for each.
 func (m *monitor) leaveOvertaken(better *conn) (moves [][]zap.Field) {
 	p := m.pool
 	for _, c := range slices.Concat(p.conns, p.retired) {
-		if !m.mustLeave(c, better) {
+		if !better.health.overtakes(&c.health) {
 			continue
 		}
 
@@ -168,10 +164,6 @@ func (m *monitor) leaveOvertaken(better *conn) (moves [][]zap.Field) {
 			p.publish() // first, so that the calls do not come back
 		}
 		moved := c.moveCalls()
-		if moved > 0 {
-			m.patience.recordMove(&c.health, m.now)
-		}
-
 		if !wasAvoided || moved > 0 {
 			moves = append(moves, []zap.Field{
 				zap.String("endpoint", c.address.Addr),

@@ -25,8 +25,8 @@ type policy struct{}
 // Name returns the package's import path, so that a copy of the package has a name of its own.
 func (policy) Name() string { return strings.ToLower(reflect.TypeFor[policy]().PkgPath()) }
 
-func (policy) Build(cc balancer.ClientConn, _ balancer.BuildOptions) balancer.Balancer {
-	return newPool(cc)
+func (policy) Build(cc balancer.ClientConn, options balancer.BuildOptions) balancer.Balancer {
+	return newPool(cc, options.DialCreds)
 }
 
 // ParseConfig checks the arguments of Protect. clientv3.New returns its error.

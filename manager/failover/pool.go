@@ -10,18 +10,20 @@ import (
 
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/resolver"
 )
 
 // pool is the balancer and the picker of one client. It keeps a connection to each endpoint, and sends requests to them in turn, as
 // gRPC's round_robin does. monitor.go probes them.
 type pool struct {
-	cc balancer.ClientConn
+	cc    balancer.ClientConn
+	creds credentials.TransportCredentials
 	// ctx ends when the pool is closed.
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	// mu guards the fields below, and those of each conn.
+	// mu guards the fields below.
 	mu       sync.Mutex
 	interval time.Duration
 	// conns has one connection for each endpoint. spare may replace one of them. retired are former ones that still carry movable calls.
@@ -36,31 +38,10 @@ type pool struct {
 	monitor *monitor
 }
 
-// conn is a connection to one address. gRPC dials it again when it breaks.
-type conn struct {
-	sub     balancer.SubConn
-	address resolver.Address
-	ready   bool
-	dialErr error
-	health  health
-	calls   map[*call]bool // those that can move
-}
-
-// moveCalls interrupts the calls that can start again elsewhere, and returns their number.
-func (c *conn) moveCalls() (moved int) {
-	for call := range c.calls {
-		if !call.arriving.Load() {
-			call.cancel(errMoved)
-			delete(c.calls, call)
-			moved++
-		}
-	}
-	return moved
-}
-
-func newPool(cc balancer.ClientConn) *pool {
+func newPool(cc balancer.ClientConn, creds credentials.TransportCredentials) *pool {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &pool{cc: cc, ctx: ctx, cancel: cancel, turn: uint(rand.Uint32())} // a fleet must not begin on one member
+	turn := uint(rand.Uint32()) // a fleet must not begin on one member
+	return &pool{cc: cc, creds: creds, ctx: ctx, cancel: cancel, turn: turn}
 }
 
 // UpdateClientConnState applies the client's endpoints, at the start and after each SetEndpoints.
@@ -108,7 +89,11 @@ func find(conns []*conn, address resolver.Address) *conn {
 // dial returns a new connection, or nil if the client is closing.
 func (p *pool) dial(address resolver.Address) *conn {
 	c := &conn{address: address, calls: make(map[*call]bool)}
-	options := balancer.NewSubConnOptions{StateListener: func(state balancer.SubConnState) { p.setState(c, state) }}
+	options := balancer.NewSubConnOptions{
+		StateListener: func(state balancer.SubConnState) { p.setState(c, state) },
+		//lint:ignore SA1019 its successor needs the cooperation of the client's own credentials
+		CredsBundle: countingBundle{countingCreds{p.creds, &c.bytes}},
+	}
 	sub, err := p.cc.NewSubConn([]resolver.Address{address}, options)
 	if err != nil {
 		return nil

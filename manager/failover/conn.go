@@ -1,0 +1,73 @@
+package failover
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+
+	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/resolver"
+)
+
+// conn is a connection to one address. gRPC dials it again when it breaks.
+type conn struct {
+	sub     balancer.SubConn
+	address resolver.Address
+	// bytes counts what it has received in this round.
+	bytes atomic.Int64
+
+	// The pool's lock guards the fields below.
+	ready   bool
+	dialErr error
+	health  health
+	calls   map[*call]bool // those that can move
+}
+
+// markArriving ends a round, and marks the calls that must stay during the next.
+func (c *conn) markArriving() {
+	bytes := c.bytes.Swap(0)
+	for call := range c.calls {
+		call.arriving = isArriving(bytes, call.gotMessage.Swap(false))
+	}
+}
+
+// moveCalls interrupts the calls that can start again elsewhere, and returns their number.
+func (c *conn) moveCalls() (moved int) {
+	for call := range c.calls {
+		if !call.arriving {
+			call.cancel(errMoved)
+			delete(c.calls, call)
+			moved++
+		}
+	}
+	return moved
+}
+
+// A balancer sees the socket of a connection only through its credentials. The types below pass everything on, and count the bytes.
+
+type countingBundle struct{ creds countingCreds }
+
+func (b countingBundle) TransportCredentials() credentials.TransportCredentials { return b.creds }
+func (b countingBundle) PerRPCCredentials() credentials.PerRPCCredentials       { return nil }
+func (b countingBundle) NewWithMode(string) (credentials.Bundle, error)         { return b, nil }
+
+type countingCreds struct {
+	credentials.TransportCredentials
+	bytes *atomic.Int64
+}
+
+func (c countingCreds) ClientHandshake(ctx context.Context, authority string, socket net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return c.TransportCredentials.ClientHandshake(ctx, authority, countingSocket{socket, c.bytes})
+}
+
+type countingSocket struct {
+	net.Conn
+	bytes *atomic.Int64
+}
+
+func (s countingSocket) Read(buffer []byte) (int, error) {
+	n, err := s.Conn.Read(buffer)
+	s.bytes.Add(int64(n))
+	return n, err
+}

@@ -1,0 +1,144 @@
+// These tests run package failover on real etcd, in virtual time. They are not in its folder, since that must work as a copy.
+package failover_test
+
+import (
+	"context"
+	"net"
+	"path"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/resolver/manual"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/manager/failover"
+)
+
+// promised is how soon a client leaves a bad member.
+const promised = 6 * time.Second
+
+const key = "/key"
+
+// client is a protected client, with its log and what its own interceptors have seen.
+type client struct {
+	*clientv3.Client
+	log *observer.ObservedLogs
+
+	mu    sync.Mutex
+	calls map[string]int // by the short name of the method
+}
+
+func open(t *testing.T, config clientv3.Config, interval ...time.Duration) *client {
+	t.Helper()
+	core, log := observer.New(zap.InfoLevel)
+	c := &client{log: log, calls: make(map[string]int)}
+	config.Logger = zap.New(core)
+	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(c.countUnary), grpc.WithChainStreamInterceptor(c.countStream))
+	c.Client = newClient(t, failover.Protect(config, interval...))
+	return c
+}
+
+func newClient(t *testing.T, config clientv3.Config) *clientv3.Client {
+	t.Helper()
+	c, err := clientv3.New(config)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func (c *client) countUnary(
+	ctx context.Context, method string, in, out any, cc *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	c.record(method)
+	return next(ctx, method, in, out, cc, options...)
+}
+
+func (c *client) countStream(
+	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	c.record(method)
+	return next(ctx, desc, cc, method, options...)
+}
+
+func (c *client) record(method string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.calls[path.Base(method)]++
+}
+
+func (c *client) count(method string) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.calls[method]
+}
+
+func (c *client) moves() []observer.LoggedEntry {
+	return c.log.FilterMessageSnippet("leaving an etcd member").All()
+}
+
+func within(t *testing.T, limit time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// requireDelivery writes the key, and requires that the watch shows it within a limit, counted from before the write.
+func requireDelivery(t *testing.T, etcd *etcdtest.Cluster, watch clientv3.WatchChan, limit time.Duration) {
+	t.Helper()
+	late := time.After(limit)
+	began := time.Now()
+	etcd.Put("/other", "x") // a member that hangs in its apply may still have sent the first write
+	etcd.Put(key, "x")
+	select {
+	case response := <-watch:
+		require.Len(t, response.Events, 1, response.Err())
+		require.LessOrEqual(t, time.Since(began), limit)
+	case <-late:
+		t.Fatalf("the watch has shown nothing for %v", limit)
+	}
+}
+
+type dialer = func(ctx context.Context, address string) (net.Conn, error)
+
+// simulatedDialer returns the dialer of the test's network, which gRPC passes to each resolver.
+func simulatedDialer(t *testing.T) dialer {
+	t.Helper()
+	found := make(chan dialer, 1)
+	spy := manual.NewBuilderWithScheme("spy")
+	spy.BuildCallback = func(_ resolver.Target, _ resolver.ClientConn, options resolver.BuildOptions) { found <- options.Dialer }
+	conn, err := grpc.NewClient("spy:///", grpc.WithResolvers(spy), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	require.NoError(t, err)
+	defer conn.Close()
+	conn.Connect()
+	return <-found
+}
+
+func hostPort(url string) string { return url[strings.LastIndex(url, "/")+1:] }
+
+// behindBalancer replaces the endpoints with one address, which leads to each of them in turn. It returns the number of dials.
+func behindBalancer(t *testing.T, config *clientv3.Config) *atomic.Int64 {
+	t.Helper()
+	const address = "balancer.invalid:2379"
+	dial := simulatedDialer(t)
+	members := config.Endpoints
+	dials := new(atomic.Int64)
+
+	config.Endpoints = []string{address}
+	config.DialOptions = append(config.DialOptions, grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) {
+		if to == address {
+			to = hostPort(members[int(dials.Add(1)-1)%len(members)])
+		}
+		return dial(ctx, to)
+	}))
+	return dials
+}

@@ -1,0 +1,211 @@
+package failover_test
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+)
+
+type memberFault struct {
+	inject   func(harness.Referrer) fault.Fault
+	onLeader bool // false if etcd would not replace such a leader
+}
+
+var memberFaults = map[string]memberFault{
+	"hung-disk":  {fault.HangDisk, true},
+	"isolated":   {fault.Isolate, true},
+	"frozen":     {fault.Freeze, true},
+	"blackholed": {fault.Blackhole, true},
+	"hung-apply": {fault.HangApply, false},
+	"lagging":    {func(m harness.Referrer) fault.Fault { return fault.DelayClients(m, 4*time.Second) }, false},
+}
+
+func (f memberFault) hit(etcd *etcdtest.Cluster, m *harness.Member) (heal func()) {
+	if f.onLeader {
+		etcd.Inject(fault.MoveLeader(m))
+	} else if m.Leads() {
+		etcd.Inject(fault.MoveLeader(etcd.Cluster().Followers()[0]))
+	}
+	return etcd.Inject(f.inject(m))
+}
+
+func TestWatchAndSessionLeaveBadMember(t *testing.T) {
+	for name, f := range memberFaults {
+		for _, setup := range []string{"plain", "secure", "balanced"} {
+			t.Run(name+","+setup, func(t *testing.T) {
+				etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+					config := etcd.Config()
+					limit := promised
+					if setup == "balanced" {
+						behindBalancer(t, &config)
+						limit += 2 * time.Second // a trial may lead to the same member
+					}
+					c := open(t, config)
+					session, err := concurrency.NewSession(c.Client, concurrency.WithTTL(15))
+					require.NoError(t, err)
+					watch := c.Watch(t.Context(), key)
+
+					for round := range 3 {
+						time.Sleep(10300 * time.Millisecond)
+						heal := f.hit(etcd, etcd.Watched())
+						requireDelivery(t, etcd, watch, limit)
+						for range 20 {
+							time.Sleep(time.Second)
+							_, err := c.Put(within(t, time.Second), "/other", "x")
+							require.NoError(t, err)
+						}
+						heal()
+						require.Len(t, c.moves(), round+1)
+					}
+					require.NoError(t, session.Ctx().Err())
+				}, etcdtest.Options{TLS: setup == "secure", Auth: setup == "secure"})
+			})
+		}
+	}
+}
+
+func TestReadsLeaveAndWritesStay(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		config := etcd.Config()
+		config.MaxUnaryRetries = 1
+		c := open(t, config)
+		c.Watch(t.Context(), key)
+		time.Sleep(time.Second)
+
+		// Three calls in a row go to the three members. Each write is applied, and the response of one is held back.
+		heal := etcd.Inject(fault.Blackhole(etcd.Cluster().Followers()[0]))
+		var reads, writes sync.WaitGroup
+		for _, op := range []clientv3.Op{clientv3.OpGet(key), clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpGet(key)}, nil)} {
+			for range 3 {
+				reads.Go(func() {
+					_, err := c.Do(within(t, promised), op)
+					assert.NoError(t, err)
+				})
+			}
+			time.Sleep(time.Millisecond)
+		}
+		for range 3 {
+			writes.Go(func() {
+				_, err := c.Put(t.Context(), key, "x")
+				assert.NoError(t, err)
+			})
+		}
+		reads.Wait()
+		require.Len(t, c.moves(), 1)
+
+		time.Sleep(10 * time.Second)
+		heal()
+		writes.Wait()
+		got, err := c.Get(t.Context(), key)
+		require.NoError(t, err)
+		require.EqualValues(t, 3, got.Kvs[0].Version)
+	})
+}
+
+// A member without a quorum still answers serializable reads, and their bytes must not pass for a large response of the watch.
+func TestWatchLeavesMemberThatSendsMuch(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Put("/large", strings.Repeat("x", 10_000))
+		c := open(t, etcd.Config())
+		watch := c.Watch(t.Context(), key)
+		go func() {
+			for t.Context().Err() == nil {
+				_, _ = c.Get(t.Context(), "/large", clientv3.WithSerializable())
+				time.Sleep(100 * time.Millisecond)
+			}
+		}()
+		time.Sleep(5 * time.Second)
+
+		etcd.Inject(fault.Isolate(etcd.Watched()))
+		requireDelivery(t, etcd, watch, promised)
+	})
+}
+
+func TestRecoveredMemberIsUsedAgain(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := open(t, etcd.Config())
+		membersInUse := func() int {
+			ids := make(map[uint64]bool)
+			for range 6 {
+				got, err := c.Get(within(t, promised), key)
+				require.NoError(t, err)
+				ids[got.Header.MemberId] = true
+			}
+			return len(ids)
+		}
+
+		heal := etcd.Inject(fault.Isolate(etcd.Cluster().Followers()[0]))
+		time.Sleep(time.Second)
+		require.Equal(t, 2, membersInUse())
+		heal()
+		time.Sleep(10 * time.Second)
+		require.Equal(t, 3, membersInUse())
+	})
+}
+
+// gRPC lets a stream run on when its endpoint is removed.
+func TestWatchOnRemovedEndpointStaysUntilItHangs(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		members := etcd.Cluster().Members()
+		c := open(t, etcd.Config(members[0]))
+		watch := c.Watch(t.Context(), key)
+		c.SetEndpoints(etcd.Endpoints(members[1:]...)...)
+		time.Sleep(time.Minute)
+		require.Equal(t, 1, c.count("Watch"))
+
+		etcd.Inject(fault.Isolate(members[0]))
+		requireDelivery(t, etcd, watch, promised)
+	})
+}
+
+func TestMemberThatWasLongDownIsAlternative(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		members := etcd.Cluster().Members()
+		accept := etcd.Inject(fault.Refuse(members[1]))
+		watch := open(t, etcd.Config(members[:2]...)).Watch(t.Context(), key)
+		time.Sleep(5 * time.Minute)
+
+		etcd.Inject(fault.Isolate(members[0]))
+		time.Sleep(10 * time.Second)
+		accept()
+		requireDelivery(t, etcd, watch, promised)
+	})
+}
+
+func TestIntervalScalesFailover(t *testing.T) {
+	for _, interval := range []time.Duration{100 * time.Millisecond, 10 * time.Second} {
+		etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+			c := open(t, etcd.Config(), interval)
+			watch := c.Watch(t.Context(), key)
+			time.Sleep(time.Second)
+
+			etcd.Inject(fault.Blackhole(etcd.Watched()))
+			time.Sleep(interval)
+			require.Empty(t, c.moves())
+			requireDelivery(t, etcd, watch, 4*interval)
+		})
+	}
+}
+
+// A member's restart has the same effect on a plain client.
+func TestMovedWatchCanEndCompacted(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		watch := open(t, etcd.Config()).Watch(t.Context(), key)
+		for range 5 {
+			etcd.Put("/other", "x")
+		}
+		etcd.Inject(fault.Compact(etcd.Cluster()))
+		etcd.Inject(fault.Isolate(etcd.Watched()))
+		require.NotZero(t, (<-watch).CompactRevision)
+	})
+}

@@ -1,0 +1,163 @@
+package failover_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+)
+
+func TestTroubleOfAllMembersMovesNothing(t *testing.T) {
+	for name, trouble := range map[string]func(*etcdtest.Cluster){
+		"elections": func(etcd *etcdtest.Cluster) {
+			for range 10 {
+				etcd.Inject(fault.MoveLeader(etcd.Cluster().Followers()[0]))
+				time.Sleep(1300 * time.Millisecond)
+			}
+		},
+		"outage": func(etcd *etcdtest.Cluster) {
+			for _, m := range etcd.Cluster().Members() {
+				defer etcd.Inject(fault.Isolate(m))()
+			}
+			time.Sleep(2 * time.Minute)
+		},
+		"overload": func(etcd *etcdtest.Cluster) {
+			for i, m := range etcd.Cluster().Members() {
+				defer etcd.Inject(fault.DelayClients(m, time.Second+time.Duration(i)*100*time.Millisecond))()
+			}
+			time.Sleep(2 * time.Minute)
+		},
+	} {
+		for _, setup := range []string{"direct", "balanced"} {
+			t.Run(name+","+setup, func(t *testing.T) {
+				etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+					config := etcd.Config()
+					if setup == "balanced" {
+						dials := behindBalancer(t, &config)
+						defer func() { require.LessOrEqual(t, dials.Load(), int64(12)) }()
+					}
+					c := open(t, config)
+					watch := c.Watch(t.Context(), key)
+					time.Sleep(5 * time.Second)
+
+					trouble(etcd)
+					time.Sleep(10 * time.Second)
+					require.Empty(t, c.moves())
+					requireDelivery(t, etcd, watch, time.Second)
+				})
+			})
+		}
+	}
+}
+
+func TestChangingDelaysFailNoRequest(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := open(t, etcd.Config())
+		c.Watch(t.Context(), key)
+		random := rand.New(rand.NewPCG(1, 2))
+		var requests sync.WaitGroup
+		for range 20 {
+			var heals []func()
+			for _, m := range etcd.Cluster().Members() {
+				delay := time.Duration(1+random.IntN(2500)) * time.Millisecond
+				heals = append(heals, etcd.Inject(fault.DelayClients(m, delay)))
+			}
+			for range 5 {
+				for _, op := range []clientv3.Op{clientv3.OpGet(key), clientv3.OpPut(key, "x")} {
+					requests.Go(func() {
+						_, err := c.Do(within(t, 10*time.Second), op)
+						assert.NoError(t, err)
+					})
+				}
+				time.Sleep(2 * time.Second)
+			}
+			for _, heal := range heals {
+				heal()
+			}
+		}
+		requests.Wait()
+		require.NotEmpty(t, c.moves(), "the delays never differed enough")
+	})
+}
+
+// narrowConn receives 10 kB per second.
+type narrowConn struct{ net.Conn }
+
+func (c narrowConn) Read(buffer []byte) (int, error) {
+	n, err := c.Conn.Read(buffer[:min(len(buffer), 1000)])
+	time.Sleep(time.Duration(n) * 100 * time.Microsecond)
+	return n, err
+}
+
+// A value takes 20 s, and the probes wait behind it.
+func TestLargeResponseArrivesOverNarrowLink(t *testing.T) {
+	value := strings.Repeat("x", 200_000)
+	run := func(name string, body func(*testing.T, *etcdtest.Cluster, *client)) {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				dial := simulatedDialer(t)
+				config := etcd.Config()
+				config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+					conn, err := dial(ctx, address)
+					return narrowConn{conn}, err
+				})}
+				body(t, etcd, open(t, config))
+			})
+		})
+	}
+
+	run("read", func(t *testing.T, etcd *etcdtest.Cluster, c *client) {
+		etcd.Put(key, value)
+		_, err := c.Get(within(t, 21*time.Second), key)
+		require.NoError(t, err)
+	})
+	run("watch", func(t *testing.T, etcd *etcdtest.Cluster, c *client) {
+		watch := c.Watch(within(t, 21*time.Second), key)
+		etcd.Put(key, value)
+		require.Len(t, (<-watch).Events, 1)
+	})
+}
+
+func TestMaintenanceReachesBadMember(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := open(t, etcd.Config())
+		c.Watch(t.Context(), key)
+		bad := etcd.Cluster().Followers()[0]
+		etcd.Inject(fault.Isolate(bad))
+		etcd.Inject(fault.DelayClients(bad, 2*time.Second))
+		time.Sleep(10 * time.Second)
+		require.Len(t, c.moves(), 1)
+
+		_, err := c.Status(t.Context(), etcd.Endpoints(bad)[0])
+		require.NoError(t, err)
+		_, err = c.Defragment(t.Context(), etcd.Endpoints(bad)[0])
+		require.NoError(t, err)
+		require.Len(t, c.moves(), 1)
+	})
+}
+
+func TestWatchNeverMovesToAnotherCluster(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := open(t, etcd.Config())
+		c.Watch(t.Context(), key)
+		time.Sleep(5 * time.Second)
+		c.SetEndpoints(append(etcd.Endpoints(), etcd.StartAnother("beta").Endpoints()[0])...)
+
+		for _, m := range etcd.Cluster().Members() {
+			etcd.Inject(fault.Isolate(m))
+		}
+		time.Sleep(time.Minute)
+		require.Equal(t, 1, c.count("Watch"))
+	})
+}
