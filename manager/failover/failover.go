@@ -28,7 +28,6 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/logutil"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 )
@@ -68,9 +67,9 @@ func loggerOf(config clientv3.Config) *zap.Logger {
 
 	logConfig := config.LogConfig
 	if logConfig == nil {
-		level, _ := zapcore.ParseLevel(os.Getenv("ETCD_CLIENT_DEBUG")) // any other value means info
 		defaults := logutil.DefaultZapLoggerConfig
-		defaults.Level = zap.NewAtomicLevelAt(level)
+		defaults.Level = zap.NewAtomicLevel()
+		_ = defaults.Level.UnmarshalText([]byte(os.Getenv("ETCD_CLIENT_DEBUG"))) // any other value means info
 		logConfig = &defaults
 	}
 	logger, err := logConfig.Build()
