@@ -119,7 +119,7 @@ func (f *fixture) stopMonitors() {
 
 // Requests returns how many requests all instances have made to this cluster so far, also through clients of their own. It counts each
 // attempt, each renewal of a lease, and each request on a watch's stream, but not [Cluster.Put] and the like, or [Cluster.DirectClient].
-// It needs virtual time.
+// It misses requests that pass no interceptors, such as the probes of package failover. It needs virtual time.
 func (c *Cluster) Requests() int {
 	f := c.fixture
 	f.t.Helper()
