@@ -160,7 +160,7 @@ race-all: ## every test under the race detector
 	go test -race -timeout 60m ./...
 
 GOOD := reference,hedged,many-keys,sound,rereads,rewatches,second-look,no-revision,only-asked,one-endpoint,slow-poller,owner
-HURT := naive,poller,guarded,no-grace,always-well,stays-unwell,pinned,gives-up,concurrency,contends-once,retry-storm
+HURT := naive,protected,poller,guarded,no-grace,always-well,stays-unwell,pinned,gives-up,concurrency,contends-once,retry-storm
 RECORDS := $(abspath $(BUILD))/records
 
 records: ## records for testing a change to the checks, see CONTRIBUTING.md

@@ -251,7 +251,7 @@ var wantDiagnoses = map[string]string{
 	"revision-went-back": "ignores-restore",
 	"serializable-read":  "serializable-reads",
 	"stale-watch": "naive guarded br topology-only no-require-leader no-keepalive probe-same-member one-for-all " +
-		"trusts-followers probes-first-cluster reload-ends-probe probes-initial-clusters",
+		"trusts-followers probes-first-cluster reload-ends-probe probes-initial-clusters protected",
 	"too-many-pings":     "pinger",
 	"watch-leak":         "forgotten-watch hoards-watches",
 	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up",

@@ -11,6 +11,6 @@ import (
 
 // Managers returns the managers that scenarios can be run with, the reference manager first.
 func Managers() []harness.Candidate {
-	return slices.Concat([]harness.Candidate{Reference(), Hedged(), ManyKeys(), PresetBR(), flawed.Sound()}, shapes.All(), flawed.All(),
-		owning.All())
+	good := []harness.Candidate{Reference(), Hedged(), ManyKeys(), PresetBR(), flawed.Sound()}
+	return slices.Concat(good, shapes.All(), flawed.All(), []harness.Candidate{protected()}, owning.All())
 }
