@@ -27,7 +27,7 @@ CROWDED += test-bugs-third      # a reported bug that the default run no longer 
 WAITING += test-programs        # a row of the track record that no longer holds for a program in another language
 WAITING += test-patroni         # the same for a database that people trust with their data
 WAITING += test-settings        # advice that does not work with the library that it names
-WAITING += test-haproxy         # a configuration that we advise, and that is unsafe in production
+WAITING += test-haproxy         # a configuration that we advise, and that is unsafe in production; a failover that only real sockets break
 WAITING += test-old-etcd        # a bug of etcd that a test no longer shows on the version that has it
 WAITING += test-docs            # a document that says what no longer happens
 
@@ -94,10 +94,12 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 	examples/programs/install
 	go -C examples test -count 1 -timeout 20m -parallel 4 ./settings -run 'TestScripts|TestAdvised' -programs $(abspath $(BUILD))/programs
 
-test-haproxy: ## deploy/haproxy.cfg with processes of an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
+test-haproxy: ## deploy/haproxy.cfg and manager/failover with an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
 	for etcd in 3.5.21 $$(go list -m -f '{{slice .Version 1}}' go.etcd.io/etcd/server/v3); do \
 		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/client/haproxy -all -etcd $$etcd || exit; \
 	done
+	PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m -parallel 4 ./manager/internal/failoversockets -all -etcd 3.5.21
+	PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m -parallel 4 ./manager/internal/failoversockets -all
 
 # A default run keeps about half a core busy.
 BUGS_AT_ONCE ?= 2

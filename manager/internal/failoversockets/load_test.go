@@ -1,0 +1,129 @@
+package failover_test
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/manager/failover"
+)
+
+// longInterval is the interval for a large fleet, and the length of one iteration of BenchmarkIdleLoad.
+const longInterval = 10 * time.Second
+
+// BenchmarkIdleLoad reports the load on three members together, from clients that each have one silent watch.
+func BenchmarkIdleLoad(b *testing.B) {
+	config := startBareCluster(b)
+	var traffic atomic.Int64
+	config.DialOptions = []grpc.DialOption{countBytes(&traffic)}
+
+	for _, kind := range []struct {
+		name     string
+		config   clientv3.Config
+		interval time.Duration
+	}{
+		{"plain", config, 0},
+		{"protected", failover.Protect(config), time.Second},
+		{"protected-10s", failover.Protect(config, longInterval), longInterval},
+	} {
+		for _, clients := range []int{1, 100} {
+			b.Run(fmt.Sprintf("%s/clients=%d", kind.name, clients), func(b *testing.B) {
+				startIdleClients(b, kind.config, clients, kind.interval)
+				measureLoad(b, config.Endpoints, &traffic)
+			})
+		}
+	}
+}
+
+// startIdleClients spreads the starts over an interval, as in a fleet. Simultaneous probes would be cheaper, since etcd batches them.
+func startIdleClients(b *testing.B, config clientv3.Config, clients int, interval time.Duration) {
+	for range clients {
+		created := <-connect(b, config).Watch(b.Context(), key, clientv3.WithCreatedNotify())
+		require.True(b, created.Created)
+		time.Sleep(interval / time.Duration(clients))
+	}
+}
+
+func measureLoad(b *testing.B, endpoints []string, traffic *atomic.Int64) {
+	before := sumMetrics(b, endpoints)
+	traffic.Store(0)
+	for b.Loop() {
+		time.Sleep(longInterval)
+	}
+	clientBytes := traffic.Load()
+	after := sumMetrics(b, endpoints)
+
+	seconds := b.Elapsed().Seconds()
+	rate := func(metric string) float64 {
+		require.Contains(b, after, metric)
+		return (after[metric] - before[metric]) / seconds
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(rate("grpc_server_started_total"), "requests/s")
+	b.ReportMetric(100*rate("process_cpu_seconds_total"), "%core")
+	b.ReportMetric(rate("etcd_network_peer_sent_bytes_total")/1000, "peer-kB/s")
+	b.ReportMetric(float64(clientBytes)/seconds/1000, "client-kB/s")
+}
+
+// sumMetrics returns each metric of etcd, summed over the members and its labels.
+func sumMetrics(b *testing.B, endpoints []string) map[string]float64 {
+	sums := make(map[string]float64)
+	for _, endpoint := range endpoints {
+		response, err := http.Get("http://" + endpoint + "/metrics")
+		require.NoError(b, err)
+
+		lines := bufio.NewScanner(response.Body)
+		for lines.Scan() {
+			fields := strings.Fields(lines.Text())
+			if len(fields) == 0 || fields[0] == "#" {
+				continue
+			}
+			name, _, _ := strings.Cut(fields[0], "{")
+			value, err := strconv.ParseFloat(fields[len(fields)-1], 64)
+			require.NoError(b, err)
+			sums[name] += value
+		}
+		require.NoError(b, lines.Err())
+		require.NoError(b, response.Body.Close())
+	}
+	return sums
+}
+
+// countBytes adds the bytes that a client sends and receives to total.
+func countBytes(total *atomic.Int64) grpc.DialOption {
+	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return nil, err
+		}
+		return countingConn{Conn: conn, total: total}, nil
+	})
+}
+
+type countingConn struct {
+	net.Conn
+	total *atomic.Int64
+}
+
+func (c countingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.total.Add(int64(n))
+	return n, err
+}
+
+func (c countingConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.total.Add(int64(n))
+	return n, err
+}
