@@ -28,11 +28,17 @@ type call struct {
 	client client
 	// cancel is nil if the call must not move.
 	cancel context.CancelCauseFunc
-	// gotMessage is true if a stream has received a message in this round.
+	// renews is true for a stream of lease renewals.
+	renews bool
+	// gotMessage is true if a stream has received a message in this round. unanswered is how many more it has sent than received.
 	gotMessage atomic.Bool
-	// arriving is true if the call must stay for now; see isArriving. The pool's lock guards it.
-	arriving bool
+	unanswered atomic.Int64
+
+	// conn.endRound sets these, under the pool's lock.
+	stays, wasUnanswered bool
 }
+
+func (c *call) canMove() bool { return c.cancel != nil }
 
 type callKey struct{}
 
@@ -46,10 +52,18 @@ func (c *call) attach(ctx context.Context) context.Context {
 	return context.WithValue(ctx, callKey{}, c)
 }
 
-// attachMovable returns the context for a call that can move. The caller must call c.cancel in the end.
+// attachMovable returns the context for a call that can move. The caller must call end.
 func (c *call) attachMovable(ctx context.Context) context.Context {
 	ctx, c.cancel = context.WithCancelCause(ctx)
 	return c.attach(ctx)
+}
+
+// end releases the context of a call, and returns the error for its caller.
+func (c *call) end(ctx context.Context, err error) error {
+	if c.canMove() {
+		c.cancel(nil)
+	}
+	return errorOf(ctx, err)
 }
 
 // errorOf returns errMoved if that is why a call has failed, and otherwise err.
@@ -82,8 +96,7 @@ func (i interceptor) unary(
 		c := &call{client: client{cc, i.logger}}
 		attempt := c.attachMovable(ctx)
 		err := next(attempt, method, request, response, cc, options...)
-		c.cancel(nil)
-		if !errors.Is(errorOf(attempt, err), errMoved) {
+		if !errors.Is(c.end(attempt, err), errMoved) {
 			return err
 		}
 	}
@@ -111,37 +124,42 @@ func isWrite(op *pb.RequestOp) bool {
 func (i interceptor) stream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	if method != "/etcdserverpb.Watch/Watch" && method != "/etcdserverpb.Lease/LeaseKeepAlive" {
-		return next(ctx, desc, cc, method, options...)
+	c := &call{client: client{cc, i.logger}}
+	switch method {
+	case "/etcdserverpb.Watch/Watch":
+		ctx = c.attachMovable(ctx)
+	case "/etcdserverpb.Lease/LeaseKeepAlive":
+		c.renews = true
+		c.stays = true
+		ctx = c.attachMovable(ctx)
+	default:
+		ctx = c.attach(ctx)
 	}
 
-	c := &call{client: client{cc, i.logger}}
-	ctx = c.attachMovable(ctx)
 	s, err := next(ctx, desc, cc, method, options...)
 	if err != nil {
-		c.cancel(nil)
-		return nil, errorOf(ctx, err)
+		return nil, c.end(ctx, err)
 	}
-	return movableStream{ClientStream: s, ctx: ctx, call: c}, nil
+	return stream{ClientStream: s, ctx: ctx, call: c}, nil
 }
 
-// movableStream reports a move as errMoved. clientv3 would take a cancellation as final.
-type movableStream struct {
+// stream records the messages of a call, and reports a move as errMoved. clientv3 would take a cancellation as final.
+type stream struct {
 	grpc.ClientStream
 	ctx  context.Context
 	call *call
 }
 
-func (s movableStream) SendMsg(m any) error {
+func (s stream) SendMsg(m any) error {
+	s.call.unanswered.Add(1)
 	return errorOf(s.ctx, s.ClientStream.SendMsg(m))
 }
 
-func (s movableStream) RecvMsg(m any) error {
-	err := s.ClientStream.RecvMsg(m)
-	if err != nil {
-		s.call.cancel(nil)
-		return errorOf(s.ctx, err)
+func (s stream) RecvMsg(m any) error {
+	if err := s.ClientStream.RecvMsg(m); err != nil {
+		return s.call.end(s.ctx, err)
 	}
 	s.call.gotMessage.Store(true)
+	s.call.unanswered.Add(-1)
 	return nil
 }

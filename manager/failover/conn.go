@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/resolver"
 )
@@ -18,24 +19,34 @@ type conn struct {
 	bytes atomic.Int64
 
 	// The pool's lock guards the fields below.
-	ready   bool
+	state   connectivity.State
 	dialErr error
 	health  health
-	calls   map[*call]bool // those that can move
+	calls   map[*call]bool
 }
 
-// markArriving ends a round, and marks the calls that must stay during the next.
-func (c *conn) markArriving() {
+func (c *conn) isReady() bool { return c.state == connectivity.Ready }
+
+// endRound marks the calls that must stay during the next round.
+func (c *conn) endRound() {
 	bytes := c.bytes.Swap(0)
 	for call := range c.calls {
-		call.arriving = isArriving(bytes, call.gotMessage.Swap(false))
+		if !call.canMove() && call.gotMessage.Swap(false) {
+			bytes = 0 // they belong to a stream such as a snapshot
+		}
+	}
+
+	for call := range c.calls {
+		last := activity{bytes: bytes, gotMessage: call.gotMessage.Swap(false), renews: call.renews, unanswered: call.wasUnanswered}
+		call.stays = last.stays()
+		call.wasUnanswered = call.unanswered.Load() > 0
 	}
 }
 
 // moveCalls interrupts the calls that can start again elsewhere, and returns their number.
 func (c *conn) moveCalls() (moved int) {
 	for call := range c.calls {
-		if !call.arriving {
+		if call.canMove() && !call.stays {
 			call.cancel(errMoved)
 			delete(c.calls, call)
 			moved++
@@ -43,6 +54,9 @@ func (c *conn) moveCalls() (moved int) {
 	}
 	return moved
 }
+
+// shutDown closes the connection. gRPC may wait for the socket, which must not hold up the pool.
+func (c *conn) shutDown() { go c.sub.Shutdown() }
 
 // A balancer sees the socket of a connection only through its credentials. The types below pass everything on, and count the bytes.
 

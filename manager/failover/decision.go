@@ -1,6 +1,9 @@
 package failover
 
-// This file makes every decision: when to probe, when to leave a connection, and when to try a new one. It has no clock, lock or network.
+import "slices"
+
+// This file makes every decision: when to probe, when to leave a connection, which calls move, and when to try a new connection. It has no
+// clock, lock or network.
 
 // round counts the intervals since a client's first request, from 1. Each round probes all connections at once.
 type round int
@@ -8,9 +11,10 @@ type round int
 const (
 	// proof is the number of answers in a row with which a connection overtakes another, or is trusted again.
 	proof = 3
-	// A server that has refused maxRefusals probes in a row is probed only every refusedPause, since etcd logs or counts each refusal.
-	maxRefusals        = 5
-	refusedPause round = 30
+	// etcd logs or counts each probe that fails. So a server is probed only every longPause once it has refused maxRefusals in a row, and
+	// also while it is avoided, still fails, and is not needed.
+	maxRefusals       = 5
+	longPause   round = 30
 )
 
 // result is the outcome of a probe.
@@ -28,7 +32,7 @@ type health struct {
 	// lastProbe is the round in which the last probe began, and probing is true until it has ended.
 	lastProbe round
 	probing   bool
-	// waitingSince is the round of the first probe after the last answer, or zero if there is none.
+	// waitingSince is the round of the first probe or dial after the last answer, or zero if there is none.
 	waitingSince round
 	// answers are the rounds of the last probes that were answered in a row, up to proof.
 	answers   []round
@@ -36,19 +40,34 @@ type health struct {
 	clusterID uint64
 	// avoided is true from when the connection is overtaken until it has proven itself again.
 	avoided bool
+	// removed is true once its address is no endpoint any more.
+	removed bool
 }
 
-// due reports whether the connection gets a probe in this round.
-func (h *health) due(now round) bool {
-	if h.probing {
+// due reports whether the connection gets a probe in this round. needed is the result of needAlternative.
+func (h *health) due(now round, needed bool) bool {
+	stillBad := h.avoided && h.waitingSince != 0
+	switch {
+	case h.probing:
 		return false
+	case h.refusals >= maxRefusals, stillBad && !needed:
+		return now >= h.lastProbe+longPause
 	}
-	return h.refusals < maxRefusals || now >= h.lastProbe+refusedPause
+	return true
+}
+
+// needAlternative reports whether none of the live connections is both trusted and has answered its last probe.
+func needAlternative(live []*health) bool {
+	return !slices.ContainsFunc(live, func(h *health) bool { return !h.avoided && h.waitingSince == 0 })
 }
 
 func (h *health) beginProbe(now round) {
 	h.probing = true
 	h.lastProbe = now
+	h.wait(now)
+}
+
+func (h *health) wait(now round) {
 	if h.waitingSince == 0 {
 		h.waitingSince = now
 	}
@@ -79,7 +98,7 @@ func (h *health) endProbe(r result) {
 
 // disconnect forgets the server, since the next one at this address may be another. An avoided connection must still prove itself.
 func (h *health) disconnect() {
-	*h = health{probing: h.probing, avoided: h.avoided}
+	*h = health{probing: h.probing, avoided: h.avoided, removed: h.removed}
 }
 
 // avoid records that the connection was overtaken.
@@ -103,20 +122,39 @@ func (h *health) overtakes(other *health) bool {
 		return false
 	}
 
-	bothKnown := h.clusterID != 0 && other.clusterID != 0
-	if bothKnown && h.clusterID != other.clusterID {
-		return false // another cluster has other keys and revisions
+	return h.answers[0] >= other.waitingSince && other.mayMoveTo(h)
+}
+
+// mayMoveTo reports whether two connections lead to one cluster. If an id is unknown, it trusts the client's current endpoints.
+func (h *health) mayMoveTo(other *health) bool {
+	if h.clusterID == 0 || other.clusterID == 0 {
+		return !h.removed
 	}
-	return h.answers[0] >= other.waitingSince
+	return h.clusterID == other.clusterID
 }
 
 // minBulk is more than the probes and gRPC's own frames need in a round.
 const minBulk = 1000
 
-// isArriving reports whether a large response to a call may be on its way, from what the last round has brought: bytes on the call's
-// connection, and whether the call got a whole message. On a slow link such a response delays the probes behind it, and would do so again
-// after each move. If the bytes belong to other calls, they end once the connection is avoided.
-func isArriving(bytes int64, gotMessage bool) bool { return bytes >= minBulk && !gotMessage }
+// activity is what a movable call has done in the last round.
+type activity struct {
+	// bytes is how much its connection has received, and gotMessage whether the call has received a whole message.
+	bytes      int64
+	gotMessage bool
+	// renews is true for a stream of lease renewals, and unanswered if one was on its way when the round began.
+	renews, unanswered bool
+}
+
+// stays reports whether the call stays even if its connection is left.
+func (a activity) stays() bool {
+	// A leader that is behind in its apply still renews leases for its own clients, but not for those of other members.
+	if a.renews {
+		return a.gotMessage || !a.unanswered
+	}
+	// A large response may be arriving. On a slow link it delays the probes behind it, and would do so again after each move. If the bytes
+	// belong to other requests, they end once the connection is avoided.
+	return a.bytes >= minBulk && !a.gotMessage
+}
 
 const (
 	// stuckAfter is how long all connections must have waited before a spare one is dialed. Most elections are shorter.
@@ -134,16 +172,17 @@ type trials struct {
 	began, length round // of the last one
 }
 
-// due reports whether to dial a spare connection, in place of the current one if spare is not nil. connected are the regular ones.
-func (t *trials) due(now round, connected []*health, spare *health) bool {
-	for _, h := range connected {
+// due reports whether to dial a spare connection, in place of the current one if spare is not nil. live are the regular ones that are
+// connected or dialing.
+func (t *trials) due(now round, live []*health, spare *health) bool {
+	for _, h := range live {
 		if h.waited(now) < stuckAfter {
 			return false
 		}
 	}
 
-	promising := spare != nil && len(spare.answers) > 0
-	return len(connected) > 0 && !promising && now >= t.began+t.length
+	promising := spare != nil && len(spare.answers) > 0 && len(spare.answers) < proof
+	return len(live) > 0 && !promising && now >= t.began+t.length
 }
 
 func (t *trials) begin(now round) {

@@ -11,7 +11,7 @@ func play(rounds string) *health {
 	results := map[rune]result{'a': {answered: true}, 'e': {}, 'r': {refused: true}}
 	h := new(health)
 	for i, letter := range rounds {
-		if now := round(i + 1); h.due(now) {
+		if now := round(i + 1); h.due(now, true) {
 			h.beginProbe(now)
 		}
 		if r, ends := results[letter]; ends && h.probing {
@@ -50,6 +50,12 @@ func TestAnotherClusterOvertakesNothing(t *testing.T) {
 	good.clusterID = 1
 	require.True(t, good.overtakes(bad), "its cluster is unknown")
 
+	bad.removed = true
+	require.False(t, good.overtakes(bad), "the new endpoints may be those of another")
+
+	bad.clusterID = 1
+	require.True(t, good.overtakes(bad))
+
 	bad.clusterID = 2
 	require.False(t, good.overtakes(bad))
 }
@@ -67,12 +73,32 @@ func TestAvoidedConnectionNeedsThreeAnswers(t *testing.T) {
 }
 
 func TestRefusedProbesBecomeRare(t *testing.T) {
-	require.True(t, play("rrrr").due(5))
-	require.True(t, play("rrrrar").due(7))
+	require.True(t, play("rrrr").due(5, false))
+	require.True(t, play("rrrrar").due(7, false))
 
 	h := play("rrrrr")
-	require.False(t, h.due(34))
-	require.True(t, h.due(35))
+	require.False(t, h.due(34, true))
+	require.True(t, h.due(35, true))
+}
+
+func TestBadMemberIsProbedRarelyUnlessNeeded(t *testing.T) {
+	bad := play("a...e")
+	require.True(t, bad.due(6, false), "it is not avoided yet")
+
+	bad.avoid()
+	require.False(t, bad.due(31, needAlternative([]*health{bad, play("a")})))
+	require.True(t, bad.due(32, false))
+	require.True(t, bad.due(6, needAlternative([]*health{bad, play("a.")})))
+}
+
+func TestOnlyStuckCallsMove(t *testing.T) {
+	require.False(t, activity{}.stays(), "a silent watch")
+	require.False(t, activity{bytes: 1 << 20, gotMessage: true}.stays(), "a busy watch")
+	require.False(t, activity{renews: true, unanswered: true}.stays(), "a renewal without an answer")
+
+	require.True(t, activity{bytes: 1 << 20}.stays(), "a large response")
+	require.True(t, activity{renews: true}.stays(), "between two renewals")
+	require.True(t, activity{renews: true, unanswered: true, gotMessage: true}.stays(), "renewals that work")
 }
 
 func TestSpareIsDueOnlyIfAllConnectionsWait(t *testing.T) {
@@ -81,9 +107,11 @@ func TestSpareIsDueOnlyIfAllConnectionsWait(t *testing.T) {
 	require.True(t, trials.due(4, []*health{stuck, stuck}, nil))
 	require.True(t, trials.due(4, []*health{stuck}, play("..")), "in place of one that does not answer")
 
+	require.True(t, trials.due(4, []*health{stuck}, play("aaa")), "in place of one that answers, but was not promoted")
+
 	require.False(t, trials.due(3, []*health{play("a..")}, nil), "an election")
 	require.False(t, trials.due(4, []*health{stuck, play("aaaa")}, nil), "another endpoint works")
-	require.False(t, trials.due(4, nil, nil), "gRPC is dialing already")
+	require.False(t, trials.due(4, nil, nil), "all dials are refused")
 	require.False(t, trials.due(4, []*health{stuck}, play("a")), "the spare one answers")
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"google.golang.org/grpc/connectivity"
 )
 
 // minProbeTimeout is longer than etcd's own limit for a request, so that a merely slow cluster can answer.
@@ -18,6 +19,7 @@ type monitor struct {
 	interval time.Duration
 
 	now       round
+	needed    bool // this round needs an alternative
 	trials    trials
 	lastLogin round
 }
@@ -49,9 +51,20 @@ func (m *monitor) beginRound() {
 	m.now++
 
 	p.closeRetired()
-	m.trySpare()
+	var live []*conn
+	for _, c := range p.conns {
+		if c.state == connectivity.Connecting {
+			c.health.wait(m.now) // a frozen member accepts a connection, but does not complete it
+		}
+		if c.state == connectivity.Connecting || c.isReady() {
+			live = append(live, c)
+		}
+	}
+	m.needed = needAlternative(healthOf(live))
+	m.trySpare(live)
+
 	for _, c := range slices.Concat(p.conns, p.retired) {
-		c.markArriving()
+		c.endRound()
 		m.startProbe(c)
 	}
 	if p.spare != nil {
@@ -59,33 +72,32 @@ func (m *monitor) beginRound() {
 	}
 }
 
-// trySpare dials a spare connection if one is due, to each connected address in turn.
-func (m *monitor) trySpare() {
+// trySpare dials a spare connection if one is due, to the address of each live connection in turn.
+func (m *monitor) trySpare(live []*conn) {
 	p := m.pool
-	var candidates []*conn
-	var connected []*health
-	for _, c := range p.conns {
-		if c.ready {
-			candidates = append(candidates, c)
-			connected = append(connected, &c.health)
-		}
-	}
 	var spare *health
 	if p.spare != nil {
 		spare = &p.spare.health
 	}
-	if !m.trials.due(m.now, connected, spare) {
+	if !m.trials.due(m.now, healthOf(live), spare) {
 		return
 	}
 
 	m.trials.begin(m.now)
 	p.closeSpare()
-	p.spare = p.dial(candidates[m.trials.count%len(candidates)].address)
+	p.spare = p.dial(live[m.trials.count%len(live)].address)
+}
+
+func healthOf(conns []*conn) (all []*health) {
+	for _, c := range conns {
+		all = append(all, &c.health)
+	}
+	return all
 }
 
 // startProbe probes c if that is due. The caller holds the lock.
 func (m *monitor) startProbe(c *conn) {
-	if !c.ready || !c.health.due(m.now) {
+	if !c.isReady() || !c.health.due(m.now, m.needed) {
 		return
 	}
 	c.health.beginProbe(m.now)
@@ -164,7 +176,8 @@ func (m *monitor) leaveOvertaken(better *conn) (moves [][]zap.Field) {
 			p.publish() // first, so that the calls do not come back
 		}
 		moved := c.moveCalls()
-		if !wasAvoided || moved > 0 {
+		wasInUse := !wasAvoided && c.isReady()
+		if wasInUse || moved > 0 {
 			moves = append(moves, []zap.Field{
 				zap.String("endpoint", c.address.Addr),
 				zap.Duration("waited", time.Duration(c.health.waited(m.now))*m.interval),

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/status"
 )
 
 // pool is the balancer and the picker of one client. It keeps a connection to each endpoint, and sends requests to them in turn, as
@@ -26,14 +28,16 @@ type pool struct {
 	// mu guards the fields below.
 	mu       sync.Mutex
 	interval time.Duration
-	// conns has one connection for each endpoint. spare may replace one of them. retired are former ones that still carry movable calls.
+	// conns has one connection for each endpoint. spare may replace one of them. retired are former ones that still carry calls.
 	conns   []*conn
 	spare   *conn
 	retired []*conn
-	// usable are the conns that get new requests. If there are none, err says why.
-	usable []*conn
-	err    error
-	turn   uint
+	// usable are the conns that get new requests. If there are none, err says why. avoided are those that are ready, but not trusted.
+	usable, avoided []*conn
+	err             error
+	turn            uint
+	// renewalFailed is true if the last stream of lease renewals has failed on a trusted connection.
+	renewalFailed bool
 	// monitor is nil until the first request.
 	monitor *monitor
 }
@@ -65,6 +69,7 @@ func (p *pool) UpdateClientConnState(state balancer.ClientConnState) error {
 
 	for _, c := range p.conns {
 		if !slices.Contains(conns, c) {
+			c.health.removed = true
 			p.retired = append(p.retired, c)
 		}
 	}
@@ -107,8 +112,8 @@ func (p *pool) dial(address resolver.Address) *conn {
 func (p *pool) setState(c *conn, state balancer.SubConnState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.ready = state.ConnectivityState == connectivity.Ready
-	switch state.ConnectivityState {
+	c.state = state.ConnectivityState
+	switch c.state {
 	case connectivity.Ready:
 		c.dialErr = nil
 		if c == p.spare {
@@ -116,6 +121,7 @@ func (p *pool) setState(c *conn, state balancer.SubConnState) {
 		}
 	case connectivity.TransientFailure:
 		c.dialErr = state.ConnectionError
+		c.health.disconnect()
 	case connectivity.Idle:
 		c.health.disconnect()
 		if !slices.Contains(p.retired, c) {
@@ -127,14 +133,15 @@ func (p *pool) setState(c *conn, state balancer.SubConnState) {
 
 // publish chooses the connections for new requests, and wakes the requests that wait for one. An avoided one is better than none.
 func (p *pool) publish() {
-	var trusted, avoided []*conn
+	var trusted []*conn
+	p.avoided = nil
 	dialing := false
 	p.err = errors.New("the client has no endpoints")
 	for _, c := range p.conns {
 		switch {
-		case c.ready && c.health.avoided:
-			avoided = append(avoided, c)
-		case c.ready:
+		case c.isReady() && c.health.avoided:
+			p.avoided = append(p.avoided, c)
+		case c.isReady():
 			trusted = append(trusted, c)
 		case c.dialErr == nil:
 			dialing = true
@@ -144,7 +151,7 @@ func (p *pool) publish() {
 	}
 	p.usable = trusted
 	if len(trusted) == 0 {
-		p.usable = avoided
+		p.usable = p.avoided
 	}
 
 	state := connectivity.TransientFailure
@@ -157,33 +164,44 @@ func (p *pool) publish() {
 	p.cc.UpdateState(balancer.State{ConnectivityState: state, Picker: p})
 }
 
-// Pick chooses the connection for a call, and remembers it if the call can move.
+// Pick chooses the connection for a call, and remembers the call until it ends.
 func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	call := callOf(info.Ctx)
+	if call != nil && p.monitor == nil {
+		p.monitor = startMonitor(p, call.client)
+	}
 	if len(p.usable) == 0 {
 		return balancer.PickResult{}, p.err
 	}
-	p.turn++
-	c := p.usable[p.turn%uint(len(p.usable))]
-	picked := balancer.PickResult{SubConn: c.sub}
 
-	call := callOf(info.Ctx)
+	c := p.next(call)
 	if call == nil {
-		return picked, nil
+		return balancer.PickResult{SubConn: c.sub}, nil
 	}
-	if p.monitor == nil {
-		p.monitor = startMonitor(p, call.client)
-	}
-	if call.cancel != nil {
-		c.calls[call] = true
-		picked.Done = func(balancer.DoneInfo) {
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			delete(c.calls, call)
+
+	c.calls[call] = true
+	done := func(info balancer.DoneInfo) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(c.calls, call)
+		if call.renews {
+			p.renewalFailed = info.Err != nil && status.Code(info.Err) != codes.Canceled && !c.health.avoided
 		}
 	}
-	return picked, nil
+	return balancer.PickResult{SubConn: c.sub, Done: done}, nil
+}
+
+// next returns the connection whose turn it is. Renewals that have failed try an avoided one: it may be the leader, which then is the only
+// member that can renew. They move again if it does not.
+func (p *pool) next(call *call) *conn {
+	choices := p.usable
+	if call != nil && call.renews && p.renewalFailed && len(p.avoided) > 0 {
+		choices = p.avoided
+	}
+	p.turn++
+	return choices[p.turn%uint(len(choices))]
 }
 
 // promoteSpare puts the spare connection in the place of c.
@@ -196,19 +214,19 @@ func (p *pool) promoteSpare(c *conn) {
 
 func (p *pool) closeSpare() {
 	if p.spare != nil {
-		p.spare.sub.Shutdown()
+		p.spare.shutDown()
 		p.spare = nil
 	}
 }
 
-// closeRetired closes the retired connections that have nothing left to move. gRPC lets their other calls finish.
+// closeRetired closes the retired connections that have no call left.
 func (p *pool) closeRetired() {
 	var open []*conn
 	for _, c := range p.retired {
 		if len(c.calls) > 0 {
 			open = append(open, c)
 		} else {
-			c.sub.Shutdown()
+			c.shutDown()
 		}
 	}
 	p.retired = open

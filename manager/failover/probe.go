@@ -34,9 +34,9 @@ func (directConn) Build(conn any) (balancer.Producer, func()) { return conn, fun
 // resultOf interprets the error of a probe. etcd checks the user only after the member has caught up, so such an error is an answer.
 func resultOf(err error) result {
 	switch rpctypes.Error(err) {
-	case rpctypes.ErrPermissionDenied: // some releases list the members for administrators only
+	case rpctypes.ErrPermissionDenied, rpctypes.ErrUserEmpty: // etcd does not log these
 		return result{answered: true}
-	case rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision, rpctypes.ErrUserEmpty:
+	case rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision:
 		return result{answered: true, refused: true}
 	}
 

@@ -1,6 +1,7 @@
 package failover_test
 
 import (
+	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -65,9 +66,13 @@ func TestWatchAndSessionLeaveBadMember(t *testing.T) {
 							require.NoError(t, err)
 						}
 						heal()
-						require.Len(t, c.moves(), round+1)
+						require.GreaterOrEqual(t, len(c.moves()), round+1)
+						require.LessOrEqual(t, len(c.moves()), 2*(round+1), "the renewals may move after the watch")
 					}
 					require.NoError(t, session.Ctx().Err())
+					lease, err := c.TimeToLive(t.Context(), session.Lease())
+					require.NoError(t, err)
+					require.Positive(t, lease.TTL)
 				}, etcdtest.Options{TLS: setup == "secure", Auth: setup == "secure"})
 			})
 		}
@@ -131,6 +136,39 @@ func TestWatchLeavesMemberThatSendsMuch(t *testing.T) {
 	})
 }
 
+func TestWatchLeavesMemberThatSendsSnapshot(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Put("/large", strings.Repeat("x", 1_000_000))
+		members := etcd.Cluster().Members()
+		c := open(t, etcd.Config(members[0]))
+		watch := c.Watch(t.Context(), key)
+		snapshot, err := c.Snapshot(t.Context())
+		require.NoError(t, err)
+		go func() {
+			var err error
+			for err == nil {
+				_, err = io.CopyN(io.Discard, snapshot, 10_000)
+				time.Sleep(200 * time.Millisecond)
+			}
+		}()
+		c.SetEndpoints(etcd.Endpoints()...)
+		time.Sleep(time.Second)
+
+		etcd.Inject(fault.Isolate(members[0]))
+		requireDelivery(t, etcd, watch, promised)
+	})
+}
+
+func TestNewClientLeavesFrozenMemberBehindBalancer(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		config := etcd.Config()
+		behindBalancer(t, &config)
+		etcd.Inject(fault.Freeze(etcd.Cluster().Members()[0]))
+		_, err := open(t, config).Get(within(t, promised), key)
+		require.NoError(t, err)
+	})
+}
+
 func TestRecoveredMemberIsUsedAgain(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c := open(t, etcd.Config())
@@ -148,7 +186,7 @@ func TestRecoveredMemberIsUsedAgain(t *testing.T) {
 		time.Sleep(time.Second)
 		require.Equal(t, 2, membersInUse())
 		heal()
-		time.Sleep(10 * time.Second)
+		time.Sleep(35 * time.Second)
 		require.Equal(t, 3, membersInUse())
 	})
 }

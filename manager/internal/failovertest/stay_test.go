@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
@@ -126,6 +127,30 @@ func TestLargeResponseArrivesOverNarrowLink(t *testing.T) {
 		watch := c.Watch(within(t, 21*time.Second), key)
 		etcd.Put(key, value)
 		require.Len(t, (<-watch).Events, 1)
+	})
+}
+
+// Only the leader itself can renew a lease meanwhile. A follower fails after 7 s.
+func TestSessionsSurviveLeaderThatDefragments(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		var sessions []*concurrency.Session
+		for _, m := range etcd.Cluster().Members() {
+			c := open(t, etcd.Config(m))
+			session, err := concurrency.NewSession(c.Client, concurrency.WithTTL(15))
+			require.NoError(t, err)
+			sessions = append(sessions, session)
+			time.Sleep(time.Second)
+			c.SetEndpoints(etcd.Endpoints()...)
+		}
+
+		defragment := fault.Defragment(etcd.Leader(), 30*time.Second)
+		write := etcd.Client(etcd.Cluster().Followers()[0])
+		time.AfterFunc(100*time.Millisecond, func() { _, _ = write.Put(t.Context(), key, "x") })
+		etcd.Inject(defragment)
+		time.Sleep(time.Minute)
+		for _, session := range sessions {
+			require.NoError(t, session.Ctx().Err())
+		}
 	})
 }
 
