@@ -100,8 +100,8 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	$(TOOL) staticcheck ./...
 	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 
-bench: ## the benchmarks: failover times, the load on a calm cluster, and the speed of the engines
-	go test -run '^$$' -bench . ./scenarios ./harness/...
+bench: ## the benchmarks: failover times, the load on a calm cluster, the speed of the engines, and the cost of manager/failover
+	go test -run '^$$' -bench . ./scenarios ./harness/... ./manager/internal/failoversockets
 
 upgrade-etcd: ## move to the version ETCD, such as ETCD=3.7.4; see CONTRIBUTING.md
 	$(if $(ETCD),,$(error name the version, such as make upgrade-etcd ETCD=3.7.4))

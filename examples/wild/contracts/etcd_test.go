@@ -21,23 +21,25 @@ func TestNamingEndpoints(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestCache(t, namingEntry, func(p contract.Process) (func() []string, func() error, error) {
-		manager, _ := endpoints.NewManager(p.Client, "/service") // it fails only for empty arguments
-		changes, err := manager.NewWatchChannel(p.Context)
-		if err != nil {
-			return nil, nil, err
-		}
-		var view contract.View
-		go func() {
-			for updates := range changes {
-				for _, u := range updates {
-					view.Put(u.Key, u.Endpoint.Addr) // which is empty after a deletion
-				}
+	contract.TestCache(t, namingEntry, namingEndpoints)
+}
+
+func namingEndpoints(p contract.Process) (values func() []string, stop func() error, err error) {
+	manager, _ := endpoints.NewManager(p.Client, "/service") // it fails only for empty arguments
+	changes, err := manager.NewWatchChannel(p.Context)
+	if err != nil {
+		return nil, nil, err
+	}
+	var view contract.View
+	go func() {
+		for updates := range changes {
+			for _, u := range updates {
+				view.Put(u.Key, u.Endpoint.Addr) // which is empty after a deletion
 			}
-			p.Fail(errors.New("the channel is closed"))
-		}()
-		return view.Values, nil, nil
-	})
+		}
+		p.Fail(errors.New("the channel is closed"))
+	}()
+	return view.Values, nil, nil
 }
 
 // newSession returns a session whose end makes the process exit.
@@ -53,33 +55,37 @@ func TestConcurrencyElection(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestElection(t, func(p contract.Process) (leads func() bool, stop func() error, err error) {
-		session, err := newSession(p)
-		if err != nil {
-			return nil, nil, err
-		}
-		var won atomic.Bool
-		go func() {
-			err := concurrency.NewElection(session, "/election").Campaign(session.Ctx(), p.Addr)
-			won.Store(err == nil)
-			p.Fail(err)
-		}()
-		return won.Load, session.Close, nil
-	})
+	contract.TestElection(t, concurrencyElection)
+}
+
+func concurrencyElection(p contract.Process) (leads func() bool, stop func() error, err error) {
+	session, err := newSession(p)
+	if err != nil {
+		return nil, nil, err
+	}
+	var won atomic.Bool
+	go func() {
+		err := concurrency.NewElection(session, "/election").Campaign(session.Ctx(), p.Addr)
+		won.Store(err == nil)
+		p.Fail(err)
+	}()
+	return won.Load, session.Close, nil
 }
 
 func TestConcurrencyMutex(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestLock(t, func(p contract.Process) (contract.LockFunc, func() error, error) {
-		session, err := newSession(p)
-		if err != nil {
-			return nil, nil, err
-		}
-		mutex := concurrency.NewMutex(session, "/lock")
-		return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
-			return func() error { return mutex.Unlock(ctx) }, session.Done(), mutex.Lock(ctx)
-		}, session.Close, nil
-	})
+	contract.TestLock(t, concurrencyMutex)
+}
+
+func concurrencyMutex(p contract.Process) (lock contract.LockFunc, stop func() error, err error) {
+	session, err := newSession(p)
+	if err != nil {
+		return nil, nil, err
+	}
+	mutex := concurrency.NewMutex(session, "/lock")
+	return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
+		return func() error { return mutex.Unlock(ctx) }, session.Done(), mutex.Lock(ctx)
+	}, session.Close, nil
 }
