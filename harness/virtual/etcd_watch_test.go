@@ -223,8 +223,8 @@ func TestPendingReadsAreFreshAfterHeal(t *testing.T) {
 // twoWatchesCatchUp leaves one of two watches further behind than etcd catches up with in one pass.
 func twoWatchesCatchUp(t *testing.T) {
 	inLab(t, func(l *lab) {
-		if os.Getenv(productionBatchEnv) != "" {
-			virtual.UseProductionWatchBatch()
+		if os.Getenv(etcdWatchSyncEnv) != "" {
+			virtual.UseEtcdWatchSync()
 		}
 		c := l.cluster("alpha", 3)
 		follower := c.follower()
@@ -254,19 +254,41 @@ func twoWatchesCatchUp(t *testing.T) {
 
 func TestWatchesFarBehindCatchUp(t *testing.T) { twoWatchesCatchUp(t) }
 
-// productionBatchEnv tells the test in a child process to undo the seam that keeps etcd from panicking.
-const productionBatchEnv = "STORMWATCH_PRODUCTION_WATCH_BATCH"
+// Each response has the newest revision in its header, so a client that resumes from there misses events.
+func TestWatchCatchesUpInBatches(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c := l.cluster("alpha", 1)
+		cli := c.client()
+		for range 1200 {
+			_, err := cli.Put(l.ctx, "k", "v")
+			require.NoError(t, err)
+		}
+
+		watch := cli.Watch(l.ctx, "k", clientv3.WithRev(1))
+		first := <-watch
+		require.Equal(t, 1000, len(first.Events))
+
+		received := time.Now()
+		second := <-watch
+		require.Equal(t, 200, len(second.Events))
+		require.Equal(t, second.Events[199].Kv.ModRevision, first.Header.Revision)
+		require.Equal(t, 100*time.Millisecond, time.Since(received).Round(10*time.Millisecond))
+	})
+}
+
+// etcdWatchSyncEnv tells the test in a child process to undo the seam that keeps etcd from panicking.
+const etcdWatchSyncEnv = "STORMWATCH_ETCD_WATCH_SYNC"
 
 // A store whose pass over its watches takes no measurable time, as in virtual time, or on a system whose clock is coarse, panics when the
 // pass leaves one of several watches behind (etcd #22296).
 func TestEtcdPanicsOnInstantWatchSync(t *testing.T) {
 	testutil.SkipIfShort(t)
-	if os.Getenv(productionBatchEnv) != "" {
+	if os.Getenv(etcdWatchSyncEnv) != "" {
 		twoWatchesCatchUp(t)
 		return
 	}
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	child.Env = append(os.Environ(), productionBatchEnv+"=1")
+	child.Env = append(os.Environ(), etcdWatchSyncEnv+"=1")
 	out, err := child.CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "panic: non-positive interval for Ticker.Reset")

@@ -5,12 +5,9 @@ import (
 	"time"
 )
 
-// UseProductionWatchBatch restores etcd's default watch batch size in the calling virtual world. Members that start afterwards also run
-// etcd's own loop over their watches, often enough to come before ours.
-func UseProductionWatchBatch() {
-	watchBatchMaxRevs = 1000
-	watchResyncPeriod = time.Millisecond
-}
+// UseEtcdWatchSync makes the members that start afterwards in the calling virtual world run etcd's own loop over their watches, often
+// enough to come before ours.
+func UseEtcdWatchSync() { watchResyncPeriod = time.Millisecond }
 
 // ShortenLogs makes the members that a test starts keep a short raft log. It returns a number of updates after which a member that has
 // missed them needs a snapshot.

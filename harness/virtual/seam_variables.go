@@ -25,10 +25,8 @@ var (
 	//go:linkname watchResyncPeriod go.etcd.io/etcd/server/v3/storage/mvcc.watchResyncPeriod
 	watchResyncPeriod time.Duration
 
-	// watchBatchMaxRevs and maxWatchersPerSync are how many revisions and watches one such pass serves. We let it serve all of them.
+	// maxWatchersPerSync is how many watches one such pass serves. We let it serve all of them.
 	//
-	//go:linkname watchBatchMaxRevs go.etcd.io/etcd/server/v3/storage/mvcc.watchBatchMaxRevs
-	watchBatchMaxRevs int
 	//go:linkname maxWatchersPerSync go.etcd.io/etcd/server/v3/storage/mvcc.maxWatchersPerSync
 	maxWatchersPerSync int
 
@@ -44,7 +42,6 @@ func changeVariables() (restore func(), err error) {
 	var changes variableChanges
 	changeVariable(&changes, "clientv3.valCtxCh", &valCtxCh, nil)
 	changeVariable(&changes, "mvcc.watchResyncPeriod", &watchResyncPeriod, math.MaxInt64)
-	changeVariable(&changes, "mvcc.watchBatchMaxRevs", &watchBatchMaxRevs, math.MaxInt)
 	changeVariable(&changes, "mvcc.maxWatchersPerSync", &maxWatchersPerSync, math.MaxInt)
 	changeVariable(&changes, "mvcc.restoreChunkKeys", &restoreChunkKeys, 256)
 

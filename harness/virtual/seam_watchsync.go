@@ -24,9 +24,8 @@ func syncWatchers(store unsafe.Pointer) int
 
 // replaceWatchSync runs the loop that lets watches catch up, until the store is closed.
 //
-// When a pass leaves some watches behind, etcd's own loop waits for as long as the pass took, with Ticker.Reset. That panics if the pass
-// took no time (etcd #22296), as it always does in virtual time. Lifting the limits of a pass is not enough: a stream buffers only 128
-// responses, so the other watches of a compacted revision are left behind too.
+// A pass sends each watch at most 1,000 revisions. When it leaves fewer watches behind than before, etcd's own loop waits for as long as
+// the pass took, with Ticker.Reset. That panics if the pass took no time (etcd #22296), as it always does in virtual time.
 func replaceWatchSync(store mvcc.WatchableKV) error {
 	stop, stopErr := inprocess.Field[chan struct{}]("watch sync", store, "stopc")
 	running, runningErr := inprocess.Field[sync.WaitGroup]("watch sync", store, "wg")
@@ -46,7 +45,7 @@ func replaceWatchSync(store mvcc.WatchableKV) error {
 			}
 
 			behind := syncWatchers(reflect.ValueOf(store).UnsafePointer())
-			if behind > 0 && behind != before {
+			if behind > 0 && behind < before {
 				ticker.Reset(watchSyncDuration)
 			} else {
 				ticker.Reset(watchSyncInterval)
