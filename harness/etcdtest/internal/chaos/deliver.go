@@ -4,8 +4,10 @@ import (
 	"context"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
 )
@@ -100,9 +102,22 @@ func stallResponse(r *Run, m *message) error {
 }
 
 func outlastDeadline(r *Run, m *message) error {
+	if !m.is(hasDeadline) {
+		return outlastTimeout(r, m)
+	}
 	err := m.send()
 	r.hold(m, 2*maxDeadline)
 	return m.unlessAbandoned(err)
+}
+
+// outlastTimeout applies a write, and fails it when etcd would give up on it.
+func outlastTimeout(r *Run, m *message) error {
+	r.update(m.event, func() { m.event.fault = "no response before etcd's timeout" })
+	answer := m.send()
+	if r.ctx.Err() == nil {
+		r.hold(m, cluster.Requests(m.cluster).Timeout())
+	}
+	return r.replaceAnswer(answer, m.unlessAbandoned(rpctypes.ErrGRPCTimeout))
 }
 
 func delayWrite(r *Run, m *message) error {

@@ -65,7 +65,7 @@ var kinds = []*kind{
 	{name: "late-event", story: "arrives late", family: delayFamily, at: isEvent, deliver: deliverLate},
 	{
 		name: "deadline", story: "no response before its deadline", family: errorFamily,
-		at: isUnary, needs: hasDeadline, deliver: outlastDeadline, hitsRecovery: true, obstructs: true,
+		at: hasDeadline | writes, needs: isUnary, deliver: outlastDeadline, hitsRecovery: true, obstructs: true,
 	},
 	{name: "stalled-request", story: "arrives late", family: delayFamily, at: isRequest &^ isRenewal, deliver: stall, obstructs: true},
 	{name: "stalled-response", story: "answered late", family: delayFamily, at: isUnary, deliver: stallResponse, obstructs: true},
@@ -121,7 +121,7 @@ var kinds = []*kind{
 		at: isRenewal, needs: renewsAgain, deliver: renewLate, sequel: "cut-off",
 	},
 	{
-		name: "restart", story: "etcd is down, and keeps the renewed leases",
+		name: "restart", story: "etcd is down, and keeps the leases",
 		at: isRenewal, needs: renewsAgain, begin: restart, obstructs: true,
 	},
 	{name: "progress", story: "etcd reports progress", at: isAction, needs: notifiable, begin: notifyProgress},

@@ -20,6 +20,7 @@ const (
 // new leader has extended it.
 type leases struct {
 	live       map[leaseID]lease
+	known      []leaseID // all that a client has had, since etcd may keep a lease that is lost for its client
 	obstacles  []*period
 	longestTTL time.Duration // of those that were renewed
 	lost       bool          // a fault has taken one
@@ -46,15 +47,15 @@ func (p period) overlaps(other *period) bool {
 	return other.to.IsZero() || !other.to.Before(p.from)
 }
 
-// renewedIn returns the ids of a cluster's leases that have been renewed, sorted.
-func (l *leases) renewedIn(c *harness.Cluster) (ids []int64) {
-	for id, lease := range l.live {
-		if id.cluster == c && lease.renewed {
+// knownIn returns the ids of the leases that a cluster's clients have been granted or have renewed, sorted.
+func (l *leases) knownIn(c *harness.Cluster) (ids []int64) {
+	for _, id := range l.known {
+		if id.cluster == c {
 			ids = append(ids, id.id)
 		}
 	}
 	slices.Sort(ids)
-	return ids
+	return slices.Compact(ids)
 }
 
 func (l *leases) traitsOf(m *message) trait {
@@ -85,7 +86,11 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 	r.expireLeases()
 	_, renewed := response.(*pb.LeaseKeepAliveResponse)
 	extend := func(id int64, ttl time.Duration) {
-		r.leases.live[leaseID{from.cluster, id}] = lease{period{answered, answered.Add(ttl - leaseMargin)}, from, renewed}
+		key := leaseID{from.cluster, id}
+		if _, isLive := r.leases.live[key]; !isLive {
+			r.leases.known = append(r.leases.known, key)
+		}
+		r.leases.live[key] = lease{period{answered, answered.Add(ttl - leaseMargin)}, from, renewed}
 	}
 
 	switch response := response.(type) {

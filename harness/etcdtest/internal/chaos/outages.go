@@ -119,27 +119,26 @@ func halfOpen(i *incident) (err error) {
 	return err
 }
 
-// restart is what clients see of a restart that outlasts their leases: an outage, after which each lease has its full TTL. The members
-// stay up, so that the test's own requests, watches and leases are not disturbed. Nor is a lease that serves as a timer.
+// restart is what clients see of a restart that outlasts their renewed leases: an outage, after which each of their leases has its full
+// TTL. The members stay up, so that the test's own requests, watches and leases are not disturbed.
 func restart(i *incident) error {
 	r := i.run
-	var ids []int64
-	var ttl time.Duration
-	r.locked(func() {
-		ids = r.leases.renewedIn(i.cluster)
-		ttl = min(r.leases.longestTTL, maxTTL)
-	})
 	err := outage(i)
-	i.length = min(ttl+2*time.Second, OutageTime)
+	var ids []int64
+	r.locked(func() {
+		ids = r.leases.knownIn(i.cluster)
+		i.length = min(r.leases.longestTTL+2*time.Second, OutageTime)
+	})
 
 	r.background.Go(func() {
 		defer r.disturb(false)()
+		var ttl time.Duration
 		for r.ctx.Err() == nil && (i.isInForce() || r.isRedialing()) {
-			i.renew(ids)
+			ids, ttl = i.renew(ids)
 			r.sleep(time.Second)
 		}
 		r.note(&event{who: i.cluster.Name(), result: "the old leases have their full TTL again", important: true})
-		r.sleep(ttl) // a lease that its client has given up is in the way until then
+		r.sleep(min(ttl, maxTTL)) // a lease that its client has given up is in the way until then
 	})
 	return err
 }
@@ -150,11 +149,19 @@ func (i *incident) isInForce() bool {
 	return i.run.incident == i
 }
 
-func (i *incident) renew(ids []int64) {
+// renew renews leases. It returns those that etcd still has, and the longest of their TTLs.
+func (i *incident) renew(ids []int64) (alive []int64, longest time.Duration) {
 	for _, id := range ids {
-		_ = i.cluster.Ask(i.run.ctx, func(ctx context.Context, d harness.Direct) error { // the test may have revoked it
-			_, err := d.KeepAliveOnce(ctx, clientv3.LeaseID(id))
+		err := i.cluster.Ask(i.run.ctx, func(ctx context.Context, d harness.Direct) error {
+			response, err := d.KeepAliveOnce(ctx, clientv3.LeaseID(id))
+			if err == nil {
+				longest = max(longest, time.Duration(response.TTL)*time.Second)
+			}
 			return err
 		})
+		if !errors.Is(err, harness.ErrLeaseLost) {
+			alive = append(alive, id)
+		}
 	}
+	return alive, longest
 }

@@ -15,9 +15,10 @@ var Groups = []Group{
 	{Title: "Faults on one message", Faults: []Fault{
 		{"refused", `A request fails without any effect. A write gets "too many requests", and a read gets etcd's timeout. A read whose ` +
 			"deadline is less than 2.5 s away ends with that deadline instead, since clientv3 would retry it until then."},
-		{"lost", "etcd applies a write, but its caller gets a timeout."},
+		{"lost", "etcd applies a write, but its caller gets a timeout at once. For a slow timeout, see the fault deadline."},
 		{"broken", "etcd applies a write, but its caller gets the code Unavailable, as when the connection breaks. Other requests go on."},
-		{"deadline", "etcd serves a request, but the response misses the caller's deadline. It needs a deadline of at most a minute."},
+		{"deadline", "etcd serves a request, but the response misses the caller's deadline of at most a minute. A write without such a " +
+			"deadline blocks for 7 s, as long as etcd waits, and then gets etcd's timeout."},
 		{"late-request", "A request reaches etcd 300 ms late, but before its deadline."},
 		{"late-response", "A response comes 300 ms late, but before the deadline."},
 		{"late-event", "An event of a watch comes 300 ms late, and holds up those behind it."},
@@ -41,9 +42,9 @@ var Groups = []Group{
 		{"outage-compacted", "No instance can connect for 70 s, and etcd compacts before they are back."},
 		{"cut-off", "The traffic of one instance is held up for 70 s, without an error. The others can work, and its leases expire."},
 		{"cut-off-compacted", "One instance loses its connections and is cut off for 70 s. etcd compacts before it is back."},
-		{"restart", "No instance can connect until its renewed leases would have run out, for at most 70 s. Then those leases have " +
-			"their full TTL again, as after a restart of etcd. That TTL counts as part of the outage. The test's own requests and other " +
-			"leases are not affected."},
+		{"restart", "etcd is unreachable for about the longest TTL that is being renewed, at most 70 s. Then every lease of every " +
+			"instance has its full TTL again, as after a restart, even one that was never renewed. That TTL counts as part of the " +
+			"outage, up to five minutes. The test's own requests and leases are not affected."},
 	}},
 	{Title: "Faults of a cluster", Condition: "Such a fault needs Options.Members of 3 or 5.", Faults: []Fault{
 		{"leader-moves", "Another member becomes the leader."},
