@@ -2,121 +2,117 @@ package etcdtest_test
 
 import (
 	"context"
-	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/internal/model/chaosfault"
 )
 
-// effect is a body that reports whether it has seen what a fault should do.
-type effect = func(context.Context, *etcdtest.Cluster, *clientv3.Client) bool
-
-func leasedKey(ctx context.Context, client *clientv3.Client) clientv3.LeaseID {
-	lease := must(client.Grant(ctx, 10)).ID
-	must(client.Put(ctx, "/k", "v", clientv3.WithLease(lease)))
-	return lease
+// effect is what a probe reports when a fault hits the first point that it can.
+type effect struct {
+	members int
+	probe   probe
+	want    string
 }
 
 var effects = map[string]effect{
-	"lost": func(ctx context.Context, _ *etcdtest.Cluster, client *clientv3.Client) bool {
-		_, err := client.RoleAdd(ctx, "shop")
-		return err != nil && len(must(client.RoleList(ctx)).Roles) == 1
-	},
-	"refused": func(ctx context.Context, _ *etcdtest.Cluster, client *clientv3.Client) bool {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		_, err := client.Get(ctx, "/k")
-		return ctx.Err() != nil && errors.Is(err, context.DeadlineExceeded)
-	},
-	"broken": func(ctx context.Context, etcd *etcdtest.Cluster, client *clientv3.Client) bool {
-		_, err := client.Put(ctx, "/k", "v")
-		return status.Code(err) == codes.Unavailable && etcd.Get("/k") == "v"
-	},
-	"overtaken": func(ctx context.Context, etcd *etcdtest.Cluster, client *clientv3.Client) bool {
-		_, _ = client.Put(ctx, "/k", "old")
-		time.Sleep(time.Second)
-		_, err := client.Put(ctx, "/k", "new")
-		return err == nil && etcd.Get("/k") == "old"
-	},
-	"refusing": func(ctx context.Context, etcd *etcdtest.Cluster, client *clientv3.Client) bool {
-		_, _ = client.Put(ctx, "/k", "v")
-		time.Sleep(19 * time.Second)
-		must(client.Get(ctx, "/k"))
-		must(etcd.DirectClient().Put(ctx, "/k", "v"))
-		_, err := client.Put(ctx, "/k", "v")
-		return errors.Is(err, rpctypes.ErrTooManyRequests)
-	},
-	"late-renewal": func(ctx context.Context, _ *etcdtest.Cluster, client *clientv3.Client) bool {
-		lease := leasedKey(ctx, client)
-		must(client.KeepAliveOnce(ctx, lease))
-		return must(client.KeepAliveOnce(ctx, lease)).TTL-must(client.TimeToLive(ctx, lease)).TTL >= 4
-	},
-	"restart": func(ctx context.Context, etcd *etcdtest.Cluster, client *clientv3.Client) bool {
-		ctx, cancel := context.WithTimeout(ctx, time.Minute)
-		defer cancel()
-		for range must(client.KeepAlive(ctx, leasedKey(ctx, client))) {
-		}
-		survived := ctx.Err() == nil && must(client.Get(ctx, "/k")).Count == 1
-		etcd.Eventually(11*time.Second, func() bool { return etcd.Get("/k") == "" })
-		return survived
-	},
-	"keys-deleted": func(ctx context.Context, etcd *etcdtest.Cluster, client *clientv3.Client) bool {
-		must(client.KeepAliveOnce(ctx, leasedKey(ctx, client)))
-		return etcd.Get("/k") == ""
-	},
-	"progress": func(ctx context.Context, etcd *etcdtest.Cluster, client *clientv3.Client) bool {
-		plain := client.Watch(ctx, "/k")
-		notified := client.Watch(ctx, "/k", clientv3.WithProgressNotify())
-		etcd.Put("/other", "v")
-		return len(plain) == 0 && len(notified) == 1 && new(<-notified).IsProgressNotify()
-	},
-	"hung-member": func(ctx context.Context, etcd *etcdtest.Cluster, _ *clientv3.Client) bool {
-		client := etcd.Client(etcd.Leader())
-		must(client.Get(ctx, "/k", clientv3.WithSerializable()))
-		etcd.Put("/k", "v")
-		time.Sleep(time.Second)
-		return must(client.Get(ctx, "/k", clientv3.WithSerializable())).Count == 0
-	},
+	"refused":          {1, probeWrite, "not applied, answered after 0s: etcdserver: too many requests"},
+	"lost":             {1, probeWrite, "applied after 0s, answered after 0s: " + leaderTimeout},
+	"broken":           {1, probeWrite, "applied after 0s, answered after 0s: " + brokenConnection},
+	"deadline":         {1, probeWrite, "applied after 0s, answered after 7s: etcdserver: request timed out"},
+	"late-request":     {1, probeWrite, "applied after 300ms, answered after 300ms: <nil>"},
+	"late-response":    {1, probeWrite, "applied after 0s, answered after 300ms: <nil>"},
+	"stalled-request":  {1, probeWrite, "applied after 10s, answered after 10s: <nil>"},
+	"stalled-response": {1, probeWrite, "applied after 0s, answered after 10s: <nil>"},
+	"delayed":          {1, probeWrite, "applied after 300ms, answered after 0s: etcdserver: request timed out"},
+	"overtaken":        {1, probeTwoWrites, "the first write wins"},
+	"refusing":         {1, probeLaterWrites, "after 19s: etcdserver: too many requests; after 21s: <nil>"},
+
+	"late-event":      {1, probeWatch, "an event after 300ms"},
+	"stalled-event":   {1, probeWatch, "an event after 10s"},
+	"watch-ends":      {1, probeWatch, "etcdserver: no leader"},
+	"watch-compacted": {1, probeWatch, compacted},
+	"compacted":       {1, probeHistory, compacted},
+	"progress":        {1, probeNotifications, "plain: nothing; with WithProgressNotify: progress"},
+
+	"late-renewal": {1, probeRenewal, "answered after 4s, with 4s of the TTL gone"},
+	"expired":      {1, probeLeasedKey, "lease: false, key: false"},
+	"keys-deleted": {1, probeLeasedKey, "lease: true, key: false"},
+	"restart":      {1, probeOldLeases, "left: [/renewed /young]"},
+
+	"outage":            {1, probeOutage, "served: [], connected: false, compacted: false"},
+	"outage-compacted":  {1, probeOutage, "served: [], connected: false, compacted: true"},
+	"cut-off":           {1, probeOutage, "served: [2], connected: true, compacted: false"},
+	"cut-off-compacted": {1, probeOutage, "served: [2], connected: false, compacted: true"},
+	"half-open":         {1, probeConnections, "old: false, new: true"},
+
+	"leader-moves": {3, probeLeader, "new leader: true, members up: 3"},
+	"leader-dies":  {3, probeLeader, "new leader: true, members up: 2"},
+	"no-quorum":    {3, probeQuorum, "members up: 1, writable within 19s: false"},
+	"slow-disk":    {3, probeWatchedMember, "leads: true, a write is slow: true"},
+	"hung-leader":  {3, probeSilentWatch, "new term: true, the watch gets nothing"},
+	"hung-member":  {3, probeStaleRead, "0 keys"},
+	"no-progress":  {3, probeProgressRequest, "nothing"},
+}
+
+const (
+	leaderTimeout    = "etcdserver: request timed out, possibly due to previous leader failure"
+	brokenConnection = "rpc error: code = Unavailable desc = error reading from server: EOF"
+	compacted        = "etcdserver: mvcc: required revision has been compacted"
+)
+
+// requireEffect makes the healthy run, and one with a fault.
+func requireEffect(t *testing.T, kind string, e effect) {
+	t.Helper()
+	options := only(kind, 2)
+	options.Members = e.members
+	var seen []string
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		seen = append(seen, e.probe(t.Context(), etcd))
+	}, options)
+
+	require.Len(t, seen, 2)
+	require.NotEqual(t, e.want, seen[0], "in the healthy run")
+	require.Equal(t, e.want, seen[1])
 }
 
 func TestEachFaultHasItsEffect(t *testing.T) {
-	for kind, hasEffect := range effects {
-		t.Run(kind, func(t *testing.T) {
-			options := only(kind, 3)
-			if kind == "hung-member" {
-				options.Members = 3
-			}
-			var seen []bool
-			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-				seen = append(seen, hasEffect(t.Context(), etcd, etcd.Client()))
-			}, options)
-			require.False(t, seen[0], "in the healthy run")
-			require.Contains(t, seen, true)
-		})
+	require.ElementsMatch(t, chaos.KindNames(), slices.Collect(maps.Keys(effects)), "each kind of fault needs an entry in effects")
+	for _, kind := range chaos.KindNames() {
+		t.Run(kind, func(t *testing.T) { requireEffect(t, kind, effects[kind]) })
 	}
 }
 
+func TestFaultsMeetTheCallersDeadline(t *testing.T) {
+	for kind, want := range map[string]string{
+		"refused":          "after 1s: context deadline exceeded",
+		"deadline":         "after 1s: context deadline exceeded",
+		"stalled-request":  "after 900ms: <nil>",
+		"stalled-response": "after 1s: <nil>",
+	} {
+		t.Run(kind, func(t *testing.T) { requireEffect(t, kind, effect{1, probeShortRead, want}) })
+	}
+}
+
+func TestLostHitsWritesWithoutKeys(t *testing.T) { requireEffect(t, "lost", lostRole) }
+
+var lostRole = effect{1, probeRole, "roles: [shop], " + leaderTimeout}
+
 func TestExploreHasTheSameEffects(t *testing.T) {
-	for _, kind := range []string{"refused", "lost"} {
-		seen := false
+	for _, e := range []effect{lostRole, {1, probeShortRead, "after 1s: context deadline exceeded"}} {
+		var seen []string
 		etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-			etcd.Race(func() {
-				if effects[kind](t.Context(), etcd, etcd.Client()) {
-					seen = true
-				}
-			})
+			etcd.Race(func() { seen = append(seen, e.probe(t.Context(), etcd)) })
 		})
-		require.True(t, seen, kind)
+		require.Contains(t, seen, e.want)
 	}
 }
 
@@ -127,10 +123,50 @@ func TestRefusedReadUnderAMutexSkipsNoRun(t *testing.T) {
 		read := func() {
 			mu.Lock()
 			defer mu.Unlock()
-			effects["refused"](t.Context(), etcd, client)
+			_ = shortRead(t.Context(), client)
 		}
 		etcd.Race(read, read)
 	}, etcdtest.Options{Strict: true})
+}
+
+// renewAndReport renews a lease and writes in one loop. A lease of 15 s survives a slow write or its pause after an error, but not both.
+func renewAndReport(ctx context.Context, client *clientv3.Client, lease clientv3.LeaseID) {
+	for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		_, _ = client.KeepAliveOnce(ctx, lease)
+		if _, err := client.Put(ctx, "/status", "up"); err != nil {
+			time.Sleep(9 * time.Second)
+		}
+	}
+}
+
+func TestSlowTimeoutFindsBlockedRenewals(t *testing.T) {
+	for kind, want := range map[string]bool{"lost": false, "stalled-response": false, "deadline": true} {
+		t.Run(kind, func(t *testing.T) {
+			expired := false
+			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				lease := leaseKey(t.Context(), etcd, etcd.DirectClient(), "/leader", 15)
+				go renewAndReport(t.Context(), etcd.Client(), lease)
+				time.Sleep(20 * time.Second)
+				expired = etcd.Get("/leader") == ""
+				require.Equal(t, expired, etcd.LeaseLost())
+			}, only(kind, 2))
+			require.Equal(t, want, expired)
+		})
+	}
+}
+
+func TestSlowTimeoutIsExcused(t *testing.T) {
+	requireEffect(t, "deadline", effect{1, func(ctx context.Context, etcd *etcdtest.Cluster) string {
+		client := etcd.Client()
+		began := time.Now()
+		results := make(chan error, 1)
+		go func() {
+			_, err := client.Put(ctx, "/k", "v")
+			results <- err
+		}()
+		etcd.Eventually(time.Second, func() bool { return len(results) > 0 })
+		return time.Since(began).Round(time.Second).String()
+	}, "7s"})
 }
 
 func TestEachFaultIsDescribed(t *testing.T) {
