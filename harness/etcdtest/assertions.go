@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
 // Eventually ends the test unless a condition holds within a limit. It calls condition at least every 100 ms, which should not block.
@@ -97,7 +98,7 @@ func (f *fixture) monitor(m *chaos.Monitor) (stop func()) {
 
 	stop = func() {
 		if doubt := m.Stop(); doubt != "" && f.chaos == nil {
-			fmt.Fprintf(f.t.Output(), "etcdtest: %s (%s)\n", chaosLimits[chaos.OpenCheck].text, doubt)
+			fmt.Fprintf(f.t.Output(), "etcdtest: %s (%s)\n", search.OpenCheck, doubt)
 		}
 	}
 	f.t.Cleanup(stop) // with Start, the test's cleanup functions come before finish

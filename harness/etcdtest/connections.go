@@ -48,6 +48,10 @@ func (c *connections) requests(matches func(*grpc.ClientConn) bool) (sum int) {
 	return sum
 }
 
+func (c *connections) allRequests() int {
+	return c.requests(func(*grpc.ClientConn) bool { return true })
+}
+
 func (c *connections) dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.interceptUnary), grpc.WithChainStreamInterceptor(c.interceptStream)}
 }
@@ -72,6 +76,12 @@ func (c *connections) disconnect(tag string) {
 			_ = cc.Close() // its owner may have closed it
 		}
 	}
+}
+
+// hasExited reports whether the process with a tag has been disconnected.
+func (c *connections) hasExited(tag string) bool {
+	_, exited := c.dead.Load(tag)
+	return exited && tag != ""
 }
 
 func (c *connections) isDead(cc *grpc.ClientConn) bool {

@@ -1,6 +1,7 @@
 package etcdtest
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/isolate"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
 // isolatedTests has the running tests that have called Chaos with Options.Isolate.
@@ -25,31 +27,36 @@ func requireOnlyIsolatedCall(t *testing.T) {
 }
 
 // serve is a search in a child process. It does nothing unless it has the ordered run, after which it ends the test.
-func (e *exploration) serve(order *isolate.Order) {
-	t := e.parent
+func (r *runner) serve(order *isolate.Order) {
+	t := r.parent
 	t.Helper()
-	if !e.options.Isolate || t.Name() != order.Caller {
+	if !r.options.Isolate || t.Name() != order.Caller {
 		return
 	}
+	r.ctx = context.Background()
+	r.spins = &order.Spins
 
 	finalizers := isolate.HoldFinalizers()
 	defer finalizers.Release()
-	body := e.body
-	e.body = func(t *testing.T, etcd *Cluster) {
+	body := r.body
+	r.body = func(t *testing.T, etcd *Cluster, controls search.Controls) {
 		finalizers.BeginBody()
-		body(t, etcd)
+		body(t, etcd, controls)
 	}
 
-	run, _ := e.strategy.parse(order.Run) // the parent has printed it
+	run, _ := r.newStrategy().Parse(order.Run) // the parent has printed it
 	err := order.Serve(t, func(journal io.Writer) any {
 		t.Helper()
-		run.(faultRun).KeepJournal(journal)
-		var o outcome
+		run.(search.FaultRun).KeepJournal(journal)
+		var o search.Outcome
 		passed := t.Run(strings.TrimPrefix(order.Test+"/"+order.Run, t.Name()+"/"), func(t *testing.T) {
 			t.Helper()
-			o = e.runInBubble(t, run)
+			o = r.runInBubble(t, run)
 		})
-		o.Failed = !passed
+		if !passed {
+			o.Status = search.Failed
+			o.Chaos.Problem = chaos.Problem{}
+		}
 		return o
 	})
 	if err != nil {
@@ -59,50 +66,51 @@ func (e *exploration) serve(order *isolate.Order) {
 }
 
 // runInChild is runInBubble in a new process.
-func (e *exploration) runInChild(t *testing.T, run faultRun) (o outcome) {
-	t.Helper()
-	var likely []string
-	for _, plan := range run.search.queue.Peek(e.children.Workers - 1) {
-		likely = append(likely, plan.String())
-	}
-	exit := e.children.Await(run.name(), likely)
+func (r *runner) runInChild(t *testing.T, a search.Attempt) (o search.Outcome) {
+	run := a.Run.(search.FaultRun)
+	r.children.Spins = *r.spins
+	exit := r.children.Await(run.Name(), run.Likely(r.children.Workers-1))
 	fmt.Fprint(t.Output(), exit.Output)
 
 	err := json.Unmarshal(exit.Result, &o)
 	switch {
-	case exit.Killed && !o.Failed:
-		return outcome{OutOfTime: true}
+	case exit.Killed && o.Status != search.Failed:
+		return search.Outcome{Status: search.OutOfTime}
 	case !exit.Began:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
-		t.Errorf("etcdtest: Options.Isolate: a new process did not reach this call (%s): each repeats TestMain and this test alone, "+
+		failRun(t, "etcdtest: Options.Isolate: a new process did not reach this call (%s): each repeats TestMain and this test alone, "+
 			"so they must work several times at once, and the test must keep its name", exit.Status())
-		return outcome{Failed: true, Unsafe: "a new process could not begin it"}
+		const why = "a new process could not begin it"
+		return search.Outcome{Status: search.Skipped, Reason: why, Unsafe: why}
 	case err != nil:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
-		t.Errorf("etcdtest: the process ended during the run (%s)", exit.Status())
+		failRun(t, "etcdtest: the process ended during the run (%s)", exit.Status())
 		o.Story = chaos.ReadStory(exit.Journal)
-	case o.Failed:
+	case o.Status == search.Failed && o.Chaos.Problem.Text == "":
 		t.Fail()
-	case exit.Err != nil:
+	case exit.Err != nil && !exit.Killed:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
-		t.Errorf("etcdtest: the body passed, but its process failed (%s): cleanups, deferred calls, and the rest of parent tests "+
+		failRun(t, "etcdtest: the body passed, but its process failed (%s): cleanups, deferred calls, and the rest of parent tests "+
 			"and of TestMain follow each run", exit.Status())
 	}
-	o.Failed = t.Failed()
-	if o.Failed && o.Unsafe == "" && e.passesAlone(run) {
-		t.Log("etcdtest: this run passes when no other runs beside it, so its faults may not be the cause. " +
-			"The runs share a file or a port, which needs -parallel 1, or the test fails at random")
+
+	if t.Failed() {
+		o.Status = search.Failed
+		if o.Unsafe == "" && a.Number != 1 && r.passesAlone(run) {
+			logRun(t, "etcdtest: this run passes when no other runs beside it, so its faults may not be the cause. "+
+				"The runs share a file or a port, which needs -parallel 1, or the test fails at random")
+		}
 	}
 	o.Unsafe = "" // whatever the run has left has ended with its process
 	return o
 }
 
 // passesAlone repeats a failed run that may have met another, and reports whether it passes now.
-func (e *exploration) passesAlone(run faultRun) bool {
-	if e.children.Workers == 1 || e.runs == 1 {
+func (r *runner) passesAlone(run search.Run) bool {
+	if r.children.Workers == 1 {
 		return false
 	}
-	e.children.Wait()
-	exit := e.children.Await(run.name(), nil)
+	r.children.Wait()
+	exit := r.children.Await(run.Name(), nil)
 	return exit.Err == nil && exit.Result != nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 )
 
@@ -140,6 +141,16 @@ func (o Options) filter() (f chaos.Filter, err error) {
 		return f, fmt.Errorf("Options.Without has %w", err)
 	}
 	return f, nil
+}
+
+// faultOptions returns the bounds of Chaos, from resolved options.
+func (o Options) faultOptions() search.FaultOptions {
+	bounds := search.FaultOptions{Runs: o.Runs, Members: o.Members, KillCallers: o.KillCallers}
+	bounds.Filter, _ = o.filter() // resolve has checked it
+	if !o.NoFaults {
+		bounds.Faults = o.Faults
+	}
+	return bounds
 }
 
 // faults returns the faults that Explore tries.

@@ -2,66 +2,31 @@ package etcdtest
 
 import (
 	"context"
+	"flag"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/isolate"
-	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/promise"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
-// maxStalls is how many stalled runs end an exploration. Each keeps its etcd server in memory until the process exits.
-const maxStalls = 50
+// selectedName is the name of the subtest for a run that the flag -run has named.
+const selectedName = "selected"
 
-// outOfTime is why a search stops shortly before the deadline of its test.
-const outOfTime = "stopped by -timeout"
-
-const unreachedAdvice = "give the code etcd.Endpoints(), or use Start"
-
-// strategy chooses the runs of an exploration. It is what Explore and Chaos do not share.
-type strategy interface {
-	// parse returns the run with a name, and next the one that is due. Both return false if there is none.
-	parse(name string) (plannedRun, bool)
-	next() (plannedRun, bool)
-	// limits lists what the runs have not covered. Without any, they have covered the scope.
-	limits() []limit
-	scope() string
-	// unasked lists the faults that Options.With could add.
-	unasked() []string
-	// check returns an error if the runs have passed without testing anything.
-	check() error
-}
-
-// plannedRun is one run of a strategy.
-type plannedRun interface {
-	name() string
-	isFirst() bool
-	plansFault() bool
-	attach(*bubble)
-
-	// The other methods are for a run that has ended.
-
-	Story() string
-	Faulted() bool
-	// CheckPlan returns an error if the run could not follow its plan.
-	CheckPlan() error
-	// whyEmpty returns "" unless the run has had nothing to vary.
-	whyEmpty() string
-	countPass(outcome)
-	queueFurther(outcome)
-}
-
-// search explores a body with a strategy.
-func search(t *testing.T, body func(*testing.T, *Cluster), o Options, newStrategy func(Options) strategy) {
+// explore searches through the runs of the body, and passes the report to conclude. If the flag -run names a run, that comes first.
+func (r *runner) explore(t *testing.T, conclude func(*testing.T, search.Report)) {
 	t.Helper()
-	requireVirtual(t, o)
-	begin := func(ctx context.Context) *exploration {
-		return &exploration{ctx: ctx, parent: t, options: o, body: body, strategy: newStrategy(o), promise: promise.Of(t)}
+	requireVirtual(t, r.options)
+	r.parent = t
+	if r.spins == nil {
+		r.spins = new([]string)
 	}
 	if isolate.Own != nil {
-		begin(context.Background()).serve(isolate.Own)
+		r.serve(isolate.Own)
 		return
 	}
-	if o.Isolate {
+	if r.options.Isolate {
 		requireOnlyIsolatedCall(t)
 	}
 
@@ -69,18 +34,47 @@ func search(t *testing.T, body func(*testing.T, *Cluster), o Options, newStrateg
 		own.Helper()
 		ctx, cancel := beforeDeadline(t)
 		defer cancel()
-		var children *isolate.Pool
-		if o.Isolate {
-			children = isolate.NewPool(ctx, t, own)
-			defer children.Wait()
+		r.ctx = ctx
+		r.name = own.Name()
+		if r.options.Isolate {
+			r.children = isolate.NewPool(ctx, t, own)
+			defer r.children.Wait()
 		}
-		exploreSelected(own, func() *exploration {
-			e := begin(ctx)
-			e.name = own.Name()
-			e.children = children
-			return e
-		})
+
+		if run, ok := selectedRun(r.newStrategy(), own.Name()); ok {
+			r.exploreSelected(own, run, conclude)
+		} else {
+			conclude(own, r.newSearch(own).All())
+		}
 	})
+}
+
+// exploreSelected makes one run, and then all runs unless it has failed.
+func (r *runner) exploreSelected(t *testing.T, run search.Run, conclude func(*testing.T, search.Report)) {
+	t.Helper()
+	// The flag lets only this subtest run, but all that are below it.
+	passed := t.Run(run.Name(), func(selected *testing.T) {
+		selected.Helper()
+		report := r.newSearch(selected).One(run, selectedName)
+		if report.Failed() == 0 {
+			selected.Logf("the run %s does not fail, so all runs follow", run.Name())
+			report = r.newSearch(selected).All()
+		}
+		conclude(selected, report)
+	})
+	if !passed && r.promise == nil {
+		t.FailNow()
+	}
+}
+
+// newSearch returns a search whose runs are subtests of t.
+func (r *runner) newSearch(t *testing.T) *search.Search {
+	return &search.Search{
+		Strategy: r.newStrategy(),
+		Execute:  func(a search.Attempt) search.Outcome { return r.subtest(t, a) },
+		FailFast: flag.Lookup("test.failfast").Value.String() == "true",
+		Isolated: r.options.Isolate,
+	}
 }
 
 // beforeDeadline returns a context that leaves a test the time to report, before Go ends it with nothing but stacks.
@@ -93,79 +87,31 @@ func beforeDeadline(t *testing.T) (context.Context, context.CancelFunc) {
 	return context.WithDeadline(context.Background(), deadline.Add(-margin))
 }
 
-// exploreSelected tries the run that the flag -run names, if any, and then all runs.
-func exploreSelected(t *testing.T, begin func() *exploration) {
+// conclude prints the report of Explore or Chaos, and ends the test if runs have failed, or have covered too little.
+func (o Options) conclude(t *testing.T, report search.Report) {
 	t.Helper()
-	e := begin()
-	run, ok := selectedRun(e.strategy, t.Name())
-	if !ok {
-		e.tryAll(t)
-		return
-	}
-
-	// The flag lets only this subtest run, but all that are below it.
-	passed := t.Run(run.name(), func(selected *testing.T) {
-		selected.Helper()
-		if o := e.subtest(selected, selectedName, run); o.Failed {
-			selected.FailNow()
-		}
-		selected.Logf("the run %s does not fail, so all runs follow", run.name())
-		begin().tryAll(selected)
-	})
-	if !passed {
-		t.FailNow()
-	}
-}
-
-// exploration is one search through the runs of a body.
-type exploration struct {
-	coverage
-	failures
-	ctx      context.Context // ends when the test is out of time
-	parent   *testing.T      // the test that has called Explore or Chaos
-	name     string          // of the test whose subtests the runs are
-	options  Options
-	body     func(*testing.T, *Cluster)
-	strategy strategy
-	children *isolate.Pool   // nil without Options.Isolate
-	promise  *promise.Search // nil outside package contract
-	idle     idleLines
-	leaks    leaks
-	runs     int
-	stalled  int
-}
-
-// tryAll runs each plan as a subtest.
-func (e *exploration) tryAll(t *testing.T) {
-	t.Helper()
-	for e.stalled < maxStalls && e.stop == "" {
-		run, ok := e.strategy.next()
-		if !ok {
-			break
-		}
-		e.try(t, run)
-	}
-	if e.promise != nil && e.promise.Untested != "" && e.failed == 0 {
-		t.Skip(e.promise.Untested)
-	}
-	e.conclude(t)
-}
-
-// try runs a plan as a subtest, and acts on its outcome. A failure ends the test, unless Chaos can go on.
-func (e *exploration) try(t *testing.T, run plannedRun) {
-	t.Helper()
-	o := e.subtest(t, run.name(), run)
-	failed, isChaos := run.(faultRun)
-	switch {
-	case o.Failed && isChaos && !run.isFirst():
-		e.noteFailure(t, failed, o)
-	case o.Failed:
-		t.FailNow()
-	case o.OutOfTime:
-		e.stop = outOfTime
-	case e.passed == 0:
+	switch report.End {
+	case search.FirstFailure:
+		t.FailNow() // its subtest has the story
+	case search.NoStart:
 		t.Skip("etcdtest: the first run was skipped or not selected, so nothing was explored")
-	default:
-		run.queueFurther(o)
+	}
+
+	for _, group := range report.Groups {
+		if len(group.Plan) > 1 { // any other has its story in its subtest
+			t.Log(report.Simplest(group).Story)
+		}
+	}
+	if report.Err != nil {
+		t.Fatalf("etcdtest: %v", report.Err)
+	}
+
+	t.Log(report.Summary())
+	failures := report.Shortfalls(o.Strict)
+	if len(report.Groups) > 0 {
+		failures = append(failures, report.ListGroups("Without"))
+	}
+	if len(failures) > 0 {
+		t.Fatal(strings.Join(failures, "\n"))
 	}
 }

@@ -5,13 +5,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
 // selectedRun returns the first run that the flag -run names as a subtest of a test. It returns false if there is none, or if the flag also
 // selects the whole test.
-func selectedRun(s strategy, test string) (plannedRun, bool) {
+func selectedRun(s search.Strategy, test string) (search.Run, bool) {
 	for _, name := range selectedSubtests(flag.Lookup("test.run").Value.String(), test) {
-		if run, ok := s.parse(strings.ReplaceAll(name, `\.`, ".")); ok {
+		if run, ok := s.Parse(strings.ReplaceAll(name, `\.`, ".")); ok {
 			return run, true
 		}
 	}

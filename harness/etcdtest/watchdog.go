@@ -16,22 +16,18 @@ const (
 	lookInterval = 50 * time.Millisecond
 	// longestLook is the most that the time between two looks counts for. The process may have been stopped.
 	longestLook = 3 * time.Second
-	// busyLimit is how long goroutines may work without a second of virtual time passing.
-	busyLimit = 30 * time.Second
 )
-
-// errSpin means that a goroutine never waits. It keeps running until the process exits.
-var errSpin = fmt.Errorf("virtual time has stood still for %v: it does not pass while a goroutine computes or is in a system call, "+
-	"so loops must pause", busyLimit)
 
 var errOutOfTime = errors.New("it had not ended when the test's deadline came near")
 
 // await blocks until the bubble has ended, or returns the reason why it will not.
 func (b *bubble) await() error {
-	var unmoved, stalled time.Duration
+	var still standstill
+	var stalled time.Duration
 	work := newWorkMeter()
 	for {
 		before := b.seconds.Load()
+		requests := b.connections.allRequests()
 		select {
 		case <-b.ended:
 			return nil
@@ -46,20 +42,20 @@ func (b *bubble) await() error {
 
 		wasOutOfTime := b.outOfTime.Swap(b.ctx.Err() != nil)
 		computing := goroutine.OthersAreRunnable()
-		unmoved += work.lap(computing)
+		still.add(work.lap(computing), b.connections.allRequests() != requests)
 		if b.seconds.Load() != before {
-			unmoved = 0
+			still = standstill{}
 			stalled = 0
 			continue
 		}
-		if wasOutOfTime && unmoved > 4*lookInterval {
+		if wasOutOfTime && still.work > 4*lookInterval {
 			return fmt.Errorf("%w\n%s", errOutOfTime, describeWaits(b.testGoroutines()))
 		}
-		if unmoved >= busyLimit {
-			return fmt.Errorf("%w\n%s", errSpin, describeWaits(b.testGoroutines()))
+		if found := b.findSpin(&still); found != nil {
+			return found
 		}
 
-		if unmoved < time.Second && computing {
+		if still.work < time.Second && computing {
 			continue // it may only be slow, and a dump would make it slower
 		}
 		found := findStall(b.id.Load(), b.idle)

@@ -30,7 +30,8 @@ func matchesRecord(t *testing.T) bool {
 	always := submatches("[^(]`(\\S+?)`", row[1]) // those in parentheses break only at times
 
 	output, _ := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$").Output() // which has the result
-	broken := submatches(`(?m)^ +broken  +(\S+)`, string(output))
+	ownFailures := regexp.MustCompile(`.*its failure is put down to.*`).ReplaceAllString(string(output), "")
+	broken := submatches(`(?m)^ +broken  +(\S+)`, ownFailures)
 	require.Subset(t, listed, broken, "the track record lacks a broken promise")
 	require.Subset(t, broken, always, "a finding does not hold")
 	return true

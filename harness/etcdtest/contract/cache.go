@@ -41,13 +41,18 @@ const deletes = "deletes"
 func cacheRules(entry entryFunc) []rule {
 	k := kind(func(r *run) workload { return newCache(r, entry) })
 	on := func(test func(*cache)) func(*run) { return func(r *run) { test(newCache(r, entry)) } }
-	needs := []string{deletes}
 	return slices.Concat(
-		[]rule{{name: "follows", sentence: "it loads its keys, and follows new and changed ones", test: on((*cache).testFollows)}},
+		[]rule{{
+			name: "follows", sentence: "it loads its keys, and follows new and changed ones",
+			causes: firstCauses, test: on((*cache).testFollows),
+		}},
 		k.conduct(),
 		[]rule{
-			{name: deletes, sentence: "it forgets deleted keys, and no others", test: on((*cache).testDeletes)},
-			{name: "bursts", sentence: "it copes with many keys, and many changes at once", needs: needs, test: on((*cache).testBursts)},
+			{
+				name: deletes, sentence: "it forgets deleted keys, and no others", test: on((*cache).testDeletes),
+				causes: []cause{after(deleted).explains(checkForgets)},
+			},
+			{name: "bursts", sentence: "it copes with many keys, and many changes at once", test: on((*cache).testBursts)},
 			{
 				name: "start", sentence: "it misses no change while it starts", test: on((*cache).testStart),
 				runs: otherRuns,
@@ -55,16 +60,20 @@ func cacheRules(entry entryFunc) []rule {
 			},
 			{
 				name: "compaction", sentence: "it catches up after etcd has compacted what it missed",
-				fault: "cut-off-compacted", needs: needs, test: on((*cache).testCompaction),
+				fault: "cut-off-compacted", test: on((*cache).testCompaction),
+				causes: []cause{after(compacted).explains(checkWorks, checkForgets)},
 			},
-			{name: "long-outage", sentence: "it follows again after an outage of ten minutes", fault: "outage", test: k.testLongOutage},
+			{
+				name: "long-outage", sentence: "it follows again after an outage of ten minutes", fault: "outage", test: k.testLongOutage,
+				causes: []cause{after(silentFault, requestFailed).explains(checkWorks)}, // it may give up at any error
+			},
 			{
 				name: "recovers", sentence: "it catches up in time after any fault",
-				runs: recoveryRuns, needs: needs, test: on((*cache).testRecovers),
+				runs: recoveryRuns, causes: recoversCauses, test: on((*cache).testRecovers),
 			},
 			{name: "steady", sentence: "it never drops a key that has not changed", runs: otherRuns, test: on((*cache).testSteady)},
 		},
-		k.silentFaults("stale-watch", otherHangs, "long-outage"),
+		k.silentFaults("stale-watch", otherHangs),
 	)
 }
 
@@ -198,7 +207,7 @@ func (c *cache) testSteady() {
 	loaded := c.own.current.Load()
 	c.monitor(0, nil, func() error {
 		if c.own.current.Load() == loaded && !addrsOf(loaded)[addr] { // a new process begins empty
-			return fmt.Errorf("it lacks %s for a while", addr)
+			return failure(checkNoGap, "it lacks %s for a while", addr)
 		}
 		return nil
 	})

@@ -1,7 +1,6 @@
 package contract
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -78,26 +77,33 @@ func (r *run) ifFaulted(c check) check {
 
 // conduct returns the promises about what a component costs, and how it ends.
 func (k kind) conduct() []rule {
+	ofStop := []chaos.Check{checkReturns, checkQuiet, checkGone, checkLeaks}
 	return []rule{
-		{name: stops, sentence: "it stops when told to, and leaves no watch or renewed lease", runs: otherRuns, test: k.testStop},
+		{
+			name: stops, sentence: "it stops when told to, and leaves no watch or renewed lease", runs: otherRuns, test: k.testStop,
+			causes: []cause{after(stopped).explains(ofStop...), after(stopped, settingUp).explains(checkWorks, checkSingle)},
+		},
 		{
 			name: stopsInRecovery, sentence: "it also stops while it recovers from a fault",
-			runs: otherRuns, needs: []string{stops}, test: k.testStopInRecovery,
+			runs: otherRuns, test: k.testStopInRecovery,
+			causes: []cause{after(stopped, faulted).explains(checkReturns, checkQuiet, checkLeaks)},
 		},
-		{name: "no-leaks", sentence: "it leaves no goroutine behind", needs: []string{stops}, test: k.testLeaks},
+		{name: "no-leaks", sentence: "it leaves no goroutine behind", test: k.testLeaks},
 		{
 			name: "no-flood", sentence: "it pauses between its attempts", fix: "no-backoff", test: k.testFlood,
 			runs: floodRuns, members: 3, only: "refusing no-quorum outage-compacted expired compacted",
+			causes: []cause{after().isBrokenBy(chaos.BusyLoop)},
 		},
 	}
 }
 
 func (k kind) testStop(r *run) {
 	w := k(r)
-	_ = r.wait(r.Within, chaos.EveryFault, w.begin()) // it must stop even if it does not work
+	requireReady := r.assumeLater(w.begin()) // it must stop even if it does not work
 	time.Sleep(time.Second)
 	r.stopAll()
 	r.expectStopped(w)
+	requireReady()
 }
 
 // testStopInRecovery stops the instances in the middle of the run's fault. If none comes, it stops them during an outage.
@@ -151,7 +157,9 @@ func (r *run) expectStopped(w workload) {
 		since := time.Now()
 		r.touchWatchedKeys()
 		time.Sleep(window)
-		r.require(r.chaos.Activity(since))
+		if err := r.chaos.Activity(since); err != nil {
+			r.require(checkError{err, checkQuiet})
+		}
 	}
 	w.expectGone()
 }
@@ -172,7 +180,7 @@ func (r *run) touchWatchedKeys() {
 func (k kind) testLeaks(r *run) {
 	const rounds = 3
 	w := k(r)
-	after := func(rounds int, disturb func()) (goroutines map[string]int, exits int) {
+	countAfter := func(rounds int, disturb func()) (goroutines map[string]int, exits int) {
 		for range rounds {
 			r.assume(w.begin())
 			disturb()
@@ -187,14 +195,14 @@ func (k kind) testLeaks(r *run) {
 	}
 
 	for pass, disturb := range []func(){func() {}, w.disturb} {
-		before, exitsBefore := after(1, disturb)
-		now, exits := after(rounds, disturb)
+		before, exitsBefore := countAfter(1, disturb)
+		now, exits := countAfter(rounds, disturb)
 		if exits > exitsBefore && pass == 0 {
 			r.skip("its process exits even without a fault")
 		}
 		for _, place := range slices.Sorted(maps.Keys(now)) {
 			if left := now[place] - before[place]; left >= rounds && exits == exitsBefore { // an exit frees everything
-				r.require(fmt.Errorf("%d rounds of start and stop leave %d goroutines %s", rounds, left, place))
+				r.require(failure(checkLeaks, "%d rounds of start and stop leave %d goroutines %s", rounds, left, place))
 			}
 		}
 	}
@@ -219,7 +227,7 @@ func (k kind) testFlood(r *run) {
 	before := 0
 	r.monitor(0, nil, func() error {
 		if flood := r.chaos.Flood(); flood != "" {
-			return fmt.Errorf("it repeats %s %d times without a pause", flood, chaos.FloodSize)
+			return failure(checkFlood, "it repeats %s %d times without a pause", flood, chaos.FloodSize)
 		}
 		if time.Since(began) < window {
 			return nil
@@ -229,16 +237,17 @@ func (k kind) testFlood(r *run) {
 		began = time.Now()
 		before += sent
 		if sent > most {
-			return fmt.Errorf("it sends %d requests in %v", sent, window)
+			return failure(checkFlood, "it sends %d requests in %v", sent, window)
 		}
 		return nil
 	})
 
 	w := k(r)
-	_ = r.wait(r.Within, chaos.EveryFault, w.begin()) // a flood may be why it does not work
+	requireReady := r.assumeLater(w.begin()) // a flood may be why it does not work
 	r.disturbUnlessFaulted(w)
 	time.Sleep(r.TTL)
 	r.etcd.Settle()
+	requireReady()
 }
 
 func (k kind) testLongOutage(r *run) {
@@ -256,15 +265,15 @@ func (r *run) outlastOutage(w workload) {
 }
 
 // silentFaults returns the promises about faults that give no error, which plain code breaks. hungFix is the fix for a hung leader.
-func (k kind) silentFaults(hungFix string, hangs int, needs ...string) []rule {
+func (k kind) silentFaults(hungFix string, hangs int) []rule {
 	return []rule{
 		{
 			name: hungLeader, sentence: "it leaves a leader whose disk hangs",
-			fault: hungLeader, members: 3, fix: hungFix, needs: needs, test: func(r *run) { k.testHungLeader(r, hangs) },
+			fault: hungLeader, members: 3, fix: hungFix, test: func(r *run) { k.testHungLeader(r, hangs) },
 		},
 		{
 			name: "half-open", sentence: "it leaves a connection that has gone silent",
-			fault: "half-open", fix: "no-keepalive", needs: needs, test: k.testHalfOpen,
+			fault: "half-open", fix: "no-keepalive", test: k.testHalfOpen,
 		},
 	}
 }

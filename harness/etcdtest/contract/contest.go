@@ -2,7 +2,6 @@ package contract
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -45,21 +44,21 @@ func (c *contest) leaders() (leaders []*instance) {
 
 func (c *contest) atLeastOne() error {
 	if len(c.leaders()) == 0 {
-		return fmt.Errorf("there is no %s", c.role)
+		return failure(checkWorks, "there is no %s", c.role)
 	}
 	return nil
 }
 
 func (c *contest) atMostOne() error {
 	if all := c.leaders(); len(all) > 1 {
-		return fmt.Errorf("clients %d and %d are both the %s", all[0].number, all[1].number, c.role)
+		return failure(checkSingle, "clients %d and %d are both the %s", all[0].number, all[1].number, c.role)
 	}
 	return nil
 }
 
 func (c *contest) hasOtherLeader(than *instance) error {
 	if !slices.ContainsFunc(c.leaders(), func(i *instance) bool { return i != than }) {
-		return fmt.Errorf("no other instance is the %s", c.role)
+		return failure(checkWorks, "no other instance is the %s", c.role)
 	}
 	return nil
 }
@@ -71,7 +70,7 @@ func (c *contest) leader(wait func(check)) (leader *instance) {
 	wait(func() error {
 		all := c.leaders()
 		if len(all) == 0 {
-			return fmt.Errorf("there is no %s", c.role)
+			return failure(checkWorks, "there is no %s", c.role)
 		}
 		leader = all[0]
 		return nil
@@ -102,5 +101,5 @@ func (c *contest) probe() {
 
 func (c *contest) expectGone() {
 	c.join(3)
-	c.expect(c.atLeastOne)
+	c.expect(as(checkGone, c.atLeastOne))
 }

@@ -48,10 +48,13 @@ func inChild(t *testing.T, subject func(*testing.T), promises string, flags ...s
 	return report(regexp.MustCompile(`(?m)^(=== | *--- PASS).*\n`).ReplaceAll(output, nil))
 }
 
-// promises returns those with a status in the table.
+const putDown = "its failure is put down to "
+
+// promises returns those with a status in the table. One that shares the fate of another is "name<other".
 func (r report) promises(status string) (names []string) {
-	for _, row := range regexp.MustCompile(`(?m)^ +`+status+`  +(\S+)`).FindAllStringSubmatch(string(r), -1) {
-		names = append(names, row[1])
+	rowRE := regexp.MustCompile(`(?m)^ +` + status + `  +(\S+) +(?:` + putDown + `(\S+))?`)
+	for _, row := range rowRE.FindAllStringSubmatch(string(r), -1) {
+		names = append(names, strings.TrimSuffix(row[1]+"<"+row[2], "<"))
 	}
 	return names
 }
@@ -105,13 +108,16 @@ var kinds = map[string]func(flaw, *testing.T){
 	"lock":         func(f flaw, t *testing.T) { contract.TestLock(t, f.lock) },
 }
 
+// plainBreaks has the promises that plain code breaks without a flaw.
+var plainBreaks = map[string]string{
+	"cache":        "hung-leader",
+	"registration": "keys-deleted",
+	"election":     "hung-leader keys-deleted",
+	"lock":         "hung-leader keys-deleted",
+}
+
 func TestPlainCodeBreaksOnlyUnderSilentFaults(t *testing.T) {
-	for kind, want := range map[string]string{
-		"cache":        "hung-leader",
-		"registration": "keys-deleted",
-		"election":     "hung-leader keys-deleted",
-		"lock":         "hung-leader keys-deleted",
-	} {
+	for kind, want := range plainBreaks {
 		t.Run(kind, func(t *testing.T) {
 			r := inChild(t, func(t *testing.T) { kinds[kind](flawless, t) }, "", fmt.Sprint("-test.short=", !*all))
 			require.Subset(t, r.promises("broken"), strings.Fields(want), r)
@@ -121,36 +127,36 @@ func TestPlainCodeBreaksOnlyUnderSilentFaults(t *testing.T) {
 	}
 }
 
+const commonFlaws = "stops stops-in-recovery no-leaks no-flood recovers half-open "
+
+// flaws has the promises that each kind of plain component can be made to break.
+var flaws = map[string]string{
+	"cache":        commonFlaws + "follows deletes bursts start compaction long-outage steady",
+	"registration": commonFlaws + "registers expires neighbours predecessor lost-lease long-outage hung-leader",
+	"election":     commonFlaws + "one-leader handover takeover steps-down expired-waiter lost-lease exclusive",
+	"lock":         "one-holder handover takeover steps-down expired-waiter exclusive",
+}
+
+func TestEachPromiseHasSubjectThatBreaksIt(t *testing.T) {
+	for kind, promises := range contract.Promises() {
+		subjects := flaws[kind] + " " + plainBreaks[kind]
+		if kind == "lock" {
+			subjects += " " + flaws["election"] // they share their tests
+		}
+		require.Subset(t, strings.Fields(subjects), promises, kind)
+	}
+}
+
 func TestEachFlawBreaksItsPromise(t *testing.T) {
-	const common = "stops stops-in-recovery no-leaks no-flood recovers half-open "
-	for kind, flaws := range map[string]string{
-		"cache":        common + "follows deletes bursts start compaction long-outage steady",
-		"registration": common + "registers expires neighbours predecessor lost-lease long-outage",
-		"election":     common + "one-leader takeover steps-down expired-waiter lost-lease exclusive",
-		"lock":         "one-holder handover takeover steps-down expired-waiter exclusive",
-	} {
-		for name := range strings.FieldsSeq(flaws) {
+	for kind, names := range flaws {
+		for name := range strings.FieldsSeq(names) {
 			t.Run(kind+"-"+name, func(t *testing.T) {
-				if name == "recovers" || name == "no-flood" {
-					requireAll(t)
-				}
 				r := inChild(t, func(t *testing.T) { kinds[kind](flaw(name), t) }, "^"+name+"$", "-test.failfast")
 				require.Equal(t, []string{name}, r.promises("broken"), r)
 				require.Regexp(t, `(?s)broken promise "[^"]+": .*run \d+ failed:`, r)
 			})
 		}
 	}
-}
-
-func TestOneFlawHasFewStories(t *testing.T) {
-	r := inChild(t, func(t *testing.T) {
-		options := contract.Options{Waive: "keys-deleted no-leaks", Chaos: etcdtest.Options{Runs: 10}}
-		contract.TestRegistration(t, flaw("lost-lease").registration, options)
-	}, "")
-	require.Equal(t, []string{"lost-lease", "recovers"}, r.promises("broken"), r)
-	require.Equal(t, []string{"no-leaks", "keys-deleted"}, r.promises("waived"))
-	require.Contains(t, r.promises("not tested"), "long-outage")
-	require.Equal(t, 2, strings.Count(string(r), "again: "))
 }
 
 // Its goroutine outlives the failure, with a client of its own that would renew the lease for ever.

@@ -2,7 +2,6 @@ package contract
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -27,22 +26,26 @@ func TestElection(t *testing.T, start func(p Process) (leads func() bool, stop f
 func contestRules(role string, leave ending) []rule {
 	k := kind(func(r *run) workload { return &contest{run: r, role: role, leave: leave} })
 	on := func(test func(*contest)) func(*run) { return func(r *run) { test(k(r).(*contest)) } }
-	const takeover, stepsDown = "takeover", "steps-down"
 	return slices.Concat(
-		[]rule{{name: "one-" + role, sentence: "one of three instances becomes the " + role, test: on((*contest).testOne)}},
+		[]rule{{
+			name: "one-" + role, sentence: "one of three instances becomes the " + role, test: on((*contest).testOne),
+			causes: append([]cause{after().explains(checkSingle)}, firstCauses...),
+		}},
 		k.conduct(),
 		[]rule{
 			{
 				name: "handover", sentence: "a " + role + " or a waiting instance that leaves makes way for the next",
-				runs: otherRuns, needs: []string{stops}, test: on((*contest).testHandover),
+				runs: otherRuns, test: on((*contest).testHandover),
 			},
 			{
-				name: takeover, sentence: "another takes over from a " + role + " that is cut off, and is then left alone",
+				name: "takeover", sentence: "another takes over from a " + role + " that is cut off, and is then left alone",
 				fault: "cut-off", test: on((*contest).testTakeover),
+				causes: []cause{after(cutOff).explains(checkWorks), after(died).explains(checkWorks)},
 			},
 			{
-				name: stepsDown, sentence: "a " + role + " that is cut off steps down in time",
+				name: "steps-down", sentence: "a " + role + " that is cut off steps down in time",
 				fault: "cut-off", fix: "lock-held-too-long", test: on((*contest).testStepsDown),
+				causes: []cause{after(cutOff).explains(checkSingle), after(leaseLost).explains(checkSingle)},
 			},
 			{
 				name: "expired-waiter", sentence: "an instance whose lease ran out while it waited does not become a second " + role,
@@ -50,21 +53,21 @@ func contestRules(role string, leave ending) []rule {
 			},
 			{
 				name: lostLease, sentence: "it competes again after its lease was revoked, or ran out in a long outage",
-				fault: "expired", needs: []string{takeover, stepsDown}, test: on((*contest).testLostLease),
+				fault: "expired", causes: lostLeaseCauses, test: on((*contest).testLostLease),
 			},
 			{
 				name: "exclusive", sentence: "no fault leaves two " + role + "s for long",
-				runs: otherRuns, needs: []string{stepsDown}, test: on((*contest).testExclusive),
+				runs: otherRuns, test: on((*contest).testExclusive),
 			},
 			{
 				name: "recovers", sentence: "there is a " + role + " in time after any fault, and a successor",
-				runs: recoveryRuns, needs: []string{takeover}, test: on((*contest).testRecovers),
+				runs: recoveryRuns, causes: recoversCauses, test: on((*contest).testRecovers),
 			},
 		},
-		k.silentFaults("stale-watch", contestHangs, lostLease),
+		k.silentFaults("stale-watch", contestHangs),
 		[]rule{{
 			name: "keys-deleted", sentence: "a " + role + " notices if its key is deleted while its lease lives",
-			fault: "keys-deleted", fix: "lock-held-too-long", needs: []string{stepsDown}, test: on((*contest).testKeysDeleted),
+			fault: "keys-deleted", fix: "lock-held-too-long", test: on((*contest).testKeysDeleted),
 		}},
 	)
 }
@@ -83,7 +86,8 @@ func (c *contest) testHandover() {
 	waiter.end(c.leave)
 	time.Sleep(time.Second)
 	if c.lockedLate.Load() && !c.etcd.Faulted() {
-		c.require(fmt.Errorf("the cancelled call of client %d reports success, while client %d has the lock", waiter.number, leader.number))
+		const text = "the cancelled call of client %d reports success, while client %d has the lock"
+		c.require(failure(checkCancelled, text, waiter.number, leader.number))
 	}
 
 	leaving := leader.current.Load() // nil only after a fault
@@ -92,14 +96,14 @@ func (c *contest) testHandover() {
 			return nil
 		}
 		if leaving.leads() && c.hasOtherLeader(leader) == nil {
-			return fmt.Errorf("client %d still acts as the %s while it stops, although it has a successor", leader.number, c.role)
+			return failure(checkResigns, "client %d still acts as the %s while it stops, although it has a successor", leader.number, c.role)
 		}
 		return nil
 	})
 	leader.end(c.leave)
 	c.expect(leader.hasEnded)
 	c.expect(waiter.hasEnded)
-	c.expect(c.atLeastOne)
+	c.expect(as(checkGone, c.atLeastOne))
 
 	if leaving != nil && c.leave == byWithdrawal {
 		c.lockAgain(leader, leaving)
@@ -115,33 +119,33 @@ func (c *contest) lockAgain(former *instance, lock *component) {
 		return
 	}
 	if err := former.lastErr.Load(); err != nil {
-		c.require(fmt.Errorf("unlock fails without any fault: %w", *err))
+		c.require(failure(checkUnlocks, "unlock fails without any fault: %w", *err))
 	}
 
 	c.leader(c.assume).end(byWithdrawal)
 	c.chaos.Note(former.number, "wants the lock again", "")
 	lock.compete()
 	former.current.Store(lock)
-	c.expect(c.atLeastOne)
+	c.expect(as(checkGone, c.atLeastOne))
 }
 
-// cutOffLeader returns the former leader, and an error unless another has taken over in time.
-func (c *contest) cutOffLeader() (former *instance, end func(), err error) {
+// cutOffLeader waits until another has taken over, and returns the former leader.
+func (c *contest) cutOffLeader() (former *instance, end func()) {
 	former = c.leader(c.assume)
 	end = c.inject("cut-off", former.number)
-	return former, end, c.wait(c.Within, chaos.Outages, func() error { return c.hasOtherLeader(former) })
+	c.require(c.wait(c.Within, chaos.Outages, func() error { return c.hasOtherLeader(former) }))
+	return former, end
 }
 
 func (c *contest) testTakeover() {
 	c.keepLocks.Store(true)
 	c.steady(c)
-	former, end, err := c.cutOffLeader()
-	c.require(err)
+	former, end := c.cutOffLeader()
 	end()
 	time.Sleep(c.TTL)
 	former.end(c.leave)
 
-	c.monitor(c.Grace, nil, c.atMostOne) // the former one may have deleted its successor's key
+	c.monitor(c.Grace, nil, as(checkSuccessor, c.atMostOne)) // the former one may have deleted its successor's key
 	c.join(3)
 	time.Sleep(c.Within + c.Grace)
 }
@@ -150,9 +154,7 @@ func (c *contest) testStepsDown() {
 	c.steady(c)
 	c.skipIfBlind()
 	c.monitor(c.Grace, nil, c.atMostOne)
-	if _, _, err := c.cutOffLeader(); err != nil {
-		c.skip("it did not get that far: " + err.Error())
-	}
+	c.cutOffLeader()
 	time.Sleep(c.Grace + time.Second)
 }
 
@@ -160,7 +162,7 @@ func (c *contest) testExpiredWaiter() {
 	c.keepLocks.Store(true)
 	c.steady(c)
 	leader := c.leader(c.assume)
-	c.monitor(c.Grace, nil, c.atMostOne)
+	c.monitor(c.Grace, nil, as(checkWaiter, c.atMostOne))
 	end := c.inject("cut-off", 3-leader.number)
 	time.Sleep(3 * c.TTL)
 	end()

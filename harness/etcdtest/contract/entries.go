@@ -1,7 +1,6 @@
 package contract
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -48,6 +47,10 @@ func (c *cache) forget(name string) []string {
 	if c.waives(deletes) {
 		return nil
 	}
+	c.mu.Lock()
+	c.deleted = true
+	c.mu.Unlock()
+
 	keys := c.keys[name]
 	delete(c.keys, name)
 	for _, key := range keys {
@@ -86,14 +89,14 @@ func addrsOf(c *component) map[string]bool {
 func (c *cache) isCurrent() error {
 	running := c.own.current.Load()
 	if running == nil {
-		return errors.New("it has not started")
+		return failure(checkWorks, "it has not started")
 	}
 
 	has := addrsOf(running)
 	extra := maps.Clone(has)
 	for _, key := range slices.Sorted(maps.Keys(c.addrs)) {
 		if !has[c.addrs[key]] {
-			return fmt.Errorf("it lacks the current value of %q", key)
+			return failure(checkWorks, "it lacks the current value of %q", key)
 		}
 		delete(extra, c.addrs[key])
 	}
@@ -101,9 +104,9 @@ func (c *cache) isCurrent() error {
 		switch key, ours := c.written[addr]; {
 		case !ours:
 		case c.addrs[key] == "":
-			return fmt.Errorf("it still has %q, which was deleted", key)
+			return failure(checkForgets, "it still has %q, which was deleted", key)
 		default:
-			return fmt.Errorf("it still has an old value of %q", key)
+			return failure(checkWorks, "it still has an old value of %q", key)
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
 
@@ -89,6 +91,9 @@ func (r *run) lastError() string {
 func (i *instance) end(how ending) {
 	select {
 	case i.endings <- how:
+		i.run.mu.Lock()
+		i.run.endings[how] = true
+		i.run.mu.Unlock()
 		i.run.chaos.Note(i.number, string(how), "")
 		time.Sleep(time.Millisecond)
 	default:
@@ -97,7 +102,7 @@ func (i *instance) end(how ending) {
 
 func (i *instance) hasEnded() error {
 	if !i.ended.Load() {
-		return fmt.Errorf("the call that ends client %d has not returned", i.number)
+		return failure(checkReturns, "the call that ends client %d has not returned", i.number)
 	}
 	return nil
 }
@@ -156,6 +161,9 @@ type life struct {
 var errNoReturn = errors.New("the adapter did not return")
 
 func (i *instance) begin(in *process) *life {
+	labels := pprof.Labels("run", i.run.t.Name(), search.ProcessLabel, in.tag) // the component's goroutines inherit them
+	pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), labels))
+
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &life{cancel: cancel, failed: make(chan error, 1), started: make(chan struct{}), err: errNoReturn}
 	p := Process{Context: ctx, Client: in.client, Endpoints: slices.Clone(in.endpoints), Addr: i.addr, TTL: i.run.TTL}

@@ -80,10 +80,15 @@ func (f flaw) givesUp(worked bool, err error, took time.Duration) bool {
 }
 
 func (f flaw) client(p contract.Process) *clientv3.Client {
-	if f != "half-open" {
+	config := clientv3.Config{Endpoints: p.Endpoints, Logger: p.Client.GetLogger()}
+	switch f {
+	case "half-open":
+	case "hung-leader":
+		config.Endpoints = p.Endpoints[:1]
+	default:
 		return p.Client
 	}
-	client, _ := clientv3.New(clientv3.Config{Endpoints: p.Endpoints, Logger: p.Client.GetLogger()}) // it has no login that could fail
+	client, _ := clientv3.New(config) // it has no login that could fail
 	return client
 }
 

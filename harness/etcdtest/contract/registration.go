@@ -1,7 +1,6 @@
 package contract
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"testing"
@@ -25,23 +24,32 @@ func registrationRules() []rule {
 	k := kind(func(r *run) workload { return &registration{run: r} })
 	on := func(test func(*registration)) func(*run) { return func(r *run) { test(&registration{run: r}) } }
 	return slices.Concat(
-		[]rule{{name: "registers", sentence: "it registers, and has no gaps while etcd works", test: on((*registration).testRegisters)}},
+		[]rule{{
+			name: "registers", sentence: "it registers, and has no gaps while etcd works", test: on((*registration).testRegisters),
+			causes: append([]cause{after().explains(checkNoGap)}, firstCauses...),
+		}},
 		k.conduct(),
 		[]rule{
-			{name: "expires", sentence: "it goes when its process dies", test: on((*registration).testExpires)},
+			{
+				name: "expires", sentence: "it goes when its process dies", test: on((*registration).testExpires),
+				causes: []cause{after(died).explains(checkGone)},
+			},
 			{name: "neighbours", sentence: "it leaves other instances alone", test: on((*registration).testNeighbours)},
 			{name: "predecessor", sentence: "it outlives the lease of a dead predecessor", test: on((*registration).testPredecessor)},
 			{
 				name: lostLease, sentence: "it gets a new lease each time it loses one",
-				fault: "expired", fix: "lease-not-replaced", needs: []string{"expires"}, test: on((*registration).testLostLease),
+				fault: "expired", fix: "lease-not-replaced", causes: lostLeaseCauses, test: on((*registration).testLostLease),
 			},
 			{
 				name: "long-outage", sentence: "it returns after an outage of ten minutes",
-				fault: "outage", needs: []string{lostLease}, test: k.testLongOutage,
+				fault: "outage", test: k.testLongOutage,
 			},
-			{name: "recovers", sentence: "it returns in time after any fault", runs: recoveryRuns, test: on((*registration).testRecovers)},
+			{
+				name: "recovers", sentence: "it returns in time after any fault",
+				runs: recoveryRuns, causes: recoversCauses, test: on((*registration).testRecovers),
+			},
 		},
-		k.silentFaults("no-retry", otherHangs, lostLease),
+		k.silentFaults("no-retry", otherHangs),
 		[]rule{{
 			name: "keys-deleted", sentence: "it returns if its key is deleted while its lease lives",
 			fault: "keys-deleted", fix: "key-not-rewritten", test: on((*registration).testKeysDeleted),
@@ -69,7 +77,7 @@ func (r *registration) keyOf(i *instance) string {
 func (r *registration) listed(i *instance) check {
 	return func() error {
 		if r.keyOf(i) == "" {
-			return fmt.Errorf("no key or value has %s, the address of client %d", i.addr, i.number)
+			return failure(checkWorks, "no key or value has %s, the address of client %d", i.addr, i.number)
 		}
 		return nil
 	}
@@ -106,7 +114,7 @@ func (r *registration) staysListed() check {
 func (r *registration) expectGone() {
 	r.require(r.wait(r.TTL+r.Within, chaos.EveryFault, func() error {
 		if key := r.keyOf(r.own); key != "" {
-			return fmt.Errorf("%q is still in etcd", key)
+			return failure(checkGone, "%q is still in etcd", key)
 		}
 		return nil
 	}))
@@ -118,7 +126,7 @@ func (r *registration) testRegisters() {
 }
 
 func (r *registration) expectNoGap() {
-	defer r.monitor(0, nil, r.staysListed()).Stop()
+	defer r.monitor(0, nil, as(checkNoGap, r.staysListed())).Stop()
 	time.Sleep(5 * r.TTL)
 }
 
@@ -131,7 +139,7 @@ func (r *registration) testExpires() {
 func (r *registration) testNeighbours() {
 	neighbour := r.listed(r.start(2))
 	r.assume(neighbour)
-	r.monitor(0, nil, neighbour)
+	r.monitor(0, nil, as(checkNoGap, neighbour))
 	r.expect(r.begin())
 	r.own.end(byStop)
 	time.Sleep(2 * r.TTL)

@@ -11,11 +11,14 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
-	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/promise"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
 // check returns what is wrong now, as the end of a sentence about the component.
 type check = func() error
+
+// errEnded unwinds the body of a run, once that has noted its problem or why it is skipped.
+var errEnded = errors.New("the run has ended")
 
 // run is one run of one promise. The methods that can end it belong to the goroutine of the body.
 type run struct {
@@ -37,11 +40,14 @@ type run struct {
 	processes map[int]*process // the current one of each instance's number
 	spawned   int
 	exits     int
+	endings   map[ending]bool // how instances were told to end
+	deleted   bool            // the test has deleted a key
 }
 
-func newRun(t *testing.T, etcd *etcdtest.Cluster, s settings, start starter, search *promise.Search) *run {
+func newRun(t *testing.T, etcd *etcdtest.Cluster, s settings, start starter, controls search.Controls) *run {
 	return &run{
-		settings: s, t: t, etcd: etcd, chaos: search.Run, disconnect: search.Disconnect, starter: start, processes: map[int]*process{},
+		settings: s, t: t, etcd: etcd, chaos: controls.Chaos, disconnect: controls.Disconnect, starter: start,
+		processes: map[int]*process{}, endings: map[ending]bool{},
 	}
 }
 
@@ -56,15 +62,17 @@ func (r *run) end(tidy bool) {
 }
 
 // noteProblem breaks the promise. Any goroutine may call it.
-func (r *run) noteProblem(err error) {
-	r.chaos.NoteProblem(err.Error() + r.lastError())
+func (r *run) noteProblem(err error) { r.note(r.problemOf(err)) }
+
+func (r *run) note(p chaos.Problem) {
+	r.chaos.NoteProblem(p)
 	r.isBroken.Store(true)
 	r.disconnect("") // a flood would make the rest of the run slow
 }
 
-// recoverPanic is deferred by the goroutines that call the adapter.
+// recoverPanic is deferred by the body, and by the goroutines that call the adapter.
 func (r *run) recoverPanic() {
-	if p := recover(); p != nil {
+	if p := recover(); p != nil && p != errEnded {
 		r.noteProblem(fmt.Errorf("it panics: %v\n%s", p, debug.Stack()))
 	}
 }
@@ -75,14 +83,14 @@ func (r *run) require(err error) {
 		r.noteProblem(err)
 	}
 	if r.isBroken.Load() {
-		r.t.SkipNow() // the search decides whether the problem is a failure
+		panic(errEnded)
 	}
 }
 
 // skip ends a run that cannot test its promise.
 func (r *run) skip(why string) {
-	r.chaos.NoteUnready(why)
-	r.t.SkipNow()
+	r.chaos.NoteSkip(why)
+	panic(errEnded)
 }
 
 // wait returns nil once a check holds, or its last error after a limit.
@@ -101,10 +109,21 @@ func (r *run) wait(limit time.Duration, excuses chaos.Excuses, c check) (err err
 // expect breaks the promise unless a check holds in time.
 func (r *run) expect(c check) { r.require(r.wait(r.Within, chaos.EveryFault, c)) }
 
-// assume is expect for a check that another promise is about.
-func (r *run) assume(c check) {
-	if err := r.wait(r.Within, chaos.EveryFault, c); err != nil {
-		r.skip("it did not get that far: " + err.Error())
+// assume is expect for what a script needs before its own test begins.
+func (r *run) assume(c check) { r.assumeLater(c)() }
+
+// assumeLater waits as assume does, but the run goes on until it calls require.
+func (r *run) assumeLater(c check) (require func()) {
+	err := r.wait(r.Within, chaos.EveryFault, c)
+	if err == nil {
+		return func() {}
+	}
+
+	problem := r.problemOf(err)
+	problem.Triggers = append(problem.Triggers, settingUp)
+	return func() {
+		r.note(problem)
+		r.require(nil)
 	}
 }
 

@@ -8,21 +8,26 @@ import (
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/isolate"
-	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/promise"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
-	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
+
+const leftOut = "left out by -run, -skip or -failfast"
+
+type body = func(*testing.T, *etcdtest.Cluster, search.Controls)
+
+var searchPromise = search.ForContract.(func(*testing.T, etcdtest.Options, search.Promise, body) search.Report)
 
 // rule is a promise and its test.
 type rule struct {
 	name, sentence string
-	runs           int      // of its search; zero: it has only the scripted run
-	members        int      // that it needs at least
-	only           string   // the faults of its search; empty: all
-	fault          string   // the scripted fault that it is about, if any
-	fix            string   // a name for stormwatch explain
-	needs          []string // earlier promises whose flaws would break it too
+	runs           int     // of its search; zero: it has only the scripted run
+	members        int     // that it needs at least
+	only           string  // the faults of its search; empty: all
+	fault          string  // the scripted fault that it is about, if any
+	fix            string  // a name for stormwatch explain
+	causes         []cause // the failures of other promises that its flaw explains
 	test           func(*run)
 }
 
@@ -34,28 +39,13 @@ func (p rule) tries(fault string) bool {
 	return slices.Contains(strings.Fields(p.only), fault)
 }
 
-type status string
-
-const (
-	kept      status = "kept"
-	broken    status = "broken"
-	waived    status = "waived"
-	notTested status = "not tested"
-)
-
-type verdict struct {
-	status status
-	detail string
-}
-
-// suite tests the promises of one kind of component. All need the first.
+// suite tests the promises of one kind of component, and prints what [judge] decides.
 type suite struct {
 	settings
-	start    starter
-	rules    []rule
-	verdicts map[string]verdict
-	failing  map[string]bool // those that are broken or waived, or fail because another is
-	halt     string          // why the remaining promises cannot be tested
+	start  starter
+	trials []trial
+	spins  []string
+	halt   string // why the remaining promises cannot be tested
 }
 
 func testRules(t *testing.T, rules []rule, start starter, options []Options) {
@@ -69,99 +59,118 @@ func testRules(t *testing.T, rules []rule, start starter, options []Options) {
 		t.Fatalf("contract: %v", err)
 	}
 
-	s := suite{settings: settings, start: start, rules: rules, verdicts: map[string]verdict{}, failing: map[string]bool{}}
+	s := suite{settings: settings, start: start}
 	for _, p := range rules {
-		s.verdicts[p.name] = verdict{notTested, "left out by -run, -skip or -failfast"}
+		s.trials = append(s.trials, trial{rule: p, waived: s.waives(p.name), faultWaived: s.filter.Removes(p.fault), untried: leftOut})
+	}
+	for i, p := range rules {
 		t.Run(p.name, func(t *testing.T) {
 			t.Helper()
-			s.test(t, p)
+			s.test(t, i)
 		})
 	}
 	if isolate.Own == nil {
-		t.Log(s.table())
+		t.Log(judge(s.trials).table())
 	}
 }
 
 // test is the subtest of one promise.
-func (s *suite) test(t *testing.T, p rule) {
+func (s *suite) test(t *testing.T, i int) {
 	t.Helper()
-	if s.waives(p.name) || s.filter.Removes(p.fault) {
-		s.verdicts[p.name] = verdict{status: waived}
-		s.failing[p.name] = s.waives(p.name) && p.name != deletes // the other workloads then delete nothing
+	p := &s.trials[i]
+	if p.waived || p.faultWaived {
 		t.Skip(waived)
 	}
 	if s.halt != "" {
-		s.verdicts[p.name] = verdict{notTested, s.halt}
+		p.untried = s.halt
 		t.Skip(s.halt)
 	}
 
-	search := &promise.Search{Sentence: p.sentence, Excuse: s.excuse(p), Tries: p.tries}
-	if p.fix != "" {
-		search.Advice = "\nfix: stormwatch explain " + p.fix
-	}
-	promise.Attach(t, search)
-	t.Cleanup(func() {
-		t.Helper()
-		s.conclude(t, p, search)
-	})
-
+	before := judge(s.trials)
 	// Components that are left running cost memory, but a flaw in their stop must not fail other promises.
-	tidy := s.verdicts[stops].status == kept && s.verdicts[stopsInRecovery].status == kept
-	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		r := newRun(t, etcd, s.settings, s.start, search)
+	tidy := before.statusOf(stops) == kept && before.statusOf(stopsInRecovery) == kept
+	promise := search.Promise{Tries: p.tries, Spins: &s.spins}
+	promise.Excuse = func(problem chaos.Problem) string { return before.excuse(i, problem) }
+
+	p.untried = "see its subtest" // in case the search ends it
+	report := searchPromise(t, s.chaosOptions(p.rule), promise, func(t *testing.T, etcd *etcdtest.Cluster, controls search.Controls) {
+		r := newRun(t, etcd, s.settings, s.start, controls)
 		defer r.end(tidy)
+		defer r.recoverPanic()
 		p.test(r)
-	}, s.chaosOptions(p))
+	})
+	p.report = &report
+
+	v := judge(s.trials)[i]
+	printReport(t, v, report, s.Chaos.Strict)
+	s.decideHalt(t, i, v)
+	if v.status == waived || report.End == search.NoStart && !t.Failed() {
+		t.Skip(v.detail)
+	}
 }
 
-// excuse returns why a failure of a promise may only repeat that of an earlier one, or "".
-func (s *suite) excuse(p rule) string {
-	for _, name := range append([]string{s.rules[0].name}, p.needs...) {
-		if s.failing[name] {
-			return fmt.Sprintf("it fails, but needs the promise %q", name)
+// printReport prints the search of a promise, and fails its subtest if the promise is broken, or the search has covered too little.
+func printReport(t *testing.T, v verdict, report search.Report, strict bool) {
+	t.Helper()
+	for _, f := range v.findings {
+		text := fmt.Sprintf("broken promise %q: %s", f.breaks.sentence, cmp.Or(f.Problem.Text, "the run has failed as shown above"))
+		if f.breaks.fix != "" {
+			text += "\nfix: stormwatch explain " + f.breaks.fix
+		}
+		t.Errorf("%s\n%s", text, f.Story)
+	}
+	if v.status == broken && len(v.findings) == 0 {
+		t.Error(v.detail)
+	}
+	if report.Err != nil {
+		t.Errorf("etcdtest: %v", report.Err)
+	}
+
+	if report.End == search.NoStart && report.Stalled > 0 && strict {
+		t.Errorf("contract: nothing was tested: %s", v.detail)
+	}
+	if report.End == search.NoStart || report.End == search.FirstFailure {
+		return
+	}
+	t.Log(report.Summary())
+	for _, shortfall := range report.Shortfalls(strict) {
+		t.Error(shortfall)
+	}
+	if len(v.findings) > 0 {
+		printGroups(t, v, report)
+	}
+}
+
+// printGroups lists the groups of failed runs, after the command for each that has had no story.
+func printGroups(t *testing.T, v verdict, report search.Report) {
+	t.Helper()
+	for _, group := range report.Groups {
+		f := report.Simplest(group)
+		if !slices.ContainsFunc(v.findings, func(other finding) bool { return other.Name == f.Name }) {
+			t.Log("for the story of another failure: " + f.Again)
 		}
 	}
-	return ""
+	t.Log(report.ListGroups("Waive"))
 }
 
-// conclude records the verdict on a promise, and what it means for the later ones.
-func (s *suite) conclude(t *testing.T, p rule, search *promise.Search) {
+// decideHalt ends the suite if no other promise can be tried after the one with a verdict.
+func (s *suite) decideHalt(t *testing.T, i int, v verdict) {
 	t.Helper()
-	v := verdictOf(t, p, search)
-	s.verdicts[p.name] = v
-	s.failing[p.name] = search.Broken || search.Excuse != "" && search.Untested == search.Excuse
+	report := s.trials[i].report
+	if report.Unsafe != "" {
+		s.halt = fmt.Sprintf("a run of %s has ended the test, since %s", v.name, report.Unsafe)
+		t.Errorf("contract: %s", s.halt)
+		return
+	}
+	if i > 0 {
+		return
+	}
 
-	isFirst := p.name == s.rules[0].name
-	if search.Untested != "" && (isFirst || search.Stalled > 0 && s.Chaos.Strict) {
-		t.Errorf("contract: nothing was tested: %s", search.Untested)
+	if report.Skipped.Runs > 0 {
+		t.Errorf("contract: nothing was tested: %s", v.detail)
 	}
-	if isFirst && t.Failed() {
-		s.halt = fmt.Sprintf("it needs the promise %q", p.name)
+	stillWorks := func(f finding) bool { return f.Problem.Check == checkSingle || f.Problem.Check == checkNoGap }
+	if t.Failed() && !slices.ContainsFunc(v.findings, stillWorks) {
+		s.halt = fmt.Sprintf("it needs the promise %q", v.name)
 	}
-	if search.Unsafe != "" {
-		s.halt = fmt.Sprintf("%q has ended the test, since %s", p.name, search.Unsafe)
-	}
-}
-
-func verdictOf(t *testing.T, p rule, search *promise.Search) verdict {
-	switch {
-	case search.Broken:
-		return verdict{status: broken}
-	case search.Untested != "" || t.Failed() || t.Skipped():
-		return verdict{notTested, cmp.Or(search.Untested, "see its subtest")}
-	case p.runs > 0 && !search.Faulted:
-		return verdict{notTested, "its scripted run has passed, but there was no search"}
-	case search.Stalled > 0:
-		return verdict{kept, "but the clock stopped in " + format.Plural(search.Stalled, "run", "runs") + ": use stormwatch test"}
-	}
-	return verdict{status: kept}
-}
-
-func (s *suite) table() string {
-	var rows []string
-	for _, p := range s.rules {
-		v := s.verdicts[p.name]
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s", v.status, p.name, cmp.Or(v.detail, p.sentence)))
-	}
-	return "the promises:\n" + explore.Table(rows)
 }

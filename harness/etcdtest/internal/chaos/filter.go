@@ -127,3 +127,16 @@ func (f Filter) Unasked() (unasked []string) {
 	}
 	return unasked
 }
+
+// NeedingMembers returns the names of the faults that the filter allows, and that need a cluster of several members.
+func (f Filter) NeedingMembers() (names []string) {
+	for _, k := range kinds {
+		mentions := func(e Entry) bool { return e.fault == k }
+		wanted := !k.optional || slices.ContainsFunc(f.With, mentions)
+		allowed := f.Only == nil || f.Only(k.name)
+		if k.needs&replicated != 0 && wanted && allowed && !f.Removes(k.name) {
+			names = append(names, k.name)
+		}
+	}
+	return names
+}

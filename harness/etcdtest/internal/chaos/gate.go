@@ -180,6 +180,9 @@ func (r *Run) interceptUnary(
 	r.pace(m)
 	m.unconnected = !awaitConnection(ctx, cc, options)
 	err := r.pass(m)
+	if err != nil {
+		r.locked(func() { r.script.requestFailed = true })
+	}
 	if err == nil {
 		r.noteLease(from, body, response, answered)
 		r.noteAnswer(m, response)

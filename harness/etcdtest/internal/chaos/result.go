@@ -12,9 +12,30 @@ type Result struct {
 	Gaps   map[Gap]string
 	Totals map[string]int // messages, by their source
 	Offers []offer
-	// Problem is how a promise of package contract is broken.
-	Problem string
+
+	// The other fields are for package contract. Skip is why the run could not test its promise, and Waived has the faults that its
+	// script has left out.
+	Problem Problem
+	Skip    string
+	Waived  []string
 }
+
+// Problem is how a promise is broken. The zero value is none.
+type Problem struct {
+	// Check names what has failed, and Triggers what had happened in the run until then.
+	Check    Check
+	Triggers []Trigger
+	Text     string
+}
+
+// Check and Trigger have their values in package contract.
+type (
+	Check   string
+	Trigger string
+)
+
+// BusyLoop is the check that fails if a goroutine never waits.
+const BusyLoop Check = "busy loop"
 
 // offer is a point after the last fault of a plan, with the faults that could have hit it.
 type offer struct {
@@ -52,8 +73,6 @@ const (
 	NoProgress
 	// Flood means that a request was repeated FloodSize times.
 	Flood
-	// Unready means that a component did not get to where its promise is tested.
-	Unready
 )
 
 // noteGap keeps the first example of a gap. r may be nil.
@@ -67,7 +86,10 @@ func (r *Run) noteGap(gap Gap, example string) {
 func (r *Run) Result() Result {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	result := Result{Gaps: maps.Clone(r.gaps), Totals: map[string]int{}, Offers: slices.Clone(r.offers), Problem: r.problem}
+	result := Result{Gaps: maps.Clone(r.gaps), Totals: map[string]int{}, Offers: slices.Clone(r.offers)}
+	result.Problem = r.script.problem
+	result.Skip = r.script.skip
+	result.Waived = slices.Clone(r.script.waived)
 	if r.hits < len(r.plan) {
 		result.Gaps[MissedPoint] = r.plan.String()
 	}

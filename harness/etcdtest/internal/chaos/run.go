@@ -68,7 +68,7 @@ type Run struct {
 	storyStart time.Duration
 	journal    *json.Encoder // nil unless the run keeps one
 	gaps       map[Gap]string
-	problem    string
+	script     script
 
 	traffic      traffic
 	failing      map[*Monitor]time.Time
@@ -289,6 +289,7 @@ func (r *Run) offer(p point, possible []placement) {
 func (r *Run) hit(m *message) (*kind, *incident) {
 	next := r.plan[r.hits]
 	r.hits++
+	r.script.faults = append(r.script.faults, next.fault.name)
 	clear(r.counts)
 	r.clock.restart(client{})
 

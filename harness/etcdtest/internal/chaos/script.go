@@ -15,19 +15,45 @@ import (
 
 // This file has what the tests of package contract need beyond those of a user.
 
+// script is what a run records for that package.
+type script struct {
+	faults        []string // all that have begun, planned or not
+	waived        []string
+	requestFailed bool
+	problem       Problem
+	skip          string
+}
+
+// History is what has happened in a run so far.
+type History struct {
+	// Faults has the name of each fault that has begun, planned or scripted.
+	Faults        []string
+	LeaseLost     bool
+	RequestFailed bool
+}
+
+// History returns what has happened so far.
+func (r *Run) History() History {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expireLeases()
+	return History{Faults: slices.Clone(r.script.faults), LeaseLost: r.leases.lost, RequestFailed: r.script.requestFailed}
+}
+
 // Script begins an incident that is not in the plan, once no other is in force. It lasts until end is called, unless it takes no time.
 // number is the client that it hits, if it hits only one. It returns false if the test leaves the fault out, or it has no lease to hit.
 func (r *Run) Script(name string, c *harness.Cluster, number int) (end func(), ok bool) {
-	return r.script(&incident{run: r, kind: kindNamed(name), client: client{c, number}})
+	return r.beginScripted(&incident{run: r, kind: kindNamed(name), client: client{c, number}})
 }
 
 // ScriptOn is Script for a fault on a member. If that is nil, the fault chooses one as usual.
 func (r *Run) ScriptOn(name string, c *harness.Cluster, m *harness.Member) (end func(), ok bool) {
-	return r.script(&incident{run: r, kind: kindNamed(name), client: client{cluster: c}, member: m})
+	return r.beginScripted(&incident{run: r, kind: kindNamed(name), client: client{cluster: c}, member: m})
 }
 
-func (r *Run) script(i *incident) (end func(), ok bool) {
+func (r *Run) beginScripted(i *incident) (end func(), ok bool) {
 	if r.shared.Filter.Removes(i.kind.name) {
+		r.locked(func() { r.script.waived = append(r.script.waived, i.kind.name) })
 		return func() {}, false
 	}
 	for r.isRedialing() || !r.tryReserve(i) {
@@ -38,6 +64,7 @@ func (r *Run) script(i *incident) (end func(), ok bool) {
 		return func() {}, false
 	}
 
+	r.locked(func() { r.script.faults = append(r.script.faults, i.kind.name) })
 	ctx, cancel := context.WithCancel(r.ctx)
 	i.until = ctx.Done()
 	r.background.Add(1)
@@ -63,18 +90,18 @@ func (r *Run) Note(number int, what, result string) {
 }
 
 // NoteProblem records how a promise is broken, unless an earlier call has, and ends the story.
-func (r *Run) NoteProblem(problem string) {
+func (r *Run) NoteProblem(problem Problem) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expireLeases()
 	r.record(&event{who: "test", what: "the promise is broken"})
-	if !r.clock.finished {
-		r.problem = cmp.Or(r.problem, problem)
+	if !r.clock.finished && r.script.problem.Text == "" {
+		r.script.problem = problem
 	}
 }
 
-// NoteUnready records why the run cannot test its promise.
-func (r *Run) NoteUnready(why string) { r.noteGap(Unready, why) }
+// NoteSkip records why the run cannot test its promise.
+func (r *Run) NoteSkip(why string) { r.locked(func() { r.script.skip = why }) }
 
 // Flood returns the request that has flooded etcd, or "".
 func (r *Run) Flood() string {

@@ -31,7 +31,7 @@ func (c client) String() string {
 
 func (r *Run) note(e *event) { r.locked(func() { r.record(e) }) }
 
-func (r *Run) storyHasEnded() bool { return r.clock.finished || r.problem != "" }
+func (r *Run) storyHasEnded() bool { return r.clock.finished || r.script.problem.Text != "" }
 
 // record adds an event to the story. The caller holds r.mu.
 func (r *Run) record(e *event) { r.recordAt(time.Now(), e) }

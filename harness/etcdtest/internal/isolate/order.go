@@ -27,6 +27,8 @@ type Order struct {
 	Caller, Test, Run string
 	Dir               string
 	Parent            int
+	// Spins are the functions in which earlier runs have looped without a pause.
+	Spins []string
 }
 
 // Own is the order of this process. It is nil unless a Pool has started it.

@@ -16,6 +16,8 @@ import (
 type Pool struct {
 	// Workers is how many processes it runs at once.
 	Workers int
+	// Spins is passed to the processes that it starts from now on.
+	Spins []string
 
 	order   Order
 	ctx     context.Context
@@ -56,6 +58,7 @@ func (p *Pool) startIfFree(run string) {
 
 	order := p.order
 	order.Run = run
+	order.Spins = p.Spins
 	go func() { p.ended <- execute(p.ctx, order) }()
 }
 

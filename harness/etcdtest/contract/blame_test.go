@@ -1,0 +1,101 @@
+package contract_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+)
+
+func (r report) stories() int { return strings.Count(string(r), "again: ") }
+
+func TestOneFlawHasOneStory(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, flaw("lost-lease").registration, contract.Options{Chaos: etcdtest.Options{Runs: 10}})
+	}, "^(lost-lease|long-outage|recovers)$")
+	require.Equal(t, []string{"lost-lease", "long-outage<lost-lease", "recovers<lost-lease"}, r.promises("broken"), r)
+	require.Equal(t, 1, r.stories())
+}
+
+func TestWaiverCoversOnlyItsOwnFlaw(t *testing.T) {
+	t.Run("unrelated", func(t *testing.T) {
+		r := inChild(t, func(t *testing.T) {
+			contract.TestElection(t, flaw("lost-lease").election, contract.Options{Waive: "steps-down"})
+		}, "^lost-lease$")
+		require.Equal(t, []string{"lost-lease"}, r.promises("broken"), r)
+	})
+	t.Run("related", func(t *testing.T) {
+		r := inChild(t, func(t *testing.T) {
+			contract.TestRegistration(t, flaw("lost-lease").registration, contract.Options{Waive: "lost-lease"})
+		}, "^long-outage$")
+		require.Equal(t, []string{"lost-lease", "long-outage<lost-lease"}, r.promises("waived"), r)
+		require.NotContains(t, r, "FAIL")
+	})
+}
+
+func TestFailureDuringSetupBreaksRecovers(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
+			if _, err := p.Client.Get(p.Context, "/version"); err != nil {
+				return new(contract.View).Values, nil, nil // it stays empty
+			}
+			return flawless.cache(p)
+		}, contract.Options{Chaos: etcdtest.Options{Runs: 3}})
+	}, "^(stops|steady)$")
+	require.Equal(t, []string{"stops<recovers", "recovers", "steady<recovers"}, r.promises("broken"), r)
+	require.Equal(t, 1, r.stories())
+}
+
+func TestTwoHoldersLeaveOtherPromisesTested(t *testing.T) {
+	r := inChild(t, func(t *testing.T) { contract.TestLock(t, flaw("one-holder").lock) }, "^(one-holder|takeover|lost-lease)$")
+	require.Equal(t, []string{"one-holder", "takeover<one-holder", "lost-lease<one-holder"}, r.promises("broken"), r)
+	require.Equal(t, 1, r.stories())
+}
+
+func TestRowNamesItsWaivedFaults(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestElection(t, flawless.election, contract.Options{Waive: "outage"})
+	}, "^lost-lease$")
+	require.Regexp(t, `kept +lost-lease .*\(without outage\)`, r)
+}
+
+// spinAfter keeps receiving from a watch that has ended with a context.
+func spinAfter(ctx context.Context, client *clientv3.Client) {
+	changes := client.Watch(ctx, "/config")
+	for {
+		<-changes
+	}
+}
+
+// Its first busy loop takes 30 s. The second is in the same function.
+func TestBusyLoopIsReportedOnce(t *testing.T) {
+	requireAll(t)
+	r := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
+			go spinAfter(p.Context, p.Client)
+			_, err = flawless.registration(p)
+			return nil, err
+		}, contract.Options{Chaos: etcdtest.Options{Isolate: true, Runs: 2}})
+	}, "^(stops|no-leaks|expires)$")
+	require.Equal(t, []string{"stops<no-flood", "no-leaks<no-flood", "no-flood"}, r.promises("broken"), r)
+	require.Regexp(t, `a busy loop: .*\n +a goroutine runs at blame_test.go:\d+`, r)
+	require.Equal(t, 1, r.stories())
+	require.Regexp(t, `not tested +expires +a process that has exited still runs a loop`, r)
+
+	require.Less(t, 3*r.duration(t, "no-leaks"), r.duration(t, "stops"))
+}
+
+// duration returns the time that a broken promise has taken.
+func (r report) duration(t *testing.T, promise string) time.Duration {
+	_, rest, _ := strings.Cut(string(r), t.Name()+"/"+promise+" (")
+	text, _, _ := strings.Cut(rest, ")")
+	took, err := time.ParseDuration(text)
+	require.NoError(t, err)
+	return took
+}

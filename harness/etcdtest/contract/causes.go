@@ -1,0 +1,134 @@
+package contract
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
+
+// These are the checks that can fail. Each has its own story.
+const (
+	checkWorks   chaos.Check = "works"   // the cache is current, the key is there, or there is a winner
+	checkForgets chaos.Check = "forgets" // the cache has no deleted key
+	checkNoGap   chaos.Check = "no gap"  // a key is never missing
+	checkSingle  chaos.Check = "single"  // there is at most one winner
+	checkReturns chaos.Check = "returns" // the call that ends it
+	checkQuiet   chaos.Check = "quiet"   // it no longer uses etcd
+	checkGone    chaos.Check = "gone"    // it is no longer registered, or in the way
+	checkLeaks   chaos.Check = "leaks"
+	checkFlood   chaos.Check = "flood"
+	checkPanic   chaos.Check = "panic"
+
+	// Only one promise makes each of these.
+	checkWaiter    chaos.Check = "waiter"
+	checkSuccessor chaos.Check = "successor"
+	checkResigns   chaos.Check = "resigns"
+	checkCancelled chaos.Check = "cancelled"
+	checkUnlocks   chaos.Check = "unlocks"
+)
+
+// These are what can have happened in a run when a check fails.
+const (
+	healthy       chaos.Trigger = "healthy" // no fault has begun, and no instance was told to end
+	faulted       chaos.Trigger = "faulted"
+	settingUp     chaos.Trigger = "setting up" // the script is waiting to begin its test
+	stopped       chaos.Trigger = "stopped"    // an instance was told to stop, or to give up the lock
+	died          chaos.Trigger = "died"       // a process was killed, or has exited
+	cutOff        chaos.Trigger = "cut off"
+	leaseLost     chaos.Trigger = "lease lost"
+	compacted     chaos.Trigger = "compacted"
+	deleted       chaos.Trigger = "deleted"
+	silentFault   chaos.Trigger = "silent fault"
+	requestFailed chaos.Trigger = "request failed"
+)
+
+// cause is a kind of failure that the flaw of a promise explains.
+type cause struct {
+	// A failure fits if its run has had all of the triggers, and its check is one of these.
+	triggers []chaos.Trigger
+	checks   []chaos.Check
+	// breaks means that such a failure breaks the promise, in whichever run it shows.
+	breaks bool
+}
+
+// after returns a cause without checks.
+func after(triggers ...chaos.Trigger) cause { return cause{triggers: triggers} }
+
+func (c cause) explains(checks ...chaos.Check) cause {
+	c.checks = checks
+	return c
+}
+
+func (c cause) isBrokenBy(checks ...chaos.Check) cause {
+	c.breaks = true
+	return c.explains(checks...)
+}
+
+func (c cause) fits(p chaos.Problem) bool {
+	isMissing := func(t chaos.Trigger) bool { return !slices.Contains(p.Triggers, t) }
+	return slices.Contains(c.checks, p.Check) && !slices.ContainsFunc(c.triggers, isMissing)
+}
+
+// These are the causes that several kinds of component share.
+var (
+	// A component that does not get ready breaks its first promise, or after a fault the promise to recover.
+	firstCauses    = []cause{after(healthy, settingUp).isBrokenBy(checkWorks, checkSingle), after(healthy).explains(checkWorks)}
+	recoversCauses = []cause{after(faulted, settingUp).isBrokenBy(checkWorks)}
+
+	lostLeaseCauses = []cause{after(leaseLost).explains(checkWorks, checkNoGap, checkGone)}
+)
+
+// checkError is the error of a check.
+type checkError struct {
+	error
+	check chaos.Check
+}
+
+func failure(c chaos.Check, format string, args ...any) error {
+	return checkError{fmt.Errorf(format, args...), c}
+}
+
+// as returns a check whose errors count as those of another.
+func as(name chaos.Check, c check) check {
+	return func() error {
+		if err := c(); err != nil {
+			return checkError{err, name}
+		}
+		return nil
+	}
+}
+
+// problemOf describes the error of a check, with what has happened in the run until now.
+func (r *run) problemOf(err error) chaos.Problem {
+	p := chaos.Problem{Check: checkPanic, Text: err.Error() + r.lastError()} // only a panic has no check
+	if failed, ok := errors.AsType[checkError](err); ok {
+		p.Check = failed.check
+	}
+
+	h := r.chaos.History()
+	had := func(part string) bool {
+		return slices.ContainsFunc(h.Faults, func(fault string) bool { return strings.Contains(fault, part) })
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for trigger, holds := range map[chaos.Trigger]bool{
+		healthy:       len(h.Faults) == 0 && len(r.endings) == 0,
+		faulted:       len(h.Faults) > 0,
+		stopped:       r.endings[byStop] || r.endings[byWithdrawal],
+		died:          r.exits > 0,
+		cutOff:        had("cut-off"),
+		leaseLost:     h.LeaseLost && !had("keys-deleted"),
+		compacted:     had("compacted"),
+		deleted:       r.deleted,
+		silentFault:   had(hungLeader) || had("half-open"),
+		requestFailed: h.RequestFailed,
+	} {
+		if holds {
+			p.Triggers = append(p.Triggers, trigger)
+		}
+	}
+	return p
+}

@@ -1,0 +1,17 @@
+package contract
+
+// Promises returns the names of the promises of each kind.
+func Promises() map[string][]string {
+	all := map[string][]string{}
+	for kind, rules := range map[string][]rule{
+		"cache":        cacheRules(nil),
+		"registration": registrationRules(),
+		"election":     contestRules("leader", byStop),
+		"lock":         contestRules("holder", byWithdrawal),
+	} {
+		for _, p := range rules {
+			all[kind] = append(all[kind], p.name)
+		}
+	}
+	return all
+}

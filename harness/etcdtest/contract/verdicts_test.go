@@ -1,0 +1,116 @@
+package contract
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
+)
+
+func failed(check chaos.Check, triggers ...chaos.Trigger) search.Failure {
+	return search.Failure{Problem: chaos.Problem{Check: check, Triggers: triggers, Text: "a problem"}}
+}
+
+// electionTrials returns the trials of an election in which every run has passed, apart from the given failures.
+func electionTrials(waive string, failures map[string][]search.Failure) (trials []trial) {
+	for _, p := range contestRules("leader", byStop) {
+		t := trial{rule: p, waived: slices.Contains(strings.Fields(waive), p.name)}
+		if !t.waived {
+			t.report = &search.Report{Runs: 2 + len(failures[p.name]), Passed: 2, Faulted: 1, Failures: failures[p.name]}
+		}
+		trials = append(trials, t)
+	}
+	return trials
+}
+
+// rowsOf returns the rows that are not plainly kept, with the promise and check of each story.
+func rowsOf(all verdicts) (rows []string) {
+	for _, v := range all {
+		row := strings.TrimSpace(string(v.status) + " " + v.name + " " + v.detail)
+		for _, f := range v.findings {
+			row += " [" + f.breaks.name + ": " + string(f.Problem.Check) + "]"
+		}
+		if row != "kept "+v.name {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+func TestFailureIsPutDownOnlyIfTriggerAndCheckFit(t *testing.T) {
+	twoLeaders := failed(checkSingle, faulted, leaseLost)
+	noLeader := failed(checkWorks, faulted, leaseLost)
+	for name, c := range map[string]struct {
+		waive    string
+		failures map[string][]search.Failure
+		want     []string
+	}{
+		"to a broken promise": {
+			failures: map[string][]search.Failure{"steps-down": {twoLeaders}, "exclusive": {twoLeaders}},
+			want:     []string{"broken steps-down [steps-down: single]", "broken exclusive its failure is put down to steps-down"},
+		},
+		"to a waived promise": {
+			waive: "steps-down", failures: map[string][]search.Failure{"exclusive": {twoLeaders}},
+			want: []string{"waived steps-down", "waived exclusive its failure is put down to steps-down"},
+		},
+		"another check": {
+			waive: "steps-down", failures: map[string][]search.Failure{"lost-lease": {noLeader}},
+			want: []string{"waived steps-down", "broken lost-lease [lost-lease: works]"},
+		},
+		"another trigger": {
+			waive: "steps-down", failures: map[string][]search.Failure{"exclusive": {twoLeaders, failed(checkSingle, faulted)}},
+			want: []string{"waived steps-down", "broken exclusive [exclusive: single]"},
+		},
+		"a kept promise": {
+			failures: map[string][]search.Failure{"exclusive": {twoLeaders}},
+			want:     []string{"broken exclusive [exclusive: single]"},
+		},
+		"a later promise that fits no better": {
+			waive: "lost-lease", failures: map[string][]search.Failure{"takeover": {failed(checkWorks, faulted, cutOff, leaseLost)}},
+			want: []string{"broken takeover [takeover: works]", "waived lost-lease"},
+		},
+		"stops explains a leak": {
+			waive: "stops", failures: map[string][]search.Failure{"no-leaks": {failed(checkLeaks, stopped)}},
+			want: []string{"waived stops", "waived no-leaks its failure is put down to stops"},
+		},
+		"one story for each check": {
+			failures: map[string][]search.Failure{"stops": {failed(checkQuiet), failed(checkReturns), failed(checkQuiet)}},
+			want:     []string{"broken stops [stops: quiet] [stops: returns]"},
+		},
+		"a setup that fails": {
+			failures: map[string][]search.Failure{
+				"takeover": {failed(checkSingle, healthy, settingUp)}, "steps-down": {failed(checkSingle, healthy, settingUp)},
+			},
+			want: []string{
+				"broken one-leader one of three instances becomes the leader: a run of takeover shows otherwise",
+				"broken takeover its failure is put down to one-leader [one-leader: single]",
+				"broken steps-down its failure is put down to one-leader",
+			},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			require.Equal(t, c.want, rowsOf(judge(electionTrials(c.waive, c.failures))))
+		})
+	}
+}
+
+func TestKeptNeedsEveryRunToPass(t *testing.T) {
+	for want, report := range map[string]search.Report{
+		"not tested stops 1 of its 3 runs were skipped: a mutex": {
+			Runs: 3, Passed: 2, Faulted: 1, Skipped: search.Tally{Runs: 1, Example: "lost@Put:a.go:1: a mutex\nits stacks"},
+		},
+		"not tested stops stopped by -timeout":                                  {Runs: 2, Passed: 2, Faulted: 1, End: search.Deadline},
+		"not tested stops " + leftOut:                                           {Runs: 3, Passed: 2, Faulted: 1},
+		"not tested stops its scripted run has passed, but there was no search": {Runs: 1, Passed: 1},
+		"kept stops it stops (without outage, lost@Put)": {
+			Runs: 2, Passed: 2, Faulted: 1, Waived: []string{"outage", "lost@Put"},
+		},
+	} {
+		trials := []trial{{rule: rule{name: "stops", sentence: "it stops", runs: 3}, report: &report}}
+		require.Equal(t, []string{want}, rowsOf(judge(trials)))
+	}
+}

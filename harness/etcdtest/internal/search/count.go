@@ -1,0 +1,80 @@
+package search
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// MissedAdvice is for an injected fault that has not hit.
+const MissedAdvice = "inject it before a request that it matches, or while its target exists, or remove it"
+
+// Tally counts runs, and keeps an example from the first.
+type Tally struct {
+	Runs    int
+	Example string
+}
+
+func (t *Tally) add(example string) {
+	t.Runs++
+	t.Example = cmp.Or(t.Example, example)
+}
+
+// count adds a run to the report.
+func (s *Search) count(a Attempt, o Outcome) {
+	r := &s.report
+	if o.Status == OutOfTime {
+		return
+	}
+	r.Runs++
+	if o.Stalled {
+		r.Stalled++
+	}
+	r.addWaived(o.Chaos.Waived...)
+
+	switch o.Status {
+	case Filtered:
+		s.filtered++
+	case Passed:
+		s.countPass(a.Run, o)
+	case Failed, Excused:
+		r.Failures = append(r.Failures, newFailure(a, o))
+	case Skipped:
+		example := a.Run.Name() + ": " + o.Reason
+		r.Skipped.add(example)
+		if a.Run.Faults() > 0 {
+			r.skippedFaults.add(example)
+		}
+	}
+}
+
+func (s *Search) countPass(run Run, o Outcome) {
+	s.report.Passed++
+	if o.Faulted {
+		s.report.Faulted++
+	}
+	run.countPass(o)
+	if !o.Injected {
+		return
+	}
+
+	if s.injected {
+		o.Missed = slices.DeleteFunc(o.Missed, func(fault string) bool { return !slices.Contains(s.missed, fault) })
+	}
+	s.injected = true
+	s.missed = o.Missed
+}
+
+// addLimits names the runs that have neither passed nor failed the test.
+func (s *Search) addLimits() {
+	r := &s.report
+	if r.Skipped.Runs > 0 {
+		r.Limits = append(r.Limits, Limit{fmt.Sprintf("%d more skipped", r.Skipped.Runs), "the first was " + r.Skipped.Example})
+	}
+	if excused := len(r.Failures) - r.Failed(); excused > 0 {
+		r.Limits = append(r.Limits, Limit{Text: fmt.Sprintf("%d more failed for the flaw of another promise", excused)})
+	}
+	if s.filtered > 0 {
+		r.Limits = append(r.Limits, Limit{Text: fmt.Sprintf("%d more left out by -run or -skip", s.filtered)})
+	}
+}
