@@ -155,6 +155,13 @@ func TestSlowTimeoutFindsBlockedRenewals(t *testing.T) {
 	}
 }
 
+func TestWithoutLostLeavesOutSlowTimeout(t *testing.T) {
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		_, err := etcd.Client().Put(t.Context(), "/k", "v")
+		require.NoError(t, err)
+	}, etcdtest.Options{Without: "refused lost broken", Faults: 1})
+}
+
 func TestSlowTimeoutIsExcused(t *testing.T) {
 	requireEffect(t, "deadline", effect{1, func(ctx context.Context, etcd *etcdtest.Cluster) string {
 		client := etcd.Client()

@@ -181,6 +181,7 @@ func (i *instance) begin(in *process) *life {
 // finish blocks until a component has ended as it was told to.
 func (i *instance) finish(l *life, how ending) {
 	if how == byKill {
+		i.run.chaos.NoteKill(i.number)
 		i.exit(l, nil)
 		return
 	}

@@ -112,6 +112,13 @@ func (f Filter) removes(p placement) bool {
 	return removed
 }
 
+// acceptsSlowLoss reports whether Without has the fault lost at a point, and With does not ask for deadline there. For a write without a
+// deadline, that fault is a lost response too, only a slow one.
+func (f Filter) acceptsSlowLoss(point string) bool {
+	_, wanted := firstMatch(f.With, placement{fault: kindNamed("deadline"), point: point})
+	return !wanted && f.removes(placement{fault: kindNamed("lost"), point: point})
+}
+
 // Removes reports whether Without leaves out a kind of fault altogether.
 func (f Filter) Removes(name string) bool {
 	return slices.Contains(f.Without, Entry{fault: kindNamed(name)})

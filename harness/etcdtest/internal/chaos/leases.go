@@ -36,6 +36,7 @@ type lease struct {
 	period
 	owner   client
 	renewed bool
+	orphan  bool // its process was killed, so no fault takes it
 }
 
 type period struct{ from, to time.Time } // to is zero until it is known
@@ -90,7 +91,7 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 		if _, isLive := r.leases.live[key]; !isLive {
 			r.leases.known = append(r.leases.known, key)
 		}
-		r.leases.live[key] = lease{period{answered, answered.Add(ttl - leaseMargin)}, from, renewed}
+		r.leases.live[key] = lease{period: period{answered, answered.Add(ttl - leaseMargin)}, owner: from, renewed: renewed}
 	}
 
 	switch response := response.(type) {
@@ -123,7 +124,7 @@ func (r *Run) expireLeases() {
 
 	slices.SortFunc(expired, func(a, b lease) int { return a.owner.number - b.owner.number }) // for a story that repeats
 	for _, l := range expired {
-		if slices.ContainsFunc(r.leases.obstacles, l.overlaps) {
+		if !l.orphan && slices.ContainsFunc(r.leases.obstacles, l.overlaps) {
 			r.leases.lost = true
 		}
 		r.recordAt(l.to.Add(leaseMargin), &event{who: l.owner.String(), what: "lease", result: "not renewed within its TTL"})
@@ -138,6 +139,19 @@ func (r *Run) NoteRevocation(c *harness.Cluster) {
 		if id.cluster == c {
 			r.leases.lost = true
 			delete(r.leases.live, id)
+		}
+	}
+}
+
+// NoteKill notes that the test has killed the process of a client.
+func (r *Run) NoteKill(number int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expireLeases()
+	for id, l := range r.leases.live {
+		if l.owner.number == number {
+			l.orphan = true
+			r.leases.live[id] = l
 		}
 	}
 }

@@ -260,6 +260,7 @@ func (r *Run) placements(m *message, p point, healthy bool) (possible []placemen
 		switch {
 		case !m.is(k.at), m.traits&k.needs != k.needs:
 		case len(clients) == 0, k.isIncident() && !healthy:
+		case k.name == "deadline" && !m.is(hasDeadline) && r.shared.Filter.acceptsSlowLoss(name):
 		case k.perClient && m.is(isAction):
 			for _, number := range clients {
 				possible = append(possible, placement{k, number, name})
