@@ -62,6 +62,7 @@ func execute(ctx context.Context, o Order) *Exit {
 	exit.Journal, _ = os.ReadFile(filepath.Join(o.Dir, journalFile))
 	exit.Began = exit.Journal != nil
 	exit.Output, exit.OtherOutput = readOutput(filepath.Join(o.Dir, outputFile))
+	repeatInputs(filepath.Join(o.Dir, inputsFile))
 	return exit
 }
 
@@ -80,7 +81,7 @@ func runProcess(ctx context.Context, o Order) error {
 	}
 	defer output.Close()
 
-	cmd := exec.CommandContext(ctx, binary, arguments(o.Test+"/"+o.Run)...)
+	cmd := exec.CommandContext(ctx, binary, arguments(o)...)
 	cmd.Dir = startDir
 	cmd.Env = append(slices.Clip(startEnv),
 		orderVariable+"="+string(order),
@@ -94,10 +95,11 @@ func runProcess(ctx context.Context, o Order) error {
 }
 
 // keptFlags are the flags of package testing that a child gets too. The others select tests, or name files that only the parent may write.
-var keptFlags = []string{"test.short", "test.fullpath", "test.gocoverdir"}
+// test.fuzztime rejects its own default, and has no effect without test.fuzz.
+var keptFlags = []string{"test.short", "test.fullpath", "test.gocoverdir", "test.fuzztime"}
 
-// arguments returns the arguments of this process, changed so that they select one test.
-func arguments(test string) []string {
+// arguments returns the arguments of this process, changed so that they select one run.
+func arguments(o Order) []string {
 	var overrides []string
 	flag.Visit(func(f *flag.Flag) {
 		if strings.HasPrefix(f.Name, "test.") && !slices.Contains(keptFlags, f.Name) {
@@ -105,7 +107,10 @@ func arguments(test string) []string {
 		}
 	})
 	// In this mode, package testing prints a test's log at once, and marks its own lines.
-	overrides = append(overrides, "-test.v=test2json", "-test.run="+shell.TestPattern(test))
+	overrides = append(overrides, "-test.v=test2json", "-test.run="+shell.TestPattern(o.Test+"/"+o.Run))
+	if logsInputs() {
+		overrides = append(overrides, fmt.Sprintf("-%s=%s", inputsFlag, filepath.Join(o.Dir, inputsFile)))
+	}
 
 	flags := max(len(startArgs)-flag.NArg(), 0)
 	if flags > 0 && startArgs[flags-1] == "--" {

@@ -1,0 +1,50 @@
+package etcdtest_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// go test decides from the log of -test.testlogfile whether a cached pass still holds.
+func TestIsolatedInputsReachTheTestCache(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if isChild() {
+		etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+			_ = os.Getenv("SHOP_REGION")
+			_, _ = os.ReadFile("chaos.go")
+			_, _ = os.ReadFile("missing.txt")
+			_, _ = os.Stat("explore.go")
+			readOnce(t, etcd)
+			if etcd.Faulted() {
+				t.Chdir("contract")
+				_, _ = os.ReadFile("lock.go")
+				_, _ = os.ReadDir("../internal")
+			}
+		}, isolated)
+		return
+	}
+
+	log := filepath.Join(t.TempDir(), "inputs")
+	require.Contains(t, runChild(t, t.Name(), "-test.testlogfile="+log), "3 runs passed")
+	inputs := strings.ReplaceAll(string(must(os.ReadFile(log))), must(os.Getwd())+"/", "")
+	require.Subset(t, strings.Split(inputs, "\n"), []string{
+		"getenv SHOP_REGION", "open chaos.go", "stat missing.txt", "stat explore.go", "open contract/lock.go", "open internal",
+	})
+}
+
+func TestIsolateAcceptsTheFlagsOfFuzzing(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if isChild() {
+		etcdtest.Chaos(t, readOnce, isolated)
+		return
+	}
+	output := runChild(t, t.Name(), "-test.fuzztime=1s", "-test.fuzzminimizetime=5x", "-test.benchtime=5x")
+	require.Regexp(t, `(?s)3 runs passed.*\nPASS`, output)
+}
