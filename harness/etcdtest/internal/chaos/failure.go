@@ -13,6 +13,8 @@ type Failure struct {
 	LeftOut int
 	// Entries select them all.
 	Entries []Entry
+
+	onlyRefused bool // Plan ends with a refusal, and no other plan as simple has failed
 }
 
 // family returns what the faults that tend to show one bug have in common. For a fault on a message, that includes its line.
@@ -40,14 +42,28 @@ func (f *Failure) cover(p placement) {
 	}
 }
 
-// Fail notes that a plan with a fault has failed, and returns its group. From then on, only simpler plans of that group run.
+// hides reports whether a plan of the group would most likely show nothing new. A lost write is applied and a refused one is not, so they
+// can be different bugs.
+func (f *Failure) hides(plan Plan) bool {
+	if f.onlyRefused && plan.last().name == lostResponse {
+		return len(plan) > len(f.Plan)
+	}
+	return len(plan) >= len(f.Plan)
+}
+
+// Fail notes that a plan with a fault has failed, and returns its group. From then on, only simpler plans of that group run, and after a
+// refusal the lost responses, until one fails too.
 func (q *Queue) Fail(plan Plan) *Failure {
 	f := q.failureOf(plan)
 	if f == nil {
 		f = new(Failure)
 		q.Failures = append(q.Failures, f)
 	}
-	f.Plan = plan
+	isSimplest := f.Plan == nil || len(plan) < len(f.Plan)
+	if isSimplest {
+		f.Plan = plan
+	}
+	f.onlyRefused = isSimplest && plan.last().refuses
 	f.cover(plan.end())
 	q.candidates = slices.DeleteFunc(q.candidates, func(c *candidate) bool { return q.leaveOutIfFailed(c.plan) })
 	return f
@@ -62,10 +78,10 @@ func (q *Queue) failureOf(plan Plan) *Failure {
 	return nil
 }
 
-// leaveOutIfFailed counts a plan for its group and returns true, if a plan of that group with no more faults has failed.
+// leaveOutIfFailed counts a plan for its group and returns true, if a failure of that group hides it.
 func (q *Queue) leaveOutIfFailed(plan Plan) bool {
 	f := q.failureOf(plan)
-	if f == nil || len(plan) < len(f.Plan) {
+	if f == nil || !f.hides(plan) {
 		return false
 	}
 	f.LeftOut++

@@ -11,6 +11,9 @@ const (
 	recoveryRound = 3
 	// recoveryDepth is how many messages of a source can count as the recovery from a fault.
 	recoveryDepth = 2
+
+	// lostResponse is tried early at each line that writes. Code that takes an error for "not applied" fails only under such a fault.
+	lostResponse = "lost"
 )
 
 // Queue holds the plans that have yet to run. It returns first the plan that is least like those before it.
@@ -228,6 +231,9 @@ func (q *Queue) round(c *candidate) int {
 	if len(c.plan) == 1 {
 		if q.popped%recoveryShare == 0 && *c.kindTries > 0 {
 			return *c.groupTries + recoveryRound + q.popped // after every plan with several faults
+		}
+		if c.plan.last().name == lostResponse && *c.groupTries == 0 {
+			return -1
 		}
 		if q.FavorRefusals && c.plan.last().refuses {
 			return *c.groupTries/2 - 1
