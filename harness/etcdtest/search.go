@@ -7,8 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/isolate"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
+	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
 // selectedName is the name of the subtest for a run that the flag -run has named.
@@ -55,6 +57,7 @@ func (r *runner) exploreSelected(t *testing.T, run search.Run, conclude func(*te
 	// The flag lets only this subtest run, but all that are below it.
 	passed := t.Run(run.Name(), func(selected *testing.T) {
 		selected.Helper()
+		r.warmUp(selected, run)
 		report := r.newSearch(selected).One(run, selectedName)
 		if report.Failed() == 0 {
 			selected.Logf("the run %s does not fail, so all runs follow", run.Name())
@@ -65,6 +68,16 @@ func (r *runner) exploreSelected(t *testing.T, run search.Run, conclude func(*te
 	if !passed && r.promise == nil {
 		t.FailNow()
 	}
+}
+
+// warmUp makes the healthy run before a selected one, as a search does. It fills the caches of gRPC and etcd, which change the order of
+// maps. That matters only where runs repeat exactly.
+func (r *runner) warmUp(t *testing.T, selected search.Run) {
+	if _, isChaos := selected.(search.FaultRun); !isChaos || selected.IsFirst() || r.options.Isolate || !replay.Built() {
+		return
+	}
+	healthy, _ := r.newStrategy().Parse(chaos.Plan{}.String())
+	r.subtest(t, search.Attempt{Run: healthy, Name: "warm-up"})
 }
 
 // newSearch returns a search whose runs are subtests of t.
@@ -97,9 +110,9 @@ func (o Options) conclude(t *testing.T, report search.Report) {
 		t.Skip("etcdtest: the first run was skipped or not selected, so nothing was explored")
 	}
 
-	for _, group := range report.Groups {
-		if len(group.Plan) > 1 { // any other has its story in its subtest
-			t.Log(report.Simplest(group).Story)
+	for _, f := range report.Failures {
+		if f.Faults > 1 && f.Faults == len(f.Group.Plan) { // a run with one fault has its story in its subtest
+			t.Log(f.Story)
 		}
 	}
 	if report.Err != nil {

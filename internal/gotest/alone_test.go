@@ -42,6 +42,7 @@ func TestRunOfASearchRepeatsAlone(t *testing.T) {
 			for _, trace := range traces {
 				run := strings.TrimSuffix(trace[1], "-again")
 				output := execute(test+"/"+run, "ALONE=1")
+				_, output, _ = strings.Cut(output, "/selected\n") // after the warm-up
 				require.Regexp(t, traceRE, output)
 				require.Equal(t, strings.Split(traceRE.FindStringSubmatch(output)[2], "; "), strings.Split(trace[2], "; "), trace[1])
 

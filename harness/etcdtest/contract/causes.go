@@ -62,7 +62,7 @@ func (c cause) explains(checks ...chaos.Check) cause {
 	return c
 }
 
-func (c cause) isBrokenBy(checks ...chaos.Check) cause {
+func (c cause) breaksOn(checks ...chaos.Check) cause {
 	c.breaks = true
 	return c.explains(checks...)
 }
@@ -72,11 +72,16 @@ func (c cause) fits(p chaos.Problem) bool {
 	return slices.Contains(c.checks, p.Check) && !slices.ContainsFunc(c.triggers, isMissing)
 }
 
+// isBrokenBy reports whether a problem breaks the promise, in whichever run it shows.
+func (p rule) isBrokenBy(problem chaos.Problem) bool {
+	return slices.ContainsFunc(p.causes, func(c cause) bool { return c.breaks && c.fits(problem) })
+}
+
 // These are the causes that several kinds of component share.
 var (
 	// A component that does not get ready breaks its first promise, or after a fault the promise to recover.
-	firstCauses    = []cause{after(healthy, settingUp).isBrokenBy(checkWorks, checkSingle), after(healthy).explains(checkWorks)}
-	recoversCauses = []cause{after(faulted, settingUp).isBrokenBy(checkWorks)}
+	firstCauses    = []cause{after(healthy, settingUp).breaksOn(checkWorks, checkSingle), after(healthy).explains(checkWorks)}
+	recoversCauses = []cause{after(faulted, settingUp).breaksOn(checkWorks)}
 
 	lostLeaseCauses = []cause{after(leaseLost).explains(checkWorks, checkNoGap, checkGone)}
 )

@@ -92,7 +92,7 @@ func (k kind) conduct() []rule {
 		{
 			name: "no-flood", sentence: "it pauses between its attempts", fix: "no-backoff", test: k.testFlood,
 			runs: floodRuns, members: 3, only: "refusing no-quorum outage-compacted expired compacted",
-			causes: []cause{after().isBrokenBy(chaos.BusyLoop)},
+			causes: []cause{after().breaksOn(chaos.BusyLoop)},
 		},
 	}
 }

@@ -120,7 +120,7 @@ func printReport(t *testing.T, v verdict, report search.Report, strict bool) {
 		t.Errorf("%s\n%s", text, f.Story)
 	}
 	if v.status == broken && len(v.findings) == 0 {
-		t.Error(v.detail)
+		t.Error(cmp.Or(v.detail, "its story is with an earlier promise"))
 	}
 	if report.Err != nil {
 		t.Errorf("etcdtest: %v", report.Err)
@@ -136,7 +136,7 @@ func printReport(t *testing.T, v verdict, report search.Report, strict bool) {
 	for _, shortfall := range report.Shortfalls(strict) {
 		t.Error(shortfall)
 	}
-	if len(v.findings) > 0 {
+	if len(report.Groups) > 0 {
 		printGroups(t, v, report)
 	}
 }
@@ -144,9 +144,9 @@ func printReport(t *testing.T, v verdict, report search.Report, strict bool) {
 // printGroups lists the groups of failed runs, after the command for each that has had no story.
 func printGroups(t *testing.T, v verdict, report search.Report) {
 	t.Helper()
-	for _, group := range report.Groups {
-		f := report.Simplest(group)
-		if !slices.ContainsFunc(v.findings, func(other finding) bool { return other.Name == f.Name }) {
+	for _, f := range report.Failures {
+		isSimplest := f.Group != nil && f.Faults == len(f.Group.Plan)
+		if isSimplest && !slices.ContainsFunc(v.findings, func(other finding) bool { return other.Name == f.Name }) {
 			t.Log("for the story of another failure: " + f.Again)
 		}
 	}

@@ -118,7 +118,7 @@ func (all verdicts) blame(i int, p chaos.Problem) (index int, breaks bool) {
 	}
 
 	for j, other := range all {
-		if slices.ContainsFunc(other.causes, func(c cause) bool { return c.breaks && c.fits(p) }) {
+		if other.isBrokenBy(p) {
 			return j, true
 		}
 	}
@@ -142,10 +142,7 @@ func (all verdicts) add(i int, f search.Failure) {
 	blamed := &all[j]
 
 	if breaks {
-		isSame := func(other finding) bool {
-			return other.breaks.name == blamed.name && other.Problem.Check == f.Problem.Check
-		}
-		if !slices.ContainsFunc(own.findings, isSame) {
+		if !all.hasStory(i, j, f.Problem) {
 			own.findings = append(own.findings, finding{f, blamed.rule})
 		}
 		if j == i {
@@ -161,6 +158,15 @@ func (all verdicts) add(i int, f search.Failure) {
 		own.status = blamed.status
 		own.detail = "its failure is put down to " + blamed.name
 	}
+}
+
+// hasStory reports whether a problem in a run of promise i, which breaks promise j, is like one that has a story.
+func (all verdicts) hasStory(i, j int, p chaos.Problem) bool {
+	isSame := func(f finding) bool { return f.breaks.name == all[j].name && f.Problem.Check == p.Check }
+	if !all[j].isBrokenBy(p) {
+		return slices.ContainsFunc(all[i].findings, isSame)
+	}
+	return slices.ContainsFunc(all, func(v verdict) bool { return slices.ContainsFunc(v.findings, isSame) })
 }
 
 func (all verdicts) statusOf(name string) status {

@@ -81,6 +81,10 @@ func TestFailureIsPutDownOnlyIfTriggerAndCheckFit(t *testing.T) {
 			failures: map[string][]search.Failure{"stops": {failed(checkQuiet), failed(checkReturns), failed(checkQuiet)}},
 			want:     []string{"broken stops [stops: quiet] [stops: returns]"},
 		},
+		"a busy loop": {
+			failures: map[string][]search.Failure{"stops": {failed(chaos.BusyLoop)}, "no-flood": {failed(chaos.BusyLoop)}},
+			want:     []string{"broken stops its failure is put down to no-flood [no-flood: busy loop]", "broken no-flood"},
+		},
 		"a setup that fails": {
 			failures: map[string][]search.Failure{
 				"takeover": {failed(checkSingle, healthy, settingUp)}, "steps-down": {failed(checkSingle, healthy, settingUp)},

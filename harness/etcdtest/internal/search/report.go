@@ -57,6 +57,8 @@ type Failure struct {
 	Name    string
 	Faults  int
 	Excused bool
+	// Group is nil if it was excused, or has ended the search with FirstFailure.
+	Group *chaos.Failure
 	// Problem is zero outside package contract, and if the run has failed its test by itself.
 	Problem chaos.Problem
 	// Again is the command that repeats it. Story has its number, its events, and that command.
@@ -118,11 +120,6 @@ func (r Report) Failed() (runs int) {
 		}
 	}
 	return runs
-}
-
-// Simplest returns the simplest failure of a group.
-func (r Report) Simplest(group *chaos.Failure) Failure {
-	return r.Failures[slices.IndexFunc(r.Failures, func(f Failure) bool { return f.Name == group.Plan.String() })]
 }
 
 // Summary says what the runs have covered.

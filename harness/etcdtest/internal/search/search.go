@@ -144,7 +144,7 @@ func (s *Search) stop(end End, why string) {
 // goOnAfter leaves out the runs that are like a failed one, and looks for a simpler one.
 func (s *Search) goOnAfter(failed FaultRun, o Outcome) {
 	queue := &failed.strategy.queue
-	queue.Fail(failed.plan)
+	s.report.Failures[len(s.report.Failures)-1].Group = queue.Fail(failed.plan)
 	if o.Unsafe != "" {
 		return
 	}

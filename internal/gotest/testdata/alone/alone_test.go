@@ -19,9 +19,9 @@ import (
 
 func TestOneMember(t *testing.T) { etcdtest.Chaos(t, body, etcdtest.Options{Runs: 30}) }
 
-// gRPC picks among several members in the order of a map, which the warm caches of a shared process can change.
+// gRPC picks among several members in the order of a map, which changes with the caches that earlier runs have filled.
 func TestThreeMembers(t *testing.T) {
-	etcdtest.Chaos(t, body, etcdtest.Options{Runs: 16, Members: 3, Isolate: true})
+	etcdtest.Chaos(t, body, etcdtest.Options{Runs: 30, Members: 3})
 }
 
 // body prints the order in which two instances get their responses. It fails if it runs alone, since a search would follow a pass, and
@@ -44,7 +44,7 @@ func body(t *testing.T, etcd *etcdtest.Cluster) {
 
 	run := path.Base(t.Name())
 	fmt.Printf("trace of %s: %s\n", run, trace)
-	if os.Getenv("ALONE") != "" || strings.HasPrefix(run, "outage-compacted@") {
+	if os.Getenv("ALONE") != "" && run == "selected" || strings.HasPrefix(run, "outage-compacted@") {
 		t.Fail()
 	}
 }
