@@ -59,7 +59,7 @@ func (r *runner) exploreSelected(t *testing.T, run search.Run, conclude func(*te
 		selected.Helper()
 		r.warmUp(selected, run)
 		report := r.newSearch(selected).One(run, selectedName)
-		if report.Failed() == 0 {
+		if len(report.Failures) == 0 {
 			selected.Logf("the run %s does not fail, so all runs follow", run.Name())
 			report = r.newSearch(selected).All()
 		}

@@ -23,20 +23,50 @@ func TestOneFlawHasOneStory(t *testing.T) {
 	require.Equal(t, 1, r.stories())
 }
 
-func TestWaiverCoversOnlyItsOwnFlaw(t *testing.T) {
-	t.Run("unrelated", func(t *testing.T) {
-		r := inChild(t, func(t *testing.T) {
-			contract.TestElection(t, flaw("lost-lease").election, contract.Options{Waive: "steps-down"})
-		}, "^lost-lease$")
-		require.Equal(t, []string{"lost-lease"}, r.promises("broken"), r)
-	})
-	t.Run("related", func(t *testing.T) {
-		r := inChild(t, func(t *testing.T) {
-			contract.TestRegistration(t, flaw("lost-lease").registration, contract.Options{Waive: "lost-lease"})
-		}, "^long-outage$")
-		require.Equal(t, []string{"lost-lease", "long-outage<lost-lease"}, r.promises("waived"), r)
-		require.NotContains(t, r, "FAIL")
-	})
+func TestWaiverHidesNoOtherFlaw(t *testing.T) {
+	for _, c := range []struct {
+		kind, waive string
+		flaw        flaw
+	}{
+		{"election", "steps-down", "lost-lease"},
+		{"election", "takeover", "lost-lease"},
+		{"lock", "stops", "handover"},
+		{"registration", "registers", "neighbours"},
+	} {
+		t.Run(c.waive, func(t *testing.T) {
+			subject := func(t *testing.T) { kinds[c.kind](c.flaw, t, contract.Options{Waive: c.waive}) }
+			r := inChild(t, subject, "^"+string(c.flaw)+"$", "-test.short")
+			require.Equal(t, []string{string(c.flaw)}, r.promises("broken"), r)
+		})
+	}
+}
+
+func TestWaiverCoversItsOwnFlaw(t *testing.T) {
+	for waive, c := range map[string]struct{ kind, other string }{
+		"lost-lease": {"registration", "long-outage"},
+		"start":      {"cache", "stops"},
+		"bursts":     {"cache", "start"},
+	} {
+		t.Run(waive, func(t *testing.T) {
+			subject := func(t *testing.T) { kinds[c.kind](flaw(waive), t, contract.Options{Waive: waive}) }
+			r := inChild(t, subject, "^"+c.other+"$")
+			require.Contains(t, r.promises("waived"), c.other+"<"+waive, r)
+			require.NotContains(t, r, "FAIL")
+		})
+	}
+}
+
+func TestFloodInAnyRunBreaksNoFlood(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
+			for taken := true; taken; {
+				own, err := p.Client.Get(p.Context, "/services/"+p.Addr)
+				taken = err == nil && own.Count > 0
+			}
+			return flawless.registration(p)
+		})
+	}, "^predecessor$")
+	require.Equal(t, []string{"no-flood", "predecessor<no-flood"}, r.promises("broken"), r)
 }
 
 func TestFailureDuringSetupBreaksRecovers(t *testing.T) {

@@ -52,10 +52,13 @@ func cacheRules(entry entryFunc) []rule {
 				name: deletes, sentence: "it forgets deleted keys, and no others", test: on((*cache).testDeletes),
 				causes: []cause{after(deleted).explains(checkForgets)},
 			},
-			{name: "bursts", sentence: "it copes with many keys, and many changes at once", test: on((*cache).testBursts)},
+			{
+				name: "bursts", sentence: "it copes with many keys, and many changes at once", test: on((*cache).testBursts),
+				causes: []cause{after(batched).explains(checkWorks, checkForgets)},
+			},
 			{
 				name: "start", sentence: "it misses no change while it starts", test: on((*cache).testStart),
-				runs: otherRuns,
+				runs: otherRuns, causes: []cause{after(faulted, settingUp, loaded).breaksOn(checkWorks)},
 				only: "refused deadline late-request late-response late-event stalled-request stalled-response cut-off outage",
 			},
 			{

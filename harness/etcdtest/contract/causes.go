@@ -35,12 +35,14 @@ const (
 	healthy       chaos.Trigger = "healthy" // no fault has begun, and no instance was told to end
 	faulted       chaos.Trigger = "faulted"
 	settingUp     chaos.Trigger = "setting up" // the script is waiting to begin its test
-	stopped       chaos.Trigger = "stopped"    // an instance was told to stop, or to give up the lock
-	died          chaos.Trigger = "died"       // a process was killed, or has exited
+	stopped       chaos.Trigger = "stopped"
+	died          chaos.Trigger = "died" // a process has ended, and no instance has become the winner since
 	cutOff        chaos.Trigger = "cut off"
 	leaseLost     chaos.Trigger = "lease lost"
 	compacted     chaos.Trigger = "compacted"
 	deleted       chaos.Trigger = "deleted"
+	loaded        chaos.Trigger = "loaded"  // the cache has had a value
+	batched       chaos.Trigger = "batched" // a watch has had several events in one response
 	silentFault   chaos.Trigger = "silent fault"
 	requestFailed chaos.Trigger = "request failed"
 )
@@ -70,6 +72,11 @@ func (c cause) breaksOn(checks ...chaos.Check) cause {
 func (c cause) fits(p chaos.Problem) bool {
 	isMissing := func(t chaos.Trigger) bool { return !slices.Contains(p.Triggers, t) }
 	return slices.Contains(c.checks, p.Check) && !slices.ContainsFunc(c.triggers, isMissing)
+}
+
+// hasCauseFor reports whether a check is one that its flaw explains. If another check has broken it, that is another flaw.
+func (p rule) hasCauseFor(check chaos.Check) bool {
+	return slices.ContainsFunc(p.causes, func(c cause) bool { return slices.Contains(c.checks, check) })
 }
 
 // isBrokenBy reports whether a problem breaks the promise, in whichever run it shows.
@@ -122,12 +129,14 @@ func (r *run) problemOf(err error) chaos.Problem {
 	for trigger, holds := range map[chaos.Trigger]bool{
 		healthy:       len(h.Faults) == 0 && len(r.endings) == 0,
 		faulted:       len(h.Faults) > 0,
-		stopped:       r.endings[byStop] || r.endings[byWithdrawal],
-		died:          r.exits > 0,
+		stopped:       r.endings[byStop],
+		died:          r.died.Load(),
 		cutOff:        had("cut-off"),
 		leaseLost:     h.LeaseLost && !had("keys-deleted"),
 		compacted:     had("compacted"),
-		deleted:       r.deleted,
+		deleted:       r.deleted.Load(),
+		loaded:        r.loaded.Load(),
+		batched:       h.Batched,
 		silentFault:   had(hungLeader) || had("half-open"),
 		requestFailed: h.RequestFailed,
 	} {

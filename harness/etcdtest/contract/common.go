@@ -17,6 +17,7 @@ import (
 const (
 	stops           = "stops"
 	stopsInRecovery = "stops-in-recovery"
+	noFlood         = "no-flood"
 	lostLease       = "lost-lease"
 	hungLeader      = "hung-leader"
 )
@@ -77,7 +78,7 @@ func (r *run) ifFaulted(c check) check {
 
 // conduct returns the promises about what a component costs, and how it ends.
 func (k kind) conduct() []rule {
-	ofStop := []chaos.Check{checkReturns, checkQuiet, checkGone, checkLeaks}
+	ofStop := []chaos.Check{checkReturns, checkQuiet, checkGone, checkLeaks, checkPanic}
 	return []rule{
 		{
 			name: stops, sentence: "it stops when told to, and leaves no watch or renewed lease", runs: otherRuns, test: k.testStop,
@@ -90,9 +91,9 @@ func (k kind) conduct() []rule {
 		},
 		{name: "no-leaks", sentence: "it leaves no goroutine behind", test: k.testLeaks},
 		{
-			name: "no-flood", sentence: "it pauses between its attempts", fix: "no-backoff", test: k.testFlood,
+			name: noFlood, sentence: "it pauses between its attempts", fix: "no-backoff", test: k.testFlood,
 			runs: floodRuns, members: 3, only: "refusing no-quorum outage-compacted expired compacted",
-			causes: []cause{after().breaksOn(chaos.BusyLoop)},
+			causes: []cause{after().breaksOn(chaos.BusyLoop, checkFlood)},
 		},
 	}
 }
@@ -226,8 +227,8 @@ func (k kind) testFlood(r *run) {
 	began := time.Now()
 	before := 0
 	r.monitor(0, nil, func() error {
-		if flood := r.chaos.Flood(); flood != "" {
-			return failure(checkFlood, "it repeats %s %d times without a pause", flood, chaos.FloodSize)
+		if err := r.noFlood(); err != nil {
+			return err
 		}
 		if time.Since(began) < window {
 			return nil

@@ -35,6 +35,7 @@ func (c *contest) leaders() (leaders []*instance) {
 		led, _ := c.led.Swap(i, leads)
 		if leads && led != true {
 			c.chaos.Note(i.number, "is the "+c.role, "")
+			c.died.Store(false)
 		} else if !leads && led == true && running != nil {
 			c.chaos.Note(i.number, "has stepped down", "")
 		}

@@ -101,11 +101,11 @@ func TestSoundSubjectsKeepAllPromises(t *testing.T) {
 	}
 }
 
-var kinds = map[string]func(flaw, *testing.T){
-	"cache":        func(f flaw, t *testing.T) { contract.TestCache(t, entry, f.cache) },
-	"registration": func(f flaw, t *testing.T) { contract.TestRegistration(t, f.registration) },
-	"election":     func(f flaw, t *testing.T) { contract.TestElection(t, f.election) },
-	"lock":         func(f flaw, t *testing.T) { contract.TestLock(t, f.lock) },
+var kinds = map[string]func(flaw, *testing.T, ...contract.Options){
+	"cache":        func(f flaw, t *testing.T, o ...contract.Options) { contract.TestCache(t, entry, f.cache, o...) },
+	"registration": func(f flaw, t *testing.T, o ...contract.Options) { contract.TestRegistration(t, f.registration, o...) },
+	"election":     func(f flaw, t *testing.T, o ...contract.Options) { contract.TestElection(t, f.election, o...) },
+	"lock":         func(f flaw, t *testing.T, o ...contract.Options) { contract.TestLock(t, f.lock, o...) },
 }
 
 // plainBreaks has the promises that plain code breaks without a flaw.

@@ -47,10 +47,7 @@ func (c *cache) forget(name string) []string {
 	if c.waives(deletes) {
 		return nil
 	}
-	c.mu.Lock()
-	c.deleted = true
-	c.mu.Unlock()
-
+	c.deleted.Store(true)
 	keys := c.keys[name]
 	delete(c.keys, name)
 	for _, key := range keys {
@@ -93,6 +90,9 @@ func (c *cache) isCurrent() error {
 	}
 
 	has := addrsOf(running)
+	if len(has) > 0 {
+		c.loaded.Store(true)
+	}
 	extra := maps.Clone(has)
 	for _, key := range slices.Sorted(maps.Keys(c.addrs)) {
 		if !has[c.addrs[key]] {

@@ -227,6 +227,7 @@ func (i *instance) exit(l *life, cause error) {
 	r.exits++
 	r.mu.Unlock()
 
+	r.died.Store(true)
 	r.disconnect(tag)
 	l.cancel()
 }

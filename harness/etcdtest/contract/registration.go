@@ -20,12 +20,14 @@ func TestRegistration(t *testing.T, start func(p Process) (stop func() error, er
 	}, options)
 }
 
+const registers = "registers"
+
 func registrationRules() []rule {
 	k := kind(func(r *run) workload { return &registration{run: r} })
 	on := func(test func(*registration)) func(*run) { return func(r *run) { test(&registration{run: r}) } }
 	return slices.Concat(
 		[]rule{{
-			name: "registers", sentence: "it registers, and has no gaps while etcd works", test: on((*registration).testRegisters),
+			name: registers, sentence: "it registers, and has no gaps while etcd works", test: on((*registration).testRegisters),
 			causes: append([]cause{after().explains(checkNoGap)}, firstCauses...),
 		}},
 		k.conduct(),
@@ -139,10 +141,13 @@ func (r *registration) testExpires() {
 func (r *registration) testNeighbours() {
 	neighbour := r.listed(r.start(2))
 	r.assume(neighbour)
-	r.monitor(0, nil, as(checkNoGap, neighbour))
+	if !r.waives(registers) { // or it may have gaps of its own
+		r.monitor(0, nil, as(checkNoGap, neighbour))
+	}
 	r.expect(r.begin())
 	r.own.end(byStop)
 	time.Sleep(2 * r.TTL)
+	r.expect(neighbour)
 }
 
 func (r *registration) testPredecessor() {

@@ -35,13 +35,14 @@ type run struct {
 	blind, keepLocks atomic.Bool
 	lockedLate       atomic.Bool // a call for the lock has succeeded after its context had ended
 
+	died, deleted, loaded atomic.Bool // see the triggers with these names
+
 	mu        sync.Mutex
 	instances []*instance
 	processes map[int]*process // the current one of each instance's number
 	spawned   int
 	exits     int
 	endings   map[ending]bool // how instances were told to end
-	deleted   bool            // the test has deleted a key
 }
 
 func newRun(t *testing.T, etcd *etcdtest.Cluster, s settings, start starter, controls search.Controls) *run {
@@ -49,6 +50,14 @@ func newRun(t *testing.T, etcd *etcdtest.Cluster, s settings, start starter, con
 		settings: s, t: t, etcd: etcd, chaos: controls.Chaos, disconnect: controls.Disconnect, starter: start,
 		processes: map[int]*process{}, endings: map[ending]bool{},
 	}
+}
+
+// noFlood fails if a request has flooded etcd.
+func (r *run) noFlood() error {
+	if flood := r.chaos.Flood(); flood != "" {
+		return failure(checkFlood, "it repeats %s %d times without a pause", flood, chaos.FloodSize)
+	}
+	return nil
 }
 
 // end stops the monitors, and with tidy the components, once the story has ended.
@@ -119,6 +128,7 @@ func (r *run) assumeLater(c check) (require func()) {
 		return func() {}
 	}
 
+	r.chaos.Note(0, "it is not ready", err.Error())
 	problem := r.problemOf(err)
 	problem.Triggers = append(problem.Triggers, settingUp)
 	return func() {
@@ -129,7 +139,7 @@ func (r *run) assumeLater(c check) (require func()) {
 
 // monitor breaks the promise if a check keeps failing for longer than a limit. excuses may be nil.
 func (r *run) monitor(limit time.Duration, excuses chaos.Excuses, c check) *chaos.Monitor {
-	m := &chaos.Monitor{Name: "a check", Limit: limit, Check: c, Excuses: excuses, Run: r.chaos}
+	m := &chaos.Monitor{Name: "the promise", Limit: limit, Check: c, Excuses: excuses, Run: r.chaos}
 	m.OnFailure = func(err error) {
 		cause := errors.Unwrap(err)
 		switch {

@@ -13,7 +13,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
-const leftOut = "left out by -run, -skip or -failfast"
+const (
+	leftOut   = "left out by -run, -skip or -failfast"
+	outOfTime = "stopped by -timeout"
+)
 
 type body = func(*testing.T, *etcdtest.Cluster, search.Controls)
 
@@ -89,17 +92,24 @@ func (s *suite) test(t *testing.T, i int) {
 	before := judge(s.trials)
 	// Components that are left running cost memory, but a flaw in their stop must not fail other promises.
 	tidy := before.statusOf(stops) == kept && before.statusOf(stopsInRecovery) == kept
+	reportsFloods := before.statusOf(noFlood) != broken && before.statusOf(noFlood) != waived
 	promise := search.Promise{Tries: p.tries, Spins: &s.spins}
 	promise.Excuse = func(problem chaos.Problem) string { return before.excuse(i, problem) }
 
-	p.untried = "see its subtest" // in case the search ends it
+	// In case the search ends this subtest, as it does for wrong options.
+	p.untried = "see its subtest"
+	s.halt = "see the subtest " + p.name
 	report := searchPromise(t, s.chaosOptions(p.rule), promise, func(t *testing.T, etcd *etcdtest.Cluster, controls search.Controls) {
 		r := newRun(t, etcd, s.settings, s.start, controls)
 		defer r.end(tidy)
 		defer r.recoverPanic()
 		p.test(r)
+		if reportsFloods {
+			r.require(r.noFlood())
+		}
 	})
 	p.report = &report
+	s.halt = ""
 
 	v := judge(s.trials)[i]
 	printReport(t, v, report, s.Chaos.Strict)
@@ -160,6 +170,10 @@ func (s *suite) decideHalt(t *testing.T, i int, v verdict) {
 	if report.Unsafe != "" {
 		s.halt = fmt.Sprintf("a run of %s has ended the test, since %s", v.name, report.Unsafe)
 		t.Errorf("contract: %s", s.halt)
+		return
+	}
+	if report.End == search.Deadline {
+		s.halt = outOfTime
 		return
 	}
 	if i > 0 {

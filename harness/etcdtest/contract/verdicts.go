@@ -39,8 +39,10 @@ type verdict struct {
 	detail string
 	// findings are the failures in its runs that get a story.
 	findings []finding
-	// isCause is true if it is waived, or broken by a failure that no other promise explains.
+	// isCause is true if it can explain other failures: it is waived, or broken by a check that its causes have.
 	isCause bool
+	// hasOwnFailure is true if it is broken by a failure that no other promise explains.
+	hasOwnFailure bool
 }
 
 // finding is a failed run, and the promise that it breaks.
@@ -89,7 +91,7 @@ func (t trial) withoutFailures() (status, string) {
 	case r == nil:
 		return notTested, t.untried
 	case r.End == search.Deadline:
-		return notTested, "stopped by -timeout"
+		return notTested, outOfTime
 	case r.Skipped.Runs > 0:
 		_, reason, _ := strings.Cut(r.Skipped.Example, ": ")
 		reason, _, _ = strings.Cut(reason, "\n")
@@ -147,16 +149,20 @@ func (all verdicts) add(i int, f search.Failure) {
 		}
 		if j == i {
 			blamed.detail = ""
-		} else if !blamed.isCause {
+		} else if !blamed.hasOwnFailure {
 			blamed.detail = fmt.Sprintf("%s: a run of %s shows otherwise", blamed.sentence, own.name)
 		}
 		blamed.status = broken
-		blamed.isCause = true
+		blamed.hasOwnFailure = true
+		blamed.isCause = blamed.isCause || blamed.hasCauseFor(f.Problem.Check)
 	}
 
 	if j != i && own.status != broken {
 		own.status = blamed.status
 		own.detail = "its failure is put down to " + blamed.name
+		if own.runs > 0 && f.Faults == 0 {
+			own.detail += " (it had no search)"
+		}
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 func failed(check chaos.Check, triggers ...chaos.Trigger) search.Failure {
-	return search.Failure{Problem: chaos.Problem{Check: check, Triggers: triggers, Text: "a problem"}}
+	return search.Failure{Faults: 1, Problem: chaos.Problem{Check: check, Triggers: triggers, Text: "a problem"}}
 }
 
 // electionTrials returns the trials of an election in which every run has passed, apart from the given failures.
@@ -72,6 +72,10 @@ func TestFailureIsPutDownOnlyIfTriggerAndCheckFit(t *testing.T) {
 		"a later promise that fits no better": {
 			waive: "lost-lease", failures: map[string][]search.Failure{"takeover": {failed(checkWorks, faulted, cutOff, leaseLost)}},
 			want: []string{"broken takeover [takeover: works]", "waived lost-lease"},
+		},
+		"a promise that another check has broken": {
+			failures: map[string][]search.Failure{"takeover": {failed(checkSuccessor)}, "recovers": {failed(checkWorks, faulted, died)}},
+			want:     []string{"broken takeover [takeover: successor]", "broken recovers [recovers: works]"},
 		},
 		"stops explains a leak": {
 			waive: "stops", failures: map[string][]search.Failure{"no-leaks": {failed(checkLeaks, stopped)}},

@@ -20,6 +20,7 @@ type script struct {
 	faults        []string // all that have begun, planned or not
 	waived        []string
 	requestFailed bool
+	batched       bool
 	problem       Problem
 	skip          string
 }
@@ -30,6 +31,8 @@ type History struct {
 	Faults        []string
 	LeaseLost     bool
 	RequestFailed bool
+	// Batched is true if a watch has had several events in one response.
+	Batched bool
 }
 
 // History returns what has happened so far.
@@ -37,7 +40,8 @@ func (r *Run) History() History {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.expireLeases()
-	return History{Faults: slices.Clone(r.script.faults), LeaseLost: r.leases.lost, RequestFailed: r.script.requestFailed}
+	s := &r.script
+	return History{Faults: slices.Clone(s.faults), LeaseLost: r.leases.lost, RequestFailed: s.requestFailed, Batched: s.batched}
 }
 
 // Script begins an incident that is not in the plan, once no other is in force. It lasts until end is called, unless it takes no time.

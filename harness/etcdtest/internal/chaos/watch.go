@@ -64,6 +64,9 @@ func (w *watchStream) RecvMsg(into any) error {
 	if w.takeProgress(response) {
 		return w.RecvMsg(response)
 	}
+	if len(response.GetEvents()) > 1 {
+		w.run.locked(func() { w.run.script.batched = true })
+	}
 	if len(response.GetEvents()) > 0 {
 		return w.run.pass(w.eventOf(response))
 	}
