@@ -35,6 +35,7 @@ func (r *runner) serve(order *isolate.Order) {
 	}
 	r.ctx = context.Background()
 	r.spins = &order.Spins
+	r.profile = &order.Profile
 
 	finalizers := isolate.HoldFinalizers()
 	defer finalizers.Release()
@@ -69,6 +70,7 @@ func (r *runner) serve(order *isolate.Order) {
 func (r *runner) runInChild(t *testing.T, a search.Attempt) (o search.Outcome) {
 	run := a.Run.(search.FaultRun)
 	r.children.Spins = *r.spins
+	r.children.Profile = *r.profile
 	exit := r.children.Await(run.Name(), run.Likely(r.children.Workers-1))
 	fmt.Fprint(t.Output(), exit.Output)
 

@@ -21,6 +21,7 @@ type runner struct {
 	newStrategy func() search.Strategy
 	promise     *search.Promise // nil outside package contract
 	spins       *[]string       // the functions in which runs have looped without a pause
+	profile     *chaos.Profile
 
 	ctx       context.Context // ends when the test is out of time
 	parent    *testing.T      // the test that has called Explore or Chaos
@@ -39,7 +40,11 @@ func withoutControls(body func(*testing.T, *Cluster)) func(*testing.T, *Cluster,
 func (r *runner) subtest(t *testing.T, a search.Attempt) (o search.Outcome) {
 	passed := t.Run(a.Name, func(t *testing.T) {
 		o.Status = search.Failed // in case the subtest ends early
-		o = r.execute(t, a)
+		if r.promise != nil {
+			o = r.executeForPromise(t, a)
+		} else {
+			o = r.execute(t, a)
+		}
 		o.Again = r.command(a.Run)
 
 		switch o.Status {
@@ -80,15 +85,6 @@ func (r *runner) execute(t *testing.T, a search.Attempt) (o search.Outcome) {
 		o = r.runInBubble(t, a.Run)
 	}
 	*r.spins = append(*r.spins, o.Spin...)
-
-	if t.Failed() {
-		o.Chaos.Problem = chaos.Problem{} // no promise explains what else has gone wrong
-	} else if o.Status == search.Failed {
-		if excuse := r.promise.Excuse(o.Chaos.Problem); excuse != "" {
-			o.Status = search.Excused
-			o.Reason = excuse
-		}
-	}
 	return o
 }
 
@@ -179,8 +175,10 @@ func (r *runner) newBubble(run search.Run) *bubble {
 	case search.OrderRun:
 		b.explored = run.Run
 	}
+	b.scripted = r.promise != nil
+	profile := *r.profile
 	b.body = func(t *testing.T, etcd *Cluster) {
-		r.body(t, etcd, search.Controls{Chaos: b.chaos, Disconnect: b.connections.disconnect})
+		r.body(t, etcd, search.Controls{Chaos: b.chaos, Profile: profile, Disconnect: b.connections.disconnect})
 	}
 	return b
 }

@@ -24,6 +24,9 @@ func (r *runner) explore(t *testing.T, conclude func(*testing.T, search.Report))
 	if r.spins == nil {
 		r.spins = new([]string)
 	}
+	if r.profile == nil {
+		r.profile = new(chaos.Profile)
+	}
 	if isolate.Own != nil {
 		r.serve(isolate.Own)
 		return
@@ -59,7 +62,7 @@ func (r *runner) exploreSelected(t *testing.T, run search.Run, conclude func(*te
 		selected.Helper()
 		r.warmUp(selected, run)
 		report := r.newSearch(selected).One(run, selectedName)
-		if len(report.Failures) == 0 {
+		if len(report.Failures)+len(report.Violations) == 0 {
 			selected.Logf("the run %s does not fail, so all runs follow", run.Name())
 			report = r.newSearch(selected).All()
 		}

@@ -15,7 +15,8 @@ import (
 func protected[T any](adapter func(contract.Process) (T, func() error, error)) func(contract.Process) (T, func() error, error) {
 	return func(p contract.Process) (component T, stop func() error, err error) {
 		config := clientv3.Config{
-			Endpoints: p.Endpoints, Logger: p.Client.GetLogger(), DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second,
+			Endpoints: p.Endpoints, Logger: p.Client.GetLogger(),
+			DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second,
 		}
 		client, err := clientv3.New(failover.Protect(config))
 		if err != nil {

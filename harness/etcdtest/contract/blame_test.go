@@ -66,7 +66,7 @@ func TestFloodInAnyRunBreaksNoFlood(t *testing.T) {
 			return flawless.registration(p)
 		})
 	}, "^predecessor$")
-	require.Equal(t, []string{"no-flood", "predecessor<no-flood"}, r.promises("broken"), r)
+	require.Equal(t, []string{"no-flood"}, r.promises("broken"), r)
 }
 
 func TestFailureDuringSetupBreaksRecovers(t *testing.T) {
@@ -83,8 +83,9 @@ func TestFailureDuringSetupBreaksRecovers(t *testing.T) {
 }
 
 func TestTwoHoldersLeaveOtherPromisesTested(t *testing.T) {
-	r := inChild(t, func(t *testing.T) { contract.TestLock(t, flaw("one-holder").lock) }, "^(one-holder|takeover|lost-lease)$")
-	require.Equal(t, []string{"one-holder", "takeover<one-holder", "lost-lease<one-holder"}, r.promises("broken"), r)
+	r := inChild(t, func(t *testing.T) { contract.TestLock(t, flaw("one-holder").lock) }, "^(one-holder|lost-lease)$")
+	require.Equal(t, []string{"one-holder", "exclusive<one-holder"}, r.promises("broken"), r)
+	require.Equal(t, []string{"lost-lease"}, r.promises("kept"), r)
 	require.Equal(t, 1, r.stories())
 }
 

@@ -2,12 +2,9 @@ package contract
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
@@ -27,26 +24,33 @@ func TestCache(
 	if key, _ := entry("a", "10.0.9.9:1"); key == "" {
 		t.Fatal("contract: entry returns an empty key: want one that the cache follows, such as \"/services/\" + name")
 	}
-	testRules(t, cacheRules(entry), func(_ *run, p Process) (c component, err error) {
+	adapt := func(p Process) (c component, err error) {
 		c.values, c.stop, err = start(p)
 		if err == nil && c.values == nil {
 			err = errors.New("the adapter has returned nil for values")
 		}
 		return c, err
+	}
+	testRules(t, cacheRules(), func(r *run) workload {
+		r.starter = adapt
+		return newCache(r, entry)
 	}, options)
 }
 
-const deletes = "deletes"
+const (
+	follows = "follows"
+	deletes = "deletes"
+	starts  = "start"
+	steady  = "steady"
+)
 
-func cacheRules(entry entryFunc) []rule {
-	k := kind(func(r *run) workload { return newCache(r, entry) })
-	on := func(test func(*cache)) func(*run) { return func(r *run) { test(newCache(r, entry)) } }
+func cacheRules() []rule {
 	return slices.Concat(
 		[]rule{{
-			name: "follows", sentence: "it loads its keys, and follows new and changed ones",
-			causes: firstCauses, test: on((*cache).testFollows),
+			name: follows, sentence: "it loads its keys, and follows new and changed ones",
+			causes: []cause{notReady, after(healthy, inert).explains(checkWorks)}, test: on((*cache).testFollows),
 		}},
-		k.conduct(),
+		conduct(),
 		[]rule{
 			{
 				name: deletes, sentence: "it forgets deleted keys, and no others", test: on((*cache).testDeletes),
@@ -57,7 +61,7 @@ func cacheRules(entry entryFunc) []rule {
 				causes: []cause{after(batched).explains(checkWorks, checkForgets)},
 			},
 			{
-				name: "start", sentence: "it misses no change while it starts", test: on((*cache).testStart),
+				name: starts, sentence: "it misses no change while it starts", test: on((*cache).testStart),
 				runs: otherRuns, causes: []cause{after(faulted, settingUp, loaded).breaksOn(checkWorks)},
 				only: "refused deadline late-request late-response late-event stalled-request stalled-response cut-off outage",
 			},
@@ -67,16 +71,16 @@ func cacheRules(entry entryFunc) []rule {
 				causes: []cause{after(compacted).explains(checkWorks, checkForgets)},
 			},
 			{
-				name: "long-outage", sentence: "it follows again after an outage of ten minutes", fault: "outage", test: k.testLongOutage,
+				name: "long-outage", sentence: "it follows again after an outage of ten minutes", fault: "outage", test: testLongOutage,
 				causes: []cause{after(silentFault, requestFailed).explains(checkWorks)}, // it may give up at any error
 			},
 			{
 				name: "recovers", sentence: "it catches up in time after any fault",
 				runs: recoveryRuns, causes: recoversCauses, test: on((*cache).testRecovers),
 			},
-			{name: "steady", sentence: "it never drops a key that has not changed", runs: otherRuns, test: on((*cache).testSteady)},
+			{name: steady, sentence: "it never drops a key that has not changed", runs: otherRuns, test: on((*cache).testSteady)},
 		},
-		k.silentFaults("stale-watch", otherHangs),
+		silentFaults("stale-watch", otherHangs),
 	)
 }
 
@@ -108,11 +112,16 @@ func (c *cache) testFollows() {
 	c.put("a", "b")
 	c.own = c.start(1)
 	c.expect(c.isCurrent)
-	for _, name := range []string{"c", "a"} {
-		time.Sleep(c.TTL)
-		c.put(name)
-		c.expect(c.isCurrent)
+	time.Sleep(3 * c.TTL)
+	c.put("c")
+	c.expect(c.isCurrent)
+
+	time.Sleep(c.TTL)
+	c.put("a")
+	if c.profile.IgnoresChanges {
+		c.expect(as(checkChanges, c.isCurrent)) // the other promises can do without
 	}
+	c.expect(c.isCurrent)
 }
 
 func (c *cache) testDeletes() {
@@ -125,35 +134,6 @@ func (c *cache) testDeletes() {
 		c.expect(c.isCurrent)
 	}
 	c.probe()
-}
-
-func (c *cache) testBursts() {
-	const loaded, burst = 1100, 200
-	direct := c.etcd.DirectClient()
-	commit := func(what string, ops ...clientv3.Op) {
-		c.chaos.Note(0, what, "")
-		if _, err := direct.Txn(c.t.Context()).Then(ops...).Commit(); err != nil {
-			c.skip("the test's own write has failed: " + err.Error())
-		}
-	}
-	put := func(name string) clientv3.Op { return clientv3.OpPut(c.record(name, c.newAddr())) }
-
-	for i := range loaded + burst {
-		if i == loaded {
-			c.expect(c.begin())
-		}
-		commit("Put of a new key", put(fmt.Sprint("n", i)))
-	}
-	c.expect(c.isCurrent)
-
-	if c.hasSeveralKeys() {
-		ops := []clientv3.Op{put("c")}
-		for _, key := range c.forget("a") {
-			ops = append(ops, clientv3.OpDelete(key))
-		}
-		commit("Txn with several changes", append(ops, put("b"))...)
-		c.expect(c.isCurrent)
-	}
 }
 
 func (c *cache) testStart() {
@@ -173,6 +153,7 @@ func (c *cache) change(deleted, added string) {
 }
 
 func (c *cache) testCompaction() {
+	c.put("unchanged")
 	c.steady(c)
 	for _, names := range [][2]string{{"a", "c"}, {"c", "d"}} {
 		end := c.inject("cut-off-compacted", 1)
@@ -202,18 +183,8 @@ func (c *cache) testRecovers() {
 }
 
 func (c *cache) testSteady() {
-	if !c.hasSeveralKeys() {
-		c.skip("it has only one key")
-	}
 	c.assume(c.begin())
-	addr := c.addrOf("a")
-	loaded := c.own.current.Load()
-	c.monitor(0, nil, func() error {
-		if c.own.current.Load() == loaded && !addrsOf(loaded)[addr] { // a new process begins empty
-			return failure(checkNoGap, "it lacks %s for a while", addr)
-		}
-		return nil
-	})
+	c.look()
 	c.disturb()
 	c.etcd.Settle()
 }

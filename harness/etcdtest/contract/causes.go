@@ -23,6 +23,12 @@ const (
 	checkPanic   chaos.Check = "panic"
 
 	// Only one promise makes each of these.
+	checkStable    chaos.Check = "stable"
+	checkSteady    chaos.Check = "steady"
+	checkChanges   chaos.Check = "changes"
+	checkPiles     chaos.Check = "piles"
+	checkLease     chaos.Check = "lease"
+	checkNeighbour chaos.Check = "neighbour"
 	checkWaiter    chaos.Check = "waiter"
 	checkSuccessor chaos.Check = "successor"
 	checkResigns   chaos.Check = "resigns"
@@ -42,6 +48,7 @@ const (
 	compacted     chaos.Trigger = "compacted"
 	deleted       chaos.Trigger = "deleted"
 	loaded        chaos.Trigger = "loaded"  // the cache has had a value
+	inert         chaos.Trigger = "inert"   // the cache has not followed new keys in the survey
 	batched       chaos.Trigger = "batched" // a watch has had several events in one response
 	silentFault   chaos.Trigger = "silent fault"
 	requestFailed chaos.Trigger = "request failed"
@@ -87,7 +94,8 @@ func (p rule) isBrokenBy(problem chaos.Problem) bool {
 // These are the causes that several kinds of component share.
 var (
 	// A component that does not get ready breaks its first promise, or after a fault the promise to recover.
-	firstCauses    = []cause{after(healthy, settingUp).breaksOn(checkWorks, checkSingle), after(healthy).explains(checkWorks)}
+	notReady       = after(healthy, settingUp).breaksOn(checkWorks)
+	firstCauses    = []cause{notReady, after(healthy).explains(checkWorks)}
 	recoversCauses = []cause{after(faulted, settingUp).breaksOn(checkWorks)}
 
 	lostLeaseCauses = []cause{after(leaseLost).explains(checkWorks, checkNoGap, checkGone)}
@@ -136,6 +144,7 @@ func (r *run) problemOf(err error) chaos.Problem {
 		compacted:     had("compacted"),
 		deleted:       r.deleted.Load(),
 		loaded:        r.loaded.Load(),
+		inert:         !r.profile.FollowsNewKeys,
 		batched:       h.Batched,
 		silentFault:   had(hungLeader) || had("half-open"),
 		requestFailed: h.RequestFailed,

@@ -17,6 +17,7 @@ import (
 const (
 	stops           = "stops"
 	stopsInRecovery = "stops-in-recovery"
+	noLeaks         = "no-leaks"
 	noFlood         = "no-flood"
 	lostLease       = "lost-lease"
 	hungLeader      = "hung-leader"
@@ -37,6 +38,8 @@ const (
 
 // workload is what the promises that all kinds share need to know about a kind.
 type workload interface {
+	// survey observes the component on a healthy etcd, and checks nothing.
+	survey() chaos.Profile
 	// begin starts the instances, and returns a check that they work.
 	begin() check
 	// disturb makes them recover, and returns at once.
@@ -47,7 +50,7 @@ type workload interface {
 	expectGone()
 }
 
-// kind makes the workload for a run.
+// kind makes the workload for a run, sets the run's starter, and starts the model.
 type kind func(*run) workload
 
 // steady starts the instances, and waits until they are past their first renewals.
@@ -77,39 +80,50 @@ func (r *run) ifFaulted(c check) check {
 }
 
 // conduct returns the promises about what a component costs, and how it ends.
-func (k kind) conduct() []rule {
-	ofStop := []chaos.Check{checkReturns, checkQuiet, checkGone, checkLeaks, checkPanic}
+func conduct() []rule {
+	ofStop := []chaos.Check{checkReturns, checkQuiet, checkGone, checkLeaks, checkPanic, checkNoGap}
 	return []rule{
 		{
-			name: stops, sentence: "it stops when told to, and leaves no watch or renewed lease", runs: otherRuns, test: k.testStop,
-			causes: []cause{after(stopped).explains(ofStop...), after(stopped, settingUp).explains(checkWorks, checkSingle)},
+			name: stops, sentence: "it stops when told to, and leaves no watch or renewed lease", runs: otherRuns, test: testStop,
+			causes: []cause{after(stopped).explains(ofStop...), after(stopped, settingUp).explains(checkWorks)},
 		},
 		{
 			name: stopsInRecovery, sentence: "it also stops while it recovers from a fault",
-			runs: otherRuns, test: k.testStopInRecovery,
+			runs: otherRuns, test: testStopInRecovery,
 			causes: []cause{after(stopped, faulted).explains(checkReturns, checkQuiet, checkLeaks)},
 		},
-		{name: "no-leaks", sentence: "it leaves no goroutine behind", test: k.testLeaks},
+		{name: noLeaks, sentence: "its goroutines, watches and leases do not pile up", test: testLeaks},
 		{
-			name: noFlood, sentence: "it pauses between its attempts", fix: "no-backoff", test: k.testFlood,
+			name: noFlood, sentence: "it pauses between its attempts", fix: "no-backoff", test: testFlood,
 			runs: floodRuns, members: 3, only: "refusing no-quorum outage-compacted expired compacted",
 			causes: []cause{after().breaksOn(chaos.BusyLoop, checkFlood)},
 		},
 	}
 }
 
-func (k kind) testStop(r *run) {
-	w := k(r)
+func testStop(r *run, w workload) {
 	requireReady := r.assumeLater(w.begin()) // it must stop even if it does not work
 	time.Sleep(time.Second)
+	first := r.allInstances()[0].current.Load()
 	r.stopAll()
 	r.expectStopped(w)
 	requireReady()
+
+	if first != nil && first.leads != nil && !r.etcd.Faulted() {
+		go r.remarkIfLeading(first)
+		time.Sleep(time.Second)
+	}
+}
+
+func (r *run) remarkIfLeading(stopped *component) {
+	defer func() { _ = recover() }() // it need not work after stop
+	if stopped.leads() {
+		r.remark(stops, "leads is still true after stop")
+	}
 }
 
 // testStopInRecovery stops the instances in the middle of the run's fault. If none comes, it stops them during an outage.
-func (k kind) testStopInRecovery(r *run) {
-	w := k(r)
+func testStopInRecovery(r *run, w workload) {
 	awaitFault := func() bool {
 		deadline := time.Now().Add(r.TTL)
 		return chaos.Poll(func() time.Time { return deadline }, r.etcd.Faulted)
@@ -168,9 +182,8 @@ func (r *run) expectStopped(w workload) {
 // touchWatchedKeys gives each watch an event. clientv3 opens a watch again that was cancelled during an outage, and closes it only at its
 // next event. That is no flaw of the component.
 func (r *run) touchWatchedKeys() {
-	direct := r.etcd.DirectClient()
 	for _, key := range r.chaos.WatchedKeys() {
-		if _, err := direct.Put(r.t.Context(), key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()); err != nil {
+		if _, err := r.direct.Put(r.t.Context(), key, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease()); err != nil {
 			r.etcd.Put(key, "")
 			r.etcd.Delete(key)
 		}
@@ -178,9 +191,8 @@ func (r *run) touchWatchedKeys() {
 }
 
 // testLeaks looks for goroutines that pile up, since a library may start some once and for all.
-func (k kind) testLeaks(r *run) {
+func testLeaks(r *run, w workload) {
 	const rounds = 3
-	w := k(r)
 	countAfter := func(rounds int, disturb func()) (goroutines map[string]int, exits int) {
 		for range rounds {
 			r.assume(w.begin())
@@ -195,17 +207,32 @@ func (k kind) testLeaks(r *run) {
 		return countGoroutines(), r.exits
 	}
 
+	var leaks []chaos.Problem // they wait for the end, since stops may explain them, but no pile
+	defer func() {
+		if len(leaks) > 0 {
+			r.note(leaks[0])
+		}
+	}()
 	for pass, disturb := range []func(){func() {}, w.disturb} {
-		before, exitsBefore := countAfter(1, disturb)
+		before, exitsBefore := countAfter(1, func() { r.leaveTimeToPileUp(disturb) })
 		now, exits := countAfter(rounds, disturb)
 		if exits > exitsBefore && pass == 0 {
 			r.skip("its process exits even without a fault")
 		}
 		for _, place := range slices.Sorted(maps.Keys(now)) {
 			if left := now[place] - before[place]; left >= rounds && exits == exitsBefore { // an exit frees everything
-				r.require(failure(checkLeaks, "%d rounds of start and stop leave %d goroutines %s", rounds, left, place))
+				err := failure(checkLeaks, "%d rounds of start and stop leave %d goroutines %s", rounds, left, place)
+				leaks = append(leaks, r.problemOf(err))
 			}
 		}
+	}
+}
+
+// leaveTimeToPileUp repeats a step often enough for the model to see watches or leases pile up.
+func (r *run) leaveTimeToPileUp(step func()) {
+	for range pileSteps + 1 {
+		time.Sleep(max(time.Minute, 3*r.pilePeriod()))
+		step()
 	}
 }
 
@@ -222,7 +249,7 @@ func countGoroutines() map[string]int {
 	return counts
 }
 
-func (k kind) testFlood(r *run) {
+func testFlood(r *run, w workload) {
 	const window, most = 10 * time.Second, 2000 // for a loop that changes etcd, which Chaos does not call a flood
 	began := time.Now()
 	before := 0
@@ -243,7 +270,6 @@ func (k kind) testFlood(r *run) {
 		return nil
 	})
 
-	w := k(r)
 	requireReady := r.assumeLater(w.begin()) // a flood may be why it does not work
 	r.disturbUnlessFaulted(w)
 	time.Sleep(r.TTL)
@@ -251,8 +277,7 @@ func (k kind) testFlood(r *run) {
 	requireReady()
 }
 
-func (k kind) testLongOutage(r *run) {
-	w := k(r)
+func testLongOutage(r *run, w workload) {
 	r.steady(w)
 	r.outlastOutage(w)
 }
@@ -266,22 +291,21 @@ func (r *run) outlastOutage(w workload) {
 }
 
 // silentFaults returns the promises about faults that give no error, which plain code breaks. hungFix is the fix for a hung leader.
-func (k kind) silentFaults(hungFix string, hangs int) []rule {
+func silentFaults(hungFix string, hangs int) []rule {
 	return []rule{
 		{
 			name: hungLeader, sentence: "it leaves a leader whose disk hangs",
-			fault: hungLeader, members: 3, fix: hungFix, test: func(r *run) { k.testHungLeader(r, hangs) },
+			fault: hungLeader, members: 3, fix: hungFix, test: func(r *run, w workload) { testHungLeader(r, w, hangs) },
 		},
 		{
 			name: "half-open", sentence: "it leaves a connection that has gone silent",
-			fault: "half-open", fix: "no-keepalive", test: k.testHalfOpen,
+			fault: "half-open", fix: "no-keepalive", test: testHalfOpen,
 		},
 	}
 }
 
 // testHungLeader hangs two members in each round: the one that serves a watch, and the next in turn, for a component without a watch.
-func (k kind) testHungLeader(r *run, rounds int) {
-	w := k(r)
+func testHungLeader(r *run, w workload, rounds int) {
 	previous := time.Now()
 	hang := func(member *harness.Member) {
 		r.chaos.BeginStoryAt(previous)
@@ -300,8 +324,7 @@ func (k kind) testHungLeader(r *run, rounds int) {
 	}
 }
 
-func (k kind) testHalfOpen(r *run) {
-	w := k(r)
+func testHalfOpen(r *run, w workload) {
 	r.steady(w)
 	r.inject("half-open", 0)
 	w.probe()

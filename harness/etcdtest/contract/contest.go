@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,7 +14,25 @@ type contest struct {
 	role  string // "leader" or "holder"
 	leave ending
 	led   sync.Map // whether each instance led when it was last seen
+
+	// blind means that the component is a lock that cannot report its loss. With keepLocks, its holder does not let go after that.
+	blind, keepLocks atomic.Bool
+	lockedLate       atomic.Bool // a call for the lock has succeeded after its context had ended
+	keysDeleted      atomic.Bool // by the script, which has its own limit for two winners
 }
+
+func newContest(r *run, role string, leave ending) *contest {
+	c := &contest{run: r, role: role, leave: leave}
+	if c.isLock() {
+		r.every(lookInterval, c.look)
+	} else {
+		r.poll(c.look, stable, exclusive)
+	}
+	r.checkPiles(false)
+	return c
+}
+
+func (c *contest) isLock() bool { return c.leave == byWithdrawal }
 
 func (c *contest) join(numbers ...int) (joined []*instance) {
 	for _, number := range numbers {
@@ -87,7 +106,7 @@ func (c *contest) skipIfBlind() {
 
 func (c *contest) begin() check {
 	c.join(1, 2)
-	return c.exactlyOne
+	return c.atLeastOne
 }
 
 func (c *contest) disturb() { c.try("expired", 0)() }

@@ -8,8 +8,8 @@
 // An adapter should neither retry nor assert. If it returns an error, its process exits, and another is started a second later. The
 // function stop must end the component by itself. If it is nil, ending p.Context must.
 //
-// Each promise is a subtest with the search of [etcdtest.Chaos], so the limits of that package apply. With the flag -short, only the scripted runs
-// remain. The test ends with a table of the promises: kept, broken, waived or not tested. docs/contract.md lists them.
+// Each promise is a subtest with the search of [etcdtest.Chaos], so the limits of that package apply. With the flag -short, only the
+// scripted runs remain. The test ends with a table of the promises. docs/contract.md lists them.
 package contract
 
 import (

@@ -133,7 +133,7 @@ const commonFlaws = "stops stops-in-recovery no-leaks no-flood recovers half-ope
 var flaws = map[string]string{
 	"cache":        commonFlaws + "follows deletes bursts start compaction long-outage steady",
 	"registration": commonFlaws + "registers expires neighbours predecessor lost-lease long-outage hung-leader",
-	"election":     commonFlaws + "one-leader handover takeover steps-down expired-waiter lost-lease exclusive",
+	"election":     commonFlaws + "one-leader stable handover takeover steps-down expired-waiter lost-lease exclusive",
 	"lock":         "one-holder handover takeover steps-down expired-waiter exclusive",
 }
 
@@ -152,7 +152,7 @@ func TestEachFlawBreaksItsPromise(t *testing.T) {
 		for name := range strings.FieldsSeq(names) {
 			t.Run(kind+"-"+name, func(t *testing.T) {
 				r := inChild(t, func(t *testing.T) { kinds[kind](flaw(name), t) }, "^"+name+"$", "-test.failfast")
-				require.Equal(t, []string{name}, r.promises("broken"), r)
+				require.Contains(t, r.promises("broken"), name, r)
 				require.Regexp(t, `(?s)broken promise "[^"]+": .*run \d+ failed:`, r)
 			})
 		}

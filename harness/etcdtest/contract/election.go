@@ -13,32 +13,42 @@ import (
 // acts as the leader now.
 func TestElection(t *testing.T, start func(p Process) (leads func() bool, stop func() error, err error), options ...Options) {
 	t.Helper()
-	testRules(t, contestRules("leader", byStop), func(_ *run, p Process) (c component, err error) {
+	adapt := func(p Process) (c component, err error) {
 		c.leads, c.stop, err = start(p)
 		if err == nil && c.leads == nil {
 			err = errors.New("the adapter has returned nil for leads")
 		}
 		return c, err
+	}
+	testRules(t, contestRules("leader"), func(r *run) workload {
+		r.starter = adapt
+		return newContest(r, "leader", byStop)
 	}, options)
 }
 
-// contestRules returns the promises of an election or a lock. role is the word for the winner, and leave how an instance makes way.
-func contestRules(role string, leave ending) []rule {
-	k := kind(func(r *run) workload { return &contest{run: r, role: role, leave: leave} })
-	on := func(test func(*contest)) func(*run) { return func(r *run) { test(k(r).(*contest)) } }
+const (
+	stable        = "stable"
+	takeover      = "takeover"
+	expiredWaiter = "expired-waiter"
+	exclusive     = "exclusive"
+)
+
+// contestRules returns the promises of an election or a lock. role is the word for the winner.
+func contestRules(role string) []rule {
 	return slices.Concat(
 		[]rule{{
 			name: "one-" + role, sentence: "one of three instances becomes the " + role, test: on((*contest).testOne),
 			causes: append([]cause{after().explains(checkSingle)}, firstCauses...),
 		}},
-		k.conduct(),
+		conduct(),
 		[]rule{
+			{name: stable, sentence: "a " + role + " stays until a fault reaches it, or it leaves", test: on((*contest).testStable)},
 			{
 				name: "handover", sentence: "a " + role + " or a waiting instance that leaves makes way for the next",
 				runs: otherRuns, test: on((*contest).testHandover),
 			},
 			{
-				name: "takeover", sentence: "another takes over from a " + role + " that is cut off, and is then left alone",
+				name: takeover, sentence: "another takes over from a " + role + " that is cut off, and is then left alone",
 				fault: "cut-off", test: on((*contest).testTakeover),
 				causes: []cause{after(cutOff).explains(checkWorks), after(died).explains(checkWorks)},
 			},
@@ -48,15 +58,15 @@ func contestRules(role string, leave ending) []rule {
 				causes: []cause{after(cutOff).explains(checkSingle), after(leaseLost).explains(checkSingle)},
 			},
 			{
-				name: "expired-waiter", sentence: "an instance whose lease ran out while it waited does not become a second " + role,
+				name: expiredWaiter, sentence: "an instance whose lease ran out while it waited does not become a second " + role,
 				fault: "cut-off", fix: "expired-waiter", test: on((*contest).testExpiredWaiter),
 			},
 			{
 				name: lostLease, sentence: "it competes again after its lease was revoked, or ran out in a long outage",
-				fault: "expired", causes: lostLeaseCauses, test: on((*contest).testLostLease),
+				fault: "expired", members: 3, causes: lostLeaseCauses, test: on((*contest).testLostLease),
 			},
 			{
-				name: "exclusive", sentence: "no fault leaves two " + role + "s for long",
+				name: exclusive, sentence: "there are never two " + role + "s, except briefly after a fault",
 				runs: otherRuns, test: on((*contest).testExclusive),
 			},
 			{
@@ -64,7 +74,7 @@ func contestRules(role string, leave ending) []rule {
 				runs: recoveryRuns, causes: recoversCauses, test: on((*contest).testRecovers),
 			},
 		},
-		k.silentFaults("stale-watch", contestHangs),
+		silentFaults("stale-watch", contestHangs),
 		[]rule{{
 			name: "keys-deleted", sentence: "a " + role + " notices if its key is deleted while its lease lives",
 			fault: "keys-deleted", fix: "lock-held-too-long", test: on((*contest).testKeysDeleted),
@@ -76,7 +86,23 @@ func (c *contest) testOne() {
 	c.monitor(c.Grace, nil, c.atMostOne)
 	c.join(1, 2, 3)
 	c.expect(c.exactlyOne)
-	time.Sleep(c.TTL/2 + c.Grace)
+	time.Sleep(3*c.TTL + c.Grace)
+}
+
+// testStable has a race for the first term and one for the second, a newcomer, and a waiter that leaves.
+func (c *contest) testStable() {
+	defer c.startTogether(1, 2, 3)()
+	c.assume(c.atLeastOne)
+	time.Sleep(max(3*c.TTL, c.surveyTime()))
+
+	first := c.leader(c.assume)
+	first.end(c.leave)
+	time.Sleep(3 * c.TTL)
+	newcomer := c.start(4)
+	time.Sleep(c.TTL)
+	newcomer.end(c.leave)
+	time.Sleep(c.TTL)
+	c.skipIfBlind()
 }
 
 func (c *contest) testHandover() {
@@ -96,7 +122,8 @@ func (c *contest) testHandover() {
 			return nil
 		}
 		if leaving.leads() && c.hasOtherLeader(leader) == nil {
-			return failure(checkResigns, "client %d still acts as the %s while it stops, although it has a successor", leader.number, c.role)
+			const text = "client %d still acts as the %s while it stops, although it has a successor"
+			return failure(checkResigns, text, leader.number, c.role)
 		}
 		return nil
 	})
@@ -105,7 +132,7 @@ func (c *contest) testHandover() {
 	c.expect(waiter.hasEnded)
 	c.expect(as(checkGone, c.atLeastOne))
 
-	if leaving != nil && c.leave == byWithdrawal {
+	if leaving != nil && c.isLock() {
 		c.lockAgain(leader, leaving)
 	}
 }
@@ -148,6 +175,7 @@ func (c *contest) testTakeover() {
 	c.monitor(c.Grace, nil, as(checkSuccessor, c.atMostOne)) // the former one may have deleted its successor's key
 	c.join(3)
 	time.Sleep(c.Within + c.Grace)
+	c.require(c.leaseFits(c.profile.Lease))
 }
 
 func (c *contest) testStepsDown() {
@@ -159,6 +187,9 @@ func (c *contest) testStepsDown() {
 }
 
 func (c *contest) testExpiredWaiter() {
+	if c.profile.Lease >= 3*c.TTL {
+		c.skip("its lease outlasts the fault")
+	}
 	c.keepLocks.Store(true)
 	c.steady(c)
 	leader := c.leader(c.assume)
@@ -184,21 +215,8 @@ func (c *contest) testLostLease() {
 	c.outlastOutage(c)
 }
 
-// testExclusive allows more than the grace once a lease is lost: a revoked one is noticed only at a renewal, which may be late.
 func (c *contest) testExclusive() {
-	const longestDelay = 10 * time.Second
-	unless := func(excused func() bool) check {
-		return func() error {
-			if err := c.atMostOne(); err != nil && !excused() {
-				return err
-			}
-			return nil
-		}
-	}
-	c.monitor(c.Grace, nil, unless(c.etcd.LeaseLost))
-	c.monitor(c.Grace+c.TTL+longestDelay, nil, unless(c.blind.Load))
-
-	c.begin()
+	time.AfterFunc(c.TTL, c.startTogether(1, 2))
 	c.etcd.Settle()
 	c.join(3)
 	time.Sleep(c.Grace + c.TTL + longestDelay + time.Second)
@@ -220,6 +238,7 @@ func (c *contest) testKeysDeleted() {
 	c.steady(c)
 	c.skipIfBlind()
 	c.monitor(c.Within, nil, c.atMostOne)
+	c.keysDeleted.Store(true)
 	c.inject("keys-deleted", 0)()
 	c.join(3)
 	time.Sleep(c.TTL)

@@ -3,24 +3,48 @@ package contract
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
 type entryFunc = func(name, addr string) (key, value string)
 
-// cache writes the entries that a cache follows, and knows what it should have.
+// cache is the workload and the model of a cache. It writes the entries that the cache follows, and knows what that should have.
 type cache struct {
 	*run
-	entry entryFunc
-	own   *instance
+	entry    entryFunc
+	own      *instance
+	addsOnly bool // a name gets a further key instead of a new value
+	ports    atomic.Int64
 
-	addrs   map[string]string   // by key: what etcd has
-	keys    map[string][]string // by name; several if the key depends on the address
-	written map[string]string   // the last key of each address that was ever written
+	// The mutex of the model guards these.
+	states []*keyState // in the order of their first writes
+	byKey  map[string]*keyState
+	keys   map[string][]string // by name; several if the key depends on the address
+	parsed map[string][]string // the addresses in each value that the cache has had
+}
+
+// keyState is the history of a key.
+type keyState struct {
+	key        string
+	addr       string   // empty while it is deleted
+	addrs      []string // all that it has had
+	wasDeleted bool
+	// loadedBy is the component that has had the current value, if any.
+	loadedBy *component
 }
 
 func newCache(r *run, entry entryFunc) *cache {
-	return &cache{run: r, entry: entry, addrs: map[string]string{}, keys: map[string][]string{}, written: map[string]string{}}
+	c := &cache{run: r, entry: entry, byKey: map[string]*keyState{}, keys: map[string][]string{}, parsed: map[string][]string{}}
+	c.addsOnly = r.waives(follows) || r.profile.IgnoresChanges && r.promise != follows
+	r.poll(c.look, steady)
+	r.checkPiles(true)
+	return c
 }
 
 func (c *cache) hasSeveralKeys() bool {
@@ -29,17 +53,34 @@ func (c *cache) hasSeveralKeys() bool {
 	return a != b
 }
 
-func (c *cache) newAddr() string { return fmt.Sprint("10.0.9.9:", 10_000+len(c.written)) }
-
-func (c *cache) addrOf(name string) string { return c.addrs[c.keys[name][0]] }
+func (c *cache) newAddr() string { return fmt.Sprint("10.0.9.9:", 9_999+c.ports.Add(1)) }
 
 // record returns an entry to write, and expects it from now on.
 func (c *cache) record(name, addr string) (key, value string) {
+	c.model.Lock()
+	defer c.model.Unlock()
 	key, value = c.entry(name, addr)
-	c.addrs[key] = addr
-	c.written[addr] = key
+	if c.addsOnly && c.byKey[key] != nil {
+		key, value = c.entry(fmt.Sprint(name, "v", len(c.states)), addr)
+	}
 	c.keys[name] = slices.Compact(append(c.keys[name], key))
+
+	s := c.byKey[key]
+	if s == nil {
+		s = &keyState{key: key}
+		c.byKey[key] = s
+		c.states = append(c.states, s)
+	}
+	s.addr = addr
+	s.addrs = append(s.addrs, addr)
+	s.loadedBy = nil
 	return key, value
+}
+
+func (c *cache) addrOf(name string) string {
+	c.model.Lock()
+	defer c.model.Unlock()
+	return c.byKey[c.keys[name][0]].addr
 }
 
 // forget returns the keys to delete for a name, and expects them to be gone. There are none if the test waives deletions.
@@ -47,11 +88,14 @@ func (c *cache) forget(name string) []string {
 	if c.waives(deletes) {
 		return nil
 	}
+	c.model.Lock()
+	defer c.model.Unlock()
 	c.deleted.Store(true)
 	keys := c.keys[name]
 	delete(c.keys, name)
 	for _, key := range keys {
-		delete(c.addrs, key)
+		c.byKey[key].addr = ""
+		c.byKey[key].wasDeleted = true
 	}
 	return keys
 }
@@ -73,14 +117,25 @@ func (c *cache) remove(names ...string) {
 	}
 }
 
-func addrsOf(c *component) map[string]bool {
-	addrs := map[string]bool{}
-	for _, value := range c.values() {
-		for _, addr := range addrRE.FindAllString(value, -1) {
-			addrs[addr] = true
+// content returns the addresses that a component has.
+func (c *cache) content(running *component) map[string]bool {
+	values := running.values()
+	c.model.Lock()
+	defer c.model.Unlock()
+	has := map[string]bool{}
+	for _, value := range values {
+		if _, ok := c.parsed[value]; !ok {
+			c.parsed[value] = addrRE.FindAllString(value, -1)
+		}
+		for _, addr := range c.parsed[value] {
+			has[addr] = true
 		}
 	}
-	return addrs
+	return has
+}
+
+func (s *keyState) isIn(content map[string]bool) bool {
+	return slices.ContainsFunc(s.addrs, func(addr string) bool { return content[addr] })
 }
 
 func (c *cache) isCurrent() error {
@@ -88,26 +143,93 @@ func (c *cache) isCurrent() error {
 	if running == nil {
 		return failure(checkWorks, "it has not started")
 	}
-
-	has := addrsOf(running)
+	has := c.content(running)
 	if len(has) > 0 {
 		c.loaded.Store(true)
 	}
+
+	c.model.Lock()
+	defer c.model.Unlock()
 	extra := maps.Clone(has)
-	for _, key := range slices.Sorted(maps.Keys(c.addrs)) {
-		if !has[c.addrs[key]] {
-			return failure(checkWorks, "it lacks the current value of %q", key)
+	for _, s := range c.states {
+		if s.addr != "" && !has[s.addr] {
+			return failure(checkWorks, "it lacks the current value of %q", s.key)
 		}
-		delete(extra, c.addrs[key])
+		delete(extra, s.addr)
 	}
-	for _, addr := range slices.Sorted(maps.Keys(extra)) {
-		switch key, ours := c.written[addr]; {
-		case !ours:
-		case c.addrs[key] == "":
-			return failure(checkForgets, "it still has %q, which was deleted", key)
+	for _, s := range c.states {
+		switch {
+		case !s.isIn(extra):
+		case s.addr == "":
+			return failure(checkForgets, "it still has %q, which was deleted", s.key)
 		default:
-			return failure(checkWorks, "it still has an old value of %q", key)
+			return failure(checkWorks, "it still has an old value of %q", s.key)
 		}
 	}
 	return nil
+}
+
+// look checks that a process keeps each key that it has loaded, until that changes.
+func (c *cache) look() {
+	for _, i := range c.allInstances() {
+		if running := i.current.Load(); running != nil {
+			has := c.content(running)
+			if i.current.Load() == running { // or it has emptied itself in its stop
+				c.checkKept(running, has)
+			}
+		}
+	}
+}
+
+// checkKept allows for a cache that watches before it loads, and then replays older values and deletions.
+func (c *cache) checkKept(running *component, has map[string]bool) {
+	c.model.Lock()
+	defer c.model.Unlock()
+	for _, s := range c.states {
+		switch {
+		case s.wasDeleted:
+		case has[s.addr]:
+			s.loadedBy = running
+		case s.loadedBy == running && !s.isIn(has):
+			s.loadedBy = nil
+			c.violate(steady, failure(checkSteady, "it drops %q, which it had loaded and which has not changed", s.key))
+		}
+	}
+}
+
+// survey finds out which writes it follows.
+func (c *cache) survey() (p chaos.Profile) {
+	isFollowed := func(name string) bool {
+		time.Sleep(time.Second)
+		c.put(name)
+		return c.wait(c.Within, nil, c.isCurrent) == nil
+	}
+	c.put("a")
+	c.own = c.start(1)
+	p.FollowsNewKeys = isFollowed("b") && isFollowed("c")
+	p.IgnoresChanges = p.FollowsNewKeys && !isFollowed("a") && c.hasSeveralKeys()
+	c.remarkOnNeighbour()
+	return p
+}
+
+// remarkOnNeighbour writes a key beside the cache's prefix, such as /services2/x, and notes if the cache takes it in.
+func (c *cache) remarkOnNeighbour() {
+	addr := c.newAddr()
+	key, value := c.entry("x", addr)
+	other, _ := c.entry("y", c.newAddr())
+	prefix := key
+	for prefix != "" && !strings.HasPrefix(other, prefix) {
+		prefix, _ = path.Split(strings.TrimSuffix(prefix, "/"))
+	}
+	if len(prefix) < 2 {
+		return
+	}
+
+	folder := strings.TrimSuffix(prefix, "/")
+	key = folder + "2" + key[len(folder):]
+	c.etcd.Put(key, value)
+	time.Sleep(c.Within)
+	if running := c.own.current.Load(); running != nil && c.content(running)[addr] {
+		c.remark(follows, "it also takes in %q, which only begins like %q", key, prefix)
+	}
 }

@@ -4,10 +4,10 @@ package contract
 func Promises() map[string][]string {
 	all := map[string][]string{}
 	for kind, rules := range map[string][]rule{
-		"cache":        cacheRules(nil),
+		"cache":        cacheRules(),
 		"registration": registrationRules(),
-		"election":     contestRules("leader", byStop),
-		"lock":         contestRules("holder", byWithdrawal),
+		"election":     contestRules("leader"),
+		"lock":         contestRules("holder"),
 	} {
 		for _, p := range rules {
 			all[kind] = append(all[kind], p.name)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"runtime/pprof"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // retryPause is how long a supervisor waits before it starts a process again, and a caller before it asks for a lock again.
@@ -26,10 +26,12 @@ type component struct {
 	leads    func() bool
 	withdraw func()                   // gives up a lock, or the wait for it, while the component lives on
 	compete  func() (withdraw func()) // asks for it again
+
+	watches, leases pile
 }
 
 // starter calls an adapter.
-type starter func(*run, Process) (component, error)
+type starter func(Process) (component, error)
 
 // process stands for a process of the operating system. It outlives a component that is stopped, so that leftovers show.
 type process struct {
@@ -52,23 +54,50 @@ type instance struct {
 	run     *run
 	number  int
 	addr    string
+	started time.Time
 	endings chan ending
+	term    term
 
 	current atomic.Pointer[component] // nil unless it has started, and has not been told to end
 	lastErr atomic.Pointer[error]     // why it is down
+	leaving atomic.Bool               // it has been told to end
 	ended   atomic.Bool
+	over    atomic.Pointer[time.Time] // when it was killed, or its stop returned
 }
 
-// start starts an instance in the background. Each address is a prefix of the next, which shows code that confuses them.
+// start starts an instance in the background, and gives it a millisecond.
 func (r *run) start(number int) *instance {
-	i := &instance{run: r, number: number, addr: "10.0.0.1:8" + strings.Repeat("0", number), endings: make(chan ending, 1)}
+	defer time.Sleep(time.Millisecond)
+	return r.spawn(number)
+}
+
+// startTogether starts instances at one instant. Their requests take turns until end is called.
+func (r *run) startTogether(numbers ...int) (end func()) {
+	end = r.chaos.Interleave()
+	for _, number := range numbers {
+		r.spawn(number)
+		goroutine.Yield() // so that they queue in this order
+	}
+	return end
+}
+
+// spawn starts an instance. The first addresses are prefixes of each other, which shows code that confuses them.
+func (r *run) spawn(number int) *instance {
+	port := []string{"80", "800", "8000", "9000"}[number-1]
+	i := &instance{run: r, number: number, addr: "10.0.0.1:" + port, started: time.Now(), endings: make(chan ending, 1)}
+	i.term = term{wanted: i.started, ended: i.started}
 	r.mu.Lock()
 	r.instances = append(r.instances, i)
 	r.mu.Unlock()
 
 	go i.supervise()
-	time.Sleep(time.Millisecond)
 	return i
+}
+
+func (r *run) hasEnding(how ending) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.endings[how]
 }
 
 func (r *run) allInstances() []*instance {
@@ -89,6 +118,7 @@ func (r *run) lastError() string {
 
 // end tells the instance to end, unless it has been told before. It does not wait for that.
 func (i *instance) end(how ending) {
+	i.leaving.Store(true)
 	select {
 	case i.endings <- how:
 		i.run.mu.Lock()
@@ -166,14 +196,14 @@ func (i *instance) begin(in *process) *life {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &life{cancel: cancel, failed: make(chan error, 1), started: make(chan struct{}), err: errNoReturn}
-	p := Process{Context: ctx, Client: in.client, Endpoints: slices.Clone(in.endpoints), Addr: i.addr, TTL: i.run.TTL}
+	p := Process{Context: ctx, Client: in.client, Endpoints: slices.Clone(in.endpoints), Addr: i.addr, TTL: i.run.offeredTTL}
 	p.number = i.number
 	p.failed = l.failed
 	i.run.chaos.Note(i.number, "starts", "")
 	go func() {
 		defer close(l.started)
 		defer i.run.recoverPanic()
-		l.component, l.err = i.run.starter(i.run, p)
+		l.component, l.err = i.run.starter(p)
 	}()
 	return l
 }
@@ -183,6 +213,7 @@ func (i *instance) finish(l *life, how ending) {
 	if how == byKill {
 		i.run.chaos.NoteKill(i.number)
 		i.exit(l, nil)
+		i.over.Store(new(time.Now()))
 		return
 	}
 	select {
@@ -209,6 +240,7 @@ func (i *instance) finish(l *life, how ending) {
 			result = err.Error()
 		}
 		i.run.chaos.Note(i.number, "stop returns", result)
+		i.over.Store(new(time.Now()))
 	}
 }
 

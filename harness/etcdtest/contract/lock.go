@@ -18,7 +18,7 @@ type LockFunc = func(ctx context.Context) (unlock func() error, lost <-chan stru
 // cannot release a lock that it has not lost, it exits.
 func TestLock(t *testing.T, start func(p Process) (lock LockFunc, stop func() error, err error), options ...Options) {
 	t.Helper()
-	testRules(t, contestRules("holder", byWithdrawal), func(r *run, p Process) (component, error) {
+	adapt := func(c *contest, p Process) (component, error) {
 		lock, stop, err := start(p)
 		if err == nil && lock == nil {
 			err = errors.New("the adapter has returned nil for lock")
@@ -26,14 +26,19 @@ func TestLock(t *testing.T, start func(p Process) (lock LockFunc, stop func() er
 		if err != nil {
 			return component{}, err
 		}
-		caller := &locker{run: r, process: p, lock: lock}
+		caller := &locker{run: c, process: p, lock: lock}
 		return component{stop: stop, leads: caller.holds.Load, withdraw: caller.begin(), compete: caller.begin}, nil
+	}
+	testRules(t, contestRules("holder"), func(r *run) workload {
+		c := newContest(r, "holder", byWithdrawal)
+		r.starter = func(p Process) (component, error) { return adapt(c, p) }
+		return c
 	}, options)
 }
 
 // locker is the caller of a lock in one process.
 type locker struct {
-	run     *run
+	run     *contest
 	process Process
 	lock    LockFunc
 	holds   atomic.Bool
@@ -73,13 +78,16 @@ func (l *locker) attempt(wanted context.Context) {
 		return
 	case isWanted:
 		l.run.blind.Store(lost == nil)
+		l.run.checkClaim(l.process.number)
 	default:
 		l.run.lockedLate.Store(true)
 	}
 
 	l.holds.Store(true)
+	l.run.look()
 	isLost := l.hold(wanted, lost)
 	l.holds.Store(false)
+	l.run.look()
 
 	if unlock == nil { // the end of ctx releases it
 		return

@@ -18,13 +18,17 @@ const (
 	shortestTTL = 2 * time.Second
 	// longestLimit keeps the virtual time of a run affordable.
 	longestLimit = time.Hour
+	// longestLease is the longest that faults and waits follow, unless Options.TTL is longer.
+	longestLease = 2 * time.Minute
 )
 
 // settings are the options with their defaults, and with the waived faults moved to Chaos.Without.
 type settings struct {
 	Options
-	waived []string // promises
-	filter chaos.Filter
+	explicit   Options       // without the defaults
+	offeredTTL time.Duration // what the adapter gets; TTL may be longer
+	waived     []string      // promises
+	filter     chaos.Filter
 }
 
 func newSettings(options []Options, promises []string) (s settings, err error) {
@@ -33,6 +37,7 @@ func newSettings(options []Options, promises []string) (s settings, err error) {
 	}
 	if len(options) == 1 {
 		s.Options = options[0]
+		s.explicit = options[0]
 	}
 	if err := s.setLimits(); err != nil {
 		return s, err
@@ -64,7 +69,8 @@ func (s *settings) setLimits() error {
 		return errors.New("a time in Options is negative or above an hour: use zero for the default")
 	}
 	s.TTL = cmp.Or(s.TTL, 10*time.Second)
-	s.Within = cmp.Or(s.Within, time.Minute+2*s.TTL)
+	s.offeredTTL = s.TTL
+	*s = s.forLease(0)
 	s.Grace = cmp.Or(s.Grace, 2*time.Second)
 
 	if s.TTL < shortestTTL || s.TTL%time.Second != 0 {
@@ -76,6 +82,13 @@ func (s *settings) setLimits() error {
 	return nil
 }
 
+// forLease returns the settings for a component whose key has a lease of that length.
+func (s settings) forLease(lease time.Duration) settings {
+	s.TTL = max(s.offeredTTL, min(lease, longestLease))
+	s.Within = cmp.Or(s.explicit.Within, time.Minute+2*s.TTL)
+	return s
+}
+
 func (s settings) waives(name string) bool { return slices.Contains(s.waived, name) }
 
 func (s settings) searches() bool { return !testing.Short() && !s.Chaos.NoFaults }
@@ -83,7 +96,8 @@ func (s settings) searches() bool { return !testing.Short() && !s.Chaos.NoFaults
 // chaosOptions returns the options for the runs of a promise.
 func (s settings) chaosOptions(p rule) etcdtest.Options {
 	o := s.Chaos
-	o.Timeout = max(o.Timeout, time.Hour+5*contestHangs*(s.Within+s.TTL+s.Grace))
+	slowest := s.forLease(longestLease)
+	o.Timeout = max(o.Timeout, time.Hour+5*contestHangs*(slowest.Within+slowest.TTL+s.Grace))
 	o.Members = max(o.Members, p.members)
 
 	if p.runs > 0 && s.searches() {

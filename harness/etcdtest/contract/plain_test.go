@@ -201,6 +201,8 @@ func (f flaw) lockWith(client *clientv3.Client, p contract.Process) contract.Loc
 		case f == "exclusive" && ctx.Err() == nil:
 		case err != nil:
 			return nil, nil, errors.Join(err, session.Close())
+		case f == "stable":
+			time.AfterFunc(p.TTL, session.Orphan)
 		case f == "handover":
 			return func() error { return nil }, session.Done(), nil
 		}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
@@ -23,6 +25,10 @@ var errEnded = errors.New("the run has ended")
 // run is one run of one promise. The methods that can end it belong to the goroutine of the body.
 type run struct {
 	settings
+	promise    string // empty in the survey
+	profile    chaos.Profile
+	direct     *clientv3.Client
+	over       chan struct{} // is closed when the body has returned
 	t          *testing.T
 	etcd       *etcdtest.Cluster
 	chaos      *chaos.Run
@@ -31,9 +37,11 @@ type run struct {
 	monitors   []*chaos.Monitor
 	isBroken   atomic.Bool
 
-	// blind means that the component is a lock that cannot report its loss. With keepLocks, its holder does not let go after that.
-	blind, keepLocks atomic.Bool
-	lockedLate       atomic.Bool // a call for the lock has succeeded after its context had ended
+	// mayRepeat means that the script has given it a reason to repeat a request many times.
+	mayRepeat bool
+
+	model  sync.Mutex  // guards the state of the model, and the terms of the instances
+	lapsed atomic.Bool // it has lost its key or role without a fault
 
 	died, deleted, loaded atomic.Bool // see the triggers with these names
 
@@ -45,16 +53,18 @@ type run struct {
 	endings   map[ending]bool // how instances were told to end
 }
 
-func newRun(t *testing.T, etcd *etcdtest.Cluster, s settings, start starter, controls search.Controls) *run {
+func newRun(t *testing.T, etcd *etcdtest.Cluster, s settings, controls search.Controls) *run {
+	s = s.forLease(controls.Profile.Lease)
+	controls.Chaos.Outlast(min(controls.Profile.Lease, s.TTL))
 	return &run{
-		settings: s, t: t, etcd: etcd, chaos: controls.Chaos, disconnect: controls.Disconnect, starter: start,
-		processes: map[int]*process{}, endings: map[ending]bool{},
+		settings: s, profile: controls.Profile, t: t, etcd: etcd, direct: etcd.DirectClient(), chaos: controls.Chaos,
+		disconnect: controls.Disconnect, over: make(chan struct{}), processes: map[int]*process{}, endings: map[ending]bool{},
 	}
 }
 
 // noFlood fails if a request has flooded etcd.
 func (r *run) noFlood() error {
-	if flood := r.chaos.Flood(); flood != "" {
+	if flood := r.chaos.Flood(); flood != "" && !r.mayRepeat {
 		return failure(checkFlood, "it repeats %s %d times without a pause", flood, chaos.FloodSize)
 	}
 	return nil
@@ -62,6 +72,7 @@ func (r *run) noFlood() error {
 
 // end stops the monitors, and with tidy the components, once the story has ended.
 func (r *run) end(tidy bool) {
+	close(r.over)
 	for _, m := range r.monitors {
 		m.Stop()
 	}

@@ -31,7 +31,12 @@ type rule struct {
 	fault          string  // the scripted fault that it is about, if any
 	fix            string  // a name for stormwatch explain
 	causes         []cause // the failures of other promises that its flaw explains
-	test           func(*run)
+	test           func(*run, workload)
+}
+
+// on turns a method of one kind's workload into a test.
+func on[W workload](test func(W)) func(*run, workload) {
+	return func(_ *run, w workload) { test(w.(W)) }
 }
 
 // tries reports whether the promise's search has a kind of fault. A hung leader has a promise of its own.
@@ -45,13 +50,14 @@ func (p rule) tries(fault string) bool {
 // suite tests the promises of one kind of component, and prints what [judge] decides.
 type suite struct {
 	settings
-	start  starter
-	trials []trial
-	spins  []string
-	halt   string // why the remaining promises cannot be tested
+	kind    kind
+	profile chaos.Profile
+	trials  []trial
+	spins   []string
+	halt    string // why the remaining promises cannot be tested
 }
 
-func testRules(t *testing.T, rules []rule, start starter, options []Options) {
+func testRules(t *testing.T, rules []rule, k kind, options []Options) {
 	t.Helper()
 	var names []string
 	for _, p := range rules {
@@ -62,7 +68,7 @@ func testRules(t *testing.T, rules []rule, start starter, options []Options) {
 		t.Fatalf("contract: %v", err)
 	}
 
-	s := suite{settings: settings, start: start}
+	s := suite{settings: settings, kind: k}
 	for _, p := range rules {
 		s.trials = append(s.trials, trial{rule: p, waived: s.waives(p.name), faultWaived: s.filter.Removes(p.fault), untried: leftOut})
 	}
@@ -73,7 +79,11 @@ func testRules(t *testing.T, rules []rule, start starter, options []Options) {
 		})
 	}
 	if isolate.Own == nil {
-		t.Log(judge(s.trials).table())
+		all := judge(s.trials)
+		for _, f := range all.addViolations(s.trials) {
+			t.Error(f)
+		}
+		t.Log(all.table(s.trials))
 	}
 }
 
@@ -92,21 +102,23 @@ func (s *suite) test(t *testing.T, i int) {
 	before := judge(s.trials)
 	// Components that are left running cost memory, but a flaw in their stop must not fail other promises.
 	tidy := before.statusOf(stops) == kept && before.statusOf(stopsInRecovery) == kept
-	reportsFloods := before.statusOf(noFlood) != broken && before.statusOf(noFlood) != waived
-	promise := search.Promise{Tries: p.tries, Spins: &s.spins}
+	promise := search.Promise{Tries: p.tries, Spins: &s.spins, Profile: &s.profile}
 	promise.Excuse = func(problem chaos.Problem) string { return before.excuse(i, problem) }
 
 	// In case the search ends this subtest, as it does for wrong options.
 	p.untried = "see its subtest"
 	s.halt = "see the subtest " + p.name
 	report := searchPromise(t, s.chaosOptions(p.rule), promise, func(t *testing.T, etcd *etcdtest.Cluster, controls search.Controls) {
-		r := newRun(t, etcd, s.settings, s.start, controls)
+		r := newRun(t, etcd, s.settings, controls)
 		defer r.end(tidy)
 		defer r.recoverPanic()
-		p.test(r)
-		if reportsFloods {
-			r.require(r.noFlood())
+		if !r.profile.Surveyed {
+			r.chaos.NoteProfile(s.kind(r).survey())
+			return
 		}
+		r.promise = p.name
+		p.test(r, s.kind(r))
+		r.violate(noFlood, r.noFlood())
 	})
 	p.report = &report
 	s.halt = ""
@@ -119,15 +131,19 @@ func (s *suite) test(t *testing.T, i int) {
 	}
 }
 
+func (f finding) String() string {
+	text := fmt.Sprintf("broken promise %q: %s", f.breaks.sentence, cmp.Or(f.Problem.Text, "the run has failed as shown above"))
+	if f.breaks.fix != "" {
+		text += "\nfix: stormwatch explain " + f.breaks.fix
+	}
+	return text + "\n" + f.Story
+}
+
 // printReport prints the search of a promise, and fails its subtest if the promise is broken, or the search has covered too little.
 func printReport(t *testing.T, v verdict, report search.Report, strict bool) {
 	t.Helper()
 	for _, f := range v.findings {
-		text := fmt.Sprintf("broken promise %q: %s", f.breaks.sentence, cmp.Or(f.Problem.Text, "the run has failed as shown above"))
-		if f.breaks.fix != "" {
-			text += "\nfix: stormwatch explain " + f.breaks.fix
-		}
-		t.Errorf("%s\n%s", text, f.Story)
+		t.Error(f)
 	}
 	if v.status == broken && len(v.findings) == 0 {
 		t.Error(cmp.Or(v.detail, "its story is with an earlier promise"))
@@ -183,7 +199,9 @@ func (s *suite) decideHalt(t *testing.T, i int, v verdict) {
 	if report.Skipped.Runs > 0 {
 		t.Errorf("contract: nothing was tested: %s", v.detail)
 	}
-	stillWorks := func(f finding) bool { return f.Problem.Check == checkSingle || f.Problem.Check == checkNoGap }
+	stillWorks := func(f finding) bool {
+		return slices.Contains([]chaos.Check{checkSingle, checkNoGap, checkChanges}, f.Problem.Check)
+	}
 	if t.Failed() && !slices.ContainsFunc(v.findings, stillWorks) {
 		s.halt = fmt.Sprintf("it needs the promise %q", v.name)
 	}

@@ -43,6 +43,8 @@ type verdict struct {
 	isCause bool
 	// hasOwnFailure is true if it is broken by a failure that no other promise explains.
 	hasOwnFailure bool
+	// searched is true if more than its scripted run was made.
+	searched bool
 }
 
 // finding is a failed run, and the promise that it breaks.
@@ -65,16 +67,11 @@ func judge(trials []trial) verdicts {
 		if t.report == nil {
 			continue
 		}
+		all[i].searched = t.report.Runs > 1
 		simplestFirst := slices.Clone(t.report.Failures)
 		slices.SortStableFunc(simplestFirst, func(a, b search.Failure) int { return a.Faults - b.Faults })
 		for _, f := range simplestFirst {
 			all.add(i, f)
-		}
-	}
-
-	for i, t := range trials {
-		if t.report != nil && len(t.report.Waived) > 0 {
-			all[i].detail = fmt.Sprintf("%s (without %s)", cmp.Or(all[i].detail, t.sentence), strings.Join(t.report.Waived, ", "))
 		}
 	}
 	return all
@@ -150,7 +147,7 @@ func (all verdicts) add(i int, f search.Failure) {
 		if j == i {
 			blamed.detail = ""
 		} else if !blamed.hasOwnFailure {
-			blamed.detail = fmt.Sprintf("%s: a run of %s shows otherwise", blamed.sentence, own.name)
+			blamed.detail = blamed.shownBy(own.name)
 		}
 		blamed.status = broken
 		blamed.hasOwnFailure = true
@@ -160,7 +157,7 @@ func (all verdicts) add(i int, f search.Failure) {
 	if j != i && own.status != broken {
 		own.status = blamed.status
 		own.detail = "its failure is put down to " + blamed.name
-		if own.runs > 0 && f.Faults == 0 {
+		if own.runs > 0 && !own.searched {
 			own.detail += " (it had no search)"
 		}
 	}
@@ -175,14 +172,62 @@ func (all verdicts) hasStory(i, j int, p chaos.Problem) bool {
 	return slices.ContainsFunc(all, func(v verdict) bool { return slices.ContainsFunc(v.findings, isSame) })
 }
 
-func (all verdicts) statusOf(name string) status {
-	return all[slices.IndexFunc(all, func(v verdict) bool { return v.name == name })].status
+// addViolations changes the verdicts for the invariants that have failed in the runs of other promises, and returns the new findings. It
+// comes last, since any promise may explain one.
+func (all verdicts) addViolations(trials []trial) (findings []finding) {
+	type sighting struct {
+		search.Violation
+		in string
+	}
+	var sightings []sighting
+	for _, t := range trials {
+		for _, v := range cmp.Or(t.report, new(search.Report)).Violations {
+			sightings = append(sightings, sighting{v, t.name})
+		}
+	}
+	slices.SortStableFunc(sightings, func(a, b sighting) int { return a.Faults - b.Faults })
+
+	for _, s := range sightings {
+		i := all.indexOf(s.Promise)
+		if trials[i].faultWaived {
+			continue
+		}
+		before := all[i]
+		all.add(i, s.Failure)
+		findings = append(findings, all[i].findings[len(before.findings):]...)
+		if before.hasOwnFailure {
+			all[i].detail = before.detail
+		} else if all[i].hasOwnFailure {
+			all[i].detail = all[i].shownBy(s.in)
+		}
+	}
+	return findings
 }
 
-func (all verdicts) table() string {
-	var rows []string
-	for _, v := range all {
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s", v.status, v.name, cmp.Or(v.detail, v.sentence)))
+func (p rule) shownBy(other string) string {
+	return fmt.Sprintf("%s: a run of %s shows otherwise", p.sentence, other)
+}
+
+func (all verdicts) indexOf(name string) int {
+	return slices.IndexFunc(all, func(v verdict) bool { return v.name == name })
+}
+
+func (all verdicts) statusOf(name string) status { return all[all.indexOf(name)].status }
+
+func (all verdicts) table(trials []trial) string {
+	var rows, notes []string
+	for i, v := range all {
+		detail := cmp.Or(v.detail, v.sentence)
+		report := cmp.Or(trials[i].report, new(search.Report))
+		if len(report.Waived) > 0 {
+			detail += fmt.Sprintf(" (without %s)", strings.Join(report.Waived, ", "))
+		}
+		rows = append(rows, fmt.Sprintf("%s\t%s\t%s", v.status, v.name, detail))
+
+		for _, remark := range report.Remarks {
+			notes = append(notes, fmt.Sprintf("note\t%s\t%s", remark.Promise, remark.Text))
+		}
 	}
-	return "the promises:\n" + explore.Table(rows)
+	slices.Sort(notes)
+	return "the promises:\n" + explore.Table(append(rows, slices.Compact(notes)...))
 }

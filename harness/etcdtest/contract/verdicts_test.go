@@ -17,7 +17,7 @@ func failed(check chaos.Check, triggers ...chaos.Trigger) search.Failure {
 
 // electionTrials returns the trials of an election in which every run has passed, apart from the given failures.
 func electionTrials(waive string, failures map[string][]search.Failure) (trials []trial) {
-	for _, p := range contestRules("leader", byStop) {
+	for _, p := range contestRules("leader") {
 		t := trial{rule: p, waived: slices.Contains(strings.Fields(waive), p.name)}
 		if !t.waived {
 			t.report = &search.Report{Runs: 2 + len(failures[p.name]), Passed: 2, Faulted: 1, Failures: failures[p.name]}
@@ -91,11 +91,11 @@ func TestFailureIsPutDownOnlyIfTriggerAndCheckFit(t *testing.T) {
 		},
 		"a setup that fails": {
 			failures: map[string][]search.Failure{
-				"takeover": {failed(checkSingle, healthy, settingUp)}, "steps-down": {failed(checkSingle, healthy, settingUp)},
+				"takeover": {failed(checkWorks, healthy, settingUp)}, "steps-down": {failed(checkWorks, healthy, settingUp)},
 			},
 			want: []string{
 				"broken one-leader one of three instances becomes the leader: a run of takeover shows otherwise",
-				"broken takeover its failure is put down to one-leader [one-leader: single]",
+				"broken takeover its failure is put down to one-leader [one-leader: works]",
 				"broken steps-down its failure is put down to one-leader",
 			},
 		},
@@ -114,9 +114,6 @@ func TestKeptNeedsEveryRunToPass(t *testing.T) {
 		"not tested stops stopped by -timeout":                                  {Runs: 2, Passed: 2, Faulted: 1, End: search.Deadline},
 		"not tested stops " + leftOut:                                           {Runs: 3, Passed: 2, Faulted: 1},
 		"not tested stops its scripted run has passed, but there was no search": {Runs: 1, Passed: 1},
-		"kept stops it stops (without outage, lost@Put)": {
-			Runs: 2, Passed: 2, Faulted: 1, Waived: []string{"outage", "lost@Put"},
-		},
 	} {
 		trials := []trial{{rule: rule{name: "stops", sentence: "it stops", runs: 3}, report: &report}}
 		require.Equal(t, []string{want}, rowsOf(judge(trials)))

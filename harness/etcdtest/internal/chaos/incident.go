@@ -76,6 +76,7 @@ func (i *incident) start() {
 	i.event = &event{who: i.subject(), fault: i.kind.story}
 	r.note(i.event)
 	endExcuse := r.excuse(i.victim())
+	endExposure := r.expose(i.victim().number)
 	endObstacle := r.obstruct(i.kind.obstructs)
 	release := r.HoldIncidents()
 	i.check(i.kind.begin(i))
@@ -93,12 +94,16 @@ func (i *incident) start() {
 	}
 	if i.length == 0 {
 		end()
+		endExposure()
 		return
 	}
 	go func() {
 		end()
 		for r.ctx.Err() == nil && r.excuseRedial() { // a check that blocks would not notice
 			r.sleep(pollInterval)
+		}
+		if !i.permanent {
+			endExposure()
 		}
 	}()
 	time.Sleep(time.Millisecond) // the clients notice, before the message goes on

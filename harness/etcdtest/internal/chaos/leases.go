@@ -104,7 +104,7 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 		if ttl > 0 {
 			extend(response.GetID(), ttl)
 		}
-		if ttl >= OutageTime && !r.shared.Filter.offers(placement{fault: kindNamed("expired")}) {
+		if ttl >= r.outageTime() && !r.shared.Filter.offers(placement{fault: kindNamed("expired")}) {
 			r.gaps[LongLease] = "TTL " + ttl.String()
 		}
 		r.leases.longestTTL = max(r.leases.longestTTL, ttl)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Result is what the search needs of a run that has ended. It can be sent as JSON.
@@ -15,9 +16,37 @@ type Result struct {
 
 	// The other fields are for package contract. Skip is why the run could not test its promise, and Waived has the faults that its
 	// script has left out.
+	Problem    Problem
+	Skip       string
+	Waived     []string
+	Violations []Violation
+	Remarks    []Remark
+	Profile    Profile // if the run was a survey
+}
+
+// Violation is a problem that breaks another promise than that of its run.
+type Violation struct {
+	Promise string
 	Problem Problem
-	Skip    string
-	Waived  []string
+	Story   string // until then
+}
+
+// Remark is a fact about a promise that fails nothing.
+type Remark struct{ Promise, Text string }
+
+// Profile is what a survey has shown of a component. That is a run without faults or checks, which comes before all others.
+type Profile struct {
+	Surveyed bool
+	// Lease is the TTL of the registration's or the winner's key, or zero. StartTime is how long it took to register.
+	Lease, StartTime time.Duration
+	// Lapses is true if it loses its key or its role even while it is alone.
+	Lapses bool
+	// HidesAddress is true if it has keys under a lease, and none with its address.
+	HidesAddress bool
+	// FollowsNewKeys and IgnoresChanges describe a cache.
+	FollowsNewKeys, IgnoresChanges bool
+	// StopsClock is true once a mutex has stopped the clock, in any run.
+	StopsClock bool
 }
 
 // Problem is how a promise is broken. The zero value is none.
@@ -90,6 +119,9 @@ func (r *Run) Result() Result {
 	result.Problem = r.script.problem
 	result.Skip = r.script.skip
 	result.Waived = slices.Clone(r.script.waived)
+	result.Violations = slices.Clone(r.script.violations)
+	result.Remarks = slices.Clone(r.script.remarks)
+	result.Profile = r.script.profile
 	if r.hits < len(r.plan) {
 		result.Gaps[MissedPoint] = r.plan.String()
 	}

@@ -41,6 +41,9 @@ type Shared struct {
 
 // Run is one run of a test under a plan. It is safe for concurrent use.
 type Run struct {
+	// Ledger stays empty without [Run.ScriptOption].
+	Ledger *Ledger
+
 	plan       Plan
 	shared     *Shared
 	env        Env
@@ -85,6 +88,7 @@ type client struct {
 // NewRun returns a run that has not begun.
 func NewRun(plan Plan, shared *Shared) *Run {
 	return &Run{
+		Ledger:    newLedger(),
 		plan:      plan,
 		shared:    shared,
 		gaps:      map[Gap]string{},
@@ -176,6 +180,7 @@ func (r *Run) pass(m *message) error {
 	})
 	switch {
 	case fault != nil:
+		defer r.expose(m.number)()
 		return fault.deliver(r, m)
 	case isRefused:
 		runtime.Gosched() // as during a round trip, others send their requests before this one is answered

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
-
-	"google.golang.org/grpc/connectivity"
 
 	"github.com/stormwatch/stormwatch/harness"
 )
@@ -23,7 +20,45 @@ type script struct {
 	batched       bool
 	problem       Problem
 	skip          string
+	violations    []Violation
+	remarks       []Remark
+	profile       Profile
+	exposures     []*exposure
+
+	turns      *turns // nil until Interleave
+	afterPages []func()
+	outlasts   time.Duration // the TTL that outages must outlast
 }
+
+// exposure is the time in which a fault has reached a client, or all if the number is zero.
+type exposure struct {
+	period
+	number int
+}
+
+// expose notes that a fault reaches a client, or all, until end is called.
+func (r *Run) expose(number int) (end func()) {
+	e := &exposure{period{from: time.Now()}, number}
+	r.locked(func() { r.script.exposures = append(r.script.exposures, e) })
+	return func() { r.locked(func() { e.to = time.Now() }) }
+}
+
+// LastFault returns when a fault has last reached a client. That is now while one is in force, and zero if there was none.
+func (r *Run) LastFault(number int) (last time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range r.script.exposures {
+		if e.number == 0 || e.number == number {
+			last = later(last, cmp.Or(e.to, time.Now()))
+		}
+	}
+	return last
+}
+
+// Outlast makes outages longer than a TTL. It is called before the first request.
+func (r *Run) Outlast(ttl time.Duration) { r.script.outlasts = ttl }
+
+func (r *Run) outageTime() time.Duration { return max(OutageTime, r.script.outlasts+10*time.Second) }
 
 // History is what has happened in a run so far.
 type History struct {
@@ -104,6 +139,35 @@ func (r *Run) NoteProblem(problem Problem) {
 	}
 }
 
+// NoteViolation records how another promise is broken, once for each check. The story goes on.
+func (r *Run) NoteViolation(promise string, problem Problem) {
+	isSame := func(v Violation) bool { return v.Promise == promise && v.Problem.Check == problem.Check }
+	isNew := false
+	r.locked(func() {
+		r.expireLeases()
+		isNew = !r.storyHasEnded() && !slices.ContainsFunc(r.script.violations, isSame)
+	})
+	if !isNew {
+		return
+	}
+
+	r.note(&event{who: "test", what: promise + " is broken"})
+	v := Violation{Promise: promise, Problem: problem, Story: r.Story()}
+	r.locked(func() { r.script.violations = append(r.script.violations, v) })
+}
+
+// NoteRemark records a remark, unless the story has ended.
+func (r *Run) NoteRemark(remark Remark) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.storyHasEnded() && !slices.Contains(r.script.remarks, remark) {
+		r.script.remarks = append(r.script.remarks, remark)
+	}
+}
+
+// NoteProfile records the result of a survey.
+func (r *Run) NoteProfile(p Profile) { r.locked(func() { r.script.profile = p }) }
+
 // NoteSkip records why the run cannot test its promise.
 func (r *Run) NoteSkip(why string) { r.locked(func() { r.script.skip = why }) }
 
@@ -112,38 +176,4 @@ func (r *Run) Flood() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.traffic.flood
-}
-
-// openWatches returns their requests. A closed connection has none, even if its frozen client has not noticed. The caller holds r.mu.
-func (r *Run) openWatches() (all []*message) {
-	for _, w := range r.watchStreams {
-		if w.conn.GetState() != connectivity.Shutdown {
-			all = slices.AppendSeq(all, maps.Values(w.watches))
-		}
-	}
-	return all
-}
-
-// WatchedKeys returns the first key of each open watch.
-func (r *Run) WatchedKeys() (keys []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, m := range r.openWatches() {
-		keys = append(keys, cmp.Or(m.request.Keys.Key, "\x00"))
-	}
-	slices.Sort(keys)
-	return slices.Compact(keys)
-}
-
-// Activity returns an error if a watch is open, or if a client has used keys or leases since a time.
-func (r *Run) Activity(since time.Time) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if open := r.openWatches(); len(open) > 0 {
-		return fmt.Errorf("its %s is still open", open[0])
-	}
-	if m := r.traffic.lastUse; m != nil && m.event.at >= since.Sub(r.began) {
-		return fmt.Errorf("it still sends %s", m)
-	}
-	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
 const (
@@ -28,7 +30,8 @@ type Order struct {
 	Dir               string
 	Parent            int
 	// Spins are the functions in which earlier runs have looped without a pause.
-	Spins []string
+	Spins   []string
+	Profile chaos.Profile
 }
 
 // Own is the order of this process. It is nil unless a Pool has started it.

@@ -17,11 +17,15 @@ type Promise struct {
 	Excuse func(chaos.Problem) string
 	// Spins are the functions in which earlier runs have looped without a pause. The search adds to them.
 	Spins *[]string
+	// Profile is shared by the promises of a test. The first search makes the survey.
+	Profile *chaos.Profile
 }
 
 // Controls is what a run of a promise can do beyond a user's test.
 type Controls struct {
 	Chaos *chaos.Run
+	// Profile is not Surveyed if this run is the survey.
+	Profile chaos.Profile
 	// Disconnect cuts off for good the clients whose first endpoint has a tag.
 	Disconnect func(tag string)
 }

@@ -23,6 +23,10 @@ func (t *Tally) add(example string) {
 // count adds a run to the report.
 func (s *Search) count(a Attempt, o Outcome) {
 	r := &s.report
+	for _, v := range o.Chaos.Violations {
+		r.Violations = append(r.Violations, newViolation(a, o, v))
+	}
+	r.Remarks = append(r.Remarks, o.Chaos.Remarks...)
 	if o.Status == OutOfTime {
 		return
 	}

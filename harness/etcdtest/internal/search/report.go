@@ -40,6 +40,9 @@ type Report struct {
 	// Failures has each run that has failed or was excused, in order. Groups puts those that have failed together.
 	Failures []Failure
 	Groups   []*chaos.Failure
+	// Violations are those of other promises, whatever the status of their runs.
+	Violations []Violation
+	Remarks    []chaos.Remark
 
 	// Limits is what the runs have not covered. Without any, they have covered Scope.
 	Limits []Limit
@@ -65,10 +68,23 @@ type Failure struct {
 	Again, Story string
 }
 
+// Violation is a failure that has not ended its run.
+type Violation struct {
+	Failure
+	Promise string
+}
+
 func newFailure(a Attempt, o Outcome) Failure {
 	return Failure{
-		Name: a.Run.Name(), Faults: a.Run.Faults(), Excused: o.Status == Excused, Problem: o.Chaos.Problem, Again: o.Again, Story: Story(a, o),
+		Name: a.Run.Name(), Faults: a.Run.Faults(), Excused: o.Status == Excused,
+		Problem: o.Chaos.Problem, Again: o.Again, Story: Story(a, o),
 	}
+}
+
+func newViolation(a Attempt, o Outcome, v chaos.Violation) Violation {
+	o.Chaos.Problem = v.Problem
+	o.Story = v.Story
+	return Violation{newFailure(a, o), v.Promise}
 }
 
 // Story returns the number of a failed run, its events, and the command that repeats it.

@@ -1,0 +1,158 @@
+package contract
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
+
+// Each kind of component has a model, which checks its invariants throughout every run. This file has what the models share.
+
+const (
+	// lookInterval is off the beat of the component's timers, at whose instants a change may be half done.
+	lookInterval = 100*time.Millisecond - 7*time.Nanosecond
+	// pileSteps is how often the watches or leases of a process must have reached a new and lasting height to pile up.
+	pileSteps = 5
+)
+
+// violate breaks the promise that an invariant belongs to, unless err is nil. The run of another promise goes on.
+func (r *run) violate(promise string, err error) {
+	if err == nil || r.waives(promise) {
+		return
+	}
+	if promise == r.promise {
+		r.noteProblem(err)
+	} else {
+		r.chaos.NoteViolation(promise, r.problemOf(err))
+	}
+}
+
+// remark adds a row to the table that fails nothing.
+func (r *run) remark(promise, format string, args ...any) {
+	r.chaos.NoteRemark(chaos.Remark{Promise: promise, Text: fmt.Sprintf(format, args...)})
+}
+
+// every calls look in the background until the body of the run has returned.
+func (r *run) every(interval time.Duration, look func()) {
+	go func() {
+		defer r.recoverPanic()
+		for tick := time.Tick(interval); ; {
+			select {
+			case <-tick:
+				look()
+			case <-r.over:
+				return
+			}
+		}
+	}()
+}
+
+// poll is every for a look that calls the adapter's function. That may wait for a mutex which the component holds during a fault, and so
+// stop the clock. Once it has stopped, only the runs of the invariants' own promises take that risk.
+func (r *run) poll(look func(), promises ...string) {
+	if !r.profile.StopsClock || slices.Contains(promises, r.promise) {
+		r.every(lookInterval, look)
+		return
+	}
+	for _, promise := range promises {
+		r.remark(promise, "it was checked only in its own runs, since a mutex has stopped the clock: use stormwatch test")
+	}
+}
+
+// term follows the times in which an instance is the winner, or is registered.
+type term struct {
+	count  int // so far
+	active bool
+	// wanted is when the instance began to wait for its latest term.
+	wanted, began, ended time.Time
+}
+
+// update reports whether a term has begun or ended since the last call.
+func (t *term) update(active bool) (changed bool) {
+	if active == t.active {
+		return false
+	}
+
+	t.active = active
+	if active {
+		t.count++
+		t.wanted = t.ended
+		t.began = time.Now()
+	} else {
+		t.ended = time.Now()
+	}
+	return true
+}
+
+func (t *term) length() time.Duration { return time.Since(t.began).Round(time.Millisecond) }
+
+// isExposed reports whether a fault may have affected the latest term of an instance: it has reached the instance during that term, the
+// wait for it, or shortly before.
+func (i *instance) isExposed() bool {
+	aftermath := 2*i.run.TTL + 15*time.Second
+	return i.run.chaos.LastFault(i.number).After(i.term.wanted.Add(-aftermath))
+}
+
+// pile follows a number that must not keep growing. Only its minimum in each period counts, since a replacement may overlap.
+type pile struct{ samples, minimum, height, steps int }
+
+// add takes the next sample, and reports whether the number piles up. period is a number of samples.
+func (p *pile) add(n, period int) bool {
+	if p.samples%period == 0 || n < p.minimum {
+		p.minimum = n
+	}
+	p.samples++
+	if p.samples%period == 0 && p.minimum > p.height {
+		p.height = p.minimum
+		p.steps++
+	}
+	return p.steps > pileSteps // the first is its start
+}
+
+func (r *run) pilePeriod() time.Duration { return max(r.TTL, 10*time.Second) }
+
+// checkPiles checks that the open watches and renewed leases of a running component do not pile up. With perRange, only the watches of the
+// same keys count, since a cache may have one for each key.
+func (r *run) checkPiles(perRange bool) {
+	const samples = 5
+	r.every(r.pilePeriod()/samples-time.Nanosecond, func() {
+		for _, i := range r.allInstances() {
+			running := i.current.Load()
+			if running == nil {
+				continue
+			}
+
+			watches, example := r.chaos.CountWatches(i.number, perRange)
+			if running.watches.add(watches, samples) {
+				r.violate(noLeaks, failure(checkPiles, "the watches of client %d pile up: %d are open, such as %s", i.number, watches, example))
+			}
+			leases := r.chaos.CountRenewed(i.number, 2*r.pilePeriod())
+			if running.leases.add(leases, samples) {
+				r.violate(noLeaks, failure(checkPiles, "the leases of client %d pile up: it renews %d", i.number, leases))
+			}
+		}
+	})
+}
+
+// surveyTime is how long a survey follows one instance. It outlasts a lease that is not renewed.
+func (r *run) surveyTime() time.Duration { return max(r.offeredTTL, longestLease) + 30*time.Second }
+
+// remarkOnLease notes if the lease on the component's key, which may be zero, is not what it was offered.
+func (r *run) remarkOnLease(promise string, lease time.Duration) {
+	followed := r.forLease(lease).TTL
+	if lease > followed {
+		r.remark(promise, "its lease lasts %v, but faults and waits allow for only %v: set Options.TTL", lease, followed)
+	} else if lease != 0 && lease != r.offeredTTL {
+		r.remark(promise, "its lease lasts %v, although p.TTL is %v; faults and waits allow for %v", lease, r.offeredTTL, followed)
+	}
+}
+
+// leaseFits fails if a lease is far longer than the test has said.
+func (r *run) leaseFits(lease time.Duration) error {
+	if r.explicit.TTL != 0 && lease > 2*r.explicit.TTL {
+		return failure(checkLease, "the lease on its key lasts %v, more than twice Options.TTL of %v", lease, r.explicit.TTL)
+	}
+	return nil
+}

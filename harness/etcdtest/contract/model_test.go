@@ -1,0 +1,298 @@
+package contract_test
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+)
+
+func sessionOf(p contract.Process) (*concurrency.Session, error) {
+	return concurrency.NewSession(p.Client, concurrency.WithTTL(int(p.TTL.Seconds())), concurrency.WithContext(p.Context))
+}
+
+// keyLock is a lock on one key, which its holder watches. Without compare, it only reads that key before it writes.
+func keyLock(compare bool) lockMaker {
+	return func(client *clientv3.Client, p contract.Process) contract.LockFunc {
+		return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
+			if held, err := client.Get(ctx, "/lock"); err != nil || held.Count > 0 {
+				return nil, nil, errTaken
+			}
+			session, err := sessionOf(p)
+			if err != nil {
+				return nil, nil, err
+			}
+			condition := clientv3.Compare(clientv3.Version("/lock"), ">", -1)
+			if compare {
+				condition = clientv3.Compare(clientv3.Version("/lock"), "=", 0)
+			}
+			revision, err := doIf(ctx, client, condition, clientv3.OpPut("/lock", "", clientv3.WithLease(session.Lease())))
+			if err != nil {
+				return nil, nil, errors.Join(err, session.Close())
+			}
+
+			go func() {
+				<-client.Watch(session.Ctx(), "/lock", clientv3.WithRev(revision+1))
+				session.Orphan()
+			}()
+			return func() error {
+				_, err := client.Delete(ctx, "/lock") // whoever has it by now
+				return errors.Join(err, session.Close())
+			}, session.Done(), nil
+		}
+	}
+}
+
+// trustingLock ignores that its key has expired while it waited, but reports the loss.
+func trustingLock(_ *clientv3.Client, p contract.Process) contract.LockFunc {
+	return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
+		session, err := sessionOf(p)
+		if err != nil {
+			return nil, nil, err
+		}
+		return session.Close, session.Done(), concurrency.NewElection(session, "/lock").Campaign(ctx, "")
+	}
+}
+
+// pagedCache loads 1,000 keys at a time. bug may be empty.
+func pagedCache(bug string) func(*testing.T) {
+	load := func(ctx context.Context, client *clientv3.Client, view *contract.View) (revision int64, err error) {
+		for from := "/services/"; ; {
+			page, err := client.Get(ctx, from, clientv3.WithRange("/services0"), clientv3.WithLimit(1000))
+			if err != nil {
+				return 0, err
+			}
+			if revision == 0 || bug == "last revision" {
+				revision = page.Header.Revision
+			}
+			for _, kv := range page.Kvs {
+				view.Put(string(kv.Key), string(kv.Value))
+				from = string(kv.Key) + "\x00"
+				if bug == "prefix" {
+					from = clientv3.GetPrefixRangeEnd(string(kv.Key))
+				}
+			}
+			if !page.More {
+				return revision, nil
+			}
+		}
+	}
+
+	return cacheOn(func(p contract.Process) (func() []string, func() error, error) {
+		var view contract.View
+		revision, err := load(p.Context, p.Client, &view)
+		go func() {
+			for response := range p.Client.Watch(p.Context, "/services", clientv3.WithPrefix(), clientv3.WithRev(revision+1)) {
+				if bug == "order" {
+					slices.SortStableFunc(response.Events, func(a, b *clientv3.Event) int { return int(a.Type - b.Type) })
+				}
+				if bug != "header" || response.Header.Revision > revision {
+					flawless.apply(&view, response.Events)
+				}
+				revision = response.Header.Revision
+			}
+		}()
+		return view.Values, nil, err
+	})
+}
+
+func cacheOn(start func(contract.Process) (func() []string, func() error, error)) func(*testing.T) {
+	return func(t *testing.T) { contract.TestCache(t, entry, start) }
+}
+
+// registrationAfter is a plain registration, after a step that may change its process.
+func registrationAfter(step func(*contract.Process), options ...contract.Options) func(*testing.T) {
+	return func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			step(&p)
+			return flawless.registration(p)
+		}, options...)
+	}
+}
+
+func eachMinute(step func(contract.Process)) func(*contract.Process) {
+	return func(p *contract.Process) {
+		go func() {
+			for pause(p.Context, time.Minute) {
+				step(*p)
+			}
+		}()
+	}
+}
+
+// awaitVacancy looks for the key of a predecessor at an interval.
+func awaitVacancy(interval time.Duration) func(*contract.Process) {
+	return func(p *contract.Process) {
+		for {
+			old, err := p.Client.Get(p.Context, "/services/"+p.Addr)
+			if err != nil || old.Count == 0 || !pause(p.Context, interval) {
+				return
+			}
+		}
+	}
+}
+
+// putSideKey writes a key under a lease of its own, which no other copy looks at.
+func putSideKey(p contract.Process, ttl time.Duration) {
+	p.TTL = ttl
+	if session, err := sessionOf(p); err == nil {
+		_, _ = p.Client.Put(p.Context, fmt.Sprint("/metrics/", session.Lease()), "", clientv3.WithLease(session.Lease()))
+	}
+}
+
+func with(kind string, f flaw, o contract.Options) func(*testing.T) {
+	return func(t *testing.T) { kinds[kind](f, t, o) }
+}
+
+// modelCase is a subject, the promises to run, those that it breaks, and a pattern that the output has.
+type modelCase struct {
+	subject             func(*testing.T)
+	run, broken, output string
+}
+
+func testCases(t *testing.T, cases map[string]modelCase) {
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			r := inChild(t, c.subject, "^("+c.run+")$", "-test.short")
+			require.Equal(t, c.broken, strings.Join(r.promises("broken"), " "), r)
+			require.Regexp(t, c.output, r)
+			require.Equal(t, c.broken != "", strings.Contains(string(r), "FAIL"), r)
+		})
+	}
+}
+
+func TestModelOfContest(t *testing.T) {
+	election := func(change func(p contract.Process, leads func() bool) func() bool, ttl time.Duration, o contract.Options) func(*testing.T) {
+		return func(t *testing.T) {
+			contract.TestElection(t, func(p contract.Process) (func() bool, func() error, error) {
+				p.TTL = ttl
+				leads, stop, err := flawless.election(p)
+				return change(p, leads), stop, err
+			}, o)
+		}
+	}
+	hopeful := func(_ contract.Process, leads func() bool) func() bool {
+		began := time.Now()
+		return func() bool { return leads() || time.Since(began) < time.Second }
+	}
+	sticky := func(contract.Process, func() bool) func() bool { return func() bool { return true } }
+	sideKeys := func(p contract.Process, leads func() bool) func() bool {
+		putSideKey(p, 3*time.Second)
+		putSideKey(p, time.Hour)
+		return leads
+	}
+	slowWaiter := lockOn(func(client *clientv3.Client, p contract.Process) contract.LockFunc {
+		p.TTL = time.Minute
+		return flaw("expired-waiter").lockWith(client, p)
+	})
+
+	const ttl = 10 * time.Second
+	var none contract.Options
+	testCases(t, map[string]modelCase{
+		"no compare":         {lockOn(keyLock(false)), "exclusive", "exclusive", "get the lock at the same instant"},
+		"compare":            {lockOn(keyLock(true)), "stable|exclusive", "", `kept +stable`},
+		"deletes successor":  {lockOn(keyLock(true)), "takeover", "stable", "a run of takeover shows otherwise"},
+		"expired and lost":   {lockOn(trustingLock), "expired-waiter", "expired-waiter", "had expired before its last request"},
+		"no grace":           {election(hopeful, ttl, none), "exclusive", "exclusive", "for more than 250ms"},
+		"hides no other":     {with("election", "stable", none), "takeover", "stable", `kept +takeover`},
+		"waived everywhere":  {with("election", "stable", contract.Options{Waive: "stable"}), "takeover", "", `kept +takeover`},
+		"fixed term":         {with("lock", "stable", none), "stable", "", `note +stable +the lock ends by itself`},
+		"leads after stop":   {election(sticky, ttl, contract.Options{Waive: "exclusive"}), "stops", "", `note +stops +leads is still`},
+		"longer lease":       {slowWaiter, "expired-waiter", "expired-waiter", `note +takeover +its lease lasts 1m0s`},
+		"other leases":       {election(sideKeys, 2*ttl, contract.Options{TTL: ttl}), "takeover", "", "its lease lasts 20s"},
+		"over twice the TTL": {election(sideKeys, 3*ttl, contract.Options{TTL: ttl}), "takeover", "takeover", "more than twice"},
+	})
+}
+
+func TestModelOfRegistration(t *testing.T) {
+	rewrites := eachMinute(func(p contract.Process) {
+		if old, err := p.Client.Delete(p.Context, "/services/"+p.Addr, clientv3.WithPrevKV()); err == nil && old.Deleted > 0 {
+			_, _ = p.Client.Put(p.Context, "/services/"+p.Addr, "", clientv3.WithLease(clientv3.LeaseID(old.PrevKvs[0].Lease)))
+		}
+	})
+	lingers := func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			stop, err := flawless.registration(p)
+			return func() error {
+				time.AfterFunc(30*time.Second, func() { _ = stop() })
+				return nil
+			}, err
+		})
+	}
+	givesUpWithSeveral := func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			if len(p.Endpoints) > 1 {
+				return flaw("lost-lease").registration(p)
+			}
+			return flawless.registration(p)
+		})
+	}
+	keepsOnlySideKey := func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			eachMinute(func(p contract.Process) { putSideKey(p, p.TTL) })(&p)
+			return flaw("lost-lease").registration(p)
+		})
+	}
+	watches := eachMinute(func(p contract.Process) { p.Client.Watch(p.Context, "/config") })
+	leases := eachMinute(func(p contract.Process) { putSideKey(p, p.TTL) })
+	encodes := func(p *contract.Process) { p.Addr = hex.EncodeToString([]byte(p.Addr)) }
+	triples := func(p *contract.Process) { p.TTL *= 3 }
+	isolated := contract.Options{Chaos: etcdtest.Options{Isolate: true}}
+
+	testCases(t, map[string]modelCase{
+		"instant gap":        {registrationAfter(rewrites), "registers", "registers", "is gone after"},
+		"slow successor":     {registrationAfter(awaitVacancy(30 * time.Second)), "predecessor", "predecessor", "has not written its own"},
+		"patient successor":  {registrationAfter(awaitVacancy(9 * time.Second)), "predecessor", "", `kept +predecessor`},
+		"lingers":            {lingers, "stops", "stops", "is still in etcd 20s after"},
+		"several endpoints":  {givesUpWithSeveral, "lost-lease", "lost-lease", "no key or value has"},
+		"watches pile up":    {registrationAfter(watches), "no-leaks", "no-leaks", "the watches of client 1 pile up"},
+		"leases pile up":     {registrationAfter(leases), "no-leaks", "no-leaks", "the leases of client 1 pile up"},
+		"encoded address":    {registrationAfter(encodes, isolated), "neighbours|expires|lost-lease", "", `note +registers`},
+		"side key":           {keepsOnlySideKey, "lost-lease", "lost-lease", "no key or value has"},
+		"longer lease":       {registrationAfter(triples), "expires", "", `note +expires +its lease lasts 30s`},
+		"over twice the TTL": {registrationAfter(triples, contract.Options{TTL: 5 * time.Second}), "expires", "expires", "more than twice"},
+	})
+}
+
+func TestModelOfCache(t *testing.T) {
+	lockedRead := cacheOn(func(p contract.Process) (func() []string, func() error, error) {
+		var mu sync.Mutex
+		time.AfterFunc(5*time.Minute, func() {
+			mu.Lock()
+			defer mu.Unlock()
+			_, _ = do(p.Context, p.Client, clientv3.OpGet("/config"))
+		})
+		values, stop, err := flawless.cache(p)
+		return func() []string {
+			mu.Lock()
+			defer mu.Unlock()
+			return values()
+		}, stop, err
+	})
+
+	var none contract.Options
+	const rest = "follows|deletes|bursts|compaction"
+	testCases(t, map[string]modelCase{
+		"pages":           {pagedCache(""), "bursts", "", `note +follows +it also takes in "/services2/x"`},
+		"last revision":   {pagedCache("last revision"), "bursts", "bursts", "changes keys of the first page"},
+		"prefix":          {pagedCache("prefix"), "bursts", "bursts", `it lacks the current value of "/services/n34`},
+		"order":           {pagedCache("order"), "bursts", "bursts", `it lacks the current value of "/services/b"`},
+		"header":          {pagedCache("header"), "bursts", "bursts", "and 999 more"},
+		"drops a key":     {with("cache", "steady", none), "compaction", "steady", `kept +compaction`},
+		"ignores changes": {with("cache", "follows", none), rest, "follows", `(?s)kept +deletes.*kept +compaction`},
+		"changes waived":  {with("cache", "follows", contract.Options{Waive: "follows"}), rest, "", `kept +bursts`},
+		"mutex":           {lockedRead, "long-outage", "", `(?s)kept +long-outage.*note +steady`},
+	})
+}

@@ -1,0 +1,85 @@
+package chaos
+
+import (
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// A request takes no virtual time, so nothing comes between two requests of a goroutine by itself. This file lets a script arrange that.
+// No time passes meanwhile, so it is no fault, and works while the code holds a mutex.
+
+// turns is a queue of requests. Each sends a channel, and goes on when that is closed.
+type turns struct {
+	queue chan chan struct{}
+	ended <-chan struct{}
+}
+
+// Interleave makes the unary requests of one instant take turns, until end is called.
+func (r *Run) Interleave() (end func()) {
+	ctx, cancel := context.WithCancel(r.ctx)
+	t := &turns{queue: make(chan chan struct{}), ended: ctx.Done()}
+	r.locked(func() { r.script.turns = t })
+
+	bubble := goroutine.CurrentBubble()
+	r.background.Go(func() {
+		for {
+			select {
+			case turn := <-t.queue:
+				bubble.Settle() // the previous request has its response, and its sender has queued again
+				close(turn)
+			case <-t.ended:
+				return
+			}
+		}
+	})
+	return cancel
+}
+
+func (r *Run) awaitTurn() {
+	var t *turns
+	r.locked(func() { t = r.script.turns })
+	if t == nil {
+		return
+	}
+
+	turn := make(chan struct{})
+	select {
+	case t.queue <- turn:
+		<-turn
+	case <-t.ended:
+	}
+}
+
+// AfterPage calls change once, when etcd has answered a read with only a part of its keys. Each further call is for one more such read.
+func (r *Run) AfterPage(change func()) {
+	r.locked(func() { r.script.afterPages = append(r.script.afterPages, change) })
+}
+
+func (r *Run) notePage(response any) {
+	if !isPage(response) {
+		return
+	}
+
+	change := func() {}
+	r.locked(func() {
+		if waiting := r.script.afterPages; len(waiting) > 0 {
+			change = waiting[0]
+			r.script.afterPages = waiting[1:]
+		}
+	})
+	change()
+}
+
+func isPage(response any) bool {
+	switch response := response.(type) {
+	case *pb.RangeResponse:
+		return response.GetMore()
+	case *pb.TxnResponse:
+		return slices.ContainsFunc(response.GetResponses(), func(op *pb.ResponseOp) bool { return op.GetResponseRange().GetMore() })
+	}
+	return false
+}

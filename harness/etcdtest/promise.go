@@ -1,0 +1,73 @@
+package etcdtest
+
+import (
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
+)
+
+func init() { search.ForContract = searchPromise }
+
+// searchPromise is Chaos for package contract.
+func searchPromise(t *testing.T, o Options, p search.Promise, body func(*testing.T, *Cluster, search.Controls)) (report search.Report) {
+	t.Helper()
+	o = resolve(t, []Options{o}, chaosDefaults)
+	bounds := o.faultOptions()
+	bounds.Filter.Only = p.Tries
+	bounds.FavorRefusals = true
+	bounds.Ignore = []chaos.Gap{chaos.Flood, chaos.NoSettle} // a flood has a promise of its own, and the user cannot add a Settle
+
+	r := runner{options: o, body: body, promise: &p, spins: p.Spins, profile: p.Profile}
+	r.newStrategy = func() search.Strategy { return search.Faults(bounds) }
+	r.explore(t, func(_ *testing.T, result search.Report) { report = result })
+	return report
+}
+
+// executeForPromise is execute, after the survey if that is due. The survey is no subtest, so a run that the flag -run selects has it too.
+func (r *runner) executeForPromise(t *testing.T, a search.Attempt) (o search.Outcome) {
+	if !r.profile.Surveyed {
+		o = r.survey(t)
+	}
+	if !t.Failed() && o.Spin == nil {
+		remarks := o.Chaos.Remarks
+		o = r.executePastStall(t, a)
+		o.Chaos.Remarks = append(remarks, o.Chaos.Remarks...)
+	}
+
+	if t.Failed() {
+		o.Chaos.Problem = chaos.Problem{} // no promise explains what else has gone wrong
+	} else if o.Status == search.Failed {
+		if excuse := r.promise.Excuse(o.Chaos.Problem); excuse != "" {
+			o.Status = search.Excused
+			o.Reason = excuse
+		}
+	}
+	return o
+}
+
+func (r *runner) survey(t *testing.T) search.Outcome {
+	healthy, _ := r.newStrategy().Parse(chaos.Plan{}.String())
+	o := r.executePastStall(t, search.Attempt{Run: healthy, Number: 1})
+	o.Chaos.Violations = nil
+
+	found := o.Chaos.Profile
+	found.Surveyed = true
+	found.StopsClock = r.profile.StopsClock
+	*r.profile = found
+	return o
+}
+
+// executePastStall repeats the first run of a test whose clock stops, since the models then call the component less.
+func (r *runner) executePastStall(t *testing.T, a search.Attempt) search.Outcome {
+	o := r.execute(t, a)
+	if !o.Stalled || o.Status != search.Skipped || r.profile.StopsClock {
+		return o
+	}
+
+	r.profile.StopsClock = true
+	a.Run, _ = r.newStrategy().Parse(a.Run.Name())
+	again := r.execute(t, a)
+	again.Chaos.Violations = append(o.Chaos.Violations, again.Chaos.Violations...)
+	return again
+}
