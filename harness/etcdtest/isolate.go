@@ -52,6 +52,7 @@ func (r *runner) serve(order *isolate.Order) {
 		var o search.Outcome
 		passed := t.Run(strings.TrimPrefix(order.Test+"/"+order.Run, t.Name()+"/"), func(t *testing.T) {
 			t.Helper()
+			silenceClients(t, order.Single)
 			o = r.runInBubble(t, run)
 		})
 		if !passed {
@@ -69,12 +70,16 @@ func (r *runner) serve(order *isolate.Order) {
 // runInChild is runInBubble in a new process.
 func (r *runner) runInChild(t *testing.T, a search.Attempt) (o search.Outcome) {
 	run := a.Run.(search.FaultRun)
-	r.children.Spins = *r.spins
-	r.children.Profile = *r.profile
+	r.children.Settings = isolate.Settings{Spins: *r.spins, Profile: *r.profile, Single: r.isSingle(a)}
 	exit := r.children.Await(run.Name(), run.Likely(r.children.Workers-1))
-	fmt.Fprint(t.Output(), exit.Output)
-
 	err := json.Unmarshal(exit.Result, &o)
+	isClean := exit.Err == nil && err == nil && o.Status != search.Failed
+	if r.isSingle(a) {
+		fmt.Fprint(t.Output(), exit.Output)
+	} else if !isClean {
+		fmt.Fprint(t.Output(), exit.BriefOutput)
+	}
+
 	switch {
 	case exit.Killed && o.Status != search.Failed:
 		return search.Outcome{Status: search.OutOfTime}
@@ -86,8 +91,12 @@ func (r *runner) runInChild(t *testing.T, a search.Attempt) (o search.Outcome) {
 		return search.Outcome{Status: search.Skipped, Reason: why, Unsafe: why}
 	case err != nil:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
-		failRun(t, "etcdtest: the process ended during the run (%s)", exit.Status())
+		o.Status = search.Failed
 		o.Story = chaos.ReadStory(exit.Journal)
+		o.Chaos.Problem = chaos.Problem{Check: chaos.Crash, Text: fmt.Sprintf("the process ended during the run (%s)", exit.Status())}
+		if r.promise == nil {
+			failRun(t, "etcdtest: %s", o.Chaos.Problem.Text)
+		}
 	case o.Status == search.Failed && o.Chaos.Problem.Text == "":
 		t.Fail()
 	case exit.Err != nil && !exit.Killed:
@@ -96,7 +105,7 @@ func (r *runner) runInChild(t *testing.T, a search.Attempt) (o search.Outcome) {
 			"and of TestMain follow each run", exit.Status())
 	}
 
-	if t.Failed() {
+	if t.Failed() || o.Chaos.Problem.Check == chaos.Crash {
 		o.Status = search.Failed
 		if o.Unsafe == "" && a.Number != 1 && r.passesAlone(run) {
 			logRun(t, "etcdtest: this run passes when no other runs beside it, so its faults may not be the cause. "+

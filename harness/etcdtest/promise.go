@@ -13,6 +13,7 @@ func init() { search.ForContract = searchPromise }
 func searchPromise(t *testing.T, o Options, p search.Promise, body func(*testing.T, *Cluster, search.Controls)) (report search.Report) {
 	t.Helper()
 	o = resolve(t, []Options{o}, chaosDefaults)
+	showLabels(p.Suite) // for longer than t, since the searches end in any order
 	bounds := o.faultOptions()
 	bounds.Filter.Only = p.Tries
 	bounds.FavorRefusals = true

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -38,6 +39,9 @@ func withoutControls(body func(*testing.T, *Cluster)) func(*testing.T, *Cluster,
 
 // subtest makes a run as a subtest, whose result follows from the run's status.
 func (r *runner) subtest(t *testing.T, a search.Attempt) (o search.Outcome) {
+	if r.promise != nil && a.Number > 1 && !r.promise.Yield() {
+		return search.Outcome{Status: search.OutOfTime}
+	}
 	passed := t.Run(a.Name, func(t *testing.T) {
 		o.Status = search.Failed // in case the subtest ends early
 		if r.promise != nil {
@@ -49,6 +53,10 @@ func (r *runner) subtest(t *testing.T, a search.Attempt) (o search.Outcome) {
 
 		switch o.Status {
 		case search.Failed:
+			if r.promise != nil && !t.Failed() && r.promise.IsKnown(o.Chaos.Problem) {
+				logRun(t, "a known failure: %s", o.Chaos.Problem.Text)
+				t.SkipNow()
+			}
 			t.Fail()
 			r.logFailure(t, a, o)
 		case search.OutOfTime:
@@ -82,17 +90,36 @@ func (r *runner) execute(t *testing.T, a search.Attempt) (o search.Outcome) {
 	case r.children != nil:
 		o = r.runInChild(t, a)
 	default:
+		silenceClients(t, r.isSingle(a))
 		o = r.runInBubble(t, a.Run)
 	}
 	*r.spins = append(*r.spins, o.Spin...)
 	return o
 }
 
+// isSingle reports whether the user has asked for just this run, and so wants its whole log.
+func (r *runner) isSingle(a search.Attempt) bool {
+	_, isChaos := a.Run.(search.FaultRun)
+	isOnlyRun := isChaos && r.options.NoFaults && r.promise == nil
+	return isOnlyRun || a.Name == selectedName
+}
+
+// silenceClients turns off clientv3's default logger for a run of a search, unless the user has chosen its level. Where runs repeat
+// exactly, a single one must not differ from those.
+func silenceClients(t *testing.T, single bool) {
+	const variable = "ETCD_CLIENT_DEBUG"
+	if os.Getenv(variable) == "" && (!single || replay.Built()) {
+		t.Setenv(variable, "panic")
+	}
+}
+
 // logFailure prints the story of a failed run, unless its search may find a simpler one or leaves the stories to package contract.
 func (r *runner) logFailure(t *testing.T, a search.Attempt, o search.Outcome) {
 	_, isChaos := a.Run.(search.FaultRun)
 	goesOn := isChaos && !a.Run.IsFirst() && a.Name != selectedName
-	if goesOn {
+	mayCrash := goesOn && !r.options.Isolate
+	isInSuite := r.promise != nil && a.Name != selectedName
+	if mayCrash || isInSuite {
 		r.announce(t)
 	}
 
@@ -107,7 +134,7 @@ func (r *runner) logFailure(t *testing.T, a search.Attempt, o search.Outcome) {
 
 // announce names the first failure at once. Without -v, Go holds back a test's log, and a later run may crash the process.
 func (r *runner) announce(t *testing.T) {
-	if !r.announced && !testing.Verbose() && !r.options.Isolate {
+	if !r.announced && !testing.Verbose() {
 		fmt.Printf("etcdtest: %s has failed; its story follows after the search, or at once with -failfast\n", t.Name())
 	}
 	r.announced = true
@@ -176,6 +203,7 @@ func (r *runner) newBubble(run search.Run) *bubble {
 		b.explored = run.Run
 	}
 	b.scripted = r.promise != nil
+	b.slowTicks = b.scripted && (r.options.Members == 1 || !r.promise.NeedsHeartbeats)
 	profile := *r.profile
 	b.body = func(t *testing.T, etcd *Cluster) {
 		r.body(t, etcd, search.Controls{Chaos: b.chaos, Profile: profile, Disconnect: b.connections.disconnect})
@@ -203,7 +231,8 @@ func outcomeOf(run search.Run, b *bubble) search.Outcome {
 
 // noteAbandoned decides what it means that a bubble could not end: the run has failed, has a problem, or was not tested.
 func (r *runner) noteAbandoned(t *testing.T, b *bubble, err error, o *search.Outcome) {
-	if s, ok := errors.AsType[*stall](err); ok && !s.isDeadlock() {
+	stopped, stalls := errors.AsType[*stall](err)
+	if stalls && !stopped.isDeadlock() {
 		o.Stalled = true
 		o.Reason = err.Error()
 		return
@@ -215,9 +244,11 @@ func (r *runner) noteAbandoned(t *testing.T, b *bubble, err error, o *search.Out
 		o.Spin = s.functions
 	}
 	switch {
-	case !spins || r.promise == nil:
+	case r.promise == nil, !spins && !stalls:
 		failRun(t, "%s", strings.Join(append([]string{err.Error()}, b.departures()...), "\n"))
 	case o.Chaos.Problem.Text != "": // the promise was broken before
+	case stalls:
+		o.Chaos.Problem = chaos.Problem{Check: chaos.Deadlock, Text: err.Error()}
 	case s.killed:
 		o.Reason = "a process that has exited still runs a loop here, since Go cannot end its goroutines\n" + s.places
 	default:

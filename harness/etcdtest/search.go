@@ -125,7 +125,7 @@ func (o Options) conclude(t *testing.T, report search.Report) {
 	t.Log(report.Summary())
 	failures := report.Shortfalls(o.Strict)
 	if len(report.Groups) > 0 {
-		failures = append(failures, report.ListGroups("Without"))
+		failures = append(failures, report.ListGroups())
 	}
 	if len(failures) > 0 {
 		t.Fatal(strings.Join(failures, "\n"))

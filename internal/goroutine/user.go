@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // infrastructureRE matches the functions that run in any test on etcd, whatever the code under test is.
@@ -52,12 +53,30 @@ func Site(frames []Frame) string {
 
 // CallSite captures the caller's stack, which is cheap, and returns a function that finds its [Site]. That is never in an interceptor.
 func CallSite() func() string {
-	counters := make([]uintptr, 64)
-	counters = counters[:runtime.Callers(2, counters)]
-	return func() string {
-		frames := framesOf(counters)
-		return Site(frames[slices.IndexFunc(frames, Frame.entersGRPC)+1:])
+	var stack callStack
+	runtime.Callers(2, stack[:len(stack)-1])
+	return stack.site
+}
+
+// callStack has program counters up to its first zero.
+type callStack [65]uintptr
+
+// sites has the site of each stack so far. Finding one costs about as much as a request to etcd, and a program has few stacks.
+var sites = struct {
+	sync.Mutex
+	byStack map[callStack]string
+}{byStack: map[callStack]string{}}
+
+func (s *callStack) site() string {
+	sites.Lock()
+	defer sites.Unlock()
+	site, ok := sites.byStack[*s]
+	if !ok {
+		frames := framesOf(s[:slices.Index(s[:], 0)])
+		site = Site(frames[slices.IndexFunc(frames, Frame.entersGRPC)+1:])
+		sites.byStack[*s] = site
 	}
+	return site
 }
 
 // Callers returns the caller's stack, the innermost frame first.

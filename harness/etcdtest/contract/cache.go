@@ -21,6 +21,9 @@ func TestCache(
 	options ...Options,
 ) {
 	t.Helper()
+	if entry == nil {
+		t.Fatal("contract: entry is nil: want a function that returns a key and its value, such as \"/services/\" + name and addr")
+	}
 	if key, _ := entry("a", "10.0.9.9:1"); key == "" {
 		t.Fatal("contract: entry returns an empty key: want one that the cache follows, such as \"/services/\" + name")
 	}
@@ -57,10 +60,6 @@ func cacheRules() []rule {
 				causes: []cause{after(deleted).explains(checkForgets)},
 			},
 			{
-				name: "bursts", sentence: "it copes with many keys, and many changes at once", test: on((*cache).testBursts),
-				causes: []cause{after(batched).explains(checkWorks, checkForgets)},
-			},
-			{
 				name: starts, sentence: "it misses no change while it starts", test: on((*cache).testStart),
 				runs: otherRuns, causes: []cause{after(faulted, settingUp, loaded).breaksOn(checkWorks)},
 				only: "refused deadline late-request late-response late-event stalled-request stalled-response cut-off outage",
@@ -80,7 +79,11 @@ func cacheRules() []rule {
 			},
 			{name: steady, sentence: "it never drops a key that has not changed", runs: otherRuns, test: on((*cache).testSteady)},
 		},
-		silentFaults("stale-watch", otherHangs),
+		silentFaults(otherHangs),
+		[]rule{{
+			name: "bursts", sentence: "it copes with many keys, and many changes at once", test: on((*cache).testBursts),
+			causes: []cause{after(batched).explains(checkWorks, checkForgets)},
+		}},
 	)
 }
 

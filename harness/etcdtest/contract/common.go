@@ -94,7 +94,7 @@ func conduct() []rule {
 		},
 		{name: noLeaks, sentence: "its goroutines, watches and leases do not pile up", test: testLeaks},
 		{
-			name: noFlood, sentence: "it pauses between its attempts", fix: "no-backoff", test: testFlood,
+			name: noFlood, sentence: "it pauses between its attempts", test: testFlood,
 			runs: floodRuns, members: 3, only: "refusing no-quorum outage-compacted expired compacted",
 			causes: []cause{after().breaksOn(chaos.BusyLoop, checkFlood)},
 		},
@@ -290,16 +290,16 @@ func (r *run) outlastOutage(w workload) {
 	w.probe()
 }
 
-// silentFaults returns the promises about faults that give no error, which plain code breaks. hungFix is the fix for a hung leader.
-func silentFaults(hungFix string, hangs int) []rule {
+// silentFaults returns the promises about faults that give no error, which plain code breaks.
+func silentFaults(hangs int) []rule {
 	return []rule{
 		{
-			name: hungLeader, sentence: "it leaves a leader whose disk hangs",
-			fault: hungLeader, members: 3, fix: hungFix, test: func(r *run, w workload) { testHungLeader(r, w, hangs) },
+			name: "half-open", sentence: "it leaves a connection that has gone silent",
+			fault: "half-open", test: testHalfOpen,
 		},
 		{
-			name: "half-open", sentence: "it leaves a connection that has gone silent",
-			fault: "half-open", fix: "no-keepalive", test: testHalfOpen,
+			name: hungLeader, sentence: "it leaves a leader whose disk hangs",
+			fault: hungLeader, members: 3, test: func(r *run, w workload) { testHungLeader(r, w, hangs) },
 		},
 	}
 }

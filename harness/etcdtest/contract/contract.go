@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
 // Process is what one copy of a component gets.
@@ -27,7 +28,9 @@ type Process struct {
 	Context context.Context
 	// Client has keepalives. The adapter need not close it.
 	Client *clientv3.Client
-	// Endpoints are URLs for code that makes its own client.
+	// Config is that of Client, for code that makes its own: with keepalives, and with certificates and a login if the cluster needs them.
+	Config clientv3.Config
+	// Endpoints are the URLs of Config.
 	Endpoints []string
 	// Addr identifies this copy, as host:port.
 	Addr string
@@ -36,12 +39,16 @@ type Process struct {
 
 	number int
 	failed chan<- error
+	story  *chaos.Run
 }
 
 // Fail says that the component has reported an error and given up. Its process exits without calling stop, and is started again a second
 // later, as by a supervisor. Fail returns at once. It does nothing if err is nil, or the component has been told to stop.
 func (p Process) Fail(err error) {
 	if err == nil {
+		if p.story != nil {
+			p.story.Note(p.number, "Fail(nil)", "has no effect")
+		}
 		return
 	}
 	select {
@@ -52,12 +59,15 @@ func (p Process) Fail(err error) {
 
 // Options are the optional last argument of each test.
 type Options struct {
-	// TTL is that of the component's leases, in whole seconds. If it has a fixed one, set that. Zero: 10 s.
+	// TTL is what the adapter gets, in whole seconds. Zero: 10 s. If the component asks for a longer lease, faults and waits follow that,
+	// up to two minutes. One that is more than twice an explicit TTL breaks a promise.
 	TTL time.Duration
 	// Within is how long it may take to start, recover, take over or stop while etcd works. Zero: a minute and two TTLs.
 	Within time.Duration
-	// Grace is how long two may lead or hold the lock at once. Zero: 2 s, since clientv3 notices a lease's end a second late.
+	// Grace is how long two may lead or hold the lock after a fault. Zero: 2 s, since clientv3 notices a lease's end a second late.
 	Grace time.Duration
+	// Known lists promises that are tested, but do not fail the test: "lost-lease hung-leader". A failed test prints its value.
+	Known string
 	// Waive lists promises not to test, and faults to leave out as in [etcdtest.Options.Without]: "hung-leader refused@LeaseRevoke".
 	Waive string
 	// Chaos is passed on. Its Runs apply to each promise that is tested by a search. Its Timeout is raised to what they need.

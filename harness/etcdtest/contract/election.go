@@ -54,12 +54,12 @@ func contestRules(role string) []rule {
 			},
 			{
 				name: "steps-down", sentence: "a " + role + " that is cut off steps down in time",
-				fault: "cut-off", fix: "lock-held-too-long", test: on((*contest).testStepsDown),
+				fault: "cut-off", test: on((*contest).testStepsDown),
 				causes: []cause{after(cutOff).explains(checkSingle), after(leaseLost).explains(checkSingle)},
 			},
 			{
 				name: expiredWaiter, sentence: "an instance whose lease ran out while it waited does not become a second " + role,
-				fault: "cut-off", fix: "expired-waiter", test: on((*contest).testExpiredWaiter),
+				fault: "cut-off", test: on((*contest).testExpiredWaiter),
 			},
 			{
 				name: lostLease, sentence: "it competes again after its lease was revoked, or ran out in a long outage",
@@ -73,12 +73,12 @@ func contestRules(role string) []rule {
 				name: "recovers", sentence: "there is a " + role + " in time after any fault, and a successor",
 				runs: recoveryRuns, causes: recoversCauses, test: on((*contest).testRecovers),
 			},
+			{
+				name: "keys-deleted", sentence: "a " + role + " notices if its key is deleted while its lease lives",
+				fault: "keys-deleted", test: on((*contest).testKeysDeleted),
+			},
 		},
-		silentFaults("stale-watch", contestHangs),
-		[]rule{{
-			name: "keys-deleted", sentence: "a " + role + " notices if its key is deleted while its lease lives",
-			fault: "keys-deleted", fix: "lock-held-too-long", test: on((*contest).testKeysDeleted),
-		}},
+		silentFaults(contestHangs),
 	)
 }
 

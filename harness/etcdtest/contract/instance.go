@@ -58,11 +58,12 @@ type instance struct {
 	endings chan ending
 	term    term
 
-	current atomic.Pointer[component] // nil unless it has started, and has not been told to end
-	lastErr atomic.Pointer[error]     // why it is down
-	leaving atomic.Bool               // it has been told to end
-	ended   atomic.Bool
-	over    atomic.Pointer[time.Time] // when it was killed, or its stop returned
+	current  atomic.Pointer[component] // nil unless it has started, and has not been told to end
+	lastErr  atomic.Pointer[error]     // why it is down
+	starting atomic.Bool               // its adapter has been called, and has not returned
+	leaving  atomic.Bool               // it has been told to end
+	ended    atomic.Bool
+	over     atomic.Pointer[time.Time] // when it was killed, or its stop returned
 }
 
 // start starts an instance in the background, and gives it a millisecond.
@@ -106,11 +107,14 @@ func (r *run) allInstances() []*instance {
 	return slices.Clone(r.instances)
 }
 
-// lastError returns an addition to a problem if an instance is down with an error, or "".
+// lastError returns an addition to a problem if an instance is down with an error or still in its adapter, or "".
 func (r *run) lastError() string {
 	for _, i := range r.allInstances() {
 		if err := i.lastErr.Load(); err != nil && !i.ended.Load() {
 			return fmt.Sprintf(" (the last error of client %d: %v)", i.number, *err)
+		}
+		if i.starting.Load() {
+			return fmt.Sprintf(" (the adapter of client %d has not returned)", i.number)
 		}
 	}
 	return ""
@@ -197,12 +201,16 @@ func (i *instance) begin(in *process) *life {
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &life{cancel: cancel, failed: make(chan error, 1), started: make(chan struct{}), err: errNoReturn}
 	p := Process{Context: ctx, Client: in.client, Endpoints: slices.Clone(in.endpoints), Addr: i.addr, TTL: i.run.offeredTTL}
+	p.Config = i.run.configOf(i.number, in)
+	p.story = i.run.chaos
 	p.number = i.number
 	p.failed = l.failed
 	i.run.chaos.Note(i.number, "starts", "")
+	i.starting.Store(true)
 	go func() {
 		defer close(l.started)
 		defer i.run.recoverPanic()
+		defer i.starting.Store(false)
 		l.component, l.err = i.run.starter(p)
 	}()
 	return l
@@ -266,7 +274,6 @@ func (i *instance) exit(l *life, cause error) {
 
 // processOf returns the current process of an instance, or a new one. If the last component has closed its client, it gets another.
 func (r *run) processOf(number int) (p *process, err error) {
-	config := r.etcd.Instance(number).Config()
 	r.mu.Lock()
 	p = r.processes[number]
 	if p == nil {
@@ -280,12 +287,17 @@ func (r *run) processOf(number int) (p *process, err error) {
 	r.mu.Unlock()
 
 	if p.client == nil || p.client.Ctx().Err() != nil {
-		config.Endpoints = p.endpoints
-		config.DialKeepAliveTime = 10 * time.Second
-		config.DialKeepAliveTimeout = 3 * time.Second
-		p.client, err = clientv3.New(config)
+		p.client, err = clientv3.New(r.configOf(number, p))
 	}
 	return p, err
+}
+
+func (r *run) configOf(number int, p *process) clientv3.Config {
+	config := r.etcd.Instance(number).Config()
+	config.Endpoints = slices.Clone(p.endpoints)
+	config.DialKeepAliveTime = 10 * time.Second
+	config.DialKeepAliveTimeout = 3 * time.Second
+	return config
 }
 
 // tidy stops the components and closes their clients, so that the run's memory is freed.

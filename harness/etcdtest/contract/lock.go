@@ -92,7 +92,7 @@ func (l *locker) attempt(wanted context.Context) {
 	if unlock == nil { // the end of ctx releases it
 		return
 	}
-	if err := unlock(); !isLost {
+	if err := unlock(); err != nil && !isLost {
 		l.process.Fail(err)
 	}
 }

@@ -28,6 +28,7 @@ type settings struct {
 	explicit   Options       // without the defaults
 	offeredTTL time.Duration // what the adapter gets; TTL may be longer
 	waived     []string      // promises
+	known      []string
 	filter     chaos.Filter
 }
 
@@ -43,7 +44,7 @@ func newSettings(options []Options, promises []string) (s settings, err error) {
 		return s, err
 	}
 
-	for word := range strings.FieldsSeq(strings.ReplaceAll(s.Waive, ",", " ")) {
+	for _, word := range words(s.Waive) {
 		_, err := chaos.ParseEntries(word)
 		switch {
 		case err == nil:
@@ -55,6 +56,16 @@ func newSettings(options []Options, promises []string) (s settings, err error) {
 		}
 	}
 
+	s.known = words(s.Known)
+	for _, word := range s.known {
+		if !slices.Contains(promises, word) {
+			return s, fmt.Errorf("Options.Known has %q, which is no promise; the promises are %s", word, strings.Join(promises, ", "))
+		}
+		if slices.Contains(words(s.Waive), word) {
+			return s, fmt.Errorf("Options.Known and Options.Waive both have %q: keep it in Known to test it, or else in Waive", word)
+		}
+	}
+
 	if _, err = chaos.ParseEntries(s.Chaos.With); err == nil {
 		s.filter.Without, err = chaos.ParseEntries(s.Chaos.Without)
 	}
@@ -63,6 +74,8 @@ func newSettings(options []Options, promises []string) (s settings, err error) {
 	}
 	return s, nil
 }
+
+func words(list string) []string { return strings.Fields(strings.ReplaceAll(list, ",", " ")) }
 
 func (s *settings) setLimits() error {
 	if min(s.Within, s.Grace) < 0 || max(s.TTL, s.Within, s.Grace) > longestLimit {

@@ -45,7 +45,7 @@ func registrationRules() []rule {
 			{name: predecessor, sentence: "it outlives the lease of a dead predecessor", test: on((*registration).testPredecessor)},
 			{
 				name: lostLease, sentence: "it gets a new lease each time it loses one",
-				fault: "expired", members: 3, fix: "lease-not-replaced", causes: lostLeaseCauses,
+				fault: "expired", members: 3, causes: lostLeaseCauses,
 				test: on((*registration).testLostLease),
 			},
 			{
@@ -56,12 +56,12 @@ func registrationRules() []rule {
 				name: "recovers", sentence: "it returns in time after any fault",
 				runs: recoveryRuns, causes: recoversCauses, test: on((*registration).testRecovers),
 			},
+			{
+				name: "keys-deleted", sentence: "it returns if its key is deleted while its lease lives",
+				fault: "keys-deleted", test: on((*registration).testKeysDeleted),
+			},
 		},
-		silentFaults("no-retry", otherHangs),
-		[]rule{{
-			name: "keys-deleted", sentence: "it returns if its key is deleted while its lease lives",
-			fault: "keys-deleted", fix: "key-not-rewritten", test: on((*registration).testKeysDeleted),
-		}},
+		silentFaults(otherHangs),
 	)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // check returns what is wrong now, as the end of a sentence about the component.
@@ -85,6 +86,11 @@ func (r *run) end(tidy bool) {
 func (r *run) noteProblem(err error) { r.note(r.problemOf(err)) }
 
 func (r *run) note(p chaos.Problem) {
+	for _, i := range r.allInstances() {
+		if i.starting.Load() {
+			r.chaos.Note(i.number, "the adapter", "has not returned")
+		}
+	}
 	r.chaos.NoteProblem(p)
 	r.isBroken.Store(true)
 	r.disconnect("") // a flood would make the rest of the run slow
@@ -93,7 +99,7 @@ func (r *run) note(p chaos.Problem) {
 // recoverPanic is deferred by the body, and by the goroutines that call the adapter.
 func (r *run) recoverPanic() {
 	if p := recover(); p != nil && p != errEnded {
-		r.noteProblem(fmt.Errorf("it panics: %v\n%s", p, debug.Stack()))
+		r.noteProblem(fmt.Errorf("it panics: %v, at %s\n%s", p, goroutine.Site(goroutine.Callers()), debug.Stack()))
 	}
 }
 

@@ -1,11 +1,11 @@
 package contract
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
@@ -29,7 +29,6 @@ type rule struct {
 	members        int     // that it needs at least
 	only           string  // the faults of its search; empty: all
 	fault          string  // the scripted fault that it is about, if any
-	fix            string  // a name for stormwatch explain
 	causes         []cause // the failures of other promises that its flaw explains
 	test           func(*run, workload)
 }
@@ -55,6 +54,9 @@ type suite struct {
 	trials  []trial
 	spins   []string
 	halt    string // why the remaining promises cannot be tested
+
+	parent          *testing.T
+	hasOtherFailure bool // than a broken promise
 }
 
 func testRules(t *testing.T, rules []rule, k kind, options []Options) {
@@ -68,47 +70,81 @@ func testRules(t *testing.T, rules []rule, k kind, options []Options) {
 		t.Fatalf("contract: %v", err)
 	}
 
-	s := suite{settings: settings, kind: k}
+	s := suite{settings: settings, kind: k, parent: t}
 	for _, p := range rules {
-		s.trials = append(s.trials, trial{rule: p, waived: s.waives(p.name), faultWaived: s.filter.Removes(p.fault), untried: leftOut})
-	}
-	for i, p := range rules {
-		t.Run(p.name, func(t *testing.T) {
-			t.Helper()
-			s.test(t, i)
+		s.trials = append(s.trials, trial{
+			rule: p, waived: s.waives(p.name), faultWaived: s.filter.Removes(p.fault), known: slices.Contains(s.known, p.name),
+			untried: leftOut,
 		})
 	}
-	if isolate.Own == nil {
-		all := judge(s.trials)
-		for _, f := range all.addViolations(s.trials) {
-			t.Error(f)
+
+	var searches []*subtest
+	for i, p := range rules {
+		if open := beginSubtest(t, p.name, func(t *testing.T, yield func()) { s.test(t, i, yield) }); open != nil {
+			searches = append(searches, open)
 		}
-		t.Log(all.table(s.trials))
+	}
+	deadline, ok := t.Deadline()
+	if !ok {
+		deadline = time.Now().AddDate(1, 0, 0)
+	}
+	finishSubtests(searches, deadline)
+
+	if isolate.Own == nil {
+		s.conclude(t)
 	}
 }
 
 // test is the subtest of one promise.
-func (s *suite) test(t *testing.T, i int) {
-	t.Helper()
+func (s *suite) test(t *testing.T, i int, yield func()) {
 	p := &s.trials[i]
 	if p.waived || p.faultWaived {
-		t.Skip(waived)
+		logLines(t, string(waived))
+		t.SkipNow()
 	}
 	if s.halt != "" {
 		p.untried = s.halt
-		t.Skip(s.halt)
+		logLines(t, s.halt)
+		t.SkipNow()
 	}
 
-	before := judge(s.trials)
-	// Components that are left running cost memory, but a flaw in their stop must not fail other promises.
-	tidy := before.statusOf(stops) == kept && before.statusOf(stopsInRecovery) == kept
-	promise := search.Promise{Tries: p.tries, Spins: &s.spins, Profile: &s.profile}
-	promise.Excuse = func(problem chaos.Problem) string { return before.excuse(i, problem) }
+	defer func() {
+		if p.report == nil { // the search has ended this subtest, as it does for wrong options
+			p.untried = "see its subtest"
+			s.halt = "see the subtest " + p.name
+		}
+	}()
+	report := searchPromise(t, s.chaosOptions(p.rule), s.promise(i, yield), s.body(p.rule))
+	p.report = &report
+	s.decideHalt(t, i)
+	p.untried = s.halt
+	s.concludePromise(t, judge(s.trials)[i], report)
+}
 
-	// In case the search ends this subtest, as it does for wrong options.
-	p.untried = "see its subtest"
-	s.halt = "see the subtest " + p.name
-	report := searchPromise(t, s.chaosOptions(p.rule), promise, func(t *testing.T, etcd *etcdtest.Cluster, controls search.Controls) {
+func (s *suite) promise(i int, yield func()) search.Promise {
+	p := s.trials[i]
+	return search.Promise{
+		Tries: p.tries, Suite: s.parent, Spins: &s.spins, Profile: &s.profile,
+		NeedsHeartbeats: p.fault == hungLeader || s.Chaos.Members > 1,
+		Excuse:          func(problem chaos.Problem) string { return judge(s.trials).excuse(i, problem) },
+		IsKnown: func(problem chaos.Problem) bool {
+			blamed, _ := judge(s.trials).blame(i, problem)
+			return s.trials[blamed].known
+		},
+		Yield: func() bool {
+			yield()
+			return s.halt == ""
+		},
+	}
+}
+
+// body returns one run of a promise, or the survey.
+func (s *suite) body(p rule) body {
+	return func(t *testing.T, etcd *etcdtest.Cluster, controls search.Controls) {
+		// Components that are left running cost memory, but a flaw in their stop must not fail other promises.
+		before := judge(s.trials)
+		tidy := before.statusOf(stops) == kept && before.statusOf(stopsInRecovery) == kept
+
 		r := newRun(t, etcd, s.settings, controls)
 		defer r.end(tidy)
 		defer r.recoverPanic()
@@ -116,93 +152,35 @@ func (s *suite) test(t *testing.T, i int) {
 			r.chaos.NoteProfile(s.kind(r).survey())
 			return
 		}
+
 		r.promise = p.name
 		p.test(r, s.kind(r))
 		r.violate(noFlood, r.noFlood())
-	})
-	p.report = &report
-	s.halt = ""
+	}
+}
 
+// decideHalt ends the suite if no other promise can be tried after one that has a report.
+func (s *suite) decideHalt(t *testing.T, i int) {
+	p := &s.trials[i]
 	v := judge(s.trials)[i]
-	printReport(t, v, report, s.Chaos.Strict)
-	s.decideHalt(t, i, v)
-	if v.status == waived || report.End == search.NoStart && !t.Failed() {
-		t.Skip(v.detail)
-	}
-}
-
-func (f finding) String() string {
-	text := fmt.Sprintf("broken promise %q: %s", f.breaks.sentence, cmp.Or(f.Problem.Text, "the run has failed as shown above"))
-	if f.breaks.fix != "" {
-		text += "\nfix: stormwatch explain " + f.breaks.fix
-	}
-	return text + "\n" + f.Story
-}
-
-// printReport prints the search of a promise, and fails its subtest if the promise is broken, or the search has covered too little.
-func printReport(t *testing.T, v verdict, report search.Report, strict bool) {
-	t.Helper()
-	for _, f := range v.findings {
-		t.Error(f)
-	}
-	if v.status == broken && len(v.findings) == 0 {
-		t.Error(cmp.Or(v.detail, "its story is with an earlier promise"))
-	}
-	if report.Err != nil {
-		t.Errorf("etcdtest: %v", report.Err)
+	doesNotWork := func(f finding) bool {
+		return !slices.Contains([]chaos.Check{checkSingle, checkNoGap, checkChanges}, f.Problem.Check)
 	}
 
-	if report.End == search.NoStart && report.Stalled > 0 && strict {
-		t.Errorf("contract: nothing was tested: %s", v.detail)
-	}
-	if report.End == search.NoStart || report.End == search.FirstFailure {
-		return
-	}
-	t.Log(report.Summary())
-	for _, shortfall := range report.Shortfalls(strict) {
-		t.Error(shortfall)
-	}
-	if len(report.Groups) > 0 {
-		printGroups(t, v, report)
-	}
-}
-
-// printGroups lists the groups of failed runs, after the command for each that has had no story.
-func printGroups(t *testing.T, v verdict, report search.Report) {
-	t.Helper()
-	for _, f := range report.Failures {
-		isSimplest := f.Group != nil && f.Faults == len(f.Group.Plan)
-		if isSimplest && !slices.ContainsFunc(v.findings, func(other finding) bool { return other.Name == f.Name }) {
-			t.Log("for the story of another failure: " + f.Again)
-		}
-	}
-	t.Log(report.ListGroups("Waive"))
-}
-
-// decideHalt ends the suite if no other promise can be tried after the one with a verdict.
-func (s *suite) decideHalt(t *testing.T, i int, v verdict) {
-	t.Helper()
-	report := s.trials[i].report
-	if report.Unsafe != "" {
-		s.halt = fmt.Sprintf("a run of %s has ended the test, since %s", v.name, report.Unsafe)
-		t.Errorf("contract: %s", s.halt)
-		return
-	}
-	if report.End == search.Deadline {
+	switch {
+	case s.halt != "":
+	case p.report.Unsafe != "":
+		p.halts = true
+		s.halt = fmt.Sprintf("a run of %s has ended the test, since %s", p.name, p.report.Unsafe)
+		s.failForGood(t, "contract: "+s.halt)
+	case p.report.End == search.Deadline:
 		s.halt = outOfTime
-		return
-	}
-	if i > 0 {
-		return
-	}
-
-	if report.Skipped.Runs > 0 {
-		t.Errorf("contract: nothing was tested: %s", v.detail)
-	}
-	stillWorks := func(f finding) bool {
-		return slices.Contains([]chaos.Check{checkSingle, checkNoGap, checkChanges}, f.Problem.Check)
-	}
-	if t.Failed() && !slices.ContainsFunc(v.findings, stillWorks) {
-		s.halt = fmt.Sprintf("it needs the promise %q", v.name)
+	case i > 0:
+	case p.report.Skipped.Runs > 0:
+		s.halt = fmt.Sprintf("it needs the promise %q", p.name)
+		s.failForGood(t, "contract: nothing was tested: "+v.detail)
+	case slices.ContainsFunc(v.findings, doesNotWork):
+		p.halts = true
+		s.halt = fmt.Sprintf("it needs the promise %q", p.name)
 	}
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // This file decides every verdict, from nothing but the reports of the searches.
@@ -18,6 +18,7 @@ type status string
 const (
 	kept      status = "kept"
 	broken    status = "broken"
+	known     status = "known"
 	waived    status = "waived"
 	notTested status = "not tested"
 )
@@ -27,7 +28,10 @@ type trial struct {
 	rule
 	// waived is true if the user has waived it by its name, and faultWaived if that was the fault that it is about.
 	waived, faultWaived bool
-	// report is nil if it has had no search. untried then says why.
+	known               bool
+	// halts is true if its failure has kept other promises from being tested.
+	halts bool
+	// report is nil if it has had no search. untried then says why, and also why a search was stopped.
 	report  *search.Report
 	untried string
 }
@@ -45,6 +49,10 @@ type verdict struct {
 	hasOwnFailure bool
 	// searched is true if more than its scripted run was made.
 	searched bool
+	// putDownTo is the promise whose fate it shares, if it has no failure of its own.
+	putDownTo string
+	// listed is true if Options.Known has it, and inexcusable if that cannot accept its failure.
+	listed, inexcusable bool
 }
 
 // finding is a failed run, and the promise that it breaks.
@@ -55,27 +63,82 @@ type finding struct {
 
 type verdicts []verdict
 
-// judge returns the verdict on each promise.
+// judge returns the verdict on each promise, from the runs that have failed so far.
 func judge(trials []trial) verdicts {
+	all := fromFailures(trials)
+	all.applyKnown(trials)
+	return all
+}
+
+// judgeAll is judge at the end of the test. It adds the violations, and returns their findings too.
+func judgeAll(trials []trial) (verdicts, []finding) {
+	all := fromFailures(trials)
+	findings := all.addViolations(trials)
+	all.applyKnown(trials)
+	return all, findings
+}
+
+// fromFailures takes the failures in the order of the test: first those of the scripted runs, and then those of each search.
+func fromFailures(trials []trial) verdicts {
 	all := make(verdicts, len(trials))
 	for i, t := range trials {
-		all[i] = verdict{rule: t.rule, isCause: t.waived}
+		all[i] = verdict{rule: t.rule, isCause: t.waived, listed: t.known, searched: t.results().Runs > 1}
 		all[i].status, all[i].detail = t.withoutFailures()
 	}
 
-	for i, t := range trials {
-		if t.report == nil {
-			continue
-		}
-		all[i].searched = t.report.Runs > 1
-		simplestFirst := slices.Clone(t.report.Failures)
-		slices.SortStableFunc(simplestFirst, func(a, b search.Failure) int { return a.Faults - b.Faults })
-		for _, f := range simplestFirst {
-			all.add(i, f)
+	for _, scripted := range []bool{true, false} {
+		for i, t := range trials {
+			failures := slices.Clone(t.results().Failures)
+			failures = slices.DeleteFunc(failures, func(f search.Failure) bool { return (f.Faults == 0) != scripted })
+			slices.SortStableFunc(failures, func(a, b search.Failure) int { return a.Faults - b.Faults })
+			for _, f := range failures {
+				all.add(i, f)
+			}
 		}
 	}
 	return all
 }
+
+// results returns its report, or an empty one.
+func (t trial) results() *search.Report { return cmp.Or(t.report, new(search.Report)) }
+
+// applyKnown changes broken to known where Options.Known has the promise, or the one whose fate it shares.
+func (all verdicts) applyKnown(trials []trial) {
+	for i, v := range all {
+		for _, f := range v.findings {
+			if trials[i].halts || f.Problem.Text == "" { // without a text, the run has failed its own test
+				all[all.indexOf(f.breaks.name)].inexcusable = true
+			}
+		}
+	}
+
+	for i, v := range all {
+		if v.status != broken {
+			continue
+		}
+		if !v.hasOwnFailure {
+			v = all[all.indexOf(v.putDownTo)]
+		}
+		if v.listed && !v.inexcusable {
+			all[i].status = known
+		}
+	}
+}
+
+// neededKnown returns the promises that Options.Known has or needs for the test to pass, or false if it cannot achieve that.
+func (all verdicts) neededKnown() (names []string, ok bool) {
+	for _, v := range all {
+		if v.inexcusable {
+			return nil, false
+		}
+		if v.listed || v.hasOwnFailure {
+			names = append(names, v.name)
+		}
+	}
+	return names, true
+}
+
+func (v verdict) isFixed() bool { return v.listed && v.status == kept }
 
 // withoutFailures returns the status that a promise has unless a failure changes it, and a detail that may be empty.
 func (t trial) withoutFailures() (status, string) {
@@ -88,7 +151,7 @@ func (t trial) withoutFailures() (status, string) {
 	case r == nil:
 		return notTested, t.untried
 	case r.End == search.Deadline:
-		return notTested, outOfTime
+		return notTested, fmt.Sprintf("%s (%s passed)", t.untried, format.Plural(r.Passed, "run", "runs"))
 	case r.Skipped.Runs > 0:
 		_, reason, _ := strings.Cut(r.Skipped.Example, ": ")
 		reason, _, _ = strings.Cut(reason, "\n")
@@ -128,7 +191,7 @@ func (all verdicts) blame(i int, p chaos.Problem) (index int, breaks bool) {
 // loop is too slow to be repeated, unless it is waived.
 func (all verdicts) excuse(i int, p chaos.Problem) string {
 	j, breaks := all.blame(i, p)
-	if breaks || p.Check == chaos.BusyLoop && all[j].status == broken {
+	if breaks || p.Check == chaos.BusyLoop && all[j].status != waived {
 		return ""
 	}
 	return fmt.Sprintf("put down to %s: %s", all[j].name, p.Text)
@@ -156,6 +219,7 @@ func (all verdicts) add(i int, f search.Failure) {
 
 	if j != i && own.status != broken {
 		own.status = blamed.status
+		own.putDownTo = blamed.name
 		own.detail = "its failure is put down to " + blamed.name
 		if own.runs > 0 && !own.searched {
 			own.detail += " (it had no search)"
@@ -181,7 +245,7 @@ func (all verdicts) addViolations(trials []trial) (findings []finding) {
 	}
 	var sightings []sighting
 	for _, t := range trials {
-		for _, v := range cmp.Or(t.report, new(search.Report)).Violations {
+		for _, v := range t.results().Violations {
 			sightings = append(sightings, sighting{v, t.name})
 		}
 	}
@@ -213,21 +277,3 @@ func (all verdicts) indexOf(name string) int {
 }
 
 func (all verdicts) statusOf(name string) status { return all[all.indexOf(name)].status }
-
-func (all verdicts) table(trials []trial) string {
-	var rows, notes []string
-	for i, v := range all {
-		detail := cmp.Or(v.detail, v.sentence)
-		report := cmp.Or(trials[i].report, new(search.Report))
-		if len(report.Waived) > 0 {
-			detail += fmt.Sprintf(" (without %s)", strings.Join(report.Waived, ", "))
-		}
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s", v.status, v.name, detail))
-
-		for _, remark := range report.Remarks {
-			notes = append(notes, fmt.Sprintf("note\t%s\t%s", remark.Promise, remark.Text))
-		}
-	}
-	slices.Sort(notes)
-	return "the promises:\n" + explore.Table(append(rows, slices.Compact(notes)...))
-}

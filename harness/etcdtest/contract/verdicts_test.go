@@ -111,11 +111,11 @@ func TestKeptNeedsEveryRunToPass(t *testing.T) {
 		"not tested stops 1 of its 3 runs were skipped: a mutex": {
 			Runs: 3, Passed: 2, Faulted: 1, Skipped: search.Tally{Runs: 1, Example: "lost@Put:a.go:1: a mutex\nits stacks"},
 		},
-		"not tested stops stopped by -timeout":                                  {Runs: 2, Passed: 2, Faulted: 1, End: search.Deadline},
+		"not tested stops stopped by -timeout (2 runs passed)":                  {Runs: 2, Passed: 2, Faulted: 1, End: search.Deadline},
 		"not tested stops " + leftOut:                                           {Runs: 3, Passed: 2, Faulted: 1},
 		"not tested stops its scripted run has passed, but there was no search": {Runs: 1, Passed: 1},
 	} {
-		trials := []trial{{rule: rule{name: "stops", sentence: "it stops", runs: 3}, report: &report}}
+		trials := []trial{{rule: rule{name: "stops", sentence: "it stops", runs: 3}, report: &report, untried: outOfTime}}
 		require.Equal(t, []string{want}, rowsOf(judge(trials)))
 	}
 }

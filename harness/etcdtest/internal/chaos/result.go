@@ -63,8 +63,12 @@ type (
 	Trigger string
 )
 
-// BusyLoop is the check that fails if a goroutine never waits.
-const BusyLoop Check = "busy loop"
+// These checks are made from outside a run.
+const (
+	BusyLoop Check = "busy loop" // a goroutine never waits
+	Deadlock Check = "deadlock"
+	Crash    Check = "crash" // of an isolated process
+)
 
 // offer is a point after the last fault of a plan, with the faults that could have hit it.
 type offer struct {

@@ -29,6 +29,13 @@ type Order struct {
 	Caller, Test, Run string
 	Dir               string
 	Parent            int
+	Settings
+}
+
+// Settings are the part of an order that changes during a search.
+type Settings struct {
+	// Single is true if the user has asked for just this run.
+	Single bool
 	// Spins are the functions in which earlier runs have looped without a pause.
 	Spins   []string
 	Profile chaos.Profile

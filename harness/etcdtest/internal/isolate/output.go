@@ -12,22 +12,50 @@ import (
 const (
 	edgeBytes = 4 << 20
 	edgeLines = 250
+	// logLines is how much of its log a failed run shows within a search.
+	logLines = 15
 )
 
 var (
-	// framingRE matches what package testing adds to a test's output: marked lines, the marks around errors, and indentation.
-	framingRE = regexp.MustCompile(`(?m)\x16.*\n|^\x0f?    |[\x0e\x0f]`)
+	// markedRE matches the lines of package testing, and framingRE what it adds to a test's own: marks around errors, and indentation.
+	markedRE  = regexp.MustCompile(`\x16.*\n`)
+	framingRE = regexp.MustCompile(`(?m)^\x0f?    |[\x0e\x0f]`)
+	// pieceRE matches a line of the test's own, a report of the race detector, a crash, or else, as its group, any other line.
+	pieceRE = regexp.MustCompile(`(?m)^\x0f?    .*\n|^={18}\n(?s:.*?)={18}\n|^(?:panic|fatal error): (?s:.*)|(.*\n?)`)
 	// bystandersRE matches a crash with all stacks. The group is the part up to the end of the first.
 	bystandersRE = regexp.MustCompile(`(?ms)^(fatal error: .*?\n\ngoroutine .*?\n)\ngoroutine .*`)
 )
 
-// readOutput returns what a process has printed during its run, and the rest.
-func readOutput(path string) (during, other string) {
-	all := framingRE.ReplaceAllString(readEdges(path), "")
+// readOutput reads what the process has printed.
+func (e *Exit) readOutput(path string) {
+	all := markedRE.ReplaceAllString(readEdges(path), "")
 	all = bystandersRE.ReplaceAllString(all, "$1")
 	before, rest, _ := strings.Cut(all, beginMark)
 	during, after, _ := strings.Cut(rest, endMark)
-	return shorten(during), shorten(before + after)
+
+	e.Output = framingRE.ReplaceAllString(during, "")
+	e.BriefOutput = shorten(framingRE.ReplaceAllString(withEndOfLog(during), ""))
+	e.OtherOutput = shorten(framingRE.ReplaceAllString(before+after, ""))
+}
+
+// withEndOfLog leaves out all but the last logLines of what the code under test has printed.
+func withEndOfLog(output string) string {
+	var kept []string
+	logged := 0
+	for _, piece := range slices.Backward(pieceRE.FindAllStringSubmatch(output, -1)) {
+		isLog := piece[1] != ""
+		if isLog {
+			logged++
+		}
+		if !isLog || logged <= logLines {
+			kept = append(kept, piece[0])
+		}
+	}
+	if logged > logLines {
+		kept = append(kept, "(earlier lines left out; the run's own command shows them)\n")
+	}
+	slices.Reverse(kept)
+	return strings.Join(kept, "")
 }
 
 // readEdges returns as much of both ends of a file as it can read.

@@ -10,17 +10,14 @@ import (
 	"flag"
 	"slices"
 	"testing"
-
-	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
 // Pool starts the processes for the runs of one test. It is not safe for concurrent use.
 type Pool struct {
 	// Workers is how many processes it runs at once.
 	Workers int
-	// Spins and Profile are passed to the processes that it starts from now on.
-	Spins   []string
-	Profile chaos.Profile
+	// Settings are passed to the processes that it starts from now on.
+	Settings Settings
 
 	order   Order
 	ctx     context.Context
@@ -61,8 +58,7 @@ func (p *Pool) startIfFree(run string) {
 
 	order := p.order
 	order.Run = run
-	order.Spins = p.Spins
-	order.Profile = p.Profile
+	order.Settings = p.Settings
 	go func() { p.ended <- execute(p.ctx, order) }()
 }
 

@@ -29,6 +29,8 @@ type Exit struct {
 	Result, Journal []byte
 	// Output is what the run has printed, and OtherOutput what the process has printed before and after it.
 	Output, OtherOutput string
+	// BriefOutput is Output with only the end of the log of the code under test.
+	BriefOutput string
 	// Err is nil if the exit status was zero.
 	Err error
 	// Killed means that the pool's context has ended it.
@@ -61,7 +63,7 @@ func execute(ctx context.Context, o Order) *Exit {
 	exit.Result, _ = os.ReadFile(filepath.Join(o.Dir, resultFile))
 	exit.Journal, _ = os.ReadFile(filepath.Join(o.Dir, journalFile))
 	exit.Began = exit.Journal != nil
-	exit.Output, exit.OtherOutput = readOutput(filepath.Join(o.Dir, outputFile))
+	exit.readOutput(filepath.Join(o.Dir, outputFile))
 	repeatInputs(filepath.Join(o.Dir, inputsFile))
 	return exit
 }

@@ -1,6 +1,10 @@
 package search
 
-import "github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+import (
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
 
 // ForContract is Chaos for package contract. Package etcdtest sets it, and so exports nothing for that package's sake. Its type is
 //
@@ -15,6 +19,14 @@ type Promise struct {
 	Tries func(fault string) bool
 	// Excuse returns why a run with a problem does not count as failed, or "".
 	Excuse func(chaos.Problem) string
+	// IsKnown reports whether a problem leaves the subtest of its run skipped. The run counts as failed all the same.
+	IsKnown func(chaos.Problem) bool
+	// Yield comes before each run but the first, and may let the searches of other promises go on. If it returns false, this one ends as
+	// it does at the deadline. Suite is the parent of them all.
+	Yield func() bool
+	Suite *testing.T
+	// NeedsHeartbeats is false if no fault depends on how often several members exchange them.
+	NeedsHeartbeats bool
 	// Spins are the functions in which earlier runs have looped without a pause. The search adds to them.
 	Spins *[]string
 	// Profile is shared by the promises of a test. The first search makes the survey.

@@ -28,6 +28,8 @@ const (
 // Report is what a search has found.
 type Report struct {
 	End End
+	// Selected is true if it has made only the run that the flag -run names.
+	Selected bool
 	// Err is set if the runs show nothing, whatever their outcomes.
 	Err error
 	// Unsafe is why no other search should follow in this process.
@@ -173,14 +175,14 @@ func (r Report) Shortfalls(strict bool) (lines []string) {
 	return lines
 }
 
-// ListGroups names the simplest run of each group, and the entries of an option that would accept it.
-func (r Report) ListGroups(option string) string {
+// ListGroups names the simplest run of each group, and the entries of Options.Without that would accept it.
+func (r Report) ListGroups() string {
 	lines := []string{fmt.Sprintf("etcdtest: %s of runs failed. The runs like them were left out, and may hide other bugs:",
 		format.Plural(len(r.Groups), "group", "groups"))}
 	for i, group := range r.Groups {
 		lines = append(lines,
 			fmt.Sprintf("%d. %s (%d left out)", i+1, group.Plan, group.LeftOut),
-			fmt.Sprintf("   to accept it, %s: %q", option, strings.Trim(fmt.Sprint(group.Entries), "[]")))
+			fmt.Sprintf("   to accept it, Without: %q", strings.Trim(fmt.Sprint(group.Entries), "[]")))
 	}
 	return strings.Join(lines, "\n")
 }

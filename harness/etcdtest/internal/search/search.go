@@ -90,6 +90,7 @@ func (s *Search) All() Report {
 
 // One makes only one run, under another name.
 func (s *Search) One(run Run, name string) Report {
+	s.report.Selected = true
 	if o := s.attempt(run, name); o.Status == Failed {
 		s.stop(FirstFailure, "")
 	}
