@@ -43,7 +43,8 @@ func open(t *testing.T, config clientv3.Config, interval ...time.Duration) *clie
 	core, log := observer.New(zap.InfoLevel)
 	c := &client{log: log, calls: make(map[string]int)}
 	config.Logger = zap.New(core)
-	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(c.countUnary), grpc.WithChainStreamInterceptor(c.countStream))
+	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(c.countUnary))
+	config.DialOptions = append(config.DialOptions, grpc.WithChainStreamInterceptor(c.countStream))
 	c.Client = newClient(t, failover.Protect(config, interval...))
 	return c
 }
