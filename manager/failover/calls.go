@@ -30,8 +30,8 @@ type call struct {
 	cancel context.CancelCauseFunc
 	// renews is true for a stream of lease renewals.
 	renews bool
-	// gotMessage is true if a stream has received a message in this round. unanswered is how many more it has sent than received.
-	gotMessage atomic.Bool
+	// messages is how many a stream has received in this round. unanswered is how many more it has sent than received.
+	messages   atomic.Int64
 	unanswered atomic.Int64
 
 	// conn.endRound sets these, under the pool's lock.
@@ -159,7 +159,7 @@ func (s stream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
 		return s.call.end(s.ctx, err)
 	}
-	s.call.gotMessage.Store(true)
+	s.call.messages.Add(1)
 	s.call.unanswered.Add(-1)
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/connectivity"
@@ -28,16 +29,21 @@ type conn struct {
 func (c *conn) isReady() bool { return c.state == connectivity.Ready }
 
 // endRound marks the calls that must stay during the next round.
-func (c *conn) endRound() {
+func (c *conn) endRound(interval time.Duration) {
 	bytes := c.bytes.Swap(0)
+	var renewals int64
 	for call := range c.calls {
-		if !call.canMove() && call.gotMessage.Swap(false) {
+		if call.renews {
+			renewals += call.messages.Load()
+		}
+		if !call.canMove() && call.messages.Load() > 0 {
 			bytes = 0 // they belong to a stream such as a snapshot
 		}
 	}
+	bytes -= upkeep(renewals, interval)
 
 	for call := range c.calls {
-		last := activity{bytes: bytes, gotMessage: call.gotMessage.Swap(false), renews: call.renews, unanswered: call.wasUnanswered}
+		last := activity{bytes: bytes, gotMessage: call.messages.Swap(0) > 0, renews: call.renews, unanswered: call.wasUnanswered}
 		call.stays = last.stays()
 		call.wasUnanswered = call.unanswered.Load() > 0
 	}

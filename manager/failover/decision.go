@@ -1,6 +1,9 @@
 package failover
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // This file makes every decision: when to probe, when to leave a connection, which calls move, and when to try a new connection. It has no
 // clock, lock or network.
@@ -133,12 +136,24 @@ func (h *health) mayMoveTo(other *health) bool {
 	return h.clusterID == other.clusterID
 }
 
-// minBulk is more than the probes and gRPC's own frames need in a round.
-const minBulk = 1000
+// These sizes are in bytes, with the framing of gRPC and TLS.
+const (
+	// minBulk is more than the probes need in a round.
+	minBulk = 1000
+	// renewalSize is more than the response to a renewal needs, and pingRate more than gRPC's keepalive needs in a second.
+	renewalSize = 200
+	pingRate    = 50
+)
+
+// upkeep returns how many bytes of a round may belong to renewals and pings. These go on while a connection is avoided, so they must not
+// pass for a large response.
+func upkeep(renewals int64, interval time.Duration) int64 {
+	return renewals*renewalSize + int64(interval.Seconds()*pingRate)
+}
 
 // activity is what a movable call has done in the last round.
 type activity struct {
-	// bytes is how much its connection has received, and gotMessage whether the call has received a whole message.
+	// bytes is how much its connection has received beyond its upkeep, and gotMessage whether the call has received a whole message.
 	bytes      int64
 	gotMessage bool
 	// renews is true for a stream of lease renewals, and unanswered if one was on its way when the round began.

@@ -2,6 +2,7 @@ package failover
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -99,6 +100,12 @@ func TestOnlyStuckCallsMove(t *testing.T) {
 	require.True(t, activity{bytes: 1 << 20}.stays(), "a large response")
 	require.True(t, activity{renews: true}.stays(), "between two renewals")
 	require.True(t, activity{renews: true, unanswered: true, gotMessage: true}.stays(), "renewals that work")
+}
+
+func TestPingsAreNoLargeResponse(t *testing.T) {
+	const pings = 360 * 39 // one every 10 s, with TLS
+	require.False(t, activity{bytes: pings - upkeep(0, time.Hour)}.stays())
+	require.True(t, activity{bytes: 1<<20 - upkeep(0, time.Hour)}.stays())
 }
 
 func TestSpareIsDueOnlyIfAllConnectionsWait(t *testing.T) {

@@ -64,7 +64,7 @@ func (m *monitor) beginRound() {
 	m.trySpare(live)
 
 	for _, c := range slices.Concat(p.conns, p.retired) {
-		c.endRound()
+		c.endRound(m.interval)
 		m.startProbe(c)
 	}
 	if p.spare != nil {

@@ -159,6 +159,25 @@ func TestWatchLeavesMemberThatSendsSnapshot(t *testing.T) {
 	})
 }
 
+// A leader that hangs in its apply keeps the renewals, so their bytes never end.
+func TestWatchLeavesLeaderThatRenewsManyLeases(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		leader := etcd.Leader()
+		c := open(t, etcd.Config(leader))
+		watch := c.Watch(t.Context(), key)
+		for range 150 {
+			_, err := concurrency.NewSession(c.Client, concurrency.WithTTL(15))
+			require.NoError(t, err)
+			time.Sleep(35 * time.Millisecond) // so that each round has renewals
+		}
+		c.SetEndpoints(etcd.Endpoints()...)
+		time.Sleep(time.Second)
+
+		defer etcd.Inject(fault.HangApply(leader))()
+		requireDelivery(t, etcd, watch, promised)
+	}, etcdtest.Options{TLS: true})
+}
+
 func TestNewClientLeavesFrozenMemberBehindBalancer(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		config := etcd.Config()
