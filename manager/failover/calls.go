@@ -87,19 +87,20 @@ func (i interceptor) unary(
 	if strings.HasPrefix(method, "/etcdserverpb.Maintenance/") {
 		return next(ctx, method, request, response, cc, options...)
 	}
-	if !isRead(request) {
-		c := &call{client: client{cc, i.logger}}
-		return next(c.attach(ctx), method, request, response, cc, options...)
-	}
 
-	for {
-		c := &call{client: client{cc, i.logger}}
-		attempt := c.attachMovable(ctx)
-		err := next(attempt, method, request, response, cc, options...)
-		if !errors.Is(c.end(attempt, err), errMoved) {
-			return err
+	if isRead(request) {
+		for range maxReadMoves {
+			c := &call{client: client{cc, i.logger}}
+			attempt := c.attachMovable(ctx)
+			err := next(attempt, method, request, response, cc, options...)
+			if !errors.Is(c.end(attempt, err), errMoved) {
+				return err
+			}
 		}
 	}
+
+	c := &call{client: client{cc, i.logger}}
+	return next(c.attach(ctx), method, request, response, cc, options...)
 }
 
 // isRead reports whether a request changes nothing. A login counts too, since clientv3 needs one to resume a stream.

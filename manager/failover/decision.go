@@ -136,6 +136,9 @@ func (h *health) mayMoveTo(other *health) bool {
 	return h.clusterID == other.clusterID
 }
 
+// maxReadMoves is enough for two bad members of five. After that, the read itself probably delays the probes, and would move forever.
+const maxReadMoves = 2
+
 // These sizes are in bytes, with the framing of gRPC and TLS.
 const (
 	// minBulk is more than the probes need in a round.

@@ -101,19 +101,24 @@ func (c narrowConn) Read(buffer []byte) (int, error) {
 	return n, err
 }
 
+func narrowConfig(t *testing.T, etcd *etcdtest.Cluster) clientv3.Config {
+	t.Helper()
+	dial := simulatedDialer(t)
+	config := etcd.Config()
+	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := dial(ctx, address)
+		return narrowConn{conn}, err
+	})}
+	return config
+}
+
 // A value takes 20 s, and the probes wait behind it.
 func TestLargeResponseArrivesOverNarrowLink(t *testing.T) {
 	value := strings.Repeat("x", 200_000)
 	run := func(name string, body func(*testing.T, *etcdtest.Cluster, *client)) {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-				dial := simulatedDialer(t)
-				config := etcd.Config()
-				config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-					conn, err := dial(ctx, address)
-					return narrowConn{conn}, err
-				})}
-				body(t, etcd, open(t, config))
+				body(t, etcd, open(t, narrowConfig(t, etcd)))
 			})
 		})
 	}
@@ -127,6 +132,17 @@ func TestLargeResponseArrivesOverNarrowLink(t *testing.T) {
 		watch := c.Watch(within(t, 21*time.Second), key)
 		etcd.Put(key, value)
 		require.Len(t, (<-watch).Events, 1)
+	})
+}
+
+// At this interval, the response arrives too slowly to count as a large one.
+func TestReadThatDelaysProbesCompletes(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		etcd.Put(key, strings.Repeat("x", 200_000))
+		c := open(t, narrowConfig(t, etcd), 100*time.Millisecond)
+		_, err := c.Get(within(t, 30*time.Second), key)
+		require.NoError(t, err)
+		require.NotEmpty(t, c.moves())
 	})
 }
 
