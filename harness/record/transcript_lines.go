@@ -60,6 +60,7 @@ func (r *Record) lines(o TranscriptOptions) []line {
 		r.commitLines(&l)
 	}
 	r.holdingLines(&l)
+	var notes lines
 	for _, n := range r.Notes {
 		switch {
 		case n.Program > 0:
@@ -67,9 +68,11 @@ func (r *Record) lines(o TranscriptOptions) []line {
 		case n.LeftOut:
 			l.add(n.At, rankNote, "", "", "left out: "+n.Text)
 		default:
-			l.add(n.At, rankNote, "", "", n.Text)
+			notes.add(n.At, rankNote, "", "", n.Text)
 		}
 	}
+	notes.markFrequent()
+	l = append(l, notes...)
 	for _, e := range r.Checks {
 		l.add(e.At, rankCheck, e.Cluster, "", "check "+e.String())
 	}
@@ -241,12 +244,15 @@ func (r *Record) staleLeaders(leader Leader) []Belief {
 }
 
 func (r *Record) watchLines(l *lines) {
+	var watches lines
 	for _, w := range r.Watches {
-		l.addFoldable(w.Opened, rankWatchOpened, w.Cluster, w.Member, "watch opened on "+format.Value(w.Key))
+		watches.addFoldable(w.Opened, rankWatchOpened, w.Cluster, w.Member, "watch opened on "+format.Value(w.Key))
 		if w.Closed >= 0 {
-			l.addFoldable(w.Closed, rankWatchClosed, w.Cluster, w.Member, "watch closed on "+format.Value(w.Key))
+			watches.addFoldable(w.Closed, rankWatchClosed, w.Cluster, w.Member, "watch closed on "+format.Value(w.Key))
 		}
 	}
+	watches.markFrequent()
+	*l = append(*l, watches...)
 }
 
 func (r *Record) commitLines(l *lines) {

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/internal/repeats"
 )
 
 // event is a line of a run's story. Once it is recorded, the run's mu guards it.
@@ -73,26 +75,36 @@ func reason(err error) string { return fmt.Sprintf("%.70s", status.Convert(err).
 
 // row is an event as text.
 type row struct {
-	At        time.Duration
-	Columns   string // all but the last
-	Site      string
-	Subject   string // the same for events that repeat each other
-	Important bool
-	Routine   bool
+	At      time.Duration
+	Columns string // all but the last
+	Site    string
+	// Events that repeat each other have the same Subject. Their What and Result differ at most by numbers.
+	Subject, What, Result string
+	Important             bool
+	Routine               bool
 }
 
 func (r row) String() string { return r.Columns + "\t" + r.Site }
 
+func (e *event) isSlow() bool { return e.took >= pollInterval }
+
 func (e *event) row() row {
-	r := row{At: e.at, Columns: e.String(), Site: e.site, Subject: e.who + e.what + e.site, Important: e.important || e.fault != ""}
+	r := row{At: e.at, Columns: e.String(), Site: e.site, What: e.what, Result: e.result, Important: e.important || e.fault != ""}
+	r.Subject = e.who + e.site
+	if e.isSlow() {
+		r.Subject += " slow"
+	}
+	if strings.HasPrefix(e.result, "0 keys") {
+		r.Subject += " empty"
+	}
 	if e.routine && !r.Important {
 		r.Routine = true
-		r.Subject += e.result
+		r.Subject = e.who + e.what + e.site + e.result
 	}
 	return r
 }
 
-// Story returns the events so far, one per line, without most repetitions. It shows no values, which may be secret.
+// Story returns the events so far, one per line, with repetitions folded. It shows no values, which may be secret.
 func (r *Run) Story() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -120,6 +132,7 @@ func (r *Run) BeginStoryAt(t time.Time) {
 func formatStory(rows []row) string {
 	slices.SortStableFunc(rows, func(a, b row) int { return cmp.Compare(a.At, b.At) })
 	rows = collapseRoutine(rows)
+	rows = foldRepeats(rows)
 
 	var lines []string
 	next := 0
@@ -154,24 +167,58 @@ func collapseRoutine(rows []row) (kept []row) {
 	}
 
 	for i, others := range counts {
-		kept[i].Columns += fmt.Sprintf(" (the last of %d)", others+1)
+		kept[i].addRemark(fmt.Sprint("the last of ", others+1))
 	}
 	slices.Reverse(kept)
 	return kept
 }
 
-// selectEvents returns the indexes of the events to show. Between two important ones, those are the first and the last few that are no
-// mere repetition.
+// foldRepeats leaves out all but the first and the last row of each series of repeats, and adds its length to the last.
+func foldRepeats(rows []row) (kept []row) {
+	requests := repeats.Patterns(rows, func(r row) string { return r.What })
+	results := repeats.Patterns(rows, func(r row) string { return r.Result })
+	lines := make([]repeats.Line, len(rows))
+	for i, r := range rows {
+		if !r.Important {
+			lines[i] = repeats.Line{At: r.At, Pattern: r.Subject + "\t" + requests[i] + "\t" + results[i]}
+		}
+	}
+
+	hidden := make([]bool, len(rows))
+	for _, series := range repeats.Series(lines) {
+		last := len(series) - 1
+		for _, i := range series[1:last] {
+			hidden[i] = true
+		}
+		rows[series[last]].addRemark(describeSeries(rows, series))
+	}
+
+	for i, r := range rows {
+		if !hidden[i] {
+			kept = append(kept, r)
+		}
+	}
+	return kept
+}
+
+func describeSeries(rows []row, series []int) string {
+	return fmt.Sprintf("the last of %d since %.3fs", len(series), rows[series[0]].At.Seconds())
+}
+
+func (r *row) addRemark(text string) {
+	if r.Result != "" {
+		r.Columns += " "
+	}
+	r.Columns += "(" + text + ")"
+}
+
+// selectEvents returns the indexes of the events to show. Between two important ones, those are the first and the last few.
 func selectEvents(events []row) (shown []int) {
-	const maxRepeats, edge = 3, 15
+	const edge = 15
 	var section []int
-	repeats := map[string]int{}
 	for i, e := range events {
 		if !e.Important && i < len(events)-1 {
-			repeats[e.Subject]++
-			if repeats[e.Subject] <= maxRepeats || i >= len(events)-maxRepeats {
-				section = append(section, i)
-			}
+			section = append(section, i)
 			continue
 		}
 
@@ -180,7 +227,6 @@ func selectEvents(events []row) (shown []int) {
 		}
 		shown = append(append(shown, section...), i)
 		section = nil
-		clear(repeats)
 	}
 	return shown
 }
@@ -198,7 +244,7 @@ func (e *event) String() string {
 		outcome = fmt.Sprintf("FAULT: %s (%s)", e.fault, e.result)
 	case e.fault != "":
 		outcome = "FAULT: " + e.fault
-	case e.took >= pollInterval:
+	case e.isSlow():
 		outcome += fmt.Sprintf(", after %.1fs", e.took.Seconds())
 	}
 	return fmt.Sprintf("%7.3fs\t%s\t%s\t%s", e.at.Seconds(), e.who, what, outcome)

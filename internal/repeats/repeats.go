@@ -1,0 +1,108 @@
+// Package repeats finds the lines of a timeline that repeat each other, so that it can show only the first and the last.
+package repeats
+
+import (
+	"regexp"
+	"slices"
+	"time"
+)
+
+const (
+	// Few is how many similar things are still worth reading one by one.
+	Few = 5
+	// minSeries is the length of the shortest series.
+	minSeries = 4
+	// A series ends at a pause: a gap of more than minPause, and of more than pauseFactor times its mean gap.
+	minPause    = 2 * time.Second
+	pauseFactor = 3
+)
+
+// Line is a line of a timeline. Lines with the same Pattern repeat each other, unless it is empty.
+type Line struct {
+	At      time.Duration
+	Pattern string
+}
+
+// Series returns the indexes of each series of repeats, given lines that are sorted by time. The series come in any order.
+//
+// A series is made of the lines with one pattern, whichever others come between them. So a cycle of several lines folds too, in any order.
+// A line without a pattern, such as that of a fault, ends all series. The last lines before it and the first after it therefore remain,
+// and show what the client was doing then.
+func Series(lines []Line) (all [][]int) {
+	open := map[string][]int{}
+	end := func() {
+		for _, indexes := range open {
+			all = append(all, splitAtPauses(lines, indexes)...)
+		}
+		clear(open)
+	}
+
+	for i, l := range lines {
+		if l.Pattern == "" {
+			end()
+		} else {
+			open[l.Pattern] = append(open[l.Pattern], i)
+		}
+	}
+	end()
+	return slices.DeleteFunc(all, func(series []int) bool { return len(series) < minSeries })
+}
+
+// splitAtPauses splits the indexes of repeats where the client has paused, since a pause may explain a failure.
+func splitAtPauses(lines []Line, indexes []int) (series [][]int) {
+	var gaps []time.Duration
+	for i, next := range indexes[1:] {
+		gaps = append(gaps, lines[next].At-lines[indexes[i]].At)
+	}
+	limit := longestUsualGap(gaps)
+
+	start := 0
+	for i, gap := range gaps {
+		if gap > limit {
+			series = append(series, indexes[start:i+1])
+			start = i + 1
+		}
+	}
+	return append(series, indexes[start:])
+}
+
+// longestUsualGap returns the length above which a gap is a pause. Pauses that keep coming are part of the cycle.
+func longestUsualGap(gaps []time.Duration) time.Duration {
+	var sum time.Duration
+	for _, gap := range gaps {
+		sum += gap
+	}
+	mean := sum / time.Duration(max(1, len(gaps)))
+	limit := max(minPause, pauseFactor*mean)
+
+	pauses := slices.DeleteFunc(slices.Clone(gaps), func(gap time.Duration) bool { return gap <= limit })
+	if len(pauses) > Few {
+		return longestUsualGap(pauses)
+	}
+	return limit
+}
+
+// numberRE matches a UUID, a hexadecimal id such as that of a lease, or a decimal number.
+var numberRE = regexp.MustCompile(`[[:xdigit:]]{8,}(-[[:xdigit:]]{4,})*|\d+`)
+
+// Patterns returns a pattern for the text of each item. Texts that differ only by numbers share one, if there are more than [Few] of them.
+func Patterns[T any](items []T, textOf func(T) string) []string {
+	patterns := make([]string, len(items))
+	masked := map[string]string{}
+	variants := map[string]int{}
+	for i, item := range items {
+		text := textOf(item)
+		patterns[i] = text
+		if _, seen := masked[text]; !seen {
+			masked[text] = numberRE.ReplaceAllString(text, "#")
+			variants[masked[text]]++
+		}
+	}
+
+	for i, text := range patterns {
+		if variants[masked[text]] > Few {
+			patterns[i] = masked[text]
+		}
+	}
+	return patterns
+}
