@@ -99,7 +99,7 @@ func TestDocumentedPathsAndTestsExist(t *testing.T) {
 			}
 		}
 	}
-	for _, target := range captures(t, `(docs/[a-z-]+\.md#[a-z-]+)`, source) {
+	for _, target := range captures(t, `(docs/[a-z-]+\.md#[a-z0-9-]+)`, source) {
 		page, anchor, _ := strings.Cut(target, "#")
 		require.Contains(t, headings(readRepoFile(t, page)), anchor, "Go code links to %s", target)
 	}

@@ -12,10 +12,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 	"github.com/stormwatch/stormwatch/internal/shell"
+	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
 // stopWithin is how long go test may take to end after an interrupt.
@@ -62,10 +64,17 @@ func (c Command) run(ctx context.Context, args []string, patch patcher) (status 
 	cmd.Env = slices.Concat(cmd.Environ(), toolchain.Env(), b.goCommand.Env, []string{again})
 	cmd.Stdout = c.Stdout
 	cmd.Stderr = c.Stderr
+	if b.hasOldClient {
+		b.scanOutput(cmd)
+	}
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = stopWithin
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		return 0, err
+	}
+
+	if b.failed && !cmd.ProcessState.Success() {
+		b.notef("your module has an etcd client from before 3.7; if the errors are about etcd's types, see the table in %s", editsPage)
 	}
 	return cmd.ProcessState.ExitCode(), nil
 }
@@ -76,10 +85,25 @@ type build struct {
 	goCommand gobuild.Command
 	scratch   string // a temporary folder
 	notes     io.Writer
+
+	hasOldClient bool // a module of the user is written for a client before changedClient, and gets a later one
+	failed       bool // scanOutput has seen that a package does not compile
 }
 
 func (b *build) notef(format string, args ...any) {
 	fmt.Fprintf(b.notes, "stormwatch: %s\n", fmt.Sprintf(format, args...))
+}
+
+// scanOutput looks for a failed build in what go test prints, as text or as JSON.
+func (b *build) scanOutput(cmd *exec.Cmd) {
+	scanner := supervisor.NewLineWriter(func(line string) {
+		b.failed = b.failed || strings.Contains(line, " [build failed]")
+	})
+	both := io.MultiWriter(cmd.Stdout, scanner)
+	if cmd.Stderr == cmd.Stdout { // they must still share a pipe, which keeps their order
+		cmd.Stderr = both
+	}
+	cmd.Stdout = both
 }
 
 // prepare writes the workspace and the overlay, sets up goCommand for them, and returns the flags for go test.

@@ -244,3 +244,34 @@ func TestExcludedVersionAndOldForkAreNamed(t *testing.T) {
 	b.noteObstacles(project{modules: []manifest{theirs}}, ours)
 	require.Regexp(t, `^.*needs excluded v1.1.0.*\n.*needs forked v1.1.0.*\n$`, notes.String())
 }
+
+func TestFailedBuildPointsToTheEdits(t *testing.T) {
+	const client = "go.etcd.io/etcd/client/v3"
+	for name, c := range map[string]struct {
+		version, statement, flag string
+		wantsNote                bool
+	}{
+		"old client":  {"v3.6.0", "t.Size()", "-v", true},
+		"json":        {"v3.6.0", "t.Size()", "-json", true},
+		"same API":    {"v3.7.0", "t.Size()", "-v", false},
+		"failed test": {"v3.6.0", "t.Fatal(`Size undefined`)", "-v", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(writeFiles(t, map[string]string{
+				"clone/go.mod":      "module " + stormwatchModule + "\ngo 1.21\nrequire " + client + " v3.7.4\n",
+				"shop/go.mod":       "module example.com/shop\nrequire " + client + " " + c.version + "\n",
+				"shop/shop_test.go": "package shop\nimport \"testing\"\nfunc TestShop(t *testing.T) { " + c.statement + " }\n",
+			}))
+			serveModules(t, map[module]string{{client, c.version}: "", {client, "v3.7.4"}: ""})
+
+			var out strings.Builder
+			args := strings.Fields("-C shop --clone ../clone -vet=off " + c.flag)
+			status, err := Command{Stdout: &out, Stderr: &out}.run(t.Context(), args, cannotPatch)
+			require.NoError(t, err)
+			require.Equal(t, 1, status)
+			require.Regexp(t, `(?s)Size undefined.*FAIL`, out.String())
+			hasNote := strings.HasSuffix(out.String(), "docs/stormwatch-test.md#edits-for-etcd-37\n")
+			require.Equal(t, c.wantsNote, hasNote, out.String())
+		})
+	}
+}

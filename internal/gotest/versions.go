@@ -13,8 +13,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
+const (
+	etcdClient = "go.etcd.io/etcd/client/v3"
+	// changedClient is the first version for which older code may need the edits on editsPage.
+	changedClient = "v3.7.0-0"
+	editsPage     = "docs/stormwatch-test.md#edits-for-etcd-37"
+)
+
 // clientModules are the modules whose version changes how code behaves under faults.
-var clientModules = []string{"go.etcd.io/etcd/client/v3", "google.golang.org/grpc"}
+var clientModules = []string{etcdClient, "google.golang.org/grpc"}
 
 // splitGenproto is a version of genproto without the packages that have become modules. Early releases of etcd 3.5 require an older one,
 // with which the imports of those packages would be ambiguous.
@@ -54,8 +61,15 @@ func (b *build) noteVersions(ctx context.Context, p project, selected map[string
 			if isOlder(own.Version, used.Version) {
 				b.notef("the tests use %s %s, but %s has %s", used.Path, used.Version, m.Module.Path, own.Version)
 			}
+			if path == etcdClient && needsEdits(own.Version, used.Version) {
+				b.hasOldClient = true
+			}
 		}
 	}
+}
+
+func needsEdits(own, used string) bool {
+	return isOlder(own, changedClient) && isOlder(changedClient, used)
 }
 
 // requiredVersion returns a module's version of another, or "". Before Go 1.17, a go.mod does not list all that its build needs.
