@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"net"
 	"path"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
@@ -42,12 +41,6 @@ func (c pendingCall) end(failed bool) {
 	}
 }
 
-// memberAddr is the remote address of a [conn]. gRPC reports it as the peer of a call, which shows the member that its balancer chose.
-type memberAddr struct {
-	net.Addr
-	member string
-}
-
 // member returns the member that a call went to, given its peer, which may be nil; empty if that is unknown.
 func (c caller) member(to *peer.Peer) string {
 	if c.conn != nil { // a program's call has come over its own connection
@@ -57,6 +50,6 @@ func (c caller) member(to *peer.Peer) string {
 		return ""
 	}
 
-	address, _ := to.Addr.(memberAddr)
-	return address.member
+	address, _ := to.Addr.(delivery.MemberAddr)
+	return address.Member
 }

@@ -157,7 +157,9 @@ func (r *Run) applyLater(m *message, delay time.Duration) (applyNow func()) {
 		<-wait.Done()
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(m.ctx), stallTime)
 		defer cancel()
-		r.note(&event{who: m.event.who, what: m.event.what, result: "arrives late: " + send(ctx), site: m.event.site, important: true})
+		member, result := send(ctx)
+		result = "arrives late: " + result
+		r.note(&event{who: m.event.who, member: member, what: m.event.what, result: result, site: m.event.site, important: true})
 	})
 	return func() {
 		endWait()

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -51,7 +52,7 @@ type message struct {
 
 	send func() error
 	// detach copies a unary request, and returns a function that sends the copy whatever has become of its caller.
-	detach func() func(context.Context) (result string)
+	detach func() func(context.Context) (member, result string)
 }
 
 func (m *message) is(t trait) bool { return m.traits&t != 0 }
@@ -155,8 +156,12 @@ func (r *Run) interceptUnary(
 	m := newRequest(ctx, from, isUnary, method, body)
 	var answered time.Time
 	m.send = func() error {
-		err := invoke(ctx, method, body, response, cc, options...)
+		var to peer.Peer
+		err := invoke(ctx, method, body, response, cc, withPeer(options, &to)...)
 		answered = time.Now()
+		member := from.memberAt(&to)
+		r.locked(func() { r.setMember(m.event, member) })
+
 		result := explore.DescribeResult(response, err)
 		if m.unconnected && err != nil {
 			result = "not sent: " + status.Code(err).String() // gRPC's text fills a line
@@ -169,11 +174,13 @@ func (r *Run) interceptUnary(
 		}
 		return err
 	}
-	m.detach = func() func(context.Context) string {
+	m.detach = func() func(context.Context) (string, string) {
 		body := proto.Clone(body.(proto.Message))
 		response := proto.Clone(response.(proto.Message))
-		return func(ctx context.Context) string {
-			return explore.DescribeResult(response, invoke(ctx, method, body, response, cc))
+		return func(ctx context.Context) (string, string) {
+			var to peer.Peer
+			err := invoke(ctx, method, body, response, cc, grpc.Peer(&to))
+			return from.memberAt(&to), explore.DescribeResult(response, err)
 		}
 	}
 

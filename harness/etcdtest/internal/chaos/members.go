@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -25,7 +26,9 @@ func moveLeader(i *incident) error {
 		return err
 	}
 	members := i.cluster.Members()
-	return i.promote(members[(slices.Index(members, leader)+1)%len(members)])
+	next := members[(slices.Index(members, leader)+1)%len(members)]
+	i.run.noteResult(i.event, "from "+leader.Name()+" to "+next.Name())
+	return i.promote(next)
 }
 
 // killLeader excuses the code until there is another leader.
@@ -67,12 +70,20 @@ func (i *incident) lingerOnWatched(f func(harness.Referrer) fault.Fault) error {
 	if err != nil {
 		return err
 	}
-	return i.inject(f(m))
+	return i.injectOn(m, f)
 }
 
 func loseQuorum(i *incident) error {
 	err := i.block(fault.LoseQuorum(i.cluster))
 	i.length = troubleTime
+
+	var down []string
+	for _, m := range i.cluster.Members() {
+		if !m.Status().Up {
+			down = append(down, m.Name())
+		}
+	}
+	i.run.noteResult(i.event, strings.Join(down, ", ")+" are down")
 	return err
 }
 
@@ -85,6 +96,12 @@ func (i *incident) onWatchedLeader(f func(harness.Referrer) fault.Fault) error {
 	if err := i.promote(m); err != nil {
 		return err
 	}
+	return i.injectOn(m, f)
+}
+
+// injectOn injects a fault on a member, and names that in the story.
+func (i *incident) injectOn(m *harness.Member, f func(harness.Referrer) fault.Fault) error {
+	i.run.update(i.event, func() { i.event.who = m.String() })
 	return i.inject(f(m))
 }
 

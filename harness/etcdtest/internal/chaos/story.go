@@ -18,7 +18,8 @@ type event struct {
 	index                   int
 	at, took                time.Duration
 	who, what, result, site string
-	revision                int64 // from which it reads or watches
+	member                  string // which got or sent the message, if the cluster has several
+	revision                int64  // from which it reads or watches
 	fault                   string
 	important               bool // it is always shown, as a fault is
 	routine                 bool // of several that are alike, only the last is shown
@@ -78,6 +79,7 @@ type row struct {
 	At      time.Duration
 	Columns string // all but the last
 	Site    string
+	Member  string
 	// Events that repeat each other have the same Subject. Their What and Result differ at most by numbers.
 	Subject, What, Result string
 	Important             bool
@@ -89,7 +91,8 @@ func (r row) String() string { return r.Columns + "\t" + r.Site }
 func (e *event) isSlow() bool { return e.took >= pollInterval }
 
 func (e *event) row() row {
-	r := row{At: e.at, Columns: e.String(), Site: e.site, What: e.what, Result: e.result, Important: e.important || e.fault != ""}
+	r := row{At: e.at, Columns: e.String(), Site: e.site, Member: e.member, What: e.what, Result: e.result}
+	r.Important = e.important || e.fault != ""
 	r.Subject = e.who + e.site
 	if e.isSlow() {
 		r.Subject += " slow"
@@ -99,7 +102,7 @@ func (e *event) row() row {
 	}
 	if e.routine && !r.Important {
 		r.Routine = true
-		r.Subject = e.who + e.what + e.site + e.result
+		r.Subject = e.who + e.member + e.what + e.site + e.result
 	}
 	return r
 }
@@ -202,7 +205,19 @@ func foldRepeats(rows []row) (kept []row) {
 }
 
 func describeSeries(rows []row, series []int) string {
-	return fmt.Sprintf("the last of %d since %.3fs", len(series), rows[series[0]].At.Seconds())
+	var members []string
+	for _, i := range series {
+		if m := rows[i].Member; m != "" && !slices.Contains(members, m) {
+			members = append(members, m)
+		}
+	}
+	slices.Sort(members)
+
+	text := fmt.Sprintf("the last of %d since %.3fs", len(series), rows[series[0]].At.Seconds())
+	if len(members) > 1 {
+		text += ", on " + strings.Join(members, ", ")
+	}
+	return text
 }
 
 func (r *row) addRemark(text string) {
@@ -233,6 +248,11 @@ func selectEvents(events []row) (shown []int) {
 
 // String returns the event's columns, without its site.
 func (e *event) String() string {
+	who := e.who
+	if e.member != "" {
+		who += " on " + e.member
+	}
+
 	what := e.what
 	if e.revision > 0 {
 		what += fmt.Sprint(" at revision ", e.revision)
@@ -247,5 +267,5 @@ func (e *event) String() string {
 	case e.isSlow():
 		outcome += fmt.Sprintf(", after %.1fs", e.took.Seconds())
 	}
-	return fmt.Sprintf("%7.3fs\t%s\t%s\t%s", e.at.Seconds(), e.who, what, outcome)
+	return fmt.Sprintf("%7.3fs\t%s\t%s\t%s", e.at.Seconds(), who, what, outcome)
 }

@@ -41,10 +41,12 @@ type stream struct {
 	cancel   context.CancelFunc
 	refusal  atomic.Pointer[error] // with which a fault has ended the stream
 	sendLock chan struct{}         // a fault may send too
+	located  bool                  // receive has set member
 
 	// The run's mu guards these.
 	pending []*message // the requests without a response, which etcd answers in order
 	ended   error      // why, unless the client has ended it
+	member  string     // only the receiver sets it, and so reads it without the lock
 }
 
 // SendMsg sends a request. As in gRPC, the error of a server that refuses it ends the stream, and comes from RecvMsg.
@@ -54,7 +56,10 @@ func (s *stream) SendMsg(body any) (err error) {
 		return s.send(body)
 	}
 	m.send = func() error {
-		s.run.locked(func() { s.pending = append(s.pending, m) })
+		s.run.locked(func() {
+			s.pending = append(s.pending, m)
+			s.run.setMember(m.event, s.member)
+		})
 		err = s.send(body)
 		s.failPending()
 		return nil
@@ -106,7 +111,7 @@ func (s *stream) takePending() (m *message) {
 
 // RecvMsg receives a response. A late one holds up those behind it.
 func (s *stream) RecvMsg(response any) error {
-	err := s.ClientStream.RecvMsg(response)
+	err := s.receive(response)
 	if refusal := s.refusal.Load(); refusal != nil {
 		return *refusal
 	}

@@ -53,9 +53,9 @@ func (w *watchStream) RecvMsg(into any) error {
 		return nil
 	}
 
-	if err := w.ClientStream.RecvMsg(response); err != nil {
+	if err := w.receive(response); err != nil {
 		if w.ctx.Err() == nil {
-			w.run.note(&event{who: w.from.String(), what: "watch stream ends", result: reason(err)})
+			w.run.note(&event{who: w.from.String(), member: w.member, what: "watch stream ends", result: reason(err)})
 		}
 		w.end(err)
 		return err
@@ -99,7 +99,7 @@ func (w *watchStream) track(response *pb.WatchResponse) {
 	if response.GetCreated() {
 		r.noteCreation(m.event, cmp.Or(why, fmt.Sprint("created, revision ", response.GetHeader().GetRevision())))
 	} else if why != "" {
-		r.note(&event{who: w.from.String(), what: "watch ends", result: why, site: m.event.site})
+		r.note(&event{who: w.from.String(), member: w.member, what: "watch ends", result: why, site: m.event.site})
 	}
 	if why != "" || len(response.GetEvents()) > 0 { // until then, another watch of the same keys repeats nothing
 		r.noteAnswer(m, response)
@@ -109,6 +109,7 @@ func (w *watchStream) track(response *pb.WatchResponse) {
 func (w *watchStream) eventOf(response *pb.WatchResponse) *message {
 	first := response.GetEvents()[0]
 	m := newMessage(w.ctx, w.from, isEvent, eventMethod, delivery.Range{Key: string(first.GetKv().GetKey())})
+	m.event.member = w.member
 	m.event.result = fmt.Sprintf("%s, revision %d", first.GetType(), first.GetKv().GetModRevision())
 	if more := len(response.GetEvents()) - 1; more > 0 {
 		m.event.result += fmt.Sprintf(", and %d more", more)
@@ -161,7 +162,7 @@ func (w *watchStream) takeProgress(response *pb.WatchResponse) bool {
 		if m := w.watches[id]; m.wantsProgress {
 			w.notifications = append(w.notifications, &pb.WatchResponse{Header: response.GetHeader(), WatchId: id})
 			result := fmt.Sprint("no events, revision ", response.GetHeader().GetRevision())
-			r.record(&event{who: w.from.String(), what: "progress", result: result, site: m.event.site})
+			r.record(&event{who: w.from.String(), member: w.member, what: "progress", result: result, site: m.event.site})
 		}
 	}
 	return true
