@@ -36,11 +36,13 @@ func newExplain(c Catalogue) *cobra.Command {
 	var a explainFlags
 	explain := &cobra.Command{
 		Use:   "explain NAME...",
-		Short: "Explain a problem and its fix, a check, a fault or a scenario",
-		Long: "Explain any name that a run prints: a problem and its fix, a check, a fault or a scenario. The output is Markdown.\n\n" +
+		Short: "Explain a problem and its fix, a promise, a check, a fault or a scenario",
+		Long: "Explain any name that a run prints: a problem and its fix, a promise, a check, a fault or a scenario. " +
+			"The output is Markdown.\n\n" +
 			"Names:\n" +
 			"a problem\tits cause, its fix, and the settings of each client library; see list --problems\n" +
 			"haproxy\ta configuration that fixes several problems without a change to the program\n" +
+			"a promise\twhat a ready-made Go test requires, such as lost-lease; the usual mistake, and the fix\n" +
 			"a fault\twhat it does, and how to write it; see list --faults\n" +
 			"a fault of Chaos\twhat it does in a Go test, such as lost or hung-leader\n" +
 			"a scenario\twhat happens, what is allowed, and how Go managers do in virtual time; see list\n" +
@@ -73,7 +75,7 @@ func (ef *explainFlags) subjects(c Catalogue, names []string) (topics []topic, l
 	case ef.all:
 		names = c.scenarioNames()
 	case len(names) == 0:
-		return nil, nil, errors.New("name a problem (see list --problems), a check, a fault or a scenario (see list) to explain")
+		return nil, nil, errors.New("name a problem (see list --problems), a promise, a check, a fault or a scenario (see list) to explain")
 	case ef.dir == "" && ef.matrix != "":
 		return nil, nil, errors.New("--results needs --dir")
 	default:

@@ -66,7 +66,7 @@ func TestExplainUsageErrors(t *testing.T) {
 		args     []string
 		wantText string
 	}{
-		{[]string{"explain"}, "name a problem (see list --problems), a check, a fault or a scenario (see list)"},
+		{[]string{"explain"}, "name a problem (see list --problems), a promise, a check, a fault or a scenario (see list)"},
 		{[]string{"explain", "calm", "--all"}, "cannot be combined with scenario names"},
 		{[]string{"explain", "clam"}, "calm"},
 		{[]string{"explain", "calm", "--results", "matrix.json"}, "--results needs --dir"},

@@ -12,11 +12,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/model/chaosfault"
+	"github.com/stormwatch/stormwatch/harness/internal/model/promise"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// topic is something that explain describes without a run: a problem, a check or a fault.
+// topic is something that explain describes without a run: a problem, a check, a fault or a promise.
 type topic struct {
 	name, kind, summary string
 	print               func(io.Writer)
@@ -29,7 +30,29 @@ func allTopics() []topic {
 		return topic{d.Name, problemKind, d.Summary, func(out io.Writer) { fmt.Fprintf(out, "# %s\n\n%s\n\n", d, d.Explanation()) }}
 	})
 	haproxy := topic{haproxyTopic, problemKind, "leave a bad member without changing the program", explainHAProxy}
-	return slices.Concat(problems, []topic{haproxy}, mapSlice(checkNames(), checkTopic), mapSlice(fault.All(), faultTopic), chaosTopics())
+	checks := mapSlice(checkNames(), checkTopic)
+	topics := slices.Concat(problems, []topic{haproxy}, checks, mapSlice(fault.All(), faultTopic), chaosTopics())
+	for _, p := range promise.All() {
+		if !slices.ContainsFunc(topics, func(t topic) bool { return t.name == p.Name }) { // split adds a promise to its namesake
+			topics = append(topics, promiseTopic(p))
+		}
+	}
+	return topics
+}
+
+func promiseTopic(p promise.Promise) topic {
+	return topic{p.Name, "promise", p.Summary, func(out io.Writer) {
+		fmt.Fprintf(out, "# %s: %s\n\nA promise of the ready-made tests (docs/contract.md).\n\n", p.Name, p.Summary)
+		fmt.Fprintf(out, "%s\n\n", p.Explanation())
+	}}
+}
+
+// addTopic appends a topic, unless it is there already.
+func addTopic(topics []topic, t topic) []topic {
+	if slices.ContainsFunc(topics, func(other topic) bool { return other.name == t.name && other.kind == t.kind }) {
+		return topics
+	}
+	return append(topics, t)
 }
 
 // chaosTopics returns the faults of etcdtest.Chaos. One whose name also stands for a fault of a schedule, as restart does, explains both.
@@ -78,9 +101,14 @@ func findTopic(args []string) (found topic, words int) {
 
 // split divides explain's arguments into topics and the names of scenarios. A user's scenario may have the name of a problem: then both
 // are explained, or only the scenario if the output is a file. It hides any other topic, as rolling-restart does RollingRestart.
+// A promise is not hidden, and comes before whatever else has its name.
 func (ef *explainFlags) split(c Catalogue, args []string) (topics []topic, scenarios []string, err error) {
 	toFile := ef.json != "" || ef.dir != ""
 	for len(args) > 0 {
+		if i := slices.Index(promise.Names(), args[0]); i >= 0 && !toFile {
+			topics = addTopic(topics, promiseTopic(promise.All()[i]))
+		}
+
 		t, words := findTopic(args)
 		isTopic, isScenario := words > 0, words <= 1 && slices.Contains(c.scenarioNames(), args[0])
 		if isScenario {
@@ -92,8 +120,8 @@ func (ef *explainFlags) split(c Catalogue, args []string) (topics []topic, scena
 			return nil, nil, c.unknownTopic(args[0])
 		case isTopic && toFile:
 			return nil, nil, fmt.Errorf("--json and --dir apply only to scenarios, and %s is a %s: explain it without them", t.name, t.kind)
-		case isTopic && !slices.ContainsFunc(topics, func(other topic) bool { return other.name == t.name }):
-			topics = append(topics, t)
+		case isTopic:
+			topics = addTopic(topics, t)
 		}
 		args = args[max(words, 1):]
 	}

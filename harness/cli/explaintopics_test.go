@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/model/chaosfault"
+	"github.com/stormwatch/stormwatch/harness/internal/model/promise"
 )
 
 // explainWith returns what explain prints in a catalogue whose scenarios have the given names, and need no run.
@@ -119,7 +120,32 @@ func TestExplainSuggestsOnlySimilarNames(t *testing.T) {
 
 func TestExplainKnowsTheFaultsOfChaos(t *testing.T) {
 	require.Regexp(t, `^# cut-off: .*\n\nThe traffic of one instance`, explainWith(t, nil, "cut-off:client2@Put:shop_test.go:12"))
-	require.Regexp(t, `(?s)^# HalfOpen.*\n# half-open: .*Options.With names it`, explainWith(t, nil, "half-open"))
+	require.Regexp(t, `(?s)\n# HalfOpen.*\n# half-open: .*Options.With names it`, explainWith(t, nil, "half-open"))
+}
+
+func TestExplainKnowsEveryPromise(t *testing.T) {
+	completed := call(t.Context(), "__complete", "explain", "").stdout
+	for _, name := range promise.Names() {
+		text := explainWith(t, nil, name, name)
+		require.Regexp(t, "(?s)^# "+name+": .*\nUsual mistake.*\nFix: .*\n```go\n", text)
+		require.Equal(t, 1, strings.Count(text, "A promise of"), name)
+		require.Contains(t, completed, "\n"+name+"\t")
+	}
+	require.Contains(t, call(t.Context(), "explain", "neighbors").stderr, "the nearest: neighbours")
+	require.Equal(t, exitUsage, call(t.Context(), "explain", "stable", "--json", "-").code)
+}
+
+func TestPromiseHidesNoNamesake(t *testing.T) {
+	for name, want := range map[string]string{
+		"hung-leader": "a fault of", "steady": "a check", "start": "a check", "expired-waiter": "it takes the lock",
+	} {
+		require.Contains(t, explainWith(t, nil, name), "\n# "+name+": "+want)
+	}
+	require.NotContains(t, explainWith(t, nil, "hung-leader@Watch"), "A promise of")
+
+	scenarios := []string{"stable"}
+	require.Regexp(t, `(?s)A promise of.*It is paused`, explainWith(t, scenarios, "stable"))
+	require.Empty(t, explainWith(t, scenarios, "stable", "--dir", t.TempDir()))
 }
 
 func TestGeneratedPageOfChaosFaults(t *testing.T) {
