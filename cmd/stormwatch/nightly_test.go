@@ -213,3 +213,16 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 		requireValidArgs(t, strings.Split(c, "\n"))
 	}
 }
+
+func TestDocumentedJobForGoTestsIsComplete(t *testing.T) {
+	var text string
+	for _, b := range blocks(t, "docs/stormwatch-test.md") {
+		if b.file() == ".github/workflows/etcd.yaml" {
+			text = b.text
+		}
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(text), new(workflow)))
+
+	version := captures(t, `\ngo (\d+\.\d+)`, readRepoFile(t, "go.mod"))[0]
+	require.Regexp(t, `(?s)actions/checkout@.*go-version: `+version+`\.x.*cache-dependency-path: .*stormwatch test `, text)
+}
