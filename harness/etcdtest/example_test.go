@@ -47,7 +47,7 @@ func ExampleExplore() {
 
 func ExampleChaos() {
 	test := func(t *testing.T) {
-		etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) { // once healthy, then once for each fault at each point
+		etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) { // once healthy, then up to 300 times with faults
 			etcd.Put("/s/a", "1")
 			cache := OpenCache(t.Context(), etcd.Endpoints())
 			etcd.Put("/s/b", "2")

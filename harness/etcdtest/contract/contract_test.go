@@ -5,9 +5,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/harness/internal/model/promise"
 	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -39,9 +42,15 @@ func inChild(t *testing.T, subject func(*testing.T), promises string, flags ...s
 
 	testutil.SkipIfShort(t)
 	t.Parallel()
+	return runChild(t, nil, promises, flags...)
+}
+
+// runChild runs the subject of inChild once more, with further environment variables.
+func runChild(t *testing.T, env []string, promises string, flags ...string) report {
+	t.Helper()
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run="+shell.TestPattern(t.Name())+"/"+promises)
 	child.Args = append(child.Args, flags...)
-	child.Env = append(os.Environ(), childVariable+"=1")
+	child.Env = slices.Concat(os.Environ(), env, []string{childVariable + "=1"})
 	output, _ := child.CombinedOutput() // which has the result
 	t.Log("processor time:", child.ProcessState.UserTime()+child.ProcessState.SystemTime())
 	require.NotContains(t, string(output), "DATA RACE")
@@ -79,20 +88,39 @@ func lockOn(newLock lockMaker) func(*testing.T) {
 	}
 }
 
+var soundSubjects = map[string]func(*testing.T){
+	"guard":         func(t *testing.T) { contract.TestCache(t, entry, guardedCache) },
+	"polling-cache": func(t *testing.T) { contract.TestCache(t, entry, pollingCache) },
+	"manager": func(t *testing.T) {
+		contract.TestRegistration(t, managedRegistration, contract.Options{TTL: 45 * time.Second})
+	},
+	"rewriting":        func(t *testing.T) { contract.TestRegistration(t, rewritingRegistration) },
+	"leased-election":  electionOn(leasedLock),
+	"swapped-election": electionOn(swappedLock),
+	"leased-lock":      lockOn(leasedLock),
+	"swapped-lock":     lockOn(swappedLock),
+}
+
+// BenchmarkSoundSubjects reports the processor time of a whole test.
+func BenchmarkSoundSubjects(b *testing.B) {
+	for _, name := range slices.Sorted(maps.Keys(soundSubjects)) {
+		b.Run(name, func(b *testing.B) {
+			var used time.Duration
+			for b.Loop() {
+				child := exec.CommandContext(b.Context(), os.Args[0], "-test.run=TestSoundSubjectsKeepAllPromises/^"+name+"$")
+				child.Env = append(os.Environ(), childVariable+"=1")
+				output, err := child.CombinedOutput()
+				require.NoError(b, err, string(output))
+				used += child.ProcessState.UserTime() + child.ProcessState.SystemTime()
+			}
+			b.ReportMetric(used.Seconds()/float64(b.N), "cpu-s/op")
+		})
+	}
+}
+
 func TestSoundSubjectsKeepAllPromises(t *testing.T) {
 	requireAll(t)
-	for name, subject := range map[string]func(*testing.T){
-		"guard":         func(t *testing.T) { contract.TestCache(t, entry, guardedCache) },
-		"polling-cache": func(t *testing.T) { contract.TestCache(t, entry, pollingCache) },
-		"manager": func(t *testing.T) {
-			contract.TestRegistration(t, managedRegistration, contract.Options{TTL: 45 * time.Second})
-		},
-		"rewriting":        func(t *testing.T) { contract.TestRegistration(t, rewritingRegistration) },
-		"leased-election":  electionOn(leasedLock),
-		"swapped-election": electionOn(swappedLock),
-		"leased-lock":      lockOn(leasedLock),
-		"swapped-lock":     lockOn(swappedLock),
-	} {
+	for name, subject := range soundSubjects {
 		t.Run(name, func(t *testing.T) {
 			r := inChild(t, subject, "")
 			require.NotEmpty(t, r.promises("kept"), r)
@@ -147,6 +175,12 @@ func TestEachPromiseHasSubjectThatBreaksIt(t *testing.T) {
 	}
 }
 
+func TestExplainKnowsEachPromise(t *testing.T) {
+	for kind, promises := range contract.Promises() {
+		require.Subset(t, promise.Names(), promises, kind)
+	}
+}
+
 func TestEachFlawBreaksItsPromise(t *testing.T) {
 	for kind, names := range flaws {
 		for name := range strings.FieldsSeq(names) {
@@ -193,6 +227,8 @@ func TestBadOptionsAreExplained(t *testing.T) {
 		"want whole seconds":          {TTL: 10},
 		"use zero for the default":    {Within: -1},
 		"the promises are registers,": {Waive: "lost-leese"},
+		"which is no promise":         {Known: "outage"},
+		"keep it in Known":            {Known: "stops", Waive: "stops"},
 	} {
 		t.Run(advice, func(t *testing.T) {
 			require.Contains(t, inChild(t, func(t *testing.T) { contract.TestRegistration(t, flawless.registration, options) }, ""), advice)

@@ -148,13 +148,13 @@ func (s *suite) printAbridged(t *testing.T, all verdicts, lines int) {
 
 func (f finding) String() string {
 	problem := cmp.Or(f.Problem.Text, "the run has failed as shown above")
-	return fmt.Sprintf("broken promise %q: %s\n%s\nthe usual mistake and its fix: stormwatch explain %s",
-		f.breaks.sentence, problem, f.Story, f.breaks.name)
+	return fmt.Sprintf("broken promise %q: %s\n%s%s\nthe usual mistake and its fix: stormwatch explain %s",
+		f.breaks.sentence, problem, f.Problem.Stack, f.Story, f.breaks.name)
 }
 
 // abridged returns the finding without a stack, and with about that many rows: the last faults, what surrounds them, and the end.
 func (f finding) abridged(rows int) finding {
-	f.Problem.Text, _, _ = strings.Cut(f.Problem.Text, "\ngoroutine ")
+	f.Problem.Stack = ""
 	lines := strings.Split(f.Story, "\n")
 	if len(lines) <= rows+2 {
 		return f

@@ -99,7 +99,9 @@ func (r *run) note(p chaos.Problem) {
 // recoverPanic is deferred by the body, and by the goroutines that call the adapter.
 func (r *run) recoverPanic() {
 	if p := recover(); p != nil && p != errEnded {
-		r.noteProblem(fmt.Errorf("it panics: %v, at %s\n%s", p, goroutine.Site(goroutine.Callers()), debug.Stack()))
+		problem := r.problemOf(fmt.Errorf("it panics: %v, at %s", p, goroutine.Site(goroutine.Callers())))
+		problem.Stack = string(debug.Stack())
+		r.note(problem)
 	}
 }
 

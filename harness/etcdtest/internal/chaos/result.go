@@ -55,6 +55,7 @@ type Problem struct {
 	Check    Check
 	Triggers []Trigger
 	Text     string
+	Stack    string // of a panic
 }
 
 // Check and Trigger have their values in package contract.

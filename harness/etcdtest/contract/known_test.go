@@ -1,0 +1,131 @@
+package contract_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+)
+
+const quiet = "-test.v=false"
+
+// shabbyCache breaks many promises, each with a long story.
+func shabbyCache(p contract.Process) (func() []string, func() error, error) {
+	var view contract.View
+	go pause(p.Context, 24*time.Hour)
+	return view.Values, flaw("recovers").repeat(p, func(ctx context.Context, client *clientv3.Client) error {
+		for _, letter := range "ghijklmnopqrstuvwxyz" {
+			_, _ = client.Get(ctx, "/config/"+string(letter))
+		}
+		list, err := client.Get(ctx, "/services/", clientv3.WithPrefix(), clientv3.WithLimit(100))
+		if err != nil {
+			return err
+		}
+		defer view.Replace()
+		for _, kv := range list.Kvs {
+			view.Put(string(kv.Key), string(kv.Value))
+		}
+		for response := range client.Watch(ctx, "/services/", clientv3.WithPrefix()) {
+			flaw("deletes").apply(&view, response.Events)
+		}
+		return nil
+	}), nil
+}
+
+func TestPastedLineMakesRedTestGreen(t *testing.T) {
+	const variable = "STORMWATCH_TEST_KNOWN"
+	red := inChild(t, func(t *testing.T) {
+		contract.TestCache(t, entry, shabbyCache, contract.Options{Known: os.Getenv(variable), Chaos: etcdtest.Options{Runs: 3}})
+	}, "", quiet)
+	require.GreaterOrEqual(t, red.stories(), 5, red)
+	require.LessOrEqual(t, strings.Count(string(red), "\n"), 200, red)
+	require.NotContains(t, red, "Waive")
+	line := regexp.MustCompile(`Known: "(.*)",\nFAIL\n$`).FindStringSubmatch(string(red))
+	require.NotNil(t, line, red)
+
+	green := runChild(t, []string{variable + "=" + line[1]}, "")
+	require.NotContains(t, green, "FAIL")
+	require.Subset(t, green.promises("known"), strings.Fields(line[1]), green)
+	require.GreaterOrEqual(t, green.stories(), 5)
+}
+
+func TestKnownAcceptsOnlyItsPromises(t *testing.T) {
+	known := func(names string) contract.Options { return contract.Options{Known: names} }
+	crashes := func(*contract.Process) { time.AfterFunc(9*time.Minute, func() { panic("a crash") }) }
+	isolated := contract.Options{Known: "long-outage", Chaos: etcdtest.Options{Isolate: true}}
+	blocks := func(p *contract.Process) {
+		p.Fail(nil)
+		<-p.Context.Done()
+	}
+
+	testCases(t, map[string]modelCase{
+		"shared fate": {with("registration", "lost-lease", known("lost-lease")), "lost-lease|long-outage", "", `known +long-outage`},
+		"another":     {with("registration", "expires", known("stops")), "expires", "expires", `Known: "stops expires",`},
+		"invariant":   {with("cache", "steady", known("steady")), "compaction", "", `known +steady`},
+		"crash":       {registrationAfter(crashes, isolated), "long-outage", "", `known +long-outage`},
+		"first promise": {
+			registrationAfter(blocks, known("registers")), "registers", "registers",
+			`(?s)Fail\(nil\).*the adapter +has not returned.*Known cannot accept this failure.*hung-leader[^\n]*\n--- FAIL`,
+		},
+	})
+}
+
+func TestFixedPromiseIsAnnounced(t *testing.T) {
+	r := inChild(t, with("registration", flawless, contract.Options{Known: "expires"}), "^expires$", quiet)
+	require.Contains(t, r, "has kept expires: remove it from Known\nPASS")
+}
+
+func TestScriptsComeBeforeSearches(t *testing.T) {
+	r := inChild(t, with("cache", "bursts", contract.Options{}), "^(stops|bursts)$", "-test.failfast")
+	require.Equal(t, []string{"bursts"}, r.promises("broken"), r)
+	require.Contains(t, r, "1 run passed, 0 with a fault")
+}
+
+func TestConfigServesOwnClient(t *testing.T) {
+	ownClient := func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
+			if p.Client, err = clientv3.New(p.Config); err != nil {
+				return nil, err
+			}
+			return flawless.registration(p)
+		}, contract.Options{Chaos: etcdtest.Options{TLS: true, Auth: true}})
+	}
+	r := inChild(t, ownClient, "^(registers|half-open)$")
+	require.Equal(t, []string{"registers", "half-open"}, r.promises("kept"), r)
+}
+
+func TestNilEntryIsAnError(t *testing.T) {
+	r := inChild(t, func(t *testing.T) { contract.TestCache(t, nil, flawless.cache) }, "")
+	require.Contains(t, r, "entry is nil")
+	require.NotContains(t, r, "panic")
+}
+
+func TestSearchShowsOnlyEndOfFailedLog(t *testing.T) {
+	logs := func(p *contract.Process) {
+		for range 600 {
+			fmt.Println("a line of its log")
+		}
+		client, _ := clientv3.New(clientv3.Config{Endpoints: p.Endpoints})
+		client.GetLogger().Warn("a warning of clientv3")
+	}
+	subject := registrationAfter(logs, contract.Options{Chaos: etcdtest.Options{Isolate: true}})
+
+	search := inChild(t, subject, "^(registers|keys-deleted)$")
+	require.Equal(t, 15, strings.Count(string(search), "a line of its log"))
+	require.NotContains(t, search, "a warning of clientv3")
+
+	single := runChild(t, nil, "^keys-deleted$/^healthy$")
+	require.Equal(t, 600, strings.Count(string(single), "a line of its log"))
+	require.Contains(t, single, "a warning of clientv3")
+
+	require.Contains(t, runChild(t, []string{"ETCD_CLIENT_DEBUG=warn"}, "^keys-deleted$"), "a warning of clientv3")
+}
