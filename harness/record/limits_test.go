@@ -192,6 +192,11 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 			"0s any, 1s 2s, 20s any, 43.7s 2s",
 		},
 		{
+			"nor if only the end of the delay lets an update through in time",
+			[]func(*Record){withFault(delayed), controlReads(20*s, 60*s, 0, all...), updateArrives(40*s-400*ms, 400*ms)},
+			"0s any, 1s 2s, 20s any, 43.7s 2s",
+		},
+		{
 			"that another member joins later changes nothing",
 			[]func(*Record){withFault(withheld), controlReads(20*s, 60*s, 0, all...), controlReads(50*s, 60*s, 0, "m4"), func(r *Record) {
 				r.Clusters[0].Members = append(all, "m4")

@@ -264,8 +264,13 @@ func (o Observations) withheldSpans() (spans []Span) {
 
 // isBriefDelay reports whether a member's updates came within the request timeout during a cut that delays them. They count as late then.
 func (o Observations) isBriefDelay(c Cut) bool {
+	end := c.To
+	if c.Length() > o.Timing.RequestTimeout {
+		end -= o.Timing.Heartbeat // healing releases the newest updates early, so they do not show the delay
+	}
+
 	return c.Delays && slices.ContainsFunc(o.Updates, func(a Answer) bool {
-		during := c.From < a.Sent && a.Answered <= c.To
+		during := c.From < a.Sent && a.Answered <= end
 		return during && a.Member == c.Member && a.Answered-a.Sent <= o.Timing.RequestTimeout
 	})
 }
