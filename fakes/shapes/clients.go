@@ -13,6 +13,9 @@ import (
 
 // These managers differ in the clients that they create, and in what they report.
 
+// maxLag is how long a watch may lack what a probe has shown. Waiting for the next probe would tolerate a view that is too stale.
+const maxLag = time.Second
+
 // watchAndProbe applies its watch's events, and switches to any member that has newer data.
 func watchAndProbe(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 	config := target.Config()
@@ -39,7 +42,9 @@ func compare(ctx context.Context, client *clientv3.Client, probes <-chan probeRe
 		publish(harness.View{Facts: known, Revision: revision})
 		changes, stop := watch(ctx, client, revision)
 		updated, due := true, revision
-		reading, readErr, lastEndpoint := false, make(chan error, 1), ""
+		reading, readErr := false, make(chan error, 1)
+		var latest probeResult
+		var lagExpired <-chan time.Time
 		for good := true; good; {
 			select {
 			case change, open := <-changes:
@@ -73,10 +78,16 @@ func compare(ctx context.Context, client *clientv3.Client, probes <-chan probeRe
 						readErr <- err
 					}()
 				}
-				updated, due, lastEndpoint = false, probe.revision, probe.endpoint
+				updated, due, latest = false, probe.revision, probe
+				lagExpired = time.After(maxLag)
+			case <-lagExpired:
+				good = revision >= latest.revision || maps.Equal(latest.facts, known)
+				if !good {
+					client.SetEndpoints(latest.endpoint)
+				}
 			case err := <-readErr:
 				if reading, good = false, err == nil; !good {
-					client.SetEndpoints(lastEndpoint)
+					client.SetEndpoints(latest.endpoint)
 				}
 			}
 		}
