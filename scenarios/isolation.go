@@ -54,7 +54,7 @@ func isolation() []harness.Scenario {
 		},
 		{
 			Name:     "hung-while-other-cluster-down",
-			Summary:  "The watched leader's disk hangs in one cluster while another has no quorum, and again while it is unreachable.",
+			Summary:  "The watched leader's disk hangs in one cluster while another has no quorum or is unreachable. Then they swap.",
 			Incident: "pingcap/tiproxy #1149: one unreachable cluster delays topology updates for all",
 			Clusters: clustersOf(3, "alpha", "beta"),
 			Body:     hungWhileOtherClusterDown,
@@ -159,6 +159,9 @@ func addedClusterHung(w *harness.World) {
 	hangWatchedLeader(w, beta, "alpha")
 
 	w.Manage(alpha)
+	settle(w, alpha)
+	hangWatchedLeader(w, alpha) // before the next reload can repair what the removal has broken
+
 	w.Manage(alpha, beta)
 	settle(w, beta)
 	hangWatchedLeader(w, beta, "alpha")
@@ -168,9 +171,9 @@ func addedClusterHung(w *harness.World) {
 func hungWhileOtherClusterDown(w *harness.World) {
 	w.StartManager()
 	clusters := severalClusters(w)
-	down, other := clusters[0], clusters[1]
+	first, second := clusters[0], clusters[1]
 
-	hangDuring := func(outage *harness.Injection, heal func()) {
+	hangDuring := func(down, other *harness.Cluster, outage *harness.Injection, heal func()) {
 		w.Sleep(2 * waitBounds(w).Failover()) // by then even a keepalive has noticed
 		outage.RequireCalm(other.Name())
 
@@ -183,9 +186,14 @@ func hungWhileOtherClusterDown(w *harness.World) {
 
 	// Attempts on a cluster without a quorum may fail at once, and those on a blackholed one take their whole timeout. Killing every member
 	// would test gRPC's backoff instead, which is the subject of long-outages.
-	noQuorum := w.Inject(fault.LoseQuorum(down))
-	hangDuring(noQuorum, noQuorum.Heal)
-	hangDuring(onAll(w, down, fault.Blackhole))
+	noQuorum := w.Inject(fault.LoseQuorum(first))
+	hangDuring(first, second, noQuorum, noQuorum.Heal)
+	blackhole, heal := onAll(w, first, fault.Blackhole)
+	hangDuring(first, second, blackhole, heal)
+
+	// A client may serve its clusters in either order.
+	noQuorum = w.Inject(fault.LoseQuorum(second))
+	hangDuring(second, first, noQuorum, noQuorum.Heal)
 }
 
 // severalClusters returns the clusters that the manager has. It skips the scenario if there is only one, as for most programs.
