@@ -135,6 +135,12 @@ func TestVerboseAddsEvidenceAndSkippedChecks(t *testing.T) {
 	require.Equal(t, 1, strings.Count(verbose, "\n  leaks: evidence of leaks"), "only the second run of the cause has this problem")
 }
 
+func TestUnjudgedRunIsNoKnownFailure(t *testing.T) {
+	result := resultOf("a", failedVerdict("freshness", "", time.Second))
+	result.Outcome = record.NotJudged
+	require.Equal(t, "not judged", rows([]*harness.Result{result})[0].verdict())
+}
+
 func TestLateConflictsAreNotedInBothSummaries(t *testing.T) {
 	result := resultOf("a", record.Verdict{Oracle: "one owner", Outcome: record.Passed, Rule: rule.LateConflicts, Evidence: "it tried"})
 	require.Contains(t, belowTable(printer{}, result), "note: a: it tried\n")

@@ -59,7 +59,7 @@ func (rw *row) verdict() string {
 		return oracle
 	})
 	switch {
-	case len(failed) == 0:
+	case len(failed) == 0, rw.first.Outcome != record.Failed && !rw.hasNewFailure:
 		return terminal.OutcomeText(rw.first.Outcome)
 	case rw.hasNewFailure:
 		return terminal.OutcomeText(record.Failed) + ": " + strings.Join(failed, ", ")
