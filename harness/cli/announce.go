@@ -23,14 +23,14 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 	if client.Program != nil || cmd.Flags().Changed("manager") {
 		return
 	}
-	why := "this folder has no " + config.DefaultFile + "; use --exec or --file to test one"
+	why := "for your own program, use --exec, --file or " + config.DefaultFile
 	switch {
 	case f.file != "":
 		why = f.file + " has no key exec"
 	case cmd.Flags().Changed("file"):
 		why = "--file is empty"
 	case hasDefaultFile():
-		why = "add --file " + defaultFile() + " to test one"
+		why = "add --file " + defaultFile() + " to test your program"
 	default:
 		if nearby := config.NearbyFile(); nearby != "" {
 			why = "this folder has no " + config.DefaultFile + "; did you mean --file " + shell.Quote(nearby) + "?"
@@ -40,7 +40,7 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 	if client.Name == "" {
 		what = "the Go managers"
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "testing %s, not a program: %s\n", what, why)
+	fmt.Fprintf(cmd.ErrOrStderr(), "testing %s (%s)\n", what, why)
 }
 
 // announceIgnoredFile prints why a command does not read the folder's stormwatch.yaml, if there is one.

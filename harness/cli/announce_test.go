@@ -24,7 +24,7 @@ func TestGoManagerIsAnnouncedFirst(t *testing.T) {
 	for _, args := range [][]string{
 		{"run"}, {"try", "until 1s"}, {"shrink", "until 1s"}, {"replay", "until 1s"}, {"soak", "--for", "1s"}, {"bench"},
 	} {
-		require.Regexp(t, `^testing the Go manager(s| polling), not a program: this folder has no stormwatch.yaml; use --exec`,
+		require.Regexp(t, `^testing the Go manager(s| polling) \(for your own program, use --exec`,
 			announcement(t, args...), args)
 	}
 	require.Regexp(t, `^testing the Go manager watching, which the schedule names\n`,
@@ -34,13 +34,13 @@ func TestGoManagerIsAnnouncedFirst(t *testing.T) {
 
 func TestAnnouncementSaysWhyNoProgramRuns(t *testing.T) {
 	for _, test := range []struct{ file, content, folder, args, want string }{
-		{"stormwatch.yaml", "# exec: shop\nwithin: 1s", ".", "run", "not a program: stormwatch.yaml has no key exec\n"},
-		{"stormwatch.yaml", "exec: shop", ".", "run --file=", "not a program: --file is empty\n"},
-		{"stormwatch.yml", "exec: shop", ".", "replay s.txt", "not a program: add --file stormwatch.yml to test one\n"},
+		{"stormwatch.yaml", "# exec: shop\nwithin: 1s", ".", "run", "(stormwatch.yaml has no key exec)\n"},
+		{"stormwatch.yaml", "exec: shop", ".", "run --file=", "(--file is empty)\n"},
+		{"stormwatch.yml", "exec: shop", ".", "replay s.txt", "(add --file stormwatch.yml to test your program)\n"},
 		{"stormwatch.yaml", "exec: shop", ".", "matrix", "ignoring stormwatch.yaml: matrix tests only the Go managers"},
-		{"stormwatch.yaml.txt", "exec: shop", ".", "run", "did you mean --file stormwatch.yaml.txt?\n"},
-		{".Stormwatch.yml", "exec: shop", ".", "run", "did you mean --file .Stormwatch.yml?\n"},
-		{"stormwatch.yaml", "exec: shop", "a/b", "run", "/stormwatch.yaml?\n"},
+		{"stormwatch.yaml.txt", "exec: shop", ".", "run", "did you mean --file stormwatch.yaml.txt?)\n"},
+		{".Stormwatch.yml", "exec: shop", ".", "run", "did you mean --file .Stormwatch.yml?)\n"},
+		{"stormwatch.yaml", "exec: shop", "a/b", "run", "/stormwatch.yaml?)\n"},
 	} {
 		chdirWithFiles(t, map[string]string{test.file: test.content, "a/b/c": "", "s.txt": "until 1s"})
 		t.Chdir(test.folder)

@@ -82,7 +82,8 @@ type batch struct {
 	saveFlags saveFlags
 	// records is set if the command prints from the runs' records, and lean if it never reads them.
 	records, lean bool
-	progressTotal int // the total for the progress display, if it does not count runs
+	progressTotal int  // the total for the progress display, if it does not count runs
+	countOnly     bool // the display counts uneventful runs instead of listing them, also without a terminal
 	// omitted, if not nil, returns a result for run i of an engine, which did not take place because an earlier result ended the batch.
 	// If it returns nil, that run and the engine's later ones get none.
 	omitted func(one run, i int) *harness.Result
@@ -114,7 +115,11 @@ func (b *batch) execute(cmd *cobra.Command, each func(run, *harness.Result) (mor
 	for _, e := range b.engines {
 		total += b.numRuns(e)
 	}
-	b.progress = progress.New(cmd.ErrOrStderr(), cmp.Or(b.progressTotal, total))
+	newDisplay := progress.New
+	if b.countOnly {
+		newDisplay = progress.NewCounter
+	}
+	b.progress = newDisplay(cmd.ErrOrStderr(), cmp.Or(b.progressTotal, total))
 	defer b.progress.Close()
 	for _, e := range b.engines {
 		next := 0

@@ -112,8 +112,8 @@ func (c Catalogue) command(program string) *cobra.Command {
 			"More: '" + program + " COMMAND --help', docs/commands.md, docs/troubleshooting.md",
 		Example: "  etcdctl get --prefix /shop/ -w json > keys.json    # the keys that it needs\n" +
 			"  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
-			"  run --kubernetes --exec './bin/manager --leader-elect'\n" +
-			"  run    # with the same settings in stormwatch.yaml",
+			"  run           # with the same settings in stormwatch.yaml\n" +
+			"  test ./...    # your Go tests: see docs/etcdtest.md",
 		Version: versionText(program),
 		// Execute prints the errors itself, all in one form. After a wrong flag a page of help would hide the error.
 		SilenceErrors: true,

@@ -36,7 +36,7 @@ func newExplain(c Catalogue) *cobra.Command {
 	var a explainFlags
 	explain := &cobra.Command{
 		Use:   "explain NAME...",
-		Short: "Explain a problem and its fix, a promise, a check, a fault or a scenario",
+		Short: "Explain a problem and its fix, a promise, check, fault or scenario",
 		Long: "Explain any name that a run prints: a problem and its fix, a promise, a check, a fault or a scenario. " +
 			"The output is Markdown.\n\n" +
 			"Names:\n" +

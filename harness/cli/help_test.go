@@ -100,6 +100,14 @@ func TestFirstScreenTestsAProgram(t *testing.T) {
 	}
 }
 
+func TestRootHelpShowsGoTests(t *testing.T) {
+	require.Contains(t, helpAt(t, 80), "\n  stormwatch test ./... ")
+}
+
+func TestControllerExampleWarnsOfFixedPorts(t *testing.T) {
+	require.Regexp(t, `run --kubernetes .*no fixed port`, helpAt(t, 80, "run"))
+}
+
 func TestHelpStatesDefaultsForPrograms(t *testing.T) {
 	for _, command := range []string{"run", "try", "replay", "shrink", "soak", "bench"} {
 		text := strings.Join(strings.Fields(helpAt(t, 80, command)), " ")

@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // plan is the work of one run, try or replay command: every task, with every seed, on every engine.
@@ -30,6 +31,10 @@ type plan struct {
 	defaultManager bool
 	// repeats is set if a doubtful pass is run again with the next seeds.
 	repeats bool
+	// wholeCatalogue is set if a Go manager gets all scenarios, because none was named. Some of them are always skipped.
+	wholeCatalogue bool
+	// builtIn is set if the command run tests one of Stormwatch's own managers.
+	builtIn bool
 }
 
 // runAt returns run i of the plan on an engine. Runs are numbered seed by seed. In a search the name contains the seed.
@@ -63,7 +68,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		outputs: newOutputs(cmd, p.inputs...), worker: p.worker, engines: p.engines, run: p.runAt,
 		numRuns: func(runner.Engine) int { return len(p.tasks) * p.seeds.count() },
 		json:    p.json, saveFlags: p.saveFlags, records: p.transcript != "",
-		workers: p.workers, announce: true, repeats: p.repeats,
+		workers: p.workers, announce: true, repeats: p.repeats, countOnly: p.wholeCatalogue && !p.verbose,
 	}
 	if p.client.Program != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), p.timeEstimate())
@@ -78,7 +83,8 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 	}
 	return b.execute(cmd, func(one run, r *harness.Result) bool {
 		r.Known = p.known.has(r)
-		b.progress.End(one.name, terminal.OutcomeText(r.Outcome), r, p.isSearch() && r.Outcome == record.Passed)
+		brief := p.isSearch() && isPassed(r) || b.countOnly && (isPassed(r) || isSkipped(r))
+		b.progress.End(one.name, terminal.OutcomeText(r.Outcome), r, brief)
 		if !p.isSearch() && r.Record != nil {
 			for _, step := range schedule.LeftOut(r.Record) {
 				b.progress.Report("warning: a step was left out: " + step)
@@ -106,7 +112,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", found.Seed, &p.seeds, found.Scenario,
 				found.Engine)
 		}
-		printLinks(out, p.client.Program != nil, results...)
+		p.printNextSteps(out, results)
 		applies := func(r *harness.Result) bool {
 			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, isImpactVerdict)
 		}
@@ -117,6 +123,25 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		}
 		return resultsError(results, p.known)
 	})
+}
+
+func isPassed(r *harness.Result) bool { return r.Outcome == record.Passed }
+
+func isSkipped(r *harness.Result) bool { return r.Outcome == record.NotAsked }
+
+// printNextSteps prints the links to the manual and, if a built-in manager has passed, a command that fails.
+func (p *plan) printNextSteps(out io.Writer, results []*harness.Result) {
+	tested := slices.DeleteFunc(slices.Clone(results), isSkipped)
+	if p.wholeCatalogue && len(tested) > 0 {
+		results = tested
+	}
+	printLinks(out, p.client.Program != nil, results...)
+
+	allPassed := !slices.ContainsFunc(tested, func(r *harness.Result) bool { return !isPassed(r) })
+	if p.builtIn && len(tested) > 0 && allPassed {
+		words := append(selfCommand(), "run", "hung-leader-disk", "--manager", "naive")
+		fmt.Fprintf(out, "to see a failure: %s\n", shell.Line(words...))
+	}
 }
 
 // neverStarts reports whether no run of a program has had a verdict, although those that began together are over. One failed start may be

@@ -64,11 +64,16 @@ func selfCommand() []string {
 	if err != nil {
 		return []string{os.Args[0]}
 	}
-	path := "" // the import path; unknown if a tool other than the go command built the program
-	if info, ok := debug.ReadBuildInfo(); ok {
-		path = info.Path
+	return selfCommandFor(os.Args[0], self, mainPackage())
+}
+
+// mainPackage returns the import path of this program, or "" if a tool other than the go command built it.
+func mainPackage() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return ""
 	}
-	return selfCommandFor(os.Args[0], self, path)
+	return info.Path
 }
 
 // goRunPath matches the path of a binary that go run started: a temporary directory the first time, the build cache later.

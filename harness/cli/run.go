@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,9 @@ const placeholderHelp = "Placeholders in the commands, --env and --view:\n" +
 	"{number}\t1 for the first instance, 2 for its rival\n" +
 	"{kubeconfig}\twith --kubernetes, the kubeconfig file\n\n"
 
+// stormwatchPackage is the command whose managers are all built in. Any other catalogue may have the user's own, under any name.
+const stormwatchPackage = "github.com/stormwatch/stormwatch/cmd/stormwatch"
+
 func newRun(c Catalogue) *cobra.Command {
 	var a runFlags
 	run := &cobra.Command{
@@ -31,7 +35,7 @@ func newRun(c Catalogue) *cobra.Command {
 			"scenarios, which list marks. Without a program, a Go manager is tested.\n\n" +
 			placeholderHelp + knownHelp + exitStatusHelp,
 		Example: "  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
-			"  run --kubernetes --exec './bin/manager --leader-elect'\n" +
+			"  run --kubernetes --exec ./controller    # runs twice: no fixed port\n" +
 			"  run leader-killed --report page.html    # with stormwatch.yaml\n" +
 			"  run hung-leader-disk --manager naive    # a client with a bug",
 		ValidArgsFunction: completeWith(c.scenarioCompletions()...),
@@ -54,6 +58,8 @@ func newRun(c Catalogue) *cobra.Command {
 				return err
 			}
 			p.repeats = !a.seeds.given // a range names exactly the seeds to run
+			p.wholeCatalogue = len(names) == 0 && client.Program == nil
+			p.builtIn = client.Program == nil && strings.TrimSuffix(mainPackage(), ".test") == stormwatchPackage
 			a.clientFlags.announceFallback(cmd, client)
 			warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
 			return p.run(cmd)

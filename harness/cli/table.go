@@ -104,10 +104,19 @@ type printer struct {
 	reported         bool // the user has asked for an HTML report
 }
 
+// recoveryLegend follows a table that has a recovery time.
+const recoveryLegend = "(RECOVERY is how long the client took to recover from a fault; BOUND is the limit.)"
+
 // print prints a line for each scenario and engine, worst first. The client's problems follow, and then the runs without a verdict,
 // once per cause.
 func (p printer) print(out io.Writer, results []*harness.Result) {
-	tableOf(results, p.search).Text(out, 2)
+	table := tableOf(results, p.search)
+	table.Text(out, 2)
+	measured := slices.ContainsFunc(results, func(r *harness.Result) bool { return r.Bound > 0 })
+	if measured && slices.Contains(table.Head, "RECOVERY") {
+		fmt.Fprintln(out, recoveryLegend)
+	}
+
 	found := p.problems(results)
 	p.printProblems(out, found)
 	for _, group := range byCause(results) {

@@ -41,6 +41,12 @@ type Display struct {
 // New starts a progress display for total runs. The caller must close it.
 func New(out io.Writer, total int) *Display { return newStatus(out, total, nil) }
 
+// NewCounter is like New, but a run that ends with brief set gets no line even without a terminal. The count is printed periodically.
+func NewCounter(out io.Writer, total int) *Display {
+	began := time.Now()
+	return newStatus(out, total, func(int) string { return fmt.Sprintf("%.0fs", time.Since(began).Seconds()) })
+}
+
 // NewBuild starts a progress display for a build, which calls Skip for each package that it compiles. The caller must close it.
 func NewBuild(out io.Writer) *Display {
 	began := time.Now()
