@@ -53,6 +53,9 @@ func (s *shell) runPage(t *testing.T) {
 			s.write(t, b)
 		}
 	}
+	if slices.Contains(inGuideModule, s.document) {
+		s.setUpGuideModule(t)
+	}
 	for _, b := range blocks(t, s.document) {
 		if strings.HasPrefix(b.file(), "failures/") && !s.parseOnly { // shrink has just saved it
 			saved, err := os.ReadFile(filepath.Join(s.dir, b.file()))
@@ -84,6 +87,26 @@ func (s *shell) runPage(t *testing.T) {
 		require.Equal(t, readRepoFile(t, filepath.Join(serviceDir, name)), string(now), "following the page changed the service's versions")
 		require.NotContains(t, string(now), "stormwatch")
 	}
+}
+
+func (s *shell) setUpGuideModule(t *testing.T) {
+	guide := blocks(t, goTestGuide)
+	setup := guide[slices.IndexFunc(guide, func(b block) bool { return b.language == "sh" })]
+	for _, c := range setup.commands() {
+		s.run(t, setup, c)
+	}
+}
+
+// runShortTests runs the test files of the current folder, and returns the exit status. It compiles them within this module, whose packages
+// are in the build cache.
+func (s *shell) runShortTests(t *testing.T) (code int) {
+	t.Helper()
+	code = s.execute(t, s.dir, "go", "list", "-deps", "-test")
+	require.Zero(t, code, s.output)
+
+	files, err := filepath.Glob(filepath.Join(s.dir, "*_test.go"))
+	require.NoError(t, err)
+	return s.execute(t, root, "go", append([]string{"test", "-short", "-vet=off"}, files...)...)
 }
 
 // checkIllustration checks the flags of the Stormwatch commands in a block that is not run.
@@ -196,6 +219,8 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		binary, err := s.buildExample()
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
+	case short == shortGoTest:
+		code = s.runShortTests(t)
 	default:
 		code = s.runOther(t, environment, program+short)
 	}
@@ -221,7 +246,7 @@ func (s *shell) saveRecords(t *testing.T) {
 
 // readOnlyCommand matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build
 // cache, and a pattern such as ./... does not follow symbolic links.
-var readOnlyCommand = regexp.MustCompile(`^go (install|list|test|-C examples run) |^go run \./cmd/stormwatch run [a-z-]+$`)
+var readOnlyCommand = regexp.MustCompile(`^go (install|list|test|-C examples run) |^go run \./cmd/stormwatch run [a-z -]+$`)
 
 // runOther runs a command line other than the installed stormwatch, and returns its exit status.
 func (s *shell) runOther(t *testing.T, environment []string, line string) (code int) {
