@@ -92,8 +92,10 @@ func (r *runner) runInChild(t *testing.T, a search.Attempt) (o search.Outcome) {
 	case err != nil:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
 		o.Status = search.Failed
-		o.Story = chaos.ReadStory(exit.Journal)
-		o.Chaos.Problem = chaos.Problem{Check: chaos.Crash, Text: fmt.Sprintf("the process ended during the run (%s)", exit.Status())}
+		story, trigger := chaos.ReadStory(exit.Journal)
+		o.Story = story
+		o.Chaos.Problem = chaos.Problem{Check: chaos.Crash, Triggers: []chaos.Trigger{trigger}}
+		o.Chaos.Problem.Text = fmt.Sprintf("the process ended during the run (%s)", exit.Status())
 		if r.promise == nil {
 			failRun(t, "etcdtest: %s", o.Chaos.Problem.Text)
 		}

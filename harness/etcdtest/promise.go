@@ -30,7 +30,7 @@ func (r *runner) executeForPromise(t *testing.T, a search.Attempt) (o search.Out
 	if !r.profile.Surveyed {
 		o = r.survey(t)
 	}
-	if !t.Failed() && o.Spin == nil {
+	if !t.Failed() && o.Status != search.Failed && o.Spin == nil {
 		remarks := o.Chaos.Remarks
 		o = r.executePastStall(t, a)
 		o.Chaos.Remarks = append(remarks, o.Chaos.Remarks...)

@@ -54,6 +54,7 @@ func (r *runner) subtest(t *testing.T, a search.Attempt) (o search.Outcome) {
 		switch o.Status {
 		case search.Failed:
 			if r.promise != nil && !t.Failed() && r.promise.IsKnown(o.Chaos.Problem) {
+				o.Again += " -v" // or it would show only a pass
 				logRun(t, "a known failure: %s", o.Chaos.Problem.Text)
 				t.SkipNow()
 			}

@@ -29,6 +29,8 @@ const (
 	checkPiles     chaos.Check = "piles"
 	checkLease     chaos.Check = "lease"
 	checkNeighbour chaos.Check = "neighbour"
+	checkClaim     chaos.Check = "claim"
+	checkNotices   chaos.Check = "notices"
 	checkWaiter    chaos.Check = "waiter"
 	checkSuccessor chaos.Check = "successor"
 	checkResigns   chaos.Check = "resigns"
@@ -39,7 +41,7 @@ const (
 // These are what can have happened in a run when a check fails.
 const (
 	healthy       chaos.Trigger = "healthy" // no fault has begun, and no instance was told to end
-	faulted       chaos.Trigger = "faulted"
+	faulted       chaos.Trigger = chaos.Faulted
 	settingUp     chaos.Trigger = "setting up" // the script is waiting to begin its test
 	stopped       chaos.Trigger = "stopped"
 	died          chaos.Trigger = "died" // a process has ended, and no instance has become the winner since
@@ -96,7 +98,7 @@ var (
 	// A component that does not get ready breaks its first promise, or after a fault the promise to recover.
 	notReady       = after(healthy, settingUp).breaksOn(checkWorks)
 	firstCauses    = []cause{notReady, after(healthy).explains(checkWorks)}
-	recoversCauses = []cause{after(faulted, settingUp).breaksOn(checkWorks)}
+	recoversCauses = []cause{after(faulted, settingUp).breaksOn(checkWorks), after(faulted).breaksOn(chaos.Crash)}
 
 	lostLeaseCauses = []cause{after(leaseLost).explains(checkWorks, checkNoGap, checkGone)}
 )

@@ -85,12 +85,14 @@ func conduct() []rule {
 	return []rule{
 		{
 			name: stops, sentence: "it stops when told to, and leaves no watch or renewed lease", runs: otherRuns, test: testStop,
-			causes: []cause{after(stopped).explains(ofStop...), after(stopped, settingUp).explains(checkWorks)},
+			causes: []cause{
+				after(stopped).explains(ofStop...), after(stopped, settingUp).explains(checkWorks), after(stopped).breaksOn(chaos.Crash),
+			},
 		},
 		{
 			name: stopsInRecovery, sentence: "it also stops while it recovers from a fault",
 			runs: otherRuns, test: testStopInRecovery,
-			causes: []cause{after(stopped, faulted).explains(checkReturns, checkQuiet, checkLeaks)},
+			causes: []cause{after(stopped, faulted).explains(checkReturns, checkQuiet)},
 		},
 		{name: noLeaks, sentence: "its goroutines, watches and leases do not pile up", test: testLeaks},
 		{
@@ -225,14 +227,6 @@ func testLeaks(r *run, w workload) {
 				leaks = append(leaks, r.problemOf(err))
 			}
 		}
-	}
-}
-
-// leaveTimeToPileUp repeats a step often enough for the model to see watches or leases pile up.
-func (r *run) leaveTimeToPileUp(step func()) {
-	for range pileSteps + 1 {
-		time.Sleep(max(time.Minute, 3*r.pilePeriod()))
-		step()
 	}
 }
 

@@ -28,7 +28,6 @@ func newContest(r *run, role string, leave ending) *contest {
 	} else {
 		r.poll(c.look, stable, exclusive)
 	}
-	r.checkPiles(false)
 	return c
 }
 

@@ -38,7 +38,7 @@ func contestRules(role string) []rule {
 	return slices.Concat(
 		[]rule{{
 			name: "one-" + role, sentence: "one of three instances becomes the " + role, test: on((*contest).testOne),
-			causes: append([]cause{after().explains(checkSingle)}, firstCauses...),
+			causes: append([]cause{after().explains(checkSingle, checkSuccessor, checkWaiter)}, firstCauses...),
 		}},
 		conduct(),
 		[]rule{
@@ -55,7 +55,7 @@ func contestRules(role string) []rule {
 			{
 				name: "steps-down", sentence: "a " + role + " that is cut off steps down in time",
 				fault: "cut-off", test: on((*contest).testStepsDown),
-				causes: []cause{after(cutOff).explains(checkSingle), after(leaseLost).explains(checkSingle)},
+				causes: []cause{after(cutOff).explains(checkSingle), after(leaseLost).explains(checkSingle, checkNotices)},
 			},
 			{
 				name: expiredWaiter, sentence: "an instance whose lease ran out while it waited does not become a second " + role,
@@ -211,8 +211,19 @@ func (c *contest) testLostLease() {
 		c.expect(c.atLeastOne)
 		time.Sleep(2 * c.TTL)
 	}
+	unnoticed := c.wait(c.Within, chaos.EveryFault, c.hasNewLease)
 	c.probe()
 	c.outlastOutage(c)
+	c.require(unnoticed) // last, since steps-down may explain it
+}
+
+// hasNewLease fails if a winner only believes that it is one.
+func (c *contest) hasNewLease() error {
+	all, err := c.direct.Leases(c.t.Context())
+	if err == nil && len(all.Leases) == 0 && c.profile.Lease > 0 {
+		return failure(checkNotices, "no instance had got a new lease since they were revoked")
+	}
+	return nil
 }
 
 func (c *contest) testExclusive() {

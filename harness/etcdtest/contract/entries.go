@@ -43,7 +43,7 @@ func newCache(r *run, entry entryFunc) *cache {
 	c := &cache{run: r, entry: entry, byKey: map[string]*keyState{}, keys: map[string][]string{}, parsed: map[string][]string{}}
 	c.addsOnly = r.waives(follows) || r.profile.IgnoresChanges && r.promise != follows
 	r.poll(c.look, steady)
-	r.checkPiles(true)
+	r.watchPerKey = true
 	return c
 }
 

@@ -123,6 +123,9 @@ func (r *run) lastError() string {
 // end tells the instance to end, unless it has been told before. It does not wait for that.
 func (i *instance) end(how ending) {
 	i.leaving.Store(true)
+	if how == byStop {
+		i.run.chaos.NoteTrigger(stopped)
+	}
 	select {
 	case i.endings <- how:
 		i.run.mu.Lock()

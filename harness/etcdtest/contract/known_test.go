@@ -61,17 +61,18 @@ func TestPastedLineMakesRedTestGreen(t *testing.T) {
 func TestKnownAcceptsOnlyItsPromises(t *testing.T) {
 	known := func(names string) contract.Options { return contract.Options{Known: names} }
 	crashes := func(*contract.Process) { time.AfterFunc(9*time.Minute, func() { panic("a crash") }) }
-	isolated := contract.Options{Known: "long-outage", Chaos: etcdtest.Options{Isolate: true}}
+	isolated := contract.Options{Known: "recovers", Chaos: etcdtest.Options{Isolate: true}}
 	blocks := func(p *contract.Process) {
 		p.Fail(nil)
 		<-p.Context.Done()
 	}
 
 	testCases(t, map[string]modelCase{
-		"shared fate": {with("registration", "lost-lease", known("lost-lease")), "lost-lease|long-outage", "", `known +long-outage`},
-		"another":     {with("registration", "expires", known("stops")), "expires", "expires", `Known: "stops expires",`},
-		"invariant":   {with("cache", "steady", known("steady")), "compaction", "", `known +steady`},
-		"crash":       {registrationAfter(crashes, isolated), "long-outage", "", `known +long-outage`},
+		"shared fate":   {with("registration", "lost-lease", known("lost-lease")), "lost-lease|long-outage", "", `known +long-outage`},
+		"cause not run": {with("registration", "lost-lease", known("lost-lease")), "long-outage", "", `known +long-outage`},
+		"another":       {with("registration", "expires", known("stops")), "expires", "expires", `Known: "stops expires",`},
+		"invariant":     {with("cache", "steady", known("steady")), "compaction", "", `known +steady`},
+		"crash":         {registrationAfter(crashes, isolated), "long-outage", "", `known +long-outage`},
 		"first promise": {
 			registrationAfter(blocks, known("registers")), "registers", "registers",
 			`(?s)Fail\(nil\).*the adapter +has not returned.*Known cannot accept this failure.*hung-leader[^\n]*\n--- FAIL`,
@@ -81,7 +82,7 @@ func TestKnownAcceptsOnlyItsPromises(t *testing.T) {
 
 func TestFixedPromiseIsAnnounced(t *testing.T) {
 	r := inChild(t, with("registration", flawless, contract.Options{Known: "expires"}), "^expires$", quiet)
-	require.Contains(t, r, "has kept expires: remove it from Known\nPASS")
+	require.Contains(t, r, "has kept expires: if you have fixed it, remove it from Known\nPASS")
 }
 
 func TestScriptsComeBeforeSearches(t *testing.T) {

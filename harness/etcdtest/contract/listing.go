@@ -37,7 +37,6 @@ func newRegistration(run *run) *registration {
 	goroutine.CurrentBubble().Settle() // its watch is open before the first write
 
 	r.every(10*lookInterval, r.look)
-	r.checkPiles(false)
 	return r
 }
 
@@ -100,7 +99,9 @@ func (r *registration) look() {
 // checkLease checks the length of a key's lease, and that nothing renews it for long once its instance has ended.
 func (r *registration) checkLease(i *instance, key *mvccpb.KeyValue) {
 	ttl := r.chaos.Ledger.TTL(key.Lease)
-	r.violate(expires, r.leaseFits(ttl))
+	if time.Since(r.times[key.CreateRevision]) >= time.Second { // or it may be one of its startup
+		r.violate(expires, r.leaseFits(ttl))
+	}
 
 	over := i.over.Load()
 	if over == nil || ttl == 0 {
@@ -115,7 +116,7 @@ func (r *registration) checkLease(i *instance, key *mvccpb.KeyValue) {
 	if r.hasEnding(byKill) {
 		promise = expires
 	}
-	const text = "%q is still in etcd %v after the end of client %d, although its lease lasts %v"
+	const text = "%q is in etcd %v after the end of client %d, although its lease lasts %v"
 	r.violate(promise, failure(checkGone, text, key.Key, limit, i.number, ttl))
 }
 
@@ -155,19 +156,22 @@ func (r *registration) checkGaps(i *instance, keys []*mvccpb.KeyValue) {
 // survey finds out which keys register it, their lease, and whether it has gaps by itself.
 func (r *registration) survey() (p chaos.Profile) {
 	listed := r.begin()
-	if r.wait(r.Within, nil, listed) != nil {
+	registersLastingly := func() bool {
+		err := r.wait(r.Within, nil, listed)
+		time.Sleep(time.Second) // the first key may be one of its startup
+		return err == nil && r.wait(r.Within, nil, listed) == nil
+	}
+	if !registersLastingly() {
 		r.model.Lock()
 		r.byLease = true
 		r.model.Unlock()
-		if r.wait(r.Within, nil, listed) != nil {
+		if !registersLastingly() {
 			return p
 		}
 		p.HidesAddress = true
-		r.remark(registers, "no key or value has p.Addr, so the keys that it writes under a lease count as its registration")
+		r.remark(registers, "no key or value has p.Addr, so any key that it writes under a lease counts as its registration")
 	}
 
-	time.Sleep(time.Second)
-	_ = r.wait(r.Within, nil, listed) // the first key may have been one of its startup
 	r.model.Lock()
 	for _, key := range r.keysOf(r.own) {
 		p.Lease = max(p.Lease, r.chaos.Ledger.TTL(key.Lease))

@@ -10,12 +10,8 @@ import (
 
 // Each kind of component has a model, which checks its invariants throughout every run. This file has what the models share.
 
-const (
-	// lookInterval is off the beat of the component's timers, at whose instants a change may be half done.
-	lookInterval = 100*time.Millisecond - 7*time.Nanosecond
-	// pileSteps is how often the watches or leases of a process must have reached a new and lasting height to pile up.
-	pileSteps = 5
-)
+// lookInterval is off the beat of the component's timers, at whose instants a change may be half done.
+const lookInterval = 100*time.Millisecond - 7*time.Nanosecond
 
 // violate breaks the promise that an invariant belongs to, unless err is nil. The run of another promise goes on.
 func (r *run) violate(promise string, err error) {
@@ -93,47 +89,6 @@ func (t *term) length() time.Duration { return time.Since(t.began).Round(time.Mi
 func (i *instance) isExposed() bool {
 	aftermath := 2*i.run.TTL + 15*time.Second
 	return i.run.chaos.LastFault(i.number).After(i.term.wanted.Add(-aftermath))
-}
-
-// pile follows a number that must not keep growing. Only its minimum in each period counts, since a replacement may overlap.
-type pile struct{ samples, minimum, height, steps int }
-
-// add takes the next sample, and reports whether the number piles up. period is a number of samples.
-func (p *pile) add(n, period int) bool {
-	if p.samples%period == 0 || n < p.minimum {
-		p.minimum = n
-	}
-	p.samples++
-	if p.samples%period == 0 && p.minimum > p.height {
-		p.height = p.minimum
-		p.steps++
-	}
-	return p.steps > pileSteps // the first is its start
-}
-
-func (r *run) pilePeriod() time.Duration { return max(r.TTL, 10*time.Second) }
-
-// checkPiles checks that the open watches and renewed leases of a running component do not pile up. With perRange, only the watches of the
-// same keys count, since a cache may have one for each key.
-func (r *run) checkPiles(perRange bool) {
-	const samples = 5
-	r.every(r.pilePeriod()/samples-time.Nanosecond, func() {
-		for _, i := range r.allInstances() {
-			running := i.current.Load()
-			if running == nil {
-				continue
-			}
-
-			watches, example := r.chaos.CountWatches(i.number, perRange)
-			if running.watches.add(watches, samples) {
-				r.violate(noLeaks, failure(checkPiles, "the watches of client %d pile up: %d are open, such as %s", i.number, watches, example))
-			}
-			leases := r.chaos.CountRenewed(i.number, 2*r.pilePeriod())
-			if running.leases.add(leases, samples) {
-				r.violate(noLeaks, failure(checkPiles, "the leases of client %d pile up: it renews %d", i.number, leases))
-			}
-		}
-	})
 }
 
 // surveyTime is how long a survey follows one instance. It outlasts a lease that is not renewed.

@@ -122,10 +122,10 @@ func registrationAfter(step func(*contract.Process), options ...contract.Options
 	}
 }
 
-func eachMinute(step func(contract.Process)) func(*contract.Process) {
+func every(interval time.Duration, step func(contract.Process)) func(*contract.Process) {
 	return func(p *contract.Process) {
 		go func() {
-			for pause(p.Context, time.Minute) {
+			for pause(p.Context, interval) {
 				step(*p)
 			}
 		}()
@@ -198,26 +198,60 @@ func TestModelOfContest(t *testing.T) {
 		return flaw("expired-waiter").lockWith(client, p)
 	})
 
+	staleWinner := func(t *testing.T) {
+		contract.TestElection(t, func(p contract.Process) (func() bool, func() error, error) {
+			_, _, err := trustingLock(p.Client, p)(p.Context)
+			return func() bool { return true }, nil, err
+		}, contract.Options{Waive: "exclusive"})
+	}
+
+	longerLater := func(t *testing.T) {
+		contract.TestLock(t, func(p contract.Process) (contract.LockFunc, func() error, error) {
+			return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+				defer func() { p.TTL = 30 * time.Second }()
+				return flawless.lockWith(p.Client, p)(ctx)
+			}, nil, nil
+		}, contract.Options{TTL: 10 * time.Second})
+	}
+
+	forAMinute := func(resigns bool) func(*testing.T) {
+		return electionOn(func(client *clientv3.Client, p contract.Process) contract.LockFunc {
+			return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+				session, _ := sessionOf(p) // there is no fault
+				err := concurrency.NewMutex(session, "/lock").Lock(ctx)
+				time.AfterFunc(time.Minute, session.Orphan)
+				if resigns {
+					return session.Close, session.Done(), err
+				}
+				return nil, session.Done(), err
+			}
+		})
+	}
+
 	const ttl = 10 * time.Second
 	var none contract.Options
 	testCases(t, map[string]modelCase{
-		"no compare":         {lockOn(keyLock(false)), "exclusive", "exclusive", "get the lock at the same instant"},
-		"compare":            {lockOn(keyLock(true)), "stable|exclusive", "", `kept +stable`},
-		"deletes successor":  {lockOn(keyLock(true)), "takeover", "stable", "a run of takeover shows otherwise"},
-		"expired and lost":   {lockOn(trustingLock), "expired-waiter", "expired-waiter", "had expired before its last request"},
-		"no grace":           {election(hopeful, ttl, none), "exclusive", "exclusive", "for more than 250ms"},
-		"hides no other":     {with("election", "stable", none), "takeover", "stable", `kept +takeover`},
-		"waived everywhere":  {with("election", "stable", contract.Options{Waive: "stable"}), "takeover", "", `kept +takeover`},
-		"fixed term":         {with("lock", "stable", none), "stable", "", `note +stable +the lock ends by itself`},
-		"leads after stop":   {election(sticky, ttl, contract.Options{Waive: "exclusive"}), "stops", "", `note +stops +leads is still`},
-		"longer lease":       {slowWaiter, "expired-waiter", "expired-waiter", `note +takeover +its lease lasts 1m0s`},
-		"other leases":       {election(sideKeys, 2*ttl, contract.Options{TTL: ttl}), "takeover", "", "its lease lasts 20s"},
-		"over twice the TTL": {election(sideKeys, 3*ttl, contract.Options{TTL: ttl}), "takeover", "takeover", "more than twice"},
+		"no compare":           {lockOn(keyLock(false)), "exclusive", "exclusive", "get the lock at the same instant"},
+		"compare":              {lockOn(keyLock(true)), "stable|exclusive", "", `kept +stable`},
+		"deletes successor":    {lockOn(keyLock(true)), "takeover", "stable", "a run of takeover shows otherwise"},
+		"expired and lost":     {lockOn(trustingLock), "expired-waiter", "expired-waiter", "had expired before its last request"},
+		"stale winner":         {staleWinner, "lost-lease", "lost-lease", "no instance had got a new lease"},
+		"longer after a fault": {longerLater, "lost-lease", "takeover", "more than twice"},
+		"resigns":              {forAMinute(true), "stable", "", `note +stable`},
+		"stops renewing":       {forAMinute(false), "stable", "stable", "for only 1m0s"},
+		"no grace":             {election(hopeful, ttl, none), "exclusive", "exclusive", "for more than 250ms"},
+		"hides no other":       {with("election", "stable", none), "takeover", "stable", `kept +takeover`},
+		"waived everywhere":    {with("election", "stable", contract.Options{Waive: "stable"}), "takeover", "", `kept +takeover`},
+		"fixed term":           {with("lock", "stable", none), "stable", "", `note +stable +the holder ends its term`},
+		"leads after stop":     {election(sticky, ttl, contract.Options{Waive: "exclusive"}), "stops", "", `note +stops +leads is still`},
+		"longer lease":         {slowWaiter, "expired-waiter", "expired-waiter", `note +takeover +its lease lasts 1m0s`},
+		"other leases":         {election(sideKeys, 2*ttl, contract.Options{TTL: ttl}), "takeover", "", "its lease lasts 20s"},
+		"over twice the TTL":   {election(sideKeys, 3*ttl, contract.Options{TTL: ttl}), "takeover", "takeover", "more than twice"},
 	})
 }
 
 func TestModelOfRegistration(t *testing.T) {
-	rewrites := eachMinute(func(p contract.Process) {
+	rewrites := every(time.Minute, func(p contract.Process) {
 		if old, err := p.Client.Delete(p.Context, "/services/"+p.Addr, clientv3.WithPrevKV()); err == nil && old.Deleted > 0 {
 			_, _ = p.Client.Put(p.Context, "/services/"+p.Addr, "", clientv3.WithLease(clientv3.LeaseID(old.PrevKvs[0].Lease)))
 		}
@@ -241,28 +275,42 @@ func TestModelOfRegistration(t *testing.T) {
 	}
 	keepsOnlySideKey := func(t *testing.T) {
 		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
-			eachMinute(func(p contract.Process) { putSideKey(p, p.TTL) })(&p)
+			every(time.Minute, func(p contract.Process) { putSideKey(p, p.TTL) })(&p)
 			return flaw("lost-lease").registration(p)
 		})
 	}
-	watches := eachMinute(func(p contract.Process) { p.Client.Watch(p.Context, "/config") })
-	leases := eachMinute(func(p contract.Process) { putSideKey(p, p.TTL) })
-	encodes := func(p *contract.Process) { p.Addr = hex.EncodeToString([]byte(p.Addr)) }
+	watches := every(5*time.Minute, func(p contract.Process) { p.Client.Watch(p.Context, "/config") })
+	leases := every(time.Minute, func(p contract.Process) { putSideKey(p, p.TTL) })
+	encodes := func(p *contract.Process) {
+		_, _ = p.Client.Put(p.Context, "/starting/"+p.Addr, "")
+		pause(p.Context, 300*time.Millisecond)
+		_, _ = p.Client.Delete(p.Context, "/starting/"+p.Addr)
+		p.Addr = hex.EncodeToString([]byte(p.Addr))
+	}
+	ramp := func(p *contract.Process) {
+		for n := range time.Duration(8) {
+			time.AfterFunc(n*p.TTL, func() { putSideKey(*p, p.TTL) })
+		}
+	}
+	var first sync.Once
+	panicsOnce := func(*contract.Process) { first.Do(func() { panic("at first") }) }
 	triples := func(p *contract.Process) { p.TTL *= 3 }
 	isolated := contract.Options{Chaos: etcdtest.Options{Isolate: true}}
 
 	testCases(t, map[string]modelCase{
-		"instant gap":        {registrationAfter(rewrites), "registers", "registers", "is gone after"},
-		"slow successor":     {registrationAfter(awaitVacancy(30 * time.Second)), "predecessor", "predecessor", "has not written its own"},
-		"patient successor":  {registrationAfter(awaitVacancy(9 * time.Second)), "predecessor", "", `kept +predecessor`},
-		"lingers":            {lingers, "stops", "stops", "is still in etcd 20s after"},
-		"several endpoints":  {givesUpWithSeveral, "lost-lease", "lost-lease", "no key or value has"},
-		"watches pile up":    {registrationAfter(watches), "no-leaks", "no-leaks", "the watches of client 1 pile up"},
-		"leases pile up":     {registrationAfter(leases), "no-leaks", "no-leaks", "the leases of client 1 pile up"},
-		"encoded address":    {registrationAfter(encodes, isolated), "neighbours|expires|lost-lease", "", `note +registers`},
-		"side key":           {keepsOnlySideKey, "lost-lease", "lost-lease", "no key or value has"},
-		"longer lease":       {registrationAfter(triples), "expires", "", `note +expires +its lease lasts 30s`},
-		"over twice the TTL": {registrationAfter(triples, contract.Options{TTL: 5 * time.Second}), "expires", "expires", "more than twice"},
+		"instant gap":         {registrationAfter(rewrites), "registers", "registers", "is gone after"},
+		"slow successor":      {registrationAfter(awaitVacancy(30 * time.Second)), "predecessor", "predecessor", "has not written its own"},
+		"patient successor":   {registrationAfter(awaitVacancy(9 * time.Second)), "predecessor", "", `kept +predecessor`},
+		"lingers":             {lingers, "stops", "stops", "is in etcd 20s after"},
+		"several endpoints":   {givesUpWithSeveral, "lost-lease", "lost-lease", "no key or value has"},
+		"watches pile up":     {registrationAfter(watches), "no-leaks", "no-leaks", "the watches of client 1 pile up"},
+		"leases pile up":      {registrationAfter(leases), "no-leaks", "no-leaks", "the leases of client 1 pile up"},
+		"encoded address":     {registrationAfter(encodes, isolated), "neighbours|expires|lost-lease", "", `note +registers`},
+		"slow start":          {registrationAfter(ramp), "registers", "", `kept +registers`},
+		"panic in the survey": {registrationAfter(panicsOnce), "registers", "registers", "it panics: at first"},
+		"side key":            {keepsOnlySideKey, "lost-lease", "lost-lease", "no key or value has"},
+		"longer lease":        {registrationAfter(triples), "expires", "", `note +expires +its lease lasts 30s`},
+		"over twice the TTL":  {registrationAfter(triples, contract.Options{TTL: 5 * time.Second}), "expires", "expires", "more than twice"},
 	})
 }
 

@@ -81,6 +81,9 @@ func (s *settings) setLimits() error {
 	if min(s.Within, s.Grace) < 0 || max(s.TTL, s.Within, s.Grace) > longestLimit {
 		return errors.New("a time in Options is negative or above an hour: use zero for the default")
 	}
+	if s.Chaos.Runs < 0 {
+		return errors.New("Options.Chaos.Runs is negative: use zero for the default")
+	}
 	s.TTL = cmp.Or(s.TTL, 10*time.Second)
 	s.offeredTTL = s.TTL
 	*s = s.forLease(0)

@@ -40,6 +40,9 @@ func (s *suite) concludePromise(t *testing.T, v verdict, report search.Report) {
 	}
 	if v.status == broken {
 		t.Fail()
+		if len(v.findings) == 0 {
+			logLines(t, cmp.Or(v.detail, "its story is with another promise"))
+		}
 	}
 
 	if report.Err != nil && report.Failed() > 0 {
@@ -102,7 +105,7 @@ func (s *suite) conclude(t *testing.T) {
 	t.Log(table)
 
 	if s.halt == outOfTime {
-		s.failForGood(t, "contract: the searches did not end before the test's deadline: raise -timeout, or lower Options.Chaos.Runs")
+		s.failForGood(t, "contract: the runs did not end before the test's deadline: raise -timeout")
 	}
 	if slices.ContainsFunc(all, func(v verdict) bool { return v.status == broken }) {
 		t.Fail()
@@ -118,9 +121,16 @@ func (s *suite) conclude(t *testing.T) {
 // printKnown prints the value of Options.Known with which the test passes, if there is one.
 func (s *suite) printKnown(t *testing.T, all verdicts) {
 	isComplete := s.halt == "" && flag.Lookup("test.failfast").Value.String() != "true"
-	if names, ok := all.neededKnown(); ok && isComplete && !s.hasOtherFailure {
-		logLines(t, fmt.Sprintf("to accept these failures for now, put this into contract.Options:\nKnown: %q,", strings.Join(names, " ")))
+	names, ok := all.neededKnown()
+	if !ok || !isComplete || s.hasOtherFailure {
+		return
 	}
+
+	advice := "to accept these failures for now, put this into contract.Options"
+	if testing.Short() || slices.ContainsFunc(s.trials, func(p trial) bool { return p.unselected }) {
+		advice += " (the whole test may find more)"
+	}
+	logLines(t, fmt.Sprintf("%s:\nKnown: %q,", advice, strings.Join(names, " ")))
 }
 
 // printAbridged prints the stories of the broken promises, in what the subtests have left of some lines.
@@ -132,7 +142,7 @@ func (s *suite) printAbridged(t *testing.T, all verdicts, lines int) {
 		findings = append(findings, slices.DeleteFunc(slices.Clone(v.findings), isAccepted)...)
 		if report := s.trials[i].report; report != nil {
 			isSelected = isSelected || report.Selected
-			lines -= report.Failed() + min(report.Failed(), 1) + min(len(report.Failures), 1)
+			lines -= report.Failed() + 2*min(len(report.Failures), 1) // those of its runs, and its own
 		}
 	}
 
@@ -187,7 +197,7 @@ func (f finding) abridged(rows int) finding {
 	return f
 }
 
-const removeFromKnown = "remove it from Known"
+const removeFromKnown = "if you have fixed it, remove it from Known"
 
 func (all verdicts) table(trials []trial) string {
 	var rows, notes []string

@@ -2,6 +2,7 @@ package contract
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -101,7 +102,11 @@ func (r *registration) expectGone() {
 
 func (r *registration) testRegisters() {
 	listed := r.begin()
-	r.expect(listed)
+	err := r.wait(r.Within, nil, listed)
+	if err != nil && r.profile.Lease == 0 {
+		err = fmt.Errorf("%w, and it has no key under a lease", err)
+	}
+	r.require(err)
 	time.Sleep(max(5*r.TTL, r.surveyTime()))
 	r.expect(listed)
 }

@@ -40,9 +40,12 @@ type run struct {
 
 	// mayRepeat means that the script has given it a reason to repeat a request many times.
 	mayRepeat bool
+	// watchPerKey means that it may have a watch for each key, so only those of the same keys can pile up.
+	watchPerKey bool
 
 	model  sync.Mutex  // guards the state of the model, and the terms of the instances
 	lapsed atomic.Bool // it has lost its key or role without a fault
+	grown  atomic.Bool // it has more watches or leases than at its start
 
 	died, deleted, loaded atomic.Bool // see the triggers with these names
 

@@ -80,6 +80,7 @@ func testRules(t *testing.T, rules []rule, k kind, options []Options) {
 
 	var searches []*subtest
 	for i, p := range rules {
+		s.trials[i].unselected = true // unless its subtest begins
 		if open := beginSubtest(t, p.name, func(t *testing.T, yield func()) { s.test(t, i, yield) }); open != nil {
 			searches = append(searches, open)
 		}
@@ -98,6 +99,7 @@ func testRules(t *testing.T, rules []rule, k kind, options []Options) {
 // test is the subtest of one promise.
 func (s *suite) test(t *testing.T, i int, yield func()) {
 	p := &s.trials[i]
+	p.unselected = false
 	if p.waived || p.faultWaived {
 		logLines(t, string(waived))
 		t.SkipNow()
@@ -149,12 +151,16 @@ func (s *suite) body(p rule) body {
 		defer r.end(tidy)
 		defer r.recoverPanic()
 		if !r.profile.Surveyed {
-			r.chaos.NoteProfile(s.kind(r).survey())
+			found := s.kind(r).survey()
+			found.Watches, found.Leases, _ = r.holdings(1)
+			r.chaos.NoteProfile(found)
 			return
 		}
 
 		r.promise = p.name
-		p.test(r, s.kind(r))
+		w := s.kind(r)
+		r.every(r.pilePeriod()/pileSamples-time.Nanosecond, r.checkPiles)
+		p.test(r, w)
 		r.violate(noFlood, r.noFlood())
 	}
 }

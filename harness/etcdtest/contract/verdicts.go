@@ -29,6 +29,8 @@ type trial struct {
 	// waived is true if the user has waived it by its name, and faultWaived if that was the fault that it is about.
 	waived, faultWaived bool
 	known               bool
+	// unselected is true if a flag has left out its subtest.
+	unselected bool
 	// halts is true if its failure has kept other promises from being tested.
 	halts bool
 	// report is nil if it has had no search. untried then says why, and also why a search was stopped.
@@ -43,7 +45,7 @@ type verdict struct {
 	detail string
 	// findings are the failures in its runs that get a story.
 	findings []finding
-	// isCause is true if it can explain other failures: it is waived, or broken by a check that its causes have.
+	// isCause is true if it can explain other failures: it is waived, known and not run, or broken by a check that its causes have.
 	isCause bool
 	// hasOwnFailure is true if it is broken by a failure that no other promise explains.
 	hasOwnFailure bool
@@ -82,7 +84,8 @@ func judgeAll(trials []trial) (verdicts, []finding) {
 func fromFailures(trials []trial) verdicts {
 	all := make(verdicts, len(trials))
 	for i, t := range trials {
-		all[i] = verdict{rule: t.rule, isCause: t.waived, listed: t.known, searched: t.results().Runs > 1}
+		all[i] = verdict{rule: t.rule, listed: t.known, searched: t.results().Runs > 1}
+		all[i].isCause = t.waived || t.known && t.unselected
 		all[i].status, all[i].detail = t.withoutFailures()
 	}
 
@@ -218,7 +221,10 @@ func (all verdicts) add(i int, f search.Failure) {
 	}
 
 	if j != i && own.status != broken {
-		own.status = blamed.status
+		own.status = broken
+		if blamed.status == waived {
+			own.status = waived
+		}
 		own.putDownTo = blamed.name
 		own.detail = "its failure is put down to " + blamed.name
 		if own.runs > 0 && !own.searched {

@@ -28,9 +28,12 @@ func (c *contest) look() {
 		if !i.term.update(slices.Contains(winners, i)) {
 			continue
 		}
-		if !i.term.active {
+		switch {
+		case !i.term.active:
 			c.checkLoss(i)
-		} else if c.isLock() {
+		case i.isExposed():
+			c.violate(takeover, c.leaseFits(c.leaseOf(i))) // its recovery may ask for another TTL than the survey has seen
+		case c.isLock():
 			c.checkGain(i)
 		}
 	}
@@ -53,8 +56,9 @@ func (c *contest) checkLoss(i *instance) {
 	if length >= time.Second {
 		c.lapsed.Store(true)
 	}
-	if c.isLock() && c.mayHaveLapsed(i) {
-		c.remark(stable, "the lock ends by itself after a while, and reports that")
+	hasResigned := length > 2*c.TTL && !c.profile.DropsLease // it has kept its lease, and then given it back
+	if c.mayHaveLapsed(i) && (c.isLock() || hasResigned) {
+		c.remark(stable, "the %s ends its term by itself after a while, and reports that", c.role)
 		return
 	}
 	c.violate(stable, failure(checkStable, "client %d is the %s for only %v, although no fault has reached it", i.number, c.role, length))
@@ -67,9 +71,6 @@ func (c *contest) mayHaveLapsed(i *instance) bool {
 
 // checkGain checks that no other instance has got the lock at the same time, however soon it has noticed.
 func (c *contest) checkGain(i *instance) {
-	if i.isExposed() {
-		return
-	}
 	for _, other := range c.allInstances() {
 		isRival := other != i && !other.leaving.Load()
 		if isRival && other.term.length() < time.Millisecond && !other.isExposed() {
@@ -111,9 +112,10 @@ func (c *contest) checkClaim(number int) {
 	}
 
 	go func() { // etcd may be down
-		if c.hadExpired(claims[len(claims)-1], revision) {
+		holds := func(claim chaos.Put) bool { return claim.Lease != 0 && !c.hadExpired(claim, revision) }
+		if c.hadExpired(claims[len(claims)-1], revision) && !slices.ContainsFunc(claims, holds) {
 			const text = "the call of client %d for the lock succeeds, although its lease had expired before its last request"
-			c.violate(expiredWaiter, failure(checkWaiter, text, number))
+			c.violate(expiredWaiter, failure(checkClaim, text, number))
 		}
 	}()
 }
@@ -135,6 +137,7 @@ func (c *contest) survey() (p chaos.Profile) {
 	c.join(1)
 	time.Sleep(c.surveyTime())
 	p.Lapses = c.lapsed.Load()
+	p.DropsLease = c.chaos.History().LeaseRanOut
 
 	c.join(2, 3)
 	_ = c.wait(c.Within, nil, func() error { // it may have no lease
@@ -150,10 +153,10 @@ func (c *contest) survey() (p chaos.Profile) {
 	return p
 }
 
-// leaseOf returns the shortest TTL among the claims of an instance, or zero.
+// leaseOf returns the shortest TTL among the live claims of an instance, or zero.
 func (c *contest) leaseOf(i *instance) (shortest time.Duration) {
 	for _, claim := range c.chaos.Ledger.Claims(i.number) {
-		if ttl := c.chaos.Ledger.TTL(claim.Lease); ttl > 0 {
+		if ttl := c.chaos.Ledger.TTL(claim.Lease); ttl > 0 && c.chaos.IsLive(c.etcd.Cluster(), claim.Lease) {
 			shortest = min(cmp.Or(shortest, ttl), ttl)
 		}
 	}

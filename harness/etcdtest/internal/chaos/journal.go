@@ -10,6 +10,8 @@ import (
 type journalEntry struct {
 	Index int
 	Row   row
+	// Trigger is set instead by NoteTrigger.
+	Trigger Trigger
 }
 
 // KeepJournal makes the run write each event as it happens or changes, so that its story survives the process.
@@ -18,20 +20,30 @@ func (r *Run) KeepJournal(w io.Writer) { r.journal = json.NewEncoder(w) }
 // writeJournal adds an event to the journal, if there is one. The caller holds r.mu.
 func (r *Run) writeJournal(e *event) {
 	if r.journal != nil {
-		_ = r.journal.Encode(journalEntry{e.index, e.row()}) // at worst, the story of a crash ends early
+		_ = r.journal.Encode(journalEntry{Index: e.index, Row: e.row()}) // at worst, the story of a crash ends early
 	}
 }
 
-// ReadStory returns the story in a journal, as far as it was written.
-func ReadStory(journal []byte) string {
+// NoteTrigger notes in the journal, if there is one, what a crash would have followed.
+func (r *Run) NoteTrigger(t Trigger) {
+	if r.journal != nil {
+		r.locked(func() { _ = r.journal.Encode(journalEntry{Trigger: t}) })
+	}
+}
+
+// ReadStory returns the story in a journal, as far as it was written, and its last trigger.
+func ReadStory(journal []byte) (story string, last Trigger) {
 	var rows []row
 	var entry journalEntry
 	for decoder := json.NewDecoder(bytes.NewReader(journal)); decoder.Decode(&entry) == nil; {
-		if entry.Index < len(rows) {
+		switch {
+		case entry.Trigger != "":
+			last = entry.Trigger
+		case entry.Index < len(rows):
 			rows[entry.Index] = entry.Row
-		} else {
+		default:
 			rows = append(rows, entry.Row)
 		}
 	}
-	return formatStory(rows)
+	return formatStory(rows), last
 }

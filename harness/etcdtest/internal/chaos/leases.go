@@ -21,9 +21,11 @@ const (
 type leases struct {
 	live       map[leaseID]lease
 	known      []leaseID // all that a client has had, since etcd may keep a lease that is lost for its client
+	revoked    leaseID   // the last, whose renewal may still be on its way back
 	obstacles  []*period
 	longestTTL time.Duration // of those that were renewed
 	lost       bool          // a fault has taken one
+	ranOut     bool          // one was not renewed in time, with or without a fault
 }
 
 type leaseID struct {
@@ -96,12 +98,14 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 
 	switch response := response.(type) {
 	case *pb.LeaseGrantResponse:
+		r.leases.revoked = leaseID{} // a client may choose that id again
 		extend(response.GetID(), time.Duration(response.GetTTL())*time.Second)
 	case *pb.LeaseRevokeResponse:
-		delete(r.leases.live, leaseID{from.cluster, request.(*pb.LeaseRevokeRequest).GetID()})
+		r.leases.revoked = leaseID{from.cluster, request.(*pb.LeaseRevokeRequest).GetID()}
+		delete(r.leases.live, r.leases.revoked)
 	case *pb.LeaseKeepAliveResponse:
 		ttl := time.Duration(response.GetTTL()) * time.Second
-		if ttl > 0 {
+		if ttl > 0 && r.leases.revoked != (leaseID{from.cluster, response.GetID()}) {
 			extend(response.GetID(), ttl)
 		}
 		if ttl >= r.outageTime() && !r.shared.Filter.offers(placement{fault: kindNamed("expired")}) {
@@ -124,6 +128,7 @@ func (r *Run) expireLeases() {
 
 	slices.SortFunc(expired, func(a, b lease) int { return a.owner.number - b.owner.number }) // for a story that repeats
 	for _, l := range expired {
+		r.leases.ranOut = true
 		if !l.orphan && slices.ContainsFunc(r.leases.obstacles, l.overlaps) {
 			r.leases.lost = true
 		}
@@ -165,4 +170,13 @@ func (r *Run) LeaseLost() bool {
 		r.gaps[Excused] = r.plan.String()
 	}
 	return r.leases.lost
+}
+
+// IsLive reports whether a lease has been granted or renewed within its TTL, and not revoked.
+func (r *Run) IsLive(c *harness.Cluster, id int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expireLeases()
+	_, isLive := r.leases.live[leaseID{c, id}]
+	return isLive
 }

@@ -39,8 +39,10 @@ type Profile struct {
 	Surveyed bool
 	// Lease is the TTL of the registration's or the winner's key, or zero. StartTime is how long it took to register.
 	Lease, StartTime time.Duration
-	// Lapses is true if it loses its key or its role even while it is alone.
-	Lapses bool
+	// Watches and Leases are how many its first process has had open and renewed in the end.
+	Watches, Leases int
+	// Lapses is true if it loses its key or its role even while it is alone, and DropsLease if it lets a lease run out meanwhile.
+	Lapses, DropsLease bool
 	// HidesAddress is true if it has keys under a lease, and none with its address.
 	HidesAddress bool
 	// FollowsNewKeys and IgnoresChanges describe a cache.
@@ -63,6 +65,9 @@ type (
 	Check   string
 	Trigger string
 )
+
+// Faulted is the trigger of any fault.
+const Faulted Trigger = "faulted"
 
 // These checks are made from outside a run.
 const (

@@ -38,6 +38,7 @@ type exposure struct {
 
 // expose notes that a fault reaches a client, or all, until end is called.
 func (r *Run) expose(number int) (end func()) {
+	r.NoteTrigger(Faulted)
 	e := &exposure{period{from: time.Now()}, number}
 	r.locked(func() { r.script.exposures = append(r.script.exposures, e) })
 	return func() { r.locked(func() { e.to = time.Now() }) }
@@ -66,6 +67,8 @@ type History struct {
 	Faults        []string
 	LeaseLost     bool
 	RequestFailed bool
+	// LeaseRanOut is true if one was neither renewed nor revoked in time.
+	LeaseRanOut bool
 	// Batched is true if a watch has had several events in one response.
 	Batched bool
 }
@@ -76,7 +79,10 @@ func (r *Run) History() History {
 	defer r.mu.Unlock()
 	r.expireLeases()
 	s := &r.script
-	return History{Faults: slices.Clone(s.faults), LeaseLost: r.leases.lost, RequestFailed: s.requestFailed, Batched: s.batched}
+	return History{
+		Faults: slices.Clone(s.faults), LeaseLost: r.leases.lost, LeaseRanOut: r.leases.ranOut,
+		RequestFailed: s.requestFailed, Batched: s.batched,
+	}
 }
 
 // Script begins an incident that is not in the plan, once no other is in force. It lasts until end is called, unless it takes no time.

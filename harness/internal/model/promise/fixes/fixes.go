@@ -17,11 +17,14 @@ import (
 // Start calls run in the background. stop cancels it, and waits for it to return.
 func Start(ctx context.Context, run func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	var running sync.WaitGroup
-	running.Go(func() { run(ctx) })
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		run(ctx)
+	}()
 	return func() {
 		cancel()
-		running.Wait()
+		<-done
 	}
 }
 
