@@ -27,7 +27,7 @@ func Reference() harness.Candidate {
 
 // Hedged is the reference manager with two streams on two members for each prefix.
 func Hedged() harness.Candidate {
-	c := referenceCandidate("hedged", "The reference client, watching each prefix on two members at once: the first to deliver wins.",
+	c := referenceCandidate("hedged", "The reference manager, watching each prefix on two members at once: the first to deliver wins.",
 		func(o *guard.Options) { o.Hedged = true })
 	c.Streams = 2
 	return c
@@ -36,7 +36,7 @@ func Hedged() harness.Candidate {
 // ManyKeys is the reference manager with more than a hundred keys.
 func ManyKeys() harness.Candidate {
 	const every = 10 * time.Second
-	c := referenceCandidate("many-keys", "The reference client with many keys: most probes read one key, and all are compared every 10 s.",
+	c := referenceCandidate("many-keys", "The reference manager with many keys: most probes read one key, and all are compared every 10 s.",
 		func(o *guard.Options) { o.CompareInterval = every })
 	c.Workloads = []*harness.Workload{documents.Workload()}
 	c.Timing = func(suggested bound.Manager) bound.Manager {
@@ -49,7 +49,7 @@ func ManyKeys() harness.Candidate {
 // PresetBR is the reference manager with the options of manager/tidb.PresetBR.
 func PresetBR() harness.Candidate {
 	preset := managertidb.PresetBR()
-	c := referenceCandidate("br-preset", "The reference client with BR's own timing on every engine: practical only in virtual time.",
+	c := referenceCandidate("br-preset", "The reference manager with BR's own timing on every engine: practical only in virtual time.",
 		func(o *guard.Options) { o.Escalation = preset.Escalation })
 	c.Timing = func(suggested bound.Manager) bound.Manager {
 		suggested.ProgressInterval, suggested.IdleTimeout = preset.ProgressInterval, preset.IdleTimeout
