@@ -20,6 +20,7 @@ func TestProgramWithOneClusterSkipsSeveralClusters(t *testing.T) {
 	t.Parallel()
 	for name, why := range map[string]string{
 		"last-cluster-hung":             "the client has only one",
+		"last-cluster-restored":         "the client has only one",
 		"hung-while-other-cluster-down": "the client has only one",
 		"added-cluster-hung":            "reloads need a command that names no cluster",
 	} {

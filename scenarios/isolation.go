@@ -59,6 +59,13 @@ func isolation() []harness.Scenario {
 			Clusters: clustersOf(3, "alpha", "beta"),
 			Body:     hungWhileOtherClusterDown,
 		},
+		{
+			Name:     "last-cluster-restored",
+			Summary:  "The second of two clusters is restored from a backup with writes paused, and only one of its three members answers.",
+			Incident: "etcd, disaster recovery: a restored cluster often starts with one member, and the others are added later",
+			Clusters: append(clustersOf(1, "alpha"), clustersOf(3, "beta")...),
+			Body:     lastClusterRestored,
+		},
 	}
 }
 
@@ -194,6 +201,25 @@ func hungWhileOtherClusterDown(w *harness.World) {
 	// A client may serve its clusters in either order.
 	noQuorum = w.Inject(fault.LoseQuorum(second))
 	hangDuring(second, first, noQuorum, noQuorum.Heal)
+}
+
+func lastClusterRestored(w *harness.World) {
+	w.StartManager()
+	clusters := severalClusters(w)
+	last := clusters[len(clusters)-1]
+	w.Inject(fault.Backup(last))
+	w.Sleep(2 * waitBounds(w).Failover()) // updates for the restore to undo
+
+	wake := last.PauseLoad() // or the revision would catch up while the client may still distrust a minority
+	for _, m := range last.Members()[1:] {
+		w.Inject(fault.Refuse(m))
+	}
+	restore := w.Inject(fault.Restore(last))
+	restore.RequireRecovery(last)
+	restore.RequireCalm(otherClusters(w, last)...)
+
+	wake()
+	w.RequireFresh(last)
 }
 
 // severalClusters returns the clusters that the manager has. It skips the scenario if there is only one, as for most programs.

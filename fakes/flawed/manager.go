@@ -156,6 +156,8 @@ func (m *manager) traitsFor(name string, changed bool) traits {
 		t.probesInitialClusters && !slices.Contains(m.initial, name),
 		t.losesProbeOnChange && changed:
 		t.probe = 0
+	case t.restoresFirstCluster && name != m.initial[0]:
+		t.ignoresRestore = true
 	}
 	return t
 }

@@ -346,6 +346,11 @@ func table() []row {
 			mutate:  func(t *traits) { t.reconnectsInTurn = true },
 		},
 		{
+			name: "restores-first-cluster", caught: oracle.Freshness{}, proof: "last-cluster-restored",
+			summary: "Notices a restore only in its first cluster. In the others, it silently waits at its old revision.",
+			mutate:  func(t *traits) { t.restoresFirstCluster = true },
+		},
+		{
 			name: "nil-primary", caught: oracle.Honesty{}, proof: "leader-moved",
 			summary: "Panics with two clusters, because its primary cluster is then nil (tiproxy #1104, the metrics loop).",
 			mutate:  func(t *traits) { t.needsPrimary = true },

@@ -122,6 +122,8 @@ type mistakes struct {
 	sharesClient, sharesLock bool
 	// probesFirstCluster probes only the first cluster of the first Apply, and probesInitialClusters only the clusters of that Apply.
 	probesFirstCluster, probesInitialClusters bool
+	// restoresFirstCluster notices a restore only in the first cluster of the first Apply.
+	restoresFirstCluster bool
 	// losesProbeOnChange does not probe a cluster that a reload has changed.
 	losesProbeOnChange bool
 	// reconnectsInTurn holds the lock shared by all clusters from the loss of a watch until the next one is created.
