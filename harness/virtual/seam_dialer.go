@@ -1,12 +1,15 @@
 package virtual
 
 import (
+	"errors"
+	"fmt"
 	"net/url"
 	"reflect"
 	"slices"
 	_ "unsafe" // for linkname
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/stormwatch/stormwatch/harness/inprocess"
 )
@@ -20,7 +23,9 @@ var globalDialOptions []grpc.DialOption
 // lastDialOptions is a variable of gRPC: the options that every client connection gets after its own, even with withoutDefaults.
 //
 //go:linkname lastDialOptions google.golang.org/grpc.globalPerTargetDialOptions
-var lastDialOptions []interface{ DialOptionForTarget(url.URL) grpc.DialOption }
+var lastDialOptions []targetOption
+
+type targetOption interface{ DialOptionForTarget(url.URL) grpc.DialOption }
 
 type forAnyTarget struct{ option grpc.DialOption }
 
@@ -48,18 +53,65 @@ func dialByDefault(first, last []grpc.DialOption) (restore func()) {
 func withoutDefaults() grpc.DialOption
 
 // wrapDialer returns an option that replaces a connection's dialer, which may be nil, with one made from it. gRPC's options can only set
-// the dialer, so this takes one of them, and replaces its function. It panics if gRPC has moved these fields.
+// the dialer, so this takes one of them, and replaces its function. checkDialer must have passed.
 func wrapDialer(wrap func(dialer) dialer) grpc.DialOption {
 	option := grpc.WithContextDialer(nil)
 	apply := reflect.ValueOf(option).Elem().FieldByName("f")
 	replacement := reflect.MakeFunc(apply.Type(), func(arguments []reflect.Value) []reflect.Value {
-		current, err := inprocess.Field[dialer]("gRPC's dialer", arguments[0].Interface(), "copts", "Dialer")
+		current, err := dialerField(arguments[0])
 		if err != nil {
-			panic(err)
+			panic(err) // impossible: checkDialer has found the field
 		}
 		*current = wrap(*current)
 		return nil
 	})
 	reflect.NewAt(apply.Type(), apply.Addr().UnsafePointer()).Elem().Set(replacement)
 	return option
+}
+
+// dialerField returns the dialer in gRPC's options for a connection.
+func dialerField(options reflect.Value) (*dialer, error) {
+	return inprocess.Field[dialer]("gRPC's dialer", options.Interface(), "copts", "Dialer")
+}
+
+// checkDialer returns an error unless an option has the fields that wrapDialer needs.
+func checkDialer(option grpc.DialOption) error {
+	apply := reflect.Indirect(reflect.ValueOf(option)).FieldByName("f")
+	if !apply.IsValid() || apply.Type().String() != "func(*grpc.dialOptions)" {
+		return missingInGRPC("funcDialOption.f")
+	}
+
+	options := reflect.New(apply.Type().In(0).Elem())
+	if _, err := dialerField(options); err != nil {
+		return missingInGRPC("dialOptions.copts.Dialer")
+	}
+	return nil
+}
+
+// checkDialVariable returns an error unless gRPC reads a variable, since a linkname that matches nothing still links. It passes credentials
+// through the variable: without them, gRPC makes no client.
+func checkDialVariable[T any](name string, variable *[]T, credentials T) error {
+	before := *variable
+	defer func() { *variable = before }()
+	*variable = []T{credentials}
+
+	conn, err := grpc.NewClient("passthrough:///never-dialed")
+	if err != nil {
+		return missingInGRPC(name)
+	}
+	return conn.Close()
+}
+
+// checkGRPC returns an error for each of these variables and fields that gRPC has moved.
+func checkGRPC() error {
+	credentials := grpc.WithTransportCredentials(insecure.NewCredentials())
+	return errors.Join(
+		checkDialVariable("globalDialOptions", &globalDialOptions, credentials),
+		checkDialVariable[targetOption]("globalPerTargetDialOptions", &lastDialOptions, forAnyTarget{credentials}),
+		checkDialer(grpc.WithContextDialer(nil)),
+	)
+}
+
+func missingInGRPC(name string) error {
+	return fmt.Errorf("gRPC v%s has changed %s, which virtual time needs: use a newer Stormwatch or an older gRPC", grpc.Version, name)
 }

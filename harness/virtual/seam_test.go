@@ -3,12 +3,15 @@ package virtual
 import (
 	"net/http"
 	"testing"
+	"unsafe"
 
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 	"go.etcd.io/etcd/server/v3/etcdserver/cindex"
 	serverstorage "go.etcd.io/etcd/server/v3/storage"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/stormwatch/stormwatch/harness/inprocess"
 )
@@ -43,4 +46,17 @@ func TestReplacedEtcdFieldsExist(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { require.NoError(t, find()) })
 	}
+}
+
+func TestChangedPrivateNameIsReported(t *testing.T) {
+	require.NoError(t, checkSeams())
+
+	withEvents := func(unsafe.Pointer, []int) (int, []int) { return 0, nil }
+	require.ErrorContains(t, checkSyncWatchers(withEvents), "syncWatchers is not func() int")
+
+	var unlinked []grpc.DialOption
+	credentials := grpc.WithTransportCredentials(insecure.NewCredentials())
+	require.ErrorContains(t, checkDialVariable("unlinked", &unlinked, credentials), "gRPC v"+grpc.Version+" has changed unlinked")
+
+	require.ErrorContains(t, checkDialer(grpc.EmptyDialOption{}), "funcDialOption.f")
 }

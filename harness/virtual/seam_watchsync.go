@@ -3,6 +3,7 @@ package virtual
 import (
 	"errors"
 	"reflect"
+	"runtime"
 	"sync"
 	"time"
 	"unsafe"
@@ -21,6 +22,27 @@ const (
 //
 //go:linkname syncWatchers go.etcd.io/etcd/server/v3/storage/mvcc.(*watchableStore).syncWatchers
 func syncWatchers(store unsafe.Pointer) int
+
+// checkSyncWatchers returns an error if etcd's method has parameters besides its receiver. The linker compares no signatures, so a call
+// would pass garbage. A change of the results alone goes unnoticed.
+func checkSyncWatchers(method any) error {
+	const receiverSize = int32(unsafe.Sizeof(uintptr(0)))
+	if argumentSize(func(unsafe.Pointer) int { return 0 }) != receiverSize {
+		return nil // this Go has another layout, or returns results on the stack
+	}
+
+	if argumentSize(method) != receiverSize {
+		return inprocess.Missing("watch sync", "the signature of mvcc.watchableStore.syncWatchers is not func() int")
+	}
+	return nil
+}
+
+// argumentSize returns the bytes of stack that a function was compiled to expect for its arguments.
+func argumentSize(function any) int32 {
+	type header struct{ _, _, args int32 } // of runtime._func
+	entry := reflect.ValueOf(function).Pointer()
+	return (*header)(unsafe.Pointer(runtime.FuncForPC(entry))).args
+}
 
 // replaceWatchSync runs the loop that lets watches catch up, until the store is closed.
 //
