@@ -103,9 +103,11 @@ lint: ## formatting, vet, staticcheck, and the workflows
 bench: ## the benchmarks: failover times, the load on a calm cluster, the speed of the engines, and the cost of manager/failover
 	go test -run '^$$' -bench . ./scenarios ./harness/... ./manager/internal/failoversockets
 
+ETCD_MODULES := $(patsubst %,go.etcd.io/etcd/%/v3,api client/pkg client etcdutl server)
+
 upgrade-etcd: ## move to the version ETCD, such as ETCD=3.7.4; see CONTRIBUTING.md
 	$(if $(ETCD),,$(error name the version, such as make upgrade-etcd ETCD=3.7.4))
-	go get $(patsubst %,go.etcd.io/etcd/%/v3@v$(ETCD:v%=%),api client/pkg client etcdutl server)
+	go get $(addsuffix @v$(ETCD:v%=%),$(ETCD_MODULES))
 	go mod tidy
 	go -C examples mod tidy
 	go -C examples/wild mod tidy

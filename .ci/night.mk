@@ -20,6 +20,7 @@ COMPUTING += release            # a program that no longer builds for another sy
 CROWDED += test-real-time       # an answer of an old etcd, or a program's mistake, that the quick cases do not show
 CROWDED += test-kubernetes      # a verdict that only a real API server shows to be wrong
 CROWDED += test-wild            # a row of the track record that no longer holds for its library
+CROWDED += test-newest-deps     # a private name that has changed in an etcd or gRPC that users can already get
 CROWDED += race                 # a data race, which three minutes per change would rarely find
 CROWDED += test-bugs-third      # a reported bug that the default run no longer catches, or a correct program that it accuses
 
@@ -137,6 +138,16 @@ test-patroni: ## Patroni, whose replica believes a silent watch: it fails as the
 test-old-etcd: ## the bugs and answers of old etcd versions. The first run builds them
 	go test -timeout 30m ./harness -run TestEtcdBugsFixedBetweenVersions -count 1 -old
 	go test -timeout 30m ./harness/process -run TestProxiedMemberMatchesEtcd -count 1 -old
+
+# The guide to upgrading etcd names a test for each private name.
+SEAM_TESTS = $(shell sed -n '/ Moving to the next etcd$$/,/ Moving to the next Go$$/p' CONTRIBUTING.md | grep -oE 'Test[A-Z][A-Za-z0-9]+' | paste -s -d '|' -)
+NEWEST := $(abspath $(BUILD))/newest
+
+test-newest-deps: ## the tests of private names, with etcd's newest patch release and the newest gRPC in a copy of go.mod
+	mkdir -p $(NEWEST) && cp go.mod go.sum $(NEWEST)
+	go get -modfile=$(NEWEST)/go.mod $(ETCD_MODULES:%=%@patch) google.golang.org/grpc@latest
+	GOFLAGS="$$(go env GOFLAGS) -modfile=$(NEWEST)/go.mod -mod=mod" go test -vet=off -count 1 -run '^($(SEAM_TESTS))$$' \
+		$$(grep -rlE '^func ($(SEAM_TESTS))\(' ./harness ./scenarios | xargs -n 1 dirname | sort -u)
 
 test-replay-module: ## the same in a user's module, which takes a minute to build
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1

@@ -3,6 +3,7 @@ package main
 import (
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,4 +74,12 @@ func nonTestSource(t *testing.T, packages ...string) string {
 		}
 	}
 	return source.String()
+}
+
+// make test-newest-deps takes its tests from this page, and would miss one that was renamed.
+func TestContributingNamesExistingTests(t *testing.T) {
+	declared := captures(t, `(?m)^func (Test\w+)\(`, goSource(t))
+	for _, name := range captures(t, "`(Test\\w+)`", readRepoFile(t, "CONTRIBUTING.md")) {
+		require.True(t, slices.Contains(declared, name), "there is no %s", name)
+	}
 }
