@@ -8,7 +8,11 @@ import (
 
 // Stall calls f, and returns an error if the machine stalled meanwhile.
 func Stall(e Engine, f func()) error {
-	stop := watchStalls(e.Timing().Slack, 0, pathLength(e), run.New(context.Background(), e.Name(), e.Timing(), 0))
+	r := run.New(context.Background(), e.Name(), e.Timing(), 0)
+	defer r.End()
+	r.Recorder.Given("alpha") // stalls count only once a manager has a cluster
+
+	stop := watchStalls(e.Timing().Slack, 0, pathLength(e), r)
 	f()
 	if stalled := stop(); stalled != nil {
 		return stalled
