@@ -10,7 +10,7 @@ export GOGC ?= 400
 # The first seed of the tests that take one. make night takes it from the date.
 SEED ?= 1
 
-.PHONY: run help docs test test-catalogue test-module test-examples test-long test-proofs test-commands
+.PHONY: run help docs test test-module test-examples test-long test-proofs test-commands
 .PHONY: test-guard test-processes lint bench upgrade-etcd release test-replay test-patched newest-go night
 
 run: ## the main job: every scenario on both engines against the reference manager
@@ -23,51 +23,32 @@ help: ## this list
 docs: ## the generated parts of the docs: the commands, the scenario index, the fixes, the list of failpoints and the README's picture
 	go test ./cmd/stormwatch ./harness/cli -run TestGenerated -update -count 1
 
-# Real-time tests mostly wait, so we test more packages at once than there are processors. The slowest start first, and packages that wait
-# run alongside CPU-bound ones.
-AT_ONCE := $(shell expr $$(getconf _NPROCESSORS_ONLN) + 2)
-LONGEST := ./harness ./harness/cli ./harness/fault ./harness/lab ./harness/virtual
-
 # The compiler and the linker get a lower priority, so that they do not stall the tests that already run.
 GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m
 
 # The scenarios in which the clients of examples/discovery are tested: some of each theme.
 FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
 
-# make test and make test-long divide the tests between them. Of package scenarios, make test has only the CATALOGUE. Of the others, it has
-# all but those whose names begin with one of LONG.
-CATALOGUE := ^(TestScenarios$$|TestCatalogue|Example)
-LONG := TestDocumentedCommandsWork|TestNightlyWorkflow
-LONG := $(LONG)|TestAttend|TestVerdictsUnderExternalFaults|TestNoFailureWhileNoMemberAnswers|TestWriterSurvives
-LONG := $(LONG)|TestShrinkPrints|TestShrinkAccepts|TestShrinkWrites|TestSoakShrinks|TestNoOutputReplacesAnInput
-LONG := $(LONG)|TestEachFlawBreaksItsPromise|TestChaosFindsBugs|TestEveryFaultIsInjected
-LONG := $(LONG)|TestViewless|TestStallingView|TestJobIsJudged|TestProgramIsJudged|TestControllerIsJudged|TestFailedProgramIsMeasured|TestHAProxyMoves
-LONG := $(LONG)|TestProbeSees|TestProbeMayShow|TestOutputHidesSecrets|TestStalledRunIsRetried|TestFullTempDir|TestGitHubAnnotations|TestChaosPasses
-LONG_PACKAGES = $(sort $(dir $(shell grep -rlE --include '*_test.go' '^func ($(LONG))' $(addprefix ./,$(filter-out examples scenarios,$(CODE))))))
-
-test: ## the quick tests: every package, the whole catalogue, and the separate examples module
-	@echo "go test prints the results in package order, so the first ones take minutes."
-	go list -export ./... >/dev/null # compiles, without linking, what each of the next three would otherwise compile
-	$(MAKE) --no-print-directory -j 2 test-module test-catalogue test-examples
+test: ## the quick tests: go test ./..., which includes every scenario, and the separate examples module
+	@echo "go test prints the results in package order, so some take minutes to appear."
+	go list -export ./... >/dev/null # compiles, without linking, what each of the next two would otherwise compile
+	$(MAKE) --no-print-directory -j 2 test-module test-examples
 
 test-module:
-	$(GO_TEST) -vet=off -p $(AT_ONCE) -skip '^($(LONG))' $(LONGEST) $$(go list ./... | grep -v '/scenarios$$') # make lint runs vet
-
-test-catalogue:
-	$(GO_TEST) -vet=off -run '$(CATALOGUE)' ./scenarios
+	go test ./...
 
 test-examples:
 	cd examples && $(GO_TEST) -vet=off -p 1 ./bugs ./lab ./proxy ./settings
 	cd examples && $(GO_TEST) -vet=off ./discovery/... -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
 
-test-long: ## the tests that make test leaves to CI: the proofs of the scenarios, the documents' commands, attend and other slow ones
+test-long: ## only the tests that call testutil.Long: the proofs of the scenarios, the documents' commands, attend and other slow ones
 	$(MAKE) --no-print-directory -j 2 test-proofs test-commands
 
 test-proofs:
-	$(GO_TEST) -vet=off -skip '$(CATALOGUE)' ./scenarios
+	.ci/long scenarios
 
 test-commands:
-	$(GO_TEST) -vet=off -run '^($(LONG))' $(LONG_PACKAGES)
+	.ci/long $(filter-out examples scenarios,$(CODE))
 
 # The oldest client that manager/failover and manager/guard support, and the newest 3.6. The other tests use 3.7.
 CLIENTS := 3.5.21 3.6.17
@@ -134,7 +115,7 @@ test-patched: ## stormwatch test in a user's module; after test-replay it has li
 newest-go: ## the tests that depend on Go's runtime, with the newest Go that the module proxy has, release candidates too
 	@versions=$$(go list -m -versions go) && export GOTOOLCHAIN=go$${versions##* } && go version || \
 		{ echo "the module proxy offers no Go toolchain: skipping this check"; exit 0; }; \
-	go test -vet=off ./harness/etcdtest ./harness/virtual ./harness/replay ./internal/goroutine ./internal/gobuild && \
+	STORMWATCH_TIER=long go test -vet=off ./harness/etcdtest ./harness/virtual ./harness/replay ./internal/goroutine ./internal/gobuild && \
 	go test -vet=off ./harness/cli ./harness/cli/internal/runner -run 'Crash|Panic|DeathOfChild'
 
 # Each day has a thousand seeds of its own.

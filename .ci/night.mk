@@ -157,9 +157,9 @@ RACE := $(addprefix ./harness/,etcdtest/... embedded point link rpc record sched
 RACE += ./internal/supervisor ./manager/...
 
 race: ## the tests that benefit from the race detector; it needs a C compiler
-	go test -race -timeout 30m $(RACE)
+	STORMWATCH_TIER=long go test -race -timeout 30m $(RACE)
 	go test -race -timeout 30m ./harness/process -processes
-	go test -race -timeout 30m ./harness -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram'
+	go test -race -timeout 30m ./harness -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
 	go test -race -timeout 30m ./scenarios -run 'TestEachRequestFaultFindsItsBug|TestCheckRunsAfterEachTrial'
 
 # The remaining targets are no steps of make night.
@@ -170,7 +170,7 @@ matrix: ## every scenario with every manager: whether each flawed manager is cau
 	go run ./cmd/stormwatch matrix --strict
 
 race-all: ## every test under the race detector
-	go test -race -timeout 60m ./...
+	STORMWATCH_TIER=long go test -race -timeout 60m ./...
 
 GOOD := reference,hedged,many-keys,sound,rereads,rewatches,second-look,no-revision,only-asked,one-endpoint,slow-poller,owner
 HURT := naive,protected,poller,guarded,no-grace,always-well,stays-unwell,pinned,gives-up,concurrency,contends-once,retry-storm
@@ -183,7 +183,7 @@ records: ## records for testing a change to the checks, see CONTRIBUTING.md
 	for m in $$(echo $(GOOD),$(HURT) | tr , ' '); do \
 		STORMWATCH_KEEP=$(RECORDS)/drawn $(BUILD)/stormwatch soak --plain --explain=false --manager $$m --seeds 1-30 --out $(RECORDS)/soak/$$m || true; done
 	STORMWATCH_KEEP=$(RECORDS)/corpus go test ./scenarios -run 'TestCorpusSchedules|TestCorpusCatches|RandomSchedules' -count 1
-	STORMWATCH_KEEP=$(RECORDS)/real go test ./harness ./harness/cli/internal/attend -count 1
+	STORMWATCH_KEEP=$(RECORDS)/real STORMWATCH_TIER=long go test ./harness ./harness/cli/internal/attend -count 1
 
 # Replay builds are identical on every machine: with these flags they contain neither the path of the checkout nor code of a C compiler.
 replay-build: ## a command in which a seed replays exactly, down to each goroutine switch

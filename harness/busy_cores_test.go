@@ -11,6 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -19,7 +20,7 @@ var undisturbed = flag.Int("undisturbed", 2, "how many undisturbed worlds to run
 // With the compressed timing and every core busy, a cluster without faults must keep its leader, and the reference manager must keep its
 // watches where they are. It would leave a member that answers too slowly.
 func TestLeadersAreStableOnBusyCores(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	var stop atomic.Bool
 	var spinning sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {

@@ -85,7 +85,7 @@ func concurrently(all ...clientCode) clientCode {
 }
 
 func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	const s, long = time.Second, time.Hour
 	hang, kill := fault.HangDisk, fault.Kill
 	revoke := func(m harness.Referrer) fault.Fault { return fault.LoseLease(m.(*harness.Member).Cluster()) }

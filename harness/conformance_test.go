@@ -43,7 +43,7 @@ func TestEnginesGiveSameResponses(t *testing.T) {
 		t.Run("process/"+o.name, func(t *testing.T) {
 			testutil.SkipUnlessProcesses(t)
 			if !slices.Contains(quickInProcesses, o.name) {
-				skipUnlessAll(t)
+				testutil.Nightly(t)
 			}
 			older := process.New(t, olderVersion)
 

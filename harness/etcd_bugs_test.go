@@ -15,6 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/process"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var old = flag.Bool("old", false, "run the tests that need several old versions of etcd, as make test-old-etcd does")
@@ -22,7 +23,7 @@ var old = flag.Bool("old", false, "run the tests that need several old versions 
 // How etcd's own bugs affect a bare client, on a version with the bug and on one without.
 func TestEtcdBugsFixedBetweenVersions(t *testing.T) {
 	if !*old {
-		t.Skip("this builds old versions of etcd: make test-old-etcd")
+		testutil.Unavailable(t, "this builds old versions of etcd: make test-old-etcd")
 	}
 	for _, bug := range []struct {
 		issue       string

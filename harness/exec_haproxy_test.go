@@ -69,6 +69,7 @@ func runBehindHAProxy(t *testing.T, p harness.Exec, timing bound.Timing, body fu
 }
 
 func TestHAProxyMovesWatchOffHungLeader(t *testing.T) {
+	testutil.Long(t)
 	p := harness.Exec{
 		Command: plainCommand("secure", "{alpha.cert} {alpha.key} {alpha.cacert} {alpha.user} {alpha.password}"), OneEndpoint: true,
 	}

@@ -54,7 +54,7 @@ func putLeased(t *testing.T, c *clientv3.Client, key string, ttl int64) clientv3
 }
 
 func TestProgramIsJudgedByItsRegistration(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for name, register := range map[string]func(*clientv3.Client) error{
 		"renewed": func(c *clientv3.Client) error {

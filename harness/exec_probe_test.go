@@ -67,11 +67,13 @@ func deleteKeys(w *harness.World, alpha *harness.Cluster) {
 }
 
 func TestProbeSeesDeletedKeysDisappear(t *testing.T) {
+	testutil.Long(t)
 	r := runCache(t, "correct", "cat {dir}/cache", 0, deleteKeys)
 	require.Equal(t, record.Passed, r.Outcome, r)
 }
 
 func TestProbeMayShowTheProgramsOwnValues(t *testing.T) {
+	testutil.Long(t)
 	r := runCache(t, "edits", "cat {dir}/cache", 0, deleteKeys)
 	require.Equal(t, record.Passed, r.Outcome, r)
 }

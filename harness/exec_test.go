@@ -51,7 +51,7 @@ func runProgram(t *testing.T, mode string, body func(*harness.World, *harness.Cl
 }
 
 func TestProgramIsJudgedLikeGoManager(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")

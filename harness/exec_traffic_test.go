@@ -70,7 +70,7 @@ func TestSilentProgram(t *testing.T) {
 }
 
 func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for processes, test := range map[string]struct {
 		want     record.Outcome
@@ -179,7 +179,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 }
 
 func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for does, wantText := range map[string]string{"watch-late": "recovered after 1", "watch-json": "did not recover within 22.5 s"} {
 		t.Run(does, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const refillVariable = "STORMWATCH_TEST_REFILL"
@@ -67,9 +68,6 @@ func TestRefillingProgram(t *testing.T) {
 
 func runRefillTrial(t *testing.T, text string, p harness.Exec, mode string) *harness.Result {
 	t.Helper()
-	if !*all {
-		t.Skip("it is slow: -all runs it")
-	}
 	t.Parallel()
 
 	s, err := schedule.Parse(text)
@@ -86,6 +84,7 @@ func runRefillTrial(t *testing.T, text string, p harness.Exec, mode string) *har
 }
 
 func TestRewritesDoNotRepairAProgram(t *testing.T) {
+	testutil.Nightly(t)
 	for mode, want := range map[string]record.Outcome{
 		"reads-once":   record.Failed,
 		"reads-again":  record.Passed,
@@ -102,6 +101,7 @@ func TestRewritesDoNotRepairAProgram(t *testing.T) {
 }
 
 func TestStartupTrialAddsTheTimeToStart(t *testing.T) {
+	testutil.Nightly(t)
 	r := runRefillTrial(t, "trial startup; StallRead(alpha, 1, Range)", harness.Exec{Ready: 2 * time.Minute}, "reads-again")
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Greater(t, r.Record.Trial.Limit, 2*time.Minute)

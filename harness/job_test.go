@@ -49,6 +49,7 @@ const (
 var shortLimit = harness.Limits{Any: 10 * time.Second}
 
 func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
+	testutil.Long(t)
 	for name, c := range map[string]struct {
 		quick       bool
 		trial       string
@@ -236,7 +237,7 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if !c.quick {
-				skipUnlessAll(t)
+				testutil.Nightly(t)
 			}
 
 			r := executeJob(t, c.trial, c.job)
@@ -252,6 +253,7 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 }
 
 func TestJobUsageErrors(t *testing.T) {
+	testutil.Nightly(t)
 	for cause, c := range map[string]struct {
 		trial string
 		job   harness.Exec
@@ -266,8 +268,6 @@ func TestJobUsageErrors(t *testing.T) {
 		},
 	} {
 		t.Run(cause, func(t *testing.T) {
-			skipUnlessAll(t)
-
 			r := executeJob(t, c.trial, c.job)
 			require.True(t, r.Usage, r)
 			require.Contains(t, r.Cause, cause)
@@ -282,7 +282,7 @@ func TestJobSkipsScenariosForServices(t *testing.T) {
 }
 
 func TestFaultThatMissesAJobIsNotJudged(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 
 	r := executeJob(t, refusedPut, harness.Exec{Command: "put /b done", Setup: "put /a setup", Check: "put /a check"})
 	require.Equal(t, record.NotJudged, r.Outcome, r)
@@ -290,7 +290,7 @@ func TestFaultThatMissesAJobIsNotJudged(t *testing.T) {
 }
 
 func TestJobForOneURLIsConfirmedWithOneMember(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 
 	r := executeJob(t, "", harness.Exec{Command: "curl -sSf {alpha}/version; put /a done || true", Check: "has /a done"})
 	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
@@ -298,7 +298,7 @@ func TestJobForOneURLIsConfirmedWithOneMember(t *testing.T) {
 }
 
 func TestKeyThatChangesLaterIsHitByPosition(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 
 	const script = `key=/later; if mkdir $RUNS/1 || mkdir $RUNS/2; then key=/healthy; fi; echo $key >{dir}/key; put $key done || true`
 	r := executeJob(t, "", harness.Exec{Command: "RUNS=" + t.TempDir() + "; get /a; " + script, Check: "has $(cat {dir}/key) done"})
@@ -307,6 +307,7 @@ func TestKeyThatChangesLaterIsHitByPosition(t *testing.T) {
 }
 
 func TestUnusualCorrectJobsPass(t *testing.T) {
+	testutil.Nightly(t)
 	for name, job := range map[string]harness.Exec{
 		"leaves its lock and a child behind, and writes in parallel": {
 			Command: `while has /lock me; do sleep 1; done; grant 7 60; put /lock me 7; sleep 1000 &
@@ -321,8 +322,6 @@ func TestUnusualCorrectJobsPass(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			skipUnlessAll(t)
-
 			r := executeJob(t, "", job)
 			require.Equal(t, record.Passed, r.Outcome, r)
 			require.NotContains(t, r.String(), "tested nothing")

@@ -229,12 +229,12 @@ func fakeController(t *testing.T, mode, lease string) harness.Exec {
 }
 
 func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for does, failed := range map[string][]string{modeExit: nil, modeKeepWorking: {"one owner"}, modePreconditions: nil} {
 		t.Run(does, func(t *testing.T) {
 			if does == modePreconditions {
-				skipUnlessAll(t)
+				testutil.Nightly(t)
 			}
 			t.Parallel()
 			lease := ""

@@ -73,6 +73,7 @@ func (c stallCase) run(t *testing.T) *harness.Result {
 func measure(w *harness.World, i *harness.Injection) { i.Measure(w.Cluster("alpha"), 3*time.Minute) }
 
 func TestStallingViewNeverPasses(t *testing.T) {
+	testutil.Long(t)
 	limps := limpsUntil(time.Hour)
 	stuck := func(since time.Duration) bool { return since > time.Second }
 	requireFresh := func(w *harness.World, _ *harness.Injection) {

@@ -81,7 +81,7 @@ func TestLockProgram(t *testing.T) {
 }
 
 func TestProgramIsJudgedByItsWork(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	const leads = "test -f {dir}/leads"
 	for name, test := range map[string]struct {

@@ -349,7 +349,7 @@ func TestMembershipChangesRequireQuorum(t *testing.T) {
 func TestLoadResumesPromptlyAfterElection(t *testing.T) {
 	testutil.SkipIfShort(t)
 	seeds := uint64(5)
-	if *all {
+	if testutil.IsNightly() {
 		seeds = 20
 	}
 

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/wire"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // starvingEngine can leave the requests of control clients unanswered, as an overloaded machine does.
@@ -36,9 +37,7 @@ func (e *starvingEngine) Start(ctx context.Context, spec engine.Spec, env engine
 }
 
 func TestStarvedControlClientIsAStall(t *testing.T) {
-	if !*all {
-		t.Skip("it is slow: -all runs it")
-	}
+	testutil.Nightly(t)
 	t.Parallel()
 
 	e := &starvingEngine{}

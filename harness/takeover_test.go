@@ -38,7 +38,7 @@ func TestBlackholedLeaderIsCaughtWorking(t *testing.T) {
 	for _, mode := range []string{modeCampaignAgain, modeExitLate} {
 		t.Run(mode, func(t *testing.T) {
 			if mode == modeExitLate {
-				skipUnlessAll(t)
+				testutil.Nightly(t)
 			}
 			t.Parallel()
 			r := runCompressed(t, takeoverScenario("owner-blackholed"), fakeController(t, mode, ""))

@@ -21,7 +21,7 @@ import (
 const corpus = "corpus"
 
 func TestCorpusSchedulesPass(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	schedule.Corpus(t, os.DirFS(corpus), func(t *testing.T, s schedule.Schedule) {
 		if testutil.Delegated(t) {
 			return
@@ -33,7 +33,7 @@ func TestCorpusSchedulesPass(t *testing.T) {
 }
 
 func TestCorpusCatchesFlawedManagers(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	schedule.Corpus(t, os.DirFS(filepath.Join(corpus, "caught")), func(t *testing.T, s schedule.Schedule) {
 		if testutil.Delegated(t) {
 			return

@@ -170,7 +170,7 @@ func managerByName(t *testing.T, name string) harness.Candidate {
 // Each pair of clients differs only in the fix. A flawed manager differs from its design in one trait. Package harness proves the fix of
 // exits-on-error, and TestControllerMistakesFailAndFixesPass those for controllers.
 func TestEachFixRemovesItsDiagnosis(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	plain, poller := watcher{}.candidate(), watcher{polls: true}.candidate()
 	sound, guarded := managerByName(t, "sound"), managerByName(t, "guarded")
@@ -271,6 +271,7 @@ func requireDiagnosis(t *testing.T, r *harness.Result, c harness.Candidate) {
 }
 
 func TestStaleLeaderIsNamedInTheSymptom(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -287,6 +288,7 @@ func TestStaleLeaderIsNamedInTheSymptom(t *testing.T) {
 
 // Its first missing update here is a transaction whose first key it does not watch.
 func TestStaleWatchIsNamedBesideAnOutage(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -298,6 +300,7 @@ func TestStaleWatchIsNamedBesideAnOutage(t *testing.T) {
 }
 
 func TestHealDoesNotExtendMissedBound(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestSlowLeaderMustLoseItsLeadership(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

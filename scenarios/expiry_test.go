@@ -14,7 +14,7 @@ import (
 // A manager that is closed while no member answers leaves its lease to expire. A leader elected afterwards extends the lease to its TTL
 // plus an election timeout.
 func TestLeaseExtendedByElectionIsNotLeak(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

@@ -45,7 +45,7 @@ func failover(c bench.Case, manager string, seed uint64) (m bench.Measurement) {
 }
 
 func TestFailoverBenchmarkMeasuresEveryCase(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -58,7 +58,7 @@ func TestFailoverBenchmarkMeasuresEveryCase(t *testing.T) {
 }
 
 func TestBenchDistinguishesStallingFromStuck(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

@@ -40,6 +40,7 @@ func TestFailpointDeposesTheLeader(t *testing.T) {
 
 // docs/failpoints.md shows this test.
 func TestIdleTimeoutWithoutProgressRequests(t *testing.T) {
+	testutil.Long(t)
 	body := func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
@@ -58,6 +59,7 @@ func TestIdleTimeoutWithoutProgressRequests(t *testing.T) {
 }
 
 func TestUnevaluatedFailpointIsNotJudged(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

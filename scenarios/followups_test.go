@@ -121,7 +121,7 @@ func followUps(r *harness.Result, outcome record.Outcome) (schedules []string) {
 }
 
 func TestCorrectClientsPassFollowUps(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 
 	ofRegistration := []string{
@@ -151,7 +151,7 @@ func TestCorrectClientsPassFollowUps(t *testing.T) {
 }
 
 func TestFollowUpsFindTheirBugs(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 
 	for name, c := range map[string]struct {
@@ -189,7 +189,7 @@ func TestFollowUpsFindTheirBugs(t *testing.T) {
 }
 
 func TestTrialNeedsBothFaultsToHit(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -205,7 +205,7 @@ func TestTrialNeedsBothFaultsToHit(t *testing.T) {
 }
 
 func TestPromiseForLostLeaseCoversFollowUps(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

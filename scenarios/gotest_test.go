@@ -21,7 +21,7 @@ const userTestVariable = "STORMWATCH_USER_TEST"
 
 // Most of these tests fail, so each runs in a process of its own.
 func TestGoTestOutput(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	const timeline = `\[ *[\d.]+s\] .* a line of the timeline`
 	withOptions := func(o ...scenarios.Options) func(*testing.T) {
 		return func(t *testing.T) { scenarios.Test(t, scenarios.Reference(), o...) }

@@ -17,7 +17,7 @@ import (
 
 // With two streams on two members, views stay as fresh as without a fault, whichever member has the fault.
 func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	for text, on := range map[string]string{
 		"HangDisk(alpha/leader)":  harness.RoleLeader,

@@ -28,7 +28,7 @@ func topologyClient() *timedClient {
 }
 
 func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	const second = time.Second
 	for _, c := range []struct {
@@ -62,7 +62,7 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 
 // Lost requests cut nothing between the member and the client, so only the scenario knows that the watch must fall silent.
 func TestLateTimeoutFailsUnderAnyFault(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -80,7 +80,7 @@ func TestLateTimeoutFailsUnderAnyFault(t *testing.T) {
 }
 
 func TestHiddenReconnectDoesNotEndSilence(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -91,7 +91,7 @@ func TestHiddenReconnectDoesNotEndSilence(t *testing.T) {
 }
 
 func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	for name, c := range map[string]struct {
 		sameError  bool
@@ -121,7 +121,7 @@ func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
 }
 
 func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	const bothCauses = "either its timer is not set to the same timeout again, or it repeats an equal error"
 	for name, c := range map[string]struct {
@@ -156,6 +156,7 @@ func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
 
 // The client requests progress, so the fix of false-idle-timeout would not help it.
 func TestEarlyTimerOnQuietClusterHasNoDiagnosis(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -168,6 +169,7 @@ func TestEarlyTimerOnQuietClusterHasNoDiagnosis(t *testing.T) {
 }
 
 func TestOneTaskWorkloadSuitsWaiterOfOneTask(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -182,7 +184,7 @@ func TestOneTaskWorkloadSuitsWaiterOfOneTask(t *testing.T) {
 
 // An expired lease would delete keys, and so raise the revision too.
 func TestPausedWorkloadKeepsTheRevision(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

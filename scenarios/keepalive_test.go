@@ -24,7 +24,7 @@ func runWithSeed(t *testing.T, scenario string, c harness.Candidate, seed uint64
 }
 
 func TestAdvisedKeepalivePassesWithMargin(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	for _, scenario := range deadConnectionScenarios {
 		for _, seed := range testSeeds(1) {
@@ -42,7 +42,7 @@ func TestAdvisedKeepalivePassesWithMargin(t *testing.T) {
 }
 
 func TestMissingKeepaliveFails(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -53,7 +53,7 @@ func TestMissingKeepaliveFails(t *testing.T) {
 }
 
 func TestSlowKeepaliveGetsNoLongerLimit(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -63,7 +63,7 @@ func TestSlowKeepaliveGetsNoLongerLimit(t *testing.T) {
 }
 
 func TestPromiseReplacesKeepaliveLimit(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -76,7 +76,7 @@ func TestPromiseReplacesKeepaliveLimit(t *testing.T) {
 }
 
 func TestOnlyDeadConnectionsGetKeepaliveLimit(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

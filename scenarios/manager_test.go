@@ -137,7 +137,7 @@ func (s *connStats) HandleConn(_ context.Context, event stats.ConnStats) {
 // etcd answers pings on a connection without a stream with a GOAWAY, too_many_pings, and the connection ends. Probes are so rare here
 // that two of three connections have nothing to do for minutes.
 func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -150,7 +150,7 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 		defer m.Close()
 		require.NoError(t, m.Apply(context.Background(), []manager.Target{c.target(grpc.WithStatsHandler(&seen))}))
 		idle := 21 * time.Minute // a probe has then used each of the other members
-		if *all {
+		if testutil.IsNightly() {
 			idle = time.Hour
 		}
 		time.Sleep(idle)
@@ -173,7 +173,7 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 // Closing the manager or removing a cluster while a member hangs must finish within the harness's bound, and leak nothing. The test uses
 // the catalogue's timing, where the whole budget is one request timeout.
 func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	for _, fault := range []struct {
 		name   string

@@ -215,7 +215,7 @@ func execute(t *testing.T, s harness.Scenario, c harness.Candidate) *harness.Res
 // Each client has the fix of the diagnosis that names its row, and fails for another reason. want is the diagnosis that it gets instead.
 // Package diagnosis has such rows for controllers, and for programs that are judged by their work.
 func TestLeaseDiagnosesSpareTheirNeighbours(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	putsFail := afterStart(func(w *harness.World, alpha *harness.Cluster) {
 		w.Inject(fault.LoseLease(alpha))
@@ -281,7 +281,7 @@ func TestLeaseDiagnosesSpareTheirNeighbours(t *testing.T) {
 
 // These are the settings that the explanations of lock-without-lease and expired-waiter give.
 func TestAdviceForLocksWorks(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	withLease := func(s *concurrency.Session) []clientv3.OpOption {
 		return []clientv3.OpOption{clientv3.WithLease(s.Lease())}

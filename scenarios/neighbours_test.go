@@ -192,6 +192,7 @@ func runFollower(t *testing.T, c harness.Candidate, scenario string) *harness.Re
 
 // Like TiDB's, this client reads before each watch. Its one clientv3 client keeps sending a share of the reads to the bad member.
 func TestRoundRobinToABadMemberIsNamed(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -206,7 +207,7 @@ func TestRoundRobinToABadMemberIsNamed(t *testing.T) {
 
 // Each client has the fix of a diagnosis, and fails for a reason that looks alike. Package diagnosis has the case of exits-on-error.
 func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	const s, ms = time.Second, time.Millisecond
 	const restore = "1s Backup(alpha); 6s Restore(alpha); 7s for 25s Rest(alpha); until 32s"
@@ -292,6 +293,7 @@ func TestClientWithAFixDoesNotGetItsDiagnosis(t *testing.T) {
 
 // The harness itself has closed the client's only endpoint, which the failure of a check does not show.
 func TestFailedPlacementIsMentioned(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -307,6 +309,7 @@ func TestFailedPlacementIsMentioned(t *testing.T) {
 }
 
 func TestRestoreIsNeverCalledTooShort(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

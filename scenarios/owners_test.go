@@ -17,7 +17,7 @@ import (
 )
 
 func TestCorrectOwnerPassesInRealTime(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	besideWorkers(t)
 	// One run at a time: a stall would make a view stale, and its owner with it.
 	for _, name := range []string{"owner-blackholed", "two-managers-one-closes"} {
@@ -39,6 +39,7 @@ func requireClaims(t *testing.T, r *harness.Result) {
 }
 
 func TestOwnerScenariosSkipNonOwners(t *testing.T) {
+	testutil.Long(t)
 	mirror := flawed.Sound()
 	mirror.Workloads = append(mirror.Workloads, lock.Workload())
 	for workload, why := range map[string]string{

@@ -26,6 +26,7 @@ import (
 var draws = flag.Uint64("draws", 4, "how many seeds each property test runs")
 
 func TestIdleTimeoutProperty(t *testing.T) {
+	testutil.Long(t)
 	forEachDraw(t, nil, func(t *testing.T, seed uint64, r *rand.Rand) {
 		client := drawKeys(r)
 		client.declared = drawIdleTiming(r, 5*time.Minute)
@@ -50,6 +51,7 @@ func TestIdleTimeoutProperty(t *testing.T) {
 }
 
 func TestFailoverBoundProperty(t *testing.T) {
+	testutil.Long(t)
 	const promiseAfterElection = 204 // a limit for one fault, whose election keeps all reads waiting
 	forEachDraw(t, []uint64{promiseAfterElection}, func(t *testing.T, seed uint64, r *rand.Rand) {
 		f := timedFailover{
@@ -79,6 +81,7 @@ func TestFailoverBoundProperty(t *testing.T) {
 }
 
 func TestTighterLimitProperty(t *testing.T) {
+	testutil.Long(t)
 	forEachDraw(t, nil, func(t *testing.T, seed uint64, r *rand.Rand) {
 		c := oneOf(r, limitCases...)
 		scenario := scenarioByName(t, c.scenario)

@@ -14,7 +14,7 @@ import (
 var staleLeaderScenarios = []string{"hung-leader-disk", "leader-isolated"}
 
 func TestProtectedLeavesAStaleLeader(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	for _, name := range staleLeaderScenarios {
 		t.Run(name, func(t *testing.T) {
@@ -33,7 +33,7 @@ func TestProtectedLeavesAStaleLeader(t *testing.T) {
 }
 
 func TestProtectedLeavesAStaleLeaderInRealTime(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	besideWorkers(t)
 	c := managerByName(t, "protected")
 	for _, name := range staleLeaderScenarios {

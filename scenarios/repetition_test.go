@@ -39,7 +39,7 @@ func (m *spawningManager) Close() error {
 }
 
 func TestOnlyLastingGrowthIsALeak(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -77,7 +77,7 @@ func TestOnlyLastingGrowthIsALeak(t *testing.T) {
 }
 
 func TestBackoffIsJudgedOnlyIfDeclared(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

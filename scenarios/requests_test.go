@@ -30,7 +30,7 @@ func runTrial(t *testing.T, text string, c harness.Candidate) *harness.Result {
 }
 
 func TestEachRequestFaultFindsItsBug(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	for _, c := range []struct {
 		name, trial        string
@@ -82,7 +82,7 @@ func TestEachRequestFaultFindsItsBug(t *testing.T) {
 }
 
 func TestDelayedWriteMustSpareTheRival(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -95,7 +95,7 @@ func TestDelayedWriteMustSpareTheRival(t *testing.T) {
 }
 
 func TestCorrectClientsPassAllTrials(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	workload := shop{}.candidate().Workloads[0]
 	for name, c := range map[string]struct {
@@ -122,7 +122,7 @@ func TestCorrectClientsPassAllTrials(t *testing.T) {
 }
 
 func TestFailedTrialNamesItsSchedule(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -147,7 +147,7 @@ func TestFailedTrialNamesItsSchedule(t *testing.T) {
 }
 
 func TestCheckRunsAfterEachTrial(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -175,7 +175,7 @@ func TestCheckRunsAfterEachTrial(t *testing.T) {
 }
 
 func TestTrialsAreBounded(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -185,7 +185,7 @@ func TestTrialsAreBounded(t *testing.T) {
 }
 
 func TestTrialStartsAfterTheFirstWrites(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -197,6 +197,7 @@ func TestTrialStartsAfterTheFirstWrites(t *testing.T) {
 }
 
 func TestFailpointHitsOneRequestOfOneClient(t *testing.T) {
+	testutil.Long(t)
 	var errs []string
 	writer := harness.NewClient("writer", func(ctx context.Context, client *clientv3.Client) error {
 		for _, key := range []string{"/other", "/orders/1001", "/orders/new", "/orders/1003"} {
@@ -221,6 +222,7 @@ func TestFailpointHitsOneRequestOfOneClient(t *testing.T) {
 }
 
 func TestFailpointHoldsTheResponseToARead(t *testing.T) {
+	testutil.Long(t)
 	var counts []int64
 	reader := harness.NewClient("reader", func(ctx context.Context, client *clientv3.Client) error {
 		time.AfterFunc(time.Second, func() { _, _ = client.Put(ctx, "/new", "") })
@@ -244,7 +246,7 @@ func TestFailpointHoldsTheResponseToARead(t *testing.T) {
 }
 
 func TestPromiseLeavesTimeForTheNextRenewal(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -262,7 +264,7 @@ func TestPromiseLeavesTimeForTheNextRenewal(t *testing.T) {
 }
 
 func TestTrialBoundLeavesOutTheStart(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -284,7 +286,7 @@ func TestTrialBoundLeavesOutTheStart(t *testing.T) {
 
 // A client that has the fix, and fails for another reason, must not be told to apply it.
 func TestTrialDiagnosesSpareTheirNeighbours(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -310,7 +312,7 @@ func TestTrialDiagnosesSpareTheirNeighbours(t *testing.T) {
 }
 
 func TestTrialFailsOnlyIfTheSameFailureRepeats(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -338,7 +340,7 @@ func TestTrialFailsOnlyIfTheSameFailureRepeats(t *testing.T) {
 }
 
 func TestRetryAndExitAreNotCalledRunningOn(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -377,7 +379,7 @@ func TestRetryAndExitAreNotCalledRunningOn(t *testing.T) {
 }
 
 func TestEndWatchClosesTheConnection(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -398,7 +400,7 @@ func TestEndWatchClosesTheConnection(t *testing.T) {
 }
 
 func TestTypedKindHitsItsRequest(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

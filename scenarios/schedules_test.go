@@ -16,7 +16,7 @@ import (
 
 // A soak runs thousands. These few show that random schedules can run, apart from occasional steps that are impossible when they are due.
 func TestReferencePassesRandomSchedules(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -34,7 +34,7 @@ func TestReferencePassesRandomSchedules(t *testing.T) {
 }
 
 func TestDrawnTrialFindsGapAfterRead(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -44,6 +44,7 @@ func TestDrawnTrialFindsGapAfterRead(t *testing.T) {
 }
 
 func TestScheduleRunsRivalAndCloseSteps(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

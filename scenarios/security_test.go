@@ -20,6 +20,7 @@ import (
 
 // The part of the manager that has the old certificates loses its connections before it has revoked its lease, and cannot connect again.
 func TestLeaseMayExpireAfterCertificateRotation(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -69,6 +70,7 @@ func (l oneLogin) Apply(ctx context.Context, targets []harness.Target) error {
 }
 
 func TestManagerWithoutLoginRetryFails(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
@@ -84,6 +86,7 @@ func TestManagerWithoutLoginRetryFails(t *testing.T) {
 }
 
 func TestUnreachableClusterNeedsNoCredentials(t *testing.T) {
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

@@ -47,7 +47,7 @@ func archiver(batch int, halves bool, keys map[string]string) harness.Candidate 
 }
 
 func TestLargePrefixesFindAnOversizedTransaction(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}

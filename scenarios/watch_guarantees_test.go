@@ -19,7 +19,7 @@ import (
 
 // A bug in etcd or a link is not the manager's fault: the run is not judged, and the cause says what was wrong and where.
 func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	testutil.Parallel(t)
 	for _, test := range []struct {
 		name    string

@@ -9,10 +9,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 func TestRecreateScenarioSkipsWithoutRecreatedKeys(t *testing.T) {
+	testutil.Long(t)
 	staying := services.Workload()
 	programs := staying.Programs
 	staying.Programs = func() []harness.Program { return programs()[:2] }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of docs/game-days.md is tried")
@@ -37,7 +39,7 @@ tests:
 
 func TestTheAlertFiresForStaleView(t *testing.T) {
 	if *promtool == "" {
-		t.Skip("needs promtool, which takes minutes to build: make test-alert")
+		testutil.Unavailable(t, "needs promtool, which takes minutes to build: make test-alert")
 	}
 	all := blocks(t, filepath.Join("docs", "game-days.md"))
 	i := slices.IndexFunc(all, func(b block) bool { return strings.HasPrefix(b.text, "- alert:") })

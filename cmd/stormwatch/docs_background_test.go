@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/lab"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // background holds a page's background commands: a lab and its clients. Without -all they use free ports, since the documented ones may
@@ -68,7 +69,7 @@ func (b *background) allocatePorts(t *testing.T) {
 	if b.port > 0 {
 		return
 	}
-	if *all {
+	if testutil.IsNightly() {
 		documentedPorts.Lock()
 		b.port, b.view = lab.DefaultPort, viewPort
 		require.True(t, portsFree(b.port, portsPerLab) && portsFree(b.view, 2), "a port from %d or from %d on is taken", b.view, b.port)
@@ -97,7 +98,7 @@ func portsFree(first, n int) bool {
 
 // environment tells the commands fault and heal where the lab is.
 func (b *background) environment() []string {
-	if b.port == 0 || *all {
+	if b.port == 0 || testutil.IsNightly() {
 		return nil
 	}
 	return []string{fmt.Sprintf("STORMWATCH_LAB=http://127.0.0.1:%d", b.port)}
@@ -130,7 +131,7 @@ func (b *background) start(t *testing.T, dir, program string, words []string) st
 	if p.lab {
 		b.stop(t)
 	}
-	if p.lab && !*all {
+	if p.lab && !testutil.IsNightly() {
 		words = append(words, "--port", strconv.Itoa(b.port))
 	}
 	environment := os.Environ()
@@ -226,7 +227,7 @@ func (b *background) kill() {
 // close stops the background commands that a failed test has left, and releases the ports.
 func (b *background) close() {
 	b.kill()
-	if *all && b.port > 0 {
+	if testutil.IsNightly() && b.port > 0 {
 		documentedPorts.Unlock()
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // kubernetesGuide needs an API server, so only the test below runs its commands.
@@ -18,7 +20,7 @@ var controller = flag.String("controller", "", "the binary of examples/kubernete
 
 func TestAControllerFailsUntilFixed(t *testing.T) {
 	if *controller == "" {
-		t.Skip("make test-kubernetes builds the controller and an API server")
+		testutil.Unavailable(t, "make test-kubernetes builds the controller and an API server")
 	}
 	project := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(project, "bin"), 0o755))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli"
 	"github.com/stormwatch/stormwatch/internal/archive"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // linkedPaths lists the parts of the repository that a page's clone has, as symbolic links.
@@ -149,7 +150,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 			return
 		}
 	}
-	if !*all && slowBuilds.MatchString(c.text) {
+	if !testutil.IsNightly() && slowBuilds.MatchString(c.text) {
 		t.Logf("%s: not run without -all, since it compiles for minutes: %s", b, c.text)
 		return
 	}
@@ -208,13 +209,14 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	environment = append(environment, s.bg.environment()...)
 	began, code := time.Now(), 0
 	switch {
-	case *all && longRunning.MatchString(c.text) && !c.fails: // a command that must fail stops at its failure
+	case testutil.IsNightly() && longRunning.MatchString(c.text) && !c.fails: // a command that must fail stops at its failure
 		s.interrupt(t, s.installed, shellWords(short)...)
-	case *all && program == "stormwatch ":
+	case testutil.IsNightly() && program == "stormwatch ":
 		s.output, code = execute(t, s.dir, environment, s.installed, shellWords(short)...)
 	case program == "stormwatch ":
 		s.output, code = runStormwatch(t, s.dir, environment, shellWords(short)...)
-	case program == exampleCommand && !*all: // in the reader's module, go would compile this repository again for the path of each clone
+	case program == exampleCommand && !testutil.IsNightly():
+		// In the reader's module, go would compile this repository again for the path of each clone.
 		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "./mine"), "%s: %s\n%s", b, c.text, s.output)
 		binary, err := s.buildExample()
 		require.NoError(t, err)
@@ -326,7 +328,7 @@ func runStormwatch(t *testing.T, dir string, environment []string, args ...strin
 // commandTimeout returns how long a command may take. As typed, one runs all tests of the scenarios, and another builds three versions of
 // etcd.
 func commandTimeout() time.Duration {
-	if *all {
+	if testutil.IsNightly() {
 		return 20 * time.Minute
 	}
 	return 5 * time.Minute

@@ -7,13 +7,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var mistakes = flag.String("mistakes", "", "the binary of examples/kubernetes/mistakes; $KUBEBUILDER_ASSETS must have kube-apiserver")
 
 func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 	if *mistakes == "" {
-		t.Skip("make test-kubernetes builds the controllers and an API server")
+		testutil.Unavailable(t, "make test-kubernetes builds the controllers and an API server")
 	}
 	known, drains := filepath.Join(t.TempDir(), "known.txt"), filepath.Join(t.TempDir(), "drains.txt")
 	require.NoError(t, os.WriteFile(drains, []byte("lock-held-too-long\nearly-release\n"), 0o600))

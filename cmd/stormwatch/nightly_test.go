@@ -92,7 +92,7 @@ func TestNightlyScriptPreservesExitStatus(t *testing.T) {
 }
 
 func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	var w workflow
 	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/soak.yaml")), &w))
@@ -123,9 +123,7 @@ func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
 }
 
 func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
-	if !*all {
-		t.Skip("it is slow: -all runs it")
-	}
+	testutil.Nightly(t)
 
 	t.Parallel()
 	var c cronJob
@@ -194,7 +192,7 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 		require.Regexp(t, `(?s)uses: actions/setup-go@.*uses: `+action+`\n`, files[".github/workflows/"+name], "the action builds with Go")
 	}
 	requireValidArgs(t, append([]string{step.With.Command}, shellWords(step.With.Args)...))
-	if *all {
+	if testutil.IsNightly() {
 		output, code := runNightlyScript(t, dir, nil, "sh", "-c", files["night.sh"])
 		require.Contains(t, []int{0, 1}, code, output)
 		require.Contains(t, output, ": 1 schedule in ")

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // trackRecord lists the pages whose rows are tested here. The rows for Go libraries are tested in examples/wild.
@@ -117,7 +118,7 @@ func TestTrackRecordCommandsReproduce(t *testing.T) {
 			continue
 		}
 		commands[r.command] = r
-		if !*all {
+		if !testutil.IsNightly() {
 			requireValidArgs(t, shellWords(r.command))
 			continue
 		}
@@ -143,7 +144,7 @@ func TestTrackRecordProgramsReproduce(t *testing.T) {
 	rows = slices.DeleteFunc(rows, func(r reproduction) bool { return !strings.HasPrefix(r.file, programsDir) })
 	require.NotEmpty(t, rows)
 	if !*programs {
-		t.Skip("make test-programs installs and runs them")
+		testutil.Unavailable(t, "make test-programs installs and runs them")
 	}
 	for _, r := range rows {
 		t.Run(r.command, func(t *testing.T) {

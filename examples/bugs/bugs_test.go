@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var stormwatch = flag.String("stormwatch", "", "run the benchmark with the command at this absolute `path`")
@@ -160,7 +161,7 @@ func (t *tally) add(p program, variant, word string, r result) {
 
 func TestDefaultRunCatchesBugsOnly(t *testing.T) {
 	if *stormwatch == "" {
-		t.Skip("takes an hour: make test-bugs")
+		testutil.Unavailable(t, "takes an hour: make test-bugs")
 	}
 	goPrograms := filepath.Join(t.TempDir(), "programs")
 	output, err := exec.CommandContext(t.Context(), "go", "build", "-o", goPrograms, "./go").CombinedOutput()

@@ -2,7 +2,6 @@
 package lab_test
 
 import (
-	"flag"
 	"os/exec"
 	"runtime"
 	"slices"
@@ -15,24 +14,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
-
-var all = flag.Bool("all", false, "also run the clients without their check, and one on an old etcd")
-
-func skipUnlessAll(t *testing.T) {
-	t.Helper()
-	if !*all {
-		t.Skip("it is slow: -all runs it, as make test-real-time does")
-	}
-}
 
 func TestPythonClient(t *testing.T) { try(t, embedded.Engine{}, "python3", "python/client.py") }
 
 func TestNodeClient(t *testing.T) { try(t, embedded.Engine{}, "node", "node/client.mjs") }
 
 func TestPythonClientOnOldEtcd(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("the engine process needs Linux")
 	}
@@ -57,7 +48,7 @@ func try(t *testing.T, e harness.Engine, interpreter, file string) {
 		})
 	}
 	t.Run("goes stale", func(t *testing.T) {
-		skipUnlessAll(t)
+		testutil.Nightly(t)
 		r := run(t, "")
 		require.Equal(t, record.Failed, r.Outcome, r)
 		require.Equal(t, []string{"freshness"}, r.FailedOracles())

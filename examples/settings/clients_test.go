@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -73,7 +74,7 @@ func TestMain(m *testing.M) {
 
 func TestAdvisedTimeoutsMeetOurLimits(t *testing.T) {
 	if *programs == "" {
-		t.Skip("it needs -programs, and takes minutes: run make test-settings")
+		testutil.Unavailable(t, "it needs -programs, and takes minutes: run make test-settings")
 	}
 	plain := read(t, "../programs/client.py")
 	limited := strings.Replace(plain, "revision + 1}})", "revision + 1}}, timeout=15)", 1)

@@ -21,6 +21,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -91,7 +92,7 @@ func read(t *testing.T, file string) string {
 
 func TestScripts(t *testing.T) {
 	if *programs == "" {
-		t.Skip("it needs -programs, and takes minutes: run make test-settings")
+		testutil.Unavailable(t, "it needs -programs, and takes minutes: run make test-settings")
 	}
 	for _, library := range libraries[1:] {
 		for _, name := range caseName.FindAllStringSubmatch(read(t, library.file), -1) {

@@ -82,7 +82,7 @@ func serveKeys(t *testing.T, client *clientv3.Client, prefix string) (view strin
 }
 
 func TestAttendJudgesOnlyWithWrites(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	ctx, end := context.WithCancel(t.Context())
 	defer end()

@@ -36,16 +36,6 @@ const (
 	embeddedName = "embedded"
 )
 
-var all = flag.Bool("all", false, "also run the slow tests, as make test-real-time does")
-
-// skipUnlessAll skips a slow test whose code a quicker one covers.
-func skipUnlessAll(t *testing.T) {
-	t.Helper()
-	if !*all {
-		t.Skip("it is slow: -all runs it, as make test-real-time does")
-	}
-}
-
 func TestMain(m *testing.M) {
 	if os.Getenv(envAsCommand) == "" {
 		os.Unsetenv("GITHUB_ACTIONS") // the output is the same wherever the tests run

@@ -29,7 +29,7 @@ func TestManagerCrashFailsRun(t *testing.T) {
 	} {
 		t.Run(how, func(t *testing.T) {
 			if how == "loop" {
-				skipUnlessAll(t)
+				testutil.Nightly(t)
 			}
 			t.Setenv(envCrashMode, how)
 			runs := filepath.Join(t.TempDir(), "runs.jsonl")
@@ -57,7 +57,7 @@ func TestWorkloadPanicIsNotJudged(t *testing.T) {
 
 // A replay build has no preemption, so it cannot detect a loop. An idle program simulates such a build here.
 func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	t.Setenv(envCrashMode, "loop")
 	stuck := filepath.Join(t.TempDir(), "stuck")
 	require.NoError(t, os.WriteFile(stuck, []byte("#!/bin/sh\nexec sleep 600\n"), 0o700))

@@ -27,7 +27,7 @@ func fakeGitHubActions(t *testing.T) (summary string) {
 }
 
 func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	known := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(known, []byte("freshness: Kill"), 0o600))
 	merged := writeShard(t, soak.Shard{}, failedRun(1, "Kill"), failedRun(2, "Freeze"),

@@ -66,7 +66,7 @@ func TestEveryFileFlagIsInputOrOutput(t *testing.T) {
 }
 
 func TestNoOutputReplacesAnInput(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	chdirWithFiles(t, map[string]string{
 		"stormwatch.yaml":  "within: 30s",
 		"keys.json":        `{"/a": "1"}`,

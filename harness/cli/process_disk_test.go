@@ -106,7 +106,7 @@ func TestReadOnlyTempDirIsNotJudged(t *testing.T) {
 var fullSizes = []string{"size=8k", "size=272k", "size=512k"}
 
 func TestFullTempDirIsNotJudged(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	for _, size := range fullSizes {
 		dir := t.TempDir()
 		cmd := cliOnTmpfs(t, dir, size, "run", "calm", "--engine", embeddedName)

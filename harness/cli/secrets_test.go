@@ -87,7 +87,7 @@ func outputFlagsIn(dir string) (flags []string) {
 }
 
 func TestOutputHidesSecretsInFlags(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	const (
 		refused = "http://me:" + secret + "@127.0.0.1:1/view?token=" + secret

@@ -97,7 +97,7 @@ func trustLease(t *testing.T, etcd *etcdtest.Cluster) {
 }
 
 func TestChaosFindsBugs(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	never := func(*etcdtest.Cluster) bool { return false }
 	for _, c := range []struct {
 		name, run string // run is a pattern for the one that fails
@@ -129,8 +129,8 @@ func TestChaosFindsBugs(t *testing.T) {
 				etcdtest.Chaos(t, c.body, c.options)
 				return
 			}
-			if c.slow && !*all {
-				t.Skip("it needs many runs: use -all")
+			if c.slow {
+				testutil.Nightly(t)
 			}
 			output := runChild(t, "^TestChaosFindsBugs$/^"+c.name+"$", "-test.failfast")
 			require.Regexp(t, "--- FAIL: "+t.Name()+"/"+c.run+" ", output)

@@ -25,7 +25,7 @@ type chaosBody = func(*testing.T, *etcdtest.Cluster)
 func passesChaos(t *testing.T, o etcdtest.Options, body chaosBody) {
 	t.Helper()
 	testutil.SkipIfShort(t)
-	if *all {
+	if testutil.IsNightly() {
 		o.Runs = 0
 	}
 	o.Strict = true
@@ -81,24 +81,29 @@ func lockBody(excused func(*etcdtest.Cluster) bool) chaosBody {
 }
 
 func TestChaosPassesCache(t *testing.T) {
+	testutil.Long(t)
 	passesChaos(t, etcdtest.Options{Runs: 15}, cacheBody(flawless))
 }
 
 func TestChaosPassesWithTLSAndLogin(t *testing.T) {
+	testutil.Long(t)
 	passesChaos(t, etcdtest.Options{Runs: 2, TLS: true, Auth: true}, cacheBody(flawless))
 }
 
 func TestChaosPassesRegistry(t *testing.T) {
+	testutil.Long(t)
 	// An overtaken write puts the key back under an old lease: see TestChaosFindsBugs.
 	options := etcdtest.Options{Runs: 2, Members: 3, ExpireLeases: true, DelayWrites: true, Without: "overtaken"}
 	passesChaos(t, options, registryBody(flawless))
 }
 
 func TestChaosPassesLock(t *testing.T) {
+	testutil.Long(t)
 	passesChaos(t, etcdtest.Options{Runs: 20}, lockBody((*etcdtest.Cluster).LeaseLost))
 }
 
 func TestChaosPassesElection(t *testing.T) {
+	testutil.Long(t)
 	passesChaos(t, etcdtest.Options{Runs: 3}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		var leaders atomic.Int64
 		go campaign(t.Context(), etcd.Client(), &leaders)
@@ -153,6 +158,7 @@ func plainValues(s guard.Snapshot) map[string]string {
 var everyFault = strings.Join(chaos.KindNames(), " ")
 
 func TestChaosPassesGuard(t *testing.T) {
+	testutil.Long(t)
 	passesChaos(t, etcdtest.Options{Runs: 4, Members: 3, With: everyFault}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put("/s/a", "1")
 		requireFreshView(t, etcd, OpenCache(t.Context(), etcd.Endpoints()).All)
@@ -160,6 +166,7 @@ func TestChaosPassesGuard(t *testing.T) {
 }
 
 func TestChaosPassesManager(t *testing.T) {
+	testutil.Long(t)
 	passesChaos(t, etcdtest.Options{Runs: 4, Members: 3, With: everyFault}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put("/s/a", "1")
 		registration := manager.Registration{Keys: []manager.KeyValue{{Key: "/nodes/a", Value: "up"}}}

@@ -3,7 +3,6 @@ package etcdtest_test
 import (
 	"cmp"
 	"context"
-	"flag"
 	"io"
 	"net/http"
 	"runtime"
@@ -23,8 +22,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
-
-var all = flag.Bool("all", false, "run more seeds and runs, and an old etcd")
 
 // leavesHungLeader reports whether a cache gets an update within a minute, although its member is a leader whose disk hangs.
 func leavesHungLeader(t *testing.T, seed uint64, open func(context.Context, []string) *Cache) (fresh bool) {
@@ -47,7 +44,7 @@ func leavesHungLeader(t *testing.T, seed uint64, open func(context.Context, []st
 
 func TestOnlyGuardedCacheLeavesHungLeader(t *testing.T) {
 	seeds := uint64(3)
-	if *all {
+	if testutil.IsNightly() {
 		seeds = 30
 	}
 	for seed := range seeds {
@@ -57,7 +54,7 @@ func TestOnlyGuardedCacheLeavesHungLeader(t *testing.T) {
 }
 
 func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	for _, kind := range kinds.All {
 		needsProgram := strings.HasPrefix(kind.Arguments, "MANAGER") || kind.Name == "DeleteParent"
 		if kind.Name == "RefuseConnections" || kind.Name == "ChangeAfterReadBusy" { // only trials have them
@@ -121,7 +118,7 @@ func TestFaultsHitClientOne(t *testing.T) {
 func TestStartServesLoopbackInParallel(t *testing.T) {
 	testutil.SkipIfShort(t)
 	versions := []string{"", ""}
-	if *all && runtime.GOOS == "linux" {
+	if testutil.IsNightly() && runtime.GOOS == "linux" {
 		versions = append(versions, "3.5.21")
 	}
 	for _, v := range versions {

@@ -318,9 +318,7 @@ func manyRuns(t *testing.T, runs int, each func()) {
 }
 
 func TestMemoryStaysFlat(t *testing.T) {
-	if !*all {
-		t.Skip("it is slow: -all runs it")
-	}
+	testutil.Nightly(t)
 	if !isChild() { // on top of what other tests leave behind, the heap varies by more than the limit
 		output := runChild(t, "^"+t.Name()+"$", "-all", "-test.timeout=30m")
 		results := regexp.MustCompile(`(?m)^(=== |    --- PASS).*\n`).ReplaceAllString(output, "")

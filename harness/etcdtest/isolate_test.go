@@ -130,9 +130,7 @@ func TestMisuseOfIsolateFailsWithAdvice(t *testing.T) {
 
 // TestCostOfIsolation logs the time of a run with and without Isolate. Use -parallel 1 for one worker.
 func TestCostOfIsolation(t *testing.T) {
-	if !*all {
-		t.Skip("it is a measurement: use -all")
-	}
+	testutil.Nightly(t)
 	const runs = 100
 	took := map[bool]time.Duration{}
 	for _, isolate := range []bool{false, true} {

@@ -3,7 +3,6 @@ package fault_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -64,8 +63,6 @@ func TestFaultEffectsInVirtualTime(t *testing.T) {
 	}
 }
 
-var all = flag.Bool("all", false, "test every effect in real time too")
-
 // embeddedEffects need code of the embedded engine that its own tests do not reach. The other effects are the same code on all engines.
 var embeddedEffects = []string{
 	"a failed write ends the member, and its data are good",
@@ -88,7 +85,7 @@ var embeddedEffects = []string{
 func TestFaultEffectsInRealTime(t *testing.T) {
 	testutil.SkipIfShort(t)
 	cases := allEffects()
-	if !*all {
+	if !testutil.IsNightly() {
 		cases = slices.DeleteFunc(cases, func(e effectCase) bool { return !slices.Contains(embeddedEffects, e.name) })
 		require.Len(t, cases, len(embeddedEffects), "an effect was renamed")
 	}

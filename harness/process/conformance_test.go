@@ -36,6 +36,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var oldEtcd = flag.Bool("old", false, "run the test that needs several versions of etcd, as make test-old-etcd does")
@@ -53,7 +54,7 @@ func (s server) dial(ctx context.Context) (net.Conn, error) {
 // A client cannot tell the proxies in front of a member from etcd itself, of whatever version.
 func TestProxiedMemberMatchesEtcd(t *testing.T) {
 	if !*oldEtcd {
-		t.Skip("this builds several versions of etcd: make test-old-etcd")
+		testutil.Unavailable(t, "this builds several versions of etcd: make test-old-etcd")
 	}
 	for _, v := range []string{version, "3.6.17", "3.7.3"} {
 		for _, secured := range []bool{false, true} {

@@ -96,7 +96,7 @@ func TestHungLeaderForHours(t *testing.T) {
 		c.put(rest, "k", "written without it")
 
 		wait := 5 * time.Minute
-		if *all {
+		if testutil.IsNightly() {
 			wait = time.Hour
 		}
 		for range 2 {

@@ -2,7 +2,6 @@ package virtual_test
 
 import (
 	"context"
-	"flag"
 	"os"
 	"path/filepath"
 	"testing"
@@ -18,8 +17,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
-
-var all = flag.Bool("all", false, "let a leader hang for hours, measure slow disks, and repeat more scenarios")
 
 // lab is a world without a manager: clusters of an engine, their fault points, and clients.
 type lab struct {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // eventLatency is the maximum event latency in a cluster with slow disks.
@@ -95,9 +96,7 @@ func measureLatency(t *testing.T, members int, delay, length time.Duration, lead
 
 // No event is later than the bound, and the bound is at most about twice the observed latency.
 func TestSlowDiskLatencyMatchesBound(t *testing.T) {
-	if !*all {
-		t.Skip("it is slow: -all runs it")
-	}
+	testutil.Nightly(t)
 
 	const ms = time.Millisecond
 	b, closest := bound.Bounds{Timing: bound.Production()}, 0.0

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/internal/shell"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var (
@@ -20,7 +21,7 @@ var (
 
 func TestRunOfASearchRepeatsAlone(t *testing.T) {
 	if !*patched {
-		t.Skip("the first build takes minutes: use -patched")
+		testutil.Unavailable(t, "the first build takes minutes: use -patched")
 	}
 	binary := buildPatched(t, "testdata/alone")
 	execute := func(test string, env ...string) string {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var patched = flag.Bool("patched", false, "also run the tests that build etcd with the patched runtime")
@@ -43,7 +45,7 @@ func TestTwin(t *testing.T) {
 // testShop runs the command on a module with two packages. It builds as make test-replay does, so that they share Go's cache.
 func testShop(t *testing.T, args ...string) (status int, output string) {
 	if !*patched {
-		t.Skip("the first build takes minutes: use -patched")
+		testutil.Unavailable(t, "the first build takes minutes: use -patched")
 	}
 	t.Setenv("CGO_ENABLED", "0")
 	dir := writeFiles(t, map[string]string{

@@ -8,15 +8,15 @@ import (
 
 var processes = flag.Bool("processes", false, "also run the tests that build another etcd, as make test-processes does")
 
-// SkipUnlessProcesses skips a test of etcd in processes, since building that etcd takes minutes. -processes runs it, and so does -all in a
-// package that has this flag. Add the test to make test-processes.
+// SkipUnlessProcesses skips a test of etcd in processes, since building that etcd takes minutes. -processes runs it, and so do the night
+// tier and naming it with -run. Add the test to make test-processes.
 func SkipUnlessProcesses(t testing.TB) {
 	t.Helper()
 	if runtime.GOOS != "linux" {
 		t.Skip("the engine process needs Linux")
 	}
 
-	if all := flag.Lookup("all"); all != nil && all.Value.String() == "true" {
+	if IsNightly() || isNamed(t) {
 		return
 	}
 	if !*processes {

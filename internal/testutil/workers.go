@@ -69,9 +69,19 @@ func testFlag[T any](name string) T { return flag.Lookup("test." + name).Value.(
 // Parallel is t.Parallel for a test whose subtests are [Delegated]. It does nothing if one of them may run in this process, since a virtual
 // world needs a test that is not parallel.
 func Parallel(t *testing.T) {
-	if idle != nil && testFlag[string]("run") == "" {
+	if idle != nil && !mayIncludeFirstSelected(t) {
 		t.Parallel()
 	}
+}
+
+// mayIncludeFirstSelected reports whether the first test that -run selects is, or may yet be, a subtest of t.
+func mayIncludeFirstSelected(t *testing.T) bool {
+	if testFlag[string]("run") == "" {
+		return false
+	}
+
+	first, known := firstSelected.Load().(string)
+	return !known || strings.HasPrefix(first, t.Name()+"/")
 }
 
 // Delegated runs the calling test in a worker, in parallel with others, and gives t its output and outcome. The test must then return. The
@@ -87,6 +97,7 @@ func Delegated(t *testing.T) bool {
 	case testFlag[string]("run") != "" && (firstSelected.CompareAndSwap(nil, t.Name()) || firstSelected.Load() == t.Name()):
 		return false
 	}
+	selectedTier() // Go's test cache does not see that the worker reads it
 	t.Parallel()
 	w := <-idle
 	defer func() { idle <- w }()

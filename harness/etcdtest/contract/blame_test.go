@@ -11,6 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func (r report) stories() int { return strings.Count(string(r), "again: ") }
@@ -106,7 +107,7 @@ func spinAfter(ctx context.Context, client *clientv3.Client) {
 
 // Its first busy loop takes 30 s. The second is in the same function.
 func TestBusyLoopIsReportedOnce(t *testing.T) {
-	requireAll(t)
+	testutil.Nightly(t)
 	r := inChild(t, func(t *testing.T) {
 		contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
 			go spinAfter(p.Context, p.Client)

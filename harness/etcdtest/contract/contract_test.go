@@ -3,7 +3,6 @@ package contract_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -24,8 +23,6 @@ import (
 	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
-
-var all = flag.Bool("all", false, "test every subject, with its whole search")
 
 const childVariable = "STORMWATCH_TEST_CHILD"
 
@@ -66,12 +63,6 @@ func (r report) promises(status string) (names []string) {
 		names = append(names, strings.TrimSuffix(row[1]+"<"+row[2], "<"))
 	}
 	return names
-}
-
-func requireAll(t *testing.T) {
-	if !*all && os.Getenv(childVariable) == "" {
-		t.Skip("it needs many runs: use -all")
-	}
 }
 
 func electionOn(newLock lockMaker) func(*testing.T) {
@@ -119,7 +110,7 @@ func BenchmarkSoundSubjects(b *testing.B) {
 }
 
 func TestSoundSubjectsKeepAllPromises(t *testing.T) {
-	requireAll(t)
+	testutil.Nightly(t)
 	for name, subject := range soundSubjects {
 		t.Run(name, func(t *testing.T) {
 			r := inChild(t, subject, "")
@@ -147,7 +138,7 @@ var plainBreaks = map[string]string{
 func TestPlainCodeBreaksOnlyUnderSilentFaults(t *testing.T) {
 	for kind, want := range plainBreaks {
 		t.Run(kind, func(t *testing.T) {
-			r := inChild(t, func(t *testing.T) { kinds[kind](flawless, t) }, "", fmt.Sprint("-test.short=", !*all))
+			r := inChild(t, func(t *testing.T) { kinds[kind](flawless, t) }, "", fmt.Sprint("-test.short=", !testutil.IsNightly()))
 			require.Subset(t, r.promises("broken"), strings.Fields(want), r)
 			require.Subset(t, []string{"hung-leader", "keys-deleted"}, r.promises("broken"), r)
 			require.Contains(t, r, "fix: stormwatch explain ")
@@ -182,6 +173,7 @@ func TestExplainKnowsEachPromise(t *testing.T) {
 }
 
 func TestEachFlawBreaksItsPromise(t *testing.T) {
+	testutil.Long(t)
 	for kind, names := range flaws {
 		for name := range strings.FieldsSeq(names) {
 			t.Run(kind+"-"+name, func(t *testing.T) {
@@ -217,7 +209,7 @@ func TestLockThatCannotReportItsLossIsNotBlamed(t *testing.T) {
 			unlock, _, err = flawless.lockWith(client, p)(ctx)
 			return unlock, nil, err
 		}
-	}), "", "-test.skip=/hung-leader", fmt.Sprint("-test.short=", !*all))
+	}), "", "-test.skip=/hung-leader", fmt.Sprint("-test.short=", !testutil.IsNightly()))
 	require.Empty(t, r.promises("broken"), r)
 	require.Regexp(t, `not tested +keys-deleted +the lock has no way to report its loss`, r)
 }

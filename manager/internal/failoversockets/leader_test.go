@@ -14,13 +14,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-var (
-	all         = flag.Bool("all", false, "run the tests, which need haproxy and half a minute")
-	etcdVersion = flag.String("etcd", "", "the version of etcd for -all, such as 3.5.21; empty means the built-in one")
-)
+var etcdVersion = flag.String("etcd", "", "the version of etcd for -all, such as 3.5.21; empty means the built-in one")
 
 const key = "/key"
 
@@ -43,9 +41,7 @@ func TestLeavesIsolatedLeaderBehindHAProxy(t *testing.T) {
 
 // testLeavesLeader logs the times and does not bound them, since they depend on the machine.
 func testLeavesLeader(t *testing.T, newFault func(harness.Referrer) fault.Fault, via route) {
-	if !*all {
-		t.Skip("it runs etcd in real time; pass -all")
-	}
+	testutil.Nightly(t)
 	t.Parallel()
 
 	etcd := etcdtest.Start(t, etcdtest.Options{Version: *etcdVersion})

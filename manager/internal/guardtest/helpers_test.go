@@ -3,7 +3,6 @@ package guard_test
 import (
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"sync"
 	"testing"
@@ -22,11 +21,9 @@ const (
 	checkpointKey    = checkpointPrefix + "backup"
 )
 
-var all = flag.Bool("all", false, "let the tests in which nothing may happen last an hour")
-
 // longTime is how long a test waits to see that nothing happens: at least ten times the longest default interval of a client.
 func longTime() time.Duration {
-	if *all {
+	if testutil.IsNightly() {
 		return time.Hour
 	}
 	return 5 * time.Minute

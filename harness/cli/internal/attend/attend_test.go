@@ -3,7 +3,6 @@ package attend_test
 import (
 	"context"
 	"crypto/tls"
-	"flag"
 	"slices"
 	"strings"
 	"sync"
@@ -24,16 +23,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-var all = flag.Bool("all", false, "also run the longest sessions")
-
 func TestVerdictsUnderExternalFaults(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	// Silence is sampled once a second, so each end may be off by that much. A read also times out just as the next one is due, and Go's
 	// scheduler decides whether that one is sent.
 	const silentForAMinute = `\S+ was silent for (5[89]|1m[0-2])s`
 	calm := time.Minute
 	restarts := 1
-	if *all {
+	if testutil.IsNightly() {
 		calm = 10 * time.Minute
 		restarts = 3
 	}
@@ -95,8 +92,8 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if test.slow && !*all {
-				t.Skip("it is slow: -all runs it")
+			if test.slow {
+				testutil.Nightly(t)
 			}
 
 			body := func(w *harness.World) {
@@ -128,7 +125,7 @@ const probeKey = counters.Prefix + "probe"
 
 // A member answers no login while it applies nothing.
 func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	written := func(o *attend.Options) { o.Write = probeKey + "={n}" }
 	s := runSessionOn(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, pollingProgram, written, func(w *harness.World) {
 		w.StartManager()
@@ -280,9 +277,9 @@ func withWrongTLS(o *attend.Options) {
 }
 
 func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	claims := []time.Duration{time.Minute + 2*time.Second} // when a program takes the lock
-	if *all {
+	if testutil.IsNightly() {
 		claims = append(claims, 2*time.Minute)
 	}
 

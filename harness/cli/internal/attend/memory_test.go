@@ -12,13 +12,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var day = flag.Bool("day", false, "attend a cluster for a day in virtual time, which takes two minutes")
 
 func TestMemoryStopsGrowingAfterTwoHours(t *testing.T) {
 	if !*day {
-		t.Skip("it takes two minutes: -day runs it, as make test-all does")
+		testutil.Unavailable(t, "it takes two minutes: -day runs it, as make test-memory does")
 	}
 	early, late := sessionMemory(t, 2), sessionMemory(t, 24)
 	t.Logf("after two hours %.1f MB, after a day %.1f MB", early, late)

@@ -22,7 +22,7 @@ const module = "github.com/stormwatch/stormwatch"
 
 func TestReplayBuildReplaysSeedExactly(t *testing.T) {
 	if os.Getenv("STORMWATCH_REPLAY_BUILD") == "" {
-		t.Skip("make test-replay runs it: it builds the Go runtime and the program again")
+		testutil.Unavailable(t, "make test-replay runs it: it builds the Go runtime and the program again")
 	}
 	cache := t.TempDir()
 	b := replayBuild{main: ownMain, cache: cache}

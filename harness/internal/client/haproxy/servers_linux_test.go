@@ -25,16 +25,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-var (
-	all         = flag.Bool("all", false, "also test the shipped file with processes of etcd, as make test-haproxy does")
-	etcdVersion = flag.String("etcd", "3.5.21", "the version of etcd for -all, or the absolute path of a binary")
-)
-
-func skipUnlessAll(t *testing.T) {
-	if !*all {
-		t.Skip("it runs etcd in real time; pass -all")
-	}
-}
+var etcdVersion = flag.String("etcd", "3.5.21", "the version of etcd for -all, or the absolute path of a binary")
 
 // server is a process of etcd or HAProxy.
 type server struct {

@@ -20,7 +20,7 @@ import (
 const dropTime = 12 * time.Second
 
 func TestLearnerGetsClientsOnlyOncePromoted(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	peers := []string{freeAddress(t), freeAddress(t)}
 	voter := startMember(t, "http://"+freeAddress(t), peers[0], peers[:1])
 	added, err := voter.client(t).MemberAddAsLearner(bounded(t), []string{"http://" + peers[1]})
@@ -44,7 +44,7 @@ func TestLearnerGetsClientsOnlyOncePromoted(t *testing.T) {
 }
 
 func TestSecondCopyCannotShareAPort(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	own := startSingle(t, freeAddress(t))
 	other := startSingle(t, freeAddress(t))
 	file := fillIn(t, own.address, own.address, own.address)
@@ -99,7 +99,7 @@ func fileFor(t *testing.T, members []*server) *shippedFile {
 }
 
 func TestWatchIsProtectedAfterAReload(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	t.Run("by a new process", func(t *testing.T) {
 		members := startCluster(t, "http", noFlags)
 		file := fileFor(t, members)
@@ -129,7 +129,7 @@ func TestWatchIsProtectedAfterAReload(t *testing.T) {
 }
 
 func TestWatchIsProtectedWithSeparateHTTPPorts(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	members := startCluster(t, "http", func() []string { return []string{"--listen-client-http-urls", "http://" + freeAddress(t)} })
 	proxy := fileFor(t, members).start(t)
 
@@ -165,7 +165,7 @@ func enableAuth(t *testing.T, client *clientv3.Client) {
 }
 
 func TestChecksNeedNoLogin(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	members := startCluster(t, "http", noFlags)
 	enableAuth(t, members[0].client(t))
 
@@ -173,7 +173,7 @@ func TestChecksNeedNoLogin(t *testing.T) {
 }
 
 func TestChecksNeedNoPermissionWithTLS(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	certificates, err := certs.NewFor(t.TempDir(), "alpha", "app")
 	require.NoError(t, err)
 	files := certificates.Files()
@@ -199,7 +199,7 @@ func TestChecksNeedNoPermissionWithTLS(t *testing.T) {
 }
 
 func TestMembersFollowDNS(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	first := startSingle(t, freeAddress(t))
 	port := portOf(first.address)
 	second := startSingle(t, "127.0.0.2:"+port)
@@ -229,7 +229,7 @@ func TestMembersFollowDNS(t *testing.T) {
 }
 
 func TestTooManyConnectionsDropNoMember(t *testing.T) {
-	skipUnlessAll(t)
+	testutil.Nightly(t)
 	member := startSingle(t, freeAddress(t))
 	proxy := fillIn(t, member.address, member.address, member.address).start(t)
 	client := proxy.client(t)
