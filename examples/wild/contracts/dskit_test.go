@@ -33,5 +33,5 @@ func TestDskitWatchKey(t *testing.T) {
 		publish(first)
 		go store.WatchKey(p.Context, "/ring", publish)
 		return view.Values, nil, err
-	})
+	}, contract.Options{Known: "no-leaks start compaction recovers hung-leader"})
 }

@@ -21,7 +21,7 @@ func TestNamingEndpoints(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestCache(t, namingEntry, namingEndpoints)
+	contract.TestCache(t, namingEntry, namingEndpoints, contract.Options{Known: "hung-leader"})
 }
 
 func namingEndpoints(p contract.Process) (values func() []string, stop func() error, err error) {
@@ -55,7 +55,7 @@ func TestConcurrencyElection(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestElection(t, concurrencyElection)
+	contract.TestElection(t, concurrencyElection, contract.Options{Known: "hung-leader keys-deleted"})
 }
 
 func concurrencyElection(p contract.Process) (leads func() bool, stop func() error, err error) {
@@ -76,7 +76,7 @@ func TestConcurrencyMutex(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestLock(t, concurrencyMutex)
+	contract.TestLock(t, concurrencyMutex, contract.Options{Known: "handover hung-leader keys-deleted"})
 }
 
 func concurrencyMutex(p contract.Process) (lock contract.LockFunc, stop func() error, err error) {

@@ -43,12 +43,12 @@ func TestProtectedElection(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestElection(t, protected(concurrencyElection))
+	contract.TestElection(t, protected(concurrencyElection), contract.Options{Known: "keys-deleted"})
 }
 
 func TestProtectedMutex(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestLock(t, protected(concurrencyMutex))
+	contract.TestLock(t, protected(concurrencyMutex), contract.Options{Known: "handover keys-deleted"})
 }

@@ -30,7 +30,7 @@ func TestGoKitInstancer(t *testing.T) {
 		}()
 		instancer.Register(events)
 		return view.Values, noError(instancer.Stop, func() { instancer.Deregister(events) }, func() { close(events) }), nil
-	})
+	}, contract.Options{Known: "stops compaction hung-leader"})
 }
 
 func TestGoKitRegister(t *testing.T) {
@@ -44,5 +44,5 @@ func TestGoKitRegister(t *testing.T) {
 		}
 		service := etcdv3.Service{Key: "/service/" + p.Addr, Value: p.Addr}
 		return func() error { return client.Deregister(service) }, client.Register(service)
-	})
+	}, contract.Options{Known: "no-leaks lost-lease keys-deleted"})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // go-zero keeps its clients in global variables.
-var isolated = contract.Options{Chaos: etcdtest.Options{Isolate: true}}
+var isolated = etcdtest.Options{Isolate: true}
 
 func TestGoZeroSubscriber(t *testing.T) {
 	if matchesRecord(t) {
@@ -21,7 +21,7 @@ func TestGoZeroSubscriber(t *testing.T) {
 	contract.TestCache(t, plainEntry, func(p contract.Process) (func() []string, func() error, error) {
 		subscriber, err := discov.NewSubscriber(p.Endpoints, "/service")
 		return subscriber.Values, noError(subscriber.Close), err
-	}, isolated)
+	}, contract.Options{Known: "stops start compaction long-outage bursts hung-leader", Chaos: isolated})
 }
 
 func TestGoZeroPublisher(t *testing.T) {
@@ -32,5 +32,5 @@ func TestGoZeroPublisher(t *testing.T) {
 	contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
 		publisher := discov.NewPublisher(p.Endpoints, "/service", p.Addr)
 		return noError(publisher.Stop), publisher.KeepAlive()
-	}, isolated)
+	}, contract.Options{Known: "stops no-leaks half-open hung-leader", Chaos: isolated})
 }

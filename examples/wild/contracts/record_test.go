@@ -29,9 +29,10 @@ func matchesRecord(t *testing.T) bool {
 	listed := submatches("`(.+?)`", row[1])
 	always := submatches("[^(]`(\\S+?)`", row[1]) // those in parentheses break only at times
 
-	output, _ := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$").Output() // which has the result
+	output, err := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$").Output()
+	require.NoError(t, err, string(output))
 	ownFailures := regexp.MustCompile(`.*its failure is put down to.*`).ReplaceAllString(string(output), "")
-	broken := submatches(`(?m)^ +broken  +(\S+)`, ownFailures)
+	broken := submatches(`(?m)^ +known  +(\S+)`, ownFailures)
 	require.Subset(t, listed, broken, "the track record lacks a broken promise")
 	require.Subset(t, broken, always, "a finding does not hold")
 	return true

@@ -34,5 +34,5 @@ func TestVitessElection(t *testing.T) {
 			}
 		})
 		return leading.Load, noError(participation.Stop, waiting.Wait, server.Close), nil
-	}, contract.Options{TTL: 30 * time.Second})
+	}, contract.Options{TTL: 30 * time.Second, Known: "no-flood steps-down expired-waiter keys-deleted hung-leader half-open"})
 }
