@@ -99,6 +99,7 @@ func (p *pool) dial(address resolver.Address) *conn {
 		//lint:ignore SA1019 its successor needs the cooperation of the client's own credentials
 		CredsBundle: countingBundle{countingCreds{p.creds, &c.bytes}},
 	}
+	//lint:ignore SA1019 only a call with several addresses is deprecated
 	sub, err := p.cc.NewSubConn([]resolver.Address{address}, options)
 	if err != nil {
 		return nil

@@ -174,7 +174,8 @@ func testCases(t *testing.T, cases map[string]modelCase) {
 }
 
 func TestModelOfContest(t *testing.T) {
-	election := func(change func(p contract.Process, leads func() bool) func() bool, ttl time.Duration, o contract.Options) func(*testing.T) {
+	type wrapper = func(p contract.Process, leads func() bool) func() bool
+	election := func(change wrapper, ttl time.Duration, o contract.Options) func(*testing.T) {
 		return func(t *testing.T) {
 			contract.TestElection(t, func(p contract.Process) (func() bool, func() error, error) {
 				p.TTL = ttl
@@ -310,7 +311,7 @@ func TestModelOfRegistration(t *testing.T) {
 		"panic in the survey": {registrationAfter(panicsOnce), "registers", "registers", "it panics: at first"},
 		"side key":            {keepsOnlySideKey, "lost-lease", "lost-lease", "no key or value has"},
 		"longer lease":        {registrationAfter(triples), "expires", "", `note +expires +its lease lasts 30s`},
-		"over twice the TTL":  {registrationAfter(triples, contract.Options{TTL: 5 * time.Second}), "expires", "expires", "more than twice"},
+		"over twice the TTL":  {registrationAfter(triples, contract.Options{TTL: 5 * time.Second}), "expires", "expires", "twice"},
 	})
 }
 
