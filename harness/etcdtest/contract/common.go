@@ -247,11 +247,11 @@ func testFlood(r *run, w workload) {
 	const window, most = 10 * time.Second, 2000 // for a loop that changes etcd, which Chaos does not call a flood
 	began := time.Now()
 	before := 0
-	r.monitor(0, nil, func() error {
+	isCalm := func() error {
 		if err := r.noFlood(); err != nil {
 			return err
 		}
-		if time.Since(began) < window {
+		if time.Since(began).Round(time.Second) < window {
 			return nil
 		}
 
@@ -262,7 +262,8 @@ func testFlood(r *run, w workload) {
 			return failure(checkFlood, "it sends %d requests in %v", sent, window)
 		}
 		return nil
-	})
+	}
+	r.every(10*lookInterval, func() { r.violate(noFlood, isCalm()) })
 
 	requireReady := r.assumeLater(w.begin()) // a flood may be why it does not work
 	r.disturbUnlessFaulted(w)

@@ -3,7 +3,6 @@ package contract
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -13,7 +12,6 @@ type contest struct {
 	*run
 	role  string // "leader" or "holder"
 	leave ending
-	led   sync.Map // whether each instance led when it was last seen
 
 	// blind means that the component is a lock that cannot report its loss. With keepLocks, its holder does not let go after that.
 	blind, keepLocks atomic.Bool
@@ -24,7 +22,7 @@ type contest struct {
 func newContest(r *run, role string, leave ending) *contest {
 	c := &contest{run: r, role: role, leave: leave}
 	if c.isLock() {
-		r.every(lookInterval, c.look)
+		r.every(10*lookInterval, c.look) // only for the length of an overlap
 	} else {
 		r.poll(c.look, stable, exclusive)
 	}
@@ -50,11 +48,11 @@ func (c *contest) leaders() (leaders []*instance) {
 			leaders = append(leaders, i)
 		}
 
-		led, _ := c.led.Swap(i, leads)
-		if leads && led != true {
+		led := i.led.Swap(leads)
+		if leads && !led {
 			c.chaos.Note(i.number, "is the "+c.role, "")
 			c.died.Store(false)
-		} else if !leads && led == true && running != nil {
+		} else if !leads && led && running != nil {
 			c.chaos.Note(i.number, "has stepped down", "")
 		}
 	}

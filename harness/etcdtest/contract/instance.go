@@ -60,6 +60,7 @@ type instance struct {
 
 	current  atomic.Pointer[component] // nil unless it has started, and has not been told to end
 	lastErr  atomic.Pointer[error]     // why it is down
+	led      atomic.Bool               // when it was last seen
 	starting atomic.Bool               // its adapter has been called, and has not returned
 	leaving  atomic.Bool               // it has been told to end
 	ended    atomic.Bool
@@ -104,7 +105,7 @@ func (r *run) hasEnding(how ending) bool {
 func (r *run) allInstances() []*instance {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.Clone(r.instances)
+	return slices.Clip(r.instances) // it only grows
 }
 
 // lastError returns an addition to a problem if an instance is down with an error or still in its adapter, or "".

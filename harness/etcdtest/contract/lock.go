@@ -86,6 +86,7 @@ func (l *locker) attempt(wanted context.Context) {
 	l.holds.Store(true)
 	l.run.look()
 	isLost := l.hold(wanted, lost)
+	l.run.look() // for the length of an overlap that ends now
 	l.holds.Store(false)
 	l.run.look()
 

@@ -162,6 +162,7 @@ func (r *run) assumeLater(c check) (require func()) {
 // monitor breaks the promise if a check keeps failing for longer than a limit. excuses may be nil.
 func (r *run) monitor(limit time.Duration, excuses chaos.Excuses, c check) *chaos.Monitor {
 	m := &chaos.Monitor{Name: "the promise", Limit: limit, Check: c, Excuses: excuses, Run: r.chaos}
+	m.Interval = limit / 50 // a failure that is seen that much later gets little more time
 	m.OnFailure = func(err error) {
 		cause := errors.Unwrap(err)
 		switch {

@@ -22,6 +22,8 @@ type Monitor struct {
 	Name, Site string
 	Limit      time.Duration
 	Check      func() error
+	// Interval is the time between two checks while they hold. It is at least 100 ms.
+	Interval time.Duration
 	// Excuses says which faults excuse the check. Nil: none.
 	Excuses Excuses
 	// Run is nil outside Chaos.
@@ -80,7 +82,7 @@ func (m *Monitor) poll() {
 		}
 		m.Run.noteFailing(m, since)
 
-		pause := pollInterval - offBeat
+		pause := max(m.Interval, pollInterval) - offBeat
 		if err != nil {
 			deadline := m.Run.calmSince(since, m.Excuses).Add(m.Limit)
 			if !checked.Before(deadline) {
@@ -88,7 +90,7 @@ func (m *Monitor) poll() {
 				m.fail(result, fmt.Errorf("the check of %s failed for longer than %v: %w", m.Name, m.Limit, err))
 				return
 			}
-			pause = min(pause, time.Until(deadline)+offBeat)
+			pause = min(pollInterval-offBeat, time.Until(deadline)+offBeat)
 		}
 
 		select {
