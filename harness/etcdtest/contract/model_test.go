@@ -345,3 +345,13 @@ func TestModelOfCache(t *testing.T) {
 		"mutex":           {lockedRead, "long-outage", "", `(?s)kept +long-outage.*note +steady`},
 	})
 }
+
+func TestOutageOutlastsTheLease(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			p.TTL = 2 * time.Minute
+			return flaw("lost-lease").registration(p)
+		})
+	}, "^recovers$/^cut-off@LeaseKeepAlive$", "-test.failfast")
+	require.Regexp(t, `130\.\d+s +client 1 +the fault ends`, r)
+}
