@@ -232,7 +232,7 @@ func TestModelOfContest(t *testing.T) {
 	const ttl = 10 * time.Second
 	var none contract.Options
 	testCases(t, map[string]modelCase{
-		"no compare":           {lockOn(keyLock(false)), "exclusive", "exclusive", "get the lock at the same instant"},
+		"no compare":           {lockOn(keyLock(false)), "stable|exclusive", "stable exclusive", "at the same instant"},
 		"compare":              {lockOn(keyLock(true)), "stable|exclusive", "", `kept +stable`},
 		"deletes successor":    {lockOn(keyLock(true)), "takeover", "stable", "a run of takeover shows otherwise"},
 		"expired and lost":     {lockOn(trustingLock), "expired-waiter", "expired-waiter", "had expired before its last request"},

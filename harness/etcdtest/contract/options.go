@@ -105,7 +105,7 @@ func (s settings) forLease(lease time.Duration) settings {
 	return s
 }
 
-func (s settings) waives(name string) bool { return slices.Contains(s.waived, name) }
+func (s *settings) waives(name string) bool { return slices.Contains(s.waived, name) }
 
 func (s settings) searches() bool { return !testing.Short() && !s.Chaos.NoFaults }
 
