@@ -35,7 +35,7 @@ func (m *Manager) startControl(ctx context.Context, c *cluster.Cluster) {
 	ctl := &control.Client{
 		Cluster: c.Name(), Every: every, Timeout: trouble.ControlTimeout(t), Prefixes: m.group.Workload.Prefixes, Recorder: m.Recorder,
 		Epoch: epoch, ExtraPrefixes: func() []string { return cluster.SampleRewrittenKey(c) },
-		Lease: int64(m.Number), NeedsLease: func() bool { return len(m.group.Workload.Things)+len(m.ownKeys(c)) > 0 },
+		Lease: cluster.ControlLease, NeedsLease: func() bool { return len(m.group.Workload.Things)+len(m.ownKeys(c)) > 0 },
 		Configured: func() []string { return currentTarget().Members },
 		Members: func(served bool) map[string]clientv3.Config {
 			target := currentTarget()

@@ -259,6 +259,9 @@ func End(c *Cluster) {
 
 var errRestored = errors.New("the cluster was restored from a backup meanwhile")
 
+// ControlLease is the id that control clients grant again and again. It is none of Grant's, or they would revive a program's lost lease.
+const ControlLease = 1 << 40
+
 // Grant creates a lease with a TTL of LeaseTTL. The ledger chooses the id and notes it before the first attempt, since an attempt may be
 // carried out late. So a program's lease is never mistaken for the manager's.
 func (l *Ledger) Grant(ctx context.Context) (clientv3.LeaseID, error) {

@@ -81,7 +81,7 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 			return err
 		}
 		for _, l := range all.Leases {
-			if c.ledger.hasGranted(l.ID) || c.setup.leases[l.ID] {
+			if c.ledger.hasGranted(l.ID) || c.setup.leases[l.ID] || l.ID == ControlLease {
 				continue
 			}
 			found = true
