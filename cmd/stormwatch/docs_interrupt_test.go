@@ -16,8 +16,11 @@ import (
 // longRunning matches the commands that take many minutes or hours by design. With -all they get Ctrl-C after their first result.
 var longRunning = regexp.MustCompile(`^stormwatch (soak|bench|run --etcd) `)
 
-// firstResult matches the progress line of a finished run or benchmark row. A soak saves its results instead.
-var firstResult = regexp.MustCompile(`(?m)^\[1/\d+\] `)
+// firstResult matches a progress line that counts a finished run or benchmark row. A soak saves its results instead.
+var firstResult = regexp.MustCompile(`(?m)^\[[1-9]\d*/\d+\] `)
+
+// foreground gives a command its own process group, since a terminal signals the whole group.
+var foreground = &syscall.SysProcAttr{Setpgid: true}
 
 // interrupt starts a command, and presses Ctrl-C once it has printed or saved a result. It must then end as an interrupted command does.
 func (s *shell) interrupt(t *testing.T, name string, args ...string) {
@@ -28,7 +31,7 @@ func (s *shell) interrupt(t *testing.T, name string, args ...string) {
 	output, before := outputFile{file}, s.countSoakRuns(t)
 	c := exec.Command(name, args...)
 	c.Dir, c.Stdout, c.Stderr = s.dir, file, file
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // a terminal signals the whole process group
+	c.SysProcAttr = foreground
 	require.NoError(t, c.Start())
 	ended := make(chan struct{})
 	go func() {
