@@ -14,12 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/internal/goroutine"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // inTrackedBubble runs f as a virtual world would.
 func inTrackedBubble(t *testing.T, f func(*testing.T)) {
 	if !Built() {
-		t.Skip("it needs a replay build: make test-replay")
+		testutil.Unavailable(t, "it needs a replay build: make test-replay")
 	}
 	require.NoError(t, goroutine.CheckRuntime(t))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))

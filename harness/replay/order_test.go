@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // It needs no etcd, only goroutines that wake at the same instant, and so tests another Go version in a minute.
@@ -41,7 +43,7 @@ func TestSeedFixesSimultaneousEventOrder(t *testing.T) {
 		return
 	}
 	if !Built() {
-		t.Skip("it is so in a replay build: make test-replay")
+		testutil.Unavailable(t, "it needs a replay build: make test-replay")
 	}
 	self, err := os.Executable()
 	require.NoError(t, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/internal/gobuild"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestWriteRejectsGoInModuleCache(t *testing.T) {
@@ -36,7 +37,7 @@ func TestEnvironmentKeepsOnlyAllowedVariables(t *testing.T) {
 
 func TestChildProcessHidesExecutablePath(t *testing.T) {
 	if !Built() || runtime.GOOS != "linux" {
-		t.Skip("it is so in a replay build on Linux: make test-replay")
+		testutil.Unavailable(t, "it needs a replay build on Linux: make test-replay")
 	}
 	t.Setenv(ChildOrder, "any")
 	path, err := os.Executable()

@@ -68,11 +68,11 @@ func Nightly(t testing.TB) {
 // IsNightly reports whether the tier is night, for a test that does more then. Call it only while tests run.
 func IsNightly() bool { return selectedTier() == night }
 
-// Unavailable ends a test that lacks its own flag or build, with advice on how to run it. If -run has the test's whole name, the test
-// fails, since go test shows a skip only with -v. Otherwise it is skipped.
+// Unavailable ends a test that lacks its own flag or build, with advice on how to run it. If -run names the test, it fails, since
+// go test shows a skip only with -v. Otherwise it is skipped.
 func Unavailable(t testing.TB, advice string) {
 	t.Helper()
-	if strings.Contains(testFlag[string]("run"), t.Name()) {
+	if isNamed(t) {
 		t.Fatal("not run:", advice)
 	}
 	t.Skip(advice)

@@ -18,7 +18,7 @@ func TestSampleLong(t *testing.T) {
 	}
 }
 
-func TestSampleUnavailable(t *testing.T) { Unavailable(t, "use -other") }
+func TestUnavailable(t *testing.T) { Unavailable(t, "use -other") }
 
 func TestTierAndRunSelectTests(t *testing.T) {
 	const (
@@ -39,7 +39,8 @@ func TestTierAndRunSelectTests(t *testing.T) {
 		{args: "-test.run=.", want: ranNone},
 		{args: "-test.run=Sample", want: ranLong},
 		{args: "-test.run=Long/night", want: ranNightly},
-		{args: "-test.run=TestSampleUnavailable", want: "not run: use -other", fails: true},
+		{args: "-test.run=TestUnavailable", want: "not run: use -other", fails: true},
+		{args: "-test.run=Unavail", want: "not run: use -other", fails: true},
 		{tier: "long", args: "-sample=nested", want: "in the top-level test function", fails: true},
 		{tier: "nightly", want: `STORMWATCH_TIER is "nightly": want quick, long or night`, fails: true},
 	} {
