@@ -25,7 +25,7 @@ func TestReferencePassesRandomSchedules(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := draw.Schedule(seed, draw.Space{Workloads: []string{"tidb", "services"}})
 			r := harness.Run(t, virtual.New(t, seed), s.Scenario("drawn"), scenarios.Reference(),
-				harness.Options{Seed: seed, Workload: s.Run.Workload})
+				harness.Options{Seed: seed, Workload: s.Run.Workload, Again: again(t)})
 			steps += len(s.Steps)
 			leftOut += len(schedule.LeftOut(r.Record))
 		})
