@@ -311,6 +311,23 @@ func TestHealDoesNotRestartRemovedMember(t *testing.T) {
 	require.NotEqual(t, record.NotJudged, r.Outcome, r.String())
 }
 
+func TestRemovedLeaderIsNoStaleLeader(t *testing.T) {
+	var removed string
+	r := execute(t, threeMembers, plain(), func(w *harness.World) {
+		w.StartManager()
+		w.Sleep(5 * time.Second) // etcd refuses an earlier change of members
+		leader := w.Cluster("alpha").Leader()
+		removed = leader.Name()
+		w.Inject(fault.RemoveMember(leader))
+		w.Sleep(w.Bounds().Election())
+	})
+	require.NotEqual(t, record.NotJudged, r.Outcome, r.String())
+
+	transcript := r.Record.Transcript(record.TranscriptOptions{})
+	require.NotContains(t, transcript, "still calls itself leader")
+	require.Regexp(t, removed+` +is down`, transcript)
+}
+
 // A manager cannot revoke its lease in a cluster that has lost its quorum, so such a lease does not count as left behind.
 func TestUnrevocableLeaseIsNoLeak(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager { return &leaseHolder{Manager: m} })

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -33,6 +34,12 @@ func (c *Cluster) observe(ctx context.Context) {
 			if was := beliefs[m]; was.Member == "" || was.Down != now.Down || was.Leads != now.Leads || now.Leads && was.Term != now.Term {
 				c.run.Recorder.Belief(now)
 				beliefs[m] = now
+			}
+		}
+		for m, was := range beliefs {
+			if !was.Down && !slices.Contains(members, m) { // removing it has stopped it
+				beliefs[m] = record.Belief{Cluster: c.name, Member: m.name, Down: true}
+				c.run.Recorder.Belief(beliefs[m])
 			}
 		}
 
