@@ -121,7 +121,7 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	})
 	if plan.Scope.Revokes {
 		for _, c := range w.clusters {
-			if keys, err := c.Kept(w.run.Context); c.Name() == plan.Scope.Cluster && err == nil { // without members there are no owners
+			if keys, err := c.Kept(w.run.Context); c.Name() == plan.Scope.Cluster && err == nil {
 				w.run.Recorder.TakesKeys(c.Name(), keys...)
 			}
 		}

@@ -60,6 +60,18 @@ func (c *Cluster) observeHoldings(ctx context.Context) {
 	})
 }
 
+// lastHeld returns the owners' keys that existed when the cluster was last read.
+func (c *Cluster) lastHeld() (keys []string) {
+	c.run.Recorder.Look(func(r *record.Record) {
+		for _, h := range r.Holdings {
+			if h.Cluster == c.name && h.To < 0 {
+				keys = append(keys, h.Key)
+			}
+		}
+	})
+	return keys
+}
+
 type holdingObserver struct {
 	cluster  *Cluster
 	live     map[string]*holding

@@ -101,7 +101,8 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 	return nil
 }
 
-// Kept returns the keys that the managers must keep in the cluster: their own keys, and the keys of their locks.
+// Kept returns the keys that the managers must keep in the cluster: their own keys, and the keys of their locks. If the cluster
+// cannot be read, as often before a restore, the latter are those that were last seen. That is an error only if no key is known.
 func (c *Cluster) Kept(ctx context.Context) (keys []string, err error) {
 	keys = c.managers.OwnKeys(c)
 	_, err = Read(ctx, c, func(ctx context.Context, d engine.Direct) error {
@@ -116,7 +117,13 @@ func (c *Cluster) Kept(ctx context.Context) (keys []string, err error) {
 		}
 		return nil
 	})
-	return keys, err
+	if err != nil {
+		keys = append(keys, c.lastHeld()...)
+	}
+	if len(keys) == 0 {
+		return nil, err
+	}
+	return keys, nil
 }
 
 // ErrNoKeys means that there is nothing to delete at the moment.
