@@ -238,17 +238,29 @@ func (a *attachment) drain() error {
 	}
 }
 
+// decodeTime is how long a large response may take from the connection to its reader.
+const decodeTime = 20 * time.Millisecond
+
 // endIdle fails if the member is still silent. A single response may take longer than the idle timeout, so a busy link does not count.
 func (a *attachment) endIdle(ctx context.Context) error {
 	o := a.watch.cfg.Options
 	if err := a.drain(); err != nil || time.Since(a.lastRecv) < o.IdleTimeout {
 		return err
 	}
-	if !a.client.busySince(a.bytesAtRecv) || !a.client.hasQueue(ctx) {
-		return &IdleTimeoutError{Where: a.watch.where(a.member, a.lastRecv), Idle: o.IdleTimeout}
+
+	if a.client.busySince(a.bytesAtRecv) {
+		if a.client.hasQueue(ctx) {
+			a.markActive()
+			return nil
+		}
+
+		select { // the queue may be gone because the response has just ended
+		case response := <-a.stream.responses:
+			return a.receive(response)
+		case <-time.After(decodeTime):
+		}
 	}
-	a.markActive()
-	return nil
+	return &IdleTimeoutError{Where: a.watch.where(a.member, a.lastRecv), Idle: o.IdleTimeout}
 }
 
 // markActive records that the member is not silent.

@@ -63,6 +63,21 @@ func TestWatchWaitsForNarrowLink(t *testing.T) {
 	})
 }
 
+// With most of these sizes, the response ends just as the idle timeout is handled, and leaves no queue on the link.
+func TestResponseThatEndsAtIdleTimeoutKeepsWatch(t *testing.T) {
+	for size := 800_000; size < 830_000; size += 5_000 {
+		synctest.Test(t, func(t *testing.T) {
+			alpha := testcluster.StartFake(t, 3)
+			s := start(t, overNarrowLink(alpha, 100_000))
+			time.Sleep(5 * time.Second)
+
+			alpha.Put(key, strings.Repeat("x", size))
+			time.Sleep(10 * time.Second)
+			require.Equal(t, size, len(s.values()[key].Value), s.view().Err)
+		})
+	}
+}
+
 func TestWatchLeavesMemberThatFreezesDuringBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
