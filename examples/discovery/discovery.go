@@ -61,8 +61,9 @@ func (r *Registry) follow(ctx context.Context) error {
 	for _, kv := range resp.Kvs {
 		known[strings.TrimPrefix(string(kv.Key), r.prefix)] = string(kv.Value)
 	}
-	r.know(known, resp.Header.Revision)
-	watch := r.client.Watch(ctx, r.prefix, clientv3.WithPrefix(), clientv3.WithRev(resp.Header.Revision+1))
+	revision := resp.Header.Revision
+	r.know(known, revision)
+	watch := r.client.Watch(ctx, r.prefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
 	for changes := range watch {
 		if err := changes.Err(); err != nil {
 			return fmt.Errorf("watch instances: %w", err)
@@ -74,8 +75,9 @@ func (r *Registry) follow(ctx context.Context) error {
 			} else {
 				known[name] = string(e.Kv.Value)
 			}
+			revision = e.Kv.ModRevision // the header's revision is ahead while a watch catches up
 		}
-		r.know(known, changes.Header.Revision)
+		r.know(known, revision)
 	}
 	return ctx.Err()
 }

@@ -37,7 +37,7 @@ var sound = design{
 // plain reads and watches with default client settings.
 var plain = design{
 	traits: func(t bound.Timing) traits {
-		return traits{retry: t.BackoffCap, mistakes: mistakes{fromNext: true, trustsHeaders: true}}
+		return traits{retry: t.BackoffCap, mistakes: mistakes{fromNext: true, trustsProgress: true}}
 	},
 	intervals: func(bound.Manager) bound.Manager { return bound.Manager{} },
 }
@@ -48,7 +48,7 @@ var guarded = design{
 	traits: func(t bound.Timing) traits {
 		return traits{
 			client: etcd.DialConfig(t.BackoffCap), requireLeader: true, progress: t.ProgressInterval, idle: t.IdleTimeout,
-			request: t.RequestTimeout, retry: t.BackoffCap, mistakes: mistakes{fromNext: true, trustsHeaders: true},
+			request: t.RequestTimeout, retry: t.BackoffCap, mistakes: mistakes{fromNext: true, trustsProgress: true},
 		}
 	},
 	intervals: func(suggested bound.Manager) bound.Manager {

@@ -129,7 +129,7 @@ func (s *state) applyResponse(prefix string, resp clientv3.WatchResponse) {
 			s.dropped = s.traits.dropsWhileBusy && s.backlog.add(time.Now())
 			p.revision = max(p.revision, resp.Events[n-1].Kv.ModRevision)
 		}
-		if s.traits.trustsHeaders {
+		if s.traits.trustsProgress && resp.IsProgressNotify() {
 			p.revision = max(p.revision, resp.Header.Revision)
 		}
 	})

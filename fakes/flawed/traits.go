@@ -48,8 +48,8 @@ type traits struct {
 type mistakes struct {
 	// fromNext makes a watch begin after the revision that was reached; etcd then ignores progress requests until something is written.
 	fromNext bool
-	// trustsHeaders takes any response, progress too, as proof that everything up to its revision was delivered.
-	trustsHeaders bool
+	// trustsProgress takes a progress response as proof that everything up to its revision was delivered.
+	trustsProgress bool
 	// usesWrongStream requests progress with a different context from the watch's.
 	usesWrongStream bool
 	// resetsIdleOnSend resets the idle timer when progress is requested, not when something arrives. idlesEarly halves the idle timer.

@@ -59,8 +59,9 @@ func compare(ctx context.Context, client *clientv3.Client, probes <-chan probeRe
 					} else {
 						known[instance(e.Kv.Key)] = string(e.Kv.Value)
 					}
+					revision = e.Kv.ModRevision // the header's revision is ahead while a watch catches up
 				}
-				updated, revision = true, change.Header.Revision
+				updated = true
 				publish(harness.View{Facts: known, Revision: revision})
 			case probe := <-probes:
 				if probe.start.Before(since) {
