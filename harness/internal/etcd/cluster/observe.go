@@ -16,6 +16,7 @@ func (c *Cluster) observe(ctx context.Context) {
 		term   uint64
 	}
 	var last *leadership // what was recorded last
+	var lastMembers []*Member
 	beliefs := map[*Member]record.Belief{}
 	run.Poll(ctx, c.run.Timing().Observe, func() {
 		members, statuses := c.statuses()
@@ -36,12 +37,12 @@ func (c *Cluster) observe(ctx context.Context) {
 				beliefs[m] = now
 			}
 		}
-		for m, was := range beliefs {
-			if !was.Down && !slices.Contains(members, m) { // removing it has stopped it
-				beliefs[m] = record.Belief{Cluster: c.name, Member: m.name, Down: true}
-				c.run.Recorder.Belief(beliefs[m])
+		for _, m := range lastMembers {
+			if !slices.Contains(members, m) && !beliefs[m].Down { // removing it has stopped it
+				c.run.Recorder.Belief(record.Belief{Cluster: c.name, Member: m.name, Down: true})
 			}
 		}
+		lastMembers = members
 
 		if c.run.Bare && len(members) == 1 && now.member != "" {
 			select { // a lone member stays the leader, and each look costs a Go test as much as a tick of raft
