@@ -69,10 +69,10 @@ func TestResponseThatEndsAtIdleTimeoutKeepsWatch(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			alpha := testcluster.StartFake(t, 3)
 			s := start(t, overNarrowLink(alpha, 100_000))
-			time.Sleep(5 * time.Second)
+			time.Sleep(5 * time.Second) // the last progress response came at 3 s, so the idle timeout is due in 8 s
 
 			alpha.Put(key, strings.Repeat("x", size))
-			time.Sleep(10 * time.Second)
+			time.Sleep(10 * time.Second) // enough for this response, but not for a second read
 			require.Equal(t, size, len(s.values()[key].Value), s.view().Err)
 		})
 	}
