@@ -10,10 +10,11 @@ import (
 )
 
 var defragment = define("Defragment",
-	"the member defragments its database for the given time and applies no entries meanwhile; ends when it is done",
+	"the member defragments its database for the given time, and its entries, reads and lease renewals wait; ends when it is done",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: switchesAt(on.member, hold, point.Apply),
+			Switches: switchesAt(on.member, hold, point.Apply, point.Unary("Range"), point.Unary("Status"),
+				point.WatchCreate, point.ProgressRequest, point.LeaseKeepAlive),
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				rewrite := func(ctx context.Context) error { return rewriteDatabase(ctx, w, on.member) }
 				return rewrite, sleep(ctx, on.delay)
@@ -21,9 +22,9 @@ var defragment = define("Defragment",
 		}, checkRunning(on.member)
 	})
 
-// Defragment makes a member defragment its database. That is slow for a large database, and etcd applies no entries meanwhile. The
-// harness's databases are small, so entries are held back for the given time before etcd actually rewrites the database. Inject blocks for
-// that long.
+// Defragment makes a member defragment its database. That is slow for a large database, and etcd locks it meanwhile: entries, reads,
+// Status, new watches, progress requests and lease renewals all wait. The harness's databases are small, so these are held back for the
+// given time before etcd actually rewrites the database. Inject blocks for that long.
 func Defragment(m harness.Referrer, takes time.Duration) Fault { return defragment.withDelay(m, takes) }
 
 func rewriteDatabase(ctx context.Context, w *harness.World, m *harness.Member) error {

@@ -122,7 +122,7 @@ func TestRecordedScopeOfEachFault(t *testing.T) {
 	down := on(crippled | unreachable | silent)
 	for text, want := range map[string]record.Scope{
 		"AddMember(alpha)":                        {Cluster: "alpha"},
-		"Defragment(alpha/m1, 1ms)":               on(crippled),
+		"Defragment(alpha/m1, 1ms)":               on(crippled | unreachable | withheld),
 		"Blackhole(alpha/m1)":                     on(unreachable | silent),
 		"BlackholeManager(alpha, 1)":              ofManager(unreachable | silent),
 		"DelayManager(alpha, 1, 399ms)":           slow(ofManager(0), 399*ms),

@@ -147,7 +147,7 @@ func TestReadThatDelaysProbesCompletes(t *testing.T) {
 }
 
 // Only the leader itself can renew a lease meanwhile. A follower fails after 7 s.
-func TestSessionsSurviveLeaderThatDefragments(t *testing.T) {
+func TestSessionsSurviveLeaderThatAppliesNothing(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		var sessions []*concurrency.Session
 		for _, m := range etcd.Cluster().Members() {
@@ -159,10 +159,11 @@ func TestSessionsSurviveLeaderThatDefragments(t *testing.T) {
 			c.SetEndpoints(etcd.Endpoints()...)
 		}
 
-		defragment := fault.Defragment(etcd.Leader(), 30*time.Second)
 		write := etcd.Client(etcd.Cluster().Followers()[0])
 		time.AfterFunc(100*time.Millisecond, func() { _, _ = write.Put(t.Context(), key, "x") })
-		etcd.Inject(defragment)
+		heal := etcd.Inject(fault.HangApply(etcd.Leader()))
+		time.Sleep(30 * time.Second)
+		heal()
 		time.Sleep(time.Minute)
 		for _, session := range sessions {
 			require.NoError(t, session.Ctx().Err())
