@@ -3,15 +3,22 @@ package failover
 import (
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+)
+
+const (
+	watchMethod   = "/etcdserverpb.Watch/Watch"
+	renewalMethod = "/etcdserverpb.Lease/LeaseKeepAlive"
 )
 
 // errMoved ends a call that must start again on another connection. clientv3 resumes its streams after an error with this code.
@@ -23,6 +30,13 @@ type client struct {
 	logger func() *zap.Logger
 }
 
+// route is where a pool has sent a call.
+type route struct {
+	monitor *monitor
+	conn    *conn
+	server  *server
+}
+
 // call is how a pool sees a request or a stream. It travels in the context.
 type call struct {
 	client client
@@ -30,15 +44,25 @@ type call struct {
 	cancel context.CancelCauseFunc
 	// renews is true for a stream of lease renewals.
 	renews bool
+	// watches is nil except for a stream of watches.
+	watches *watchStream
+	// patience is how long a read stays in any case.
+	patience time.Duration
+	// route is nil until a pool has picked a connection.
+	route atomic.Pointer[route]
 	// messages is how many a stream has received in this round. unanswered is how many more it has sent than received.
 	messages   atomic.Int64
 	unanswered atomic.Int64
 
 	// conn.endRound sets these, under the pool's lock.
 	stays, wasUnanswered bool
+	age                  round
 }
 
 func (c *call) canMove() bool { return c.cancel != nil }
+
+// wouldMove reports whether the call starts again elsewhere if its connection is left in this round.
+func (c *call) wouldMove() bool { return c.canMove() && !c.stays }
 
 type callKey struct{}
 
@@ -88,19 +112,26 @@ func (i interceptor) unary(
 		return next(ctx, method, request, response, cc, options...)
 	}
 
-	if isRead(request) {
-		for range maxReadMoves {
-			c := &call{client: client{cc, i.logger}}
-			attempt := c.attachMovable(ctx)
-			err := next(attempt, method, request, response, cc, options...)
-			if !errors.Is(c.end(attempt, err), errMoved) {
-				return err
-			}
-		}
+	if !isRead(request) {
+		c := &call{client: client{cc, i.logger}}
+		return next(c.attach(ctx), method, request, response, cc, options...)
 	}
 
-	c := &call{client: client{cc, i.logger}}
-	return next(c.attach(ctx), method, request, response, cc, options...)
+	for moves := 0; ; moves++ {
+		c := &call{client: client{cc, i.logger}, patience: readPatience(moves)}
+		c.stays = c.patience > 0
+		attempt := c.attachMovable(ctx)
+		err := next(attempt, method, request, response, cc, options...)
+		if errors.Is(c.end(attempt, err), errMoved) {
+			continue
+		}
+
+		login, isLogin := response.(*pb.AuthenticateResponse)
+		if r := c.route.Load(); isLogin && r != nil {
+			r.monitor.recordLogin(login.Token, err)
+		}
+		return err
+	}
 }
 
 // isRead reports whether a request changes nothing. A login counts too, since clientv3 needs one to resume a stream.
@@ -127,9 +158,10 @@ func (i interceptor) stream(
 ) (grpc.ClientStream, error) {
 	c := &call{client: client{cc, i.logger}}
 	switch method {
-	case "/etcdserverpb.Watch/Watch":
+	case watchMethod:
+		c.watches = &watchStream{set: newWatchSet()}
 		ctx = c.attachMovable(ctx)
-	case "/etcdserverpb.Lease/LeaseKeepAlive":
+	case renewalMethod:
 		c.renews = true
 		c.stays = true
 		ctx = c.attachMovable(ctx)
@@ -141,22 +173,42 @@ func (i interceptor) stream(
 	if err != nil {
 		return nil, c.end(ctx, err)
 	}
-	return stream{ClientStream: s, ctx: ctx, call: c}, nil
+	if r := c.route.Load(); r != nil && c.canMove() {
+		c.unanswered.Add(1) // renewals move only while they wait for an answer
+		awaitLogin(ctx, r)
+		c.unanswered.Add(-1)
+	}
+
+	recorded := &stream{ClientStream: s, ctx: ctx, call: c}
+	if c.watches == nil {
+		return recorded, nil
+	}
+	c.watches.stream = recorded
+	return c.watches, nil
 }
 
 // stream records the messages of a call, and reports a move as errMoved. clientv3 would take a cancellation as final.
 type stream struct {
 	grpc.ClientStream
-	ctx  context.Context
-	call *call
+	ctx     context.Context
+	call    *call
+	hasSent bool
 }
 
-func (s stream) SendMsg(m any) error {
+func (s *stream) SendMsg(m any) error {
 	s.call.unanswered.Add(1)
-	return errorOf(s.ctx, s.ClientStream.SendMsg(m))
+	err := s.ClientStream.SendMsg(m)
+
+	// The stream may have ended during awaitLogin. RecvMsg says why, whereas KeepAliveOnce would give up with io.EOF.
+	first := !s.hasSent
+	s.hasSent = true
+	if first && errors.Is(err, io.EOF) {
+		return nil
+	}
+	return errorOf(s.ctx, err)
 }
 
-func (s stream) RecvMsg(m any) error {
+func (s *stream) RecvMsg(m any) error {
 	if err := s.ClientStream.RecvMsg(m); err != nil {
 		return s.call.end(s.ctx, err)
 	}

@@ -24,6 +24,11 @@ type conn struct {
 	dialErr error
 	health  health
 	calls   map[*call]bool
+	// server is replaced at each change of state. A stream can stay on an earlier socket, whose server is shutting down.
+	server    *server
+	departure departure
+	// readingHistory is true while its member is asked what it has compacted.
+	readingHistory bool
 }
 
 func (c *conn) isReady() bool { return c.state == connectivity.Ready }
@@ -43,22 +48,37 @@ func (c *conn) endRound(interval time.Duration) {
 	bytes -= upkeep(renewals, interval)
 
 	for call := range c.calls {
+		call.age++
 		last := activity{bytes: bytes, gotMessage: call.messages.Swap(0) > 0, renews: call.renews, unanswered: call.wasUnanswered}
+		last.backsOff = time.Duration(call.age)*interval < call.patience
 		call.stays = last.stays()
 		call.wasUnanswered = call.unanswered.Load() > 0
 	}
 }
 
-// moveCalls interrupts the calls that can start again elsewhere, and returns their number.
-func (c *conn) moveCalls() (moved int) {
+// move interrupts a call, so that it starts again elsewhere.
+func (c *conn) move(call *call) {
+	call.cancel(errMoved)
+	delete(c.calls, call)
+	c.departure.moved++
+}
+
+func (c *conn) watchCalls() (calls []*call) {
 	for call := range c.calls {
-		if call.canMove() && !call.stays {
-			call.cancel(errMoved)
-			delete(c.calls, call)
-			moved++
+		if call.watches != nil {
+			calls = append(calls, call)
 		}
 	}
-	return moved
+	return calls
+}
+
+// requestProgress sends a progress request on each watch stream whose server supports that.
+func (c *conn) requestProgress() {
+	for _, call := range c.watchCalls() {
+		if call.route.Load().server.supportsProgress {
+			go call.watches.requestProgress()
+		}
+	}
 }
 
 // shutDown closes the connection. gRPC may wait for the socket, which must not hold up the pool.

@@ -1,12 +1,12 @@
 package failover
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
 
-// This file makes every decision: when to probe, when to leave a connection, which calls move, and when to try a new connection. It has no
-// clock, lock or network.
+// This file decides when to probe, when to leave a connection, and which calls move. It has no clock, lock or network.
 
 // round counts the intervals since a client's first request, from 1. Each round probes all connections at once.
 type round int
@@ -18,6 +18,9 @@ const (
 	// also while it is avoided, still fails, and is not needed.
 	maxRefusals       = 5
 	longPause   round = 30
+	// maxHold is how long a stream waits for its member if a move might end a watch. A member reports no progress while it defragments,
+	// so a compaction just before that is newer than its last answer.
+	maxHold round = 30
 )
 
 // result is the outcome of a probe.
@@ -28,6 +31,7 @@ type result struct {
 	refused bool
 	// clusterID is zero if it is unknown.
 	clusterID uint64
+	err       error
 }
 
 // health is what the probes have shown about one connection.
@@ -41,18 +45,24 @@ type health struct {
 	answers   []round
 	refusals  int
 	clusterID uint64
-	// avoided is true from when the connection is overtaken until it has proven itself again.
-	avoided bool
+	// avoided is true from when the connection is overtaken until it has proven itself again. behindSince is waitingSince from the
+	// start of that time: the late answers of a member that lags do not reset it.
+	avoided     bool
+	behindSince round
+	// hasNewToken cuts a long pause short.
+	hasNewToken bool
 	// removed is true once its address is no endpoint any more.
 	removed bool
 }
 
-// due reports whether the connection gets a probe in this round. needed is the result of needAlternative.
+// due reports whether the connection gets a probe in this round. needed is true if the client is waiting for it to recover.
 func (h *health) due(now round, needed bool) bool {
 	stillBad := h.avoided && h.waitingSince != 0
 	switch {
-	case h.probing:
+	case h.probing, h.lastProbe == now:
 		return false
+	case h.hasNewToken:
+		return true
 	case h.refusals >= maxRefusals, stillBad && !needed:
 		return now >= h.lastProbe+longPause
 	}
@@ -66,6 +76,7 @@ func needAlternative(live []*health) bool {
 
 func (h *health) beginProbe(now round) {
 	h.probing = true
+	h.hasNewToken = false
 	h.lastProbe = now
 	h.wait(now)
 }
@@ -99,16 +110,30 @@ func (h *health) endProbe(r result) {
 	}
 }
 
+// newToken records a login. If the member has only just begun its long pause, or the password was wrong until now, the token is worth
+// a probe. A member that refuses every token must not cause a login in each round.
+func (h *health) newToken(passwordWasWrong bool) {
+	if h.refusals == maxRefusals || passwordWasWrong {
+		h.hasNewToken = true
+	}
+}
+
 // disconnect forgets the server, since the next one at this address may be another. An avoided connection must still prove itself.
 func (h *health) disconnect() {
-	*h = health{probing: h.probing, avoided: h.avoided, removed: h.removed}
+	*h = health{lastProbe: h.lastProbe, probing: h.probing, avoided: h.avoided, behindSince: h.behindSince, removed: h.removed}
 }
 
 // avoid records that the connection was overtaken.
 func (h *health) avoid() {
+	if !h.avoided {
+		h.behindSince = h.waitingSince
+	}
 	h.avoided = true
 	h.answers = nil
 }
+
+// holdExpired reports whether a stream of the given age must leave an avoided connection, even if that ends a watch.
+func (h *health) holdExpired(age, now round) bool { return min(age, now-h.behindSince) >= maxHold }
 
 // waited returns for how many rounds the connection has been without an answer.
 func (h *health) waited(now round) round {
@@ -136,8 +161,23 @@ func (h *health) mayMoveTo(other *health) bool {
 	return h.clusterID == other.clusterID
 }
 
-// maxReadMoves is enough for two bad members of five. After that, the read itself probably delays the probes, and would move forever.
-const maxReadMoves = 2
+// probeWarning decides when to warn that no probe has ever worked.
+type probeWarning struct {
+	firstFailure round
+	done         bool
+}
+
+// record takes the result of any probe, and reports whether to warn now. That is so once at most.
+func (w *probeWarning) record(now round, r result) bool {
+	if w.done || r.answered {
+		w.done = true
+		return false
+	}
+
+	w.firstFailure = cmp.Or(w.firstFailure, now)
+	w.done = now >= w.firstFailure+proof
+	return w.done
+}
 
 // These sizes are in bytes, with the framing of gRPC and TLS.
 const (
@@ -161,10 +201,15 @@ type activity struct {
 	gotMessage bool
 	// renews is true for a stream of lease renewals, and unanswered if one was on its way when the round began.
 	renews, unanswered bool
+	// backsOff is true for a read that has moved too recently.
+	backsOff bool
 }
 
 // stays reports whether the call stays even if its connection is left.
 func (a activity) stays() bool {
+	if a.backsOff {
+		return true
+	}
 	// A leader that is behind in its apply still renews leases for its own clients, but not for those of other members.
 	if a.renews {
 		return a.gotMessage || !a.unanswered
@@ -172,43 +217,4 @@ func (a activity) stays() bool {
 	// A large response may be arriving. On a slow link it delays the probes behind it, and would do so again after each move. If the bytes
 	// belong to other requests, they end once the connection is avoided.
 	return a.bytes >= minBulk && !a.gotMessage
-}
-
-const (
-	// stuckAfter is how long all connections must have waited before a spare one is dialed. Most elections are shorter.
-	stuckAfter round = 2
-	// A spare connection has firstTrial to answer. Each further one has longer, up to lastTrial, so that an outage causes few dials.
-	firstTrial round = 2
-	lastTrial  round = 30
-	// After forgetTrials without a dial, the next trial is a first one again.
-	forgetTrials round = 60
-)
-
-// trials decides when to dial a spare connection. Its zero value allows one at once.
-type trials struct {
-	count         int
-	began, length round // of the last one
-}
-
-// due reports whether to dial a spare connection, in place of the current one if spare is not nil. live are the regular ones that are
-// connected or dialing.
-func (t *trials) due(now round, live []*health, spare *health) bool {
-	for _, h := range live {
-		if h.waited(now) < stuckAfter {
-			return false
-		}
-	}
-
-	promising := spare != nil && len(spare.answers) > 0 && len(spare.answers) < proof
-	return len(live) > 0 && !promising && now >= t.began+t.length
-}
-
-func (t *trials) begin(now round) {
-	if t.length == 0 || now >= t.began+forgetTrials {
-		t.length = firstTrial
-	} else {
-		t.length = min(t.length+t.length/4+1, lastTrial)
-	}
-	t.began = now
-	t.count++
 }

@@ -108,31 +108,32 @@ func TestPingsAreNoLargeResponse(t *testing.T) {
 	require.True(t, activity{bytes: 1<<20 - upkeep(0, time.Hour)}.stays())
 }
 
-func TestSpareIsDueOnlyIfAllConnectionsWait(t *testing.T) {
-	var trials trials
-	stuck := play("a...")
-	require.True(t, trials.due(4, []*health{stuck, stuck}, nil))
-	require.True(t, trials.due(4, []*health{stuck}, play("..")), "in place of one that does not answer")
+func TestLateAnswersDoNotExtendHold(t *testing.T) {
+	h := play("a...")
+	h.avoid()
+	h.endProbe(result{answered: true})
+	h.beginProbe(20)
+	h.avoid()
 
-	require.True(t, trials.due(4, []*health{stuck}, play("aaa")), "in place of one that answers, but was not promoted")
-
-	require.False(t, trials.due(3, []*health{play("a..")}, nil), "an election")
-	require.False(t, trials.due(4, []*health{stuck, play("aaaa")}, nil), "another endpoint works")
-	require.False(t, trials.due(4, nil, nil), "all dials are refused")
-	require.False(t, trials.due(4, []*health{stuck}, play("a")), "the spare one answers")
+	require.False(t, h.holdExpired(100, 31))
+	require.True(t, h.holdExpired(100, 32))
+	require.False(t, h.holdExpired(5, 32), "a stream that has come later")
 }
 
-func TestOutageCausesFewDials(t *testing.T) {
-	var trials trials
-	var dials []round
-	for now := round(1); now <= 180; now++ {
-		if trials.due(now, []*health{{waitingSince: 1}}, nil) {
-			trials.begin(now)
-			dials = append(dials, now)
-		}
-	}
-	require.Equal(t, []round{3, 5, 8, 12, 18, 26, 37, 51, 69, 92, 121, 151}, dials)
+func TestRedialCausesNoExtraProbe(t *testing.T) {
+	h := play("e")
+	h.disconnect()
+	require.False(t, h.due(1, true))
+	require.True(t, h.due(2, true))
+}
 
-	trials.begin(300)
-	require.Equal(t, firstTrial, trials.length, "the next outage")
+func TestNewTokenEndsLongPauseOnce(t *testing.T) {
+	h := play("rrrrr")
+	h.newToken(false)
+	require.True(t, h.due(6, false))
+
+	h.beginProbe(6)
+	h.endProbe(result{answered: true, refused: true})
+	h.newToken(false)
+	require.False(t, h.due(7, false))
 }

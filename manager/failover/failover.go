@@ -13,7 +13,9 @@
 // elsewhere. Writes and maintenance calls are never interrupted. If no member is better, nothing moves. While no connection answers, the
 // client also tries new ones, since a load balancer may lead them to another member.
 //
-// A moved watch can end with ErrCompacted, as it can after a restart of its member, so the caller must be able to read again.
+// A watch that moves after a compaction first gets one progress notification, which has no events. If its member has not reported progress
+// up to the compaction, its stream waits for that member. After 30 intervals it moves anyway, and that watch ends with ErrCompacted. No
+// event is lost or repeated, as long as etcd's progress is true.
 //
 // This folder can be copied into another module. It imports only clientv3 and what clientv3 requires. Its costs and limits are in
 // docs/failover.md of Stormwatch's repository.

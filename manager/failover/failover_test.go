@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -17,13 +18,35 @@ import (
 
 // These tests need no etcd, so a copy of the folder can run them with its own versions of clientv3 and gRPC.
 
-// member answers probes and confirms watches, until it hangs.
+const (
+	compactedRevision = 40
+	currentRevision   = 90
+)
+
+// cluster has two members. They answer until they hang, and end the watches that start before the compaction.
+type cluster struct {
+	config       clientv3.Config
+	compaction   atomic.Int64
+	tokenExpired atomic.Bool
+	// watches reports each watch that a member accepts, and progress some of the members that have answered a progress request.
+	watches  chan acceptedWatch
+	progress chan *member
+}
+
+type acceptedWatch struct {
+	member *member
+	start  int64
+}
+
 type member struct {
+	pb.UnimplementedAuthServer
 	pb.UnimplementedClusterServer
+	pb.UnimplementedKVServer
+	pb.UnimplementedMaintenanceServer
 	pb.UnimplementedWatchServer
+	cluster  *cluster
 	listener *bufconn.Listener
 	hangs    atomic.Bool
-	watched  chan<- *member
 }
 
 func (m *member) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {
@@ -33,28 +56,69 @@ func (m *member) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.M
 	return &pb.MemberListResponse{}, ctx.Err()
 }
 
+func (*member) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, error) {
+	return &pb.StatusResponse{Version: "3.5.21"}, nil
+}
+
+// Range refuses the token until the client has logged in again. As in etcd 3.5.21, the probes do not show that it has expired.
+func (m *member) Range(_ context.Context, request *pb.RangeRequest) (*pb.RangeResponse, error) {
+	switch {
+	case m.cluster.tokenExpired.Load():
+		return nil, rpctypes.ErrGRPCInvalidAuthToken
+	case request.Revision < m.cluster.compaction.Load():
+		return nil, rpctypes.ErrGRPCCompacted
+	}
+	return &pb.RangeResponse{}, nil
+}
+
+func (m *member) Authenticate(context.Context, *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	m.cluster.tokenExpired.Store(false)
+	return &pb.AuthenticateResponse{Token: "simple.1"}, nil
+}
+
+// Watch ignores the errors of Send, since Recv then fails too.
 func (m *member) Watch(stream pb.Watch_WatchServer) error {
-	for {
-		if _, err := stream.Recv(); err != nil {
+	header := headerAt(currentRevision)
+	for id := int64(0); ; id++ {
+		request, err := stream.Recv()
+		if err != nil {
 			return err
 		}
-		if err := stream.Send(&pb.WatchResponse{Header: &pb.ResponseHeader{}, Created: true}); err != nil {
-			return err
+
+		create := request.GetCreateRequest()
+		compaction := m.cluster.compaction.Load()
+		switch {
+		case request.GetProgressRequest() != nil:
+			_ = stream.Send(&pb.WatchResponse{Header: header, WatchId: allWatches})
+			select {
+			case m.cluster.progress <- m:
+			default:
+			}
+		case create == nil:
+		case len(create.RangeEnd) > 0:
+			_ = stream.Send(&pb.WatchResponse{Header: header, WatchId: allWatches, Created: true, Canceled: true})
+		case create.StartRevision < compaction:
+			_ = stream.Send(&pb.WatchResponse{Header: header, WatchId: id, Created: true})
+			_ = stream.Send(&pb.WatchResponse{Header: headerAt(0), WatchId: id, Canceled: true, CompactRevision: compaction})
+		default:
+			_ = stream.Send(&pb.WatchResponse{Header: header, WatchId: id, Created: true})
+			m.cluster.watches <- acceptedWatch{m, create.StartRevision}
 		}
-		m.watched <- m
 	}
 }
 
-// startMembers returns the config for two members. The channel reports the member of each new watch.
-func startMembers(t *testing.T) (clientv3.Config, <-chan *member) {
-	config := clientv3.Config{Endpoints: []string{"a", "b"}, Logger: zap.NewNop()}
-	watched := make(chan *member, 10)
+func startCluster(t *testing.T) *cluster {
+	c := &cluster{watches: make(chan acceptedWatch, 1000), progress: make(chan *member)}
+	c.config = clientv3.Config{Endpoints: []string{"a", "b"}, Username: "user", Password: "password", Logger: zap.NewNop()}
 	members := make(map[string]*member)
-	for _, name := range config.Endpoints {
-		m := &member{listener: bufconn.Listen(1 << 16), watched: watched}
+	for _, name := range c.config.Endpoints {
+		m := &member{cluster: c, listener: bufconn.Listen(1 << 16)}
 		members[name] = m
 		server := grpc.NewServer()
+		pb.RegisterAuthServer(server, m)
 		pb.RegisterClusterServer(server, m)
+		pb.RegisterKVServer(server, m)
+		pb.RegisterMaintenanceServer(server, m)
 		pb.RegisterWatchServer(server, m)
 		go func() { _ = server.Serve(m.listener) }()
 		t.Cleanup(server.Stop)
@@ -63,29 +127,62 @@ func startMembers(t *testing.T) (clientv3.Config, <-chan *member) {
 	dial := func(ctx context.Context, name string) (net.Conn, error) {
 		return members[name].listener.DialContext(ctx)
 	}
-	config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(dial)}
-	return config, watched
+	c.config.DialOptions = []grpc.DialOption{grpc.WithContextDialer(dial)}
+	return c
+}
+
+func (c *cluster) connect(t *testing.T) *clientv3.Client {
+	client, err := clientv3.New(Protect(c.config, 100*time.Millisecond))
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = client.Close() })
+	return client
+}
+
+func await[T any](t *testing.T, values <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-values:
+	case <-time.After(time.Minute):
+		t.Fatal("nothing has arrived for a minute")
+	}
+	return value
 }
 
 func TestWatchLeavesHungMember(t *testing.T) {
-	config, watched := startMembers(t)
-	client, err := clientv3.New(Protect(config, 100*time.Millisecond))
-	require.NoError(t, err)
-	defer client.Close()
-
-	client.Watch(context.Background(), "key")
-	first := <-watched
+	c := startCluster(t)
+	c.connect(t).Watch(context.Background(), "key")
+	first := await(t, c.watches).member
 	first.hangs.Store(true)
-	select {
-	case second := <-watched:
-		require.NotSame(t, first, second)
-	case <-time.After(time.Minute):
-		t.Fatal("the watch stays")
+	require.NotSame(t, first, await(t, c.watches).member)
+}
+
+// This depends on how clientv3 applies responses, and on its login before each stream.
+func TestIdleWatchesResumeAfterBookmarks(t *testing.T) {
+	c := startCluster(t)
+	client := c.connect(t)
+	var watches []clientv3.WatchChan
+	for range 100 {
+		watches = append(watches, client.Watch(context.Background(), "key", clientv3.WithRev(5)))
+		await(t, c.watches)
+	}
+	await(t, c.progress) // its request may be older than the last watch
+	first := await(t, c.progress)
+
+	c.compaction.Store(compactedRevision)
+	c.tokenExpired.Store(true)
+	first.hangs.Store(true)
+	for range watches {
+		require.EqualValues(t, compactedRevision+1, await(t, c.watches).start)
+	}
+	for _, watch := range watches {
+		bookmark := await(t, watch)
+		require.True(t, bookmark.IsProgressNotify())
+		require.EqualValues(t, compactedRevision, bookmark.Header.Revision)
 	}
 }
 
 func TestNewRejectsWrongIntervals(t *testing.T) {
-	config, _ := startMembers(t)
+	config := startCluster(t).config
 	for want, intervals := range map[string][]time.Duration{
 		"got the interval 5ns, want one from 100ms to 1h0m0s": {5},
 		"got the interval -1s":                                {-time.Second},

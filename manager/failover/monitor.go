@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
 	"google.golang.org/grpc/connectivity"
 )
 
@@ -18,14 +19,24 @@ type monitor struct {
 	client   client
 	interval time.Duration
 
-	now       round
-	needed    bool // this round needs an alternative
-	trials    trials
-	lastLogin round
+	now        round
+	needed     bool // this round needs an alternative
+	trials     trials
+	watchMoves watchMoves
+	logins     logins
+	warning    probeWarning
+	lines      []logLine
+}
+
+type logLine struct {
+	level   zapcore.Level
+	message string
+	fields  []zap.Field
 }
 
 func startMonitor(p *pool, c client) *monitor {
 	m := &monitor{pool: p, client: c, interval: p.interval}
+	m.watchMoves.settle = settleTime(m.interval)
 	go m.run()
 	return m
 }
@@ -63,7 +74,7 @@ func (m *monitor) beginRound() {
 	m.needed = needAlternative(healthOf(live))
 	m.trySpare(live)
 
-	for _, c := range slices.Concat(p.conns, p.retired) {
+	for _, c := range p.connsInUse() {
 		c.endRound(m.interval)
 		m.startProbe(c)
 	}
@@ -95,55 +106,83 @@ func healthOf(conns []*conn) (all []*health) {
 	return all
 }
 
+// timeout returns the limit for one of the package's own requests.
+func (m *monitor) timeout() time.Duration { return max(minProbeTimeout, proof*m.interval) }
+
 // startProbe probes c if that is due. The caller holds the lock.
 func (m *monitor) startProbe(c *conn) {
-	if !c.isReady() || !c.health.due(m.now, m.needed) {
+	hasWatches := len(c.watchCalls()) > 0
+	if !c.isReady() || !c.health.due(m.now, m.needed || hasWatches) {
 		return
+	}
+	// A member that fails its probes may still report progress, and many answers would pass for a large response.
+	if hasWatches && c.health.waitingSince == 0 {
+		m.checkServer(c)
+		c.requestProgress()
 	}
 	c.health.beginProbe(m.now)
 
 	go func() {
-		ctx, cancel := context.WithTimeout(m.pool.ctx, max(minProbeTimeout, proof*m.interval))
+		ctx, cancel := context.WithTimeout(m.pool.ctx, m.timeout())
 		defer cancel()
-		r := probe(ctx, c.sub)
-
-		moves, login := m.endProbe(c, r)
-		for _, fields := range moves {
-			m.client.logger().Warn("leaving an etcd member that does not answer", fields...)
-		}
-		if login {
-			renewToken(ctx, m.client.conn)
-		}
+		m.endProbe(c, probe(ctx, c.sub))
 	}()
 }
 
-// endProbe acts on the result of a probe of c. It returns what is left to do without the lock: the moves to log, and whether to log in.
-func (m *monitor) endProbe(c *conn, r result) (moves [][]zap.Field, login bool) {
+// checkServer finds out whether the server of c supports progress requests, if that is due. The caller holds the lock.
+func (m *monitor) checkServer(c *conn) {
+	server := c.server
+	if !server.checkDue(m.now) {
+		return
+	}
+	server.checked = true
+
+	go func() {
+		ctx, cancel := context.WithTimeout(m.pool.ctx, m.timeout())
+		defer cancel()
+		supported, err := supportsProgress(ctx, c.sub)
+
+		m.pool.mu.Lock()
+		defer m.pool.mu.Unlock()
+		server.endCheck(m.now, supported, err)
+		c.requestProgress()
+	}()
+}
+
+// endProbe acts on the result of a probe of c.
+func (m *monitor) endProbe(c *conn, r result) {
 	p := m.pool
 	p.mu.Lock()
-	defer p.mu.Unlock()
+	defer m.unlockAndLog()
+	if p.ctx.Err() != nil {
+		return
+	}
+
+	endpoint := zap.String("endpoint", c.address.Addr)
+	if m.warning.record(m.now, r) {
+		m.log(zap.WarnLevel, "no etcd member has answered a probe yet, so the client cannot leave a bad one", endpoint, zap.Error(r.err))
+	}
 	wasAvoided := c.health.avoided
 	c.health.endProbe(r)
-	if !r.answered || p.ctx.Err() != nil {
-		return nil, false
+	if !r.answered {
+		return
 	}
 
 	if wasAvoided && !c.health.avoided {
 		p.publish()
+		m.log(zap.InfoLevel, "an etcd member answers again", endpoint)
 	}
 	regular := slices.Contains(p.conns, c)
 	if regular {
 		p.closeSpare()
+		m.trials.answer(m.now, settleTime(m.interval))
 	}
 	if regular || m.promoteIfBetter(c) {
-		moves = m.leaveOvertaken(c)
+		m.leaveOvertaken(c)
 	}
-
-	if r.refused && m.lastLogin < m.now {
-		m.lastLogin = m.now
-		login = true
+	if r.refused {
+		m.startLogin(c.health.lastProbe)
 	}
-	return moves, login
 }
 
 // promoteIfBetter makes c a regular connection if it is the spare one, and has overtaken the one to its address.
@@ -158,33 +197,22 @@ func (m *monitor) promoteIfBetter(c *conn) bool {
 	}
 
 	p.promoteSpare(old)
-	m.trials = trials{}
+	m.trials.promoted = m.now
 	return true
 }
 
-// leaveOvertaken leaves each connection that better has overtaken, and returns a log entry for each.
-func (m *monitor) leaveOvertaken(better *conn) (moves [][]zap.Field) {
-	p := m.pool
-	for _, c := range slices.Concat(p.conns, p.retired) {
-		if !better.health.overtakes(&c.health) {
-			continue
-		}
+// log adds a line for unlockAndLog.
+func (m *monitor) log(level zapcore.Level, message string, fields ...zap.Field) {
+	m.lines = append(m.lines, logLine{level, message, fields})
+}
 
-		wasAvoided := c.health.avoided
-		c.health.avoid()
-		if !wasAvoided {
-			p.publish() // first, so that the calls do not come back
-		}
-		moved := c.moveCalls()
-		wasInUse := !wasAvoided && c.isReady()
-		if wasInUse || moved > 0 {
-			moves = append(moves, []zap.Field{
-				zap.String("endpoint", c.address.Addr),
-				zap.Duration("waited", time.Duration(c.health.waited(m.now))*m.interval),
-				zap.String("answering-endpoint", better.address.Addr),
-				zap.Int("moved-calls", moved),
-			})
-		}
+// unlockAndLog releases the pool's lock first, since a logger may block.
+func (m *monitor) unlockAndLog() {
+	lines := m.lines
+	m.lines = nil
+	m.pool.mu.Unlock()
+
+	for _, line := range lines {
+		m.client.logger().Check(line.level, line.message).Write(line.fields...)
 	}
-	return moves
 }

@@ -9,11 +9,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc/balancer"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/resolver"
-	"google.golang.org/grpc/status"
 )
 
 // pool is the balancer and the picker of one client. It keeps a connection to each endpoint, and sends requests to them in turn, as
@@ -36,8 +34,8 @@ type pool struct {
 	usable, avoided []*conn
 	err             error
 	turn            uint
-	// renewalFailed is true if the last stream of lease renewals has failed on a trusted connection.
-	renewalFailed bool
+	// renewalTimedOut is true if the last stream of lease renewals has timed out on a trusted connection.
+	renewalTimedOut bool
 	// monitor is nil until the first request.
 	monitor *monitor
 }
@@ -82,6 +80,9 @@ func (p *pool) UpdateClientConnState(state balancer.ClientConnState) error {
 	return nil
 }
 
+// connsInUse returns a new list of the connections that can carry calls.
+func (p *pool) connsInUse() []*conn { return slices.Concat(p.conns, p.retired) }
+
 func find(conns []*conn, address resolver.Address) *conn {
 	for _, c := range conns {
 		if c.address.Equal(address) {
@@ -114,6 +115,7 @@ func (p *pool) setState(c *conn, state balancer.SubConnState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.state = state.ConnectivityState
+	c.server = new(server)
 	switch c.state {
 	case connectivity.Ready:
 		c.dialErr = nil
@@ -183,22 +185,23 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	}
 
 	c.calls[call] = true
+	call.route.Store(&route{monitor: p.monitor, conn: c, server: c.server})
 	done := func(info balancer.DoneInfo) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		delete(c.calls, call)
 		if call.renews {
-			p.renewalFailed = info.Err != nil && status.Code(info.Err) != codes.Canceled && !c.health.avoided
+			p.renewalTimedOut = isTimeout(info.Err) && !c.health.avoided
 		}
 	}
 	return balancer.PickResult{SubConn: c.sub, Done: done}, nil
 }
 
-// next returns the connection whose turn it is. Renewals that have failed try an avoided one: it may be the leader, which then is the only
-// member that can renew. They move again if it does not.
+// next returns the connection whose turn it is. Renewals that have timed out try an avoided one: it may be the leader, which then is the
+// only member that can renew. They move again if it does not.
 func (p *pool) next(call *call) *conn {
 	choices := p.usable
-	if call != nil && call.renews && p.renewalFailed && len(p.avoided) > 0 {
+	if call != nil && call.renews && p.renewalTimedOut && len(p.avoided) > 0 {
 		choices = p.avoided
 	}
 	p.turn++

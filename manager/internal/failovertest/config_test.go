@@ -85,20 +85,22 @@ func TestLearnerIsLeft(t *testing.T) {
 	})
 }
 
-// etcd logs a warning for each request with an expired token.
-func TestIdleClientRenewsTokenOnce(t *testing.T) {
+func TestProbesThatNeverWorkAreLoggedOnce(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		c := open(t, etcd.Config())
-		c.Watch(t.Context(), key)
-		logins := c.count("Authenticate")
-		time.Sleep(time.Minute)
-		require.Equal(t, logins, c.count("Authenticate"))
-		require.Zero(t, c.count("MemberList"), "probes pass no interceptor")
+		early := open(t, etcd.Config())
+		early.Watch(t.Context(), key)
+		time.Sleep(2 * time.Second)
+		for _, m := range etcd.Cluster().Members() {
+			etcd.Inject(fault.Isolate(m))
+		}
+		late := open(t, etcd.Config())
+		late.Watch(t.Context(), key)
+		time.Sleep(2 * time.Minute)
 
-		etcd.Inject(fault.ExpireTokens(etcd.Cluster()))
-		time.Sleep(time.Minute)
-		require.Equal(t, logins+1, c.count("Authenticate"))
-	}, etcdtest.Options{Auth: true})
+		const warning = "no etcd member has answered a probe"
+		require.Zero(t, early.log.FilterMessageSnippet(warning).Len())
+		require.Equal(t, 1, late.log.FilterMessageSnippet(warning).Len())
+	})
 }
 
 func TestMoveIsLoggedThroughLogConfig(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -106,6 +107,7 @@ func TestReadsLeaveAndWritesStay(t *testing.T) {
 			})
 		}
 		reads.Wait()
+		synctest.Wait() // the log's line waits for the watch
 		require.Len(t, c.moves(), 1)
 
 		time.Sleep(10 * time.Second)
@@ -207,6 +209,7 @@ func TestRecoveredMemberIsUsedAgain(t *testing.T) {
 		heal()
 		time.Sleep(35 * time.Second)
 		require.Equal(t, 3, membersInUse())
+		require.Equal(t, 1, c.log.FilterMessageSnippet("answers again").Len())
 	})
 }
 
@@ -254,15 +257,24 @@ func TestIntervalScalesFailover(t *testing.T) {
 	}
 }
 
-// A member's restart has the same effect on a plain client.
-func TestMovedWatchCanEndCompacted(t *testing.T) {
+// Renewals that fail at once say nothing about the leader. On the frozen member they would wait for two intervals.
+func TestBrokenRenewalsAvoidBadMember(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		watch := open(t, etcd.Config()).Watch(t.Context(), key)
-		for range 5 {
-			etcd.Put("/other", "x")
-		}
-		etcd.Inject(fault.Compact(etcd.Cluster()))
-		etcd.Inject(fault.Isolate(etcd.Watched()))
-		require.NotZero(t, (<-watch).CompactRevision)
+		followers := etcd.Cluster().Followers()
+		config := etcd.Config(followers[0])
+		config.DialKeepAliveTime = 0
+		c := open(t, config, 10*time.Second)
+		session, err := concurrency.NewSession(c.Client, concurrency.WithTTL(9))
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+		c.SetEndpoints(etcd.Endpoints()...)
+		time.Sleep(time.Second)
+
+		etcd.Inject(fault.Freeze(followers[1]))
+		time.Sleep(time.Minute)
+		heal := etcd.Inject(fault.Reset(followers[0]))
+		heal()
+		time.Sleep(time.Minute)
+		require.NoError(t, session.Ctx().Err())
 	})
 }

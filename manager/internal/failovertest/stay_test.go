@@ -146,6 +146,18 @@ func TestReadThatDelaysProbesCompletes(t *testing.T) {
 	})
 }
 
+// The event stalls each connection in turn, as the replay of a long history stalls each member.
+func TestWatchThatDelaysProbesCompletes(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := open(t, narrowConfig(t, etcd), 100*time.Millisecond)
+		watch := c.Watch(within(t, 2*time.Minute), key)
+		etcd.Put(key, strings.Repeat("x", 200_000))
+		require.Len(t, (<-watch).Events, 1)
+		require.Greater(t, c.count("Watch"), 2)
+		require.LessOrEqual(t, c.count("Watch"), 6)
+	})
+}
+
 // Only the leader itself can renew a lease meanwhile. A follower fails after 7 s.
 func TestSessionsSurviveLeaderThatAppliesNothing(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {

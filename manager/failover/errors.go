@@ -1,0 +1,41 @@
+package failover
+
+import (
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// This file decides what etcd's errors mean.
+
+// resultOf interprets the error of a probe. etcd checks the user only after the member has caught up, so such an error is an answer.
+func resultOf(err error) result {
+	switch rpctypes.Error(err) {
+	case rpctypes.ErrPermissionDenied, rpctypes.ErrUserEmpty: // etcd does not log these
+		return result{answered: true, err: err}
+	case rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision:
+		return result{answered: true, refused: true, err: err}
+	}
+
+	// The code and the Go name of a learner's error differ between releases.
+	learner := rpctypes.ErrorDesc(err) == "etcdserver: rpc not supported for learner"
+	return result{refused: learner || status.Code(err) == codes.Unimplemented, err: err}
+}
+
+// needsLogin reports whether a request might succeed with a new token.
+func needsLogin(err error) bool {
+	switch rpctypes.Error(err) {
+	case rpctypes.ErrInvalidAuthToken, rpctypes.ErrAuthOldRevision, rpctypes.ErrUserEmpty:
+		return true
+	}
+	return false
+}
+
+func isTimeout(err error) bool {
+	return rpctypes.Error(err) == rpctypes.ErrTimeout || status.Code(err) == codes.DeadlineExceeded
+}
+
+// mayBeBehind reports whether a probe has failed while its member was still catching up.
+func mayBeBehind(err error) bool {
+	return isTimeout(err) || rpctypes.Error(err) == rpctypes.ErrLeaderChanged
+}

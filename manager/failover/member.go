@@ -1,0 +1,113 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// This file has the package's own requests. Each goes through one chosen connection, past all interceptors.
+
+// directConn builds a producer that is the connection itself. gRPC has no other way to send a request through a chosen one.
+type directConn struct{}
+
+func (directConn) Build(conn any) (balancer.Producer, func()) { return conn, func() {} }
+
+func invoke(ctx context.Context, sub balancer.SubConn, method string, request, response any) error {
+	producer, release := sub.GetOrBuildProducer(directConn{})
+	defer release()
+	return producer.(grpc.ClientConnInterface).Invoke(ctx, method, request, response)
+}
+
+// probe reads the member list. That read needs no permission for any key. Since it is linearizable, a member answers only after it has
+// reached a majority and has applied all that was committed.
+func probe(ctx context.Context, sub balancer.SubConn) result {
+	response := new(pb.MemberListResponse)
+	err := invoke(ctx, sub, "/etcdserverpb.Cluster/MemberList", &pb.MemberListRequest{Linearizable: true}, response)
+	if err != nil {
+		return resultOf(err)
+	}
+	return result{answered: true, clusterID: response.GetHeader().GetClusterId()}
+}
+
+// supportsProgress reports whether a server answers progress requests correctly. After an error, another try may help.
+func supportsProgress(ctx context.Context, sub balancer.SubConn) (bool, error) {
+	response := new(pb.StatusResponse)
+	err := invoke(ctx, sub, "/etcdserverpb.Maintenance/Status", &pb.StatusRequest{}, response)
+	switch {
+	case rpctypes.Error(err) == rpctypes.ErrPermissionDenied: // only later releases reserve Status for root
+	case err != nil:
+		return false, err
+	case !hasTrueProgress(response.Version):
+		return false, nil
+	}
+
+	// etcd's gRPC proxy logs an error for each progress request, or crashes. It passes Status on, but refuses an empty range by itself,
+	// without a cluster id.
+	refusal, err := refusalOf(ctx, sub, &pb.WatchCreateRequest{Key: []byte("b"), RangeEnd: []byte("a")})
+	return refusal.GetHeader().GetClusterId() != 0, err
+}
+
+// historyFor returns how much a member can replay of what w needs.
+func historyFor(ctx context.Context, sub balancer.SubConn, w watch) (history, error) {
+	key := w.key
+	if len(key) == 0 {
+		key = []byte{0} // as etcd does for a watch
+	}
+
+	// Only a read shows that a revision is still there, and only a watch shows which is the oldest.
+	request := &pb.RangeRequest{Key: key, Revision: w.next, CountOnly: true}
+	err := invoke(ctx, sub, "/etcdserverpb.KV/Range", request, new(pb.RangeResponse))
+	switch {
+	case err == nil, rpctypes.Error(err) == rpctypes.ErrFutureRev, status.Code(err) == codes.Unimplemented:
+		return history{start: w.next}, nil
+	case rpctypes.Error(err) != rpctypes.ErrCompacted:
+		return unknownHistory, err
+	}
+
+	refusal, err := refusalOf(ctx, sub, &pb.WatchCreateRequest{Key: key, StartRevision: w.next})
+	if err != nil {
+		return unknownHistory, err
+	}
+	if refusal.CompactRevision == 0 {
+		return unknownHistory, errors.New(refusal.CancelReason)
+	}
+	return history{start: refusal.CompactRevision, header: refusal.Header}, nil
+}
+
+// refusalOf starts a watch on a stream of its own, and returns the response that cancels it. That gets the header of the first response,
+// since its own may lack the revision.
+func refusalOf(ctx context.Context, sub balancer.SubConn, create *pb.WatchCreateRequest) (*pb.WatchResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	producer, release := sub.GetOrBuildProducer(directConn{})
+	defer release()
+
+	s, err := producer.(grpc.ClientConnInterface).NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, watchMethod)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.SendMsg(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}); err != nil {
+		return nil, err
+	}
+
+	var first *pb.ResponseHeader
+	for {
+		response := new(pb.WatchResponse)
+		if err := s.RecvMsg(response); err != nil {
+			return nil, err
+		}
+		first = cmp.Or(first, response.Header)
+		if response.Canceled {
+			response.Header = first
+			return response, nil
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package failover
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// This file decides whether the watches of a stream survive a move. It has no clock, lock or network.
+//
+// clientv3 resumes a watch after its last response, and the watch ends if etcd has compacted that revision. So a stream requests progress,
+// and keeps the answers. When it moves, each watch that would end gets a bookmark, which is an ordinary progress notification:
+//
+//	revision    10            50            70
+//	            last event    compaction    last answer    the bookmark says 50, and clientv3 resumes at 51
+//
+// A bookmark skips only what no member can send again, in case the answer was false.
+
+const (
+	// allWatches is the watch id in the answer to a progress request.
+	allWatches = -1
+	// maxExtraAnswers is how many answers a caller gets at most for a single progress request.
+	maxExtraAnswers = 30
+)
+
+// hasTrueProgress reports whether a version of etcd is 3.5.13 or later. Before that, progress overtakes events (etcd #15220), or one
+// request blocks all later ones (#17507).
+func hasTrueProgress(version string) bool {
+	var major, minor, patch int
+	_, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch)
+	return err == nil && slices.Compare([]int{major, minor, patch}, []int{3, 5, 13}) >= 0
+}
+
+// history is what a healthy member can still replay.
+type history struct {
+	// start is the oldest revision at which a watch is known to resume.
+	start int64
+	// header is nil unless start is the revision of the member's compaction.
+	header *pb.ResponseHeader
+}
+
+var unknownHistory = history{start: math.MaxInt64}
+
+// continues reports whether the member has compacted the same data that an earlier response came from, and not a restored backup.
+func (h history) continues(earlier *pb.ResponseHeader) bool {
+	if h.header == nil || h.header.ClusterId != earlier.ClusterId {
+		return false
+	}
+	return h.header.Revision >= earlier.Revision && h.header.RaftTerm >= earlier.RaftTerm
+}
+
+// watch is a watch that etcd has confirmed.
+type watch struct {
+	key []byte
+	// next is the revision at which clientv3 would resume it.
+	next int64
+	// created is the revision of its confirmation, and earlierRequests the number of progress requests until then.
+	created         int64
+	earlierRequests int
+	// progress is the last answer that covers it, or nil.
+	progress *pb.ResponseHeader
+}
+
+// watchSet follows the messages of a stream as clientv3 does.
+type watchSet struct {
+	unconfirmed []*pb.WatchCreateRequest
+	watches     map[int64]*watch
+	// fragmented is true between two fragments. clientv3 would take a bookmark for the last one.
+	fragmented bool
+
+	// Progress requests have no id, and etcd drops some. So the nth answer belongs to the nth request, or to a later one.
+	requests, answers int
+	hasOwnRequests    bool
+	// callersAnswers is how many of the next answers may belong to the caller.
+	callersAnswers int
+}
+
+func newWatchSet() *watchSet { return &watchSet{watches: make(map[int64]*watch)} }
+
+// send records a request of the caller.
+func (s *watchSet) send(request *pb.WatchRequest) {
+	switch r := request.GetRequestUnion().(type) {
+	case *pb.WatchRequest_CreateRequest:
+		s.unconfirmed = append(s.unconfirmed, r.CreateRequest)
+	case *pb.WatchRequest_CancelRequest:
+		delete(s.watches, r.CancelRequest.GetWatchId())
+	case *pb.WatchRequest_ProgressRequest:
+		s.requests++
+		unanswered := min(s.requests-s.answers, maxExtraAnswers)
+		s.callersAnswers = max(s.callersAnswers+1, unanswered)
+	}
+}
+
+// ownRequest records and returns a progress request whose answer the caller does not get. It returns nil if there is no watch.
+func (s *watchSet) ownRequest() *pb.WatchRequest {
+	if len(s.watches) == 0 {
+		return nil
+	}
+
+	s.requests++
+	s.hasOwnRequests = true
+	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
+}
+
+// receive records a response, and reports whether the caller gets it.
+func (s *watchSet) receive(r *pb.WatchResponse) (deliver bool) {
+	s.fragmented = r.Fragment
+	w := s.watches[r.WatchId]
+	switch {
+	case r.Created:
+		s.confirm(r)
+	case r.Canceled:
+		delete(s.watches, r.WatchId)
+	case r.WatchId == allWatches:
+		return s.receiveProgress(r.Header)
+	case w == nil || r.Fragment:
+	case len(r.Events) > 0:
+		w.next = r.Events[len(r.Events)-1].Kv.ModRevision + 1
+	default:
+		w.next = r.Header.GetRevision() + 1
+	}
+	return true
+}
+
+func (s *watchSet) confirm(r *pb.WatchResponse) {
+	if len(s.unconfirmed) == 0 {
+		return
+	}
+	request := s.unconfirmed[0]
+	s.unconfirmed = s.unconfirmed[1:]
+	if r.Canceled {
+		return
+	}
+
+	revision := r.Header.GetRevision()
+	next := cmp.Or(request.GetStartRevision(), revision)
+	s.watches[r.WatchId] = &watch{key: request.GetKey(), next: next, created: revision, earlierRequests: s.requests}
+}
+
+func (s *watchSet) receiveProgress(header *pb.ResponseHeader) (deliver bool) {
+	deliver = s.callersAnswers > 0 || !s.hasOwnRequests
+	s.callersAnswers = max(s.callersAnswers-1, 0)
+	s.answers++
+
+	for _, w := range s.watches {
+		if deliver {
+			w.next = header.GetRevision() + 1
+		}
+		// A confirmation can overtake an answer from before the watch.
+		if header.GetRevision() > w.created || s.answers > w.earlierRequests {
+			w.progress = header
+		}
+	}
+	return deliver
+}
+
+// oldest returns the watch that a compaction would end first.
+func (s *watchSet) oldest() (oldest watch, ok bool) {
+	for _, w := range s.watches {
+		if !ok || w.next < oldest.next {
+			oldest = *w
+			ok = true
+		}
+	}
+	return oldest, ok
+}
+
+// survives reports whether every watch can resume in h, with a bookmark if it needs one.
+func (s *watchSet) survives(h history) bool {
+	for _, w := range s.watches {
+		if w.next < h.start && !s.canSkip(w, h) {
+			return false
+		}
+	}
+	return true
+}
+
+// canSkip reports whether w has had all of its events up to the start of h.
+func (s *watchSet) canSkip(w *watch, h history) bool {
+	if s.fragmented || w.progress == nil {
+		return false
+	}
+	return w.progress.Revision >= h.start && h.continues(w.progress)
+}
+
+// bookmarks returns one for each watch that cannot resume in h without it, and can with it.
+func (s *watchSet) bookmarks(h history) (all []*pb.WatchResponse) {
+	for _, id := range slices.Sorted(maps.Keys(s.watches)) {
+		w := s.watches[id]
+		if w.next >= h.start || !s.canSkip(w, h) {
+			continue
+		}
+
+		last := w.progress
+		header := &pb.ResponseHeader{ClusterId: last.ClusterId, MemberId: last.MemberId, RaftTerm: last.RaftTerm, Revision: h.start}
+		all = append(all, &pb.WatchResponse{WatchId: id, Header: header})
+	}
+	return all
+}

@@ -1,0 +1,146 @@
+package failover
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+func headerAt(revision int64) *pb.ResponseHeader {
+	return &pb.ResponseHeader{ClusterId: 7, RaftTerm: 3, Revision: revision}
+}
+
+// step is a message on a stream, whose watch has the id 0.
+type step func(*watchSet)
+
+func create(from int64) step {
+	request := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{StartRevision: from}}
+	return func(s *watchSet) { s.send(&pb.WatchRequest{RequestUnion: request}) }
+}
+
+func respond(r *pb.WatchResponse) step { return func(s *watchSet) { s.receive(r) } }
+
+func confirm(revision int64) step {
+	return respond(&pb.WatchResponse{Header: headerAt(revision), Created: true})
+}
+
+func answer(revision int64) step {
+	return respond(&pb.WatchResponse{Header: headerAt(revision), WatchId: allWatches})
+}
+
+func event(revision int64, fragment bool) step {
+	events := []*mvccpb.Event{{Kv: &mvccpb.KeyValue{ModRevision: revision}}}
+	return respond(&pb.WatchResponse{Header: headerAt(90), Events: events, Fragment: fragment})
+}
+
+// ownRequest works without a confirmed watch, as if the stream had another.
+func ownRequest(s *watchSet) {
+	s.requests++
+	s.hasOwnRequests = true
+}
+
+func callersRequest(s *watchSet) {
+	s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{}})
+}
+
+func cancelWatch(s *watchSet) {
+	s.send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}})
+}
+
+func setAfter(steps ...step) *watchSet {
+	s := newWatchSet()
+	for _, step := range steps {
+		step(s)
+	}
+	return s
+}
+
+func TestBookmarkOnlyWhereNeededAndSafe(t *testing.T) {
+	const resumes, skips, waits = "resumes", "skips", "waits"
+	compacted := history{start: 40, header: headerAt(90)}
+	refusal := respond(&pb.WatchResponse{WatchId: allWatches, Created: true, Canceled: true})
+
+	for name, c := range map[string]struct {
+		steps []step
+		want  string
+	}{
+		"a quiet watch":                      {[]step{confirm(8), ownRequest, answer(60)}, skips},
+		"an answer at the compaction":        {[]step{confirm(8), ownRequest, answer(40)}, skips},
+		"an old event with a new header":     {[]step{confirm(8), event(20, false), ownRequest, answer(60)}, skips},
+		"an idle cluster":                    {[]step{confirm(40), ownRequest, answer(40)}, skips},
+		"a new answer to an old request":     {[]step{ownRequest, confirm(8), answer(60)}, skips},
+		"no answer":                          {[]step{confirm(8), ownRequest}, waits},
+		"an answer before the compaction":    {[]step{confirm(8), ownRequest, answer(39)}, waits},
+		"an answer before the confirmation":  {[]step{ownRequest, answer(60), confirm(50)}, waits},
+		"an overtaken answer":                {[]step{ownRequest, confirm(60), answer(60)}, waits},
+		"a missing fragment":                 {[]step{confirm(8), ownRequest, answer(60), event(70, true)}, waits},
+		"the last fragment":                  {[]step{confirm(8), event(70, true), event(70, false)}, resumes},
+		"an event just before":               {[]step{confirm(8), event(39, false), ownRequest, answer(60)}, resumes},
+		"a periodic notification":            {[]step{confirm(8), respond(&pb.WatchResponse{Header: headerAt(60)})}, resumes},
+		"the caller's progress":              {[]step{confirm(8), ownRequest, callersRequest, answer(60)}, resumes},
+		"a watch that the caller canceled":   {[]step{confirm(8), ownRequest, answer(60), cancelWatch}, resumes},
+		"a watch that etcd canceled":         {[]step{confirm(8), respond(&pb.WatchResponse{Canceled: true})}, resumes},
+		"a watch from now after a refusal":   {[]step{create(0), refusal, confirm(40)}, resumes},
+		"a watch from before the compaction": {[]step{create(0), refusal, confirm(39)}, waits},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := setAfter(append([]step{create(5)}, c.steps...)...)
+			require.Equal(t, c.want != waits, s.survives(compacted))
+
+			bookmarks := s.bookmarks(compacted)
+			if c.want != skips {
+				require.Empty(t, bookmarks)
+				return
+			}
+			require.Len(t, bookmarks, 1)
+			require.Equal(t, compacted.start, bookmarks[0].Header.Revision)
+		})
+	}
+}
+
+func TestNoBookmarkIntoAnotherHistory(t *testing.T) {
+	s := setAfter(create(5), confirm(8), ownRequest, answer(60))
+	for name, h := range map[string]history{
+		"unknown":           unknownHistory,
+		"for a later watch": {start: 40},
+		"a lower revision":  {40, headerAt(59)},
+		"a lower term":      {40, &pb.ResponseHeader{ClusterId: 7, RaftTerm: 2, Revision: 90}},
+		"another cluster":   {40, &pb.ResponseHeader{ClusterId: 8, RaftTerm: 3, Revision: 90}},
+	} {
+		require.False(t, s.survives(h), name)
+		require.Empty(t, s.bookmarks(h), name)
+	}
+}
+
+func TestCallerGetsAnswersThatMayBeItsOwn(t *testing.T) {
+	delivered := func(s *watchSet) (count int) {
+		for range 1000 {
+			ownRequest(s)
+			if s.receiveProgress(headerAt(9)) {
+				count++
+			}
+		}
+		return count
+	}
+	require.Zero(t, delivered(setAfter(ownRequest)))
+	require.Equal(t, 1, delivered(setAfter(ownRequest, answer(9), callersRequest)))
+	require.Equal(t, 3, delivered(setAfter(callersRequest, ownRequest, callersRequest)))
+
+	silent := newWatchSet()
+	for range 500 {
+		ownRequest(silent)
+	}
+	callersRequest(silent)
+	require.Equal(t, maxExtraAnswers, delivered(silent), "after etcd has dropped many requests")
+}
+
+func TestOldVersionsHaveNoTrueProgress(t *testing.T) {
+	for _, version := range []string{"3.4.37", "3.5.9", "3.5.12", "4", ""} {
+		require.False(t, hasTrueProgress(version), version)
+	}
+	for _, version := range []string{"3.5.13", "3.6.0-rc.1", "3.10.0", "4.0.0"} {
+		require.True(t, hasTrueProgress(version), version)
+	}
+}

@@ -1,0 +1,111 @@
+package failover
+
+import (
+	"errors"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+// watchStream adds progress requests and bookmarks to a stream of watches, as watches.go decides. It changes no request and no event.
+type watchStream struct {
+	*stream
+
+	// sending guards closed, and lets one goroutine send at a time, as gRPC requires.
+	sending sync.Mutex
+	closed  bool
+
+	// mu guards set and destination, which is the history in which the watches would resume.
+	mu          sync.Mutex
+	set         *watchSet
+	destination history
+
+	// err has ended the stream, and follows the bookmarks. Only RecvMsg uses them.
+	err       error
+	bookmarks []*pb.WatchResponse
+}
+
+func (s *watchStream) SendMsg(m any) error {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+
+	request, _ := m.(*pb.WatchRequest)
+	s.mu.Lock()
+	s.set.send(request)
+	s.mu.Unlock()
+	return s.stream.SendMsg(m)
+}
+
+func (s *watchStream) CloseSend() error {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	s.closed = true
+	return s.stream.CloseSend()
+}
+
+// requestProgress sends a progress request, unless the stream is busy sending. It can block until the stream ends.
+func (s *watchStream) requestProgress() {
+	if !s.sending.TryLock() {
+		return
+	}
+	defer s.sending.Unlock()
+	if s.closed {
+		return
+	}
+
+	s.mu.Lock()
+	request := s.set.ownRequest()
+	s.mu.Unlock()
+	if request != nil {
+		_ = s.stream.SendMsg(request) // RecvMsg fails too
+	}
+}
+
+// RecvMsg returns the bookmarks between the last response and errMoved. clientv3 has applied each before it handles what follows.
+func (s *watchStream) RecvMsg(m any) error {
+	response, ok := m.(*pb.WatchResponse)
+	if !ok {
+		return s.stream.RecvMsg(m)
+	}
+
+	for s.err == nil {
+		if s.receive(response) {
+			return nil
+		}
+		response.Reset()
+	}
+	if len(s.bookmarks) == 0 {
+		return s.err
+	}
+
+	bookmark := s.bookmarks[0]
+	s.bookmarks = s.bookmarks[1:]
+	*response = pb.WatchResponse{WatchId: bookmark.WatchId, Header: bookmark.Header}
+	return nil
+}
+
+// receive waits for a response or the end of the stream, and reports whether it has a response for the caller.
+func (s *watchStream) receive(response *pb.WatchResponse) bool {
+	s.err = s.stream.RecvMsg(response)
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if errors.Is(s.err, errMoved) { // any other error may come from a restore
+		s.bookmarks = s.set.bookmarks(s.destination)
+	}
+	return s.err == nil && s.set.receive(response)
+}
+
+func (s *watchStream) oldest() (watch, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.set.oldest()
+}
+
+// prepareMove sets the destination, and reports whether all watches would survive there.
+func (s *watchStream) prepareMove(destination history) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.destination = destination
+	return s.set.survives(destination)
+}
