@@ -1,6 +1,8 @@
 package scenarios_test
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -8,6 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -28,6 +31,43 @@ func TestProtectedLeavesAStaleLeader(t *testing.T) {
 
 			protected := execute(t, s, managerByName(t, "protected"))
 			require.Equal(t, record.Passed, protected.Outcome, protected)
+		})
+	}
+}
+
+func TestProtectIsAdvisedWhereItHelps(t *testing.T) {
+	testutil.Long(t)
+	testutil.Parallel(t)
+	remedy := regexp.MustCompile(`Protect|HAProxy`)
+	for _, c := range []struct{ scenario, want string }{
+		{"hung-leader-disk", "Protect HAProxy"},
+		{"leader-isolated", "Protect HAProxy"},
+		{"two-members-blackholed", "Protect HAProxy"},
+		{"advertised-address-unreachable", "Protect HAProxy"},
+		{"half-open-connection", "Protect"},
+		{"one-watch-silent", ""},
+		{"member-falls-silent", ""},
+		{"watch-create-unanswered", ""},
+		{"cluster-blackholed", ""},
+		{"cluster-repointed", ""},
+		{"hung-apply-of-the-others", ""},
+	} {
+		t.Run(c.scenario, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			s := scenarioByName(t, c.scenario)
+			helps := c.want != ""
+
+			naive := execute(t, s, managerByName(t, "naive"))
+			advice := report.Problems([]*harness.Result{naive})
+			require.Contains(t, advice, "Fix in the client")
+			require.Equal(t, c.want, strings.Join(remedy.FindAllString(advice, -1), " "), advice)
+			require.Equal(t, helps, strings.Contains(naive.String(), "Fix: use clientv3.New(failover.Protect"), naive)
+
+			protected := execute(t, s, managerByName(t, "protected"))
+			require.Equal(t, helps, protected.Outcome == record.Passed, protected)
+			require.NotRegexp(t, remedy, report.Problems([]*harness.Result{protected}))
 		})
 	}
 }

@@ -105,6 +105,10 @@ const fixesIntroduction = `# Problems and fixes
 A run names each known bug that it finds in your client. ` + "`stormwatch explain NAME`" + ` prints its cause, and the fix for
 each library. The names below link to the same texts.
 
+If the client stays on a member that hangs or is cut off while another is healthy, the run first names two shortcuts:
+[one line of Go](failover.md), and [HAProxy](haproxy.md). For a separate program, whose language it does not know, HAProxy comes first.
+It names neither for a silent watch on a healthy member.
+
 The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
 etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../examples/settings) run the settings for clientv3, etcdctl,
 Python, Node and the JSON API. The others are taken from the library's source. Two fixes also come as [complete programs](fixed-clients.md).

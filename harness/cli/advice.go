@@ -28,7 +28,7 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 			line := v.Evidence
 			switch {
 			case v.Evidence == managers.BypassMessage:
-				kind = haproxyTopic
+				kind = managers.BypassMessage
 			case v.Cluster != "": // it is about this run, not about the client
 				kind = r.Scenario + " " + v.Cluster
 				line = "in " + r.Scenario + ", " + line

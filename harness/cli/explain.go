@@ -41,6 +41,7 @@ func newExplain(c Catalogue) *cobra.Command {
 			"The output is Markdown.\n\n" +
 			"Names:\n" +
 			"a problem\tits cause, its fix, and the settings of each client library; see list --problems\n" +
+			"protect\tone line of Go that fixes several problems\n" +
 			"haproxy\ta configuration that fixes several problems without a change to the program\n" +
 			"a promise\twhat a ready-made Go test requires, such as lost-lease; the usual mistake, and the fix\n" +
 			"a fault\twhat it does, and how to write it; see list --faults\n" +

@@ -26,12 +26,10 @@ type topic struct {
 const problemKind = "problem"
 
 func allTopics() []topic {
-	problems := mapSlice(diagnosis.All(), func(d diagnosis.Diagnosis) topic {
-		return topic{d.Name, problemKind, d.Summary, func(out io.Writer) { fmt.Fprintf(out, "# %s\n\n%s\n\n", d, d.Explanation()) }}
-	})
-	haproxy := topic{haproxyTopic, problemKind, "leave a bad member without changing the program", explainHAProxy}
+	problems := mapSlice(diagnosis.All(), problemTopic)
+	remedies := []topic{remedyTopic(diagnosis.Protect), remedyTopic(diagnosis.HAProxy)}
 	checks := mapSlice(checkNames(), checkTopic)
-	topics := slices.Concat(problems, []topic{haproxy}, checks, mapSlice(fault.All(), faultTopic), chaosTopics())
+	topics := slices.Concat(problems, remedies, checks, mapSlice(fault.All(), faultTopic), chaosTopics())
 	for _, p := range promise.All() {
 		if !slices.ContainsFunc(topics, func(t topic) bool { return t.name == p.Name }) { // split adds a promise to its namesake
 			topics = append(topics, promiseTopic(p))

@@ -36,6 +36,13 @@ func failedVerdict(check, name string, excess time.Duration) record.Verdict {
 	return v
 }
 
+// staleRun returns a run with a stale watch, and the remedies for it.
+func staleRun(scenario string, remedies ...string) *harness.Result {
+	v := failedVerdict("freshness", "stale-watch", 0)
+	v.Remedies = remedies
+	return resultOf(scenario, v)
+}
+
 // describe returns the heading and the fix of a diagnosis.
 func describe(t *testing.T, name string) (title, fix string) {
 	t.Helper()
@@ -86,7 +93,6 @@ It does not leave a bad member in time:
    It was 3s late.
 3. `+keepalive+` (b)
    It was 2s late.
-   Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy). Add --haproxy to test that
    Fix in the client: `+staleFix.Fix+"; "+keepaliveFix.Fix+` (stormwatch explain stale-watch no-keepalive)
 
 Details: add --verbose, or --report page.html. Again: run a
@@ -104,8 +110,27 @@ func TestFalseHealthFollowsItsCause(t *testing.T) {
 	require.Contains(t, belowTable(printer{}, both, resultOf("b", health)), "1. false-health: ", "in b, it is a bug of its own")
 }
 
+func TestRemediesNameTheRunsThatTheyMiss(t *testing.T) {
+	got := belowTable(printer{}, staleRun("silent"), staleRun("pinned", "haproxy"), staleRun("hung", "protect", "haproxy"))
+	require.Contains(t, got, `
+   Fix in one line of Go: use clientv3.New(failover.Protect(config)), with all endpoints (stormwatch explain protect)
+     That does not fix: silent, pinned
+   Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)
+     That does not fix: silent
+   Fix in the client: `)
+}
+
+func TestExplainNamesProtectFirst(t *testing.T) {
+	for _, name := range []string{"stale-watch", "no-keepalive", "no-require-leader", "no-failover", "no-retry"} {
+		require.Regexp(t, `(?s)explain protect.*explain haproxy.*Neither helps.*\nFix: `, explainWith(t, nil, name))
+	}
+	require.Regexp(t, `(?s)^# protect: .*It does not help:`, explainWith(t, nil, "protect"))
+}
+
 func TestHAProxyIsOfferedOnlyWhereItApplies(t *testing.T) {
-	run := resultOf("a", failedVerdict("freshness", "no-keepalive", 0))
+	run := staleRun("a", "haproxy", "protect")
+	require.Regexp(t, `Add --haproxy to test that\n.*failover\.Protect`, belowTable(printer{program: true}, run))
+	require.NotContains(t, belowTable(printer{program: true}, staleRun("silent")), "HAProxy")
 	require.NotContains(t, belowTable(printer{program: true, controller: true}, run), "HAProxy")
 	require.NotContains(t, belowTable(printer{}, run), "--haproxy")
 	require.Contains(t, belowTable(printer{program: true, haproxy: true}, run), "HAProxy has not removed these")
@@ -247,6 +272,9 @@ func TestJobSummaryBeginsWithTheProblems(t *testing.T) {
 func TestJobSummaryHasOneBlockAboutFailover(t *testing.T) {
 	var out strings.Builder
 	run := resultOf("a", failedVerdict("freshness", "stale-watch", 0), failedVerdict("gentleness", "no-keepalive", 0))
+	for i := range run.Verdicts {
+		run.Verdicts[i].Remedies = []string{"haproxy"}
+	}
 	printer{}.markdown(&out, []*harness.Result{run})
 	require.Regexp(t, "### "+failoverTitle+`\n\n1\. stale-watch: .*\n2\. no-keepalive: .*\n\nFix without .*\n\nFix in the client: `,
 		out.String())

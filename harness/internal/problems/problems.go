@@ -138,14 +138,35 @@ func (p Printer) failoverFixes(problems []*Problem) []string {
 		names, changes = append(names, d.Name), append(changes, d.Fix)
 	}
 	inClient := fmt.Sprintf("Fix in the client: %s (stormwatch explain %s)", strings.Join(changes, "; "), strings.Join(names, " "))
-	proxy := "Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)"
-	switch {
-	case p.HAProxy:
-		proxy = "HAProxy has not removed these: stormwatch explain haproxy says where it does not help"
-	case p.Program:
-		proxy += ". Add --haproxy to test that"
+
+	return append(p.remedyLines(problems), inClient)
+}
+
+// remedyLines returns a line for each remedy, and one for the runs in which it does not help.
+func (p Printer) remedyLines(problems []*Problem) (lines []string) {
+	if p.HAProxy {
+		return []string{"HAProxy has not removed these: stormwatch explain haproxy says where it does not help"}
 	}
-	return []string{proxy, inClient}
+
+	for _, remedy := range rank.Remedies(problems...) {
+		lines = append(lines, p.remedyLine(remedy.Name))
+		if len(remedy.Except) > 0 {
+			lines = append(lines, "  That does not fix: "+Scenarios(remedy.Except))
+		}
+	}
+	return lines
+}
+
+func (p Printer) remedyLine(name string) string {
+	if name == diagnosis.Protect {
+		return "Fix in one line of Go: " + diagnosis.ProtectFix + " (stormwatch explain protect)"
+	}
+
+	line := "Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)"
+	if p.Program {
+		line += ". Add --haproxy to test that"
+	}
+	return line
 }
 
 func codeBlock(text string) string { return "    " + strings.ReplaceAll(text, "\n", "\n    ") }

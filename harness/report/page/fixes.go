@@ -17,21 +17,18 @@ type fix struct {
 
 func fixID(name string) string { return "fix-" + name }
 
-// haproxyCommand is how an explanation refers to the text about HAProxy.
-const haproxyCommand = "`stormwatch explain haproxy` prints"
-
-// fixesOf returns the fixes of some problems, and the text about HAProxy if a problem or its fix refers to it.
+// fixesOf returns the fixes of some problems, each after those of its remedies that are not listed yet.
 func fixesOf(problems []problem) (list []fix) {
-	needsHAProxy := slices.ContainsFunc(problems, func(p problem) bool { return p.HAProxy })
 	for _, p := range problems {
+		for _, r := range p.Remedies {
+			if !slices.ContainsFunc(list, func(f fix) bool { return f.ID == fixID(r.Name) }) {
+				summary, text := diagnosis.ExplainRemedy(r.Name)
+				list = append(list, fix{fixID(r.Name), r.Name + ": " + summary, toHTML(text)})
+			}
+		}
 		if d, ok := diagnosis.Find(p.Name); ok {
 			list = append(list, fix{fixID(d.Name), d.String(), toHTML(d.Explanation())})
-			needsHAProxy = needsHAProxy || strings.Contains(d.Explanation(), haproxyCommand)
 		}
-	}
-	if needsHAProxy {
-		title, text, _ := strings.Cut(diagnosis.HAProxy(), "\n\n")
-		list = append(list, fix{fixID("haproxy"), strings.TrimPrefix(title, "# "), toHTML(text)})
 	}
 	return list
 }
@@ -58,6 +55,5 @@ func toHTML(markdown string) template.HTML {
 var codeSpan = regexp.MustCompile("`([^`]+)`")
 
 func inlineHTML(text string) string {
-	link := `<a href="#` + fixID("haproxy") + `">The section on HAProxy</a> has`
-	return codeSpan.ReplaceAllString(strings.ReplaceAll(template.HTMLEscapeString(text), haproxyCommand, link), "<code>$1</code>")
+	return codeSpan.ReplaceAllString(template.HTMLEscapeString(text), "<code>$1</code>")
 }

@@ -181,13 +181,20 @@
   }
 
   // problem is an item of a list of problems, like those in the header.
-  function problem({title, symptom, fix, name, story, details}) {
+  function problem({title, symptom, fix, name, story, details, remedies = []}) {
     const item = element("li");
     item.append(element("h2", "", title), element("p", "", symptom));
     if (story) item.append(storyTable(story), element("p", "", details));
-    const link = Object.assign(element("a", "", "details"), {href: "#fix-" + name});
-    if (fix) item.appendChild(element("p")).append(element("strong", "", "Fix:"), ` ${fix} (`, link, ")");
+    item.append(...remedies.map(fixLine));
+    if (fix) item.append(fixLine({label: remedies.length ? "Fix in the client" : "Fix", fix, name}));
     return item;
+  }
+
+  function fixLine({label, fix, name}) {
+    const line = element("p");
+    const link = Object.assign(element("a", "", "details"), {href: "#fix-" + name});
+    line.append(element("strong", "", label + ":"), ` ${fix} (`, link, ")");
+    return line;
   }
 
   function storyTable(story) {

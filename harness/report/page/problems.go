@@ -14,10 +14,11 @@ import (
 // problem is a bug of a client.
 type problem struct {
 	rank.Description
-	Name    string `json:"name,omitempty"` // of its diagnosis; empty if it has none
-	Seen    string `json:"-"`              // its runs, if there are several to choose from
-	Trial   string `json:"-"`              // the schedule of the trial that has shown it, if any
-	HAProxy bool   `json:"-"`              // HAProxy usually fixes it
+	Name  string `json:"name,omitempty"` // of its diagnosis; empty if it has none
+	Seen  string `json:"-"`              // its runs, if there are several to choose from
+	Trial string `json:"-"`              // the schedule of the trial that has shown it, if any
+	// Remedies come before the fix.
+	Remedies []remedy `json:"remedies,omitempty"`
 	// Story follows the symptom of a job, and Details follow the story.
 	Story   []record.StoryLine `json:"story,omitempty"`
 	Details string             `json:"details,omitempty"`
@@ -33,6 +34,13 @@ func problemsOf(runs ...report.Run) []problem {
 		return list
 	}
 	severalManagers := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Manager != runs[0].Manager })
+	runName := func(r report.Run) string {
+		if severalManagers {
+			return r.Scenario + " with " + r.Manager
+		}
+		return r.Scenario
+	}
+
 	for _, p := range all {
 		p.Verdict.Evidence = rank.Headline(p.Verdict.Evidence) // the run's verdicts have the rest
 		one := problem{Description: rank.Describe(p.Verdict), Name: p.Verdict.Diagnosis, Trial: p.Verdict.Trial, worst: p.Worst}
@@ -43,17 +51,33 @@ func problemsOf(runs ...report.Run) []problem {
 		}
 		if d, ok := diagnosis.Find(one.Name); ok {
 			one.Fix = d.Fix // without the command that explains it
-			one.HAProxy = diagnosis.AboutFailover(d.Name) && (p.Worst.Record == nil || !p.Worst.Record.Replicas)
+			one.Remedies = remediesOf(p, runName)
 		}
 		if len(runs) > 1 {
-			one.Seen = rank.Names(append([]report.Run{p.Worst}, p.Runs...), func(r report.Run) string {
-				if severalManagers {
-					return r.Scenario + " with " + r.Manager
-				}
-				return r.Scenario
-			})
+			one.Seen = rank.Names(append([]report.Run{p.Worst}, p.Runs...), runName)
 		}
 		list = append(list, one)
+	}
+	return list
+}
+
+// remedy is a ready-made fix of a problem.
+type remedy struct {
+	Name   string `json:"name"`
+	Label  string `json:"label"`
+	Fix    string `json:"fix"`
+	Except string `json:"-"` // the runs in which it does not help
+}
+
+func remediesOf(p *rank.Problem[report.Run], runName func(report.Run) string) (list []remedy) {
+	for _, r := range rank.Remedies(p) {
+		except := rank.Names(r.Except, runName)
+		switch r.Name { // a later release may have saved others
+		case diagnosis.Protect:
+			list = append(list, remedy{r.Name, "Fix in one line of Go", diagnosis.ProtectFix, except})
+		case diagnosis.HAProxy:
+			list = append(list, remedy{r.Name, "Fix without a code change", "in most cases, put HAProxy in front of etcd", except})
+		}
 	}
 	return list
 }

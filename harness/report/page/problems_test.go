@@ -19,9 +19,10 @@ import (
 const symptom = `It printed: </script><img src=x> & more`
 
 // diagnosedRun returns a failed run with a diagnosis.
-func diagnosedRun(scenario, name string) report.Run {
+func diagnosedRun(scenario, name string, remedies ...string) report.Run {
 	r := sample.HungLeader()
 	r.Scenario, r.Verdicts[0].Diagnosis, r.Verdicts[0].Symptom = scenario, name, symptom
+	r.Verdicts[0].Remedies = remedies
 	return r
 }
 
@@ -50,7 +51,7 @@ func TestIndexListsEachProblemOnce(t *testing.T) {
 }
 
 func TestSavedRunsGiveTheSameProblems(t *testing.T) {
-	runs := []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "no-keepalive")}
+	runs := []report.Run{diagnosedRun("a", "stale-watch", diagnosis.Protect), diagnosedRun("b", "no-keepalive")}
 	runs[1].Verdicts[0].Excess = time.Second
 	var file strings.Builder
 	for _, r := range runs {
@@ -66,19 +67,27 @@ func TestSavedRunsGiveTheSameProblems(t *testing.T) {
 func TestPageHoldsEachFix(t *testing.T) {
 	words := func(text string) string { return strings.Join(regexp.MustCompile(`\w+`).FindAllString(text, -1), " ") }
 	for _, d := range diagnosis.All() {
-		body, data, _ := strings.Cut(render(t, []report.Run{diagnosedRun("a", d.Name)}, page.Options{}), "<script")
+		run := diagnosedRun("a", d.Name, diagnosis.Protect, diagnosis.HAProxy, "from-a-later-release")
+		body, data, _ := strings.Cut(render(t, []report.Run{run}, page.Options{}), "<script")
 		require.NotContains(t, body+data, "stormwatch explain", d.Name)
 		_, fixes, _ := strings.Cut(body, `<section id="fixes">`)
 		require.NotRegexp(t, "`|\n- |<p>[-#]", fixes, "%s has Markdown that is not rendered", d.Name)
 		shown := words(html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(fixes, " ")))
-		for part := range strings.SplitSeq(d.Explanation(), "`stormwatch explain haproxy` prints") {
-			require.Contains(t, shown, words(part), d.Name)
-		}
-		require.Equal(t, diagnosis.AboutFailover(d.Name), strings.Contains(fixes, "listen etcd"), "%s and HAProxy", d.Name)
+		require.Contains(t, shown, words(d.Explanation()), d.Name)
 		for _, link := range regexp.MustCompile(`href="#?([^"]*)"`).FindAllStringSubmatch(body, -1) {
 			require.Contains(t, body, ` id="`+link[1]+`"`, "%s has a dead link", d.Name)
 		}
 	}
+}
+
+func TestPageNamesOnlyRemediesThatHelp(t *testing.T) {
+	hung := diagnosedRun("hung", "stale-watch", diagnosis.Protect, diagnosis.HAProxy)
+	silent := diagnosedRun("silent", "stale-watch")
+
+	require.Regexp(t, `failover\.Protect.*HAProxy.*Fix in the client`, header(t, hung))
+	require.Regexp(t, `(?s)id="fix-protect".*id="fix-haproxy".*listen etcd`, render(t, []report.Run{hung}, page.Options{}))
+	require.NotRegexp(t, `Protect|HAProxy`, render(t, []report.Run{silent}, page.Options{}))
+	require.Regexp(t, `failover\.Protect.*That does not fix: silent<.*HAProxy`, header(t, silent, hung))
 }
 
 // Problems about failover come last, even if they have more runs.

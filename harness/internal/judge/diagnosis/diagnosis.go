@@ -64,7 +64,7 @@ func Of(verdicts []record.Verdict) (all []Diagnosis) {
 	return all
 }
 
-// Apply sets Symptom in the failed verdicts on a run, and Diagnosis in those that a row fits.
+// Apply sets Symptom in the failed verdicts on a run, and Diagnosis and Remedies in those that a row fits.
 func Apply(r *record.Record, verdicts []record.Verdict) {
 	if r.Trial.IsOfJob() { // the rows are about services
 		return
@@ -93,6 +93,9 @@ func Apply(r *record.Record, verdicts []record.Verdict) {
 				verdicts[i].Diagnosis, verdicts[i].Symptom = d.Name, f.symptom(d, facts)
 				break
 			}
+		}
+		if AboutFailover(verdicts[i].Diagnosis) {
+			verdicts[i].Remedies = f.remedies()
 		}
 	}
 }

@@ -18,9 +18,18 @@ var explanations embed.FS
 //go:embed haproxy.md
 var haproxy string
 
-// HAProxy returns, in plain Markdown, what HAProxy fixes and costs, and the configuration that --haproxy starts.
-func HAProxy() string {
-	return strings.ReplaceAll(haproxy, "\r\n", "\n") + "\n```text\n" + deploy.HAProxy() + "```"
+//go:embed protect.md
+var protect string
+
+// ExplainRemedy returns a summary of Protect or HAProxy, and in plain Markdown what it fixes and costs.
+func ExplainRemedy(name string) (summary, text string) {
+	file := protect
+	if name == HAProxy {
+		file = haproxy + "\n```text\n" + deploy.HAProxy() + "```"
+	}
+
+	title, text, _ := strings.Cut(strings.ReplaceAll(file, "\r\n", "\n"), "\n\n")
+	return strings.TrimPrefix(title, "# "+name+": "), strings.TrimSpace(text)
 }
 
 // untested matches the libraries whose settings examples/settings does not run.

@@ -71,14 +71,22 @@ func (f *failure) stale() bool {
 	return f.fromCheck(oracle.Freshness{}) && f.hasRule(rule.StaleView, rule.NotShown)
 }
 
-// faultOn returns the fault that was in force on a member at the failure.
+// faultOn returns the first fault that was in force on a member at the failure.
 func (f *failure) faultOn(member string) (record.Fault, bool) {
-	for _, fault := range f.FaultsOn(f.v.Cluster) {
-		if fault.InForce(f.v.At) && slices.Contains(f.badMembers(fault), member) {
-			return fault, true
-		}
+	if faults := f.faultsOnMember(member); len(faults) > 0 {
+		return faults[0], true
 	}
 	return record.Fault{}, false
+}
+
+// faultsOnMember returns the faults that were in force on a member at the failure.
+func (f *failure) faultsOnMember(member string) (faults []record.Fault) {
+	for _, fault := range f.FaultsOn(f.v.Cluster) {
+		if fault.InForce(f.v.At) && slices.Contains(f.badMembers(fault), member) {
+			faults = append(faults, fault)
+		}
+	}
+	return faults
 }
 
 // badMembers returns the targets of a fault, without the side of a partition that has a majority and so keeps working.

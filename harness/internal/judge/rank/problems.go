@@ -20,6 +20,8 @@ type Problem[T any] struct {
 	Worst   T
 	// Runs has the run of each failure, starting with Worst.
 	Runs []T
+
+	failures []failure[T]
 }
 
 // Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. Those about failover come
@@ -45,6 +47,7 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 				p = &Problem[T]{Verdict: v, Worst: r}
 				byCause[c], all = p, append(all, p)
 			}
+			p.failures = append(p.failures, failure[T]{r, v.Remedies})
 			if worse(v, p.Verdict) < 0 {
 				p.Verdict, p.Worst, p.Runs = v, r, slices.Insert(p.Runs, 0, r)
 			} else {
@@ -104,9 +107,17 @@ func Describe(v record.Verdict) Description {
 		return describeSymptom(v)
 	}
 	if d, ok := diagnosis.Find(v.Diagnosis); ok {
-		return Description{d.String(), v.Symptom, d.Advice()}
+		return Description{d.String(), v.Symptom, fixOf(d, v)}
 	}
 	return Description{Title: v.Diagnosis, Symptom: v.Symptom} // saved by a later release
+}
+
+// fixOf returns the fix of a diagnosis, after Protect if that is the failure's cheapest remedy.
+func fixOf(d diagnosis.Diagnosis, v record.Verdict) string {
+	if slices.Index(v.Remedies, diagnosis.Protect) != 0 {
+		return d.Advice()
+	}
+	return fmt.Sprintf("%s; or %s (stormwatch explain %s %s)", diagnosis.ProtectFix, d.Fix, diagnosis.Protect, d.Name)
 }
 
 func jobTitle(v record.Verdict) string {

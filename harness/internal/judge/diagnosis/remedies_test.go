@@ -1,0 +1,56 @@
+package diagnosis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// The client watches m1, which hangs unless a case changes that.
+func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
+	on := func(member string, effect record.Effect) record.Fault {
+		return record.Fault{On: []string{member}, Scope: record.ScopeOf("alpha", effect, member), From: time.Second, To: -1}
+	}
+	faults := func(list ...record.Fault) func(*record.Record) {
+		return func(r *record.Record) { r.Faults = list }
+	}
+	hung := on("m1", record.Crippled)
+	urgent := hung
+	urgent.Allowance = record.Allowance{Name: record.Promised, Recovery: 2 * time.Second}
+
+	for _, c := range []struct {
+		name   string
+		change func(*record.Record)
+		want   []string
+	}{
+		{"Go code", faults(hung), []string{Protect, HAProxy}},
+		{"a program", func(r *record.Record) { r.Outlives = true }, []string{HAProxy, Protect}},
+		{"a controller", func(r *record.Record) { r.Replica = true }, nil},
+		{"one endpoint", func(r *record.Record) { r.Connections = r.Connections[:1] }, []string{HAProxy}},
+		{"a limit that neither meets", faults(urgent), nil},
+		{"a silent watch while another member hangs", faults(on("m1", record.Withheld), on("m2", record.Crippled)), nil},
+		{"no majority", faults(hung, on("m2", record.Crippled)), nil},
+		{"no better member", faults(hung, on("m2", record.Unreachable), on("m3", record.Withheld)), nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cluster := record.Cluster{Name: "alpha", Members: []string{"m1", "m2", "m3"}}
+			r := &record.Record{
+				Run:         &record.Run{Clusters: []record.Cluster{cluster}, Faults: []record.Fault{hung}, End: time.Minute},
+				Watches:     []record.Watch{{Cluster: "alpha", Member: "m1", Closed: -1}},
+				Connections: []record.Connection{{Cluster: "alpha", Member: "m1"}, {Cluster: "alpha", Member: "m2"}},
+			}
+			for _, member := range cluster.Members {
+				r.Beliefs = append(r.Beliefs, record.Belief{Cluster: "alpha", Member: member})
+			}
+			c.change(r)
+
+			stale := record.Verdict{Oracle: oracle.Freshness{}.Name(), Rule: rule.StaleView, Cluster: "alpha", At: 20 * time.Second}
+			require.Equal(t, c.want, newFailure(r, stale).remedies())
+		})
+	}
+}

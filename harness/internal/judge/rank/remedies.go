@@ -1,0 +1,49 @@
+package rank
+
+import "slices"
+
+// Remedy is a ready-made fix for some of a client's failures; see [record.Verdict.Remedies].
+type Remedy[T any] struct {
+	Name string
+	// Except has the runs with a failure that it does not remove.
+	Except []T
+}
+
+// Remedies returns the remedies that remove any failure of some problems, the cheapest first.
+func Remedies[T any](problems ...*Problem[T]) []Remedy[T] {
+	var all []failure[T]
+	for _, p := range problems {
+		all = append(all, p.failures...)
+	}
+
+	var list []Remedy[T]
+	for _, name := range remedyNames(all) {
+		remedy := Remedy[T]{Name: name}
+		for _, f := range all {
+			if !slices.Contains(f.remedies, name) {
+				remedy.Except = append(remedy.Except, f.run)
+			}
+		}
+		list = append(list, remedy)
+	}
+	return list
+}
+
+// failure is a run with a problem, and the remedies of its verdict.
+type failure[T any] struct {
+	run      T
+	remedies []string
+}
+
+// remedyNames returns each remedy once. A failure that has several decides their order.
+func remedyNames[T any](all []failure[T]) (names []string) {
+	mostFirst := func(a, b failure[T]) int { return len(b.remedies) - len(a.remedies) }
+	for _, f := range slices.SortedStableFunc(slices.Values(all), mostFirst) {
+		for _, name := range f.remedies {
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
