@@ -54,6 +54,10 @@ func readPatience(moves int) time.Duration {
 	return time.Minute << (moves - 2)
 }
 
+// loginPatience returns how long a new stream waits for its member to apply its login, after a number of attempts. It does not depend on
+// the interval, since clientv3 gives the first renewal of a lease only a few seconds.
+func loginPatience(attempts int) time.Duration { return 500 * time.Millisecond << min(attempts, 7) }
+
 const (
 	// stuckAfter is how long all connections must have waited before a spare one is dialed. Most elections are shorter.
 	stuckAfter round = 2
@@ -104,23 +108,34 @@ func (t *trials) answer(now, settle round) {
 	}
 }
 
+// idleTime is after how long gRPC closes the connections of an unused client, by default. Each login starts that time again.
+const idleTime = 30 * time.Minute
+
 // logins decides when a refused token makes the client log in.
 type logins struct {
 	// running is true during such a login. The other fields cover the client's own logins too.
 	running bool
-	// last is the round in which the last one ended.
-	last          round
+	// last is the round in which the last one ended, and lastUse the last round in which the client had a call of its own.
+	last, lastUse round
 	wrongPassword bool
 	// simpleTokens is true for etcd's default tokens, which a member knows only once it has applied their login.
 	simpleTokens bool
 }
 
 // due reports whether to log in for a request that was sent in the given round.
-func (l *logins) due(sent round) bool {
+func (l *logins) due(sent round, interval time.Duration) bool {
 	if l.running || l.wrongPassword {
 		return false
 	}
-	return sent > l.last
+	unused := time.Duration(sent-l.lastUse) * interval
+	return sent > l.last && unused < idleTime
+}
+
+// use records that the client has a call.
+func (l *logins) use(now round) {
+	if !l.running {
+		l.lastUse = now
+	}
 }
 
 func (l *logins) record(now round, token string, err error) {

@@ -3,6 +3,7 @@ package failover
 import (
 	"io"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -67,6 +68,20 @@ func TestSeriesOfWatchMovesSlowsDown(t *testing.T) {
 
 	require.Equal(t, []round{3, 3, 9, 27, 81}, []round{stall(1), stall(1), stall(0), stall(10), stall(1)})
 	require.Equal(t, []round{3, 3}, []round{stall(11), stall(1)}, "a new series")
+}
+
+func TestLoginsLetUnusedClientGoIdle(t *testing.T) {
+	var l logins
+	l.use(5)
+	require.True(t, l.due(20, time.Minute))
+
+	l.running = true
+	l.use(20)
+	l.running = false
+	require.False(t, l.due(35, time.Minute))
+
+	l.use(36)
+	require.True(t, l.due(37, time.Minute))
 }
 
 func TestFailedServerChecksBackOff(t *testing.T) {

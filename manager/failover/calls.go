@@ -82,6 +82,20 @@ func (c *call) attachMovable(ctx context.Context) context.Context {
 	return c.attach(ctx)
 }
 
+// attachStream returns the context for a stream. The two that clientv3 resumes by itself can move.
+func (c *call) attachStream(ctx context.Context, method string) context.Context {
+	switch method {
+	case watchMethod:
+		c.watches = &watchStream{set: newWatchSet()}
+	case renewalMethod:
+		c.renews = true
+		c.stays = true
+	default:
+		return c.attach(ctx)
+	}
+	return c.attachMovable(ctx)
+}
+
 // end releases the context of a call, and returns the error for its caller.
 func (c *call) end(ctx context.Context, err error) error {
 	if c.canMove() {
@@ -152,39 +166,33 @@ func isWrite(op *pb.RequestOp) bool {
 	return op.GetRequestRange() == nil
 }
 
-// stream lets the two streams move that clientv3 resumes by itself.
+// stream opens a stream on a member that knows its token.
 func (i interceptor) stream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
-	c := &call{client: client{cc, i.logger}}
-	switch method {
-	case watchMethod:
-		c.watches = &watchStream{set: newWatchSet()}
-		ctx = c.attachMovable(ctx)
-	case renewalMethod:
-		c.renews = true
-		c.stays = true
-		ctx = c.attachMovable(ctx)
-	default:
-		ctx = c.attach(ctx)
+	if ctx.Value(loginOnlyKey{}) != nil {
+		return nil, errLoginOnly
 	}
 
-	s, err := next(ctx, desc, cc, method, options...)
-	if err != nil {
-		return nil, c.end(ctx, err)
-	}
-	if r := c.route.Load(); r != nil && c.canMove() {
-		c.unanswered.Add(1) // renewals move only while they wait for an answer
-		awaitLogin(ctx, r)
-		c.unanswered.Add(-1)
-	}
+	for attempts := 0; ; attempts++ {
+		c := &call{client: client{cc, i.logger}}
+		attempt := c.attachStream(ctx, method)
+		s, err := next(attempt, desc, cc, method, options...)
+		if err != nil {
+			return nil, c.end(attempt, err)
+		}
+		if c.canMove() && !c.awaitLogin(attempt, loginPatience(attempts)) {
+			c.cancel(nil)
+			continue // with the same token, on the next connection
+		}
 
-	recorded := &stream{ClientStream: s, ctx: ctx, call: c}
-	if c.watches == nil {
-		return recorded, nil
+		recorded := &stream{ClientStream: s, ctx: attempt, call: c}
+		if c.watches == nil {
+			return recorded, nil
+		}
+		c.watches.stream = recorded
+		return c.watches, nil
 	}
-	c.watches.stream = recorded
-	return c.watches, nil
 }
 
 // stream records the messages of a call, and reports a move as errMoved. clientv3 would take a cancellation as final.

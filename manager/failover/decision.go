@@ -49,8 +49,6 @@ type health struct {
 	// start of that time: the late answers of a member that lags do not reset it.
 	avoided     bool
 	behindSince round
-	// hasNewToken cuts a long pause short.
-	hasNewToken bool
 	// removed is true once its address is no endpoint any more.
 	removed bool
 }
@@ -61,8 +59,6 @@ func (h *health) due(now round, needed bool) bool {
 	switch {
 	case h.probing, h.lastProbe == now:
 		return false
-	case h.hasNewToken:
-		return true
 	case h.refusals >= maxRefusals, stillBad && !needed:
 		return now >= h.lastProbe+longPause
 	}
@@ -76,7 +72,6 @@ func needAlternative(live []*health) bool {
 
 func (h *health) beginProbe(now round) {
 	h.probing = true
-	h.hasNewToken = false
 	h.lastProbe = now
 	h.wait(now)
 }
@@ -110,13 +105,8 @@ func (h *health) endProbe(r result) {
 	}
 }
 
-// newToken records a login. If the member has only just begun its long pause, or the password was wrong until now, the token is worth
-// a probe. A member that refuses every token must not cause a login in each round.
-func (h *health) newToken(passwordWasWrong bool) {
-	if h.refusals == maxRefusals || passwordWasWrong {
-		h.hasNewToken = true
-	}
-}
+// refusesToken reports whether the last probe was both answered and refused.
+func (h *health) refusesToken() bool { return h.refusals > 0 && len(h.answers) > 0 }
 
 // disconnect forgets the server, since the next one at this address may be another. An avoided connection must still prove itself.
 func (h *health) disconnect() {

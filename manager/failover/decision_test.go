@@ -126,14 +126,3 @@ func TestRedialCausesNoExtraProbe(t *testing.T) {
 	require.False(t, h.due(1, true))
 	require.True(t, h.due(2, true))
 }
-
-func TestNewTokenEndsLongPauseOnce(t *testing.T) {
-	h := play("rrrrr")
-	h.newToken(false)
-	require.True(t, h.due(6, false))
-
-	h.beginProbe(6)
-	h.endProbe(result{answered: true, refused: true})
-	h.newToken(false)
-	require.False(t, h.due(7, false))
-}

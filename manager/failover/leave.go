@@ -61,13 +61,14 @@ func (m *monitor) leavingWatches(c *conn) []*call {
 // moveWatches reads what better has compacted, and moves the streams that survive it or have waited long enough.
 func (m *monitor) moveWatches(streams []*watchStream, better *conn, began round) {
 	destination, err := m.readHistory(streams, better)
+	if needsLogin(err) {
+		m.renewToken(began)
+		destination, _ = m.readHistory(streams, better) // without it, the streams wait for the next round
+	}
 
 	m.pool.mu.Lock()
 	defer m.unlockAndLog()
 	better.readingHistory = false
-	if needsLogin(err) {
-		m.startLogin(began)
-	}
 
 	for _, c := range m.overtakenBy(better) { // some may have recovered meanwhile
 		for _, call := range m.leavingWatches(c) {

@@ -5,68 +5,103 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // loginTimeout allows for a server that checks the passwords of a whole fleet at once.
 const loginTimeout = 2 * time.Minute
 
+// clientv3 logs in before it opens any stream. loginOnlyKey marks a stream that has no other purpose, and errLoginOnly ends it unsent.
+type loginOnlyKey struct{}
+
+var errLoginOnly = status.Error(codes.Canceled, "failover: this stream only renews the token")
+
 // startLogin makes clientv3 log in, if that is due after etcd has refused the token of a request from the given round. Otherwise etcd would
 // log a warning for each probe of an idle client. The caller holds the lock.
 func (m *monitor) startLogin(sent round) {
-	if !m.logins.due(sent) {
+	if !m.logins.due(sent, m.interval) {
 		return
 	}
 	m.logins.running = true
+	m.loginDone = make(chan struct{})
 
 	go func() {
-		// clientv3 logs in before it opens any stream.
 		ctx, cancel := context.WithTimeout(m.pool.ctx, loginTimeout)
+		defer cancel()
+		ctx = context.WithValue(ctx, loginOnlyKey{}, true)
 		_, _ = pb.NewLeaseClient(m.client.conn).LeaseKeepAlive(ctx) // recordLogin gets the result
-		cancel()
 
 		m.pool.mu.Lock()
 		defer m.pool.mu.Unlock()
 		m.logins.running = false
+		close(m.loginDone)
 	}()
+}
+
+// renewToken calls startLogin, and waits until no such login is running.
+func (m *monitor) renewToken(sent round) {
+	m.pool.mu.Lock()
+	m.startLogin(sent)
+	done := m.loginDone
+	m.pool.mu.Unlock()
+
+	if done != nil {
+		<-done
+	}
 }
 
 // recordLogin takes the result of each login of the client.
 func (m *monitor) recordLogin(token string, err error) {
 	m.pool.mu.Lock()
 	defer m.pool.mu.Unlock()
-	wasRefused := m.logins.wrongPassword
 	m.logins.record(m.now, token, err)
-	if err != nil {
+
+	for _, c := range m.pool.connsInUse() {
+		if err == nil && c.health.refusesToken() {
+			go m.tryNewToken(c)
+		}
+	}
+}
+
+// tryNewToken forgets the refusals of c if it accepts the token now. Its next regular probe may be far off, and find the token expired.
+func (m *monitor) tryNewToken(c *conn) {
+	ctx, cancel := context.WithTimeout(m.pool.ctx, m.timeout())
+	defer cancel()
+	if probe(ctx, c.sub).refused {
 		return
 	}
 
-	for _, c := range m.pool.connsInUse() {
-		c.health.newToken(wasRefused)
-	}
+	m.pool.mu.Lock()
+	defer m.pool.mu.Unlock()
+	c.health.refusals = 0
 }
 
 // awaitLogin waits until the member of a new stream has applied the stream's login, which may have gone to another. Until then it refuses
-// the token (etcd #18437), and clientv3 ends a watch or a KeepAliveOnce with that error. The stream can move meanwhile.
-func awaitLogin(ctx context.Context, r *route) {
-	for r.mayLackLogin() {
-		attempt, cancel := context.WithTimeout(ctx, r.monitor.timeout())
-		outcome := probe(attempt, r.conn.sub)
-		cancel()
-		if !mayBeBehind(outcome.err) {
-			return
-		}
-
-		select {
-		case <-time.After(minInterval):
-		case <-ctx.Done():
-			return
-		}
+// the token (etcd #18437), and clientv3 ends a watch or a KeepAliveOnce with that error. It returns false if the member is still behind.
+func (c *call) awaitLogin(ctx context.Context, limit time.Duration) bool {
+	r := c.route.Load()
+	if r == nil || !r.monitor.hasSimpleTokens() {
+		return true
 	}
+
+	c.unanswered.Add(1) // renewals move only while they wait for an answer
+	defer c.unanswered.Add(-1)
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if !mayBeBehind(probe(ctx, r.conn.sub).err) {
+		return true
+	}
+
+	select { // a prompt error must not make a busy loop
+	case <-time.After(minInterval):
+	case <-ctx.Done():
+	}
+	return false
 }
 
-func (r *route) mayLackLogin() bool {
-	r.monitor.pool.mu.Lock()
-	defer r.monitor.pool.mu.Unlock()
-	connected := r.server == r.conn.server
-	return connected && r.monitor.logins.simpleTokens
+func (m *monitor) hasSimpleTokens() bool {
+	m.pool.mu.Lock()
+	defer m.pool.mu.Unlock()
+	return m.logins.simpleTokens
 }

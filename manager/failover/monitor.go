@@ -24,6 +24,7 @@ type monitor struct {
 	trials     trials
 	watchMoves watchMoves
 	logins     logins
+	loginDone  chan struct{} // closed at the end of startLogin's last login
 	warning    probeWarning
 	lines      []logLine
 }
@@ -75,6 +76,9 @@ func (m *monitor) beginRound() {
 	m.trySpare(live)
 
 	for _, c := range p.connsInUse() {
+		if len(c.calls) > 0 {
+			m.logins.use(m.now)
+		}
 		c.endRound(m.interval)
 		m.startProbe(c)
 	}

@@ -185,6 +185,7 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	}
 
 	c.calls[call] = true
+	p.monitor.logins.use(p.monitor.now)
 	call.route.Store(&route{monitor: p.monitor, conn: c, server: c.server})
 	done := func(info balancer.DoneInfo) {
 		p.mu.Lock()

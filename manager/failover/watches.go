@@ -25,6 +25,8 @@ const (
 	allWatches = -1
 	// maxExtraAnswers is how many answers a caller gets at most for a single progress request.
 	maxExtraAnswers = 30
+	// maxEarlyRequests limits earlyRequest in each round, since etcd looks at all watches of the stream for each.
+	maxEarlyRequests = 10
 )
 
 // hasTrueProgress reports whether a version of etcd is 3.5.13 or later. Before that, progress overtakes events (etcd #15220), or one
@@ -77,6 +79,8 @@ type watchSet struct {
 	hasOwnRequests    bool
 	// callersAnswers is how many of the next answers may belong to the caller.
 	callersAnswers int
+	// earlyRequestsLeft is zero until the first regular request.
+	earlyRequestsLeft int
 }
 
 func newWatchSet() *watchSet { return &watchSet{watches: make(map[int64]*watch)} }
@@ -93,6 +97,22 @@ func (s *watchSet) send(request *pb.WatchRequest) {
 		unanswered := min(s.requests-s.answers, maxExtraAnswers)
 		s.callersAnswers = max(s.callersAnswers+1, unanswered)
 	}
+}
+
+// regularRequest returns the progress request of a round, or nil.
+func (s *watchSet) regularRequest() *pb.WatchRequest {
+	s.earlyRequestsLeft = maxEarlyRequests
+	return s.ownRequest()
+}
+
+// earlyRequest returns a progress request to send before a request of the caller, or nil. A watch that starts after the current revision
+// silences its stream until the next write (etcd #20242), so the last answer must be recent by then.
+func (s *watchSet) earlyRequest(next *pb.WatchRequest) *pb.WatchRequest {
+	if s.earlyRequestsLeft == 0 || next.GetCreateRequest().GetStartRevision() == 0 {
+		return nil
+	}
+	s.earlyRequestsLeft--
+	return s.ownRequest()
 }
 
 // ownRequest records and returns a progress request whose answer the caller does not get. It returns nil if there is no watch.

@@ -31,8 +31,13 @@ func (s *watchStream) SendMsg(m any) error {
 
 	request, _ := m.(*pb.WatchRequest)
 	s.mu.Lock()
+	early := s.set.earlyRequest(request)
 	s.set.send(request)
 	s.mu.Unlock()
+
+	if early != nil {
+		_ = s.stream.SendMsg(early) // the next one fails too
+	}
 	return s.stream.SendMsg(m)
 }
 
@@ -54,7 +59,7 @@ func (s *watchStream) requestProgress() {
 	}
 
 	s.mu.Lock()
-	request := s.set.ownRequest()
+	request := s.set.regularRequest()
 	s.mu.Unlock()
 	if request != nil {
 		_ = s.stream.SendMsg(request) // RecvMsg fails too

@@ -51,6 +51,25 @@ func TestQuietWatchesMoveAfterCompaction(t *testing.T) {
 	}
 }
 
+// etcd answers no progress request while a watch of the stream starts after the current revision.
+func TestWatchFromNextRevisionSparesItsNeighbour(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := open(t, etcd.Config())
+		quiet := c.Watch(within(t, time.Minute), key)
+		time.Sleep(2500 * time.Millisecond)
+		compactPastWatches(etcd)
+		read, err := c.Get(t.Context(), "/other")
+		require.NoError(t, err)
+		c.Watch(t.Context(), "/other", clientv3.WithRev(read.Header.Revision+1))
+		time.Sleep(5 * time.Second)
+
+		etcd.Inject(fault.Isolate(etcd.Watched()))
+		bookmark := <-quiet
+		require.NoError(t, bookmark.Err())
+		requireDelivery(t, etcd, quiet, time.Second)
+	})
+}
+
 func TestWatchWaitsForMemberThatDefragments(t *testing.T) {
 	for _, interval := range []time.Duration{time.Second, 5 * time.Second} {
 		t.Run(fmt.Sprint(interval), func(t *testing.T) {

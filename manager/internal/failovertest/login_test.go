@@ -85,6 +85,22 @@ func TestRefusedPasswordWaitsForClientsOwnLogin(t *testing.T) {
 	}, etcdtest.Options{Auth: true})
 }
 
+func TestIntervalMayOutlastToken(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		const interval = 5 * time.Second
+		watch := open(t, etcd.Config(), interval).Watch(t.Context(), key)
+		time.Sleep(interval / 2)
+		for round := range 11 {
+			if round == 8 {
+				etcd.Inject(fault.Blackhole(etcd.Watched()))
+			}
+			etcd.Inject(fault.ExpireTokens(etcd.Cluster()))
+			time.Sleep(interval)
+		}
+		requireDelivery(t, etcd, watch, time.Second)
+	}, etcdtest.Options{Auth: true})
+}
+
 // A member refuses a token until it has applied the login (etcd #18437).
 func TestNewStreamsAwaitTheirLogin(t *testing.T) {
 	for name, use := range map[string]func(context.Context, *clientv3.Client, clientv3.LeaseID) error{
@@ -132,7 +148,7 @@ func TestRenewalLeavesMemberWhileAwaitingLogin(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				bad := etcd.Cluster().Followers()[0]
-				c := open(t, etcd.Config(etcd.Leader(), bad))
+				c := open(t, etcd.Config(etcd.Leader(), bad), time.Minute)
 				lease, err := c.Grant(t.Context(), 600)
 				require.NoError(t, err)
 				time.Sleep(time.Second)
@@ -145,10 +161,10 @@ func TestRenewalLeavesMemberWhileAwaitingLogin(t *testing.T) {
 				etcd.Inject(fault.HangApply(bad))
 				renewed := make(chan error)
 				go func() {
-					_, err := c.KeepAliveOnce(within(t, promised), lease.ID)
+					_, err := c.KeepAliveOnce(within(t, time.Second), lease.ID)
 					renewed <- err
 				}()
-				time.Sleep(time.Second)
+				time.Sleep(100 * time.Millisecond)
 				if dies {
 					etcd.Inject(fault.Kill(bad))
 				}
