@@ -91,6 +91,16 @@ func TestStrictRunNamesOnlyTheFaultThatMissed(t *testing.T) {
 	}, etcdtest.Options{Strict: true, Members: 1})
 }
 
+func TestStrictAcceptsDefragmentOfIdleMember(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		watch := etcd.Client().Watch(t.Context(), "/a")
+		etcd.Inject(fault.Defragment(etcd.Leader(), time.Second))
+
+		etcd.Put("/a", "1")
+		require.Len(t, (<-watch).Events, 1)
+	}, etcdtest.Options{Strict: true, Members: 1})
+}
+
 func TestStrictAcceptsBoundsRenewalsAndAssertions(t *testing.T) {
 	if !inChild(t, "PASS", `limits: cut short by Options.Runs, complete up to 0 deviations\n`) {
 		return
