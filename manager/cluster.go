@@ -101,6 +101,9 @@ func (c *Cluster) HTTPClient() *http.Client {
 // see [guard.Client.NewEtcdClient] for its endpoints. The first calls share one attempt to create it, and wait until ctx ends or for
 // Config.Watch.DialTimeout; if that fails, the next call tries again. The client is nil only with an error.
 //
+// Like any plain client with a login, it can fail a new watch, KeepAliveOnce, Mutex.Lock or Election.Campaign with "invalid auth token"
+// (etcd issue 18437). Retry the call; the session is still valid.
+//
 // All users of the cluster share the client, and the manager closes it. Its context ends as soon as the handle becomes invalid, and so does
 // a concurrency.Session. Its leases are not revoked: resume or revoke them through the client of a new handle, or let them expire.
 func (c *Cluster) Client(ctx context.Context) (*clientv3.Client, error) {

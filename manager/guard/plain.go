@@ -12,6 +12,9 @@ import (
 // guarded. Its endpoints follow those of c: the configured ones, unless they lead to the wrong server. Only while none of them works,
 // it also uses the discovered members that do. With a login, NewEtcdClient blocks for up to [Options.DialTimeout].
 //
+// Like any plain client with a login, it can get "invalid auth token" from a member that has not yet applied that login (etcd issue
+// 18437). This ends a new watch, and fails KeepAliveOnce, Mutex.Lock or Election.Campaign. Retry the call; the session is still valid.
+//
 // The client is closed when ctx ends or c is closed.
 func (c *Client) NewEtcdClient(ctx context.Context) (*clientv3.Client, error) {
 	conns := &connections{}
