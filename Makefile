@@ -65,6 +65,7 @@ test-guard: ## manager/failover and manager/guard as a service uses them: copied
 test-processes: ## managers on an old and the newest etcd, as processes that need an idle machine
 	go test -timeout 10m ./scenarios -run TestManagersOnEtcdInProcesses -count 1 -alone -parallel 1
 	go test ./harness/process -count 1 -processes
+	go test ./harness/fault -run TestDefragmentEffectsOnProcesses -count 1 -processes
 	go test ./harness -run 'TestEnginesGiveSameResponses/(virtual|process)' -count 1 -processes
 	go test ./harness/cli -run TestEtcdProcessesAreCleanedUp -count 1 -processes
 	go test ./harness/internal/etcd/sockets -run TestProxyRecordsClientWithoutDialOptions/process -count 1 -processes

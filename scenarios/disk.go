@@ -80,7 +80,7 @@ func disk() []harness.Scenario {
 		},
 		{
 			Name:     "defragment-under-watch",
-			Summary:  "The watched member is defragmented, which blocks it from applying entries.",
+			Summary:  "The watched member is defragmented, which blocks its events, reads and lease renewals.",
 			Incident: "etcd #12528: members that stall during maintenance",
 			Body:     defragmentUnderWatch,
 		},

@@ -9,12 +9,19 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
+// databasePoints are where a member waits for its locked database. etcd reads its revision from there for nearly every response.
+// Txn is not among them: the other members must still commit a transaction that writes.
+var databasePoints = []point.Name{
+	point.Apply, point.WatchCreate, point.ProgressRequest, point.LeaseKeepAlive,
+	point.Unary("Range"), point.Unary("LeaseTimeToLive"), point.Unary("LeaseLeases"), point.Unary("Authenticate"),
+	point.Unary("Status"), point.Unary("Hash"), point.Unary("HashKV"),
+}
+
 var defragment = define("Defragment",
 	"the member defragments its database for the given time, and its entries, reads and lease renewals wait; ends when it is done",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Switches: switchesAt(on.member, hold, point.Apply, point.Unary("Range"), point.Unary("Status"),
-				point.WatchCreate, point.ProgressRequest, point.LeaseKeepAlive),
+			Switches: switchesAt(on.member, hold, databasePoints...),
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				rewrite := func(ctx context.Context) error { return rewriteDatabase(ctx, w, on.member) }
 				return rewrite, sleep(ctx, on.delay)
@@ -22,9 +29,14 @@ var defragment = define("Defragment",
 		}, checkRunning(on.member)
 	})
 
-// Defragment makes a member defragment its database. That is slow for a large database, and etcd locks it meanwhile: entries, reads,
-// Status, new watches, progress requests and lease renewals all wait. The harness's databases are small, so these are held back for the
-// given time before etcd actually rewrites the database. Inject blocks for that long.
+// Defragment makes a member defragment its database. That is slow for a large database, and etcd locks it meanwhile. Entries, reads, new
+// watches, progress requests, lease renewals and look-ups, logins and Status all wait. The harness's databases are small, so these are
+// held back for the given time before etcd actually rewrites the database. Inject blocks for that long.
+//
+// Raft keeps running, so a leader stays leader, and a write through the member takes effect even if it times out. After any write, a
+// leader that defragments renews no leases for its followers either.
+//
+// Unlike in a real defragmentation, a read-only transaction or a RangeStream may still be answered.
 func Defragment(m harness.Referrer, takes time.Duration) Fault { return defragment.withDelay(m, takes) }
 
 func rewriteDatabase(ctx context.Context, w *harness.World, m *harness.Member) error {

@@ -29,7 +29,10 @@ type effect struct {
 
 // effects covers all faults that can be injected into any cluster.
 func effects() []effect {
-	return slices.Concat(diskEffects(), peerEffects(), clientEffects(), watchEffects(), callEffects(), memberEffects(), clusterEffects())
+	return slices.Concat(
+		diskEffects(), peerEffects(), clientEffects(), watchEffects(), callEffects(), memberEffects(), clusterEffects(),
+		defragmentEffects(),
+	)
 }
 
 // effectCase is an effect and the cluster that it is shown on.

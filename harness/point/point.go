@@ -37,8 +37,8 @@ const (
 	// WALSave is evaluated before entries and hard state are written to the raft log. A delay is a slow disk, a hang a hung one. If it
 	// fails, etcd exits, and that server writes nothing more.
 	WALSave Name = "wal-save"
-	// Apply is evaluated before each committed entry is applied. A delay is a slow backend (a slow commit, a defragmentation, a long
-	// compaction), a hang a backend that makes no progress. The raft loop keeps running meanwhile.
+	// Apply is evaluated before each committed entry is applied. A delay is a slow backend (a slow commit, a long compaction), a hang a
+	// backend that makes no progress. The raft loop keeps running meanwhile.
 	Apply Name = "apply"
 	// Resolve is evaluated for each look-up of the member's host name. Refuse says that there is no such host. Only the virtual engine has
 	// names.
