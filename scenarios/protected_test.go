@@ -63,7 +63,7 @@ func TestProtectIsAdvisedWhereItHelps(t *testing.T) {
 			advice := report.Problems([]*harness.Result{naive})
 			require.Contains(t, advice, "Fix in the client")
 			require.Equal(t, c.want, strings.Join(remedy.FindAllString(advice, -1), " "), advice)
-			require.Equal(t, helps, strings.Contains(naive.String(), "Fix: use clientv3.New(failover.Protect"), naive)
+			require.Equal(t, helps, strings.Contains(naive.String(), "Fix: in Go, use clientv3.New(failover.Protect"), naive)
 
 			protected := execute(t, s, managerByName(t, "protected"))
 			require.Equal(t, helps, protected.Outcome == record.Passed, protected)

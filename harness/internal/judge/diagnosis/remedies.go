@@ -39,10 +39,6 @@ func (f *failure) remedies() []string {
 	if fault.Name != "HalfOpen" { // HAProxy checks on new connections, and those work
 		list = append(list, HAProxy)
 	}
-
-	if f.Outlives { // the record does not show the language of a program
-		slices.Reverse(list)
-	}
 	return list
 }
 

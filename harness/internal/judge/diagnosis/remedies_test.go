@@ -29,7 +29,7 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 		want   []string
 	}{
 		{"Go code", faults(hung), []string{Protect, HAProxy}},
-		{"a program", func(r *record.Record) { r.Outlives = true }, []string{HAProxy, Protect}},
+		{"a program", func(r *record.Record) { r.Outlives = true }, []string{Protect, HAProxy}},
 		{"a controller", func(r *record.Record) { r.Replica = true }, nil},
 		{"one endpoint", func(r *record.Record) { r.Connections = r.Connections[:1] }, []string{HAProxy}},
 		{"a limit that neither meets", faults(urgent), nil},

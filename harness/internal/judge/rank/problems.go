@@ -117,7 +117,7 @@ func fixOf(d diagnosis.Diagnosis, v record.Verdict) string {
 	if slices.Index(v.Remedies, diagnosis.Protect) != 0 {
 		return d.Advice()
 	}
-	return fmt.Sprintf("%s; or %s (stormwatch explain %s %s)", diagnosis.ProtectFix, d.Fix, diagnosis.Protect, d.Name)
+	return fmt.Sprintf("in Go, %s; or %s (stormwatch explain %s %s)", diagnosis.ProtectFix, d.Fix, diagnosis.Protect, d.Name)
 }
 
 func jobTitle(v record.Verdict) string {
