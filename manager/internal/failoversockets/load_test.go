@@ -1,13 +1,9 @@
 package failover_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"net"
-	"net/http"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -70,34 +66,10 @@ func measureLoad(b *testing.B, endpoints []string, traffic *atomic.Int64) {
 		return (after[metric] - before[metric]) / seconds
 	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(rate("grpc_server_started_total"), "requests/s")
+	b.ReportMetric(rate("grpc_server_msg_received_total"), "requests/s") // calls, and progress requests on open streams
 	b.ReportMetric(100*rate("process_cpu_seconds_total"), "%core")
 	b.ReportMetric(rate("etcd_network_peer_sent_bytes_total")/1000, "peer-kB/s")
 	b.ReportMetric(float64(clientBytes)/seconds/1000, "client-kB/s")
-}
-
-// sumMetrics returns each metric of etcd, summed over the members and its labels.
-func sumMetrics(b *testing.B, endpoints []string) map[string]float64 {
-	sums := make(map[string]float64)
-	for _, endpoint := range endpoints {
-		response, err := http.Get("http://" + endpoint + "/metrics")
-		require.NoError(b, err)
-
-		lines := bufio.NewScanner(response.Body)
-		for lines.Scan() {
-			fields := strings.Fields(lines.Text())
-			if len(fields) == 0 || fields[0] == "#" {
-				continue
-			}
-			name, _, _ := strings.Cut(fields[0], "{")
-			value, err := strconv.ParseFloat(fields[len(fields)-1], 64)
-			require.NoError(b, err)
-			sums[name] += value
-		}
-		require.NoError(b, lines.Err())
-		require.NoError(b, response.Body.Close())
-	}
-	return sums
 }
 
 // countBytes adds the bytes that a client sends and receives to total.

@@ -1,0 +1,138 @@
+// Package plainetcd runs etcd as an operator does: in processes with default settings, without our proxies and failpoints. Tests use it to
+// see what real operations do to a client. Only tests may import it.
+//
+// Each member runs under package supervisor, so it ends even if the test is killed.
+package plainetcd
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/freeport"
+	"github.com/stormwatch/stormwatch/internal/shell"
+	"github.com/stormwatch/stormwatch/internal/supervisor"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+const clusterSize = 3
+
+// Options describe a cluster.
+type Options struct {
+	// Binary is the path of etcd. New of package harness/process builds one.
+	Binary string
+	// DefragmentDelay makes each defragmentation that much longer, as a large database would. Unless it is zero, it needs strace.
+	DefragmentDelay time.Duration
+}
+
+// Member is one etcd. Only the test's goroutine may call its methods.
+type Member struct {
+	Name string
+	// Endpoint is the host and port for clients.
+	Endpoint string
+
+	t       testing.TB
+	peerURL string
+	command string
+	program *supervisor.Program
+	log     supervisor.Log
+}
+
+// Start starts three members, and blocks until they are healthy. They are killed when the test ends.
+func Start(t testing.TB, options Options) []*Member {
+	t.Helper()
+
+	var members []*Member
+	var peers []string
+	for i := range clusterSize {
+		ports, err := freeport.Find(2)
+		require.NoError(t, err)
+
+		m := &Member{
+			Name:     fmt.Sprint("m", i+1),
+			Endpoint: fmt.Sprint("127.0.0.1:", ports[0]),
+			t:        t,
+			peerURL:  fmt.Sprint("http://127.0.0.1:", ports[1]),
+		}
+		members = append(members, m)
+		peers = append(peers, m.Name+"="+m.peerURL)
+	}
+
+	for _, m := range members {
+		m.command = m.commandLine(options, t.TempDir(), peers)
+		m.launch()
+		t.Cleanup(m.close)
+	}
+
+	for _, m := range members {
+		m.awaitHealthy()
+	}
+	return members
+}
+
+// Stop sends SIGTERM, and blocks until the member has exited. It kills a member that takes longer than [testutil.Timeout].
+func (m *Member) Stop() { m.program.End(testutil.Timeout) }
+
+// Start starts a stopped member with its data, and blocks until it is healthy.
+func (m *Member) Start() {
+	m.launch()
+	m.awaitHealthy()
+}
+
+// Freeze sends SIGSTOP.
+func (m *Member) Freeze() { m.program.Pause() }
+
+// Resume sends SIGCONT.
+func (m *Member) Resume() { m.program.Resume() }
+
+func (m *Member) commandLine(options Options, dir string, peers []string) string {
+	words := []string{"exec"}
+	if delay := options.DefragmentDelay; delay > 0 {
+		// A defragmentation renames its copy to this file while it holds all locks of the database. With -o, strace ignores SIGTERM.
+		database := filepath.Join(dir, "member", "snap", "db")
+		words = append(words, "strace", "-f", "--seccomp-bpf", "-o", "/dev/null", "-P", database, "-e", "trace=renameat",
+			"-e", fmt.Sprint("inject=renameat:delay_enter=", delay.Microseconds()))
+	}
+
+	clientURL := "http://" + m.Endpoint
+	words = append(words, options.Binary, "--name", m.Name, "--data-dir", dir, "--log-level", "warn",
+		"--listen-client-urls", clientURL, "--advertise-client-urls", clientURL,
+		"--listen-peer-urls", m.peerURL, "--initial-advertise-peer-urls", m.peerURL, "--initial-cluster", strings.Join(peers, ","))
+	return shell.Line(words...)
+}
+
+func (m *Member) launch() {
+	program, err := supervisor.Start(supervisor.Options{
+		Command: m.command,
+		Env:     []string{"GOGC=100"}, // the Makefile raises it
+		Output:  func(string) {},
+		Log:     m.log.Add,
+	})
+	require.NoError(m.t, err)
+	m.program = program
+}
+
+func (m *Member) awaitHealthy() {
+	client := http.Client{Timeout: time.Second}
+	testutil.Eventually(m.t, m.Name+" is healthy", func() bool {
+		response, err := client.Get("http://" + m.Endpoint + "/health")
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+
+		return response.StatusCode == http.StatusOK
+	})
+}
+
+func (m *Member) close() {
+	m.program.Kill()
+	if m.t.Failed() {
+		m.t.Logf("the log of %s:\n%s", m.Name, strings.Join(m.log.Lines(), "\n"))
+	}
+}
