@@ -52,6 +52,7 @@ jobs:
               ;;
             test-patroni) sudo examples/programs/patroni/install ;;
             test-haproxy) install haproxy ;;
+            test-maintenance) install strace ;;
             test-docs) install etcd-client ;;
           esac
       - name: Run the step

@@ -20,7 +20,10 @@ import (
 
 var etcdVersion = flag.String("etcd", "", "the version of etcd for -all, such as 3.5.21; empty means the built-in one")
 
-const key = "/key"
+const (
+	key        = "/key"
+	sessionTTL = 15 * time.Second
+)
 
 // route returns the endpoints of one client, given those of the members. The client's first connection must lead to the first member.
 type route func(t *testing.T, members []string) []string
@@ -49,8 +52,8 @@ func testLeavesLeader(t *testing.T, newFault func(harness.Referrer) fault.Fault,
 	leaderID := leader.Status().ID
 	followers := etcd.Cluster().Followers()
 	members := append(etcd.Endpoints(leader), etcd.Endpoints(followers...)...)
-	plain := startService(t, etcd.Config(), via(t, members), leaderID)
-	protected := startService(t, failover.Protect(etcd.Config()), via(t, members), leaderID)
+	plain := startService(t, etcd.Config(), via(t, members), leaderID, sessionTTL)
+	protected := startService(t, failover.Protect(etcd.Config()), via(t, members), leaderID, sessionTTL)
 	writer := etcd.Client(followers...)
 
 	etcd.Inject(newFault(leader))
@@ -84,7 +87,7 @@ func testLeavesLeader(t *testing.T, newFault func(harness.Referrer) fault.Fault,
 		t.Fatalf("the plain watch got %+v, so the fault proves nothing", response)
 	case <-protected.session.Done():
 		t.Fatal("the protected session has ended")
-	case <-time.After(max(time.Since(began), sessionTTL*time.Second)):
+	case <-time.After(max(time.Since(began), sessionTTL)):
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -13,9 +14,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
-
-// sessionTTL is in seconds.
-const sessionTTL = 15
 
 // service is a client with a watch and a session.
 type service struct {
@@ -26,10 +24,10 @@ type service struct {
 }
 
 // startService opens both streams through the first endpoint, which must lead to the given member. Then it adds the other endpoints.
-func startService(t *testing.T, config clientv3.Config, endpoints []string, memberID uint64) *service {
+func startService(t *testing.T, config clientv3.Config, endpoints []string, memberID uint64, ttl time.Duration) *service {
 	config.Endpoints = endpoints[:1]
 	s := &service{client: connect(t, config)}
-	lease, err := s.client.Grant(bounded(t), sessionTTL)
+	lease, err := s.client.Grant(bounded(t), int64(ttl.Seconds()))
 	require.NoError(t, err)
 
 	s.events = s.client.Watch(t.Context(), key, clientv3.WithCreatedNotify())

@@ -1,0 +1,146 @@
+package failover_test
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/stormwatch/stormwatch/internal/plainetcd"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+const (
+	rootUser = "root"
+	// serviceUser may use only the keys that begin with a slash.
+	serviceUser = "service"
+	password    = "password"
+)
+
+// operator works on a cluster as root. It names the member for each request, so that it can avoid a stalled one.
+type operator struct {
+	t       *testing.T
+	members []*member
+}
+
+type member struct {
+	*plainetcd.Member
+	id   uint64
+	root *clientv3.Client // has no other endpoint
+}
+
+// newOperator turns logins on.
+func newOperator(t *testing.T, members []*plainetcd.Member) *operator {
+	enableLogins(t, connect(t, clientv3.Config{Endpoints: []string{members[0].Endpoint}, Logger: zap.NewNop()}))
+
+	o := &operator{t: t}
+	for _, m := range members {
+		root := connect(t, loginConfig(rootUser, m.Endpoint))
+		status, err := root.Status(bounded(t), m.Endpoint)
+		require.NoError(t, err)
+		o.members = append(o.members, &member{Member: m, id: status.Header.MemberId, root: root})
+	}
+	return o
+}
+
+func enableLogins(t *testing.T, client *clientv3.Client) {
+	ctx := bounded(t)
+	check := func(_ any, err error) { require.NoError(t, err) }
+
+	for _, name := range []string{rootUser, serviceUser} {
+		check(client.UserAdd(ctx, name, password))
+		check(client.RoleAdd(ctx, name))
+		check(client.UserGrantRole(ctx, name, name))
+	}
+
+	readWrite := clientv3.PermissionType(clientv3.PermReadWrite)
+	check(client.RoleGrantPermission(ctx, serviceUser, "/", clientv3.GetPrefixRangeEnd("/"), readWrite))
+	check(client.AuthEnable(ctx))
+}
+
+func loginConfig(user, endpoint string) clientv3.Config {
+	return clientv3.Config{
+		Endpoints:   []string{endpoint},
+		Username:    user,
+		Password:    password,
+		DialTimeout: testutil.Timeout,
+		Logger:      zap.NewNop(),
+	}
+}
+
+func (o *operator) endpoints() (endpoints []string) {
+	for _, m := range o.members {
+		endpoints = append(endpoints, m.Endpoint)
+	}
+	return endpoints
+}
+
+// leader needs all members to answer.
+func (o *operator) leader() *member {
+	var i int
+	testutil.Eventually(o.t, "a leader", func() bool {
+		i = slices.IndexFunc(o.members, func(m *member) bool { return sumMetrics(o.t, []string{m.Endpoint})["etcd_server_is_leader"] == 1 })
+		return i >= 0
+	})
+	return o.members[i]
+}
+
+// leaderLast returns the members in the usual order of maintenance.
+func (o *operator) leaderLast() []*member {
+	leader := o.leader()
+	followers := slices.DeleteFunc(slices.Clone(o.members), func(m *member) bool { return m == leader })
+	return append(followers, leader)
+}
+
+func (o *operator) other(m *member) *member {
+	return o.members[(slices.Index(o.members, m)+1)%len(o.members)]
+}
+
+// put retries a write until it succeeds, since an election can drop it.
+func (o *operator) put(via *member, key, value string) (revision int64) {
+	testutil.Eventually(o.t, "a write through "+via.Name, func() bool {
+		response, err := via.tryPut(o.t.Context(), key, value)
+		if err != nil {
+			return false
+		}
+		revision = response.Header.Revision
+		return true
+	})
+	return revision
+}
+
+// keepWriting writes a key through each member, twice a second, until the test ends.
+func (o *operator) keepWriting(key string) {
+	ctx := o.t.Context()
+	var writers sync.WaitGroup
+	o.t.Cleanup(writers.Wait)
+
+	for _, m := range o.members {
+		writers.Go(func() {
+			for ctx.Err() == nil {
+				_, _ = m.tryPut(ctx, key, "") // the key's version counts the writes that took effect
+				time.Sleep(500 * time.Millisecond)
+			}
+		})
+	}
+}
+
+// compact writes twice and compacts up to there, so that no watch can resume after an earlier event.
+func (o *operator) compact(via *member) {
+	o.put(via, busyKey, "")
+	revision := o.put(via, busyKey, "")
+	_, err := via.root.Compact(bounded(o.t), revision)
+	require.NoError(o.t, err)
+}
+
+func (m *member) tryPut(ctx context.Context, key, value string) (*clientv3.PutResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+
+	return m.root.Put(ctx, key, value)
+}
