@@ -58,6 +58,9 @@ func readPatience(moves int) time.Duration {
 // the interval, since clientv3 gives the first renewal of a lease only a few seconds.
 func loginPatience(attempts int) time.Duration { return 500 * time.Millisecond << min(attempts, 7) }
 
+// loginPause returns how long to wait before a login is repeated.
+func loginPause(attempts int) time.Duration { return 100 * time.Millisecond << min(attempts, 5) }
+
 const (
 	// stuckAfter is how long all connections must have waited before a spare one is dialed. Most elections are shorter.
 	stuckAfter round = 2

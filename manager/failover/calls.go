@@ -117,7 +117,7 @@ type interceptor struct {
 	logger func() *zap.Logger
 }
 
-// unary repeats a read when it is moved. clientv3 would not do that for a transaction, or with its retries turned off.
+// unary lets reads and logins move.
 func (i interceptor) unary(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, next grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
@@ -131,20 +131,25 @@ func (i interceptor) unary(
 		return next(c.attach(ctx), method, request, response, cc, options...)
 	}
 
+	send := func(ctx context.Context) error { return next(ctx, method, request, response, cc, options...) }
+	if login, ok := response.(*pb.AuthenticateResponse); ok {
+		return client{cc, i.logger}.logIn(ctx, send, login)
+	}
+	_, err := client{cc, i.logger}.read(ctx, send)
+	return err
+}
+
+// read sends a request again each time it is moved, and returns its last route, if any. clientv3 would not repeat a transaction, or any
+// request with its retries turned off.
+func (cl client) read(ctx context.Context, send func(context.Context) error) (*route, error) {
 	for moves := 0; ; moves++ {
-		c := &call{client: client{cc, i.logger}, patience: readPatience(moves)}
+		c := &call{client: cl, patience: readPatience(moves)}
 		c.stays = c.patience > 0
 		attempt := c.attachMovable(ctx)
-		err := next(attempt, method, request, response, cc, options...)
-		if errors.Is(c.end(attempt, err), errMoved) {
-			continue
+		err := send(attempt)
+		if !errors.Is(c.end(attempt, err), errMoved) {
+			return c.route.Load(), err
 		}
-
-		login, isLogin := response.(*pb.AuthenticateResponse)
-		if r := c.route.Load(); isLogin && r != nil {
-			r.monitor.recordLogin(login.Token, err)
-		}
-		return err
 	}
 }
 

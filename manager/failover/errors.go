@@ -35,7 +35,15 @@ func isTimeout(err error) bool {
 	return rpctypes.Error(err) == rpctypes.ErrTimeout || status.Code(err) == codes.DeadlineExceeded
 }
 
-// mayBeBehind reports whether a probe has failed while its member was still catching up.
-func mayBeBehind(err error) bool {
-	return isTimeout(err) || rpctypes.Error(err) == rpctypes.ErrLeaderChanged
+// isTransient reports whether etcd has failed a request because of an election, a shutdown or a stall. ErrNoLeader does not count, since a
+// caller requests it with WithRequireLeader.
+func isTransient(err error) bool {
+	known, ok := rpctypes.Error(err).(rpctypes.EtcdError)
+	if !ok || known == rpctypes.ErrNoLeader {
+		return false
+	}
+	return known.Code() == codes.Unavailable
 }
+
+// mayBeBehind reports whether a probe has failed while its member was still catching up.
+func mayBeBehind(err error) bool { return isTimeout(err) || isTransient(err) }

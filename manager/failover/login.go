@@ -51,6 +51,29 @@ func (m *monitor) renewToken(sent round) {
 	}
 }
 
+// logIn sends a login until its result is final. clientv3 sends it once, and ends all watches of a stream that it cannot resume.
+func (cl client) logIn(ctx context.Context, send func(context.Context) error, response *pb.AuthenticateResponse) error {
+	for attempts := 0; ; attempts++ {
+		r, err := cl.read(ctx, send)
+		if r != nil {
+			r.monitor.recordLogin(response.Token, err)
+		}
+		if !isTransient(err) || !sleep(ctx, loginPause(attempts)) {
+			return err
+		}
+	}
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // recordLogin takes the result of each login of the client.
 func (m *monitor) recordLogin(token string, err error) {
 	m.pool.mu.Lock()
@@ -93,10 +116,7 @@ func (c *call) awaitLogin(ctx context.Context, limit time.Duration) bool {
 		return true
 	}
 
-	select { // a prompt error must not make a busy loop
-	case <-time.After(minInterval):
-	case <-ctx.Done():
-	}
+	sleep(ctx, minInterval) // a prompt error must not make a busy loop
 	return false
 }
 

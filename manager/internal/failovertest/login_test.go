@@ -85,6 +85,24 @@ func TestRefusedPasswordWaitsForClientsOwnLogin(t *testing.T) {
 	}, etcdtest.Options{Auth: true})
 }
 
+func TestWatchOutlivesLoginThatTimesOut(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		m := etcd.Cluster().Followers()[0]
+		plain := newClient(t, etcd.Config(m)).Watch(within(t, time.Minute), key)
+		protected := open(t, etcd.Config(m)).Watch(t.Context(), key)
+
+		rejoin := etcd.Inject(fault.Isolate(m))
+		reconnect := etcd.Inject(fault.Reset(m))
+		reconnect()
+		time.Sleep(20 * time.Second)
+		rejoin()
+
+		ended := <-plain
+		require.Error(t, ended.Err())
+		requireDelivery(t, etcd, protected, promised)
+	}, etcdtest.Options{Auth: true})
+}
+
 func TestIntervalMayOutlastToken(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		const interval = 5 * time.Second
