@@ -50,7 +50,10 @@ func rewatches(ctx context.Context, client *clientv3.Client, publish func(harnes
 	return readLoop(ctx, client, publish, func(revision int64) {
 		waiting, stop := context.WithTimeout(ctx, recheck)
 		defer stop()
-		<-client.Watch(waiting, prefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
+		change := <-client.Watch(waiting, prefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
+		if change.Err() != nil {
+			etcd.Pause(waiting, pause)
+		}
 	})
 }
 
@@ -71,7 +74,10 @@ func readOnSignal(ctx context.Context, client *clientv3.Client, publish func(har
 			continue
 		}
 		watching, stop := context.WithTimeout(ctx, recheck)
-		for range client.Watch(watching, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify()) {
+		for change := range client.Watch(watching, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify()) {
+			if change.Err() != nil {
+				etcd.Pause(watching, pause)
+			}
 			if !refresh() {
 				break
 			}
