@@ -54,7 +54,11 @@ func (f *failure) triedToRead(since time.Duration) bool {
 func expiredToken(f *failure) string {
 	refused := f.markTimes(delivery.TokenRefused, 0)
 	if !f.lacksData() && !f.hasRule(rule.OwnKeyLate) || len(refused) == 0 || f.received(refused[len(refused)-1], false) ||
-		f.countSent(record.Requests, "authenticate", refused[0], f.v.At) > 0 || !f.mishandled(refused) {
+		!f.mishandled(refused) {
+		return ""
+	}
+	// A token from just before the refusal was too new for its member (etcd #18437).
+	if f.countSent(record.Requests, "authenticate", refused[0]-f.Timing.Heartbeat, f.v.At) > 0 {
 		return ""
 	}
 	return fmt.Sprintf("etcd refused its token from %s on, and it did not log in again.", record.Stamp(refused[0]))

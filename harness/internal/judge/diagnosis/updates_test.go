@@ -1,0 +1,41 @@
+package diagnosis
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Logins are counted by the second, and etcd refuses the token just after a new second has begun.
+func TestNewTokenIsNotCalledExpired(t *testing.T) {
+	diagnose := func(loginSecond int) string {
+		log := delivery.New()
+		log.Marks = []delivery.Mark{{At: 10*time.Second + time.Millisecond, What: delivery.TokenRefused}}
+		r := &record.Record{
+			Run: &record.Run{
+				Timing: bound.Production(), End: time.Minute, Clusters: []record.Cluster{{Name: "alpha", Members: []string{"m1"}}},
+			},
+			Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
+			Connections: []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}},
+			Traffic:     []record.Traffic{{Cluster: "alpha", Second: loginSecond, Method: "Authenticate", Requests: 1}},
+			Told:        map[string]*told.Log{"alpha": (*told.Log)(log)},
+		}
+
+		verdicts := []record.Verdict{{
+			Oracle: oracle.Freshness{}.Name(), Rule: rule.StaleView, Outcome: record.Failed, Evidence: "stale", At: 30 * time.Second,
+		}}
+		Apply(r, verdicts)
+		return verdicts[0].Diagnosis
+	}
+
+	require.Equal(t, "expired-token", diagnose(8))
+	require.Empty(t, diagnose(9))
+}
