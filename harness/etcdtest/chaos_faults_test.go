@@ -61,6 +61,7 @@ var effects = map[string]effect{
 	"hung-leader":  {3, probeSilentWatch, "new term: true, the watch gets nothing"},
 	"hung-member":  {3, probeStaleRead, "0 keys"},
 	"no-progress":  {3, probeProgressRequest, "nothing"},
+	"late-login":   {3, probeNewWatch, refusedWatch},
 }
 
 const (
@@ -74,6 +75,7 @@ func requireEffect(t *testing.T, kind string, e effect) {
 	t.Helper()
 	options := only(kind, 2)
 	options.Members = e.members
+	options.Auth = kind == "late-login"
 	var seen []string
 	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		seen = append(seen, e.probe(t.Context(), etcd))

@@ -122,6 +122,7 @@ func TestChaosFindsBugs(t *testing.T) {
 		{name: "setup", run: `refused@Put\S+:key51`, body: ignoreErrorAfterSetup, options: etcdtest.Options{Runs: 30}, slow: true},
 		{name: "timeout", run: `delayed@Put\S+`, body: trustTimeout, options: etcdtest.Options{DelayWrites: true}},
 		{name: "old-lease", run: `overtaken@Put\S+`, body: registryBody(flawless), options: etcdtest.Options{DelayWrites: true}},
+		{name: "new-token", run: `late-login@Authenticate\S*`, body: trustNewWatch, options: lateLogins()},
 		{name: "spin", run: `compacted@Watch`, body: spinOnCompactedWatch, slow: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

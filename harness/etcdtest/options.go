@@ -145,7 +145,7 @@ func (o Options) filter() (f chaos.Filter, err error) {
 
 // faultOptions returns the bounds of Chaos, from resolved options.
 func (o Options) faultOptions() search.FaultOptions {
-	bounds := search.FaultOptions{Runs: o.Runs, Members: o.Members, KillCallers: o.KillCallers}
+	bounds := search.FaultOptions{Runs: o.Runs, Members: o.Members, Auth: o.Auth, KillCallers: o.KillCallers}
 	bounds.Filter, _ = o.filter() // resolve has checked it
 	if !o.NoFaults {
 		bounds.Faults = o.Faults

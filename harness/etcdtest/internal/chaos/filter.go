@@ -124,9 +124,17 @@ func (f Filter) Removes(name string) bool {
 	return slices.Contains(f.Without, Entry{fault: kindNamed(name)})
 }
 
-// Unasked returns the names of the optional faults that no entry mentions.
-func (f Filter) Unasked() (unasked []string) {
+// wantsLogins reports whether With asks for a fault at a login.
+func (f Filter) wantsLogins() bool {
+	return slices.ContainsFunc(f.With, func(e Entry) bool { return e.fault.at == isLogin })
+}
+
+// Unasked returns the names of the optional faults that no entry mentions. auth is whether the clients have to log in.
+func (f Filter) Unasked(auth bool) (unasked []string) {
 	for _, k := range kinds {
+		if k.at == isLogin && !auth {
+			continue
+		}
 		mentions := func(e Entry) bool { return e.fault == k }
 		if k.optional && !slices.ContainsFunc(slices.Concat(f.With, f.Without), mentions) {
 			unasked = append(unasked, k.name)

@@ -51,6 +51,8 @@ type message struct {
 	repeats         int    // how many of the same have come before it without a pause
 
 	send func() error
+	// onRouted, if set, gets the member of a login before that is sent.
+	onRouted func(member string)
 	// detach copies a unary request, and returns a function that sends the copy whatever has become of its caller.
 	detach func() func(context.Context) (member, result string)
 }
@@ -141,8 +143,7 @@ func (r *Run) locate(cc *grpc.ClientConn, method string) (from client, ok bool) 
 	}
 
 	r.locked(func() { r.conns[cc] = true })
-	// clientv3 logs in by itself, also within Cluster.Client, where the test cannot handle an error.
-	return from, explore.IsEtcdMethod(method) && method != pb.Auth_Authenticate_FullMethodName
+	return from, explore.IsEtcdMethod(method)
 }
 
 func (r *Run) interceptUnary(
@@ -151,6 +152,11 @@ func (r *Run) interceptUnary(
 	from, ok := r.locate(cc, method)
 	if !ok {
 		return invoke(ctx, method, body, response, cc, options...)
+	}
+	if method == pb.Auth_Authenticate_FullMethodName {
+		return r.passLogin(ctx, from, cc, options, func(options ...grpc.CallOption) error {
+			return invoke(ctx, method, body, response, cc, options...)
+		})
 	}
 
 	m := newRequest(ctx, from, isUnary, method, body)

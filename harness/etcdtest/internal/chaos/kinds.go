@@ -10,6 +10,7 @@ const (
 	isRenewal                   // of a lease
 	isEvent                     // a response of a watch
 	isAction                    // the test's Put, Delete or Settle
+	isLogin                     // a point only if the test asks for a fault there
 
 	writes      // it may change etcd
 	hasDeadline // one that a fault can outlast
@@ -142,6 +143,10 @@ var kinds = []*kind{
 	{
 		name: "hung-member", story: "the disk of a member hangs", family: hangFamily,
 		at: anywhere, needs: replicated, begin: hangMember, obstructs: true, optional: true,
+	},
+	{
+		name: "late-login", story: "the other members apply it late",
+		at: isLogin, needs: replicated, deliver: applyLoginLate, hitsRecovery: true, optional: true,
 	},
 }
 

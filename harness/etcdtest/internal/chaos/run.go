@@ -214,7 +214,7 @@ func (r *Run) arrive(m *message, redialing bool) (*kind, *incident) {
 	if r.ctx.Err() != nil || m.unconnected || r.incident.blocks(m) {
 		return nil, nil
 	}
-	if !m.is(isAction) {
+	if !m.is(isAction | isLogin) {
 		r.clients[m.client] = true
 	}
 
@@ -264,7 +264,7 @@ func (r *Run) placements(m *message, p point, healthy bool) (possible []placemen
 	for _, k := range kinds {
 		switch {
 		case !m.is(k.at), m.traits&k.needs != k.needs:
-		case len(clients) == 0, k.isIncident() && !healthy:
+		case len(clients) == 0 && !m.is(isLogin), k.isIncident() && !healthy:
 		case k.name == "deadline" && !m.is(hasDeadline) && r.shared.Filter.acceptsSlowLoss(name):
 		case k.perClient && m.is(isAction):
 			for _, number := range clients {

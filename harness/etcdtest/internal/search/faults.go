@@ -15,6 +15,8 @@ type FaultOptions struct {
 	Filter chaos.Filter
 	// Faults bounds each run. With zero, there is only the healthy one.
 	Faults, Runs, Members int
+	// Auth is true if the cluster requires a login.
+	Auth bool
 	// FavorRefusals is passed to the queue.
 	FavorRefusals bool
 	// Ignore lists the gaps that are no limits.
@@ -94,7 +96,7 @@ func (s *faultStrategy) describe(r *Report) {
 	if len(r.NeedMembers) > 0 {
 		r.Scope = "every fault of a single member at every point"
 	}
-	r.Unasked = s.queue.Filter.Unasked()
+	r.Unasked = s.queue.Filter.Unasked(s.options.Auth)
 	for _, e := range s.queue.Filter.Without {
 		if s.queue.Removed[e] > 0 {
 			r.addWaived(e.String())

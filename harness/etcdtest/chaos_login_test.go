@@ -1,0 +1,108 @@
+package etcdtest_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/manager/failover"
+)
+
+const refusedWatch = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"
+
+func lateLogins() etcdtest.Options {
+	options := only("late-login", 20)
+	options.Members = 3
+	options.Auth = true
+	return options
+}
+
+// connected waits until a client uses all its endpoints.
+func connected(client *clientv3.Client) *clientv3.Client {
+	client.ActiveConnection().Connect()
+	time.Sleep(time.Second)
+	return client
+}
+
+func openWatch(ctx context.Context, client *clientv3.Client) error {
+	watcher := clientv3.NewWatcher(client)
+	defer watcher.Close()
+	created := <-watcher.Watch(ctx, "/k", clientv3.WithCreatedNotify())
+	return created.Err()
+}
+
+func renewNewLease(ctx context.Context, client *clientv3.Client) error {
+	_, err := client.KeepAliveOnce(ctx, must(client.Grant(ctx, 60)).ID)
+	return err
+}
+
+func probeNewWatch(ctx context.Context, etcd *etcdtest.Cluster) string {
+	return fmt.Sprint(openWatch(ctx, connected(etcd.Client())))
+}
+
+func trustNewWatch(t *testing.T, etcd *etcdtest.Cluster) {
+	require.NoError(t, openWatch(t.Context(), connected(etcd.Client())))
+}
+
+func TestLateLoginFailsOnlyUnprotectedCalls(t *testing.T) {
+	testutil.SkipIfShort(t)
+	plain := func(c clientv3.Config) clientv3.Config { return c }
+	protected := func(c clientv3.Config) clientv3.Config { return failover.Protect(c, 0) }
+	oneEndpoint := func(c clientv3.Config) clientv3.Config {
+		c.Endpoints = c.Endpoints[:1]
+		return c
+	}
+	retryWatch := func(ctx context.Context, client *clientv3.Client) error {
+		for range 2 { // once for each fault of a run
+			if openWatch(ctx, client) == nil {
+				return nil
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		return openWatch(ctx, client)
+	}
+	writeAfterLogin := func(ctx context.Context, client *clientv3.Client) error {
+		_ = openWatch(ctx, client) // it replaces the token
+		_, err := client.Put(ctx, "/k", "v")
+		return err
+	}
+
+	for _, c := range []struct {
+		name   string
+		config func(clientv3.Config) clientv3.Config
+		call   func(context.Context, *clientv3.Client) error
+		want   string
+	}{
+		{"watch", plain, openWatch, refusedWatch},
+		{"renewal", plain, renewNewLease, rpctypes.ErrInvalidAuthToken.Error()},
+		{"write", plain, writeAfterLogin, ""},
+		{"retried watch", plain, retryWatch, ""},
+		{"protected watch", protected, openWatch, ""},
+		{"protected renewal", protected, renewNewLease, ""},
+		{"one endpoint", oneEndpoint, openWatch, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			failure := ""
+			faulted := false
+			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				client := connected(must(clientv3.New(c.config(etcd.Config()))))
+				defer client.Close()
+				if err := c.call(t.Context(), client); err != nil {
+					require.True(t, etcd.Faulted(), err)
+					failure = err.Error()
+				}
+				faulted = faulted || etcd.Faulted()
+			}, lateLogins())
+
+			require.True(t, faulted)
+			require.Equal(t, c.want, failure)
+		})
+	}
+}

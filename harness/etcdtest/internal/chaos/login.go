@@ -1,0 +1,94 @@
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/peer"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+)
+
+const (
+	// applyLag is usual for a healthy member on a busy machine.
+	applyLag = 5 * time.Millisecond
+	// lagTime covers a login and the request that follows it.
+	lagTime = 2 * applyLag
+)
+
+// passLogin makes a point of a login. No fault fails it: clientv3 logs in by itself, also where the test cannot handle an error.
+func (r *Run) passLogin(
+	ctx context.Context, from client, cc *grpc.ClientConn, options []grpc.CallOption, invoke func(...grpc.CallOption) error,
+) error {
+	if !r.shared.Filter.wantsLogins() {
+		return invoke(options...)
+	}
+
+	m := newMessage(ctx, from, isLogin, "Authenticate", delivery.Range{})
+	m.event.result = "no response"
+	hook := peerHook(func(to *peer.Peer) {
+		member := from.memberAt(to)
+		r.locked(func() { r.setMember(m.event, member) })
+		if m.onRouted != nil {
+			m.onRouted(member)
+		}
+	})
+	m.send = func() error {
+		if err := invoke(append(slices.Clip(options), grpc.PerRPCCredentials(hook))...); err != nil {
+			r.noteResult(m.event, reason(err))
+			return err
+		}
+		r.noteResult(m.event, "ok")
+		return nil
+	}
+
+	m.unconnected = !awaitConnection(ctx, cc, options)
+	return r.pass(m)
+}
+
+// applyLoginLate slows down all members but the one that gets a login. It forges no error, so etcd itself decides what it refuses.
+func applyLoginLate(r *Run, m *message) error {
+	var once sync.Once // gRPC may route a call again
+	m.onRouted = func(member string) {
+		once.Do(func() { r.slowOthers(m.cluster, member) })
+	}
+	return m.send()
+}
+
+// slowOthers makes all running members but one apply their entries late, for lagTime.
+func (r *Run) slowOthers(c *harness.Cluster, except string) {
+	for _, member := range c.Members() {
+		if member.Name() == except || !member.Status().Up {
+			continue
+		}
+		heal, err := r.env.World.BeginFault(fault.SlowApply(member, applyLag))
+		if err != nil {
+			r.locked(func() { r.err = fmt.Errorf("slow down %s: %w", member, err) })
+			return
+		}
+
+		end := r.disturb(false)
+		r.background.Go(func() {
+			defer end()
+			r.sleep(lagTime)
+			_ = heal() // it only turns off a switch
+		})
+	}
+}
+
+// peerHook gets the peer of a call before the call is sent. It has the form of credentials, since gRPC asks for those at that moment.
+type peerHook func(*peer.Peer)
+
+func (h peerHook) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	to, _ := peer.FromContext(ctx)
+	h(to)
+	return nil, nil
+}
+
+func (peerHook) RequireTransportSecurity() bool { return false }
