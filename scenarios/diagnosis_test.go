@@ -254,7 +254,7 @@ var wantDiagnoses = map[string]string{
 		"trusts-followers probes-first-cluster reload-ends-probe probes-initial-clusters protected",
 	"too-many-pings":     "pinger",
 	"watch-leak":         "forgotten-watch hoards-watches",
-	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up",
+	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up trusts-new-token",
 }
 
 // requireDiagnosis requires that the check that catches a flawed manager names its bug, or none.

@@ -1,6 +1,8 @@
 package scenarios
 
 import (
+	"slices"
+
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
@@ -42,6 +44,14 @@ func security() []harness.Scenario {
 			Incident: "etcd #11954, #12385, #12615: a client cannot reopen its watch after its token expires",
 			Clusters: withAuth,
 			Body:     authTokenExpired,
+		},
+		{
+			Name: "auth-token-too-new",
+			Summary: "A follower is slightly behind, and the client's connections keep breaking. " +
+				"The follower may refuse the token of a reopened watch, since it has not applied the login yet.",
+			Incident: "etcd #18437: a watch fails with an invalid token right after a login through another member",
+			Clusters: withAuth[:1],
+			Body:     authTokenTooNew,
 		},
 		{
 			Name:    "auth-turned-on",
@@ -118,6 +128,25 @@ func authTokenExpired(w *harness.World) {
 	kill.RequireCalm("beta")
 	kill.Heal()
 	w.RequireFresh(alpha)
+}
+
+func authTokenTooNew(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager(harness.WatchOn(alpha.Leader()))
+
+	for range 12 { // chance decides which member gets the login, and which the watch
+		watched := attachedOrLeader(alpha)
+		others := slices.DeleteFunc(alpha.Followers(), func(m *harness.Member) bool { return m == watched })
+		lag := w.Inject(fault.SlowDisk(others[0], w.Timing().Heartbeat/4))
+
+		reset := w.Inject(fault.Reset(watched))
+		w.Sleep(w.Timing().Heartbeat)
+		reset.Heal()
+		w.Sleep(2 * w.Timing().Election) // the client reopens its watches
+
+		lag.Heal() // until now, etcd may refuse each retry too
+		w.RequireFresh(alpha)
+	}
 }
 
 func authTurnedOn(w *harness.World) {

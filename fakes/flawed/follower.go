@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -57,6 +58,9 @@ func (f *follower) follow(ctx context.Context) {
 		}
 		if err != nil {
 			f.state.fail(f.prefix, err)
+			if f.traits.stopsOnRefusedToken && strings.Contains(err.Error(), rpctypes.ErrInvalidAuthToken.Error()) {
+				return
+			}
 			f.cluster.recordFailure(m, err)
 			// If the watch was never created, the whole cluster may be down, and may come back restored from a backup.
 			f.mustRead = f.mustRead || !f.confirmed && !f.traits.ignoresRestore && !f.traits.ignoresCompaction

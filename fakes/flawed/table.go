@@ -427,6 +427,11 @@ func table() []row {
 			summary: "Logs in once, and gives its client an expiring token instead of the password (jetcd #659, python-etcd3 #1227).",
 			mutate:  func(t *traits) { t.keepsToken = true },
 		},
+		{
+			name: "trusts-new-token", design: guarded, caught: oracle.Freshness{}, proof: "auth-token-too-new",
+			summary: "Gives up a watch whose token is refused, although the member has only not applied the login yet (etcd #18437).",
+			mutate:  func(t *traits) { t.stopsOnRefusedToken = true },
+		},
 
 		// Own keys:
 		{

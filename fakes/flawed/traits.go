@@ -135,6 +135,8 @@ type mistakes struct {
 	// keepsAddresses ignores new endpoints on a reload, and keepsCredentials ignores new certificates and passwords. keepsToken logs in
 	// once, and uses that token forever.
 	keepsAddresses, keepsCredentials, keepsToken bool
+	// stopsOnRefusedToken stops following a prefix after "invalid auth token", as if its password were wrong.
+	stopsOnRefusedToken bool
 	// onlyTwo follows no more than two clusters after a reload.
 	onlyTwo bool
 	// maxFailures is the number of failures in a row after which it stops following a prefix; zero: never.
