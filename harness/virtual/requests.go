@@ -17,8 +17,19 @@ type peerRequests struct{ from *incarnation }
 
 var _ http.RoundTripper = (*peerRequests)(nil)
 
-// RoundTrip makes a request and blocks until the response has come or the request's context ends.
+// RoundTrip makes a request and blocks until the response has come or the request's context ends. A failure takes time, because
+// etcd repeats a forwarded TimeToLive or MemberPromote without a pause, unless the lease or member is not found.
 func (r *peerRequests) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := r.exchange(request)
+	if err != nil || !isFinal(response.StatusCode) {
+		awaitRefusal(request.Context())
+	}
+	return response, err
+}
+
+func isFinal(status int) bool { return status == http.StatusOK || status == http.StatusNotFound }
+
+func (r *peerRequests) exchange(request *http.Request) (*http.Response, error) {
 	from := r.from.member
 	to, ok := from.cluster.Find(func(m *members.Member) bool { return m.PeerURL == "unix://"+request.URL.Host })
 	if !ok {
@@ -27,12 +38,10 @@ func (r *peerRequests) RoundTrip(request *http.Request) (*http.Response, error) 
 	ctx, cancel := mergeContexts(request.Context(), r.from.ctx)
 	defer cancel()
 	if err := passPoints(ctx, from, to); err != nil {
-		awaitRefusal(ctx)
 		return nil, fmt.Errorf("%s: %w", request.URL, err)
 	}
 	peer := to.current.Load()
 	if peer == nil {
-		awaitRefusal(ctx)
 		return nil, fmt.Errorf("%s: connection refused: member %s is down", request.URL, to)
 	}
 	response, err := peer.servePeerRequest(ctx, request)
