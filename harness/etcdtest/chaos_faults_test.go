@@ -104,6 +104,10 @@ func TestFaultsMeetTheCallersDeadline(t *testing.T) {
 	}
 }
 
+func TestRestartAddsAnElectionTimeoutToLeases(t *testing.T) {
+	requireEffect(t, "restart", effect{1, probeLeaseEnd, "the lease ends after 11s"})
+}
+
 func TestLostHitsWritesWithoutKeys(t *testing.T) { requireEffect(t, "lost", lostRole) }
 
 var lostRole = effect{1, probeRole, "roles: [shop], " + leaderTimeout}

@@ -171,6 +171,21 @@ func probeOldLeases(ctx context.Context, etcd *etcdtest.Cluster) string {
 	return fmt.Sprint("left: ", left)
 }
 
+// probeLeaseEnd reports how long a lease of 10 s lasts once its client is served after a second renewal.
+func probeLeaseEnd(ctx context.Context, etcd *etcdtest.Cluster) string {
+	client := etcd.Client()
+	lease := leaseKey(ctx, etcd, client, "/k", 10)
+	must(client.KeepAliveOnce(ctx, lease))
+	short, cancel := context.WithTimeout(ctx, time.Second) // it must not be repeated after an outage
+	defer cancel()
+	_, _ = client.KeepAliveOnce(short, lease)
+	must(client.Get(ctx, "/k")) // it waits for a connection
+
+	served := time.Now()
+	<-etcd.DirectClient().Watch(ctx, "/k")
+	return fmt.Sprint("the lease ends after ", time.Since(served).Truncate(time.Second)) // etcd looks for expired leases twice a second
+}
+
 // probeOutage describes two instances shortly before 70 s have passed, and etcd's history afterwards. It requires that the first recovers.
 func probeOutage(ctx context.Context, etcd *etcdtest.Cluster) string {
 	first := etcd.Client()

@@ -120,7 +120,7 @@ func halfOpen(i *incident) (err error) {
 }
 
 // restart is what clients see of a restart that outlasts their renewed leases: an outage, after which each of their leases has its full
-// TTL. The members stay up, so that the test's own requests, watches and leases are not disturbed.
+// TTL and an election timeout. The members stay up, so that the test's own requests, watches and leases are not disturbed.
 func restart(i *incident) error {
 	r := i.run
 	err := outage(i)
@@ -132,12 +132,19 @@ func restart(i *incident) error {
 
 	r.background.Go(func() {
 		defer r.disturb(false)()
-		var ttl time.Duration
+		var renewed time.Time
 		for r.ctx.Err() == nil && (i.isInForce() || r.isRedialing()) {
-			ids, ttl = i.renew(ids)
-			r.sleep(time.Second)
+			if time.Since(renewed) >= time.Second {
+				ids, _ = i.renew(ids)
+				renewed = time.Now()
+			}
+			r.sleep(pollInterval)
 		}
+
+		ids, _ = i.renew(ids)
 		r.note(&event{who: i.cluster.Name(), result: "the old leases have their full TTL again", important: true})
+		r.sleep(r.env.World.Timing().Election) // a new leader adds this to each lease
+		_, ttl := i.renew(ids)
 		r.sleep(min(ttl, maxTTL)) // a lease that its client has given up is in the way until then
 	})
 	return err

@@ -43,8 +43,8 @@ var Groups = []Group{
 		{"cut-off", "The traffic of one instance is held up for 70 s, without an error. The others can work, and its leases expire."},
 		{"cut-off-compacted", "One instance loses its connections and is cut off for 70 s. etcd compacts before it is back."},
 		{"restart", "etcd is unreachable for about the longest TTL that is being renewed, at most 70 s. Then every lease of every " +
-			"instance has its full TTL again, as after a restart, even one that was never renewed. That TTL counts as part of the " +
-			"outage, up to five minutes. The test's own requests and leases are not affected."},
+			"instance has its full TTL again and an election timeout of 1 s, as after a restart, even one that was never renewed. " +
+			"That time counts as part of the outage, up to five minutes. The test's own requests and leases are not affected."},
 	}},
 	{Title: "Faults of a cluster", Condition: "Such a fault needs Options.Members of 3 or 5.", Faults: []Fault{
 		{"leader-moves", "Another member becomes the leader."},
