@@ -31,6 +31,7 @@ WAITING += test-settings        # advice that does not work with the library tha
 WAITING += test-haproxy         # a configuration that we advise, and that is unsafe in production; a failover that only real sockets break
 WAITING += test-maintenance     # a watch, session or lock that manager/failover loses in routine work on real etcd
 WAITING += test-old-etcd        # a bug of etcd that a test no longer shows on the version that has it
+WAITING += test-fidelity        # a fault that does not look to a client like the real operation
 WAITING += test-docs            # a document that says what no longer happens
 
 .PHONY: $(COMPUTING) $(CROWDED) $(WAITING) night-steps test-bugs test-all matrix race-all records replay-build test-replay-soak
@@ -139,6 +140,9 @@ test-patroni: ## Patroni, whose replica believes a silent watch: it fails as the
 	examples/programs/patroni/install
 	go build -o $(BUILD)/patroni/stormwatch ./cmd/stormwatch
 	$(BUILD)/patroni/stormwatch try examples/programs/patroni/quiet.txt --file examples/programs/patroni.yaml; test $$? -eq 1
+
+test-fidelity: ## our faults beside real operations on etcd processes; it needs Linux and strace. The first run builds etcd
+	go test -count 1 -timeout 20m -parallel 2 ./harness/fault/internal/fidelity -all
 
 test-old-etcd: ## the bugs and answers of old etcd versions. The first run builds them
 	go test -timeout 30m ./harness -run TestEtcdBugsFixedBetweenVersions -count 1 -old

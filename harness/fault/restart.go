@@ -20,4 +20,7 @@ var restart = define("Restart", "the member's process dies and restarts with its
 	})
 
 // Restart kills a member and immediately restarts it with its data. The fault ends when the member is serving again.
+//
+// It models a crash or SIGKILL, and cuts open streams at once. After SIGTERM, a real member refuses new calls, but serves its open watches
+// and lease renewals for up to 7 s.
 func Restart(m harness.Referrer) Fault { return restart.onMember(m) }

@@ -8,7 +8,7 @@ import (
 )
 
 var rollingRestart = define("RollingRestart",
-	"the members restart one by one, each once the previous one is serving; ends when the last is serving",
+	"the members are killed and restarted one by one, each once the previous one is serving; ends when the last is serving",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return rollingRestartPlan(w, "RollingRestart", on.cluster, func(context.Context) error { return nil })
 	})
@@ -39,4 +39,6 @@ func rollingRestartPlan(w *harness.World, name string, c *harness.Cluster, prepa
 
 // RollingRestart restarts all members of a cluster, one after another, as an upgrade does. The next member is restarted as soon as the
 // previous one is serving and the cluster has a leader. Each restart is recorded as a separate fault.
+//
+// Like [Restart], it kills each member, and does not model the graceful stop after SIGTERM.
 func RollingRestart(c *harness.Cluster) Fault { return rollingRestart.onCluster(c) }

@@ -6,9 +6,12 @@ package plainetcd
 
 import (
 	"fmt"
+	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -28,6 +31,8 @@ type Options struct {
 	Binary string
 	// DefragmentDelay makes each defragmentation that much longer, as a large database would. Unless it is zero, it needs strace.
 	DefragmentDelay time.Duration
+	// Quota is the size in bytes at which the database is full. Zero: etcd's default.
+	Quota int
 }
 
 // Member is one etcd. Only the test's goroutine may call its methods.
@@ -37,6 +42,7 @@ type Member struct {
 	Endpoint string
 
 	t       testing.TB
+	dir     string
 	peerURL string
 	command string
 	program *supervisor.Program
@@ -57,6 +63,7 @@ func Start(t testing.TB, options Options) []*Member {
 			Name:     fmt.Sprint("m", i+1),
 			Endpoint: fmt.Sprint("127.0.0.1:", ports[0]),
 			t:        t,
+			dir:      t.TempDir(),
 			peerURL:  fmt.Sprint("http://127.0.0.1:", ports[1]),
 		}
 		members = append(members, m)
@@ -64,7 +71,7 @@ func Start(t testing.TB, options Options) []*Member {
 	}
 
 	for _, m := range members {
-		m.command = m.commandLine(options, t.TempDir(), peers)
+		m.command = m.commandLine(options, peers)
 		m.launch()
 		t.Cleanup(m.close)
 	}
@@ -78,6 +85,19 @@ func Start(t testing.TB, options Options) []*Member {
 // Stop sends SIGTERM, and blocks until the member has exited. It kills a member that takes longer than [testutil.Timeout].
 func (m *Member) Stop() { m.program.End(testutil.Timeout) }
 
+// BeginStop is Stop in the background. The test waits for it when it ends, and must not start the member again.
+func (m *Member) BeginStop() {
+	var stopping sync.WaitGroup
+	stopping.Go(m.Stop)
+	m.t.Cleanup(stopping.Wait)
+}
+
+// Kill sends SIGKILL, and blocks until the member has exited.
+func (m *Member) Kill() { m.program.Kill() }
+
+// HangDisk makes each fsync and fdatasync of the member block. It needs Linux.
+func (m *Member) HangDisk() { require.NoError(m.t, m.program.HangDisk(true)) }
+
 // Start starts a stopped member with its data, and blocks until it is healthy.
 func (m *Member) Start() {
 	m.launch()
@@ -90,17 +110,29 @@ func (m *Member) Freeze() { m.program.Pause() }
 // Resume sends SIGCONT.
 func (m *Member) Resume() { m.program.Resume() }
 
-func (m *Member) commandLine(options Options, dir string, peers []string) string {
+// WALContains reports whether the member has written a text to the first megabyte of its raft log. It need not have synced it.
+func (m *Member) WALContains(text string) bool {
+	file, err := os.Open(filepath.Join(m.dir, "member", "wal", "0000000000000000-0000000000000000.wal"))
+	require.NoError(m.t, err)
+	defer file.Close()
+
+	start, err := io.ReadAll(io.LimitReader(file, 1<<20))
+	require.NoError(m.t, err)
+	return strings.Contains(string(start), text)
+}
+
+func (m *Member) commandLine(options Options, peers []string) string {
 	words := []string{"exec"}
 	if delay := options.DefragmentDelay; delay > 0 {
 		// A defragmentation renames its copy to this file while it holds all locks of the database. With -o, strace ignores SIGTERM.
-		database := filepath.Join(dir, "member", "snap", "db")
+		database := filepath.Join(m.dir, "member", "snap", "db")
 		words = append(words, "strace", "-f", "--seccomp-bpf", "-o", "/dev/null", "-P", database, "-e", "trace=renameat",
 			"-e", fmt.Sprint("inject=renameat:delay_enter=", delay.Microseconds()))
 	}
 
 	clientURL := "http://" + m.Endpoint
-	words = append(words, options.Binary, "--name", m.Name, "--data-dir", dir, "--log-level", "warn",
+	words = append(words, options.Binary, "--name", m.Name, "--data-dir", m.dir, "--log-level", "warn",
+		"--quota-backend-bytes", fmt.Sprint(options.Quota),
 		"--listen-client-urls", clientURL, "--advertise-client-urls", clientURL,
 		"--listen-peer-urls", m.peerURL, "--initial-advertise-peer-urls", m.peerURL, "--initial-cluster", strings.Join(peers, ","))
 	return shell.Line(words...)
