@@ -99,7 +99,8 @@ func New(o Options) (*Server, error) {
 	} {
 		f.register(service)
 	}
-	f.http.Handler, f.http.ErrorLog = f.httpHandler(), discardLog
+	f.http.Handler = restoreChunks(f.httpHandler())
+	f.http.ErrorLog = discardLog
 	if o.Certificates == nil {
 		f.servePlain()
 	} else if err := f.serveTLS(); err != nil {

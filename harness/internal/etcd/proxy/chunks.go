@@ -1,0 +1,66 @@
+package proxy
+
+import (
+	"bytes"
+	"net/http"
+	"strings"
+)
+
+// restoreChunks gives the responses of the JSON API the HTTP chunks that etcd has sent. Some clients parse each chunk as one message, but
+// a reverse proxy makes a chunk of whatever one read returns.
+func restoreChunks(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/v3") {
+			next.ServeHTTP(w, r)
+			return
+		}
+
+		messages := &messageWriter{ResponseWriter: w}
+		next.ServeHTTP(messages, r)
+
+		if len(messages.pending) > 0 { // only the messages of a stream end with a newline
+			_, _ = w.Write(messages.pending)
+		}
+	})
+}
+
+var newline = []byte("\n")
+
+// messageWriter holds back each line until it is complete.
+type messageWriter struct {
+	http.ResponseWriter
+	pending []byte
+}
+
+func (w *messageWriter) Write(p []byte) (int, error) {
+	for line := range bytes.Lines(p) {
+		text, complete := bytes.CutSuffix(line, newline)
+		w.pending = append(w.pending, text...)
+		if !complete {
+			break
+		}
+
+		if err := w.send(w.pending); err != nil {
+			return 0, err
+		}
+		w.pending = nil
+	}
+
+	return len(p), nil
+}
+
+// send makes the same calls as etcd's gateway. So after a message that exceeds the server's buffer of 2 kB, the newline is a chunk of its
+// own, as it is with etcd.
+func (w *messageWriter) send(message []byte) error {
+	if _, err := w.ResponseWriter.Write(message); err != nil {
+		return err
+	}
+	if _, err := w.ResponseWriter.Write(newline); err != nil {
+		return err
+	}
+
+	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// Unwrap lets the reverse proxy flush the header, and take over the connection of a WebSocket.
+func (w *messageWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
