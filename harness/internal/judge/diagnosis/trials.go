@@ -18,8 +18,8 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 	if !f.hasRule(rule.NotBack, rule.Excess) {
 		return "", ""
 	}
-	first := t.LastGaps()[0]
-	unwatched := first.Fact == trial.Watches && first.Has == 0
+	first := t.LastGaps()[0] // need not be down to zero: another instance may still have its watch or key
+	unwatched := first.Fact == trial.Watches
 	goesOnWithoutLease := t.Fault == "LoseLeaseBeforeWrite" && t.RepeatedEarlier // otherwise the failed write has stopped it
 	lostLease := t.Fault == "LoseLease" || goesOnWithoutLease
 	switch {
@@ -34,7 +34,7 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 		return "compacted-revision", "It did not ask for that watch again."
 	case t.Fault == "CompactWatch" && unwatched && f.keepsMeetingCompaction():
 		return "compacted-revision", "It kept asking for a revision that had been compacted."
-	case lostLease && first.Fact == trial.Keys && first.Has == 0 && !t.Repeated:
+	case lostLease && first.Fact == trial.Keys && !t.Repeated:
 		return "lease-not-replaced", "It did not ask for a new lease."
 	case f.runsOnWithoutRetry():
 		return "error-not-retried", "It did not send that request again."
