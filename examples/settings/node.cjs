@@ -103,6 +103,82 @@ async function case_lease() {
   await assert.rejects(client.get(key).string())
 }
 
+// keepAlive renews a lease that has autoKeepAlive off, and returns once it is lost. ttl is in seconds, and grantSent is the time just
+// before the call of client.lease.
+async function keepAlive(lease, ttl, grantSent) {
+  const ttlMs = 1000 * ttl
+  let expiry = grantSent + ttlMs
+  while (!lease.revoked() && Date.now() < expiry) {
+    const sent = Date.now()
+    try {
+      await lease.keepaliveOnce({deadline: Math.min(sent + ttlMs / 5, expiry)})
+      expiry = sent + ttlMs
+    } catch (error) {
+      console.error('renew the lease:', error.message)
+      if (lease.revoked()) break
+    }
+    await sleep(Math.max(0, Math.min(sent + ttlMs / 3, expiry) - Date.now()))
+  }
+  lease.release()
+}
+
+// register puts the key under a lease that keepAlive renews, and observes the renewals.
+async function register(ttl) {
+  const grantSent = Date.now()
+  const lease = connect().lease(ttl, { autoKeepAlive: false })
+  await lease.put(key).value('value')
+
+  const seen = { lease, failures: 0 }
+  const renew = lease.keepaliveOnce.bind(lease)
+  lease.keepaliveOnce = async options => {
+    const sent = Date.now()
+    await renew(options).catch(error => {
+      seen.failures++
+      throw error
+    })
+    seen.lastSent = sent
+    lease.emit('renewed')
+  }
+  seen.lost = keepAlive(lease, ttl, grantSent)
+  await event(lease, 'renewed')
+  return seen
+}
+
+async function case_renewals_pause() {
+  const automatic = connect().lease(10)
+  let failures = 0
+  automatic.on('keepaliveFailed', () => failures++)
+  await event(automatic, 'keepaliveSucceeded')
+  const own = await register(10)
+
+  await fault('Kill(first)')
+  await happens(15, own.lost)
+  assert.ok(own.failures <= 3 && failures > 20, `failed renewals: ${own.failures} of our own, and ${failures} automatic ones`)
+}
+
+async function case_renewals_survive_error() {
+  const own = await register(10)
+  await fault('RefuseRequest(alpha, 1, LeaseKeepAlive)')
+  await neverHappens(15, own.lost)
+  assert.equal(own.failures, 1)
+  assert.equal(await connect().get(key), 'value')
+
+  await fault('LoseLease(alpha)')
+  await happens(5, own.lost)
+}
+
+async function case_renewals_end_after_ttl() {
+  const own = await register(10)
+  const reported = event(own.lease, 'lost')
+  await event(own.lease, 'renewed')
+
+  await fault('Blackhole(first)')
+  await happens(15, own.lost)
+  const late = Date.now() - own.lastSent - 10000
+  assert.ok(Math.abs(late) < 1000, `it gave up ${late} ms after the TTL`)
+  await neverHappens(1, reported)
+}
+
 async function case_lock() {
   const client = connect(), rival = connect()
   await client.lock(key).do(() => assert.rejects(rival.lock(key).do(() => assert.fail('two owners')), /Failed to acquire/))
@@ -144,5 +220,8 @@ async function case_token() {
   await happens(10, update)
 }
 
-const cases = { case_watch, case_killed_member, case_reads, case_keepalive, case_lease, case_lock, case_compare, case_token }
+const cases = {
+  case_watch, case_killed_member, case_reads, case_keepalive, case_lease, case_lock, case_compare, case_token,
+  case_renewals_pause, case_renewals_survive_error, case_renewals_end_after_ttl,
+}
 cases[process.argv[2]]().then(() => process.exit(0), error => { console.error(error); process.exit(1) })
