@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/trials"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
@@ -159,7 +160,7 @@ func (p *plan) timeEstimate() string {
 
 	e := p.engines[0]
 	runs := len(p.tasks) * p.seeds.count() * len(p.engines)
-	rounds := (runs + p.parallelism(e) - 1) / p.parallelism(e)
+	rounds := func(n int) time.Duration { return time.Duration((n + p.parallelism(e) - 1) / p.parallelism(e)) }
 	perRun := 40 * time.Second // three elections, a start and twice the time that a watch may be stale
 	more := ", plus two TTLs if the program owns anything under a lease"
 	switch {
@@ -177,5 +178,30 @@ func (p *plan) timeEstimate() string {
 			longest = max(longest, s.End().Round(time.Second))
 		}
 	}
-	return fmt.Sprintf("running in real time: this takes about %v%s", time.Duration(rounds)*(perRun+longest), more)
+
+	least := rounds(runs) * (perRun + longest)
+	if p.failingTrials == 0 {
+		return fmt.Sprintf("running in real time: this takes about %v%s", least, more)
+	}
+
+	perFailure := perRun + 2*trials.RecoveryLimit // a failure has to repeat
+	most := least + rounds(p.failingTrials*len(p.engines))*perFailure
+	return fmt.Sprintf("running in real time: this takes about %v to %v (a failing trial waits for a recovery)%s", least, most, more)
+}
+
+// failingTrials returns how many trials of some runs fail for a program with several bugs. limit is the value of --trials.
+func (c Catalogue) failingTrials(tasks []run, limit int) (n int) {
+	const perSeries = 12 // three bugs, each with two faults in two instances
+
+	for _, t := range tasks {
+		s := c.scenarioOf(t.Scenario)
+		switch {
+		case s.Trials != nil:
+			n += min(perSeries, cmp.Or(limit, perSeries))
+		case s.Trial:
+			n++
+		}
+	}
+
+	return n
 }

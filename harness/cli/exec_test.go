@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -107,6 +108,31 @@ func TestTimeEstimateIncludesScheduleLength(t *testing.T) {
 	require.Contains(t, r.stderr, "this takes about 2m45s")
 	r = call(t.Context(), "try", "--exec", "exit 1", "--probe", "true", "5s for 2m HangDisk(alpha/leader)")
 	require.Contains(t, r.stderr, "this takes about 3m55s")
+}
+
+func TestTimeEstimateAllowsForFailingTrials(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	c := catalogue()
+	c.Scenarios = append(c.Scenarios, harness.Scenario{
+		Name: "request-faults", Clusters: oneCluster(1), Body: stayCalm,
+		Trials: func(text string) (harness.Scenario, error) {
+			s, err := schedule.Parse(text)
+			return s.Scenario("trial"), err
+		},
+	})
+
+	for want, args := range map[string][]string{
+		"40s, plus":     {"run", "calm"},
+		"40s to 7m0s ":  {"run", "request-faults", "--workers", "6"},
+		"40s to 13m20s": {"run", "request-faults", "--workers", "3"},
+		"40s to 10m10s": {"run", "request-faults", "--workers", "1", "--trials", "3"},
+		"40s to 3m50s":  {"try", "trial running; LoseLease(alpha)"},
+	} {
+		var output strings.Builder
+		Execute(t.Context(), c, append(args, "--exec", "exit 1"), io.Discard, &output)
+		require.Contains(t, output.String(), "this takes about "+want)
+	}
 }
 
 // unflushed says something new all the time, and grep passes it on when its buffer is full.

@@ -21,7 +21,7 @@ func warnPlaceholders(cmd *cobra.Command, client runner.Client, clusters ...stri
 // clustersOf returns the names of the clusters in the runs' scenarios.
 func (c Catalogue) clustersOf(runs []run) (names []string) {
 	for _, r := range runs {
-		for _, spec := range c.clusterSpecs(r.Scenario) {
+		for _, spec := range c.scenarioOf(r.Scenario).Clusters {
 			names = append(names, spec.Name)
 		}
 	}

@@ -23,6 +23,8 @@ type plan struct {
 	testbed
 	worker runner.Worker
 	tasks  []run // before the flags are applied
+	// failingTrials is how many failing trials the estimate of the time allows for.
+	failingTrials int
 	// failingCheck is a check that is known to fail, to compare the results with. Empty: no comparison.
 	failingCheck string
 	// known are the failures that are set aside.

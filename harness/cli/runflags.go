@@ -132,5 +132,8 @@ func (rf runFlags) plan(c Catalogue, client runner.Client, tasks []run, scenario
 	if rf.workers, err = c.fitWorkers(s.engines, c.mostMembers(tasks), rf.workers); err != nil {
 		return nil, err
 	}
-	return &plan{runFlags: rf, testbed: s, worker: runner.Worker{Keys: c.keys}, tasks: tasks, known: known}, nil
+	return &plan{
+		runFlags: rf, testbed: s, worker: runner.Worker{Keys: c.keys}, tasks: tasks, known: known,
+		failingTrials: c.failingTrials(tasks, rf.trials),
+	}, nil
 }

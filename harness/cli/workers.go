@@ -33,7 +33,7 @@ func (c Catalogue) fitWorkers(engines []runner.Engine, members, given int) (int,
 func (c Catalogue) mostMembers(tasks []run) (most int) {
 	for _, t := range tasks {
 		members := 0
-		for _, cluster := range c.clusterSpecs(t.Scenario) {
+		for _, cluster := range c.scenarioOf(t.Scenario).Clusters {
 			members += cluster.Members
 		}
 		most = max(most, members)
@@ -41,13 +41,13 @@ func (c Catalogue) mostMembers(tasks []run) (most int) {
 	return most
 }
 
-// clusterSpecs returns the clusters of a scenario or a schedule that has been validated.
-func (c Catalogue) clusterSpecs(ref runner.ScenarioRef) []harness.Spec {
+// scenarioOf returns the scenario for a name or a schedule that has been validated.
+func (c Catalogue) scenarioOf(ref runner.ScenarioRef) harness.Scenario {
 	if ref.Schedule != "" {
 		parsed, _ := schedule.Parse(ref.Schedule)
-		return parsed.Scenario(ref.Name).Clusters
+		return parsed.Scenario(ref.Name)
 	}
 
 	scenario, _ := c.scenario(ref.Name)
-	return scenario.Clusters
+	return scenario
 }
