@@ -31,6 +31,9 @@ jobs:
       fail-fast: false
       matrix:
         step: ${{ fromJSON(needs.list.outputs.steps) }}
+        exclude:
+          - step: test-programs
+          - step: test-settings
     env:
       STEP: ${{ matrix.step }}
     steps:
@@ -40,21 +43,54 @@ jobs:
       - uses: actions/setup-go@v7
         with:
           go-version: 1.26.x
-      # The runner has Python, Node, curl, a C compiler and conda. The targets build or install the rest, unless that needs root.
+      # The runner has Python, Node, curl and a C compiler. The targets build or install the rest, unless that needs root.
       - name: Install what the step needs
         run: |
           install() { sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends "$@"; }
+          install strace
           case $STEP in
-            test-programs | test-settings)
-              install bind9-dnsutils python3-etcd3 python3-etcd3gw python3-tooz
-              "$CONDA/bin/conda" create -qy -p "$RUNNER_TEMP/micromamba" --override-channels -c conda-forge micromamba
-              sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin
-              ;;
             test-patroni) sudo examples/programs/patroni/install ;;
             test-haproxy) install haproxy ;;
-            test-maintenance) install strace ;;
             test-docs) install etcd-client ;;
           esac
+      - name: Run the step
+        run: make night STEPS="$STEP"
+      - name: Show its log
+        if: always()
+        run: cat .build/night/*/"$STEP".log
+
+  # These steps test the libraries of Debian 12. Newer ones differ: tooz, for example, has lost etcd3://.
+  debian:
+    name: ${{ matrix.step }}
+    runs-on: ubuntu-24.04
+    container:
+      image: debian:12
+      options: --init # reaps the orphans of killed programs
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [test-programs, test-settings]
+    env:
+      STEP: ${{ matrix.step }}
+      DEBIAN_FRONTEND: noninteractive
+    steps:
+      # make night needs a git checkout, so git comes first. examples/programs/install adds the other packages, since it runs as root.
+      - name: Install git and make
+        run: |
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends ca-certificates git make
+          git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v7
+        with:
+          go-version: 1.26.x
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - name: Run the step
         run: make night STEPS="$STEP"
       - name: Show its log
