@@ -3,6 +3,8 @@ package record
 import (
 	"slices"
 	"time"
+
+	"github.com/stormwatch/stormwatch/internal/reload"
 )
 
 // These methods record a manager's life cycle, and when it had which cluster.
@@ -64,6 +66,13 @@ func (r *Recorder) Taken(cluster string) {
 				t.To = at
 			}
 		}
+	})
+}
+
+// Reloaded records a reload of the manager that began at since.
+func (r *Recorder) Reloaded(since time.Duration, changes []reload.Change) {
+	r.update(func(_ time.Duration, rec *Record) {
+		rec.Reloads = append(rec.Reloads, reload.Event{Number: len(rec.Reloads) + 1, At: since, Changes: changes})
 	})
 }
 

@@ -3,6 +3,7 @@ package managers
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -11,6 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/reload"
 )
 
 // A manager has a cluster from begin until end. In between it is given targets.
@@ -38,6 +40,7 @@ func (m *Manager) endTenure(c *cluster.Cluster) {
 // fails, the run has failed.
 func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) error {
 	since, limit := m.run.Elapsed(), m.run.Bounds().Start(1)
+	before := m.currentTargets()
 	for _, c := range m.group.Clusters {
 		switch wanted, has := slices.Contains(clusters, c), m.Has(c); {
 		case wanted && !has:
@@ -56,6 +59,9 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 	if err != nil {
 		return err
 	}
+	if m.applies > 0 {
+		m.Recorder.Reloaded(since, m.changesSince(before))
+	}
 	m.applies++
 	err, returned := m.call(limit, func() error { return m.caps.Apply(ctx, targets) })
 	switch {
@@ -71,6 +77,41 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 	}
 	m.Recorder.Refused(since)
 	return m.run.Expect(run.Expectation(oracle, "", record.Failed, "%v", err))
+}
+
+// currentTargets returns the target of each cluster that the manager has.
+func (m *Manager) currentTargets() map[*cluster.Cluster]cluster.Target {
+	m.mu.Lock()
+	targets := maps.Clone(m.lastTarget)
+	m.mu.Unlock()
+
+	maps.DeleteFunc(targets, func(c *cluster.Cluster, _ cluster.Target) bool { return !m.Has(c) })
+	return targets
+}
+
+// changesSince returns how the manager's targets differ from earlier ones.
+func (m *Manager) changesSince(before map[*cluster.Cluster]cluster.Target) (changes []reload.Change) {
+	after := m.currentTargets()
+	for _, c := range m.group.Clusters {
+		add := func(kind reload.Kind) { changes = append(changes, reload.Change{Kind: kind, Cluster: c.Name()}) }
+		old, had := before[c]
+		target, has := after[c]
+
+		switch {
+		case had && has:
+			if !target.SameEndpoints(old) {
+				add(reload.ChangeEndpoints)
+			}
+			if !target.SameLogin(old) {
+				add(reload.ChangeLogin)
+			}
+		case had:
+			add(reload.Remove)
+		case has:
+			add(reload.Add)
+		}
+	}
+	return changes
 }
 
 // placedIndex returns the index of the member that the manager is placed on, or else 0.

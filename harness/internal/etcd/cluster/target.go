@@ -19,7 +19,15 @@ type Target struct {
 
 // Equal reports whether two targets lead to the same members with the same credentials. The order of the endpoints does not matter.
 func (t Target) Equal(other Target) bool {
-	sorted := func(endpoints []string) []string { return slices.Sorted(slices.Values(endpoints)) }
-	return t.Cluster == other.Cluster && slices.Equal(sorted(t.Endpoints), sorted(other.Endpoints)) && t.TLS == other.TLS &&
-		t.Username == other.Username && t.Password == other.Password
+	return t.Cluster == other.Cluster && t.SameEndpoints(other) && t.SameLogin(other)
+}
+
+// SameEndpoints reports whether two targets have the same endpoints, in any order.
+func (t Target) SameEndpoints(other Target) bool {
+	return slices.Equal(slices.Sorted(slices.Values(t.Endpoints)), slices.Sorted(slices.Values(other.Endpoints)))
+}
+
+// SameLogin reports whether two targets have the same user, password and certificates.
+func (t Target) SameLogin(other Target) bool {
+	return t.TLS == other.TLS && t.Username == other.Username && t.Password == other.Password
 }

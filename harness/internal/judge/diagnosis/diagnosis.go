@@ -97,5 +97,6 @@ func Apply(r *record.Record, verdicts []record.Verdict) {
 		if AboutFailover(verdicts[i].Diagnosis) {
 			verdicts[i].Remedies = f.remedies()
 		}
+		f.nameReload(&verdicts[i])
 	}
 }
