@@ -23,7 +23,7 @@ var incidents = []incident{
 	{6, faultOnAllMembers},
 	{8, outage},
 	{12, faultWhileIdle},
-	{7, reload},
+	{7, reloadList},
 	{4, removeDuringFault},
 	{10, leaseDisruption},
 	{3, flapping},
@@ -174,9 +174,9 @@ func faultWhileIdle(d *drawer, cluster string) {
 	d.at += length
 }
 
-// reload is a new configuration with the same clusters in another order, with fewer of them, or with some that come back. Sometimes it is
-// repeated many times with no real change.
-func reload(d *drawer, cluster string) {
+// reloadList is a new configuration with the same clusters in another order, with fewer of them, or with some that come back. Sometimes it
+// is repeated many times with no real change.
+func reloadList(d *drawer, cluster string) {
 	if len(d.s.Clusters) == 1 {
 		return
 	}

@@ -1,0 +1,61 @@
+package draw
+
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/reload"
+)
+
+// pairInterval is the distance between two seeds that begin with a pair of [reload.Pairs]. See severalInterval for why it is no incident.
+const pairInterval = 10
+
+// beginsWithReloadPair is true for every tenth seed, none of which is a trial or begins with a stale member.
+func beginsWithReloadPair(seed uint64) bool { return seed%pairInterval == 8 }
+
+// drawReloadPair draws a reload of two clusters beside a third that is kept. The seeds take the pairs in turn. Afterwards the manager has
+// all clusters, for the incidents that follow. It draws nothing for a program that cannot be reloaded.
+func (d *drawer) drawReloadPair() {
+	if len(d.space.Told) > 0 {
+		return
+	}
+	d.limit = d.at + 2*d.space.timing().LeaseTTL
+	for _, name := range clusterNames[len(d.s.Clusters):] {
+		d.s.Clusters = append(d.s.Clusters, harness.Spec{Name: name, Members: 1})
+	}
+
+	pairs := reload.Pairs()
+	pair := pairs[d.seed/pairInterval%uint64(len(pairs))]
+	names := d.shuffled()
+	kinds := slices.Insert(pair[:], d.IntN(len(names)), reload.Keep)
+	applyWithout := func(kind reload.Kind) {
+		var managed []string
+		for i, name := range names {
+			if kinds[i] != kind {
+				managed = append(managed, name)
+			}
+		}
+		d.add(d.at, 0, schedule.Apply{Names: managed})
+		d.at += d.lengthOf(spanRecovery)
+	}
+
+	if slices.Contains(kinds, reload.Add) {
+		applyWithout(reload.Add)
+	}
+
+	for i, name := range names {
+		switch kinds[i] {
+		case reload.ChangeEndpoints:
+			d.inject(d.at, 0, "AddMember", name, "")
+		case reload.ChangeLogin:
+			d.inject(d.at, 0, "ChangePassword", name, "")
+		}
+	}
+	d.at += d.gap()
+	applyWithout(reload.Remove)
+
+	if slices.Contains(kinds, reload.Remove) {
+		d.reloadAndSettle()
+	}
+}
