@@ -230,7 +230,7 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 
 // wantDiagnoses lists the flawed managers by the diagnosis that their proof gets. No known bug fits the others.
 var wantDiagnoses = map[string]string{
-	"close-leak":         "leaks-runtime keeps-last-cluster grants-again",
+	"close-leak":         "leaks-runtime keeps-last-cluster swap-keeps-old grants-again",
 	"compacted-revision": "ignores-compaction",
 	"error-not-retried":  "stops-when-refused",
 	"false-health":       "always-well open-is-well",

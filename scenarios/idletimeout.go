@@ -48,6 +48,33 @@ func progressDroppedEverywhere(w *harness.World) {
 	drop.RequireCalm("beta")
 }
 
+func progressDroppedAmongMany(w *harness.World) {
+	w.StartManager()
+	skipWithoutIdleTimeout(w)
+	requireIdleTimeouts(w)
+}
+
+// requireIdleTimeouts makes all clusters quiet, and then requires an idle timeout on each while the others still answer.
+func requireIdleTimeouts(w *harness.World) {
+	wake := map[*harness.Cluster]func(){}
+	for _, c := range w.Clusters() {
+		wake[c] = c.PauseLoad()
+	}
+	w.Sleep(3 * w.Timing().IdleTimeout) // time for a false alarm; also, no timeout is due just after another fault
+
+	for _, c := range w.Clusters() {
+		drop, heal := onAll(w, c, fault.DropProgress)
+		drop.RequireIdleTimeout(c)
+		w.Sleep(w.Bounds().IdleLate())
+		heal()
+	}
+
+	for _, c := range w.Clusters() {
+		wake[c]()
+		w.RequireFresh(c)
+	}
+}
+
 func memberFallsSilent(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	follower := alpha.Followers()[0]

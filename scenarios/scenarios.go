@@ -19,8 +19,8 @@ import (
 // member is enough for beta: two more would take a quarter of the total run time, and catch nothing extra.
 func All() []harness.Scenario {
 	catalogue := slices.Concat(
-		leader(), disk(), network(), watch(), quiet(), lease(), owners(), programs(), configuration(), repetition(), isolation(),
-		membership(), security(), size(), requests(),
+		leader(), disk(), network(), watch(), quiet(), lease(), owners(), programs(), configuration(), reloads(), repetition(),
+		isolation(), membership(), security(), size(), requests(),
 	)
 	for i := range catalogue {
 		catalogue[i].SkipUntested = true

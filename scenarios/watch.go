@@ -28,6 +28,15 @@ func watch() []harness.Scenario {
 			Body:     progressDroppedEverywhere,
 		},
 		{
+			Name: "progress-dropped-among-many",
+			Summary: "Five clusters are quiet at once, which must cause no idle timeout. " +
+				"Then progress requests go unanswered in one after another.",
+			Incident: "tidb #69047 with tiproxy #1104: each cluster needs its own idle timer and progress requests",
+			Clusters: clustersOf(1, "alpha", "beta", "gamma", "delta", "epsilon"),
+			GoCode:   true,
+			Body:     progressDroppedAmongMany,
+		},
+		{
 			Name:     "member-falls-silent",
 			Summary:  "The watched member sends neither events nor progress, but still serves reads. The client must not return to it.",
 			Incident: "tidb #69047: after an idle timeout, the next watch may land on the same member",

@@ -105,10 +105,18 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 	if m.initial == nil {
 		m.initial = m.order
 	}
+	skipsRemovals := m.traits.removesIfShorter && len(targets) >= len(m.clusters)
+	skipsUpdates := false
 	for _, name := range slices.Sorted(maps.Keys(m.clusters)) {
 		c := m.clusters[name]
-		if t, ok := wanted[name]; ok && m.unchanged(c.target, t) && !reordered {
+		t, ok := wanted[name]
+		switch {
+		case ok && m.unchanged(c.target, t) && !reordered,
+			ok && skipsUpdates,
+			!ok && skipsRemovals:
 			continue
+		case ok:
+			skipsUpdates = m.traits.updatesOneCluster
 		}
 		delete(m.clusters, name)
 		if m.traits.servesRemoved {
@@ -158,6 +166,9 @@ func (m *manager) traitsFor(name string, changed bool) traits {
 		t.probe = 0
 	case t.restoresFirstCluster && name != m.initial[0]:
 		t.ignoresRestore = true
+	case t.idlesFirstCluster && name != m.initial[0],
+		t.losesIdleOnChange && changed:
+		t.idle = 0
 	}
 	return t
 }

@@ -82,6 +82,16 @@ func table() []row {
 			mutate:  func(t *traits) { t.doublesIdle = true },
 		},
 		{
+			name: "idle-first-cluster", caught: oracle.IdleTimeout{}, proof: "progress-dropped-among-many",
+			summary: "Has an idle timer only in its first cluster.",
+			mutate:  func(t *traits) { t.idlesFirstCluster = true },
+		},
+		{
+			name: "reload-ends-idle", caught: oracle.IdleTimeout{}, proof: "progress-dropped-after-reload",
+			summary: "Restarts the watches of a cluster that a reload has changed, but without their idle timer.",
+			mutate:  func(t *traits) { t.losesIdleOnChange = true },
+		},
+		{
 			name: "idle-same-member", caught: oracle.Freshness{}, proof: "member-falls-silent",
 			summary: "Has no probe, and reopens its watch on the same member after an idle timeout (TiDB #69047).",
 			timing:  withoutProbe,
@@ -369,6 +379,16 @@ func table() []row {
 			name: "keeps-last-cluster", caught: oracle.Leaks{}, proof: "all-clusters-removed",
 			summary: "Ignores a reload without clusters, so the last one is never removed.",
 			mutate:  func(t *traits) { t.ignoresEmpty = true },
+		},
+		{
+			name: "swap-keeps-old", caught: oracle.Leaks{}, proof: "reload-pairs",
+			summary: "Removes clusters only if their list has become shorter, so it keeps one that is swapped for another.",
+			mutate:  func(t *traits) { t.removesIfShorter = true },
+		},
+		{
+			name: "first-change-only", caught: oracle.Freshness{}, proof: "reload-pairs",
+			summary: "Updates only the first cluster that a reload has changed.",
+			mutate:  func(t *traits) { t.updatesOneCluster = true },
 		},
 		{
 			name: "keeps-revision", caught: oracle.Freshness{}, proof: "cluster-repointed",

@@ -126,6 +126,12 @@ type mistakes struct {
 	restoresFirstCluster bool
 	// losesProbeOnChange does not probe a cluster that a reload has changed.
 	losesProbeOnChange bool
+	// idlesFirstCluster has an idle timer only in the first cluster of the first Apply. losesIdleOnChange has none in a changed cluster.
+	idlesFirstCluster, losesIdleOnChange bool
+	// updatesOneCluster updates only the first cluster that a reload has changed.
+	updatesOneCluster bool
+	// removesIfShorter removes clusters only if their list has become shorter.
+	removesIfShorter bool
 	// reconnectsInTurn holds the lock shared by all clusters from the loss of a watch until the next one is created.
 	reconnectsInTurn bool
 	// stopsForReload applies no event of any cluster while Apply waits for a new one.

@@ -22,6 +22,8 @@ package owners
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -83,6 +85,10 @@ func All() []harness.Candidate {
 			summary: "Steps down after one failed renewal, although its lease is still valid (patroni #3572).",
 		},
 		{
+			name: "keeps-closed-client", own: withFirstClient(byLease(traits{})), proof: "owner-reloaded",
+			summary: "Keeps competing with the client that a reload has closed, which leaves no owner (tiproxy #1104, review).",
+		},
+		{
 			name: "renews-elsewhere", own: byLease(traits{}), proof: "hung-leader-disk", mirror: flawed.Naive,
 			summary: "Watches one member but renews its lease through any, " +
 				"so it stays owner with stale data if that member hangs (tikv/pd #10671).",
@@ -101,6 +107,19 @@ func Concurrency() harness.Candidate { return All()[1] }
 
 // ownFunc is the type of [harness.Mirror]'s Own.
 type ownFunc = func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error
+
+// withFirstClient makes an owner keep using its first client of each cluster. It knows a cluster by its lowest endpoint.
+func withFirstClient(newOwn func(harness.Setup) ownFunc) func(harness.Setup) ownFunc {
+	return func(s harness.Setup) ownFunc {
+		own := newOwn(s)
+		var clients sync.Map
+
+		return func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
+			first, _ := clients.LoadOrStore(slices.Min(client.Endpoints()), client)
+			return own(ctx, first.(*clientv3.Client), l, owns)
+		}
+	}
+}
 
 // owner is a way to hold a lock.
 type owner struct {

@@ -1,0 +1,92 @@
+package scenarios_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/fakes/flawed"
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/reload"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// lapsingManager ignores what one reload does to one cluster. The next reload repairs that.
+type lapsingManager struct {
+	harness.Manager
+	reload  int
+	cluster string
+
+	applies  int
+	previous []harness.Target
+}
+
+func (m *lapsingManager) Apply(ctx context.Context, targets []harness.Target) error {
+	if m.applies == m.reload {
+		isIgnored := func(t harness.Target) bool { return t.Cluster == m.cluster }
+		targets = slices.DeleteFunc(slices.Clone(targets), isIgnored)
+		if i := slices.IndexFunc(m.previous, isIgnored); i >= 0 {
+			targets = append(targets, m.previous[i])
+		}
+	}
+
+	m.applies++
+	m.previous = targets
+	return m.Manager.Apply(ctx, targets)
+}
+
+func TestIgnoredChangeFailsAtItsReload(t *testing.T) {
+	testutil.Long(t)
+	testutil.Parallel(t)
+	clusters := map[reload.Kind][2]string{
+		reload.Add:             {"alpha", "delta"},
+		reload.Remove:          {"alpha", "delta"},
+		reload.ChangeEndpoints: {"beta", "gamma"},
+		reload.ChangeLogin:     {"beta", "gamma"},
+	}
+
+	tested := map[reload.Kind]bool{}
+	for i, pair := range reload.Pairs() {
+		for side, kind := range pair {
+			if kind == reload.Keep || tested[kind] && !testutil.IsNightly() {
+				continue
+			}
+			tested[kind] = true
+
+			number := i + 1
+			cluster := clusters[kind][side]
+			t.Run(fmt.Sprintf("%d-%s", number, cluster), func(t *testing.T) {
+				if testutil.Delegated(t) {
+					return
+				}
+				c := flawed.Sound()
+				c.New = func(s harness.Setup) (harness.Manager, error) {
+					m, err := flawed.Sound().New(s)
+					return &lapsingManager{Manager: m, reload: number, cluster: cluster}, err
+				}
+
+				r := execute(t, scenarioByName(t, "reload-pairs"), c)
+				require.Equal(t, record.Failed, r.Outcome, r.String())
+
+				want := fmt.Sprintf(`This began after reload %d, which .*%s %s`, number, kind, cluster)
+				require.Regexp(t, "^.*"+want, r.Failed()[0].Symptom, r.String())
+				require.Regexp(t, want, r.String())
+			})
+		}
+	}
+}
+
+func TestFailureDuringAFaultNamesNoReload(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := execute(t, scenarioByName(t, "added-cluster-hung"), managerByName(t, "naive"))
+	require.Equal(t, record.Failed, r.Outcome, r.String())
+	require.NotContains(t, r.String(), "after reload")
+}
