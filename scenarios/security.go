@@ -50,7 +50,7 @@ func security() []harness.Scenario {
 			Summary: "A follower is slightly behind, and the client's connections keep breaking. " +
 				"The follower may refuse the token of a reopened watch, since it has not applied the login yet.",
 			Incident: "etcd #18437: a watch fails with an invalid token right after a login through another member",
-			Clusters: withAuth[:1],
+			Clusters: withAuth,
 			Body:     authTokenTooNew,
 		},
 		{
