@@ -341,3 +341,30 @@ func TestManagerMustRevokeAcknowledgedLeases(t *testing.T) {
 		require.Equal(t, test.leaks, slices.Contains(r.FailedOracles(), "leaks"), r.String())
 	}
 }
+
+// Apply returns at the instant at which the fault begins, and the cleanup takes as long as a Close may.
+func TestBackgroundRemovalDuringFaultIsNoLeak(t *testing.T) {
+	var delay time.Duration
+	c := wrapPlain(func(m harness.Manager) harness.Manager {
+		return applyStub{m, func(ctx context.Context, targets []harness.Target) error {
+			if len(targets) == len(twoClusters) {
+				return m.Apply(ctx, targets)
+			}
+			time.AfterFunc(delay, func() { _ = m.Apply(context.WithoutCancel(ctx), targets) })
+			return nil
+		}}
+	})
+	removeAlpha := func(hung string) *harness.Result {
+		return execute(t, twoClusters, c, func(w *harness.World) {
+			delay = w.Bounds().Close()
+			w.StartManager()
+			w.Inject(fault.HangDisk(w.Cluster(hung).Leader()))
+			w.Manage(w.Cluster("beta"))
+			w.Sleep(delay)
+		})
+	}
+
+	r := removeAlpha("alpha")
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+	require.Contains(t, removeAlpha("beta").FailedOracles(), "leaks", "a fault in another cluster is no excuse")
+}

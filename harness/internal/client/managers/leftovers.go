@@ -51,10 +51,12 @@ func (g *Group) Close() error {
 // CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a
 // problem, the check is postponed to the end.
 func (g *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
-	if g.closedDuringFault(c) {
-		return nil
-	}
 	return g.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []string {
+		// This is about the time after the removal. If Apply has returned at once, the record has none of it at the first look.
+		if g.closedDuringFault(c) {
+			return nil
+		}
+
 		left := g.leftovers(c)
 		if !g.Kind.Separate && g.First().servesRemoved(c) {
 			left = append(left, "the data that View returns for "+c.Name())
