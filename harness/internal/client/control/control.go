@@ -134,6 +134,7 @@ type memberClient struct {
 	ctx          context.Context
 	cancel       context.CancelFunc
 	client       chan *clientv3.Client // holds the client once it is there
+	loggedIn     atomic.Bool           // a login has succeeded, or none is needed
 	reading      atomic.Bool           // a read is under way
 	loaded       atomic.Bool           // everything has been read once
 	reconnecting atomic.Bool           // it is reconnecting, so pending requests will not be answered
@@ -152,30 +153,52 @@ func (c *Client) connect(ctx context.Context, member string, config clientv3.Con
 		config.DialOptions = append(config.DialOptions, grpc.WithInitialWindowSize(initialWindowSize),
 			grpc.WithInitialConnWindowSize(initialWindowSize))
 	}
-	c.running.Go(func() {
-		for s.ctx.Err() == nil {
-			client, err := clientv3.New(config)
-			if err != nil {
-				c.reportError(member, err)
-				select {
-				case <-time.After(c.Timeout):
-				case <-s.ctx.Done():
-				}
-				continue
-			}
-			prefixes := c.Prefixes
-			if c.ExtraPrefixes != nil {
-				prefixes = slices.Concat(prefixes, c.ExtraPrefixes())
-			}
-			for _, prefix := range prefixes {
-				c.running.Go(func() { s.watch(client, prefix) })
-			}
-			s.client <- client
-			<-s.ctx.Done()
-			_ = client.Close()
-		}
-	})
+	c.running.Go(func() { s.retryLogin(config) })
 	return s
+}
+
+// retryLogin logs in until that succeeds. Any delay would be recorded as an outage, so it does not wait for the last attempt, which an
+// election may have lost. External clusters are spared that, since each attempt makes a member hash the password.
+func (m *memberClient) retryLogin(config clientv3.Config) {
+	c := m.parent
+	for m.ctx.Err() == nil && !m.loggedIn.Load() {
+		pause := c.Every / 2
+		if c.Sequential {
+			pause = c.Timeout
+			m.serve(config)
+		} else {
+			c.running.Go(func() { m.serve(config) })
+		}
+
+		select {
+		case <-time.After(pause):
+		case <-m.ctx.Done():
+		}
+	}
+}
+
+// serve makes one attempt to log in. The first that succeeds provides the client and its watches, and blocks until the context ends.
+func (m *memberClient) serve(config clientv3.Config) {
+	c := m.parent
+	client, err := clientv3.New(config)
+	if err != nil {
+		c.reportError(m.member, err)
+		return
+	}
+	defer client.Close()
+	if m.loggedIn.Swap(true) {
+		return
+	}
+
+	prefixes := c.Prefixes
+	if c.ExtraPrefixes != nil {
+		prefixes = slices.Concat(prefixes, c.ExtraPrefixes())
+	}
+	for _, prefix := range prefixes {
+		c.running.Go(func() { m.watch(client, prefix) })
+	}
+	m.client <- client
+	<-m.ctx.Done()
 }
 
 // matches reports whether the client has the credentials and the endpoint of another configuration.

@@ -6,9 +6,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
@@ -24,9 +26,49 @@ type recorder struct {
 func (r *recorder) Now() time.Duration   { return time.Duration(r.now.Add(1)) }
 func (r *recorder) Sight(s record.Sight) { r.sights <- s }
 
+var offline = grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
+
+func TestLoginIsRetriedBeforeItsTimeout(t *testing.T) {
+	for name, first := range map[string]func(context.Context) error{
+		"refused": func(context.Context) error { return rpctypes.ErrGRPCAuthFailed },
+		"lost":    func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var logins atomic.Int32
+				login := func(
+					ctx context.Context, _ string, _, _ any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption,
+				) error {
+					if logins.Add(1) == 1 {
+						return first(ctx)
+					}
+					return nil
+				}
+				member := clientv3.Config{
+					Endpoints: []string{"member:2379"}, Username: "user", Password: "password",
+					DialOptions: []grpc.DialOption{offline, grpc.WithChainUnaryInterceptor(login)},
+				}
+				r := &recorder{sights: make(chan record.Sight, 100)}
+				c := Client{
+					Every: time.Second, Timeout: 4 * time.Second, Recorder: r, Epoch: func() int { return 1 },
+					Members: func(bool) map[string]clientv3.Config { return map[string]clientv3.Config{"m1": member} },
+					Read:    func(context.Context, string, *clientv3.Client) error { return nil },
+				}
+				go c.Run(t.Context())
+
+				time.Sleep(c.Every)
+				require.NotEmpty(t, r.sights)
+				require.Positive(t, (<-r.sights).Answered)
+
+				time.Sleep(2 * c.Timeout)
+				require.EqualValues(t, 2, logins.Load())
+			})
+		})
+	}
+}
+
 // Otherwise a silent member that is asked last looks like an outage that lasts until the next round.
 func TestReadsOfOneRoundShareSendTime(t *testing.T) {
-	offline := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
 	member := clientv3.Config{Endpoints: []string{"member:2379"}, DialOptions: []grpc.DialOption{offline}}
 	r := &recorder{sights: make(chan record.Sight)}
 	w := Client{
