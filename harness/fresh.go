@@ -18,6 +18,8 @@ import (
 // RequireFresh blocks until the view of the cluster shows an update that began after this call, and every older one. If that takes longer
 // than the faults so far allow, the scenario ends, and the checks determine why. If the view has stalled during a fault that is still
 // active, it also waits to see whether the view stays fresh.
+//
+// If the control client cannot read either, the requirement is reported as not tested.
 func (w *World) RequireFresh(c *Cluster) {
 	m := w.managers.First()
 	if m == nil {
@@ -47,10 +49,10 @@ func (w *World) requireLasting(c *Cluster) {
 }
 
 func (w *World) requireFresh(oracle run.Requirement, m *managers.Manager, c *Cluster) {
-	if w.skipIfNoView(oracle, c) || w.isStandby(m) {
+	since := w.Elapsed()
+	if w.skipIfNoView(oracle, c) || w.isStandby(m) || w.skipIfNoUpdates(oracle, c) {
 		return
 	}
-	since := w.Elapsed()
 	committed, ok := w.awaitCommit(c, since)
 	if !ok {
 		w.fail("cluster %s: nothing was committed for %v: the workload %s is paused or writes nothing, or the cluster has no quorum",
@@ -62,7 +64,7 @@ func (w *World) requireFresh(oracle run.Requirement, m *managers.Manager, c *Clu
 		view = fmt.Sprintf("%s, manager %d,", c, m.Number)
 	}
 	e := run.Expectation(oracle, c.Name(), record.Passed, "%s fresh %s after an update", view, record.Stamp(w.Elapsed()-committed))
-	if !fresh && (w.skipIfNoView(oracle, c) || w.isStandby(m) || w.skipIfPostponed(oracle, c, by)) {
+	if !fresh && (w.skipIfUnreadable(oracle, c) || w.isStandby(m) || w.skipIfPostponed(oracle, c, by)) {
 		return
 	}
 	if !fresh {
@@ -109,15 +111,6 @@ func (w *World) awaitRareCommit(c *Cluster, since time.Duration) (at time.Durati
 		w.run.UpdateTiming(func(t *bound.Timing) { t.Load = max(t.Load, at-since) })
 	}
 	return at, ok
-}
-
-// skipIfPostponed reports whether awaitFresh has given up before its deadline, and if so records the requirement as skipped.
-func (w *World) skipIfPostponed(oracle run.Requirement, c *Cluster, by time.Duration) bool {
-	if by <= w.Elapsed() {
-		return false
-	}
-	w.expect(run.Expectation(oracle, c.Name(), record.NotAsked, "no client in the manager's place can read from it for long"))
-	return true
 }
 
 // awaitFresh waits until the manager's view of a cluster is fresh: it shows an update that began after since, and no missing update is

@@ -187,7 +187,6 @@ func hungWhileOtherClusterDown(w *harness.World) {
 		hangWatchedLeader(w, other)
 
 		heal()
-		w.Sleep(w.Bounds().Election()) // no fresh view is required until the control client is back
 		w.RequireFresh(down)
 	}
 

@@ -90,7 +90,6 @@ func longOutages(w *harness.World) {
 		outage.RequireCalm("beta")
 
 		outage.Heal()
-		w.Sleep(w.Bounds().Election()) // no fresh view is required until the control client is back
 		w.RequireFresh(alpha)
 	}
 }

@@ -30,7 +30,7 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 			case v.Evidence == managers.BypassMessage:
 				kind = managers.BypassMessage
 			case v.Cluster != "": // it is about this run, not about the client
-				kind = r.Scenario + " " + v.Cluster
+				kind = r.Scenario + " " + v.Cluster + " " + v.Oracle
 				line = "in " + r.Scenario + ", " + line
 			}
 			if v.Rule == rule.Untested && !printed[kind] {

@@ -1,0 +1,90 @@
+package harness
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Each skipIf function reports whether a requirement on a view has to be skipped, and if so records that.
+
+const unreadableReason = "no client in the manager's place can read from it"
+
+// skipIfNoView skips a requirement if the manager shows no view of the cluster.
+func (w *World) skipIfNoView(oracle run.Requirement, c *Cluster) bool {
+	why := w.managers.NoView(c)
+	if named := w.candidate.Told(); len(named) > 0 && !slices.Contains(named, c.Name()) {
+		why = fmt.Sprintf("the program only knows about %s", strings.Join(named, ", "))
+	}
+
+	switch {
+	case why != "": // the requirement does not apply
+		w.expect(run.Expectation(oracle, c.Name(), record.NotAsked, "%s", why))
+	case w.isStandby(w.managers.First()):
+		w.noteSkipped(oracle, c, "its probe fails while another instance answers, so it may be a standby")
+	default:
+		return false
+	}
+	return true
+}
+
+// skipIfUnreadable skips a requirement if there is no view, or the control client cannot read. The control client notices the end of an
+// outage only with its next read, so a requirement that can wait tries first.
+func (w *World) skipIfUnreadable(oracle run.Requirement, c *Cluster) bool {
+	if w.skipIfNoView(oracle, c) {
+		return true
+	}
+	if !w.Lost(c, record.LostReach) {
+		return false
+	}
+
+	w.noteSkipped(oracle, c, unreadableReason)
+	return true
+}
+
+// skipIfNoUpdates skips a requirement if the control client cannot read, and there is no update to try the view with. It waits for one
+// unless the cluster has no quorum.
+func (w *World) skipIfNoUpdates(oracle run.Requirement, c *Cluster) bool {
+	if !w.Lost(c, record.LostReach) {
+		return false
+	}
+	if !w.Lost(c, record.LostQuorum) {
+		if _, ok := w.awaitCommit(c, w.Elapsed()); ok {
+			return false
+		}
+	}
+
+	w.noteSkipped(oracle, c, "no client in the manager's place could read from it, and nothing was committed")
+	return true
+}
+
+// skipIfPostponed skips a requirement if awaitFresh has given up before its deadline.
+func (w *World) skipIfPostponed(oracle run.Requirement, c *Cluster, by time.Duration) bool {
+	if by <= w.Elapsed() {
+		return false
+	}
+
+	w.noteSkipped(oracle, c, unreadableReason+" for long")
+	return true
+}
+
+// noteSkipped records that a requirement applies to the manager, but was not tested.
+func (w *World) noteSkipped(oracle run.Requirement, c *Cluster, why string) {
+	property := "is fresh at"
+	switch oracle {
+	case run.Recovery:
+		property = "recovers by"
+	case run.Calm:
+		property = "stays fresh until"
+	}
+
+	e := run.Expectation(oracle, c.Name(), record.NotAsked, "whether the view of %s %s %s: %s", c, property, record.Stamp(w.Elapsed()), why)
+	e.Rule = rule.Untested
+	e.Verdict.Cluster = c.Name()
+	w.expect(e)
+}
