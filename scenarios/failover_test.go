@@ -57,6 +57,29 @@ func TestFailoverBenchmarkMeasuresEveryCase(t *testing.T) {
 	}
 }
 
+func TestBenchDistinguishesCappedBackoff(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	cases := bench.Cases()
+	outage := cases[slices.IndexFunc(cases, func(c bench.Case) bool { return c.Name == "long-outage" })]
+	isEverLate := func(manager string, seeds uint64) bool {
+		for seed := range seeds {
+			m := failover(outage, manager, seed)
+			require.Positive(t, m.Took, m.Failure)
+			if m.Took > m.Bound {
+				return true
+			}
+		}
+		return false
+	}
+
+	require.False(t, isEverLate("sound", 3))
+	require.True(t, isEverLate("grpc-default-backoff", 20)) // a dial may come just after the outage
+	require.False(t, isEverLate("naive", 3), "it declares no cap")
+}
+
 func TestBenchDistinguishesStallingFromStuck(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {

@@ -1,0 +1,62 @@
+package bench
+
+import (
+	"cmp"
+	"time"
+
+	"google.golang.org/grpc/backoff"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/fault"
+)
+
+// longOutage is the one case whose fault ends. It measures the return from there, which depends on the cap of the client's backoff.
+var longOutage = Case{"long-outage", "Reset(alpha/leader)"}
+
+// outageScenario returns the scenario of longOutage.
+func outageScenario(f fault.Fault) harness.Scenario {
+	return harness.Scenario{
+		Name:     longOutage.Name,
+		Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, // with more members, one lucky dial would hide the long pauses
+		Body: func(w *harness.World) {
+			w.StartManager()
+
+			// An outage can end at any point between two dials, so we draw its length.
+			longest := Longest(w.Timing())
+			length := longest - time.Duration(w.Rand.Int64N(int64(longest/3)))
+			outage := w.Inject(f)
+			w.Sleep(length)
+			outage.Heal()
+
+			ended := w.Elapsed()
+			allowed := w.Snapshot().Deadline("alpha", ended) - ended
+			outage.Measure(w.Cluster("alpha"), length+max(longest, allowed+w.Bounds().Election()))
+		},
+	}
+}
+
+// countFromOutageEnd makes the recovery and the bound of a finished run of longOutage count from the end of the fault.
+func countFromOutageEnd(r *harness.Result, m harness.Candidate, suggested bound.Manager) {
+	outage := r.Record.Faults[0]
+	if r.Recovery >= 0 {
+		took, fresh := r.Record.Recovery("alpha", outage.To)
+		r.Recovery = took
+		if !fresh {
+			r.Recovery = -1
+		}
+	}
+
+	r.Bound = cmp.Or(outage.Allowance.Recovery, r.Record.Bounds().Regain(1))
+	hasLimit := outage.Allowance.Recovery > 0 || r.Record.Timing.Within > 0
+	hasCap := m.Timing == nil || m.Timing(suggested).BackoffCap > 0
+	if !hasLimit && !hasCap {
+		r.Bound += defaultRedialDelay()
+	}
+}
+
+// defaultRedialDelay returns gRPC's longest pause between two dials in a client that does not limit it.
+func defaultRedialDelay() time.Duration {
+	config := backoff.DefaultConfig
+	return time.Duration(float64(config.MaxDelay) * (1 + config.Jitter))
+}
