@@ -18,14 +18,22 @@ type peerRequests struct{ from *incarnation }
 var _ http.RoundTripper = (*peerRequests)(nil)
 
 // RoundTrip makes a request and blocks until the response has come or the request's context ends. A failure takes time, because
-// etcd repeats a forwarded TimeToLive or MemberPromote without a pause, unless the lease or member is not found.
+// etcd repeats a forwarded TimeToLive or MemberPromote without a pause, unless the lease or member is not found. So does a second
+// hop, because members that disagree about their leader forward MemberPromote in circles.
 func (r *peerRequests) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.Context().Value(forwardedKey{}) != nil {
+		awaitRefusal(request.Context())
+	}
+
 	response, err := r.exchange(request)
 	if err != nil || !isFinal(response.StatusCode) {
 		awaitRefusal(request.Context())
 	}
 	return response, err
 }
+
+// forwardedKey marks the context in which a member serves a request of a peer.
+type forwardedKey struct{}
 
 func isFinal(status int) bool { return status == http.StatusOK || status == http.StatusNotFound }
 
@@ -59,7 +67,7 @@ func (r *peerRequests) exchange(request *http.Request) (*http.Response, error) {
 func (i *incarnation) servePeerRequest(ctx context.Context, request *http.Request) (*http.Response, error) {
 	ctx, cancel := mergeContexts(ctx, i.ctx)
 	defer cancel()
-	served := request.Clone(ctx)
+	served := request.Clone(context.WithValue(ctx, forwardedKey{}, true))
 	if served.Body == nil {
 		served.Body = http.NoBody // as in a real server
 	}

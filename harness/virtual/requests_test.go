@@ -14,6 +14,25 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
+// A deposed leader whose disk hangs still calls itself leader, and so forwards this call to itself again and again.
+func TestCallThatIsForwardedInCirclesTimesOut(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c := l.cluster("alpha", 3)
+		leader := c.leader()
+		client := c.client(leader)
+		c.inject(leader, point.WALSave, point.Hang)
+		writing, stop := context.WithTimeout(l.ctx, 5*time.Second)
+		defer stop()
+		_, _ = client.Put(writing, "key", "x") // hangs the raft loop
+		<-writing.Done()
+
+		ctx, cancel := context.WithTimeout(l.ctx, 100*time.Millisecond)
+		defer cancel()
+		_, err := client.MemberPromote(ctx, 1)
+		require.Error(t, err)
+	})
+}
+
 // A follower forwards these calls to its leader until one succeeds, and pauses only between renewals. Virtual time must go on meanwhile, or
 // no other leader is ever elected. Only timers repeat the other requests to peers, for versions and hashes.
 func TestForwardedCallsOutlastTheirLeader(t *testing.T) {
