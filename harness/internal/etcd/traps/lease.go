@@ -40,5 +40,13 @@ func (t *Trap) LoseLeaseBeforeWrite() {
 func RecordLeaseLoss(c *cluster.Cluster) {
 	r := cluster.Requests(c).Run
 	hit := trial.Hit{Event: "etcd revoked its leases", Kind: grant, HitAt: r.Elapsed()}
-	r.Recorder.UpdateTrial(func(t *trial.Record) { t.Hit = hit })
+	var owners []int
+	for _, lease := range cluster.Requests(c).Leases() {
+		owners = append(owners, lease.Manager)
+	}
+
+	r.Recorder.UpdateTrial(func(t *trial.Record) {
+		t.Hit = hit
+		t.WithoutLease = owners
+	})
 }

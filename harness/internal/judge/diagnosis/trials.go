@@ -22,6 +22,8 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 	unwatched := first.Fact == trial.Watches
 	goesOnWithoutLease := t.Fault == "LoseLeaseBeforeWrite" && t.RepeatedEarlier // otherwise the failed write has stopped it
 	lostLease := t.Fault == "LoseLease" || goesOnWithoutLease
+	keys, lacksKeys := f.keyGap()
+	othersHaveKeys := lacksKeys && keys.Has > 0
 	switch {
 	case f.hasRule(rule.Excess) && first.Fact != trial.Leaders:
 		return "leak-after-error", ""
@@ -34,12 +36,24 @@ func (f *failure) trialDiagnosis() (name, fact string) {
 		return "compacted-revision", "It did not ask for that watch again."
 	case t.Fault == "CompactWatch" && unwatched && f.keepsMeetingCompaction():
 		return "compacted-revision", "It kept asking for a revision that had been compacted."
-	case lostLease && first.Fact == trial.Keys && !t.Repeated:
+	case lostLease && lacksKeys && !t.Repeated:
 		return "lease-not-replaced", "It did not ask for a new lease."
+	case othersHaveKeys && len(t.WithoutLease) > 0:
+		return "lease-not-replaced", fmt.Sprintf("Instance %d did not ask for a new lease.", t.WithoutLease[0])
 	case f.runsOnWithoutRetry():
 		return "error-not-retried", "It did not send that request again."
 	}
 	return "", ""
+}
+
+// keyGap returns the first kind of leased key that the client lacked at the end.
+func (f *failure) keyGap() (trial.Gap, bool) {
+	for _, gap := range f.Trial.LastGaps() {
+		if gap.Fact == trial.Keys {
+			return gap, true
+		}
+	}
+	return trial.Gap{}, false
 }
 
 // runsOnWithoutRetry reports whether a request has failed, and the client has neither exited nor sent anything that may begin a retry.

@@ -49,3 +49,33 @@ func TestTrialDiagnosesOneOfTwoInstances(t *testing.T) {
 		})
 	}
 }
+
+func TestLostLeasesAreDiagnosedPerInstance(t *testing.T) {
+	keys := trial.Item{Fact: trial.Keys, Cluster: "alpha", Name: "/shop/*"}
+	leaders := trial.Item{Fact: trial.Leaders}
+	for name, c := range map[string]struct {
+		state        trial.State
+		withoutLease []int
+		want         string
+	}{
+		"neither asks":            {trial.State{}, []int{1, 2}, "It did not ask for a new lease."},
+		"one asks":                {trial.State{keys: 1, leaders: 1}, []int{2}, "Instance 2 did not ask for a new lease."},
+		"one asks, but is broken": {trial.State{}, []int{2}, ""},
+		"both ask":                {trial.State{keys: 1, leaders: 1}, nil, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := &record.Record{Run: &record.Run{}}
+			r.Trial = &trial.Record{
+				Baseline:     trial.Baseline{Least: trial.State{keys: 2, leaders: 1}},
+				Hit:          trial.Hit{Fault: "LoseLease"},
+				Limit:        time.Minute,
+				Samples:      []trial.Sample{{State: c.state}},
+				Repeated:     len(c.withoutLease) < 2,
+				WithoutLease: c.withoutLease,
+			}
+			f := &failure{Record: r, v: record.Verdict{Rule: rule.NotBack}}
+			_, fact := f.trialDiagnosis()
+			require.Equal(t, c.want, fact)
+		})
+	}
+}

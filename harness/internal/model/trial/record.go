@@ -38,6 +38,8 @@ type Record struct {
 	Repeated bool
 	// RepeatedEarlier means that it has repeated a kind of request from before the fault, other than a renewal. It may be starting over.
 	RepeatedEarlier bool
+	// WithoutLease has the instances that have lost a lease to LoseLease, and have not requested one since.
+	WithoutLease []int
 	// Exited means that a program has exited by itself at any time, or that Go code has returned.
 	Exited bool
 	// Exits counts how often the client exited while it was starting.
