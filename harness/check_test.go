@@ -120,6 +120,7 @@ func TestCheckIsSkippedAfterRestoreOrClose(t *testing.T) {
 			step(w)
 		})
 		require.Equal(t, "end state skipped: your check, since "+want, v.String())
+		require.Equal(t, rule.Untested, v.Rule)
 	}
 }
 

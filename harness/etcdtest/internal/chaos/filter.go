@@ -126,8 +126,11 @@ func (f Filter) Removes(name string) bool {
 
 // wantsLogins reports whether With asks for a fault at a login.
 func (f Filter) wantsLogins() bool {
-	return slices.ContainsFunc(f.With, func(e Entry) bool { return e.fault.at == isLogin })
+	return slices.ContainsFunc(f.With, Entry.NeedsAuth)
 }
+
+// NeedsAuth reports whether the entry is about a fault at a login.
+func (e Entry) NeedsAuth() bool { return e.fault.at == isLogin }
 
 // Unasked returns the names of the optional faults that no entry mentions. auth is whether the clients have to log in.
 func (f Filter) Unasked(auth bool) (unasked []string) {

@@ -140,7 +140,9 @@ func (s *faultStrategy) filterLimits() (limits []Limit) {
 
 	var unmet []string
 	for _, e := range s.queue.Filter.With {
-		if s.queue.Added[e] == 0 {
+		if e.NeedsAuth() && !s.options.Auth {
+			limits = append(limits, Limit{e.String() + " needs a login", "set Options.Auth"})
+		} else if s.queue.Added[e] == 0 {
 			unmet = append(unmet, e.String())
 		}
 	}
