@@ -241,6 +241,17 @@ func forEachDraw(t *testing.T, seeds []uint64, test func(t *testing.T, seed uint
 	}
 }
 
+// This client sees few updates, and the last fault ends while it has yet to get one.
+func TestRecoveryIsNotJudgedAtTheHeal(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := executeBriefly(t, 1, scenarioByName(t, "election-storm"), managerByName(t, "topology-only"))
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+}
+
 func executeBriefly(t *testing.T, seed uint64, s harness.Scenario, c harness.Candidate) *harness.Result {
 	timing := bound.Production().Brief()
 	return harness.Execute(t.Context(), virtual.New(t, seed), s, c, harness.Options{Seed: seed, Timing: &timing})
