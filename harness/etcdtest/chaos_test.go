@@ -155,7 +155,8 @@ func plainValues(s guard.Snapshot) map[string]string {
 	return values
 }
 
-var everyFault = strings.Join(chaos.KindNames(), " ")
+// everyFault is for a cluster without logins.
+var everyFault = strings.Replace(strings.Join(chaos.KindNames(), " "), "late-login", "", 1)
 
 func TestChaosPassesGuard(t *testing.T) {
 	testutil.Long(t)
