@@ -43,6 +43,7 @@ import (
 type Manager interface {
 	// Apply makes the given clusters the complete managed set. It may be called at any time, concurrently with everything else. A cluster
 	// that cannot be reached yet is not an error. ctx ends when the call returns: background work needs its own context.
+	// It may finish a change within the staleness limit after it returns, but must not carry out one that a later call has undone.
 	Apply(ctx context.Context, targets []Target) error
 	// View returns the manager's current view of a cluster, or false if it does not manage the cluster. It must answer from memory, at
 	// once, see [bound.Bounds.Look].

@@ -28,7 +28,7 @@ func reloads() []harness.Scenario {
 		},
 		{
 			Name:     "progress-dropped-after-reload",
-			Summary:  "A reload keeps one cluster, changes two and adds one. The idle timeout must then fire on each.",
+			Summary:  "After a removal, a reload keeps one cluster, changes two and adds one. The idle timeout must then fire on each.",
 			Incident: "tidb #69047 with tiproxy #1104: each watch that a reload opens needs its idle timeout too",
 			Clusters: slices.Clone(clusters),
 			GoCode:   true,
@@ -71,6 +71,8 @@ func progressDroppedAfterReload(w *harness.World) {
 	w.StartManager(harness.Without(delta))
 	skipWithoutIdleTimeout(w)
 
+	reloadPlan{delta: reload.Add}.apply(w)
+	reloadPlan{delta: reload.Remove}.apply(w) // this must not stop a timer that the clusters share
 	reloadPlan{beta: reload.ChangeEndpoints, gamma: reload.ChangeLogin, delta: reload.Add}.apply(w)
 	requireIdleTimeouts(w)
 }

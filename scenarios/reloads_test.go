@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/fakes/flawed"
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/reload"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -89,4 +90,26 @@ func TestFailureDuringAFaultNamesNoReload(t *testing.T) {
 	r := execute(t, scenarioByName(t, "added-cluster-hung"), managerByName(t, "naive"))
 	require.Equal(t, record.Failed, r.Outcome, r.String())
 	require.NotContains(t, r.String(), "after reload")
+}
+
+// The limit for a takeover runs out long after the reload.
+func TestVacancyNamesTheReloadThatEndedTheLastClaim(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	s := scenarioByName(t, "owner-reloaded")
+	s.Body = func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager()
+		w.RequireOwner(alpha)
+		w.Inject(fault.AddMember(alpha))
+		for range 8 {
+			w.Manage(w.Clusters()...)
+			w.Sleep(w.Bounds().Takeover() / 2)
+		}
+	}
+	r := execute(t, s, managerByName(t, "keeps-closed-client"))
+	require.Contains(t, r.String(), "This began after reload 1,")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -13,12 +14,16 @@ import (
 
 // nameReload adds the reload at which a failure began, if there is one, to its verdict.
 func (f *failure) nameReload(v *record.Verdict) {
-	e, ok := f.lastReload()
-	if !ok || !f.beganAt(e) {
+	at, exact := f.onset()
+	e, ok := f.lastReload(at)
+	if !ok || !f.follows(e, at) {
 		return
 	}
 
 	sentence := fmt.Sprintf("This began after %s.", e)
+	if !exact && e.Number > 1 {
+		sentence = fmt.Sprintf("This showed after %s; it may have begun at an earlier reload.", e)
+	}
 	if v.Symptom != "" {
 		first, rest, _ := strings.Cut(v.Symptom, "\n") // summaries show only the first line
 		v.Symptom = joinLines(first+" "+sentence, rest)
@@ -28,23 +33,42 @@ func (f *failure) nameReload(v *record.Verdict) {
 	}
 }
 
-// lastReload returns the last reload before the failure, unless the client had been closed since.
-func (f *failure) lastReload() (reload.Event, bool) {
+// onset returns when the failure began. exact is false if that is only when a limit ran out, which can be many reloads later.
+func (f *failure) onset() (at time.Duration, exact bool) {
+	if !f.hasRule(rule.Ownerless) {
+		prompt := f.stale() || f.hasRule(rule.LeftInCluster)
+		return f.v.At, prompt || f.v.Oracle == run.Apply.String()
+	}
+
+	tenure, _ := f.TenureAt(f.v.Cluster, f.v.At)
+	at = tenure.From
+	for _, r := range append([]*record.Record{f.Record}, f.Others...) {
+		for _, o := range r.Owned {
+			if end := r.OwnedUntil(o); o.Cluster == f.v.Cluster && end <= f.v.At {
+				at = max(at, end)
+			}
+		}
+	}
+	return at + f.Timing.Heartbeat, true // a claim is last seen just before the reload that ends it
+}
+
+// lastReload returns the last reload before an instant, unless the client had been closed since.
+func (f *failure) lastReload(at time.Duration) (reload.Event, bool) {
 	if 0 <= f.ManagerClose && f.ManagerClose < f.v.At {
 		return reload.Event{}, false
 	}
 
 	for _, e := range slices.Backward(f.Reloads) {
 		// In virtual time, the next reload may come at the instant when a leftover is recorded.
-		if e.At < f.v.At || e.At == f.v.At && !f.hasRule(rule.LeftInCluster) {
+		if e.At < at || e.At == at && !f.hasRule(rule.LeftInCluster) {
 			return e, true
 		}
 	}
 	return reload.Event{}, false
 }
 
-// beganAt reports whether the failure came soon after a reload, and no fault explains it as well.
-func (f *failure) beganAt(e reload.Event) bool {
+// follows reports whether a failure that began at an instant came soon after a reload, and no fault explains it as well.
+func (f *failure) follows(e reload.Event, at time.Duration) bool {
 	if f.v.Oracle == run.Apply.String() {
 		return true
 	}
@@ -58,11 +82,11 @@ func (f *failure) beganAt(e reload.Event) bool {
 		calmFrom = e.At + f.Bounds().Election()
 	}
 	disturbed := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-		return fault.From <= f.v.At && (fault.From > e.At || fault.To < 0 || fault.To > calmFrom)
+		return fault.From <= at && (fault.From > e.At || fault.To < 0 || fault.To > calmFrom)
 	})
 
 	if !f.stale() { // a key or a lock outlives its client
 		soon += f.Timing.LeaseTTL
 	}
-	return !disturbed && f.v.At <= e.At+soon
+	return !disturbed && at <= e.At+soon
 }
