@@ -120,6 +120,7 @@ type logins struct {
 	running bool
 	// last is the round in which the last one ended, and lastUse the last round in which the client had a call of its own.
 	last, lastUse round
+	hasWorked     bool
 	wrongPassword bool
 	// simpleTokens is true for etcd's default tokens, which a member knows only once it has applied their login.
 	simpleTokens bool
@@ -134,6 +135,9 @@ func (l *logins) due(sent round, interval time.Duration) bool {
 	return sent > l.last && unused < idleTime
 }
 
+// repeats reports whether to repeat a login after its error. The first one has no watch to lose, and clientv3.New must be able to fail.
+func (l *logins) repeats(err error) bool { return l.hasWorked && isTransient(err) }
+
 // use records that the client has a call.
 func (l *logins) use(now round) {
 	if !l.running {
@@ -145,6 +149,7 @@ func (l *logins) record(now round, token string, err error) {
 	l.last = now
 	switch rpctypes.Error(err) {
 	case nil, rpctypes.ErrAuthNotEnabled:
+		l.hasWorked = true
 		l.wrongPassword = false
 		l.simpleTokens = strings.Count(token, ".") == 1 // a JWT has two
 	case rpctypes.ErrAuthFailed:

@@ -55,10 +55,12 @@ func (m *monitor) renewToken(sent round) {
 func (cl client) logIn(ctx context.Context, send func(context.Context) error, response *pb.AuthenticateResponse) error {
 	for attempts := 0; ; attempts++ {
 		r, err := cl.read(ctx, send)
-		if r != nil {
-			r.monitor.recordLogin(response.Token, err)
+		if r == nil {
+			return err
 		}
-		if !isTransient(err) || !sleep(ctx, loginPause(attempts)) {
+
+		repeat := r.monitor.recordLogin(response.Token, err)
+		if !repeat || !sleep(ctx, loginPause(attempts)) {
 			return err
 		}
 	}
@@ -74,8 +76,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// recordLogin takes the result of each login of the client.
-func (m *monitor) recordLogin(token string, err error) {
+// recordLogin takes the result of each login of the client, and reports whether to repeat it.
+func (m *monitor) recordLogin(token string, err error) (repeat bool) {
 	m.pool.mu.Lock()
 	defer m.pool.mu.Unlock()
 	m.logins.record(m.now, token, err)
@@ -85,6 +87,7 @@ func (m *monitor) recordLogin(token string, err error) {
 			go m.tryNewToken(c)
 		}
 	}
+	return m.logins.repeats(err)
 }
 
 // tryNewToken forgets the refusals of c if it accepts the token now. Its next regular probe may be far off, and find the token expired.

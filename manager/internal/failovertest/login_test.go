@@ -13,6 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
 // etcd logs a warning for each request with an expired token.
@@ -100,6 +101,18 @@ func TestWatchOutlivesLoginThatTimesOut(t *testing.T) {
 		ended := <-plain
 		require.Error(t, ended.Err())
 		requireDelivery(t, etcd, protected, promised)
+	}, etcdtest.Options{Auth: true})
+}
+
+func TestNewFailsWithoutQuorum(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		m := etcd.Cluster().Followers()[0]
+		etcd.Inject(fault.Isolate(m))
+		config := etcd.Config(m)
+		config.DialTimeout = time.Minute
+
+		_, err := clientv3.New(failover.Protect(config))
+		require.ErrorContains(t, err, "etcdserver: request timed out")
 	}, etcdtest.Options{Auth: true})
 }
 
