@@ -128,8 +128,8 @@ func TestExplainNamesProtectFirst(t *testing.T) {
 }
 
 func TestHAProxyIsOfferedOnlyWhereItApplies(t *testing.T) {
-	run := staleRun("a", "haproxy", "protect")
-	require.Regexp(t, `Add --haproxy to test that\n.*failover\.Protect`, belowTable(printer{program: true}, run))
+	run := staleRun("a", "protect", "haproxy")
+	require.Regexp(t, `failover\.Protect.*\n.*Add --haproxy to test that`, belowTable(printer{program: true}, run))
 	require.NotContains(t, belowTable(printer{program: true}, staleRun("silent")), "HAProxy")
 	require.NotContains(t, belowTable(printer{program: true, controller: true}, run), "HAProxy")
 	require.NotContains(t, belowTable(printer{}, run), "--haproxy")

@@ -1,6 +1,10 @@
 package rank
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+)
 
 // Remedy is a ready-made fix for some of a client's failures; see [record.Verdict.Remedies].
 type Remedy[T any] struct {
@@ -17,14 +21,16 @@ func Remedies[T any](problems ...*Problem[T]) []Remedy[T] {
 	}
 
 	var list []Remedy[T]
-	for _, name := range remedyNames(all) {
+	for _, name := range []string{diagnosis.Protect, diagnosis.HAProxy} {
 		remedy := Remedy[T]{Name: name}
 		for _, f := range all {
 			if !slices.Contains(f.remedies, name) {
 				remedy.Except = append(remedy.Except, f.run)
 			}
 		}
-		list = append(list, remedy)
+		if len(remedy.Except) < len(all) {
+			list = append(list, remedy)
+		}
 	}
 	return list
 }
@@ -33,17 +39,4 @@ func Remedies[T any](problems ...*Problem[T]) []Remedy[T] {
 type failure[T any] struct {
 	run      T
 	remedies []string
-}
-
-// remedyNames returns each remedy once. A failure that has several decides their order.
-func remedyNames[T any](all []failure[T]) (names []string) {
-	mostFirst := func(a, b failure[T]) int { return len(b.remedies) - len(a.remedies) }
-	for _, f := range slices.SortedStableFunc(slices.Values(all), mostFirst) {
-		for _, name := range f.remedies {
-			if !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-		}
-	}
-	return names
 }
