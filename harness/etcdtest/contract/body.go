@@ -1,0 +1,30 @@
+package contract
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
+)
+
+// body returns one run of a promise, or the survey.
+func (s *suite) body(p rule) body {
+	return func(t *testing.T, etcd *etcdtest.Cluster, controls search.Controls) {
+		r := newRun(t, etcd, s.settings, controls)
+		defer r.end(s.stopsCleanly())
+		defer r.recoverPanic()
+		if !r.profile.Surveyed {
+			found := s.kind(r).survey()
+			found.Watches, found.Leases, _ = r.holdings(1)
+			r.chaos.NoteProfile(found)
+			return
+		}
+
+		r.promise = p.name
+		w := s.kind(r)
+		r.every(r.pilePeriod()/pileSamples-time.Nanosecond, r.checkPiles)
+		p.test(r, w)
+		r.violate(noFlood, r.noFlood())
+	}
+}

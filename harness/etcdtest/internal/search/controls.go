@@ -1,0 +1,15 @@
+package search
+
+import "github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+
+// Controls is what a run of a promise can do beyond a user's test.
+type Controls struct {
+	Chaos *chaos.Run
+	// Profile is not Surveyed if this run is the survey.
+	Profile chaos.Profile
+	// Disconnect cuts off for good the clients whose first endpoint has a tag.
+	Disconnect func(tag string)
+}
+
+// ProcessLabel is the profiler label that has the tag of a goroutine's process.
+const ProcessLabel = "process"

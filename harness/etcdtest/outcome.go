@@ -1,0 +1,117 @@
+package etcdtest
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
+)
+
+// runInBubble calls the body in this process. It fails t if the run fails, except for a problem that the body has only noted.
+func (r *runner) runInBubble(t *testing.T, run search.Run) search.Outcome {
+	failedBefore := r.parent.Failed()
+	b := r.newBubble(run)
+	err := b.run(t)
+	o := outcomeOf(run, b)
+
+	if errors.Is(err, errOutOfTime) {
+		logRun(r.parent, "etcdtest: the run %s: %v", run.Name(), err)
+	} else if err != nil {
+		r.noteAbandoned(t, b, err, &o)
+	}
+	if r.parent.Failed() && !failedBefore && !t.Failed() {
+		o.Unsafe = "it has failed the outer t, as a testify suite does, so later failures could not be told from passes"
+		t.Fail()
+	}
+	if b.skipped.Load() {
+		o.Reason = "the test called t.Skip"
+	}
+	if t.Failed() && o.Injected {
+		b.fixture.Load().logTimeline(t)
+	}
+
+	switch {
+	case t.Failed(), o.Chaos.Problem.Text != "":
+		o.Status = search.Failed
+	case errors.Is(err, errOutOfTime):
+		o.Status = search.OutOfTime
+	case run.IsFirst() && r.promise == nil && !b.skipped.Load() && o.Reason != "":
+		failRun(t, "nothing was tested: %s", o.Reason)
+		o.Status = search.Failed
+	case o.Reason != "":
+		o.Status = search.Skipped
+	case run.IsFirst() && r.promise == nil && run.WhyEmpty() != "":
+		failRun(t, "%s", run.WhyEmpty())
+		o.Status = search.Failed
+	default:
+		o.Status = search.Passed
+	}
+	if o.Status == search.Failed || r.options.Isolate { // its process may still fail
+		o.Story = run.Story()
+	}
+	return o
+}
+
+func (r *runner) newBubble(run search.Run) *bubble {
+	b := &bubble{ctx: r.ctx, options: r.options, idle: &r.idle, leaks: &r.leaks, spins: *r.spins}
+	switch run := run.(type) {
+	case search.FaultRun:
+		b.chaos = run.Run
+	case search.OrderRun:
+		b.explored = run.Run
+	}
+	b.scripted = r.promise != nil
+	b.slowTicks = b.scripted && (r.options.Members == 1 || !r.promise.NeedsHeartbeats)
+	profile := *r.profile
+	b.body = func(t *testing.T, etcd *Cluster) {
+		r.body(t, etcd, search.Controls{Chaos: b.chaos, Profile: profile, Disconnect: b.connections.disconnect})
+	}
+	return b
+}
+
+// outcomeOf returns what a run and its bubble have recorded, without a status.
+func outcomeOf(run search.Run, b *bubble) search.Outcome {
+	o := search.Outcome{Faulted: run.Faulted()}
+	if b.chaos != nil {
+		o.Chaos = b.chaos.Result()
+		o.Reason = o.Chaos.Skip
+	}
+	if err := run.CheckPlan(); err != nil {
+		o.PlanError = err.Error()
+		o.Reason = o.PlanError
+	}
+	if f := b.fixture.Load(); f.hasInjected() {
+		o.Injected = true
+		o.Missed = f.missedFaults()
+	}
+	return o
+}
+
+// noteAbandoned decides what it means that a bubble could not end: the run has failed, has a problem, or was not tested.
+func (r *runner) noteAbandoned(t *testing.T, b *bubble, err error, o *search.Outcome) {
+	stopped, stalls := errors.AsType[*stall](err)
+	if stalls && !stopped.isDeadlock() {
+		o.Stalled = true
+		o.Reason = err.Error()
+		return
+	}
+
+	s, spins := errors.AsType[*spin](err)
+	if spins {
+		o.Unsafe = "its loop still runs, which Options.Isolate prevents"
+		o.Spin = s.functions
+	}
+	switch {
+	case r.promise == nil, !spins && !stalls:
+		failRun(t, "%s", strings.Join(append([]string{err.Error()}, b.departures()...), "\n"))
+	case o.Chaos.Problem.Text != "": // the promise was broken before
+	case stalls:
+		o.Chaos.Problem = chaos.Problem{Check: chaos.Deadlock, Text: err.Error()}
+	case s.killed:
+		o.Reason = "a process that has exited still runs a loop here, since Go cannot end its goroutines\n" + s.places
+	default:
+		o.Chaos.Problem = chaos.Problem{Check: chaos.BusyLoop, Text: err.Error()}
+	}
+}
