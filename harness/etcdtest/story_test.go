@@ -76,3 +76,18 @@ func TestRepeatedLinesAreFolded(t *testing.T) {
 		}
 	}
 }
+
+func TestStoryShowsWatchesThatTheClientEnds(t *testing.T) {
+	if !inChild(t, "FAIL", `0\.100s +client 1 +watch ends +cancelled by the client`, `1\.000s .*watch stream ends +closed by the client`) {
+		return
+	}
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		client.Watch(ctx, "/long")
+		watchBriefly(t, client, "/brief")
+		time.Sleep(2 * time.Second)
+		t.Fail()
+	})
+}
