@@ -85,10 +85,11 @@ func (r *runner) warmUp(t *testing.T, selected search.Run) {
 
 // newSearch returns a search whose runs are subtests of t.
 func (r *runner) newSearch(t *testing.T) *search.Search {
+	failFast := flag.Lookup("test.failfast").Value.String() == "true"
 	return &search.Search{
 		Strategy: r.newStrategy(),
 		Execute:  func(a search.Attempt) search.Outcome { return r.subtest(t, a) },
-		FailFast: flag.Lookup("test.failfast").Value.String() == "true",
+		FailFast: func() bool { return failFast && t.Failed() }, // an accepted failure has not failed t
 		Isolated: r.options.Isolate,
 	}
 }

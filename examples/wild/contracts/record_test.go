@@ -31,8 +31,7 @@ func matchesRecord(t *testing.T) bool {
 
 	output, err := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$").Output()
 	require.NoError(t, err, string(output))
-	ownFailures := regexp.MustCompile(`.*its failure is put down to.*`).ReplaceAllString(string(output), "")
-	broken := submatches(`(?m)^ +known  +(\S+)`, ownFailures)
+	broken := submatches(`(?m)^ +known  +(\S+)`, string(output))
 	require.Subset(t, listed, broken, "the track record lacks a broken promise")
 	require.Subset(t, broken, always, "a finding does not hold")
 	return true

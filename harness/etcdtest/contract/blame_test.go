@@ -20,7 +20,8 @@ func TestOneFlawHasOneStory(t *testing.T) {
 	r := inChild(t, func(t *testing.T) {
 		contract.TestRegistration(t, flaw("lost-lease").registration, contract.Options{Chaos: etcdtest.Options{Runs: 10}})
 	}, "^(lost-lease|long-outage|recovers)$")
-	require.Equal(t, []string{"lost-lease", "long-outage<lost-lease", "recovers<lost-lease"}, r.promises("broken"), r)
+	require.Equal(t, []string{"lost-lease"}, r.promises("broken"), r)
+	require.Equal(t, []string{"long-outage<lost-lease", "recovers<lost-lease"}, r.promises("blocked"), r)
 	require.Equal(t, 1, r.stories())
 }
 
@@ -51,7 +52,7 @@ func TestWaiverCoversItsOwnFlaw(t *testing.T) {
 		t.Run(waive, func(t *testing.T) {
 			subject := func(t *testing.T) { kinds[c.kind](flaw(waive), t, contract.Options{Waive: waive}) }
 			r := inChild(t, subject, "^"+c.other+"$")
-			require.Contains(t, r.promises("waived"), c.other+"<"+waive, r)
+			require.Contains(t, r.promises("blocked"), c.other+"<"+waive, r)
 			require.NotContains(t, r, "FAIL")
 		})
 	}
@@ -79,13 +80,15 @@ func TestFailureDuringSetupBreaksRecovers(t *testing.T) {
 			return flawless.cache(p)
 		}, contract.Options{Chaos: etcdtest.Options{Runs: 3}})
 	}, "^(stops|steady)$")
-	require.Equal(t, []string{"stops<recovers", "recovers", "steady<recovers"}, r.promises("broken"), r)
+	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
+	require.Equal(t, []string{"stops<recovers", "steady<recovers"}, r.promises("blocked"), r)
 	require.Equal(t, 1, r.stories())
 }
 
 func TestTwoHoldersLeaveOtherPromisesTested(t *testing.T) {
 	r := inChild(t, func(t *testing.T) { contract.TestLock(t, flaw("one-holder").lock) }, "^(one-holder|lost-lease)$")
-	require.Equal(t, []string{"one-holder", "exclusive<one-holder"}, r.promises("broken"), r)
+	require.Equal(t, []string{"one-holder"}, r.promises("broken"), r)
+	require.Equal(t, []string{"exclusive<one-holder"}, r.promises("blocked"), r)
 	require.Equal(t, []string{"lost-lease"}, r.promises("kept"), r)
 	require.Equal(t, 1, r.stories())
 }
@@ -115,7 +118,8 @@ func TestBusyLoopIsReportedOnce(t *testing.T) {
 			return nil, err
 		}, contract.Options{Chaos: etcdtest.Options{Isolate: true, Runs: 2}})
 	}, "^(stops|no-leaks|expires)$")
-	require.Equal(t, []string{"stops<no-flood", "no-leaks<no-flood", "no-flood"}, r.promises("broken"), r)
+	require.Equal(t, []string{"no-flood"}, r.promises("broken"), r)
+	require.Equal(t, []string{"stops<no-flood", "no-leaks<no-flood"}, r.promises("blocked"), r)
 	require.Regexp(t, `a busy loop: .*\n +a goroutine runs at blame_test.go:\d+`, r)
 	require.Equal(t, 1, r.stories())
 	require.Regexp(t, `not tested +expires +a process that has exited still runs a loop`, r)

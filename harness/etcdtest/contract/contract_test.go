@@ -54,11 +54,9 @@ func runChild(t *testing.T, env []string, promises string, flags ...string) repo
 	return report(regexp.MustCompile(`(?m)^(=== | *--- PASS).*\n`).ReplaceAll(output, nil))
 }
 
-const putDown = "its failure is put down to "
-
-// promises returns those with a status in the table. One that shares the fate of another is "name<other".
+// promises returns those with a status in the table. One that is blocked by another is "name<other".
 func (r report) promises(status string) (names []string) {
-	rowRE := regexp.MustCompile(`(?m)^ +` + status + `  +(\S+) +(?:` + putDown + `(\S+))?`)
+	rowRE := regexp.MustCompile(`(?m)^ +` + status + `  +(\S+) +(?:by ([a-z-]+))?`)
 	for _, row := range rowRE.FindAllStringSubmatch(string(r), -1) {
 		names = append(names, strings.TrimSuffix(row[1]+"<"+row[2], "<"))
 	}
@@ -115,7 +113,7 @@ func TestSoundSubjectsKeepAllPromises(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := inChild(t, subject, "")
 			require.NotEmpty(t, r.promises("kept"), r)
-			require.Empty(t, r.promises("(?:broken|not tested)"), r)
+			require.Empty(t, r.promises("(?:broken|blocked|not tested)"), r)
 		})
 	}
 }

@@ -2,18 +2,22 @@ package contract_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const quiet = "-test.v=false"
@@ -68,16 +72,67 @@ func TestKnownAcceptsOnlyItsPromises(t *testing.T) {
 	}
 
 	testCases(t, map[string]modelCase{
-		"shared fate":   {with("registration", "lost-lease", known("lost-lease")), "lost-lease|long-outage", "", `known +long-outage`},
-		"cause not run": {with("registration", "lost-lease", known("lost-lease")), "long-outage", "", `known +long-outage`},
+		"blocked":       {with("registration", "lost-lease", known("lost-lease")), "lost-lease|long-outage", "", `blocked +long-outage +by lost-lease`},
+		"cause not run": {with("registration", "lost-lease", known("lost-lease")), "long-outage", "", `blocked +long-outage +by lost-lease`},
 		"another":       {with("registration", "expires", known("stops")), "expires", "expires", `Known: "stops expires",`},
 		"invariant":     {with("cache", "steady", known("steady")), "compaction", "", `known +steady`},
-		"crash":         {registrationAfter(crashes, isolated), "long-outage", "", `known +long-outage`},
+		"crash":         {registrationAfter(crashes, isolated), "long-outage", "", `blocked +long-outage +by recovers`},
 		"first promise": {
 			registrationAfter(blocks, known("registers")), "registers", "registers",
 			`(?s)Fail\(nil\).*the adapter +has not returned.*Known cannot accept this failure.*hung-leader[^\n]*\n--- FAIL`,
 		},
 	})
+}
+
+// stuckAfterRefusal is a registration whose stop blocks for good if etcd refuses a request.
+func stuckAfterRefusal(p contract.Process) (func() error, error) {
+	stop, err := flawless.registration(p)
+	return func() error {
+		if _, err := p.Client.Delete(p.Context, "/draining"); errors.Is(err, rpctypes.ErrTooManyRequests) {
+			<-p.Context.Done()
+		}
+		return stop()
+	}, err
+}
+
+func TestFailfastGoesOnAfterKnownFailure(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			if _, err := p.Client.Get(p.Context, "/version"); err != nil {
+				return nil, nil // it never registers
+			}
+			return stuckAfterRefusal(p)
+		}, contract.Options{Known: "recovers", Chaos: etcdtest.Options{Runs: 50}})
+	}, "^stops$", "-test.failfast")
+	require.Contains(t, r, "put down to recovers")
+	require.Equal(t, []string{"stops"}, r.promises("broken"), r)
+}
+
+func TestOrderOfTurnsChangesNoVerdict(t *testing.T) {
+	testutil.Long(t)
+	const variable = "STORMWATCH_TEST_SLOW"
+	const promises = "^(stops|stops-in-recovery)$"
+	fast := inChild(t, func(t *testing.T) {
+		if os.Getenv(variable) != "" {
+			contract.EndEachTurnAtOnce()
+		}
+		contract.TestRegistration(t, stuckAfterRefusal, contract.Options{Known: "stops"})
+	}, promises)
+
+	for _, r := range []report{fast, runChild(t, []string{variable + "=1"}, promises)} {
+		require.NotContains(t, r, "FAIL")
+		require.Equal(t, []string{"stops-in-recovery<stops"}, r.promises("blocked"), r)
+	}
+}
+
+func TestRecoversNotesItsOneMember(t *testing.T) {
+	for members, hasNote := range map[int]bool{0: true, 3: false} {
+		t.Run(fmt.Sprint(members), func(t *testing.T) {
+			options := contract.Options{Chaos: etcdtest.Options{Members: members}}
+			r := inChild(t, with("registration", flawless, options), "^recovers$", "-test.short")
+			require.Equal(t, hasNote, slices.Contains(r.promises("note"), "recovers"), r)
+		})
+	}
 }
 
 func TestFixedPromiseIsAnnounced(t *testing.T) {

@@ -9,11 +9,9 @@ import (
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
 )
 
-// With the flag -v, each subtest prints its whole stories. Without it, Go holds back the log until the test ends, so the stories come at
-// the end, and share what is left of maxLines.
+// The stories come at the end of the test, when the mildest failures are known. Without the flag -v, they share what is left of maxLines.
 const (
 	maxLines = 190
 	// A finding has frameLines around the rows of its story.
@@ -33,16 +31,21 @@ func (s *suite) failForGood(t *testing.T, reason string) {
 	t.Fail()
 }
 
-// concludePromise prints the search of a promise. It fails its subtest if the promise is broken, or the search has covered too little.
-func (s *suite) concludePromise(t *testing.T, v verdict, report search.Report) {
+// failUntested is failForGood for a promise whose first run has shown nothing.
+func (s *suite) failUntested(t *testing.T, p trial) {
+	_, why := p.withoutFailures()
+	s.failForGood(t, "contract: nothing was tested: "+why)
+}
+
+// concludePromise ends the subtest of a promise, by its own runs. It fails if they have broken a promise, or have covered too little.
+func (s *suite) concludePromise(t *testing.T, i int) {
+	v := judgePromise(s.trials, i, s.trials[i].findings)
+	report := *v.report
 	if testing.Verbose() {
-		printSearch(t, v, report)
+		s.printSearch(t, v)
 	}
-	if v.status == broken {
+	if v.isBroken() {
 		t.Fail()
-		if len(v.findings) == 0 {
-			logLines(t, cmp.Or(v.detail, "its story is with another promise"))
-		}
 	}
 
 	if report.Err != nil && report.Failed() > 0 {
@@ -51,54 +54,73 @@ func (s *suite) concludePromise(t *testing.T, v verdict, report search.Report) {
 		s.failForGood(t, "etcdtest: "+report.Err.Error())
 	}
 	if s.Chaos.Strict {
-		s.applyStrict(t, v, report)
+		s.applyStrict(t, v.trial)
 	}
 
 	isCut := report.End == search.NoStart || report.End == search.Deadline
-	if !t.Failed() && (isCut || v.status == waived || v.status == known) {
-		logLines(t, cmp.Or(v.detail, string(v.status)))
+	if !t.Failed() && (isCut || v.status == blocked || v.status == known) {
+		logLines(t, strings.TrimSpace(string(v.status)+" "+v.detail))
 		t.SkipNow()
 	}
 }
 
-func (s *suite) applyStrict(t *testing.T, v verdict, report search.Report) {
-	switch report.End {
+func (s *suite) applyStrict(t *testing.T, p trial) {
+	switch p.report.End {
 	case search.NoStart:
-		if report.Stalled > 0 {
-			s.failForGood(t, "contract: nothing was tested: "+v.detail)
+		if p.report.Stalled > 0 {
+			s.failUntested(t, p)
 		}
 	case search.Complete, search.Cut:
-		for _, shortfall := range report.Shortfalls(true) {
+		for _, shortfall := range p.report.Shortfalls(true) {
 			s.failForGood(t, shortfall)
 		}
 	}
 }
 
-// printSearch prints the stories, the summary, and the command for each group of failed runs that has no story.
-func printSearch(t *testing.T, v verdict, report search.Report) {
-	for _, f := range v.findings {
-		logLines(t, f.String())
+// printSearch prints the summary of a promise's runs. It prints the story of a scripted run too, since no later one is milder, and a
+// later run may crash the process.
+func (s *suite) printSearch(t *testing.T, v verdict) {
+	if !v.searched && len(v.findings) > 0 && v.findings[0].breaks {
+		f := v.findings[0]
+		f.Failure = v.report.Failures[0]
+		s.printStory(t, f)
 	}
-	if report.Runs > 1 || report.End == search.Complete {
-		logLines(t, report.Summary())
+	if v.report.Runs > 1 || v.report.End == search.Complete {
+		logLines(t, v.report.Summary())
 	}
-	for _, f := range report.Failures {
-		isSimplest := f.Group != nil && f.Faults == len(f.Group.Plan)
-		if isSimplest && !slices.ContainsFunc(v.findings, func(other finding) bool { return other.Name == f.Name }) {
-			logLines(t, "for the story of another failure: "+f.Again)
+}
+
+// printStory prints the whole story of a finding, unless its promise and its check have had one.
+func (s *suite) printStory(t *testing.T, f finding) {
+	isSame := func(other finding) bool { return other.blamed == f.blamed && other.Problem.Check == f.Problem.Check }
+	if !slices.ContainsFunc(s.printed, isSame) {
+		s.printed = append(s.printed, f)
+		logLines(t, f.describe(s.trials[f.blamed].rule))
+	}
+}
+
+// printWhole prints the remaining stories, and the command for each group of failed runs that has none.
+func (s *suite) printWhole(t *testing.T, all verdicts) {
+	for _, v := range all {
+		for _, f := range v.stories {
+			s.printStory(t, f)
+		}
+		for _, f := range v.results().Failures {
+			isSimplest := f.Group != nil && f.Faults == len(f.Group.Plan)
+			if isSimplest && !slices.ContainsFunc(s.printed, func(other finding) bool { return other.Again == f.Again }) {
+				logLines(t, "for the story of another failure: "+f.Again)
+			}
 		}
 	}
 }
 
-// conclude prints the remaining stories, the table, and the line that accepts the failures.
+// conclude prints the stories, the table, and the line that accepts the failures.
 func (s *suite) conclude(t *testing.T) {
 	t.Helper()
-	all, violations := judgeAll(s.trials)
-	table := all.table(s.trials)
+	all := judge(s.trials)
+	table := all.table(s.notes())
 	if testing.Verbose() {
-		for _, f := range violations {
-			logLines(t, f.String())
-		}
+		s.printWhole(t, all)
 	} else {
 		s.printAbridged(t, all, maxLines-strings.Count(table, "\n"))
 	}
@@ -107,9 +129,9 @@ func (s *suite) conclude(t *testing.T) {
 	if s.halt == outOfTime {
 		s.failForGood(t, "contract: the runs did not end before the test's deadline: raise -timeout")
 	}
-	if slices.ContainsFunc(all, func(v verdict) bool { return v.status == broken }) {
+	if all.failsTest() {
 		t.Fail()
-		s.printKnown(t, all)
+		s.printKnown(t)
 	}
 	for _, v := range all {
 		if v.isFixed() && !t.Failed() && !testing.Verbose() { // Go drops the log of such a test
@@ -119,9 +141,9 @@ func (s *suite) conclude(t *testing.T) {
 }
 
 // printKnown prints the value of Options.Known with which the test passes, if there is one.
-func (s *suite) printKnown(t *testing.T, all verdicts) {
+func (s *suite) printKnown(t *testing.T) {
 	isComplete := s.halt == "" && flag.Lookup("test.failfast").Value.String() != "true"
-	names, ok := all.neededKnown()
+	names, ok := neededKnown(s.trials)
 	if !ok || !isComplete || s.hasOtherFailure {
 		return
 	}
@@ -137,10 +159,11 @@ func (s *suite) printKnown(t *testing.T, all verdicts) {
 func (s *suite) printAbridged(t *testing.T, all verdicts, lines int) {
 	var findings []finding
 	isSelected := false
-	for i, v := range all {
-		isAccepted := func(f finding) bool { return all.statusOf(f.breaks.name) != broken }
-		findings = append(findings, slices.DeleteFunc(slices.Clone(v.findings), isAccepted)...)
-		if report := s.trials[i].report; report != nil {
+	for _, v := range all {
+		if v.isBroken() {
+			findings = append(findings, v.stories...)
+		}
+		if report := v.report; report != nil {
 			isSelected = isSelected || report.Selected
 			lines -= report.Failed() + 2*min(len(report.Failures), 1) // those of its runs, and its own
 		}
@@ -150,16 +173,16 @@ func (s *suite) printAbridged(t *testing.T, all verdicts, lines int) {
 		if !isSelected {
 			f = f.abridged(max(lines/(len(findings)-i)-frameLines, minRows))
 		}
-		text := f.String()
+		text := f.describe(s.trials[f.blamed].rule)
 		lines -= strings.Count(text, "\n") + 1
 		logLines(t, text)
 	}
 }
 
-func (f finding) String() string {
+func (f finding) describe(broken rule) string {
 	problem := cmp.Or(f.Problem.Text, "the run has failed as shown above")
 	return fmt.Sprintf("broken promise %q: %s\n%s%s\nthe usual mistake and its fix: stormwatch explain %s",
-		f.breaks.sentence, problem, f.Problem.Stack, f.Story, f.breaks.name)
+		broken.sentence, problem, f.Problem.Stack, f.Story, broken.name)
 }
 
 // abridged returns the finding without a stack, and with about that many rows: the last faults, what surrounds them, and the end.
@@ -195,29 +218,4 @@ func (f finding) abridged(rows int) finding {
 	}
 	f.Story = strings.Join(kept, "\n")
 	return f
-}
-
-const removeFromKnown = "if you have fixed it, remove it from Known"
-
-func (all verdicts) table(trials []trial) string {
-	var rows, notes []string
-	for i, v := range all {
-		detail := cmp.Or(v.detail, v.sentence)
-		if v.isFixed() {
-			detail += ": " + removeFromKnown
-		} else if v.listed && v.inexcusable {
-			detail += " (Known cannot accept this failure)"
-		}
-		report := trials[i].results()
-		if len(report.Waived) > 0 {
-			detail += fmt.Sprintf(" (without %s)", strings.Join(report.Waived, ", "))
-		}
-		rows = append(rows, fmt.Sprintf("%s\t%s\t%s", v.status, v.name, detail))
-
-		for _, remark := range report.Remarks {
-			notes = append(notes, fmt.Sprintf("note\t%s\t%s", remark.Promise, remark.Text))
-		}
-	}
-	slices.Sort(notes)
-	return "the promises:\n" + explore.Table(append(rows, slices.Compact(notes)...))
 }

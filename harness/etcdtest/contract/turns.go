@@ -14,12 +14,15 @@ type subtest struct {
 	until  time.Time     // the end of its turn
 }
 
-// beginSubtest runs a subtest until it first yields. It returns nil if it has ended instead.
-func beginSubtest(t *testing.T, name string, test func(t *testing.T, yield func())) *subtest {
+// openSubtest returns a subtest that waits for its first turn, or nil if a flag leaves it out.
+func openSubtest(t *testing.T, name string, test func(*testing.T, *subtest)) *subtest {
 	s := &subtest{resume: make(chan struct{}), paused: make(chan struct{})}
 	go func() {
 		defer close(s.paused)
-		t.Run(name, func(t *testing.T) { test(t, s.yield) })
+		t.Run(name, func(t *testing.T) {
+			s.pause()
+			test(t, s)
+		})
 	}()
 
 	if _, isOpen := <-s.paused; !isOpen {
@@ -28,11 +31,24 @@ func beginSubtest(t *testing.T, name string, test func(t *testing.T, yield func(
 	return s
 }
 
-// yield blocks until the next turn, if this one is over.
+// giveTurn blocks until the subtest pauses or ends. It reports whether that is still open.
+func (s *subtest) giveTurn(until time.Time) bool {
+	s.until = until
+	s.resume <- struct{}{}
+	_, isOpen := <-s.paused
+	return isOpen
+}
+
+// pause blocks until the next turn.
+func (s *subtest) pause() {
+	s.paused <- struct{}{}
+	<-s.resume
+}
+
+// yield pauses if this turn is over.
 func (s *subtest) yield() {
 	if time.Now().After(s.until) {
-		s.paused <- struct{}{}
-		<-s.resume
+		s.pause()
 	}
 }
 
@@ -42,12 +58,18 @@ func finishSubtests(open []*subtest, deadline time.Time) {
 		var unfinished []*subtest
 		for i, s := range open {
 			share := time.Until(deadline) / time.Duration(len(open)-i+1) // the last share is for the reports
-			s.until = time.Now().Add(share)
-			s.resume <- struct{}{}
-			if _, isOpen := <-s.paused; isOpen {
+			if s.giveTurn(time.Now().Add(share)) {
 				unfinished = append(unfinished, s)
 			}
 		}
 		open = unfinished
 	}
+}
+
+// deadlineOf returns when the turns end. It is a variable so that a test can make them short.
+var deadlineOf = func(t *testing.T) time.Time {
+	if deadline, ok := t.Deadline(); ok {
+		return deadline
+	}
+	return time.Now().AddDate(1, 0, 0)
 }

@@ -10,19 +10,21 @@ import (
 
 func TestEndlessSearchLeavesTimeForNext(t *testing.T) {
 	var order []string
-	endless := beginSubtest(t, "endless", func(_ *testing.T, yield func()) {
+	endless := openSubtest(t, "endless", func(_ *testing.T, turns *subtest) {
 		order = append(order, "first script")
 		for !slices.Contains(order, "second search") {
-			yield()
+			turns.yield()
 		}
 		order = append(order, "first search")
 	})
-	short := beginSubtest(t, "short", func(_ *testing.T, yield func()) {
+	short := openSubtest(t, "short", func(_ *testing.T, turns *subtest) {
 		order = append(order, "second script")
-		yield()
+		turns.yield()
 		order = append(order, "second search")
 	})
 
+	require.True(t, endless.giveTurn(time.Time{}))
+	require.True(t, short.giveTurn(time.Time{}))
 	finishSubtests([]*subtest{endless, short}, time.Now().Add(30*time.Millisecond))
 	require.Equal(t, []string{"first script", "second script", "second search", "first search"}, order)
 }

@@ -20,6 +20,7 @@ func electionTrials(waive string, failures map[string][]search.Failure) (trials 
 	for _, p := range contestRules("leader") {
 		t := trial{rule: p, waived: slices.Contains(strings.Fields(waive), p.name)}
 		if !t.waived {
+			t.searched = true
 			t.report = &search.Report{Runs: 2 + len(failures[p.name]), Passed: 2, Faulted: 1, Failures: failures[p.name]}
 		}
 		trials = append(trials, t)
@@ -27,12 +28,12 @@ func electionTrials(waive string, failures map[string][]search.Failure) (trials 
 	return trials
 }
 
-// rowsOf returns the rows that are not plainly kept, with the promise and check of each story.
+// rowsOf returns the rows that are not plainly kept, with the check of each story.
 func rowsOf(all verdicts) (rows []string) {
 	for _, v := range all {
 		row := strings.TrimSpace(string(v.status) + " " + v.name + " " + v.detail)
-		for _, f := range v.findings {
-			row += " [" + f.breaks.name + ": " + string(f.Problem.Check) + "]"
+		for _, f := range v.stories {
+			row += " [" + string(f.Problem.Check) + "]"
 		}
 		if row != "kept "+v.name {
 			rows = append(rows, row)
@@ -51,52 +52,56 @@ func TestFailureIsPutDownOnlyIfTriggerAndCheckFit(t *testing.T) {
 	}{
 		"to a broken promise": {
 			failures: map[string][]search.Failure{"steps-down": {twoLeaders}, "exclusive": {twoLeaders}},
-			want:     []string{"broken steps-down [steps-down: single]", "broken exclusive its failure is put down to steps-down"},
+			want:     []string{"broken steps-down [single]", "blocked exclusive by steps-down"},
 		},
 		"to a waived promise": {
 			waive: "steps-down", failures: map[string][]search.Failure{"exclusive": {twoLeaders}},
-			want: []string{"waived steps-down", "waived exclusive its failure is put down to steps-down"},
+			want: []string{"waived steps-down", "blocked exclusive by steps-down"},
 		},
 		"another check": {
 			waive: "steps-down", failures: map[string][]search.Failure{"lost-lease": {noLeader}},
-			want: []string{"waived steps-down", "broken lost-lease [lost-lease: works]"},
+			want: []string{"waived steps-down", "broken lost-lease [works]"},
 		},
 		"another trigger": {
 			waive: "steps-down", failures: map[string][]search.Failure{"exclusive": {twoLeaders, failed(checkSingle, faulted)}},
-			want: []string{"waived steps-down", "broken exclusive [exclusive: single]"},
+			want: []string{"waived steps-down", "broken exclusive [single]"},
 		},
 		"a kept promise": {
 			failures: map[string][]search.Failure{"exclusive": {twoLeaders}},
-			want:     []string{"broken exclusive [exclusive: single]"},
+			want:     []string{"broken exclusive [single]"},
 		},
 		"a later promise that fits no better": {
 			waive: "lost-lease", failures: map[string][]search.Failure{"takeover": {failed(checkWorks, faulted, cutOff, leaseLost)}},
-			want: []string{"broken takeover [takeover: works]", "waived lost-lease"},
+			want: []string{"broken takeover [works]", "waived lost-lease"},
 		},
 		"a promise that another check has broken": {
 			failures: map[string][]search.Failure{"takeover": {failed(checkSuccessor)}, "recovers": {failed(checkWorks, faulted, died)}},
-			want:     []string{"broken takeover [takeover: successor]", "broken recovers [recovers: works]"},
+			want:     []string{"broken takeover [successor]", "broken recovers [works]"},
 		},
 		"stops explains a leak": {
 			waive: "stops", failures: map[string][]search.Failure{"no-leaks": {failed(checkLeaks, stopped)}},
-			want: []string{"waived stops", "waived no-leaks its failure is put down to stops"},
+			want: []string{"waived stops", "blocked no-leaks by stops"},
 		},
 		"one story for each check": {
 			failures: map[string][]search.Failure{"stops": {failed(checkQuiet), failed(checkReturns), failed(checkQuiet)}},
-			want:     []string{"broken stops [stops: quiet] [stops: returns]"},
+			want:     []string{"broken stops [quiet] [returns]"},
 		},
 		"a busy loop": {
 			failures: map[string][]search.Failure{"stops": {failed(chaos.BusyLoop)}, "no-flood": {failed(chaos.BusyLoop)}},
-			want:     []string{"broken stops its failure is put down to no-flood [no-flood: busy loop]", "broken no-flood"},
+			want:     []string{"blocked stops by no-flood", "broken no-flood [busy loop]"},
+		},
+		"a waived promise that it would break": {
+			waive: "recovers", failures: map[string][]search.Failure{"stops": {failed(checkWorks, faulted, stopped, settingUp)}},
+			want: []string{"blocked stops by recovers", "waived recovers"},
 		},
 		"a setup that fails": {
 			failures: map[string][]search.Failure{
 				"takeover": {failed(checkWorks, healthy, settingUp)}, "steps-down": {failed(checkWorks, healthy, settingUp)},
 			},
 			want: []string{
-				"broken one-leader one of three instances becomes the leader: a run of takeover shows otherwise",
-				"broken takeover its failure is put down to one-leader [one-leader: works]",
-				"broken steps-down its failure is put down to one-leader",
+				"broken one-leader one of three instances becomes the leader: a run of takeover shows otherwise [works]",
+				"blocked takeover by one-leader",
+				"blocked steps-down by one-leader",
 			},
 		},
 	} {
@@ -104,6 +109,32 @@ func TestFailureIsPutDownOnlyIfTriggerAndCheckFit(t *testing.T) {
 			require.Equal(t, c.want, rowsOf(judge(electionTrials(c.waive, c.failures))))
 		})
 	}
+}
+
+func TestStoryHasMildestFault(t *testing.T) {
+	in := func(plan string) search.Failure {
+		f := failed(checkWorks, faulted, settingUp)
+		f.Name = plan
+		return f
+	}
+	const refusal = "refused@Range:a.go:1"
+	trials := electionTrials("", map[string][]search.Failure{
+		"stops":    {in("outage@Range:a.go:1")},
+		"handover": {in("deadline@Range:a.go:1"), in(refusal + "," + refusal), in(refusal), in("refused@Range:a.go:2")},
+	})
+
+	stories := judge(trials)[indexOf(trials, "recovers")].stories
+	require.Len(t, stories, 1)
+	require.Equal(t, refusal, stories[0].Name)
+}
+
+func TestTableBeginsWithBrokenRows(t *testing.T) {
+	twoLeaders := failed(checkSingle, faulted, leaseLost)
+	trials := electionTrials("", map[string][]search.Failure{"steps-down": {twoLeaders}, "exclusive": {twoLeaders}})
+	require.Regexp(t, `^the promises:\n *broken +steps-down .*\n *kept +one-leader `, judge(trials).table(nil))
+
+	names, _ := neededKnown(trials)
+	require.Equal(t, []string{"steps-down"}, names)
 }
 
 func TestKeptNeedsEveryRunToPass(t *testing.T) {

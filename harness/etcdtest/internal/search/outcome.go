@@ -24,6 +24,8 @@ type Outcome struct {
 	// Reason is why it was skipped or excused. Stalled means that its clock has stopped.
 	Reason  string
 	Stalled bool
+	// Unpruned means that the runs that are like this failed one must still be made.
+	Unpruned bool
 	// Unsafe is why no other run should follow it.
 	Unsafe string
 	// Spin has the functions in which its code has looped without a pause, if any.

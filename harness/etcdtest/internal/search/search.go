@@ -60,8 +60,10 @@ type Attempt struct {
 type Search struct {
 	Strategy Strategy
 	Execute  func(Attempt) Outcome
-	// FailFast ends it at the first failure. Isolated means that each run has a process of its own.
-	FailFast, Isolated bool
+	// FailFast reports whether to end it at a failure. It may be nil.
+	FailFast func() bool
+	// Isolated means that each run has a process of its own.
+	Isolated bool
 
 	report   Report
 	filtered int
@@ -145,16 +147,21 @@ func (s *Search) stop(end End, why string) {
 // goOnAfter leaves out the runs that are like a failed one, and looks for a simpler one.
 func (s *Search) goOnAfter(failed FaultRun, o Outcome) {
 	queue := &failed.strategy.queue
-	s.report.Failures[len(s.report.Failures)-1].Group = queue.Fail(failed.plan)
+	if !o.Unpruned {
+		s.report.Failures[len(s.report.Failures)-1].Group = queue.Fail(failed.plan)
+	}
 	if o.Unsafe != "" {
 		return
 	}
-	if s.FailFast {
+	if s.FailFast != nil && s.FailFast() {
 		s.stop(Cut, "stopped by -failfast, without checking whether the runs share state, which Options.Isolate prevents")
 		return
 	}
 
 	s.repeatHealthy(failed)
+	if o.Unpruned {
+		return
+	}
 	for range maxSimpler {
 		plan, ok := queue.PopSimpler(failed.plan)
 		if !ok || s.report.End != Complete {

@@ -1,0 +1,226 @@
+package contract
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
+)
+
+// drawnRun is a run of a drawn component. Its problem is nil if it passes.
+type drawnRun struct {
+	problem    *chaos.Problem
+	violations []search.Violation
+	group      int // a failure can prune the later runs of its group
+}
+
+// drawnTest is a component, its options and its flags. The first run of each promise is the scripted one.
+type drawnTest struct {
+	trials   []trial
+	runs     [][]drawnRun
+	failFast bool
+}
+
+func pick[T any](random *rand.Rand, all []T) T { return all[random.IntN(len(all))] }
+
+// drawProblem returns one that fits a cause or two, or nearly does.
+func drawProblem(random *rand.Rand, causes []cause) chaos.Problem {
+	c := pick(random, causes)
+	p := chaos.Problem{Check: pick(random, c.checks), Text: "a problem"}
+	p.Triggers = slices.Concat(c.triggers, pick(random, causes).triggers)
+	if random.IntN(10) == 0 {
+		p.Check = checkPiles // which no cause has
+	}
+	if random.IntN(100) == 0 {
+		return chaos.Problem{} // an assertion in the adapter
+	}
+	return p
+}
+
+func drawTest(random *rand.Rand) (d drawnTest) {
+	rules := pick(random, [][]rule{cacheRules(), registrationRules(), contestRules("leader")})
+	var causes []cause
+	for _, p := range rules {
+		causes = append(causes, p.causes...)
+	}
+	knownShare := random.Float64()
+	unselectedShare := pick(random, []float64{0, 0, 0.4})
+	for _, p := range rules {
+		t := trial{rule: p, untried: leftOut, waived: random.IntN(12) == 0, unselected: random.Float64() < unselectedShare}
+		t.known = !t.waived && random.Float64() < knownShare
+		d.trials = append(d.trials, t)
+	}
+
+	failureShare := random.Float64() / 4
+	for i, p := range rules {
+		runs := make([]drawnRun, 1+min(p.runs, 6))
+		for n := range runs {
+			runs[n].group = random.IntN(3)
+			if random.Float64() < failureShare {
+				runs[n].problem = new(drawProblem(random, causes))
+			}
+			other := random.IntN(len(rules))
+			if random.Float64() < failureShare/4 && other != i && !d.trials[other].waived {
+				failure := search.Failure{Faults: min(n, 1), Problem: drawProblem(random, causes)}
+				runs[n].violations = []search.Violation{{Failure: failure, Promise: rules[other].name}}
+			}
+		}
+		d.runs = append(d.runs, runs)
+	}
+	return d
+}
+
+// simulation makes the runs of a drawn test as the suite and its searches do.
+type simulation struct {
+	drawnTest
+	reports       []search.Report
+	subtestFailed bool
+	deferrals     int
+	prunedByOther bool // an accepted failure has pruned the search of another promise
+}
+
+// simulate returns a test that has ended. Its searches get one run at a time, in a random order.
+func simulate(d drawnTest, turns *rand.Rand) *simulation {
+	s := &simulation{drawnTest: d, reports: make([]search.Report, len(d.trials))}
+	s.trials = slices.Clone(d.trials)
+	s.runs = slices.Clone(d.runs)
+
+	var open []int
+	for i, t := range s.trials {
+		if !t.waived && !t.unselected && s.step(i) {
+			s.trials[i].searched = true
+			open = append(open, i)
+		}
+	}
+	for len(open) > 0 {
+		n := turns.IntN(len(open))
+		if !s.step(open[n]) {
+			open = slices.Delete(open, n, n+1)
+		}
+	}
+	return s
+}
+
+// step makes the next run of a promise, unless its fate is deferred. It reports whether the promise has more.
+func (s *simulation) step(i int) bool {
+	report := &s.reports[i]
+	if len(s.runs[i]) == 0 || s.failFast && s.subtestFailed {
+		s.trials[i].report = report
+		return false
+	}
+
+	run := s.runs[i][0]
+	rest := slices.Clone(s.runs[i][1:])
+	if run.problem == nil {
+		report.Passed++
+		report.Faulted += min(report.Runs, 1)
+	} else if _, fate := decide(s.trials, i, *run.problem); fate == deferred {
+		s.deferrals++
+		return true
+	} else {
+		rest = s.fail(i, run, rest)
+	}
+
+	report.Runs++
+	report.Violations = append(report.Violations, run.violations...)
+	s.runs[i] = rest
+	return len(rest) > 0 || s.step(i)
+}
+
+// fail records a failed run, and returns the runs that remain after it.
+func (s *simulation) fail(i int, run drawnRun, rest []drawnRun) []drawnRun {
+	f, fate := decide(s.trials, i, *run.problem)
+	d := f.decision(s.trials, fate)
+	s.trials[i].findings = append(s.trials[i].findings, f)
+	s.reports[i].Failures = append(s.reports[i].Failures, f.Failure)
+	s.subtestFailed = s.subtestFailed || d.Fails
+
+	if !s.trials[i].searched {
+		return nil
+	}
+	if !d.Prunes {
+		return rest
+	}
+	if fate == accepted && f.blamed != i && f.Problem.Check != chaos.BusyLoop {
+		s.prunedByOther = true
+	}
+	return slices.DeleteFunc(rest, func(other drawnRun) bool { return other.group == run.group })
+}
+
+func (s *simulation) table() string { return judge(s.trials).table(nil) }
+
+// isRed returns what the exit status says.
+func (s *simulation) isRed() bool { return s.subtestFailed || judge(s.trials).failsTest() }
+
+func (s *simulation) countRuns() (runs int) {
+	for _, report := range s.reports {
+		runs += report.Runs
+	}
+	return runs
+}
+
+var brokenRowRE = regexp.MustCompile(`(?m)^ *broken `)
+
+func TestExitStatusAgreesWithTableProperty(t *testing.T) {
+	seen := map[string]int{}
+	for seed := range uint64(2000) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		d := drawTest(random)
+		s := simulate(d, random)
+		table := s.table()
+		about := fmt.Sprintf("seed %d: %s", seed, table)
+
+		require.Equal(t, brokenRowRE.MatchString(table), s.isRed(), about)
+		require.Equal(t, table, simulate(d, random).table(), "another order of turns, %s", about)
+		require.False(t, s.prunedByOther, about)
+		for _, v := range judge(s.trials) {
+			require.False(t, v.status == kept && len(v.findings) > 0, "%s has a failed run, %s", v.name, about)
+			seen[string(v.status)]++
+		}
+
+		d.failFast = true
+		fast := simulate(d, random)
+		require.Equal(t, s.isRed(), fast.isRed(), "-failfast, %s", about)
+		require.Equal(t, brokenRowRE.MatchString(fast.table()), fast.isRed(), "-failfast, %s", about)
+
+		seen["deferred"] += s.deferrals
+		seen[fmt.Sprint("red=", s.isRed())]++
+	}
+
+	for _, outcome := range []string{"broken", "known", "blocked", "deferred", "red=true", "red=false"} {
+		require.Greater(t, seen[outcome], 200, "too few draws have had %s", outcome)
+	}
+}
+
+func TestPrintedLineMakesTestGreenProperty(t *testing.T) {
+	lines := 0
+	for seed := range uint64(2000) {
+		random := rand.New(rand.NewPCG(seed, 1))
+		d := drawTest(random)
+		red := simulate(d, random)
+		names, ok := neededKnown(red.trials)
+		if !red.isRed() || !ok {
+			continue
+		}
+		lines++
+
+		for i, p := range d.trials {
+			d.trials[i].known = slices.Contains(names, p.name)
+			require.False(t, d.trials[i].known && p.waived, "seed %d: %s is both waived and known", seed, p.name)
+		}
+		green := simulate(d, random)
+		isPartial := slices.ContainsFunc(d.trials, func(p trial) bool { return p.unselected })
+		if isPartial && green.countRuns() != red.countRuns() {
+			continue // as the line says, there may be more to find
+		}
+		require.False(t, green.isRed(), "seed %d: Known: %q after %s\ngives %s", seed, strings.Join(names, " "), red.table(), green.table())
+	}
+	require.Greater(t, lines, 500)
+}
