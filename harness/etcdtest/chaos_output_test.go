@@ -156,8 +156,8 @@ func TestStoryShowsOutageAfterRequestsThatEscapedIt(t *testing.T) {
 
 func TestChaosFailureReadsAsAStory(t *testing.T) {
 	const story = `failed:
- +0.000s  client 1  Put /queue/0  FAULT: no response before its deadline \(revision 2\)  chaos_output_test.go:\d+
- +2.000s  client 1  Put /queue/0  the delay ends +chaos_output_test.go:\d+
+ +0.000s  client 1  Put /queue/0  FAULT: no response before its deadline \(applied at revision 2\)  chaos_output_test.go:\d+
+ +2.000s  client 1  Put /queue/0  context deadline exceeded +chaos_output_test.go:\d+
  +2.000s  client 1  Put /queue/1  revision 3 +chaos_output_test.go:\d+
  +2.000s  test      ends
  +again: `

@@ -91,3 +91,22 @@ func TestStoryShowsWatchesThatTheClientEnds(t *testing.T) {
 		t.Fail()
 	})
 }
+
+func TestStoryShowsWhenAFailedWriteWasApplied(t *testing.T) {
+	for kind, want := range map[string]string{
+		"lost":     `0\.000s .*FAULT: response lost \(applied at revision 2\)`,
+		"deadline": `0\.000s .*timeout \(applied at revision 2\).*\n +7\.000s .*Put /k +etcdserver: request timed out`,
+		"delayed":  `0\.300s .*Put /k +arrives late: applied at revision 2`,
+	} {
+		t.Run(kind, func(t *testing.T) {
+			if !inChild(t, "FAIL", want) {
+				return
+			}
+			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				_, err := etcd.Client().Put(t.Context(), "/k", "v")
+				time.Sleep(time.Second)
+				require.NoError(t, err)
+			}, only(kind, 2))
+		})
+	}
+}

@@ -106,18 +106,21 @@ func outlastDeadline(r *Run, m *message) error {
 		return outlastTimeout(r, m)
 	}
 	err := m.send()
-	r.hold(m, 2*maxDeadline)
-	return m.unlessAbandoned(err)
+	end := r.hold(m, 2*maxDeadline)
+	return r.noteError(end, m.unlessAbandoned(err))
 }
 
 // outlastTimeout applies a write, and fails it when etcd would give up on it.
 func outlastTimeout(r *Run, m *message) error {
 	r.update(m.event, func() { m.event.fault = "no response before etcd's timeout" })
 	answer := m.send()
-	if r.ctx.Err() == nil {
-		r.hold(m, cluster.Requests(m.cluster).Timeout())
+	if r.ctx.Err() != nil {
+		return answer
 	}
-	return r.replaceAnswer(answer, m.unlessAbandoned(rpctypes.ErrGRPCTimeout))
+
+	end := r.hold(m, cluster.Requests(m.cluster).Timeout())
+	err := r.replaceAnswer(answer, m.unlessAbandoned(rpctypes.ErrGRPCTimeout))
+	return r.noteError(end, err)
 }
 
 func delayWrite(r *Run, m *message) error {

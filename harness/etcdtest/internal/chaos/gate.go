@@ -72,6 +72,19 @@ func (m *message) isNewWork() bool {
 	return m.is(writes|isWatch) && !m.is(isRenewal)
 }
 
+// describeResult returns the result of a unary request for the story.
+func (m *message) describeResult(response any, err error) string {
+	switch {
+	case err != nil && m.unconnected:
+		return "not sent: " + status.Code(err).String() // gRPC's text fills a line
+	case err != nil:
+		return reason(err)
+	case m.is(writes) && m.event.fault != "":
+		return describeWrite(response, nil)
+	}
+	return explore.DescribeResult(response, nil)
+}
+
 // newMessage returns a message of the calling goroutine, for which sending does nothing.
 func newMessage(ctx context.Context, from client, traits trait, method string, keys delivery.Range) *message {
 	m := &message{client: from, ctx: ctx, traits: traits, method: method, key: request.Pattern(keys), send: func() error { return nil }}
@@ -168,13 +181,7 @@ func (r *Run) interceptUnary(
 		member := from.memberAt(&to)
 		r.locked(func() { r.setMember(m.event, member) })
 
-		result := explore.DescribeResult(response, err)
-		if m.unconnected && err != nil {
-			result = "not sent: " + status.Code(err).String() // gRPC's text fills a line
-		} else if err != nil {
-			result = reason(err)
-		}
-		r.noteResult(m.event, result)
+		r.noteResult(m.event, m.describeResult(response, err))
 		if err == nil && m.is(writesKeys) {
 			r.sendOvertaken(from)
 		}
@@ -186,7 +193,7 @@ func (r *Run) interceptUnary(
 		return func(ctx context.Context) (string, string) {
 			var to peer.Peer
 			err := invoke(ctx, method, body, response, cc, grpc.Peer(&to))
-			return from.memberAt(&to), explore.DescribeResult(response, err)
+			return from.memberAt(&to), describeWrite(response, err)
 		}
 	}
 

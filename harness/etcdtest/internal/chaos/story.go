@@ -65,6 +65,14 @@ func (r *Run) noteResult(e *event, result string) {
 	})
 }
 
+// noteError makes an error the result of an event, unless it is nil, and returns it.
+func (r *Run) noteError(e *event, err error) error {
+	if err != nil {
+		r.noteResult(e, reason(err))
+	}
+	return err
+}
+
 // noteCreation moves the request for a watch to the time at which etcd has created it, since that decides which changes it gets.
 func (r *Run) noteCreation(e *event, result string) {
 	r.noteResult(e, result)
