@@ -1,9 +1,11 @@
 package gobuild
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,19 +15,17 @@ import (
 )
 
 // WriteOverlay writes the overlay of a replay build to dir, which it creates if needed, and returns the path of the file for go build
-// -overlay. If an edit does not fit the toolchain's sources, it returns an error and writes nothing.
+// -overlay. If a required edit does not fit the toolchain's sources, it returns an error and writes nothing.
 func (t Toolchain) WriteOverlay(dir string) (string, error) {
-	edited := map[string]string{} // by file
-	var errs []error
-	for _, e := range edits {
-		text, err := e.apply(t.Root)
-		errs = append(errs, err)
-		edited[e.file] = text
+	edited, err := t.editSources(allEdits)
+	if err != nil {
+		edited, err = t.editSources(requiredEdits)
 	}
-	if err := errors.Join(errs...); err != nil {
+	if err != nil {
 		return "", fmt.Errorf("the sources of %s do not fit the replay build; use %s:\n%w", t.Version, goroutine.TestedVersions(), err)
 	}
-	dir, err := filepath.Abs(dir)
+
+	dir, err = filepath.Abs(dir)
 	if err != nil {
 		return "", err
 	}
@@ -36,18 +36,22 @@ func (t Toolchain) WriteOverlay(dir string) (string, error) {
 	if err := checkReplace(path); err != nil {
 		return "", fmt.Errorf("%w: move it, or name another directory", err)
 	}
+	if err := removeUnused(dir, edited); err != nil {
+		return "", err
+	}
+
 	replace := map[string]string{}
-	for _, e := range edits {
-		replace[e.path(t.Root)] = filepath.Join(dir, copyName(e.file))
+	for file := range edited {
+		replace[t.sourcePath(file)] = filepath.Join(dir, copyName(file))
 	}
 	overlay, err := json.MarshalIndent(map[string]any{"Replace": replace}, "", "\t")
 	if err != nil {
 		return "", err
 	}
 	err = os.WriteFile(path, overlay, 0o644) // first, since it tells the next call which files are ours
-	for _, e := range edits {
+	for file, text := range edited {
 		if err == nil {
-			err = os.WriteFile(replace[e.path(t.Root)], []byte(edited[e.file]), 0o644)
+			err = os.WriteFile(replace[t.sourcePath(file)], []byte(text), 0o644)
 		}
 	}
 	return path, err
@@ -68,7 +72,7 @@ func checkReplace(path string) error {
 		}
 		return ours
 	})
-	for _, e := range edits {
+	for _, e := range allEdits {
 		if name := copyName(e.file); err == nil {
 			err = atomicfile.CheckReplace(filepath.Join(filepath.Dir(path), name), func(string) bool { return listed[name] })
 		}
@@ -76,15 +80,39 @@ func checkReplace(path string) error {
 	return err
 }
 
-func (e edit) path(root string) string { return filepath.Join(root, "src", filepath.FromSlash(e.file)) }
-
-// apply reads the file and changes it.
-func (e edit) apply(root string) (string, error) {
-	source, err := os.ReadFile(e.path(root))
-	if err != nil {
-		return "", err
+// removeUnused removes the copies that an earlier call has written for another Go. The overlay file no longer marks them as ours.
+func removeUnused(dir string, edited map[string]string) error {
+	for _, e := range allEdits {
+		if _, isUsed := edited[e.file]; isUsed {
+			continue
+		}
+		if err := os.Remove(filepath.Join(dir, copyName(e.file))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
-	text := string(source)
+	return nil
+}
+
+func (t Toolchain) sourcePath(file string) string {
+	return filepath.Join(t.Root, "src", filepath.FromSlash(file))
+}
+
+// editSources returns the new text of each file that the edits change.
+func (t Toolchain) editSources(edits []edit) (map[string]string, error) {
+	texts := map[string]string{}
+	var errs []error
+	for _, e := range edits {
+		source, err := os.ReadFile(t.sourcePath(e.file))
+		if err == nil {
+			texts[e.file], err = e.apply(cmp.Or(texts[e.file], string(source)))
+		}
+		errs = append(errs, err)
+	}
+	return texts, errors.Join(errs...)
+}
+
+// apply returns the changed text of the edit's file.
+func (e edit) apply(text string) (string, error) {
 	for _, c := range e.changes {
 		if n := strings.Count(text, c.old); n != 1 {
 			return "", fmt.Errorf("%s has %q %d times, want once", e.file, c.old, n)

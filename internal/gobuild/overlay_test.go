@@ -5,22 +5,31 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
+
+func readReplacements(t *testing.T, path string) map[string]string {
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	var overlay struct{ Replace map[string]string }
+	require.NoError(t, json.Unmarshal(text, &overlay))
+	return overlay.Replace
+}
 
 func TestEditsApplyToInstalledGo(t *testing.T) {
 	toolchain, err := Command{}.FindToolchain(t.Context())
 	require.NoError(t, err)
 	path, err := toolchain.WriteOverlay(filepath.Join(t.TempDir(), "new", "folder"))
 	require.NoError(t, err)
-	text, err := os.ReadFile(path)
+	edited, err := toolchain.editSources(allEdits)
 	require.NoError(t, err)
-	var overlay struct{ Replace map[string]string }
-	require.NoError(t, json.Unmarshal(text, &overlay))
-	require.Len(t, overlay.Replace, len(edits))
-	for original, edited := range overlay.Replace {
+
+	replaced := readReplacements(t, path)
+	require.Len(t, replaced, len(edited))
+	for original, edited := range replaced {
 		before, err := os.ReadFile(original)
 		require.NoError(t, err)
 		after, err := os.ReadFile(edited)
@@ -32,7 +41,7 @@ func TestEditsApplyToInstalledGo(t *testing.T) {
 func TestOverlayReplacesOnlyItsOwnFiles(t *testing.T) {
 	toolchain, err := Command{}.FindToolchain(t.Context())
 	require.NoError(t, err)
-	for _, name := range []string{"overlay.json", copyName(edits[0].file)} {
+	for _, name := range []string{"overlay.json", copyName(allEdits[0].file)} {
 		dir := t.TempDir()
 		file := filepath.Join(dir, name)
 		require.NoError(t, os.WriteFile(file, []byte(`{"Replace": {"/src/a.go": "/b.go"}}`), 0o600))
@@ -46,14 +55,47 @@ func TestOverlayReplacesOnlyItsOwnFiles(t *testing.T) {
 	}
 }
 
+func writeSource(t *testing.T, toolchain Toolchain, file, text string) {
+	require.NoError(t, os.MkdirAll(filepath.Dir(toolchain.sourcePath(file)), 0o755))
+	require.NoError(t, os.WriteFile(toolchain.sourcePath(file), []byte(text), 0o600))
+}
+
+func TestOtherEditsStayIfStreaksDoNotFit(t *testing.T) {
+	installed, err := Command{}.FindToolchain(t.Context())
+	require.NoError(t, err)
+	newer := Toolchain{Root: t.TempDir()}
+	for _, e := range allEdits {
+		source, err := os.ReadFile(installed.sourcePath(e.file))
+		require.NoError(t, err)
+		writeSource(t, newer, e.file, strings.ReplaceAll(string(source), "return casi, recvOK", "return casi, received"))
+	}
+
+	dir := t.TempDir()
+	_, err = installed.WriteOverlay(dir)
+	require.NoError(t, err)
+	path, err := newer.WriteOverlay(dir)
+	require.NoError(t, err)
+
+	replaced := readReplacements(t, path)
+	require.NotContains(t, replaced, newer.sourcePath("runtime/chan.go"))
+	for _, e := range requiredEdits {
+		text, err := os.ReadFile(replaced[newer.sourcePath(e.file)])
+		require.NoError(t, err)
+		require.Contains(t, string(text), e.changes[0].new)
+		require.NotRegexp(t, "stormwatchStreak|stormwatchCountClosed|onLap", string(text), e.file)
+	}
+
+	_, err = installed.WriteOverlay(dir)
+	require.NoError(t, err, "one folder serves both in turn")
+}
+
 func TestOverlayRejectsChangedRuntime(t *testing.T) {
-	root := t.TempDir()
-	for _, e := range edits {
-		require.NoError(t, os.MkdirAll(filepath.Dir(e.path(root)), 0o755))
-		require.NoError(t, os.WriteFile(e.path(root), []byte("package runtime\n"), 0o600))
+	newer := Toolchain{Root: t.TempDir(), Version: "go1.99.0"}
+	for _, e := range allEdits {
+		writeSource(t, newer, e.file, "package runtime\n")
 	}
 	dir := filepath.Join(t.TempDir(), "overlay")
-	_, err := Toolchain{Root: root, Version: "go1.99.0"}.WriteOverlay(dir)
+	_, err := newer.WriteOverlay(dir)
 	require.ErrorContains(t, err, "the sources of go1.99.0 do not fit the replay build; use Go 1.26 or 1.27:\n")
 	require.ErrorContains(t, err, `runtime/select.go has "j := cheaprandn(uint32(norder + 1))" 0 times, want once`)
 	require.NoDirExists(t, dir)
