@@ -111,7 +111,7 @@ test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same d
 	STORMWATCH_REPLAY_BUILD=yes go test ./harness/cli/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
 
 test-patched: ## stormwatch test in a user's module; after test-replay it has little to compile
-	go test ./internal/gotest -run 'TestTwoPackages|TestRunOfASearch' -count 1 -timeout 30m -patched
+	go test ./internal/gotest -run 'TestTwoPackages|TestRunOfASearch|TestLoops' -count 1 -timeout 30m -patched
 
 newest-go: ## the tests that depend on Go's runtime, with the newest Go that the module proxy has, release candidates too
 	@versions=$$(go list -m -versions go) && export GOTOOLCHAIN=go$${versions##* } && go version || \

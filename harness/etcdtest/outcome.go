@@ -64,10 +64,13 @@ func (r *runner) newBubble(run search.Run) *bubble {
 	}
 	b.scripted = r.promise != nil
 	b.slowTicks = b.scripted && (r.options.Members == 1 || !r.promise.NeedsHeartbeats)
-	profile := *r.profile
-	b.body = func(t *testing.T, etcd *Cluster) {
-		r.body(t, etcd, search.Controls{Chaos: b.chaos, Profile: profile, Disconnect: b.connections.disconnect})
+
+	controls := search.Controls{Chaos: b.chaos, Profile: *r.profile, Disconnect: b.connections.disconnect}
+	if b.scripted {
+		b.pacer = &pacer{earlier: b.spins, hasExited: b.connections.hasExited}
+		controls.OnLoop = b.pacer.setReport
 	}
+	b.body = func(t *testing.T, etcd *Cluster) { r.body(t, etcd, controls) }
 	return b
 }
 
@@ -77,6 +80,9 @@ func outcomeOf(run search.Run, b *bubble) search.Outcome {
 	if b.chaos != nil {
 		o.Chaos = b.chaos.Result()
 		o.Reason = o.Chaos.Skip
+	}
+	if b.pacer != nil {
+		o.Spin = b.pacer.newLines()
 	}
 	if err := run.CheckPlan(); err != nil {
 		o.PlanError = err.Error()
@@ -101,7 +107,8 @@ func (r *runner) noteAbandoned(t *testing.T, b *bubble, err error, o *search.Out
 	s, spins := errors.AsType[*spin](err)
 	if spins {
 		o.Unsafe = "its loop still runs, which Options.Isolate prevents"
-		o.Spin = s.functions
+		o.Spinning = true
+		o.Spin = append(o.Spin, s.functions...)
 	}
 	switch {
 	case r.promise == nil, !spins && !stalls:
@@ -110,8 +117,8 @@ func (r *runner) noteAbandoned(t *testing.T, b *bubble, err error, o *search.Out
 	case stalls:
 		o.Chaos.Problem = chaos.Problem{Check: chaos.Deadlock, Text: err.Error()}
 	case s.killed:
-		o.Reason = "a process that has exited still runs a loop here, since Go cannot end its goroutines\n" + s.places
+		o.Reason = "a process that has exited still runs a loop here, since Go cannot end its goroutines\n" + s.places + pacerAdvice()
 	default:
-		o.Chaos.Problem = chaos.Problem{Check: chaos.BusyLoop, Text: err.Error()}
+		o.Chaos.Problem = chaos.Problem{Check: chaos.BusyLoop, Text: err.Error() + pacerAdvice()}
 	}
 }

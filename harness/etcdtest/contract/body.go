@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
@@ -12,6 +13,7 @@ import (
 func (s *suite) body(p rule) body {
 	return func(t *testing.T, etcd *etcdtest.Cluster, controls search.Controls) {
 		r := newRun(t, etcd, s.settings, controls)
+		controls.OnLoop(func(err error) { r.violate(noFlood, checkError{err, chaos.PacedLoop}) })
 		defer r.end(s.stopsCleanly())
 		defer r.recoverPanic()
 		if !r.profile.Surveyed {

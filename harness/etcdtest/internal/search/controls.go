@@ -9,6 +9,8 @@ type Controls struct {
 	Profile chaos.Profile
 	// Disconnect cuts off for good the clients whose first endpoint has a tag.
 	Disconnect func(tag string)
+	// OnLoop sets the function that reports a [chaos.PacedLoop]. The body must call it before it starts the code under test.
+	OnLoop func(report func(error))
 }
 
 // ProcessLabel is the profiler label that has the tag of a goroutine's process.

@@ -28,8 +28,10 @@ type Outcome struct {
 	Unpruned bool
 	// Unsafe is why no other run should follow it.
 	Unsafe string
-	// Spin has the functions in which its code has looped without a pause, if any.
-	Spin []string
+	// Spin is where its code has looped without a pause: the lines of paced loops, and the functions of a loop that has stopped its clock.
+	// Spinning means that it had the latter.
+	Spin     []string
+	Spinning bool
 
 	Story     string
 	Again     string // the command that repeats it
