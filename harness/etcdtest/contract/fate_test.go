@@ -12,6 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // drawnRun is a run of a drawn component. Its problem is nil if it passes.
@@ -166,11 +167,19 @@ func (s *simulation) countRuns() (runs int) {
 	return runs
 }
 
+// draws returns how many tests to draw.
+func draws() uint64 {
+	if testutil.IsNightly() {
+		return 40_000
+	}
+	return 1000
+}
+
 var brokenRowRE = regexp.MustCompile(`(?m)^ *broken `)
 
 func TestExitStatusAgreesWithTableProperty(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range uint64(2000) {
+	for seed := range draws() {
 		random := rand.New(rand.NewPCG(seed, 0))
 		d := drawTest(random)
 		s := simulate(d, random)
@@ -195,13 +204,13 @@ func TestExitStatusAgreesWithTableProperty(t *testing.T) {
 	}
 
 	for _, outcome := range []string{"broken", "known", "blocked", "deferred", "red=true", "red=false"} {
-		require.Greater(t, seen[outcome], 200, "too few draws have had %s", outcome)
+		require.Greater(t, seen[outcome], 100, "too few draws have had %s", outcome)
 	}
 }
 
 func TestPrintedLineMakesTestGreenProperty(t *testing.T) {
 	lines := 0
-	for seed := range uint64(2000) {
+	for seed := range draws() {
 		random := rand.New(rand.NewPCG(seed, 1))
 		d := drawTest(random)
 		red := simulate(d, random)
@@ -222,5 +231,5 @@ func TestPrintedLineMakesTestGreenProperty(t *testing.T) {
 		}
 		require.False(t, green.isRed(), "seed %d: Known: %q after %s\ngives %s", seed, strings.Join(names, " "), red.table(), green.table())
 	}
-	require.Greater(t, lines, 500)
+	require.Greater(t, lines, 250)
 }
