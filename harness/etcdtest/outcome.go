@@ -62,12 +62,13 @@ func (r *runner) newBubble(run search.Run) *bubble {
 	case search.OrderRun:
 		b.explored = run.Run
 	}
-	b.scripted = r.promise != nil
-	b.slowTicks = b.scripted && (r.options.Members == 1 || !r.promise.NeedsHeartbeats)
 
 	controls := search.Controls{Chaos: b.chaos, Profile: *r.profile, Disconnect: b.connections.disconnect}
-	if b.scripted {
+	if r.promise != nil {
+		b.slowTicks = r.options.Members == 1 || !r.promise.NeedsHeartbeats
+		b.observer = chaos.Observe(b.chaos)
 		b.pacer = &pacer{earlier: b.spins, hasExited: b.connections.hasExited}
+		controls.Observer = b.observer
 		controls.OnLoop = b.pacer.setReport
 	}
 	b.body = func(t *testing.T, etcd *Cluster) { r.body(t, etcd, controls) }

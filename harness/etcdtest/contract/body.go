@@ -17,9 +17,10 @@ func (s *suite) body(p rule) body {
 		defer r.end(s.stopsCleanly())
 		defer r.recoverPanic()
 		if !r.profile.Surveyed {
+			r.endSurveyAtFlood()
 			found := s.kind(r).survey()
 			found.Watches, found.Leases, _ = r.holdings(1)
-			r.chaos.NoteProfile(found)
+			r.observer.NoteProfile(found)
 			return
 		}
 

@@ -9,7 +9,7 @@ import (
 
 // noFlood fails if a request has flooded etcd.
 func (r *run) noFlood() error {
-	if flood := r.chaos.Flood(); flood != "" && !r.mayRepeat {
+	if flood := r.observer.Flood(); flood != "" && !r.mayRepeat {
 		return failure(checkFlood, "it repeats %s %d times without a pause", flood, chaos.FloodSize)
 	}
 	return nil

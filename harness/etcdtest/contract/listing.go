@@ -56,7 +56,7 @@ func (r *registration) keysOf(i *instance) (keys []*mvccpb.KeyValue) {
 	for _, key := range r.keys {
 		registers := slices.Contains(addrRE.FindAllString(string(key.Key)+" "+string(key.Value), -1), i.addr)
 		if r.byLease {
-			registers = r.chaos.Ledger.Writer(key.Lease) == i.number
+			registers = r.observer.Ledger.Writer(key.Lease) == i.number
 		}
 		if registers {
 			keys = append(keys, key)
@@ -98,7 +98,7 @@ func (r *registration) look() {
 
 // checkLease checks the length of a key's lease, and that nothing renews it for long once its instance has ended.
 func (r *registration) checkLease(i *instance, key *mvccpb.KeyValue) {
-	ttl := r.chaos.Ledger.TTL(key.Lease)
+	ttl := r.observer.Ledger.TTL(key.Lease)
 	if time.Since(r.times[key.CreateRevision]) >= time.Second { // or it may be one of its startup
 		r.violate(expires, r.leaseFits(ttl))
 	}
@@ -108,7 +108,7 @@ func (r *registration) checkLease(i *instance, key *mvccpb.KeyValue) {
 		return
 	}
 	limit := ttl*3/2 + 5*time.Second // allows for one last renewal
-	if min(time.Since(*over), time.Since(r.chaos.LastFault(i.number))) <= limit {
+	if min(time.Since(*over), time.Since(r.observer.LastFault(i.number))) <= limit {
 		return
 	}
 
@@ -174,7 +174,7 @@ func (r *registration) survey() (p chaos.Profile) {
 
 	r.model.Lock()
 	for _, key := range r.keysOf(r.own) {
-		p.Lease = max(p.Lease, r.chaos.Ledger.TTL(key.Lease))
+		p.Lease = max(p.Lease, r.observer.Ledger.TTL(key.Lease))
 		p.StartTime = max(p.StartTime, r.times[key.CreateRevision].Sub(r.own.started))
 	}
 	r.model.Unlock()

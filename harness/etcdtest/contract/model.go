@@ -21,13 +21,13 @@ func (r *run) violate(promise string, err error) {
 	if promise == r.promise {
 		r.noteProblem(err)
 	} else {
-		r.chaos.NoteViolation(promise, r.problemOf(err))
+		r.observer.NoteViolation(promise, r.problemOf(err))
 	}
 }
 
 // remark adds a row to the table that fails nothing.
 func (r *run) remark(promise, format string, args ...any) {
-	r.chaos.NoteRemark(chaos.Remark{Promise: promise, Text: fmt.Sprintf(format, args...)})
+	r.observer.NoteRemark(chaos.Remark{Promise: promise, Text: fmt.Sprintf(format, args...)})
 }
 
 // every calls look in the background until the body of the run has returned.
@@ -88,7 +88,7 @@ func (t *term) length() time.Duration { return time.Since(t.began).Round(time.Mi
 // wait for it, or shortly before.
 func (i *instance) isExposed() bool {
 	aftermath := 2*i.run.TTL + 15*time.Second
-	return i.run.chaos.LastFault(i.number).After(i.term.wanted.Add(-aftermath))
+	return i.run.observer.LastFault(i.number).After(i.term.wanted.Add(-aftermath))
 }
 
 // surveyTime is how long a survey follows one instance. It outlasts a lease that is not renewed.

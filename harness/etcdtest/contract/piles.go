@@ -31,8 +31,8 @@ func (r *run) pilePeriod() time.Duration { return max(r.TTL, 10*time.Second) }
 
 // holdings returns how many watches a client has open, with an example, and how many leases it renews.
 func (r *run) holdings(number int) (watches, leases int, example fmt.Stringer) {
-	watches, example = r.chaos.CountWatches(number, r.watchPerKey)
-	return watches, r.chaos.CountRenewed(number, 2*r.pilePeriod()), example
+	watches, example = r.observer.CountWatches(number, r.watchPerKey)
+	return watches, r.observer.CountRenewed(number, 2*r.pilePeriod()), example
 }
 
 // checkPiles checks that the open watches and renewed leases of a running component do not pile up.

@@ -25,9 +25,9 @@ func silentFaults(hangs int) []rule {
 func testHungLeader(r *run, w workload, rounds int) {
 	previous := time.Now()
 	hang := func(member *harness.Member) {
-		r.chaos.BeginStoryAt(previous)
+		r.observer.BeginStoryAt(previous)
 		previous = time.Now()
-		end, _ := r.chaos.ScriptOn(hungLeader, r.etcd.Cluster(), member) // the promise is waived with its fault
+		end, _ := r.observer.ScriptOn(hungLeader, r.etcd.Cluster(), member) // the promise is waived with its fault
 		r.probeDuring(w, end)
 		end()
 		time.Sleep(r.TTL)

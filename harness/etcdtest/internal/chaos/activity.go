@@ -9,12 +9,16 @@ import (
 
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
-// openWatches returns their requests. A closed connection has none, even if its frozen client has not noticed. The caller holds r.mu.
-func (r *Run) openWatches() (all []*message) {
-	for _, w := range r.watchStreams {
+// This file has the queries of an observer about what the clients hold and do.
+
+// openWatches returns their requests. A closed connection has none, even if its frozen client has not noticed. The caller holds the
+// run's mu.
+func (o *Observer) openWatches() (all []*message) {
+	for _, w := range o.run.watchStreams {
 		if w.conn.GetState() != connectivity.Shutdown {
 			all = slices.AppendSeq(all, maps.Values(w.watches))
 		}
@@ -23,10 +27,10 @@ func (r *Run) openWatches() (all []*message) {
 }
 
 // WatchedKeys returns the first key of each open watch.
-func (r *Run) WatchedKeys() (keys []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, m := range r.openWatches() {
+func (o *Observer) WatchedKeys() (keys []string) {
+	o.run.mu.Lock()
+	defer o.run.mu.Unlock()
+	for _, m := range o.openWatches() {
 		keys = append(keys, cmp.Or(m.request.Keys.Key, "\x00"))
 	}
 	slices.Sort(keys)
@@ -34,23 +38,23 @@ func (r *Run) WatchedKeys() (keys []string) {
 }
 
 // Activity returns an error if a watch is open, or if a client has used keys or leases since a time.
-func (r *Run) Activity(since time.Time) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if open := r.openWatches(); len(open) > 0 {
+func (o *Observer) Activity(since time.Time) error {
+	o.run.mu.Lock()
+	defer o.run.mu.Unlock()
+	if open := o.openWatches(); len(open) > 0 {
 		return fmt.Errorf("its %s is still open", open[0])
 	}
-	if m := r.traffic.lastUse; m != nil && m.event.at >= since.Sub(r.began) {
+	if m := o.lastUse; m != nil && m.event.at >= since.Sub(o.run.began) {
 		return fmt.Errorf("it still sends %s", m)
 	}
 	return nil
 }
 
 // CountWatches returns how many watches a client has open, and the newest. With perRange, it is the most that have the same keys.
-func (r *Run) CountWatches(number int, perRange bool) (count int, newest fmt.Stringer) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	open := slices.DeleteFunc(r.openWatches(), func(m *message) bool { return m.number != number })
+func (o *Observer) CountWatches(number int, perRange bool) (count int, newest fmt.Stringer) {
+	o.run.mu.Lock()
+	defer o.run.mu.Unlock()
+	open := slices.DeleteFunc(o.openWatches(), func(m *message) bool { return m.number != number })
 	slices.SortFunc(open, func(a, b *message) int { return a.event.index - b.event.index })
 
 	counts := map[delivery.Range]int{}
@@ -69,14 +73,30 @@ func (r *Run) CountWatches(number int, perRange bool) (count int, newest fmt.Str
 }
 
 // CountRenewed returns how many live leases a client has renewed lately.
-func (r *Run) CountRenewed(number int, within time.Duration) (count int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.expireLeases()
-	for _, l := range r.leases.live {
+func (o *Observer) CountRenewed(number int, within time.Duration) (count int) {
+	o.run.mu.Lock()
+	defer o.run.mu.Unlock()
+	o.run.expireLeases()
+	for _, l := range o.run.leases.live {
 		if l.owner.number == number && l.renewed && time.Since(l.from) < within {
 			count++
 		}
 	}
 	return count
+}
+
+// IsLive reports whether a lease has been granted or renewed within its TTL, and not revoked.
+func (o *Observer) IsLive(c *harness.Cluster, id int64) bool {
+	o.run.mu.Lock()
+	defer o.run.mu.Unlock()
+	o.run.expireLeases()
+	_, isLive := o.run.leases.live[leaseID{c, id}]
+	return isLive
+}
+
+// Flood returns the request that has flooded etcd, or "".
+func (o *Observer) Flood() string {
+	o.run.mu.Lock()
+	defer o.run.mu.Unlock()
+	return o.run.traffic.flood
 }

@@ -218,7 +218,7 @@ func (r *Run) trySettle(calmSince time.Time) bool {
 	defer r.mu.Unlock()
 	need := recoveryTime
 	if r.hits > 0 {
-		trouble := min(r.clock.lastEnd.Sub(r.clock.firstHit), r.outageTime()+maxRedial)
+		trouble := min(r.clock.lastEnd.Sub(r.clock.firstHit), r.outageTime+maxRedial)
 		need = max(need, trouble, min(r.leases.longestTTL, maxTTL)*3/2)
 	}
 	if r.incident != nil || time.Since(later(calmSince, r.clock.lastEnd)) < need {

@@ -20,7 +20,6 @@ type traffic struct {
 	answers   map[string][]answer // those that no repetition has followed yet, by the identity of their request
 	revisions map[uint64]int64    // the newest of each cluster, by its id
 	flood     string              // the first request that has flooded etcd
-	lastUse   *message            // the last request about keys or leases
 
 	lastRequest time.Time
 	burst       map[string]int // the requests since the last pause, by their method and keys
@@ -56,9 +55,6 @@ func (r *Run) countRepeat(m *message) {
 		t.flood = m.String()
 		r.gaps[Flood] = fmt.Sprintf("%s, in the run %s", m, r.plan)
 	}
-	if m.key != "" || m.is(writes) {
-		t.lastUse = m
-	}
 }
 
 // noteAnswer notes that etcd has answered a request. response is nil for an error.
@@ -83,6 +79,7 @@ func (r *Run) noteAnswer(m *message, response any) {
 func (r *Run) pace(m *message) {
 	var pause time.Duration
 	r.locked(func() {
+		r.observer.onRequest(m)
 		r.countRepeat(m)
 		t := &r.traffic
 		if time.Since(t.lastRequest) >= roundTrip {

@@ -201,7 +201,7 @@ func (r *Run) interceptUnary(
 	m.unconnected = !awaitConnection(ctx, cc, options)
 	err := r.pass(m)
 	if err != nil {
-		r.locked(func() { r.script.requestFailed = true })
+		r.observer.onError()
 	}
 	if err == nil {
 		r.noteLease(from, body, response, answered)

@@ -76,7 +76,7 @@ func (i *incident) start() {
 	i.event = &event{who: i.subject(), fault: i.kind.story}
 	r.note(i.event)
 	endExcuse := r.excuse(i.victim())
-	endExposure := r.expose(i.victim().number)
+	endExposure := r.observer.onExposure(i.victim().number)
 	endObstacle := r.obstruct(i.kind.obstructs)
 	release := r.HoldIncidents()
 	i.check(i.kind.begin(i))

@@ -24,13 +24,6 @@ func (r *Run) writeJournal(e *event) {
 	}
 }
 
-// NoteTrigger notes in the journal, if there is one, what a crash would have followed.
-func (r *Run) NoteTrigger(t Trigger) {
-	if r.journal != nil {
-		r.locked(func() { _ = r.journal.Encode(journalEntry{Trigger: t}) })
-	}
-}
-
 // ReadStory returns the story in a journal, as far as it was written, and its last trigger.
 func ReadStory(journal []byte) (story string, last Trigger) {
 	var rows []row

@@ -108,7 +108,7 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 		if ttl > 0 && r.leases.revoked != (leaseID{from.cluster, response.GetID()}) {
 			extend(response.GetID(), ttl)
 		}
-		if ttl >= r.outageTime() && !r.shared.Filter.offers(placement{fault: kindNamed("expired")}) {
+		if ttl >= r.outageTime && !r.shared.Filter.offers(placement{fault: kindNamed("expired")}) {
 			r.gaps[LongLease] = "TTL " + ttl.String()
 		}
 		r.leases.longestTTL = max(r.leases.longestTTL, ttl)
@@ -148,19 +148,6 @@ func (r *Run) NoteRevocation(c *harness.Cluster) {
 	}
 }
 
-// NoteKill notes that the test has killed the process of a client.
-func (r *Run) NoteKill(number int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.expireLeases()
-	for id, l := range r.leases.live {
-		if l.owner.number == number {
-			l.orphan = true
-			r.leases.live[id] = l
-		}
-	}
-}
-
 // LeaseLost reports whether a fault has revoked a lease, or has been in the way of its renewal until it ran out.
 func (r *Run) LeaseLost() bool {
 	r.mu.Lock()
@@ -170,13 +157,4 @@ func (r *Run) LeaseLost() bool {
 		r.gaps[Excused] = r.plan.String()
 	}
 	return r.leases.lost
-}
-
-// IsLive reports whether a lease has been granted or renewed within its TTL, and not revoked.
-func (r *Run) IsLive(c *harness.Cluster, id int64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.expireLeases()
-	_, isLive := r.leases.live[leaseID{c, id}]
-	return isLive
 }

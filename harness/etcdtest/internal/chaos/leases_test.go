@@ -13,13 +13,14 @@ func TestKilledProcessLosesNoLease(t *testing.T) {
 	for killed, want := range map[int]bool{1: false, 2: true} {
 		synctest.Test(t, func(t *testing.T) {
 			r := NewRun(nil, new(Shared))
+			observer := Observe(r)
 			r.Begin(Env{})
 			r.obstruct(true)
 			r.noteLease(client{number: 1}, nil, &pb.LeaseGrantResponse{ID: 7, TTL: 10}, time.Now())
 
-			r.NoteKill(killed)
+			observer.NoteKill(killed)
 			time.Sleep(time.Minute)
-			require.Equal(t, want, r.History().LeaseLost)
+			require.Equal(t, want, observer.History().LeaseLost)
 		})
 	}
 }

@@ -1,13 +1,11 @@
 package chaos
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
@@ -36,29 +34,6 @@ type Put struct {
 
 func newLedger() *Ledger {
 	return &Ledger{ttls: map[int64]time.Duration{}, writers: map[int64]int{}, revoked: map[int64]bool{}, usages: map[int]*usage{}}
-}
-
-// ScriptOption serves the run's Ledger, [Run.Interleave] and [Run.AfterPage]. It belongs before [Run.DialOptions].
-func (r *Run) ScriptOption() grpc.DialOption {
-	return grpc.WithChainUnaryInterceptor(r.interceptForScript)
-}
-
-func (r *Run) interceptForScript(
-	ctx context.Context, method string, body, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
-) error {
-	from, ok := r.locate(cc, method)
-	if !ok {
-		return invoke(ctx, method, body, response, cc, options...)
-	}
-
-	r.awaitTurn()
-	ranges := r.Ledger.noteRequest(from.number, body)
-	if err := invoke(ctx, method, body, response, cc, options...); err != nil {
-		return err
-	}
-	r.Ledger.noteResponse(from.number, ranges, response)
-	r.notePage(response)
-	return nil
 }
 
 // operations returns a request, or everything within a transaction.

@@ -19,7 +19,7 @@ func (i *incident) block(faults ...harness.Fault) (err error) {
 	// A stream that has just been opened reaches etcd first. Otherwise gRPC would retry it under a mutex, which stops the clock.
 	time.Sleep(time.Microsecond)
 
-	i.length = i.run.outageTime()
+	i.length = i.run.outageTime
 	i.run.locked(func() { i.blocking = true })
 	for _, f := range faults {
 		err = errors.Join(err, i.inject(f))
@@ -110,7 +110,7 @@ func refuseWrites(i *incident) error {
 func halfOpen(i *incident) (err error) {
 	const shortestKeepalive = 10 * time.Second
 	i.run.locked(func() { i.run.clock.excuseUntil(client{}, time.Now().Add(shortestKeepalive)) })
-	i.length = i.run.outageTime()
+	i.length = i.run.outageTime
 	i.lingers = true
 	i.permanent = true
 	for _, m := range i.cluster.Members() {
@@ -127,7 +127,7 @@ func restart(i *incident) error {
 	var ids []int64
 	r.locked(func() {
 		ids = r.leases.knownIn(i.cluster)
-		i.length = min(r.leases.longestTTL+2*time.Second, r.outageTime())
+		i.length = min(r.leases.longestTTL+2*time.Second, r.outageTime)
 	})
 
 	r.background.Go(func() {

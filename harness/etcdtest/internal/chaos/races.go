@@ -19,13 +19,13 @@ type turns struct {
 }
 
 // Interleave makes the unary requests of one instant take turns, until end is called.
-func (r *Run) Interleave() (end func()) {
-	ctx, cancel := context.WithCancel(r.ctx)
+func (o *Observer) Interleave() (end func()) {
+	ctx, cancel := context.WithCancel(o.run.ctx)
 	t := &turns{queue: make(chan chan struct{}), ended: ctx.Done()}
-	r.locked(func() { r.script.turns = t })
+	o.run.locked(func() { o.turns = t })
 
 	bubble := goroutine.CurrentBubble()
-	r.background.Go(func() {
+	o.run.background.Go(func() {
 		for {
 			select {
 			case turn := <-t.queue:
@@ -39,9 +39,9 @@ func (r *Run) Interleave() (end func()) {
 	return cancel
 }
 
-func (r *Run) awaitTurn() {
+func (o *Observer) awaitTurn() {
 	var t *turns
-	r.locked(func() { t = r.script.turns })
+	o.run.locked(func() { t = o.turns })
 	if t == nil {
 		return
 	}
@@ -55,20 +55,20 @@ func (r *Run) awaitTurn() {
 }
 
 // AfterPage calls change once, when etcd has answered a read with only a part of its keys. Each further call is for one more such read.
-func (r *Run) AfterPage(change func()) {
-	r.locked(func() { r.script.afterPages = append(r.script.afterPages, change) })
+func (o *Observer) AfterPage(change func()) {
+	o.run.locked(func() { o.afterPages = append(o.afterPages, change) })
 }
 
-func (r *Run) notePage(response any) {
+func (o *Observer) notePage(response any) {
 	if !isPage(response) {
 		return
 	}
 
 	change := func() {}
-	r.locked(func() {
-		if waiting := r.script.afterPages; len(waiting) > 0 {
+	o.run.locked(func() {
+		if waiting := o.afterPages; len(waiting) > 0 {
 			change = waiting[0]
-			r.script.afterPages = waiting[1:]
+			o.afterPages = waiting[1:]
 		}
 	})
 	change()

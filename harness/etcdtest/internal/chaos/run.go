@@ -41,12 +41,11 @@ type Shared struct {
 
 // Run is one run of a test under a plan. It is safe for concurrent use.
 type Run struct {
-	// Ledger stays empty without [Run.ScriptOption].
-	Ledger *Ledger
-
 	plan       Plan
 	shared     *Shared
 	env        Env
+	observer   *Observer // nil outside package contract
+	outageTime time.Duration
 	lookups    atomic.Int64 // see watchSite
 	began      time.Time
 	ctx        context.Context // ends when no fault may begin or last any more
@@ -69,9 +68,9 @@ type Run struct {
 	clock      clock
 	events     []*event
 	storyStart time.Duration
+	storyEnded bool
 	journal    *json.Encoder // nil unless the run keeps one
 	gaps       map[Gap]string
-	script     script
 
 	traffic      traffic
 	failing      map[*Monitor]time.Time
@@ -88,21 +87,21 @@ type client struct {
 // NewRun returns a run that has not begun.
 func NewRun(plan Plan, shared *Shared) *Run {
 	return &Run{
-		Ledger:    newLedger(),
-		plan:      plan,
-		shared:    shared,
-		gaps:      map[Gap]string{},
-		keys:      map[source]map[string]int{},
-		counts:    map[source]int{},
-		totals:    map[source]int{},
-		offered:   map[string]int{},
-		conns:     map[*grpc.ClientConn]bool{},
-		clients:   map[client]bool{},
-		leases:    leases{live: map[leaseID]lease{}},
-		clock:     clock{excuses: map[client]*excuse{}},
-		traffic:   traffic{answers: map[string][]answer{}, revisions: map[uint64]int64{}},
-		failing:   map[*Monitor]time.Time{},
-		overtaken: map[client]func(){},
+		plan:       plan,
+		shared:     shared,
+		outageTime: OutageTime,
+		gaps:       map[Gap]string{},
+		keys:       map[source]map[string]int{},
+		counts:     map[source]int{},
+		totals:     map[source]int{},
+		offered:    map[string]int{},
+		conns:      map[*grpc.ClientConn]bool{},
+		clients:    map[client]bool{},
+		leases:     leases{live: map[leaseID]lease{}},
+		clock:      clock{excuses: map[client]*excuse{}},
+		traffic:    traffic{answers: map[string][]answer{}, revisions: map[uint64]int64{}},
+		failing:    map[*Monitor]time.Time{},
+		overtaken:  map[client]func(){},
 	}
 }
 
@@ -129,6 +128,7 @@ func (r *Run) Finish() {
 		if !r.clock.settling {
 			r.gaps[NoSettle] = ""
 		}
+		r.storyEnded = true
 		r.clock.finished = true
 		r.cancel()
 	})
@@ -180,7 +180,7 @@ func (r *Run) pass(m *message) error {
 	})
 	switch {
 	case fault != nil:
-		defer r.expose(m.number)()
+		defer r.observer.onExposure(m.number)()
 		return fault.deliver(r, m)
 	case isRefused:
 		runtime.Gosched() // as during a round trip, others send their requests before this one is answered
@@ -295,7 +295,7 @@ func (r *Run) offer(p point, possible []placement) {
 func (r *Run) hit(m *message) (*kind, *incident) {
 	next := r.plan[r.hits]
 	r.hits++
-	r.script.faults = append(r.script.faults, next.fault.name)
+	r.observer.onFault(next.fault)
 	clear(r.counts)
 	r.clock.restart(client{})
 

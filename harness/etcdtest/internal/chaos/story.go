@@ -34,14 +34,17 @@ func (c client) String() string {
 
 func (r *Run) note(e *event) { r.locked(func() { r.record(e) }) }
 
-func (r *Run) storyHasEnded() bool { return r.clock.finished || r.script.problem.Text != "" }
+// Note adds a line to the story. number is that of a client, or zero for the test.
+func (r *Run) Note(number int, what, result string) {
+	r.note(&event{who: client{number: number}.String(), what: what, result: fmt.Sprintf("%.70s", result)})
+}
 
 // record adds an event to the story. The caller holds r.mu.
 func (r *Run) record(e *event) { r.recordAt(time.Now(), e) }
 
 func (r *Run) recordAt(at time.Time, e *event) {
 	e.at = at.Sub(r.began)
-	if !r.storyHasEnded() {
+	if !r.storyEnded {
 		e.index = len(r.events)
 		r.events = append(r.events, e)
 		r.writeJournal(e)
@@ -52,7 +55,7 @@ func (r *Run) recordAt(at time.Time, e *event) {
 func (r *Run) update(e *event, change func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.storyHasEnded() {
+	if !r.storyEnded {
 		change()
 		r.writeJournal(e)
 	}
@@ -129,15 +132,6 @@ func (r *Run) Story() string {
 		rows = append(rows, row{Columns: fmt.Sprintf("\t\t(%d earlier)\t", earlier), Important: true})
 	}
 	return formatStory(rows)
-}
-
-// BeginStoryAt leaves earlier events out of the story, for a script that repeats itself.
-func (r *Run) BeginStoryAt(t time.Time) {
-	r.locked(func() {
-		if !r.storyHasEnded() {
-			r.storyStart = t.Sub(r.began)
-		}
-	})
 }
 
 func formatStory(rows []row) string {

@@ -4,7 +4,8 @@ import "github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 
 // Controls is what a run of a promise can do beyond a user's test.
 type Controls struct {
-	Chaos *chaos.Run
+	Chaos    *chaos.Run
+	Observer *chaos.Observer
 	// Profile is not Surveyed if this run is the survey.
 	Profile chaos.Profile
 	// Disconnect cuts off for good the clients whose first endpoint has a tag.
