@@ -82,7 +82,7 @@ func TestLoopsOnClosedChannelsArePaced(t *testing.T) {
 	})
 
 	t.Run("outside package contract", func(t *testing.T) {
-		r := execute(t, "TestLongLoopInRun")
+		r := execute(t, "TestLongLoopInChaos")
 		require.Zero(t, r.status, r.output)
 	})
 }

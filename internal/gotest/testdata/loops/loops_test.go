@@ -125,8 +125,12 @@ func TestPolling(t *testing.T) {
 }
 
 // Outside package contract, a finite loop may take longer than the limit of a streak.
-func TestLongLoopInRun(t *testing.T) {
-	etcdtest.Run(t, func(t *testing.T, _ *etcdtest.Cluster) {
+func TestLongLoopInChaos(t *testing.T) {
+	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		if _, err := etcd.Client().Get(t.Context(), "/services"); err != nil {
+			t.Fatal(err)
+		}
+
 		closed := make(chan int)
 		close(closed)
 		began := time.Now()
@@ -136,7 +140,7 @@ func TestLongLoopInRun(t *testing.T) {
 		if time.Since(began) > 0 {
 			t.Error("the loop has been paced")
 		}
-	}, etcdtest.Options{Members: 1})
+	}, etcdtest.Options{Members: 1, NoFaults: true})
 }
 
 func processorTime() time.Duration {
