@@ -70,10 +70,11 @@ func TestKnownAcceptsOnlyItsPromises(t *testing.T) {
 		p.Fail(nil)
 		<-p.Context.Done()
 	}
+	losesLease := with("registration", "lost-lease", known("lost-lease"))
 
 	testCases(t, map[string]modelCase{
-		"blocked":       {with("registration", "lost-lease", known("lost-lease")), "lost-lease|long-outage", "", `blocked +long-outage +by lost-lease`},
-		"cause not run": {with("registration", "lost-lease", known("lost-lease")), "long-outage", "", `blocked +long-outage +by lost-lease`},
+		"blocked":       {losesLease, "lost-lease|long-outage", "", `blocked +long-outage +by lost-lease`},
+		"cause not run": {losesLease, "long-outage", "", `blocked +long-outage +by lost-lease`},
 		"another":       {with("registration", "expires", known("stops")), "expires", "expires", `Known: "stops expires",`},
 		"invariant":     {with("cache", "steady", known("steady")), "compaction", "", `known +steady`},
 		"crash":         {registrationAfter(crashes, isolated), "long-outage", "", `blocked +long-outage +by recovers`},

@@ -130,7 +130,7 @@ func (c *contest) startIdleWaiter() (waiter *instance, lock *component) {
 func (c *contest) abandonWait(waiter *instance, lock *component) bool {
 	withdraw := lock.compete()
 	time.Sleep(retryPause / 2)
-	c.chaos.Note(waiter.number, "gives up its wait", "")
+	c.observer.Note(waiter.number, "gives up its wait", "")
 
 	done := make(chan struct{})
 	go func() {

@@ -34,11 +34,6 @@ func (c client) String() string {
 
 func (r *Run) note(e *event) { r.locked(func() { r.record(e) }) }
 
-// Note adds a line to the story. number is that of a client, or zero for the test.
-func (r *Run) Note(number int, what, result string) {
-	r.note(&event{who: client{number: number}.String(), what: what, result: fmt.Sprintf("%.70s", result)})
-}
-
 // record adds an event to the story. The caller holds r.mu.
 func (r *Run) record(e *event) { r.recordAt(time.Now(), e) }
 
