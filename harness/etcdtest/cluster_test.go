@@ -185,3 +185,29 @@ func TestLibraryWithoutCloseNoticesNothing(t *testing.T) {
 		}()
 	})
 }
+
+func TestLeaseLostFollowsTheFaultsCluster(t *testing.T) {
+	etcdtest.Chaos(t, func(t *testing.T, alpha *etcdtest.Cluster) {
+		beta := alpha.StartAnother("beta")
+		must(beta.Client().Grant(t.Context(), 60))
+
+		beta.Inject(fault.LoseLease(alpha.Cluster()))
+		require.False(t, beta.LeaseLost(), "alpha has no lease")
+
+		alpha.Inject(fault.LoseLease(beta.Cluster()))
+		require.True(t, beta.LeaseLost())
+	}, etcdtest.Options{NoFaults: true})
+}
+
+func TestMoveLeaderWaitsForTheFaultsCluster(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, alpha *etcdtest.Cluster) {
+		beta := alpha.StartAnother("beta")
+		for _, m := range alpha.Cluster().Members() {
+			alpha.Inject(fault.Kill(m))
+		}
+
+		successor := beta.Cluster().Followers()[0]
+		alpha.Inject(fault.MoveLeader(successor))
+		require.Same(t, successor, beta.Leader())
+	})
+}
