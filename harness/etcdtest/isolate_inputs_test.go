@@ -3,6 +3,7 @@ package etcdtest_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -47,4 +48,21 @@ func TestIsolateAcceptsTheFlagsOfFuzzing(t *testing.T) {
 	}
 	output := runChild(t, t.Name(), "-test.fuzztime=1s", "-test.fuzzminimizetime=5x", "-test.benchtime=5x")
 	require.Regexp(t, `(?s)3 runs passed.*\nPASS`, output)
+}
+
+func TestIsolatedRunsKeepTheirArtifacts(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if isChild() {
+		etcdtest.Chaos(t, func(t *testing.T, _ *etcdtest.Cluster) {
+			require.NoError(t, os.WriteFile(filepath.Join(t.ArtifactDir(), "dump"), nil, 0o600))
+			t.Fail()
+		}, isolated)
+		return
+	}
+
+	dir := t.TempDir()
+	output := runChild(t, t.Name(), "-test.artifacts", "-test.outputdir="+dir)
+	match := regexp.MustCompile(`artifacts: (` + regexp.QuoteMeta(dir) + `.*)`).FindStringSubmatch(output)
+	require.NotNil(t, match, output)
+	require.FileExists(t, filepath.Join(match[1], "dump"))
 }

@@ -20,6 +20,8 @@ var (
 	// markedRE matches the lines of package testing, and framingRE what it adds to a test's own: marks around errors, and indentation.
 	markedRE  = regexp.MustCompile(`\x16.*\n`)
 	framingRE = regexp.MustCompile(`(?m)^\x0f?    |[\x0e\x0f]`)
+	// artifactsRE matches the line of package testing that has a test's folder for artifacts, whose name is random.
+	artifactsRE = regexp.MustCompile(`\x16=== ARTIFACTS \S+ `)
 	// pieceRE matches a line of the test's own, a report of the race detector, a crash, or else, as its group, any other line.
 	pieceRE = regexp.MustCompile(`(?m)^\x0f?    .*\n|^={18}\n(?s:.*?)={18}\n|^(?:panic|fatal error): (?s:.*)|(.*\n?)`)
 	// bystandersRE matches a crash with all stacks. The group is the part up to the end of the first.
@@ -28,7 +30,8 @@ var (
 
 // readOutput reads what the process has printed.
 func (e *Exit) readOutput(path string) {
-	all := markedRE.ReplaceAllString(readEdges(path), "")
+	all := artifactsRE.ReplaceAllString(readEdges(path), "    artifacts: ")
+	all = markedRE.ReplaceAllString(all, "")
 	all = bystandersRE.ReplaceAllString(all, "$1")
 	before, rest, _ := strings.Cut(all, beginMark)
 	during, after, _ := strings.Cut(rest, endMark)

@@ -98,7 +98,7 @@ func runProcess(ctx context.Context, o Order) error {
 
 // keptFlags are the flags of package testing that a child gets too. The others select tests, or name files that only the parent may write.
 // test.fuzztime rejects its own default, and has no effect without test.fuzz.
-var keptFlags = []string{"test.short", "test.fullpath", "test.gocoverdir", "test.fuzztime"}
+var keptFlags = []string{"test.short", "test.fullpath", "test.gocoverdir", "test.fuzztime", "test.artifacts", "test.outputdir"}
 
 // arguments returns the arguments of this process, changed so that they select one run.
 func arguments(o Order) []string {
