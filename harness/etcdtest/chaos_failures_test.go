@@ -30,15 +30,21 @@ func TestChaosShowsEachGroupAndWhatAcceptsIt(t *testing.T) {
 	require.Equal(t, 3, strings.Count(output, "again: "))
 	require.Regexp(t, `(?s)stopped by -failfast.*1 group of runs failed`, runChild(t, t.Name(), "-test.failfast"))
 
-	var entries []string
-	for _, match := range regexp.MustCompile(`Without: "(.*)"`).FindAllStringSubmatch(output, -1) {
-		entries = append(entries, match[1])
-	}
-	t.Setenv(variable, strings.Join(entries, " "))
+	t.Setenv(variable, printedWithout(t, output))
 	require.Regexp(t, `(?s)by Options.Without: 1 with refused@Range:chaos_output_test.go, .*\nPASS`, runChild(t, t.Name()))
 
 	t.Setenv(variable, "refused@Range:other.go refused@Put")
-	require.Regexp(t, `(?s)0 with refused@Range:other.go, 0 with refused@Put.*3 groups`, runChild(t, t.Name()))
+	extended := runChild(t, t.Name())
+	require.Regexp(t, `(?s)0 with refused@Range:other.go, 0 with refused@Put.*3 groups`, extended)
+	require.Equal(t, "refused@Range:other.go refused@Put "+printedWithout(t, output), printedWithout(t, extended))
+}
+
+// printedWithout returns the value in the only line of a failure that sets Options.Without.
+func printedWithout(t *testing.T, output string) string {
+	t.Helper()
+	lines := regexp.MustCompile(`Without: "(.*)"`).FindAllStringSubmatch(output, -1)
+	require.Len(t, lines, 1, output)
+	return lines[0][1]
 }
 
 func TestChaosStopsAfterEightGroups(t *testing.T) {

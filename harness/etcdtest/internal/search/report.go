@@ -49,8 +49,9 @@ type Report struct {
 	// Limits is what the runs have not covered. Without any, they have covered Scope.
 	Limits []Limit
 	Scope  string
-	// Waived has the entries of Options.Without that have left out a fault.
-	Waived []string
+	// Without has the entries of Options.Without, and Waived those that have left out a fault.
+	Without []chaos.Entry
+	Waived  []string
 	// These are the faults that need more members, and those that Options.With could add.
 	NeedMembers, Unasked []string
 
@@ -175,14 +176,29 @@ func (r Report) Shortfalls(strict bool) (lines []string) {
 	return lines
 }
 
-// ListGroups names the simplest run of each group, and the entries of Options.Without that would accept it.
+// ListGroups names the simplest run of each group, and ends with the value of Options.Without that accepts them all.
 func (r Report) ListGroups() string {
 	lines := []string{fmt.Sprintf("etcdtest: %s of runs failed. The runs like them were left out, and may hide other bugs:",
 		format.Plural(len(r.Groups), "group", "groups"))}
 	for i, group := range r.Groups {
-		lines = append(lines,
-			fmt.Sprintf("%d. %s (%d left out)", i+1, group.Plan, group.LeftOut),
-			fmt.Sprintf("   to accept it, Without: %q", strings.Trim(fmt.Sprint(group.Entries), "[]")))
+		lines = append(lines, fmt.Sprintf("%d. %s (%d left out)", i+1, group.Plan, group.LeftOut))
 	}
+	lines = append(lines, "to accept them for now, put this into etcdtest.Options:", fmt.Sprintf("Without: %q,", r.neededWithout()))
 	return strings.Join(lines, "\n")
+}
+
+// neededWithout returns the entries that the test has, and then those of the groups, each once.
+func (r Report) neededWithout() string {
+	entries := slices.Clone(r.Without)
+	for _, group := range r.Groups {
+		entries = append(entries, group.Entries...)
+	}
+
+	var words []string
+	for _, e := range entries {
+		if !slices.Contains(words, e.String()) {
+			words = append(words, e.String())
+		}
+	}
+	return strings.Join(words, " ")
 }
