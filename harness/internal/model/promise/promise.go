@@ -13,14 +13,11 @@ type Promise struct {
 	text          string
 }
 
-var (
-	// pages has a heading "# NAME, NAME: SUMMARY" for each text. A line "Code: FUNCTION FUNCTION" stands for those functions of fixes.
-	//
-	//go:embed promises.md
-	pages string
-	//go:embed fixes/fixes.go
-	fixes string
-)
+// pages has a heading "# NAME, NAME: SUMMARY" for each text. A line "Code: FUNCTION FUNCTION" stands for those functions of package
+// fixes, with all that they use.
+//
+//go:embed promises.md
+var pages string
 
 var codeRE = regexp.MustCompile(`(?m)^Code: .*`)
 
@@ -47,16 +44,7 @@ func Names() (names []string) {
 // Explanation returns what the promise means, the usual mistake and its fix, in Markdown.
 func (p Promise) Explanation() string {
 	return codeRE.ReplaceAllStringFunc(p.text, func(line string) string {
-		var functions []string
-		for _, name := range strings.Fields(line)[1:] {
-			functions = append(functions, sourceOf(name))
-		}
-		const rest = "The rest of this code is in `harness/internal/model/promise/fixes` in Stormwatch's repository."
-		return "```go\n" + strings.Join(functions, "\n") + "```\n\n" + rest
+		const whole = "A whole cache, registration and election are in `harness/internal/model/promise/fixes` in Stormwatch's repository."
+		return "```go\n" + codeOf(strings.Fields(line)[1:]) + "\n```\n\n" + whole
 	})
-}
-
-// sourceOf returns a function of fixes with its comment, or "".
-func sourceOf(name string) string {
-	return regexp.MustCompile(`(?ms)^// ` + name + ` .*?^}\n`).FindString(fixes)
 }

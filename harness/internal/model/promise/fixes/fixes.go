@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -62,6 +63,13 @@ func Do(ctx context.Context, c *clientv3.Client, op clientv3.Op) (clientv3.OpRes
 type Cache struct {
 	mu     sync.Mutex
 	values map[string]string
+}
+
+// Values returns a copy of the content.
+func (c *Cache) Values() map[string]string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.values)
 }
 
 // Replace swaps in a complete load.
