@@ -212,15 +212,45 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	}
 }
 
-func TestDocumentedJobForGoTestsIsComplete(t *testing.T) {
-	var text string
+// goTestsJob returns the workflow in the guide to stormwatch test.
+func goTestsJob(t *testing.T) string {
+	t.Helper()
 	for _, b := range blocks(t, "docs/stormwatch-test.md") {
 		if b.file() == ".github/workflows/etcd.yaml" {
-			text = b.text
+			return b.text
 		}
 	}
+	return ""
+}
+
+func TestDocumentedJobForGoTestsIsComplete(t *testing.T) {
+	text := goTestsJob(t)
 	require.NoError(t, yaml.Unmarshal([]byte(text), new(workflow)))
 
 	version := captures(t, `\ngo (\d+\.\d+)`, readRepoFile(t, "go.mod"))[0]
 	require.Regexp(t, `(?s)actions/checkout@.*go-version: `+version+`\.x.*cache-dependency-path: .*stormwatch test `, text)
+}
+
+func TestDocumentedJobIsBriefWhenGreen(t *testing.T) {
+	const (
+		progress = "=== RUN   TestShop/stops/healthy\n        --- PASS: TestShop/stops/healthy (0.01s)\n"
+		story    = "        0.010s  alpha  FAULT: etcd compacts\n"
+		known    = "        known  lost-lease  it gets a new lease each time it loses one\n"
+		fixed    = "        kept   expires     it goes when its process dies: if you have fixed it, remove it from Known\n"
+		result   = "--- PASS: TestShop (9.00s)\nok  \texample.com/shop\t9.1s\n"
+	)
+	var job struct {
+		Jobs struct {
+			Test struct{ Steps []struct{ Run string } }
+		}
+	}
+	require.NoError(t, yaml.Unmarshal([]byte(goTestsJob(t)), &job))
+	steps := job.Jobs.Test.Steps
+
+	for status, want := range []string{known + fixed + result, story + known + fixed + result} {
+		stub := fmt.Sprintf("stormwatch() { printf %%s '%s'; return %d; }\n", progress+story+known+fixed+result, status)
+		output, code := execute(t, t.TempDir(), nil, "sh", "-e", "-c", stub+steps[len(steps)-1].Run)
+		require.Equal(t, status, code)
+		require.Equal(t, want, output)
+	}
 }
