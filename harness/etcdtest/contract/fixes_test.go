@@ -1,0 +1,115 @@
+package contract_test
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/harness/internal/model/promise/fixes"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/manager/failover"
+)
+
+// This file has adapters for the code that the command explain recommends.
+
+func TestRecommendedCodeKeepsAllPromises(t *testing.T) {
+	testutil.Nightly(t)
+	for name, subject := range map[string]func(*testing.T){
+		"cache":        func(t *testing.T) { contract.TestCache(t, entry, recommendedCache) },
+		"registration": func(t *testing.T) { contract.TestRegistration(t, recommendedRegistration) },
+		"election":     func(t *testing.T) { contract.TestElection(t, recommendedElection) },
+		"lock":         func(t *testing.T) { contract.TestLock(t, recommendedLock) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := inChild(t, subject, "")
+			require.NotEmpty(t, r.promises("kept"), r)
+			require.Empty(t, r.promises("(?:broken|blocked|not tested)"), r)
+		})
+	}
+}
+
+// startRetrying repeats an attempt in the background, on a protected client.
+func startRetrying(p contract.Process, attempt func(context.Context, *clientv3.Client) error) (stop func() error, err error) {
+	client, err := clientv3.New(failover.Protect(p.Config))
+	if err != nil {
+		return nil, err
+	}
+
+	stopAttempts := fixes.Start(p.Context, func(ctx context.Context) {
+		fixes.Retry(ctx, func(ctx context.Context) error { return attempt(ctx, client) })
+	})
+	return func() error {
+		stopAttempts()
+		return client.Close()
+	}, nil
+}
+
+func recommendedCache(p contract.Process) (values func() []string, stop func() error, err error) {
+	var cache fixes.Cache
+	stop, err = startRetrying(p, func(ctx context.Context, client *clientv3.Client) error {
+		return fixes.Follow(ctx, client, "/services/", &cache)
+	})
+	return func() []string { return slices.Collect(maps.Values(cache.Values())) }, stop, err
+}
+
+func recommendedRegistration(p contract.Process) (stop func() error, err error) {
+	return startRetrying(p, func(ctx context.Context, client *clientv3.Client) error {
+		return fixes.Register(ctx, client, "/services/"+p.Addr, "up", p.TTL)
+	})
+}
+
+func recommendedElection(p contract.Process) (leads func() bool, stop func() error, err error) {
+	var leading atomic.Bool
+	work := func(ctx context.Context) {
+		leading.Store(true)
+		<-ctx.Done()
+		leading.Store(false)
+	}
+	stop, err = startRetrying(p, func(ctx context.Context, client *clientv3.Client) error {
+		return fixes.Lead(ctx, client, "/leader", p.TTL, work)
+	})
+	return leading.Load, stop, err
+}
+
+func recommendedLock(p contract.Process) (lock contract.LockFunc, stop func() error, err error) {
+	client, err := clientv3.New(failover.Protect(p.Config))
+	if err != nil {
+		return nil, nil, err
+	}
+	return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
+		return lockByLeading(ctx, client, p)
+	}, client.Close, nil
+}
+
+// lockByLeading waits until Lead has won, and holds the lock for that one term.
+func lockByLeading(ctx context.Context, c *clientv3.Client, p contract.Process) (unlock func() error, lost <-chan struct{}, err error) {
+	terms := make(chan context.Context, 1)
+	attempts, endAttempts := context.WithCancel(p.Context)
+	work := func(term context.Context) {
+		defer endAttempts()
+		terms <- term
+		<-term.Done()
+	}
+	stop := fixes.Start(attempts, func(ctx context.Context) {
+		fixes.Retry(ctx, func(ctx context.Context) error { return fixes.Lead(ctx, c, "/lock", p.TTL, work) })
+	})
+	unlock = func() error {
+		endAttempts()
+		stop()
+		return nil
+	}
+
+	select {
+	case term := <-terms:
+		return unlock, term.Done(), nil
+	case <-ctx.Done():
+		_ = unlock()
+		return nil, nil, ctx.Err()
+	}
+}
