@@ -2,13 +2,16 @@ package contract_test
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 	"github.com/stormwatch/stormwatch/harness/internal/model/promise/fixes"
@@ -32,6 +35,33 @@ func TestRecommendedCodeKeepsAllPromises(t *testing.T) {
 			require.Empty(t, r.promises("(?:broken|blocked|not tested)"), r)
 		})
 	}
+}
+
+// campaignWith returns an election on package concurrency, whose leader notices the end of its session a second late.
+func campaignWith(campaign func(context.Context, *clientv3.Client, *concurrency.Election, string) error) func(*testing.T) {
+	return electionOn(func(client *clientv3.Client, p contract.Process) contract.LockFunc {
+		return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
+			session, err := sessionOf(p)
+			if err != nil {
+				return nil, nil, err
+			}
+			if err := campaign(ctx, client, concurrency.NewElection(session, "/leader"), p.Addr); err != nil {
+				return nil, nil, errors.Join(err, session.Close())
+			}
+
+			noticed, notice := context.WithCancel(ctx)
+			context.AfterFunc(session.Ctx(), func() { time.AfterFunc(time.Second, notice) })
+			return session.Close, noticed.Done(), nil
+		}
+	})
+}
+
+func TestRecommendedCampaignKeepsExpiredWaiter(t *testing.T) {
+	plain := func(ctx context.Context, _ *clientv3.Client, e *concurrency.Election, value string) error { return e.Campaign(ctx, value) }
+	testCases(t, map[string]modelCase{
+		"plain":       {campaignWith(plain), "expired-waiter", "expired-waiter", "wins, although its lease had expired"},
+		"recommended": {campaignWith(fixes.Campaign), "expired-waiter", "", `kept +expired-waiter`},
+	})
 }
 
 // startRetrying repeats an attempt in the background, on a protected client.

@@ -36,7 +36,7 @@ type Order struct {
 type Settings struct {
 	// Single is true if the user has asked for just this run.
 	Single bool
-	// Spins are the functions in which earlier runs have looped without a pause.
+	// Spins are the places where earlier runs have looped without a pause.
 	Spins   []string
 	Profile chaos.Profile
 }

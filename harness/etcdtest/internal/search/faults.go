@@ -83,6 +83,7 @@ var chaosLimits = [...]Limit{
 
 func (s *faultStrategy) describe(r *Report) {
 	r.Groups = s.queue.Failures
+	r.Without = s.queue.Filter.Without
 	r.Limits = append(r.Limits, s.limits()...)
 	if s.options.Faults == 0 {
 		r.Scope = "only the healthy run"

@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
 // Start calls run in the background. stop cancels it, and waits for it to return.
@@ -252,4 +253,18 @@ func Lead(ctx context.Context, c *clientv3.Client, key string, ttl time.Duration
 	stop := Start(ctx, work)
 	defer stop() // waits for the work, before the lease is revoked
 	return lease.Hold(ctx, key)
+}
+
+// Campaign is Election.Campaign, but fails if its own key has gone while it waited.
+func Campaign(ctx context.Context, c *clientv3.Client, e *concurrency.Election, value string) error {
+	if err := e.Campaign(ctx, value); err != nil {
+		return err
+	}
+
+	isOurs := clientv3.Compare(clientv3.CreateRevision(e.Key()), "=", e.Rev())
+	response, err := c.Txn(ctx).If(isOurs).Commit()
+	if err == nil && !response.Succeeded {
+		return concurrency.ErrSessionExpired
+	}
+	return err
 }
