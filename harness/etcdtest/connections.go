@@ -102,12 +102,13 @@ func (c *connections) waitIfFrozen(ctx context.Context, cc *grpc.ClientConn) {
 func (c *connections) interceptUnary(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
-	c.begin(cc).Add(1)
+	requests := c.begin(cc)
 	defer c.open.Add(-1)
 	defer c.waitIfFrozen(ctx, cc)
 	if c.isDead(cc) {
 		return errDisconnected
 	}
+	requests.Add(1)
 	return invoke(ctx, method, request, response, cc, options...)
 }
 

@@ -27,6 +27,7 @@ func (s *suite) body(p rule) body {
 		r.promise = p.name
 		w := s.kind(r)
 		r.every(r.pilePeriod()/pileSamples-time.Nanosecond, r.checkPiles)
+		r.watchRate(func(err error) { r.violate(noFlood, err) })
 		p.test(r, w)
 		r.violate(noFlood, r.noFlood())
 	}

@@ -217,6 +217,7 @@ func TestBadOptionsAreExplained(t *testing.T) {
 		"want whole seconds":          {TTL: 10},
 		"use zero for the default":    {Within: -1},
 		"the promises are registers,": {Waive: "lost-leese"},
+		"want 1, 3 or 5":              {Chaos: etcdtest.Options{Members: 2}},
 		"which is no promise":         {Known: "outage"},
 		"keep it in Known":            {Known: "stops", Waive: "stops"},
 	} {

@@ -57,7 +57,9 @@ func campaignWith(campaign func(context.Context, *clientv3.Client, *concurrency.
 }
 
 func TestRecommendedCampaignKeepsExpiredWaiter(t *testing.T) {
-	plain := func(ctx context.Context, _ *clientv3.Client, e *concurrency.Election, value string) error { return e.Campaign(ctx, value) }
+	plain := func(ctx context.Context, _ *clientv3.Client, e *concurrency.Election, value string) error {
+		return e.Campaign(ctx, value)
+	}
 	testCases(t, map[string]modelCase{
 		"plain":       {campaignWith(plain), "expired-waiter", "expired-waiter", "wins, although its lease had expired"},
 		"recommended": {campaignWith(fixes.Campaign), "expired-waiter", "", `kept +expired-waiter`},

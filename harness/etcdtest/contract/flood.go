@@ -1,7 +1,7 @@
 package contract
 
 import (
-	"cmp"
+	"fmt"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
@@ -9,30 +9,28 @@ import (
 
 // noFlood fails if a request has flooded etcd.
 func (r *run) noFlood() error {
-	if flood := r.observer.Flood(); flood != "" && !r.mayRepeat {
+	if flood := r.observer.Flood(); flood != "" && !r.mayRepeat.Load() {
 		return failure(checkFlood, "it repeats %s %d times without a pause", flood, chaos.FloodSize)
 	}
 	return nil
 }
 
-// rateCheck returns a check to call each second. It finds a loop that changes etcd, which Chaos does not call a flood.
-func (r *run) rateCheck() check {
+// watchRate calls onFlood after each window with too many requests. It finds a loop that changes etcd, which Chaos does not call a flood.
+func (r *run) watchRate(onFlood func(error)) {
 	const window, most = 10 * time.Second, 2000
-	began := time.Now()
 	before := 0
-	return func() error {
-		if time.Since(began).Round(time.Second) < window {
-			return nil
-		}
-
+	r.every(window-time.Nanosecond, func() {
 		sent := r.etcd.Requests() - before
-		began = time.Now()
 		before += sent
-		if sent > most {
-			return failure(checkFlood, "it sends %d requests in %v", sent, window)
+
+		limit := most
+		if r.promise != noFlood { // other scripts start more instances
+			limit *= max(len(r.allInstances()), 1)
 		}
-		return nil
-	}
+		if sent > limit && !r.mayRepeat.Load() {
+			onFlood(failure(checkFlood, "it sends %d requests in %v", sent, window))
+		}
+	})
 }
 
 // endSurveyAtFlood ends the test if a single instance floods a healthy etcd, which would make every run slow.
@@ -41,17 +39,15 @@ func (r *run) endSurveyAtFlood() {
 		return
 	}
 
-	checkRate := r.rateCheck()
-	r.every(10*lookInterval, func() {
-		if err := checkRate(); err != nil && len(r.allInstances()) == 1 {
-			r.noteProblem(err)
+	r.watchRate(func(err error) {
+		if len(r.allInstances()) == 1 {
+			r.noteProblem(fmt.Errorf("%w without any fault; the test goes on only if no-flood is in Known or Waive", err))
 		}
 	})
 }
 
 func testFlood(r *run, w workload) {
-	checkRate := r.rateCheck()
-	r.every(10*lookInterval, func() { r.violate(noFlood, cmp.Or(r.noFlood(), checkRate())) })
+	r.every(10*lookInterval, func() { r.violate(noFlood, r.noFlood()) })
 
 	requireReady := r.assumeLater(w.begin()) // a flood may be why it does not work
 	r.disturbUnlessFaulted(w)

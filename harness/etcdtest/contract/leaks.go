@@ -68,7 +68,7 @@ func countGoroutines() map[string]int {
 	return counts
 }
 
-// checkAbandonedWaits fails if each wait for a lock that is given up leaves a renewed lease. Other flaws end it without an error, since
+// checkAbandonedWaits fails if each wait for a lock that is given up leaves something behind. Other flaws end it without an error, since
 // they have their own promises.
 func (c *contest) checkAbandonedWaits() (err error) {
 	holder := c.startHolder()
@@ -81,7 +81,7 @@ func (c *contest) checkAbandonedWaits() (err error) {
 	}
 
 	for _, waits := range []int{8, 32} { // a pool of sessions stops growing in the second round
-		_, before, _ := c.holdings(waiter.number)
+		before := c.countHoldings(waiter)
 		for range waits {
 			if !c.abandonWait(waiter, lock) {
 				return nil
@@ -90,8 +90,10 @@ func (c *contest) checkAbandonedWaits() (err error) {
 
 		holder.end(byStop) // a wait that has gone on in the background can end now
 		time.Sleep(c.Within + 2*c.pilePeriod())
-		_, now, _ := c.holdings(waiter.number)
-		if now-before < waits || holder.hasEnded() != nil {
+		now := c.countHoldings(waiter)
+		kinds := slices.Sorted(maps.Keys(now))
+		leak := slices.IndexFunc(kinds, func(kind string) bool { return now[kind]-before[kind] >= waits })
+		if leak < 0 || holder.hasEnded() != nil {
 			return nil
 		}
 
@@ -99,9 +101,20 @@ func (c *contest) checkAbandonedWaits() (err error) {
 		if holder == nil {
 			return nil // the abandoned waits are in the way, which breaks handover
 		}
-		err = failure(checkLeaks, "after %d abandoned waits, client %d renews %d more leases", waits, waiter.number, now-before)
+		kind := kinds[leak]
+		err = failure(checkLeaks, "%d abandoned waits of client %d leave %d %s", waits, waiter.number, now[kind]-before[kind], kind)
 	}
 	return err
+}
+
+// countHoldings counts the leases and watches of an instance, and all goroutines by their place. The latter sort last.
+func (c *contest) countHoldings(i *instance) map[string]int {
+	watches, leases, _ := c.holdings(i.number)
+	counts := map[string]int{"leases that it renews": leases, "open watches": watches}
+	for place, count := range countGoroutines() {
+		counts["waiting goroutines "+place] = count
+	}
+	return counts
 }
 
 // startHolder starts the first instance. It returns nil if that does not get the lock.
