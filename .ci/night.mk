@@ -132,7 +132,7 @@ test-kubernetes: ## docs/kubernetes.md and examples/kubernetes/mistakes. Without
 
 PROMETHEUS := v0.316.0
 
-test-alert: ## the alert of docs/game-days.md, in Prometheus' own engine. The first run builds it, which takes a few minutes
+test-alert: ## the alert of docs/reference/game-days.md, in Prometheus' own engine. The first run builds it, which takes a few minutes
 	test -x $(BUILD)/promtool || GOBIN=$(abspath $(BUILD)) go install github.com/prometheus/prometheus/cmd/promtool@$(PROMETHEUS)
 	go test ./cmd/stormwatch -run TestTheAlert -count 1 -promtool $(abspath $(BUILD))/promtool
 

@@ -9,5 +9,5 @@ import (
 //go:embed haproxy.cfg
 var haproxy string
 
-// HAProxy returns haproxy.cfg, a configuration that moves any client away from a bad member of etcd. See docs/haproxy.md.
+// HAProxy returns haproxy.cfg, a configuration that moves any client away from a bad member of etcd. See docs/failover.md.
 func HAProxy() string { return strings.ReplaceAll(haproxy, "\r\n", "\n") } // Git may have converted the file

@@ -1,4 +1,4 @@
-# A nightly game day: Chaos Mesh slows down each member's disk in turn, while attend monitors a service. See docs/game-days.md.
+# A nightly game day: Chaos Mesh slows down each member's disk in turn, while attend monitors a service. See docs/reference/game-days.md.
 # Add the templates for the other members, and fill in your own names and image.
 apiVersion: chaos-mesh.org/v1alpha1
 kind: Schedule

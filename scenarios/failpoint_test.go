@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// docs/failpoints.md shows this test.
+// docs/reference/failpoints.md shows this test.
 func TestFailpointDeposesTheLeader(t *testing.T) {
 	body := func(w *harness.World) {
 		alpha := w.Cluster("alpha")
@@ -38,7 +38,7 @@ func TestFailpointDeposesTheLeader(t *testing.T) {
 	harness.Run(t, virtual.New(t, 1), s, scenarios.Reference(), harness.Options{Seed: 1})
 }
 
-// docs/failpoints.md shows this test.
+// docs/reference/failpoints.md shows this test.
 func TestIdleTimeoutWithoutProgressRequests(t *testing.T) {
 	testutil.Long(t)
 	body := func(w *harness.World) {

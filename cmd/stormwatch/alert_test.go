@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of docs/game-days.md is tried")
+var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of docs/reference/game-days.md is tried")
 
 // Two attend processes monitor clusters with the same name. One view is too old; the other has the newest data that any client could read.
 const alertRuleTest = `
@@ -41,7 +41,7 @@ func TestTheAlertFiresForStaleView(t *testing.T) {
 	if *promtool == "" {
 		testutil.Unavailable(t, "needs promtool, which takes minutes to build: make test-alert")
 	}
-	all := blocks(t, filepath.Join("docs", "game-days.md"))
+	all := blocks(t, "docs/reference/game-days.md")
 	i := slices.IndexFunc(all, func(b block) bool { return strings.HasPrefix(b.text, "- alert:") })
 	require.GreaterOrEqual(t, i, 0)
 	rule := "  " + strings.ReplaceAll(all[i].text, "\n", "\n  ")

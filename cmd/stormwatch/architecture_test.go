@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	architecturePage = "docs/architecture.md"
+	architecturePage = "docs/reference/architecture.md"
 	module           = "github.com/stormwatch/stormwatch/"
 )
 

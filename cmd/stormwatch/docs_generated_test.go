@@ -27,8 +27,8 @@ const scenariosIntroduction = `# Scenarios
 
 Each scenario puts your client through one kind of failure, usually taken from a real incident. ` + "`stormwatch run NAME`" + ` runs it.
 ` + "`stormwatch list`" + ` describes each in a sentence, and ` + "`stormwatch explain NAME`" + ` gives the incident, the faults, the
-limits and their reasons, and how the built-in clients do. The [source](../scenarios) of a scenario is about ten lines.
-[Incidents](incidents.md) lists the production failures that they reproduce.
+limits and their reasons, and how the built-in clients do. The [source](../../scenarios) of a scenario is about ten lines.
+[Incidents](../track-record/incidents.md) lists the production failures that they reproduce.
 
 The *watched* member is the etcd member that serves the client's watch. The *owner* is the client that holds a lock or leadership.
 
@@ -69,12 +69,12 @@ func TestGeneratedScenarioIndexMatchesCatalogue(t *testing.T) {
 	}
 	index := bytes.NewBufferString(scenariosIntroduction + strings.Join(rows, " |\n") + " |\n")
 	require.Empty(t, headings, "these scenarios are not in the catalogue")
-	updateFile(t, "docs/scenarios.md", index.Bytes())
-	require.Equal(t, index.String(), readRepoFile(t, "docs/scenarios.md"), "run make docs to regenerate it")
+	updateFile(t, "docs/reference/scenarios.md", index.Bytes())
+	require.Equal(t, index.String(), readRepoFile(t, "docs/reference/scenarios.md"), "run make docs to regenerate it")
 }
 
 const (
-	fixesPage       = "docs/fixes.md"
+	fixesPage       = "docs/reference/fixes.md"
 	explanationsDir = "harness/internal/judge/diagnosis/explain"
 )
 
@@ -106,12 +106,13 @@ A run names each known bug that it finds in your client. ` + "`stormwatch explai
 each library. The names below link to the same texts.
 
 If the client stays on a member that hangs or is cut off while another is healthy, the run first names two shortcuts:
-[one line of Go](failover.md), and [HAProxy](haproxy.md).
+[one line of Go](../failover.md), and [HAProxy](../failover.md#haproxy).
 It names neither for a silent watch on a healthy member.
 
 The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
-etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../examples/settings) run the settings for clientv3, etcdctl,
-Python, Node and the JSON API. The others are taken from the library's source. Two fixes also come as [complete programs](fixed-clients.md).
+etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../../examples/settings) run the settings for clientv3, etcdctl,
+Python, Node and the JSON API. The others are taken from the library's source. Two fixes also come as
+[complete programs](../failover.md#fixed-clients).
 
 | problem | mistake |
 | --- | --- |
@@ -128,13 +129,13 @@ func TestGeneratedFixesMatchExplain(t *testing.T) {
 		var p struct{ Name, Summary string }
 		require.NoError(t, json.Unmarshal([]byte(line), &p))
 		require.NotContains(t, output("list", "--json", "-"), `"`+p.Name+`"`, "a scenario has the name of a problem")
-		fmt.Fprintf(page, "| <a id=%q></a>[`%[1]s`](../%[2]s/%[1]s.md) | %[3]s |\n", p.Name, explanationsDir, p.Summary)
+		fmt.Fprintf(page, "| <a id=%q></a>[`%[1]s`](../../%[2]s/%[1]s.md) | %[3]s |\n", p.Name, explanationsDir, p.Summary)
 	}
 	updateFile(t, fixesPage, page.Bytes())
 	require.Equal(t, page.String(), readRepoFile(t, fixesPage), "run make docs to regenerate it")
 }
 
-const failpointsPage = "docs/failpoints.md"
+const failpointsPage = "docs/reference/failpoints.md"
 
 func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 	const head = "| point | decisions | evaluated |\n| --- | --- | --- |\n"

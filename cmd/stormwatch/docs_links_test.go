@@ -1,12 +1,15 @@
 package main
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -17,12 +20,7 @@ var (
 )
 
 func TestDocumentLinksResolve(t *testing.T) {
-	for _, name := range append([]string{
-		"docs/track-record.md", "CHANGELOG.md", "examples/wild/README.md", "examples/programs/README.md",
-		"docs/incidents.md", "examples/kubernetes/README.md", fixesPage, "examples/README.md", "examples/bugs/README.md",
-		"docs/track-record/go-libraries.md", "docs/track-record/other-programs.md", "docs/track-record/patroni.md",
-		"docs/track-record/kubernetes.md", "docs/attend.md", "docs/mending.md",
-	}, documents...) {
+	for _, name := range pages("*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/*.md", "scenarios/*/*.md") {
 		for _, m := range link.FindAllStringSubmatch(readRepoFile(t, name), -1) {
 			path, heading, _ := strings.Cut(m[1], "#")
 			if strings.Contains(path, "://") {
@@ -32,29 +30,42 @@ func TestDocumentLinksResolve(t *testing.T) {
 			if path != "" {
 				to = filepath.Join(filepath.Dir(name), path)
 				_, err := os.Stat(filepath.Join(root, to))
-				require.NoError(t, err, "%s has a link to %s", name, m[1])
+				if !assert.NoError(t, err, "%s has a link to %s", name, m[1]) {
+					continue
+				}
 			}
 			if heading != "" {
-				require.Contains(t, headings(readRepoFile(t, to)), heading, "%s has a link to %s", name, m[1])
+				assert.Contains(t, headings(readRepoFile(t, to)), heading, "%s has a link to %s", name, m[1])
 			}
 		}
 	}
 }
 
-// Released programs print or cite these links. Some of the pages only point to another.
-func TestLinksOfReleasesResolve(t *testing.T) {
-	const links = `any-program.md attend.md chaos-faults.md commands.md contract.md etcdtest.md failed-test.md failpoints.md file-formats.md
-		fixed-clients.md game-days.md go-service.md#the-fix haproxy.md jobs.md kubernetes.md#a-stale-cache kubernetes.md#give-it-work
-		kubernetes.md#how-to-fix-it kubernetes.md#work-for-the-controller lab.md mending.md nightly.md request-faults.md schedules.md
-		stormwatch-test.md stormwatch-yaml.md troubleshooting.md#a-scenario-was-skipped troubleshooting.md#my-program-does-not-start
-		troubleshooting.md#i-think-that-the-verdict-is-wrong verdicts.md`
-	for target := range strings.FieldsSeq(links) {
-		page, heading, _ := strings.Cut(target, "#")
-		text := readRepoFile(t, "docs/"+page)
-		if heading != "" {
-			require.Contains(t, headings(text), heading, page)
+// Code, the texts of explain, the workflows and the deployed files name pages by their paths.
+func TestMentionedPagesExist(t *testing.T) {
+	mention := regexp.MustCompile(`\bdocs/[a-z/-]+(README)?\.(md|svg)(#[a-z0-9-]+)?`)
+	mentions := 0
+	require.NoError(t, fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
 		}
-	}
+		if entry.IsDir() && slices.Contains([]string{".git", ".build", "testdata", "night"}, entry.Name()) { // those have made-up pages
+			return fs.SkipDir
+		}
+		if !slices.Contains([]string{".go", ".md", ".yaml", ".yml", ".cfg", ".mk", ".txt"}, filepath.Ext(name)) {
+			return nil
+		}
+
+		for _, target := range mention.FindAllString(readRepoFile(t, name), -1) {
+			mentions++
+			page, heading, _ := strings.Cut(target, "#")
+			if assert.FileExists(t, filepath.Join(root, page), "%s mentions it", name) && heading != "" {
+				assert.Contains(t, headings(readRepoFile(t, page)), heading, "%s mentions %s", name, target)
+			}
+		}
+		return nil
+	}))
+	require.Greater(t, mentions, 50)
 }
 
 func readRepoFile(t *testing.T, name string) string {

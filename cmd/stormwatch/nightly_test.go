@@ -215,7 +215,7 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 // goTestsJob returns the workflow in the guide to stormwatch test.
 func goTestsJob(t *testing.T) string {
 	t.Helper()
-	for _, b := range blocks(t, "docs/stormwatch-test.md") {
+	for _, b := range blocks(t, "docs/reference/stormwatch-test.md") {
 		if b.file() == ".github/workflows/etcd.yaml" {
 			return b.text
 		}

@@ -20,7 +20,7 @@ import (
 
 // trackRecord lists the pages whose rows are tested here. The rows for Go libraries are tested in examples/wild.
 var trackRecord = []string{
-	"docs/track-record.md", "docs/incidents.md", "docs/track-record/other-programs.md",
+	"docs/track-record/README.md", "docs/track-record/incidents.md", "docs/track-record/other-programs.md",
 	"docs/track-record/kubernetes.md",
 }
 

@@ -132,7 +132,7 @@ type jsonSample struct {
 	Stalled       *float64 `json:"stalled_ms"`
 }
 
-// WriteJSON writes the series as one line of JSON, documented in docs/file-formats.md.
+// WriteJSON writes the series as one line of JSON, documented in docs/reference/file-formats.md.
 func (s *Series) WriteJSON(to io.Writer) error { return json.NewEncoder(to).Encode(s) }
 
 // MarshalJSON returns that line.

@@ -77,20 +77,21 @@ func checkTopic(name string) topic {
 	summary, _, _ := strings.Cut(checkTexts[name], ". ")
 	return topic{name, "check", strings.TrimSuffix(summary, "."), func(out io.Writer) {
 		fmt.Fprintf(out, "# %s: a check\n\n%s\n\n%s\n\n", name, help.Wrap(checkTexts[name]), help.Wrap("If a check fails, `--verbose` "+
-			"prints the evidence, and `--report FILE` draws the timeline. The exact rules are in docs/verdicts.md."))
+			"prints the evidence, and `--report FILE` draws the timeline. The exact rules are in docs/reference/verdicts.md."))
 	}}
 }
 
 // faultTopic returns the topic of a fault.
 func faultTopic(d fault.Description) topic {
-	use := "Use it in a schedule for `try`. It lasts until the end, unless you add a time such as `for 30s`. See docs/schedules.md."
+	use := "Use it in a schedule for `try`. It lasts until the end, unless you add a time such as `for 30s`. " +
+		"See docs/reference/schedules.md."
 	switch {
 	case kinds.Of(d.Name).Is(kinds.Job):
 		use = "It works only in a trial of a job. See docs/jobs.md."
 	case kinds.Of(d.Name).Is(kinds.Trial):
-		use = "It works only in a trial, such as those of the scenario `request-faults`. See docs/request-faults.md."
+		use = "It works only in a trial, such as those of the scenario `request-faults`. See docs/reference/request-faults.md."
 	case d.Once:
-		use = "Use it in a schedule for `try`. It needs no healing. See docs/schedules.md."
+		use = "Use it in a schedule for `try`. It needs no healing. See docs/reference/schedules.md."
 	}
 	switch {
 	case d.TLS:

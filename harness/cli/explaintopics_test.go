@@ -149,9 +149,9 @@ func TestPromiseHidesNoNamesake(t *testing.T) {
 }
 
 func TestGeneratedPageOfChaosFaults(t *testing.T) {
-	const file = "../../docs/chaos-faults.md"
-	page := "# The faults of Chaos\n\nThese names appear in the runs of [`Chaos`](chaos.md), and in its options " +
-		"[`With` and `Without`](failed-test.md#accepting-a-weakness).\n`stormwatch explain NAME` prints the same texts. " +
+	const file = "../../docs/reference/chaos-faults.md"
+	page := "# The faults of Chaos\n\nThese names appear in the runs of [`Chaos`](../chaos.md), and in its options " +
+		"[`With` and `Without`](../chaos.md#accepting-a-weakness).\n`stormwatch explain NAME` prints the same texts. " +
 		"No fault cuts off a follower from its peers; for that, use `Inject`.\n"
 	for _, group := range chaosfault.Groups {
 		page += "\n## " + strings.TrimSpace(group.Title+"\n\n"+group.Condition) + "\n\n| fault | effect |\n| --- | --- |\n"

@@ -150,7 +150,7 @@ func (e explanation) print(out io.Writer) {
 	if e.trials {
 		fmt.Fprintln(out, "Two healthy runs show which requests the client makes. Each trial then starts it afresh, with one fault at one "+
 			"request.\nIf it recovers from a lost lease or watch, further trials make one request of that recovery fail."+
-			"\n\n## Limits\n\nThe client must get back to what it had in the healthy runs; see docs/request-faults.md.")
+			"\n\n## Limits\n\nThe client must get back to what it had in the healthy runs; see docs/reference/request-faults.md.")
 		return
 	}
 	if len(e.Faults) == 0 {

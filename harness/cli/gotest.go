@@ -17,7 +17,7 @@ func newGoTest() *cobra.Command {
 		Long: "Run go test, with its arguments, output and exit status. Your module need not require Stormwatch, and none of its " +
 			"files change. Files in a package's folder _stormwatch are laid over that package.\n\n" +
 			"Go's runtime is patched, so that a mutex does not stop virtual time. The first build takes minutes.\n\n" +
-			"More: docs/stormwatch-test.md",
+			"More: docs/reference/stormwatch-test.md",
 		Example:            "  test ./...\n  test --clone ../stormwatch -v -run TestLock ./lock",
 		DisableFlagParsing: true,
 		RunE:               runGoTest,

@@ -16,15 +16,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/help"
 )
 
-var update = flag.Bool("update", false, "write docs/commands.md, as make docs does")
+var update = flag.Bool("update", false, "write docs/reference/commands.md, as make docs does")
 
 const commandsIntroduction = "# Commands and flags\n\n" +
 	"A flag is described at the first command that has it. Those that describe a program are also keys of\n" +
-	"[stormwatch.yaml](stormwatch-yaml.md). `--help` after a command adds examples and the exit status, and leaves out what is marked\n" +
+	"[stormwatch.yaml](programs.md#stormwatchyaml). `--help` after a command adds examples and the exit status, and leaves out " +
+	"what is marked\n" +
 	"*hidden* here. `stormwatch --version` is the same as `stormwatch version`.\n"
 
 func TestGeneratedCommandsPageMatchesHelp(t *testing.T) {
-	const file = "../../docs/commands.md"
+	const file = "../../docs/reference/commands.md"
 	root := Catalogue{Candidates: []harness.Candidate{{Name: "reference"}}}.command("stormwatch")
 	page := commandsPage{described: map[help.Row]firstUse{}}
 	page.WriteString(commandsIntroduction)
@@ -46,7 +47,7 @@ func TestGeneratedCommandsPageMatchesHelp(t *testing.T) {
 	}
 }
 
-// commandsPage builds docs/commands.md.
+// commandsPage builds docs/reference/commands.md.
 type commandsPage struct {
 	strings.Builder
 	described map[help.Row]firstUse // by the description without its default

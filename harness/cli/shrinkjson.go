@@ -10,7 +10,7 @@ import (
 // shrinkResultFormat is the format of the object that shrink --json writes.
 const shrinkResultFormat = "stormwatch.shrunk/1"
 
-// shrinkResult is what shrink found, as an object. Times are in milliseconds. docs/file-formats.md documents it.
+// shrinkResult is what shrink found, as an object. Times are in milliseconds. docs/reference/file-formats.md documents it.
 type shrinkResult struct {
 	Format   string `json:"format"`
 	Schedule string `json:"schedule"`

@@ -26,8 +26,8 @@ func newTry(c Catalogue) *cobra.Command {
 		Long: "Run your program through a schedule of faults, and apply every check. The argument is the schedule, its file, or - for " +
 			"standard input.\n\n" +
 			"A schedule has steps with a start and a length, separated by semicolons or line breaks. list --faults prints the " +
-			"faults, and docs/schedules.md has the syntax. A schedule may name a Go manager, a workload and a seed; flags override " +
-			"them.\n\n" +
+			"faults, and docs/reference/schedules.md has the syntax. A schedule may name a Go manager, a workload and a seed; " +
+			"flags override them.\n\n" +
 			knownHelp + exitStatusHelp,
 		Example: "  try 'HangDisk(alpha/leader) for 30s'\n" +
 			"  try '5s for 30s Isolate(alpha/leader); 12s Compact(alpha)'\n" +

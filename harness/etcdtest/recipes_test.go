@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// The tests in this file are those of docs/recipes.md.
+// The tests in this file are those of docs/chaos.md.
 
 func TestRecipeForIdleTimeout(t *testing.T) {
 	passesChaos(t, etcdtest.Options{Runs: 2, Members: 3}, func(t *testing.T, etcd *etcdtest.Cluster) {

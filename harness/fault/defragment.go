@@ -36,7 +36,7 @@ var defragment = define("Defragment",
 // Raft keeps running, so a leader stays leader, and a write through the member takes effect even if it times out. After any write, a
 // leader that defragments renews no leases for its followers either.
 //
-// Unlike in a real defragmentation, a read-only transaction or a RangeStream may still be answered. docs/schedules.md lists the
+// Unlike in a real defragmentation, a read-only transaction or a RangeStream may still be answered. docs/reference/schedules.md lists the
 // differences.
 func Defragment(m harness.Referrer, takes time.Duration) Fault { return defragment.withDelay(m, takes) }
 

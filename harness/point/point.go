@@ -32,7 +32,8 @@ import (
 type Name string
 
 // The fault points. Peer points end in the other member's name; see [PeerSend] and [PeerRecv]. Client points may end in the number of a
-// manager; see [Name.Of], and the point of watch events in a key; see [Name.OfKey]. make docs copies these comments to docs/failpoints.md.
+// manager; see [Name.Of], and the point of watch events in a key; see [Name.OfKey]. make docs copies these comments to
+// docs/reference/failpoints.md.
 const (
 	// WALSave is evaluated before entries and hard state are written to the raft log. A delay is a slow disk, a hang a hung one. If it
 	// fails, etcd exits, and that server writes nothing more.

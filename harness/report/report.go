@@ -3,7 +3,7 @@
 //	harness.Result ──► NewRun ──► Run ──► Write ──► --record FILE ──► Read ──► report/page (HTML), report/junit
 //	stormwatch matrix --json FILE ──► ReadMatrix ──► Matrix ──► tables in Markdown, and the picture of package report/chart
 //
-// docs/file-formats.md describes the fields of a [Run].
+// docs/reference/file-formats.md describes the fields of a [Run].
 //
 // This package serves the harness. Programs and tests rarely import it.
 package report

@@ -7,7 +7,7 @@ import "github.com/stormwatch/stormwatch/harness/record"
 const Format = "stormwatch.run/1"
 
 // Run is one run in its stored form: what was run, the outcome, and what happened. Its JSON is stable and described in
-// docs/file-formats.md.
+// docs/reference/file-formats.md.
 //
 // Instants are milliseconds since the world began, by the engine's clock; lengths are milliseconds too. An end that never came is negative.
 type Run struct {

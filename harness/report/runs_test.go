@@ -146,7 +146,7 @@ func TestReadReturnsRunsBeforeCorruptEntry(t *testing.T) {
 
 // TestEveryFieldIsDocumented: readers in other languages have only the document.
 func TestEveryFieldIsDocumented(t *testing.T) {
-	text, err := os.ReadFile("../../docs/file-formats.md")
+	text, err := os.ReadFile("../../docs/reference/file-formats.md")
 	require.NoError(t, err)
 	var named func(reflect.Type)
 	named = func(of reflect.Type) {

@@ -10,8 +10,8 @@
 //	20s Apply(alpha, beta)
 //	until 1m
 //
-// docs/schedules.md describes the syntax. [Parse] reads a schedule, [Schedule.String] prints it, and [Schedule.Scenario] turns it into a
-// scenario that runs with any manager on any engine. The scenario adds no requirements: the usual checks judge the run.
+// docs/reference/schedules.md describes the syntax. [Parse] reads a schedule, [Schedule.String] prints it, and [Schedule.Scenario] turns it
+// into a scenario that runs with any manager on any engine. The scenario adds no requirements: the usual checks judge the run.
 package schedule
 
 import (

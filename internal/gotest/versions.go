@@ -17,7 +17,7 @@ const (
 	etcdClient = "go.etcd.io/etcd/client/v3"
 	// changedClient is the first version for which older code may need the edits on editsPage.
 	changedClient = "v3.7.0-0"
-	editsPage     = "docs/stormwatch-test.md#edits-for-etcd-37"
+	editsPage     = "docs/reference/stormwatch-test.md#edits-for-etcd-37"
 )
 
 // clientModules are the modules whose version changes how code behaves under faults.

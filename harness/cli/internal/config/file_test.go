@@ -160,18 +160,21 @@ func TestFlagsOverrideTheFile(t *testing.T) {
 }
 
 func TestManualListsEveryKey(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/stormwatch-yaml.md")
+	page, err := os.ReadFile("../../../../docs/reference/programs.md")
 	require.NoError(t, err)
+	_, section, _ := strings.Cut(string(page), "# Keys\n")
+	section, _, _ = strings.Cut(section, "\n#")
 	var listed []string
-	for line := range strings.Lines(string(page)) {
+	for line := range strings.Lines(section) {
 		if _, keys, ok := strings.Cut(line, " | `"); ok {
 			listed = append(listed, strings.Split(strings.TrimSuffix(keys, "` |\n"), "`, `")...)
 		}
 	}
 	require.Equal(t, slices.Sorted(slices.Values(Keys())), slices.Sorted(slices.Values(listed)))
 
-	example := strings.Split(string(page), "```")[1]
-	f, err := read(t, strings.TrimPrefix(example, "yaml"))
+	_, example, _ := strings.Cut(string(page), "```yaml")
+	example, _, _ = strings.Cut(example, "```")
+	f, err := read(t, example)
 	require.NoError(t, err)
 	require.NoError(t, f.Program.Validate())
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/memory"
 )
 
-// What keys cost in memory, in bytes. The figures are rounded up from those in docs/measurements.md.
+// What keys cost in memory, in bytes. The figures are rounded up from those in docs/track-record/measurements.md.
 const (
 	perFileByte   = 15 // while the file is read
 	perKeptByte   = 4  // of a key or a value, in the command's own process

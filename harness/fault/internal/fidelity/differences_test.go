@@ -20,7 +20,7 @@ type difference struct {
 
 const onlyTheLog = "a hung log alone is real too, and harder for a client to notice; Defragment has the locked database"
 
-// differences are also in docs/schedules.md. Change a fault only if its difference changes the verdict on an ordinary client.
+// differences are also in docs/reference/schedules.md. Change a fault only if its difference changes the verdict on an ordinary client.
 var differences = []difference{
 	{
 		operations: []string{"SIGTERM"},

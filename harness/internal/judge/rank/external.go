@@ -13,7 +13,7 @@ import (
 const External = "external"
 
 // advice suggests what to do after a run that may not have affected the programs.
-const advice = "To find out, disturb each member in turn, as docs/game-days.md shows."
+const advice = "To find out, disturb each member in turn, as docs/reference/game-days.md shows."
 
 // FaultSummary describes which members had faults during an external run, and what it means if the programs passed. faulty reports
 // whether there was such a member. The text is empty for a run that was not judged.
