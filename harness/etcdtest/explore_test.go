@@ -317,6 +317,9 @@ func manyRuns(t *testing.T, runs int, each func()) {
 	}, etcdtest.Options{NoFaults: true, Deviations: math.MaxInt, Runs: runs})
 }
 
+// The heap had 75 MB after 2,500 runs, and 79 MB after 10,000 (etcd 3.7.4, two shared cores):
+//
+//	go test -v ./harness/etcdtest -run MemoryStaysFlat -all
 func TestMemoryStaysFlat(t *testing.T) {
 	testutil.Nightly(t)
 	if !isChild() { // on top of what other tests leave behind, the heap varies by more than the limit
@@ -347,6 +350,9 @@ func TestMemoryStaysFlat(t *testing.T) {
 	require.Less(t, (heap[3]-heap[0])/runs, 2000, "bytes per run")
 }
 
+// A run with two callers that each add one took 6 to 8 ms (etcd 3.7.4, two shared cores):
+//
+//	go test ./harness/etcdtest -run '^$' -bench Explore
 func BenchmarkExplore(b *testing.B) {
 	runs := 0
 	for b.Loop() {

@@ -129,6 +129,9 @@ func TestMisuseOfIsolateFailsWithAdvice(t *testing.T) {
 }
 
 // TestCostOfIsolation logs the time of a run with and without Isolate. Use -parallel 1 for one worker.
+// A run took 37 ms without it, and 89 ms with it (etcd 3.7.4, two shared cores):
+//
+//	go test -v ./harness/etcdtest -run CostOfIsolation -all -parallel 1
 func TestCostOfIsolation(t *testing.T) {
 	testutil.Nightly(t)
 	const runs = 100

@@ -19,6 +19,9 @@ import (
 )
 
 // BenchmarkKeys runs the reference client for 30 calm seconds, with extra keys that never change.
+// With 0, 1,000 and 10,000 keys, a run took 0.14, 0.32 and 2.7 s of processor time, checks included (etcd 3.7.4, two busy cores):
+//
+//	go test ./harness/virtual -run '^$' -bench Keys
 func BenchmarkKeys(b *testing.B) {
 	calm := harness.Scenario{
 		Name:     "calm",
@@ -39,6 +42,9 @@ func BenchmarkKeys(b *testing.B) {
 }
 
 // BenchmarkLength runs the reference client while the leader's disk hangs three times a minute.
+// Runs of 10 and 40 minutes took 5.1 and 21 s of processor time, checks included (etcd 3.7.4, two busy cores):
+//
+//	go test ./harness/virtual -run '^$' -bench Length
 func BenchmarkLength(b *testing.B) {
 	for _, minutes := range []int{10, 40} {
 		hangs := harness.Scenario{

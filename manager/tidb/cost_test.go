@@ -98,6 +98,10 @@ func updateBusyKey(t testing.TB, client *clientv3.Client, n int, seen func() int
 }
 
 // BenchmarkUpdate measures a write whose view nobody asks for, among 100,000 keys. The figures include the writer and the three members.
+// A write allocated 64 kB with a plain watch, 94 kB with guard or manager, and 103 kB with this package. None took more than 1.3 times as
+// long as the plain watch (etcd 3.7.4, two busy cores):
+//
+//	go test ./manager/tidb -run '^$' -bench Update -benchtime 2000x
 func BenchmarkUpdate(b *testing.B) {
 	etcd := etcdtest.Start(b)
 	client := etcd.Client(etcd.Leader())

@@ -16,7 +16,11 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// dropTime is twice the time in which the file drops a member.
+// dropTime is twice the time in which the file drops a member. It dropped a hung or isolated leader after about 6 s in the transcript
+// of this command (HAProxy 2.6.12, etcd 3.7.4, two shared cores):
+//
+//	stormwatch try --exec 'etcdctl --endpoints {alpha} watch --prefix /' --restart --haproxy --transcript "cluster alpha 3; \
+//	  2s for 15s LoseQuorum(alpha); 25s for 10s HangDisk(alpha/leader); 41s for 10s Isolate(alpha/leader)"
 const dropTime = 12 * time.Second
 
 func TestLearnerGetsClientsOnlyOncePromoted(t *testing.T) {
