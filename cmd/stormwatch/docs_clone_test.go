@@ -49,7 +49,7 @@ func TestMakeBenchIncludesTheFailoverBenchmark(t *testing.T) {
 
 // Each linkname, unexported field and patched file of the runtime must be in the guides to upgrading.
 func TestUpgradeGuidesListInternalDependencies(t *testing.T) {
-	guides := captures(t, `(?s)## Moving to the next etcd(.*)## Changing`, readRepoFile(t, "CONTRIBUTING.md"))[0]
+	guides := captures(t, `(?s)## Moving to the next etcd(.*)`, readRepoFile(t, "CONTRIBUTING.md"))[0]
 	names := captures(t, `(?m)^//go:linkname \w+ \S+\.(\w+)$`, goSource(t))
 	names = append(names, captures(t, `(?m)^\t\tfile: +"(\S+)",$`, readRepoFile(t, "internal/gobuild/edits.go"))...)
 	for _, path := range captures(t, `Field\[.*\]\("[a-z ]+", [\w*.]+, (".*")\)`, nonTestSource(t, "virtual", "embedded", "inprocess")) {
