@@ -34,3 +34,15 @@ jobs:
       # .ci/run can install packages only as root. The runner has the others.
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends haproxy
       - run: .ci/run ${{ matrix.flags }}
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v7
+        with:
+          go-version: 1.26.x
+      - run: make test
