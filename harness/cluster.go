@@ -12,7 +12,13 @@ type Cluster = cluster.Cluster
 //	go doc github.com/stormwatch/stormwatch/harness/internal/etcd/cluster.Member
 type Member = cluster.Member
 
-// Workload says what other clients write to each cluster, and which facts follow from those keys. For its fields:
+// Workload says what other clients write to each cluster, and which facts follow from those keys. "stormwatch list --workloads" describes
+// those in the folder fakes. For your own encoding, start from examples/discovery/stormwatch/workload.go, or from fakes/services if your
+// keys have leases. Add yours to [Candidate.Workloads], and select it with --workload.
+//
+// The workload tidb has two backup tasks. For a client that follows only one, use tidb.OneTaskWorkload, or --workload tidb-one-task.
+//
+// For its fields:
 //
 //	go doc github.com/stormwatch/stormwatch/harness/internal/etcd/cluster.Workload
 type Workload = cluster.Workload

@@ -21,6 +21,9 @@ import (
 //	candidate := harness.Candidate{Name: "mine", New: harness.Mirror{Follow: follow}.New, …}
 //
 // It creates a client and calls Follow for each cluster that it is given.
+//
+// If your code calls clientv3.New itself, set FollowTarget instead of Follow, and pass your code [Target.Config]. If it takes only the
+// target's Endpoints or DialOptions, set [Candidate.NoCredentials]. Code that resolves names itself needs [Target.LookupHost].
 type Mirror struct {
 	// Follow publishes what the code under test sees of a cluster, whenever it changes, until ctx ends, and then returns. publish may be
 	// called from any goroutine and returns quickly. If Follow returns an error before ctx ends, the view keeps its facts and shows the

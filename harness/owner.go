@@ -47,7 +47,31 @@ func NewClaim(lock Lock, key string, lease clientv3.LeaseID) Claim {
 //
 //	candidate := harness.NewOwner("mine", harness.Mirror{Own: own}, lock.Workload())
 //
-// Its leases have the TTL of clientv3/concurrency, 60 s, unless its Timing says otherwise.
+// The function own takes the lock, and reports when ownership starts and ends. Stormwatch finds the owner's key and lease itself.
+//
+//	func own(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
+//		session, err := concurrency.NewSession(client)
+//		if err != nil {
+//			return err
+//		}
+//		defer session.Close()
+//		if err := concurrency.NewMutex(session, strings.TrimSuffix(lock.Prefix, "/")).Lock(ctx); err != nil {
+//			return err
+//		}
+//		owns(true)
+//		defer owns(false)
+//		select {
+//		case <-session.Done():
+//		case <-ctx.Done():
+//		}
+//		return nil
+//	}
+//
+// The scenario owner-blackholed shows that two instances of this code briefly hold the lock together, because the session learns too late
+// that its lease has expired. Package fakes/owners derives how long an owner may assume that it still holds the lock.
+//
+// The candidate's leases have the TTL of clientv3/concurrency, 60 s, unless its Timing has another LeaseTTL. A full [Manager] reports its
+// locks by implementing [Claimer] instead.
 func NewOwner(name string, code Mirror, workloads ...*Workload) Candidate {
 	c := NewCandidate(name, code.New, workloads...)
 	c.Timing = func(bound.Manager) bound.Manager { return bound.Manager{LeaseTTL: time.Minute} }

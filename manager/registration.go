@@ -10,6 +10,10 @@ import (
 // deleted when the manager is closed, and expire if its process dies. The zero value registers nothing.
 //
 // The keys must fit into one transaction: by default, etcd allows 128.
+//
+// The lease outlives changes of the keys and of the target. Its default TTL and the three tries of each write are TiProxy's. Each write
+// compares revisions, so a late one cannot undo a newer one. A key that another process has taken is never deleted. While etcd is full,
+// dropped keys are still deleted, unless a new key has to be written first.
 type Registration struct {
 	// Keys are written once. A key that goes missing is written again within 2 s. One that another client has overwritten is retaken only
 	// at the next refresh, so that an old and a new process do not fight over it.

@@ -17,8 +17,35 @@
 // up to the compaction, its stream waits for that member. After 30 intervals it moves anyway, and that watch ends with ErrCompacted. No
 // event is lost or repeated, as long as etcd's progress is true.
 //
-// This folder can be copied into another module. It imports only clientv3 and what clientv3 requires. Its costs and limits are in
+// The package does not notice a silent watch on a healthy member, a restore from a backup, or anything behind a proxy that ends gRPC.
+//
+// This folder can be copied into another module. It imports only clientv3 and what clientv3 requires. Its costs and other limits are in
 // docs/failover.md of Stormwatch's repository.
+//
+// # Rules
+//
+// New requests avoid B until it has answered three probes in a row, or no other member is connected. A member that has shown another
+// cluster id causes no move. A transaction that only reads counts as a read.
+//
+// Renewals leave B once one has had no answer for an interval, since a leader that is merely behind still renews them. They return to B if
+// they time out elsewhere. With etcd's default tokens they cannot return, since that leader applies no login.
+//
+// A long replay or a large response can itself stall a member, so moves back off. If members keep stalling within ten intervals of a move
+// (or within 3 s), watches make their third move after 9 intervals, the fourth after 27, and so on. A read makes its third move after a
+// minute, and the fourth after two more. A call also stays while it gets no whole message and its connection receives 1 kB per interval,
+// beyond renewals and pings: on a slow link, the probes wait behind a large response.
+//
+// While all connections or dials hang, the client dials a spare one, at first every 2 intervals and later every 30. It keeps the first that
+// does better.
+//
+// A bad member logs each probe that fails, and a learner counts it as a failed request. So they are probed only every 30 intervals while
+// another member works and no watch waits for them, and so is a member that keeps refusing the token. The probes end when the client is
+// closed, or when gRPC closes the connections of an unused client. That takes 30 minutes, or up to an hour if its tokens expire.
+//
+// A member refuses one of etcd's default tokens until it has applied the login. So a new stream of watches or renewals first waits for one
+// probe of its member, and tries the next member if that is slow. A login that meets an election or times out is repeated while its context
+// lasts, except the one in clientv3.New. If a probe finds that the token has expired, the client logs in again. After a refused password,
+// probes start no login until one of the client's own has worked.
 package failover
 
 import (

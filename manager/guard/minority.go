@@ -9,7 +9,14 @@ import (
 
 // A disaster recovery often begins with one member, which is no majority of the configured endpoints. So a history that has completed no
 // linearizable read for long is given up for the endpoints that work, if they agree. An endpoint that was foreign while the history was
-// still read cannot be its restored successor, and has no say.
+// still read cannot be its restored successor. It is ignored until its cluster id changes, or the client is opened again. For example:
+//
+//   - Three members are restored as one. It is followed 30 s after the last read of the old cluster, even beside an old member that has no
+//     quorum.
+//   - One member is restored while the other two still serve, and then they are stopped. It is ignored until a second one joins it.
+//
+// A restored cluster looks like an unrelated one. If another etcd appears at a configured address while the cluster is down, out of reach
+// or refusing the password for 30 s, the client follows it. TLS with a certificate authority for each cluster rules that out.
 
 // abandonAfter is how long a history must have completed no linearizable read before a minority can end it.
 const abandonAfter = 30 * time.Second

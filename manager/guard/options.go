@@ -9,9 +9,10 @@ import (
 
 // Options configure a client's watches. The zero value is suitable for production; a zero field means its default.
 type Options struct {
-	// ProgressInterval is how often a watch requests progress from its member. Default 3 s.
+	// ProgressInterval is how often a watch requests progress from its member. Default 3 s, so that a healthy member of a quiet cluster
+	// answers several times within IdleTimeout.
 	ProgressInterval time.Duration
-	// IdleTimeout is how long a member may be silent before a watch leaves it. Default 10 s.
+	// IdleTimeout is how long a member may be silent before a watch leaves it. Default 10 s, so that one lost answer causes no move.
 	IdleTimeout time.Duration
 	// Hedged watches each prefix through two members at once, if there are two, and takes whichever update arrives first. A member that
 	// hangs or freezes then delays updates only for as long as its cluster may need for an election.
@@ -26,20 +27,25 @@ type Options struct {
 	WithoutProbe bool
 	// ProbeInterval is how often a watch is compared with a linearizable read through another member. Each watch, hedged or not, has at
 	// most one probe in flight and one per interval. A single probe serves all watches of a client that use the same members. Default 1 s.
+	// Together with etcd's election, it decides how long a failover takes.
 	ProbeInterval time.Duration
 	// CompareInterval is how often a probe covers all keys under the prefixes. The probes in between read a single key to learn the
 	// cluster's revision, which the member's progress response must then reach. They cost the same for any number of keys, but miss events
 	// that the member claims to have sent and has withheld. Before 3.7, etcd reads every value under a prefix for a full comparison.
-	// Default: every probe if the watches hold up to a hundred keys in total, otherwise 30 s.
+	// Default: every probe if the watches hold up to a hundred keys in total, otherwise 30 s. Behind etcd's gRPC proxy, which ignores
+	// progress requests, only a full comparison finds a stale watch.
 	CompareInterval time.Duration
-	// ProbeTimeout is the timeout for a probe. Default 1 s.
+	// ProbeTimeout is the timeout for a probe. Default 1 s: the other member may be the broken one, and must not hold up the next probe.
 	ProbeTimeout time.Duration
 	// ProbeGrace is how long a watch may take to catch up with a probe. After a single-key probe, the member has twice as long to report
 	// that it has reached the revision. The time that the probe took is added, since the events take a similar link. Default 300 ms.
 	// While all members are stale, it doubles with each move, up to IdleTimeout, until the watch has not been late for Quarantine, or
 	// another member delivers in time again. To find that out, a late watch briefly watches the other members too.
+	// A watch that is behind stays on its member while data is queued on its link, and is unhealthy until it has caught up. A link that
+	// delivers less than 8 kB in ProbeGrace looks like a stale member.
 	ProbeGrace time.Duration
-	// Quarantine is how long a stale or silent member is avoided while there are others. Default 30 s.
+	// Quarantine is how long a stale or silent member is avoided while there are others. Default 30 s. A stale member still accepts
+	// connections, and the watch must not return to it at once.
 	Quarantine time.Duration
 
 	// Escalation limits how far RequestTimeout and CreateTimeout grow while attaching to a member: after n timeouts in a row, the next

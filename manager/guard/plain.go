@@ -10,10 +10,12 @@ import (
 
 // NewEtcdClient creates an ordinary etcd client for writes, leases and elections. It has its own connections, and its requests are not
 // guarded. Its endpoints follow those of c: the configured ones, unless they lead to the wrong server. Only while none of them works,
-// it also uses the discovered members that do. With a login, NewEtcdClient blocks for up to [Options.DialTimeout].
+// it also uses the discovered members that do, and so goes around a load balancer. A few seconds after a configured one works again, new
+// requests go back to it. With a login, NewEtcdClient blocks for up to [Options.DialTimeout].
 //
 // Like any plain client with a login, it can get "invalid auth token" from a member that has not yet applied that login (etcd issue
 // 18437). This ends a new watch, and fails KeepAliveOnce, Mutex.Lock or Election.Campaign. Retry the call; the session is still valid.
+// Check the error's text, since errors.Is does not recognize it when it comes from a watch or a lock.
 //
 // The client is closed when ctx ends or c is closed.
 func (c *Client) NewEtcdClient(ctx context.Context) (*clientv3.Client, error) {

@@ -17,6 +17,8 @@ import (
 // One that fails is refused. Only the configuration says which cluster is meant, so only configured endpoints begin a new history. A
 // majority does so at once. Those that do not answer count against it: otherwise a short outage would hand the client to whichever etcd has
 // taken one over. For a long outage, see minority.go.
+//
+// The first server to answer begins the first history. If it belongs to another etcd, it is followed until the others outvote it.
 
 // client returns the member's client, once its server has shown that it belongs to the current history, and that history. Each step that
 // this takes has its own timeout.

@@ -13,7 +13,7 @@
 // Nothing else is predicted. A step that is not possible at its instant, because its member is down for example, is left out by the run.
 //
 // Every fifth storm begins with a stale member in one of several clusters, after a reload or while another is down; see several.go.
-// Every tenth begins with a reload of two clusters at once; see reloads.go.
+// Every tenth begins with a reload of two clusters at once, and any 250 consecutive seeds have every pair of changes; see reloads.go.
 //
 // A few seeds are trials instead, with one of the faults that no storm can have; see trials.go.
 //
