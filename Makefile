@@ -23,8 +23,12 @@ help: ## this list
 docs: ## the generated parts of the docs: the commands, the scenario index, the fixes, the list of failpoints and the README's picture
 	go test ./cmd/stormwatch ./harness/cli -run TestGenerated -update -count 1
 
-# The compiler and the linker get a lower priority, so that they do not stall the tests that already run.
-GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m
+# The compiler and the linker get a lower priority, so that they do not stall the tests that already run. Vetting is left to make lint:
+# with an empty build cache, go test would spend a minute of processor time on the dependencies.
+GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m -vet=off
+
+# By default, go test has one job for each processor. A package that waits in real time would then leave its processor idle.
+TEST_JOBS ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2)
 
 # The scenarios in which the clients of examples/discovery are tested: some of each theme.
 FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
@@ -35,11 +39,11 @@ test: ## the quick tests: go test ./..., which includes every scenario, and the 
 	$(MAKE) --no-print-directory -j 2 test-module test-examples
 
 test-module:
-	go test ./...
+	$(GO_TEST) -p $(TEST_JOBS) ./...
 
 test-examples:
-	cd examples && $(GO_TEST) -vet=off -p 1 ./bugs ./lab ./proxy ./settings
-	cd examples && $(GO_TEST) -vet=off ./discovery/... -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
+	cd examples && $(GO_TEST) -p 1 ./bugs ./lab ./proxy ./settings
+	cd examples && $(GO_TEST) ./discovery/... -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
 
 test-long: ## only the tests that call testutil.Long: the proofs of the scenarios, the documents' commands, attend and other slow ones
 	$(MAKE) --no-print-directory -j 2 test-proofs test-commands
