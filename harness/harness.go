@@ -71,6 +71,13 @@ type Outliver interface{ OutlivesRun() }
 
 // IdleTimeout is implemented by an error in the chain of View.Err to report that a watch received nothing, not even progress, for the
 // manager's idle timeout. The method returns that timeout.
+//
+// Return a new error value for each timeout, and clear the view's error when the watch gets a response. A timeout that is missing after
+// that response fails the run. Within one silence, a repeated report that is missing or late only skips the scenario.
+//
+// If the error is a sentinel or an equal value, a second report does not change the view. The harness then infers later timeouts from when
+// the manager closes the silent watch; two early closes in a row count as an early timeout. If the manager keeps that watch open, the
+// scenario is skipped.
 type IdleTimeout interface{ IdleTimeout() time.Duration }
 
 // Subject identifies something that has a value, such as a service instance. It consists of a kind and a name.

@@ -77,7 +77,8 @@ func checkTopic(name string) topic {
 	summary, _, _ := strings.Cut(checkTexts[name], ". ")
 	return topic{name, "check", strings.TrimSuffix(summary, "."), func(out io.Writer) {
 		fmt.Fprintf(out, "# %s: a check\n\n%s\n\n%s\n\n", name, help.Wrap(checkTexts[name]), help.Wrap("If a check fails, `--verbose` "+
-			"prints the evidence, and `--report FILE` draws the timeline. The exact rules are in docs/reference/verdicts.md."))
+			"prints the evidence, and `--report FILE` draws the timeline. For the time limits and the outcomes of a run, see "+
+			"docs/reference/verdicts.md."))
 	}}
 }
 

@@ -136,6 +136,34 @@ func faultTextByRole(r *record.Record, f record.Fault) string {
 // setupLabel is a label that every explanation has.
 const setupLabel = "**Before it begins:**"
 
+// trialRules has the rules of trials that docs/reference/request-faults.md leaves out. It is printed as it is, so it is wrapped by hand.
+const trialRules = `
+It has 75 s from the last fault, or its lease's TTL plus 30 s if that is longer. If a trial disturbs a
+program's start or restarts it, your --ready-within is added.
+
+Your --within replaces that limit; of two faults, the longer limit applies. It excludes the program's
+startup and the wait for the next renewal or regular write, and starts again when Stormwatch resumes
+writing. Proving a recovery can take 4 s, so a trial that misses a shorter limit within that time is
+not judged.
+
+## Verdict
+
+- A failure must repeat with three members, since a client may recover by moving to the next endpoint.
+  A schedule that you give to try keeps its members.
+- With a probe, updates pause after StallRead and CompactWatch, until the probe succeeds or the program
+  reads again. Otherwise the next update would fill a cache that a failed read has left empty, which
+  in production may take days.
+- A program may exit if etcd fails while it starts, since a supervisor would start it again. It is then
+  restarted, and gets a note. A runtime error such as a nil dereference still fails.
+- A trial without a verdict is repeated with fewer at once, so that a busy machine fails no program.
+
+| the trials | the scenario |
+| --- | --- |
+| one has failed | fails, even if Ctrl-C or --limit ends the run |
+| one has no verdict, and any failures are --known | exits with status 3 |
+| all passed, except those whose request never came | passes and names the exceptions, or is skipped if none passed |
+`
+
 // print writes the explanation as Markdown, without the runs.
 func (e explanation) print(out io.Writer) {
 	fmt.Fprintf(out, "# %s\n\n%s\n", e.Scenario, e.Summary)
@@ -151,6 +179,7 @@ func (e explanation) print(out io.Writer) {
 		fmt.Fprintln(out, "Two healthy runs show which requests the client makes. Each trial then starts it afresh, with one fault at one "+
 			"request.\nIf it recovers from a lost lease or watch, further trials make one request of that recovery fail."+
 			"\n\n## Limits\n\nThe client must get back to what it had in the healthy runs; see docs/reference/request-faults.md.")
+		fmt.Fprint(out, trialRules)
 		return
 	}
 	if len(e.Faults) == 0 {

@@ -11,7 +11,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file decides how long a run keeps its faults after a view has recovered, to see whether the recovery lasts.
+// This file decides how long a run keeps its faults after a view has recovered, to see whether the recovery lasts. A client that takes
+// the members in turn is fresh between its stalls, so its first fresh view proves little.
+//
+//   - In virtual time, a fault lasts at least for a round of the client's periodic tasks (see bound.Bounds.Round), and past T if the view
+//     has stalled. In real time, it lasts up to maxRelapseWait after the view is fresh.
+//   - After several stalls, the view must stay fresh past T, and for twice its longest earlier fresh period. In real time, the run waits at
+//     most maxRealTimeHold for that. If the view is still stalling then, and its limit has not passed, the run is not judged.
+//   - A view that keeps stalling is followed for bound.Bounds.Overtime past its limit. A stuck Go client is followed for only a few seconds
+//     past it, and a stuck program until Overtime after the fault.
+//   - If the user's limit allows a view that old, stalls that continue past the limit do not count towards the recovery time.
+//
+// A pass may still be luck. Package reseed decides when it is run again.
 
 const (
 	// maxRelapseWait is how long a run waits at most for a stall, unless the view has had several.

@@ -6,7 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/repeats"
 )
 
-// foldRepeats leaves out all but the first and the last line of each series of repeats, and adds its length to the last.
+// foldRepeats leaves out all but the first and the last line of each series of repeats, and adds its length to the last. Watches, errors,
+// lines of output and stalls can repeat. Any other event, such as a fault or a stall of another length, ends a series, and so does a pause.
 func foldRepeats(all []line) (shown []line) {
 	timeline := make([]repeats.Line, len(all))
 	for i, l := range all {

@@ -20,6 +20,17 @@ import (
 
 // A revocation stands for the wait until a lease expires. So it is the last resort, takes the shortest leases first, and spares those that
 // no operator would wait for.
+//
+// Leases are revoked when the check fails, when a rerun fails, and when a rerun takes blockedAfter longer than usual from its first
+// request. What has failed is then repeated. The TTL decides whether a lease may go:
+//
+//   - Up to the user's limit, or up to delivery.MaxLease without one: it is revoked when needed.
+//   - Longer than the user's limit, but at most MaxLease: reruns first try with the lease in place. If needed, it is revoked at the limit
+//     or after a complete rerun, with a note that the lock outlasts the limit.
+//   - Any longer one is never revoked, and a failure names it.
+//
+// Nothing is revoked during the first run, which may really have to wait for a lease. So unless the user has set a limit, the limit for a
+// hang grows to the longest TTL plus afterExpiry. TTLs over MaxLease are ignored for that.
 
 // jobLease is a lease that the job was granted.
 type jobLease struct {

@@ -9,6 +9,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
+// A rerun may find the lock that the first run has left, so one failed rerun proves nothing. After each rerun, the first rule that applies
+// decides:
+//
+//  1. It exits with 0, and the check passes: the trial passes, with a note if an earlier rerun exited with 0 too soon.
+//  2. The first run has left a lease that will be revoked: the reruns go on, until one has run without that lease.
+//  3. There is no check: the trial passes, with a note.
+//  4. Reruns have failed for minRetryTime or until the limit, but the check passes: the trial passes, with a note.
+//  5. It exits with 0, and this or an earlier rerun was complete: the trial fails as "second run". A rerun is complete if it exits with 0
+//     after as many writes as a healthy run.
+//  6. The limit has passed: the trial fails as "second run" or "recovery".
+//  7. Otherwise the job is run again, after a pause.
+
 const (
 	// minPause is the shortest pause between reruns. Later ones take a quarter of the time so far.
 	minPause = 2 * time.Second
@@ -16,7 +28,7 @@ const (
 	minRetryTime = 15 * time.Second
 )
 
-// rerun is what is known after the job was run again. docs/jobs.md has the rules of this file as a table.
+// rerun is what is known after the job was run again.
 type rerun struct {
 	exit   managers.JobExit
 	waited time.Duration // from the first exit to its start
