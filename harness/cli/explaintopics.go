@@ -132,7 +132,7 @@ func (ef *explainFlags) split(c Catalogue, args []string) (topics []topic, scena
 
 // unknownTopic returns the error for a name that explain does not know. It suggests only names that resemble it.
 func (c Catalogue) unknownTopic(name string) error {
-	const message = "no problem, check, fault or scenario is called %q; %s"
+	const message = "no problem, check, fault, promise or scenario is called %q; %s"
 	key := topicKey(name)
 	all := c.scenarioNames()
 	for _, t := range allTopics() {

@@ -51,7 +51,7 @@ func TestScenarioMayShareAProblemsName(t *testing.T) {
 
 func TestExplainProblemUsageErrors(t *testing.T) {
 	for args, want := range map[string]string{
-		"stale-wach":                     `no problem, check, fault or scenario is called "stale-wach"`,
+		"stale-wach":                     `no problem, check, fault, promise or scenario is called "stale-wach"`,
 		"freshness --json -":             "freshness is a check",
 		"stale-watch clam":               "the nearest: calm",
 		"calm stale-watch --json -":      "--json and --dir apply only to scenarios, and stale-watch is a problem",

@@ -17,6 +17,13 @@ func newGoTest() *cobra.Command {
 		Long: "Run go test, with its arguments, output and exit status. Your module need not require Stormwatch, and none of its " +
 			"files change. Files in a package's folder _stormwatch are laid over that package.\n\n" +
 			"Go's runtime is patched, so that a mutex does not stop virtual time. The first build takes minutes.\n\n" +
+			"Unless your module requires Stormwatch, the build uses a workspace in your cache directory. That has your module, or all " +
+			"modules of your go.work, and the sources that this command was built from. It cannot use a vendor folder. It raises a " +
+			"replace line that pins an older version than Stormwatch needs, and a genproto from before that module was split. The " +
+			"command says when any of this happens.\n\n" +
+			"In the workspace, -modfile is refused, and the patterns all and work include Stormwatch. A test that runs go in another " +
+			"module must set GOWORK=off. Your go line still decides the GODEBUG defaults, except that timers are those of Go 1.23 and " +
+			"later.\n\n" +
 			"More: docs/reference/stormwatch-test.md",
 		Example:            "  test ./...\n  test --clone ../stormwatch -v -run TestLock ./lock",
 		DisableFlagParsing: true,

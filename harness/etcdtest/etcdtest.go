@@ -17,6 +17,18 @@
 //
 // All but Start call their body in a bubble of package synctest. They change the whole process, so they cannot run in a parallel test, or
 // while a cluster of Start lives. The guide is docs/quickstart.md.
+//
+// # Dialers
+//
+// In virtual time, a client may have its own dialer. When that cannot resolve a member's name and returns a *net.DNSError, the simulated
+// network takes over, with its faults. The dialer never gets that connection, so its wrappers and socket options have no effect. Any other
+// error stands. No DNS query leaves the process, unless the dialer has a net.Resolver of its own, and either drops its context or calls a
+// method such as LookupHost or LookupSRV.
+//
+// # Signals
+//
+// In virtual time, code may listen for signals, as with signal.NotifyContext. Stop it through its context: a real signal would crash the
+// test binary. It must list the signals that it wants, since listening for all also catches Go's own SIGURG.
 package etcdtest
 
 import (

@@ -17,10 +17,11 @@ import (
 type Options struct {
 	// Members is the size of each cluster: 1, 3 or 5. Zero: 3, and 1 in Chaos. Explore always has 1.
 	Members int
-	// Seed decides elections and the jitter of faults in virtual time. In a plain build Go's scheduling still varies, so a run does not
-	// repeat exactly.
+	// Seed decides elections, random numbers and the jitter of faults in virtual time. Under plain go test, the order of goroutines still
+	// varies, so a run does not repeat exactly.
 	Seed uint64
-	// Timeout is how much virtual time a body may take. Outside the Race of Explore, it is given up two minutes later. Zero: an hour.
+	// Timeout is how much virtual time a body may take, including its outages. Outside the Race of Explore, it is given up two minutes
+	// later. Zero: an hour.
 	Timeout time.Duration
 	// Version makes Start run another etcd, such as "3.5.21". It needs Linux, and builds that version once. Empty: the built-in etcd.
 	Version string
@@ -57,7 +58,8 @@ type Options struct {
 	KillCallers bool
 
 	// Without lists the faults that Chaos leaves out, to accept a weakness: "hung-leader refused@LeaseRevoke lost@Put:shop.go". An entry
-	// is a kind of fault, with an optional method and file. A failure prints the entries that cover it.
+	// is a kind of fault, with an optional method and file. It has no line number, so it survives edits. A failure prints the entries that
+	// cover it, and a misspelt kind or method fails the test.
 	Without string
 	// With lists, in the same way, the faults that Chaos tries only on request, such as "refusing half-open keys-deleted hung-member".
 	With string
@@ -66,7 +68,17 @@ type Options struct {
 	// crash, an exit or an endless loop is one failed run. The other functions reject it, and each t can use it once.
 	//
 	// Each process repeats TestMain and the test up to the call. What the body writes to outer variables is lost, so an assertion about
-	// them after Chaos may pass wrongly: assert in the body.
+	// them after Chaos may pass wrongly: assert in the body. After its run, the process runs the deferred calls and cleanups, and finishes
+	// the parent tests. Other calls of Chaos and Explore do nothing there.
+	//
+	//   - The test's name identifies the call. Give each isolated call its own subtest, whose name is the same in every process.
+	//   - Each process has its own TMPDIR and one processor. Profiles such as -cpuprofile cover only the parent.
+	//   - The flag -artifacts works, and a failed run names its folder.
+	//   - go test caches a pass as usual, until a file or an environment variable that a run has read changes.
+	//   - Only failed runs show their output: the test's own log, a crash or race report, and the last 15 other lines. A run that the flag
+	//     -run names shows all, up to 8 MB.
+	//   - Finalizers do not run, since Go would call them outside virtual time.
+	//   - Goroutines from init or TestMain stay outside virtual time. They must not use channels that the body makes.
 	Isolate bool
 
 	_ struct{}

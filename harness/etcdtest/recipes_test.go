@@ -13,8 +13,9 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// The tests in this file are those of docs/chaos.md.
+// This file has recipes for common promises. docs/chaos.md shows the first, and links to the others.
 
+// A cache cannot be fresh during an outage, but it can know that it is not. With three members, the faults include a hung leader.
 func TestRecipeForIdleTimeout(t *testing.T) {
 	passesChaos(t, etcdtest.Options{Runs: 2, Members: 3}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := must(guard.Open(guard.Config{Endpoints: etcd.Endpoints()}))
@@ -35,6 +36,8 @@ func TestRecipeForIdleTimeout(t *testing.T) {
 
 func TestRecipesForElection(t *testing.T) {
 	passesChaos(t, etcdtest.Options{Runs: 2}, func(t *testing.T, etcd *etcdtest.Cluster) {
+		// A bound for a takeover. Each candidate has its own instance, and Recovers gets the other one. The 30 s then also count while one
+		// candidate is cut off, so the other must take over. They do not count while neither can reach etcd.
 		var leaders atomic.Int64
 		rival := etcd.Instance(2)
 		go campaign(t.Context(), etcd.Client(), &leaders)
@@ -46,6 +49,8 @@ func TestRecipesForElection(t *testing.T) {
 			return nil
 		}, rival)
 
+		// At most one leader. The grace is how long two may overlap. A concurrency.Session with a TTL of 10 s needs about 6 s, because it
+		// counts its TTL from the response to a renewal, which may be late. Code that counts from the request can have a grace of zero.
 		etcd.Always(6*time.Second, func() error {
 			if leaders.Load() > 1 {
 				return errors.New("there are two leaders")
@@ -56,6 +61,7 @@ func TestRecipesForElection(t *testing.T) {
 	})
 }
 
+// The code stops at a fixed time, so in some runs etcd is unreachable then. Afterwards it must send nothing, and its key must go.
 func TestRecipeForShutdown(t *testing.T) {
 	passesChaos(t, etcdtest.Options{Runs: 2}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		ctx, stop := context.WithCancel(t.Context())

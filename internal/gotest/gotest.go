@@ -1,4 +1,10 @@
 // Package gotest runs go test with Stormwatch and the patched runtime in the user's module, and changes none of its files.
+//
+// With that runtime, a run of Chaos goes the same way alone as within a search. The caches of gRPC and etcd change the order of maps, so a
+// run that the flag -run names follows a healthy one, called warm-up. Two things can still make runs differ:
+//
+//   - a cache that only a fault fills, unless the test sets Options.Isolate
+//   - a map of over eight entries whose keys are pointers, such as etcd's map of watches
 package gotest
 
 import (

@@ -144,7 +144,7 @@ func awaitVacancy(interval time.Duration) func(*contract.Process) {
 	}
 }
 
-// putSideKey writes a key under a lease of its own, which no other copy looks at.
+// putSideKey writes a key under a lease of its own, which no other instance looks at.
 func putSideKey(p contract.Process, ttl time.Duration) {
 	p.TTL = ttl
 	if session, err := sessionOf(p); err == nil {

@@ -18,7 +18,7 @@ var Groups = []Group{
 		{"lost", "etcd applies a write, but its caller gets a timeout at once. For a slow timeout, see the fault deadline."},
 		{"broken", "etcd applies a write, but its caller gets the code Unavailable, as when the connection breaks. Other requests go on."},
 		{"deadline", "etcd serves a request, but the response misses the caller's deadline of at most a minute. A write without such a " +
-			"deadline blocks for 7 s, as long as etcd waits, and then gets etcd's timeout, unless lost is left out there."},
+			"deadline blocks for 7 s, as long as etcd waits, and then gets etcd's timeout. Leaving out lost also turns that off."},
 		{"late-request", "A request reaches etcd 300 ms late, but before its deadline."},
 		{"late-response", "A response comes 300 ms late, but before the deadline."},
 		{"late-event", "An event of a watch comes 300 ms late, and holds up those behind it."},
