@@ -12,20 +12,16 @@ package chart
 
 import (
 	"fmt"
-	"image/color"
 	"io"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"gonum.org/v1/plot"
-	"gonum.org/v1/plot/plotter"
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
 	_ "gonum.org/v1/plot/vg/vgimg" // the format png
 	_ "gonum.org/v1/plot/vg/vgpdf" // the format pdf
-	_ "gonum.org/v1/plot/vg/vgsvg" // the format svg
 )
 
 // Formats returns the formats in which pictures can be written.
@@ -40,205 +36,95 @@ func FormatOf(file string) (string, error) {
 	return format, nil
 }
 
-// panel is a part of a picture: points and lines over a horizontal axis. If it has rows, a point's Y is the number of its row.
-type panel struct {
-	title, x, y string
-	rows        []row
-	seconds     bool // the horizontal axis is logarithmic, for durations from milliseconds to hours
-	series      []series
-}
-
-// row is a name at the left and figures at the right.
-type row struct{ name, figures string }
-
-// series are points of one kind, which the legend names.
-type series struct {
-	name string
-	style
-	points plotter.XYs
-}
-
-// style is how the points of a series are drawn: by a shape, a line, or both.
-type style struct {
-	shade color.Color
-	shape draw.GlyphDrawer
-	line  []vg.Length // its dashes, see solid
-}
-
 const (
-	width      = 240 * vg.Millimeter
-	rowHeight  = 5 * vg.Millimeter
-	textSize   = 3 * vg.Millimeter
-	gap        = 2 * vg.Millimeter
-	minSeconds = 0.01 // where a duration axis starts, in seconds; shorter values are drawn there
+	minWidth     = 220 * vg.Millimeter // about the width of a README
+	minPlotWidth = 90 * vg.Millimeter
+	rowHeight    = 4.5 * vg.Millimeter
+	textSize     = 3.2 * vg.Millimeter
+	gap          = 2 * vg.Millimeter
 )
 
-// Blue, vermilion and the other hues come from the Okabe-Ito palette, which colour-blind people can tell apart. The shapes carry the same
-// information.
-var (
-	blue      = color.RGBA{0x00, 0x72, 0xb2, 0xff}
-	lightBlue = color.RGBA{0xa8, 0xd0, 0xea, 0xff}
-	vermilion = color.RGBA{0xd5, 0x5e, 0x00, 0xff}
-	solid     = []vg.Length{}
-	dashed    = []vg.Length{2 * vg.Millimeter, vg.Millimeter}
-	dotted    = []vg.Length{vg.Millimeter / 4, vg.Millimeter}
-
-	medianStyle = style{shade: blue, shape: draw.CircleGlyph{}}
-	p99Style    = style{shade: blue, shape: draw.RingGlyph{}}
-	boundStyle  = style{shade: vermilion, shape: draw.CrossGlyph{}}
-)
-
-// height is the height of a panel.
-func (p panel) height() vg.Length {
-	if p.rows == nil {
-		return 14 * rowHeight
-	}
-	return vg.Length(len(p.rows)+4) * rowHeight
+// picture is a heading, a legend, and panels one below the other.
+type picture struct {
+	heading string
+	panels  []panel
 }
 
-// paint writes a picture: a heading, the panels one below the other, and a legend of their series.
-func paint(to io.Writer, format, heading string, panels []panel) error {
-	legend := plot.NewLegend()
-	legend.Left, legend.TextStyle, legend.Padding = true, textStyle(), gap/2
-	var plots []*plot.Plot
-	var named []string
-	height := rowHeight + 2*gap
-	for _, p := range panels {
-		plt, err := p.plot(func(name string, thumbs []plot.Thumbnailer) {
-			if !slices.Contains(named, name) {
-				named = append(named, name)
-				legend.Add(name, thumbs...)
-			}
-		})
-		if err != nil {
-			return err
-		}
-		plots = append(plots, plt)
-		height += p.height()
+// write draws the picture in one of the [Formats]. The picture is as wide as its texts need.
+func (p picture) write(to io.Writer, format string) error {
+	width := p.width()
+	legend := newLegend(p.panels, width-2*gap)
+	height := rowHeight + legend.height() + 3*gap
+	for _, one := range p.panels {
+		height += one.height()
 	}
-	height += vg.Length(len(named)) * rowHeight
-	canvas, err := draw.NewFormattedCanvas(width, height, format)
+
+	canvas, err := newCanvas(width, height, format)
 	if err != nil {
 		return err
 	}
 	c := draw.NewCanvas(canvas, width, height)
-	c.SetColor(color.White) // so that the picture looks the same on a dark page
+	c.SetColor(white) // so that the picture looks the same on a dark page
 	c.Fill(c.Rectangle.Path())
 	c = draw.Crop(c, gap, -gap, gap, -gap)
-	c.FillText(textStyle(), vg.Point{X: c.Min.X, Y: c.Max.Y - textSize}, heading)
-	top := c.Max.Y - rowHeight
-	for i, p := range plots {
-		at := c
-		at.Max.Y, at.Min.Y = top, top-panels[i].height()+gap
-		p.Draw(at)
-		top -= panels[i].height()
+
+	writeLine(c, c.Min.X, c.Max.Y-rowHeight/2, p.heading)
+	c.Max.Y -= rowHeight
+	legend.draw(c)
+	c.Max.Y -= legend.height() + gap
+
+	for _, one := range p.panels {
+		area := c
+		area.Min.Y = c.Max.Y - one.height()
+		if err := one.draw(area, p.columns()); err != nil {
+			return err
+		}
+		c.Max.Y = area.Min.Y
 	}
-	legend.Draw(c)
+
 	_, err = canvas.WriteTo(to)
 	return err
 }
 
+func (p picture) width() vg.Length {
+	columns := p.columns()
+	width := max(columns.names+minPlotWidth+columns.figures, roomFor(p.heading))
+	for _, one := range p.panels {
+		width = max(width, roomFor(one.title))
+		for _, s := range one.series {
+			width = max(width, keyWidth(s))
+		}
+	}
+	return max(minWidth, width+2*gap)
+}
+
+// columns are the widths of the texts beside the plots. They are the same for all panels, so that the axes line up.
+type columns struct{ names, figures vg.Length }
+
+func (p picture) columns() (c columns) {
+	for _, one := range p.panels {
+		for _, r := range one.rows {
+			c.names = max(c.names, indent+roomFor(r.name)+gap)
+			c.figures = max(c.figures, gap+roomFor(r.figures))
+		}
+	}
+	return c
+}
+
 func textStyle() draw.TextStyle {
-	style := draw.TextStyle{Color: color.Black, Font: plot.DefaultFont, Handler: plot.DefaultTextHandler}
-	style.Font.Size, style.Font.Variant = textSize, "Sans"
+	style := draw.TextStyle{Color: black, Font: plot.DefaultFont, Handler: plot.DefaultTextHandler}
+	style.Font.Size = textSize
+	style.Font.Variant = "Sans"
 	return style
 }
 
-// plot makes the plot of a panel, and adds its series to the legend.
-func (p panel) plot(addLegend func(string, []plot.Thumbnailer)) (*plot.Plot, error) {
-	plt := plot.New()
-	plt.Title.Text, plt.X.Label.Text, plt.Y.Label.Text = p.title, p.x, p.y
-	for _, style := range []*draw.TextStyle{
-		&plt.Title.TextStyle, &plt.X.Label.TextStyle, &plt.Y.Label.TextStyle, &plt.X.Tick.Label,
-		&plt.Y.Tick.Label,
-	} {
-		style.Font.Variant, style.Font.Size = "Sans", textSize
-	}
-	plt.Add(plotter.NewGrid())
-	for _, s := range p.series {
-		points := slices.Clone(s.points)
-		for i := range points {
-			if p.rows != nil {
-				points[i].Y = -points[i].Y // the first row is at the top
-			}
-			if p.seconds {
-				points[i].X = max(points[i].X, minSeconds)
-			}
-		}
-		if len(points) == 0 {
-			continue
-		}
-		line, marks, err := plotter.NewLinePoints(points)
-		if err != nil {
-			return nil, err
-		}
-		var thumbs []plot.Thumbnailer
-		if s.line != nil {
-			line.Color, line.Width, line.Dashes = s.shade, vg.Millimeter/3, s.line
-			plt.Add(line)
-			thumbs = append(thumbs, line)
-		}
-		if s.shape != nil {
-			marks.GlyphStyle = draw.GlyphStyle{Color: s.shade, Shape: s.shape, Radius: vg.Millimeter}
-			plt.Add(marks)
-			thumbs = append(thumbs, marks)
-		}
-		addLegend(s.name, thumbs)
-	}
-	if p.seconds {
-		plt.X.Scale, plt.X.Tick.Marker = plot.LogScale{}, durationTicks{}
-		ticks := durationTicks{}.Ticks(plt.X.Min, plt.X.Max)
-		plt.X.Min, plt.X.Max = ticks[0].Value, ticks[len(ticks)-1].Value
-	} else {
-		plt.X.Min, plt.X.Max = 0, 1.02*plt.X.Max // nothing lies on the edge
-	}
-	if p.rows == nil {
-		plt.Y.Min, plt.Y.Max = 0, 1.05*plt.Y.Max
-		return plt, nil
-	}
-	return plt, p.labelRows(plt)
-}
+// roomFor returns the width to reserve for a text. Some SVG viewers ignore the length that [svgCanvas] sets, so it allows for a wider font
+// such as DejaVu Sans.
+func roomFor(text string) vg.Length { return 1.18 * textStyle().Width(text) }
 
-// labelRows writes the names and the figures of the rows beside a plot.
-func (p panel) labelRows(plt *plot.Plot) error {
-	var names plot.ConstantTicks
-	var figures plotter.XYLabels
-	inside := plt.X.Max - 1e-6*(plt.X.Max-plt.X.Min) // rounding could push a point on the edge outside
-	for i, r := range p.rows {
-		names = append(names, plot.Tick{Value: -float64(i), Label: r.name})
-		figures.XYs = append(figures.XYs, plotter.XY{X: inside, Y: -float64(i)})
-		figures.Labels = append(figures.Labels, r.figures)
-	}
-	labels, err := plotter.NewLabels(figures)
-	if err != nil {
-		return err
-	}
-	for i := range labels.TextStyle {
-		labels.TextStyle[i] = textStyle()
-		labels.TextStyle[i].YAlign = draw.YCenter
-	}
-	labels.Offset = vg.Point{X: gap, Y: gap / 4}
-	plt.Add(labels)
-	plt.Y.Tick.Marker, plt.Y.Min, plt.Y.Max = names, 0.5-float64(len(p.rows)), 0.5
-	return nil
-}
-
-// durationTicks places ticks at 0.01, 0.02, 0.05, 0.1 and so on, covering the plotted range.
-type durationTicks struct{}
-
-// Ticks implements [plot.Ticker].
-func (durationTicks) Ticks(least, most float64) (list []plot.Tick) {
-	for decade := minSeconds; ; decade *= 10 {
-		for _, factor := range []float64{1, 2, 5} {
-			value, _ := strconv.ParseFloat(fmt.Sprintf("%.3g", decade*factor), 64)
-			tick := plot.Tick{Value: value, Label: strconv.FormatFloat(value, 'f', -1, 64)}
-			if value <= least {
-				list = nil
-			}
-			list = append(list, tick)
-			if value >= most && len(list) > 1 {
-				return list
-			}
-		}
-	}
+// writeLine writes a text that begins at x and is centred on the height y.
+func writeLine(c draw.Canvas, x, y vg.Length, text string) {
+	style := textStyle()
+	style.YAlign = draw.YCenter
+	c.FillText(style, vg.Point{X: x, Y: y + gap/4}, text)
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 )
 
+const recoveriesHeading = "Seconds until the client's view was fresh again"
+
 // groupSeries groups the series by case and engine, in order. Series without measurements are left out.
 func groupSeries(list []*bench.Series) (titles []string, groups map[string][]*bench.Series) {
 	groups = map[string][]*bench.Series{}
@@ -33,49 +35,76 @@ func groupSeries(list []*bench.Series) (titles []string, groups map[string][]*be
 }
 
 // Recoveries writes a picture of the recoveries of some series in one of the [Formats]: a panel for each case and engine, with a row for
-// each manager that has every recovery, their median and p99, and what the fault allows. Series without measurements are left out.
+// each manager that has every recovery, their median and p99, and what the fault allows. The panels share one axis, with the runs that
+// never recovered at its right edge. Series without measurements are left out.
 func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 	var panels []panel
 	titles, groups := groupSeries(list)
 	for _, title := range titles {
-		p := panel{title: title, x: "seconds until fresh", seconds: true}
-		var each, median, p99, bound plotter.XYs
-		for i, s := range groups[title] {
-			sum, y := s.Summary(), float64(i)
-			for j, took := range sum.Took[:len(sum.Took)-sum.Never] {
-				_, part := math.Modf(float64(j) * math.Phi) // spreads the points over the height of the row
-				each = append(each, plotter.XY{X: took.Seconds(), Y: y + 0.7*(part-0.5)})
-			}
-			half, _ := sum.Took.Quantile(0.5)
-			most, _ := sum.Took.Quantile(0.99)
-			median, p99, bound = addPoint(median, half, y), addPoint(p99, most, y), addPoint(bound, sum.Bound, y)
-			p.rows = append(p.rows, row{s.Manager, describeRecoveries(sum)})
-		}
-		p.series = []series{
-			{"a recovery", style{shade: lightBlue, shape: draw.CircleGlyph{}}, each},
-			{"median", medianStyle, median},
-			{"p99", p99Style, p99},
-			{"bound: what the fault allows", boundStyle, bound},
-		}
-		panels = append(panels, p)
+		panels = append(panels, casePanel(title, groups[title]))
 	}
-	if err := paint(to, format, "How long recoveries took", panels); err != nil {
+
+	seconds, _ := coordinates(panels...)
+	axis := newDurationAxis(seconds, "never")
+	for i := range panels {
+		panels[i].xAxis = axis
+	}
+
+	p := picture{heading: recoveriesHeading, panels: panels}
+	if err := p.write(to, format); err != nil {
 		return fmt.Errorf("draw recoveries: %w", err)
 	}
 	return nil
 }
 
-// describeRecoveries returns the text of a row. If most runs have not recovered, it has their staleness instead of quantiles.
-func describeRecoveries(sum bench.Summary) string {
-	tail := fmt.Sprintf("bound %s, %d of %d still stale", inSeconds(sum.Bound), sum.Never, len(sum.Took))
-	half, _ := sum.Took.Quantile(0.5)
-	if half == bench.Never {
-		worst, _ := sum.MeasuredStale.Quantile(1)
-		return fmt.Sprintf("stale %.0f%% of the time, by up to %s, %s", 100*sum.StaleShare, inSeconds(worst), tail)
+// casePanel has a row for each series.
+func casePanel(title string, list []*bench.Series) panel {
+	p := panel{title: title}
+	var each, median, p99, bound, never plotter.XYs
+	for i, s := range list {
+		sum := s.Summary()
+		y := float64(i)
+		p.rows = append(p.rows, row{s.Manager, describeRecoveries(sum)})
+
+		for j, took := range sum.Took[:len(sum.Took)-sum.Never] {
+			_, part := math.Modf(float64(j) * math.Phi) // spreads the points over the height of the row
+			each = addPoint(each, took, y+0.4*(part-0.5))
+		}
+		if sum.Never > 0 {
+			never = append(never, plotter.XY{X: offScale, Y: y})
+		}
+
+		half, _ := sum.Took.Quantile(0.5)
+		most, _ := sum.Took.Quantile(0.99)
+		median = addPoint(median, half, y)
+		p99 = addPoint(p99, most, y)
+		bound = addPoint(bound, sum.Bound, y)
 	}
 
+	p.series = []series{
+		{"a recovery", style{shade: lightBlue, shape: draw.CircleGlyph{}}, each},
+		{"median", medianStyle, median},
+		{"p99", p99Style, p99},
+		{"bound: what the fault allows", boundStyle, bound},
+		{"never: still stale or stalling at the end", failedStyle, never},
+	}
+	return p
+}
+
+// describeRecoveries returns the text of a row. If most runs have not recovered, it has their staleness instead of quantiles.
+func describeRecoveries(sum bench.Summary) string {
+	never := fmt.Sprintf("never in %d of %d runs", sum.Never, len(sum.Took))
+	half, _ := sum.Took.Quantile(0.5)
 	most, _ := sum.Took.Quantile(0.99)
-	return fmt.Sprintf("median %s, p99 %s, %s", inSeconds(half), inSeconds(most), tail)
+	worst, _ := sum.MeasuredStale.Quantile(1)
+
+	switch {
+	case half == bench.Never:
+		return fmt.Sprintf("%s, stale %.0f%% of the time, up to %s", never, 100*sum.StaleShare, inSeconds(worst))
+	case sum.Never > 0:
+		return fmt.Sprintf("%s, median %s, bound %s", never, inSeconds(half), inSeconds(sum.Bound))
+	}
+	return fmt.Sprintf("median %s, p99 %s, bound %s", inSeconds(half), inSeconds(most), inSeconds(sum.Bound))
 }
 
 // addPoint adds a point for a length of time, unless it never ended.
@@ -86,10 +115,13 @@ func addPoint(points plotter.XYs, took time.Duration, y float64) plotter.XYs {
 	return append(points, plotter.XY{X: took.Seconds(), Y: y})
 }
 
-// inSeconds writes how long something took.
+// inSeconds prints a duration with about three digits.
 func inSeconds(took time.Duration) string {
-	if took == bench.Never {
-		return "still stale"
+	switch {
+	case took < 10*time.Second:
+		return fmt.Sprintf("%.2f s", took.Seconds())
+	case took < 100*time.Second:
+		return fmt.Sprintf("%.1f s", took.Round(100*time.Millisecond).Seconds())
 	}
-	return fmt.Sprintf("%.3f s", took.Seconds())
+	return fmt.Sprintf("%.0f s", took.Seconds())
 }

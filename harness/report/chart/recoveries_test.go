@@ -39,8 +39,8 @@ func TestRecoveriesChartHasRowPerManager(t *testing.T) {
 	require.NoError(t, Recoveries(&svg, "svg", testSeries()[2:]))
 	for _, text := range []string{
 		"hung-leader-disk: HangDisk(alpha/leader), virtual", "reference",
-		"median 1.240 s, p99 1.960 s, bound 13.000 s, 0 of 100 still stale",
-		"naive", "median 1.436 s, p99 still stale, bound 13.000 s, 25 of 100 still stale", "bound: what the fault allows",
+		"median 1.24 s, p99 1.96 s, bound 13.0 s",
+		"naive", "never in 25 of 100 runs, median 1.44 s, bound 13.0 s", "bound: what the fault allows",
 	} {
 		require.Contains(t, svg.String(), ">"+text+"</text>")
 	}
@@ -53,16 +53,15 @@ func TestRowWithoutRecoveryShowsStaleness(t *testing.T) {
 	}}
 	var svg strings.Builder
 	require.NoError(t, Recoveries(&svg, "svg", []*bench.Series{s}))
-	require.Contains(t, svg.String(), ">stale 33% of the time, by up to 10.000 s, bound 13.000 s, 1 of 1 still stale</text>")
+	require.Contains(t, svg.String(), ">never in 1 of 1 runs, stale 33% of the time, up to 10.0 s</text>")
 }
 
-func TestSweepChartOmitsUnrecoveredQuantiles(t *testing.T) {
+func TestSweepChartNamesItsSeries(t *testing.T) {
 	var svg strings.Builder
 	require.NoError(t, Sweep(&svg, "svg", testSeries()[:4]))
 	for _, text := range []string{"election in seconds", "reference, median", "reference, p99", "reference, bound", "naive, median"} {
 		require.Contains(t, svg.String(), ">"+text+"</text>")
 	}
-	require.NotContains(t, svg.String(), "naive, p99", "it never came")
 }
 
 // STORMWATCH_PICTURES names a directory for the pictures, for a person to look at.

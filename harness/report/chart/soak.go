@@ -22,15 +22,16 @@ var maxStyle = style{shade: blue, shape: draw.PyramidGlyph{}}
 func Soak(to io.Writer, format string, s *soak.Summary) error {
 	panels := slices.DeleteFunc([]panel{failuresPanel(s), recoveriesPanel(s.Recoveries), boundsPanel(s.Bounds)},
 		func(p panel) bool { return len(p.rows) == 0 })
-	if err := paint(to, format, s.Head(), panels); err != nil {
+	p := picture{heading: s.Head(), panels: panels}
+	if err := p.write(to, format); err != nil {
 		return fmt.Errorf("draw a soak: %w", err)
 	}
 	return nil
 }
 
-// recoveriesPanel has a row for each fault, and for its end. A quantile that was late has no point.
+// recoveriesPanel has a row for each fault, and for its end. A quantile that was late is at the right edge.
 func recoveriesPanel(list []soak.FaultRecovery) panel {
-	p := panel{title: "Recoveries", x: "seconds until fresh", seconds: true, series: []series{
+	p := panel{title: "Recoveries", x: "seconds until fresh", series: []series{
 		{name: "median", style: medianStyle},
 		{name: "p99", style: p99Style},
 		{name: "maximum", style: maxStyle},
@@ -39,11 +40,13 @@ func recoveriesPanel(list []soak.FaultRecovery) panel {
 	for i, r := range list {
 		figures := fmt.Sprintf("%d runs", r.N)
 		for j, ms := range []*float64{r.P50, r.P99, r.Max, &r.Allowance} {
+			point := plotter.XY{X: offScale, Y: float64(i)}
 			took := "late"
 			if ms != nil {
-				p.series[j].points = append(p.series[j].points, plotter.XY{X: *ms / 1000, Y: float64(i)})
-				took = fmt.Sprintf("%.2f s", *ms/1000)
+				point.X = *ms / 1000
+				took = fmt.Sprintf("%.2f s", point.X)
 			}
+			p.series[j].points = append(p.series[j].points, point)
 			figures += ", " + []string{"median", "p99", "max", "allowance"}[j] + " " + took
 		}
 		if r.Late > 0 {
@@ -51,6 +54,9 @@ func recoveriesPanel(list []soak.FaultRecovery) panel {
 		}
 		p.rows = append(p.rows, row{r.Fault, figures})
 	}
+
+	seconds, _ := coordinates(p)
+	p.xAxis = newDurationAxis(seconds, "late")
 	return p
 }
 
@@ -110,7 +116,7 @@ func failuresPanel(s *soak.Summary) panel {
 		p.rows = append(p.rows, row{oracle, figures})
 		counts = append(counts, plotter.XY{X: float64(f.count), Y: float64(i)})
 	}
-	p.series = []series{{"runs that failed", style{shade: vermilion, shape: draw.BoxGlyph{}}, counts}}
+	p.series = []series{{"runs that failed", failedStyle, counts}}
 	return p
 }
 

@@ -77,7 +77,7 @@ func TestDurationTicksCoverRange(t *testing.T) {
 		{1, 1, 1, 2},
 		{0.2, 0.5, 0.2, 0.5},
 	} {
-		ticks := durationTicks{}.Ticks(c.least, c.most)
+		ticks := durationTicks(c.least, c.most)
 		require.Equal(t, []float64{c.first, c.last}, []float64{ticks[0].Value, ticks[len(ticks)-1].Value}, "%v", c)
 	}
 }

@@ -19,13 +19,14 @@ var palette = []style{
 	{shade: color.RGBA{0xe6, 0x9f, 0x00, 0xff}, shape: draw.BoxGlyph{}},
 	{shade: color.RGBA{0x00, 0x9e, 0x73, 0xff}, shape: draw.PyramidGlyph{}},
 	{shade: color.RGBA{0xcc, 0x79, 0xa7, 0xff}, shape: draw.RingGlyph{}},
-	{shade: color.Black, shape: draw.SquareGlyph{}},
+	{shade: black, shape: draw.SquareGlyph{}},
 	{shade: color.RGBA{0x56, 0xb4, 0xe9, 0xff}, shape: draw.TriangleGlyph{}},
 	{shade: vermilion, shape: draw.CrossGlyph{}},
 }
 
 // Sweep writes a picture of a sweep in one of the [Formats]: a panel for each case, with the median and the p99 of each manager over the
-// values of the interval, and the bound. A quantile whose run never recovered has no point. Every series must have a Set.
+// values of the interval, and the bound. The panels share one vertical axis, with the quantiles that never recovered at its top edge.
+// Every series must have a Set.
 func Sweep(to io.Writer, format string, list []*bench.Series) error {
 	var panels []panel
 	var managers []string
@@ -55,16 +56,26 @@ func Sweep(to io.Writer, format string, list []*bench.Series) error {
 				half, _ := sum.Took.Quantile(0.5)
 				most, _ := sum.Took.Quantile(0.99)
 				for j, took := range []time.Duration{half, most, sum.Bound} {
-					if took != bench.Never {
-						lines[j].points = append(lines[j].points, plotter.XY{X: s.Set.Value.Seconds(), Y: took.Seconds()})
+					point := plotter.XY{X: s.Set.Value.Seconds(), Y: took.Seconds()}
+					if took == bench.Never {
+						point.Y = offScale
 					}
+					lines[j].points = append(lines[j].points, point)
 				}
 			}
 			p.series = append(p.series, lines...)
 		}
 		panels = append(panels, p)
 	}
-	if err := paint(to, format, "Quantiles that were still stale at the end are not drawn", panels); err != nil {
+
+	_, seconds := coordinates(panels...)
+	axis := newDurationAxis(seconds, "never")
+	for i := range panels {
+		panels[i].yAxis = axis
+	}
+
+	p := picture{heading: recoveriesHeading, panels: panels}
+	if err := p.write(to, format); err != nil {
 		return fmt.Errorf("draw a sweep: %w", err)
 	}
 	return nil
