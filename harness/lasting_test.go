@@ -91,7 +91,7 @@ func TestStallingViewNeverPasses(t *testing.T) {
 		"Measure":                        {stallCase{stalls: limps, body: measure}, stalled},
 		"a limit that etcd cannot meet":  {stallCase{stalls: limps, within: limitForFault(time.Millisecond)}, stalled},
 		"a limit beyond the derived one": {stallCase{stalls: limps, within: limitForFault(3 * time.Minute)}, stalled},
-		"stuck after one update":         {stallCase{stalls: stuck, within: harness.Limits{Any: 3 * time.Minute}}, "did not recover"},
+		"stuck after one update":         {stallCase{stalls: stuck, within: harness.Limits{Any: 3 * time.Minute}}, "until the fault ended"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := c.run(t)

@@ -38,6 +38,8 @@ func (f *failure) plainSymptom() string {
 	switch {
 	case f.stale() && strings.HasPrefix(recovery, "stalled"):
 		sentence = "Its view " + recovery
+	case f.stale() && strings.HasPrefix(recovery, "was stale"):
+		sentence = "Its data " + recovery
 	case f.stale() && measured:
 		sentence = "Its data went stale, and it " + recovery
 	case f.stale():
@@ -94,9 +96,18 @@ func (f *failure) lateness() string {
 		if waited-limit < time.Millisecond {
 			return fmt.Sprintf("It had not recovered at the limit of %s.", rounded(limit))
 		}
+		if recoveredByHeal(next) {
+			return fmt.Sprintf("It was stale until the fault ended; the limit is %s.", rounded(limit))
+		}
 		return "It did not recover within " + formatOverrun(waited, limit)
 	}
 	return "It recovered after " + formatOverrun(took, limit)
+}
+
+// recoveredByHeal reports whether a recovery began with the end of a fault, and the view was then fresh in time.
+func recoveredByHeal(r trouble.Recovery) bool {
+	isFresh := r.Took >= 0 && !r.Late
+	return r.Healed && isFresh
 }
 
 // lateRecovery returns the recovery that had missed its limit when the view was too stale. next is the one after it, or zero.

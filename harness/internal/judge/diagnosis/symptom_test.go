@@ -68,10 +68,11 @@ func TestLatenessFiguresExplainTheFailure(t *testing.T) {
 		healed time.Duration
 		lags   []lag
 	}{
-		"It did not recover within 37 s; the limit is 30 s.": {62 * s, []lag{{26 * s, 62 * s}}},
-		"It recovered after 33 s; the limit is 30 s.":        {62 * s, []lag{{26 * s, 58 * s}}},
-		"It recovered after 30.02 s; the limit is 30 s.":     {62 * s, []lag{{26 * s, 55*s + 20*time.Millisecond}}},
-		"It had not recovered at the limit of 30 s.":         {55*s + 1, []lag{{26 * s, 58 * s}}},
+		"It did not recover within 37 s; the limit is 30 s.":     {62 * s, []lag{{26 * s, 99 * s}}},
+		"It was stale until the fault ended; the limit is 30 s.": {62 * s, []lag{{26 * s, 62 * s}, {63 * s, 63 * s}}},
+		"It recovered after 33 s; the limit is 30 s.":            {62 * s, []lag{{26 * s, 58 * s}}},
+		"It recovered after 30.02 s; the limit is 30 s.":         {62 * s, []lag{{26 * s, 55*s + 20*time.Millisecond}}},
+		"It had not recovered at the limit of 30 s.":             {55*s + 1, []lag{{26 * s, 58 * s}}},
 
 		"It stalled 3 times, for up to 5 s, and recovered after 31 s; the limit is 30 s.": {90 * s, flapping},
 		"It stalled 3 times, for up to 5 s, and only the fault's end helped, after 37 s; the limit is 30 s.": {
