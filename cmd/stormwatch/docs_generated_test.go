@@ -190,7 +190,7 @@ func TestGeneratedReadmePictureMatchesScenario(t *testing.T) {
 	for _, picture := range []string{picture.String(), readRepoFile(t, name)} {
 		require.Less(t, len(picture), 150_000)
 		for _, text := range []string{
-			"hung, still believes it leads", "stuck for ", "told ▼", "✗ freshness", `<path class="over"`,
+			"hung, still believes it leads", "stuck for ", "sent ▼", "✗ freshness", `<path class="over"`,
 			"“up to date”",
 		} {
 			require.Contains(t, picture, text, "run make docs to redraw it")

@@ -32,11 +32,12 @@ func TestReportPageInBrowser(t *testing.T) {
 		p := open(t, b, three, page.Options{})
 		require.Equal(t, []string{"naive", "naive", "reference"},
 			browser.Eval[[]string](p, `[...document.querySelectorAll(".run td:nth-child(3)")].map(e => e.textContent)`))
-		require.Equal(t, "For 17 seconds the program showed old data while claiming to be up to date.", text(p, ".sentence"))
+		require.Equal(t, "For 16.5 seconds the program showed old data while claiming to be up to date.", text(p, ".sentence"))
 		require.Equal(t, "stormwatch run hung-leader-disk --manager naive", text(p, `[data-is="again"]`))
 		require.Equal(t, "2s for 18s HangDisk(alpha/leader)\n", text(p, `[data-is="schedule"]`))
-		require.Regexp(t, `^✗ freshness failed: the view of alpha was stale .*\nalpha: checkpoint <backup> = 3 was not shown & more$`,
-			text(p, `[data-is="verdicts"] li`))
+		require.Regexp(t, `^✗ freshness failed`, text(p, `[data-is="verdicts"] > li`))
+		require.Regexp(t, `^the view of alpha was stale .*$`, text(p, `.evidence li:first-child`))
+		require.Equal(t, "alpha: checkpoint <backup> = 3 was not shown & more", text(p, `.evidence li:last-child`))
 		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))
 		require.Equal(t, 4, browser.Eval[int](p, `document.querySelectorAll(".log li").length`))
 		require.Contains(t, browser.Eval[[]string](p, `[...document.querySelectorAll("svg.lanes .pinned text")].map(e => e.textContent)`),
@@ -54,7 +55,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		r.Schedule = "# The incident of May:\n# a disk hung.\n" + r.Schedule + "# not this\n"
 		p := open(t, b, []report.Run{r}, page.Options{})
 		require.Equal(t, "hung-leader-disk on virtual with the naive manager", text(p, "h1"))
-		require.Equal(t, "For 17 seconds the program showed old data while claiming to be up to date.", text(p, ".summary"))
+		require.Equal(t, "For 16.5 seconds the program showed old data while claiming to be up to date.", text(p, ".summary"))
 		require.Equal(t, "The incident of May: a disk hung.", text(p, ".summary + p"))
 		_, above := center(p, ".summary")
 		_, picture := center(p, "svg.lanes")
@@ -82,7 +83,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		r.Verdicts = append(r.Verdicts,
 			record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: "9 trials passed"})
 		p := open(t, b, []report.Run{r}, page.Options{})
-		require.Equal(t, "9 trials passed", text(p, `[data-is="verdicts"] li:last-child`))
+		require.Equal(t, "9 trials passed", text(p, `[data-is="verdicts"] > li:last-child`))
 		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))
 	})
 

@@ -169,7 +169,7 @@
     for (const v of checks) {
       const item = element("li");
       item.append(element("span", "verdict " + v.outcome.replace(" ", "-"), mark(v.outcome) + " " + v.oracle), " ", word(v.outcome));
-      if (v.evidence) item.append(": " + v.evidence);
+      if (v.evidence) item.append(...evidenceOf(v));
       (v.outcome === "failed" || v.outcome === "not judged" ? at("verdicts") : at("others")).append(item);
     }
     at("verdicts").append(...run.verdicts.filter(isNote).map(v => element("li", "", v.evidence)));
@@ -232,6 +232,16 @@
 
   const word = outcome => outcome === "not asked" ? "skipped" : outcome;
   const mark = outcome => ({passed: "✓", failed: "✗", skipped: "–"}[word(outcome)] || "?");
+
+  // evidenceOf returns what follows a verdict: its one fact, or a list of its facts. An indented line continues the fact before it.
+  function evidenceOf(verdict) {
+    const facts = verdict.evidence.trim().split(/\n+(?=\S)/);
+    if (facts.length === 1) return [": " + facts[0]];
+
+    const list = element("ul", "evidence");
+    list.append(...facts.map(fact => element("li", "", fact)));
+    return [":", list];
+  }
 
   function summaryOf(verdicts) {
     const number = outcome => verdicts.filter(v => v.outcome === outcome).length;

@@ -128,9 +128,9 @@ func (c *canvas) manager(cl clusterLanes, m managerLanes, committed string, agai
 		c.committed(cl.commits, committed, again)
 		name := "seen ▼"
 		if m.viewless {
-			name = "told ▼"
+			name = "sent ▼"
 		} else if len(m.delivered) > 0 && len(m.tooStale) > 0 { // it shows whether a stale view is due to the connection or to the program
-			c.updates("told ▼", m.delivered, nil)
+			c.updates("sent ▼", m.delivered, nil)
 		}
 		c.updates(name, m.changes, m.stuck)
 	}

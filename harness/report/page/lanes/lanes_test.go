@@ -108,7 +108,7 @@ func TestMovedWatchShowsMemberAndReason(t *testing.T) {
 }
 
 func TestStuckMarkRequiresStaleView(t *testing.T) {
-	require.Contains(t, tips(render(t, sample.HungLeader(), lanes.Options{})), "the view was stuck for 18s")
+	require.Contains(t, tips(render(t, sample.HungLeader(), lanes.Options{})), "the view was stuck for 16.5s")
 	quiet := sample.HungLeader()
 	for i := range quiet.Record.Staleness {
 		quiet.Record.Staleness[i].Points = [][2]float64{{sample.Start, 0}, {sample.End, 0}}
@@ -172,7 +172,7 @@ func TestFocusCoversFaultAndViolation(t *testing.T) {
 }
 
 func TestSentenceDescribesImpact(t *testing.T) {
-	require.Equal(t, "For 17 seconds the program showed old data while claiming to be up to date.", lanes.Sentence(sample.HungLeader()))
+	require.Equal(t, "For 16.5 seconds the program showed old data while claiming to be up to date.", lanes.Sentence(sample.HungLeader()))
 	require.Equal(t, "For 4 seconds lock backup was claimed without its key.", lanes.Sentence(sample.TwoOwners()))
 	require.Equal(t, "All is well: the program showed old data for at most 1.5 seconds, which is within the limit.",
 		lanes.Sentence(sample.Recovers()))
@@ -222,7 +222,7 @@ func TestExternalSentenceStartsWithObservedFaults(t *testing.T) {
 	failed := sample.HungLeader()
 	failed.Engine = "external"
 	failed.Verdicts = append(failed.Verdicts, record.Verdict{Oracle: "load", Outcome: record.Passed, Evidence: "m2 was silent for 24s"})
-	require.Equal(t, "m2 was silent for 24s. For 17 seconds the program showed old data while claiming to be up to date.",
+	require.Equal(t, "m2 was silent for 24s. For 16.5 seconds the program showed old data while claiming to be up to date.",
 		lanes.Sentence(failed))
 }
 

@@ -15,16 +15,17 @@ func (m *managerLanes) addStaleness(s report.Staleness) {
 // stuckThreshold is how stale a view must become before it counts as stuck, in milliseconds.
 const stuckThreshold = 1000
 
-// stuckSpans returns the periods in which a view was stuck: it showed nothing new and became stale. Each lasts from the last change of the
-// view before it.
+// stuckSpans returns the periods in which a view was stuck: it showed nothing new and became stale. Each begins with the first update that
+// the view lacked, so that it is as long as the staleness that the verdict gives.
 func stuckSpans(changes []float64, curve []dot) (list []span) {
 	if len(changes) == 0 || len(curve) == 0 {
 		return nil
 	}
 	last := changes[0]
 	for _, at := range append(changes[1:len(changes):len(changes)], curve[len(curve)-1].at) {
-		if at-last >= stuckThreshold && staleAt(curve, at) >= stuckThreshold {
-			list = append(list, span{last, at})
+		stuck := span{max(last, at-staleAt(curve, at)), at}
+		if stuck.length() >= stuckThreshold {
+			list = append(list, stuck)
 		}
 		last = at
 	}

@@ -159,7 +159,7 @@ func (s scene) lockSummary() (text string) {
 	return text
 }
 
-// longTime writes a length of time as people say it.
+// longTime writes a length of time in words. It keeps one decimal, so that it agrees with the lanes and the verdicts.
 func longTime(ms float64) string {
 	n, unit := ms/1000, "second"
 	switch {
@@ -168,9 +168,7 @@ func longTime(ms float64) string {
 	case n >= 120:
 		n, unit = n/60, "minute"
 	}
-	if n = math.Round(n*10) / 10; n >= 10 {
-		n = math.Round(n)
-	}
+	n = math.Round(n*10) / 10
 	if n != 1 {
 		unit += "s"
 	}
