@@ -1,0 +1,59 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/cli"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+const (
+	benchPicture = "docs/bench-failover.svg"
+	// benchPictureCommand is the README's command, without the name of the file.
+	benchPictureCommand = "bench --manager reference,protected,naive --runs 10 --plot"
+)
+
+// A plain build does not replay a seed exactly, so the test compares only the texts that do not vary. One seed is enough for those, and
+// only -update runs them all.
+func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
+	testutil.Long(t)
+	file := filepath.Join(t.TempDir(), "bench.svg")
+	args := append(strings.Fields(benchPictureCommand), file)
+	if !*update {
+		args = append(args, "--runs", "1")
+	}
+
+	var printed bytes.Buffer
+	require.Zero(t, cli.Execute(t.Context(), catalogue(), args, &printed, &printed), printed.String())
+	picture, err := os.ReadFile(file)
+	require.NoError(t, err)
+	updateFile(t, benchPicture, picture)
+
+	saved := readRepoFile(t, benchPicture)
+	require.Less(t, len(saved), 150_000)
+	require.Equal(t, stableTexts(t, string(picture)), stableTexts(t, saved), "run make docs to redraw it")
+}
+
+var (
+	measuredFigure = regexp.MustCompile(`(median|p99|in|of|stale|up to) [\d.]+`)
+	tickNumber     = regexp.MustCompile(`^[\d.]+$`)
+)
+
+// stableTexts returns the texts of a picture without the measured figures and the numbers of the axis. The cases, the managers, their
+// bounds, and which of them never recover remain.
+func stableTexts(t *testing.T, svg string) (texts []string) {
+	t.Helper()
+	for _, text := range captures(t, `>([^<]+)</text>`, svg) {
+		if !tickNumber.MatchString(text) {
+			texts = append(texts, measuredFigure.ReplaceAllString(text, "$1 N"))
+		}
+	}
+	return texts
+}
