@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// This tests a program with the default scenarios, one after the other. docs/any-program.md shows it.
+// This tests a program with the default scenarios, one after the other. The comment of harness.Exec shows it.
 func ExampleForPrograms() {
 	var t *testing.T // the argument of your test
 	testShop(t)

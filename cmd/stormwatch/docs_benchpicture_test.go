@@ -24,6 +24,7 @@ const (
 // only -update runs them all.
 func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 	testutil.Long(t)
+	require.Contains(t, readRepoFile(t, "README.md"), benchPictureCommand)
 	file := filepath.Join(t.TempDir(), "bench.svg")
 	args := append(strings.Fields(benchPictureCommand), file)
 	if !*update {
