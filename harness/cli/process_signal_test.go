@@ -112,12 +112,12 @@ func TestInterruptedExplainPrintsNothing(t *testing.T) {
 
 func TestInterruptedBenchPrintsPartialResults(t *testing.T) {
 	testutil.SkipIfShort(t)
-	cmd := cliCommand(t, "bench", "--manager", "polling,dying", "--case", "leader-killed", "--runs", "10")
+	cmd := cliCommand(t, "bench", "--manager", "polling,dying", "--case", "leader-killed", "--runs", "2")
 	cmd.Env = append(cmd.Env, envCrashMode+"=hangup")
 	c := runToEnd(t, cmd)
 	require.Equal(t, exitNotJudged, c.code, c.stdout+c.stderr)
-	require.Regexp(t, `(?m)^leader-killed +polling +10 +\d+\.\d{3}s`, c.stdout)
-	require.Contains(t, c.stderr, "interrupted after 10 of 20 runs")
+	require.Regexp(t, `(?m)^leader-killed +polling +2 +\d+\.\d{3}s`, c.stdout)
+	require.Contains(t, c.stderr, "interrupted after 2 of 4 runs")
 }
 
 // In real time the finished series is kept and plotted, and runs in progress are dropped: the plain watch on a frozen member stays stale

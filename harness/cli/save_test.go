@@ -156,9 +156,8 @@ func TestResumedSoakKeepsRecordedRuns(t *testing.T) {
 	dir := t.TempDir()
 	out, runs, cases := filepath.Join(dir, "out"), filepath.Join(dir, "runs.jsonl"), filepath.Join(dir, "junit.xml")
 	page := filepath.Join(dir, "runs.html")
-	c := call(t.Context(), "soak", "--seeds", "1-1", "--manager", "watching", "--out", out, "--record", runs, "--explain=false", "--junit",
-		cases,
-		"--report", page)
+	c := call(t.Context(), "soak", "--seeds", "13-13", "--manager", "watching", "--out", out, "--record", runs, "--explain=false",
+		"--junit", cases, "--report", page)
 	require.NotEqual(t, exitUsage, c.code, c.stderr)
 	require.FileExists(t, cases)
 	require.FileExists(t, page)
@@ -172,7 +171,7 @@ func TestResumedSoakKeepsRecordedRuns(t *testing.T) {
 	require.NoError(t, f.Close())
 	list := mustReadRuns(t, runs)
 	require.Len(t, list, 2)
-	require.Equal(t, uint64(1), list[0].Seed)
+	require.Equal(t, uint64(13), list[0].Seed)
 	require.Equal(t, uint64(7), list[1].Seed)
 	c = call(t.Context(), "soak", "--out", out, "--resume", "--record", runs, "--explain=false")
 	require.NotEqual(t, exitUsage, c.code, c.stderr)
