@@ -82,7 +82,7 @@ func thenWait(code clientCode) clientCode {
 }
 
 func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	const s, passed, failed = time.Second, record.Passed, record.Failed
 	const fixedKey, otherKey, sessionKey = "/http/node", "/grpc/node", "/nodes/{lease}"
 	never := func(time.Duration, error) bool { return false }

@@ -168,7 +168,7 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 }
 
 func TestEarlyFaultDoesNotHidePolling(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	client := harness.NewClient("busy", polling(time.Second/50, time.Second, clientv3.OpGet("/shop/a")), harness.Keys(shopKeys))
 	r := execute(t, threeMembers, client, func(w *harness.World) {
 		alpha := w.Cluster("alpha")

@@ -35,7 +35,7 @@ const fileLimitEnv = "STORMWATCH_TEST_FILE_LIMIT"
 // The test limits the size of files, which has the same effect as a full disk, and needs neither root nor another file system. The limit
 // applies to the whole process, so each case runs in a child process.
 func TestFullDiskStopsMembersNotProcess(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	engines := map[string]func(*testing.T) harness.Engine{
 		"embedded": func(*testing.T) harness.Engine { return embedded.Engine{} },
 		"virtual":  func(t *testing.T) harness.Engine { return virtual.New(t, 1) },

@@ -26,6 +26,7 @@ func runSteps(t *testing.T, p harness.Exec, steps string) *harness.Result {
 
 // The outage is longer than the program's time to start, and the program is killed again in the middle of it.
 func TestProgramStartsWhileEtcdIsUnreachable(t *testing.T) {
+	testutil.Long(t)
 	p := program("count")
 	p.Ready = 5 * time.Second
 	r := runSteps(t, p, "0s for 1s KillManager(1); 500ms for 9s BlackholeManager(alpha, 1); 2s for 500ms KillManager(1)")

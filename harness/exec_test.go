@@ -101,7 +101,7 @@ func TestProgramCrashFailsWithLastOutput(t *testing.T) {
 }
 
 func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for does, failed := range map[string][]string{"own forever": {"one owner"}, "own while connected": nil} {
 		t.Run(does, func(t *testing.T) {
@@ -121,7 +121,7 @@ func TestOwnerPausedPastLeaseMustResign(t *testing.T) {
 }
 
 func TestOwnerWithHungDiskMustResign(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for does, failed := range map[string][]string{"renew without work": {"one owner"}, "own while it works": nil} {
 		t.Run(does, func(t *testing.T) {
@@ -194,7 +194,7 @@ func TestRestartedProgramKeepsItsArguments(t *testing.T) {
 
 // A controller that has slept past its lease exits, and its kubelet starts it again.
 func TestExitAfterFaultRequiresRestartOption(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for restart, failed := range map[bool][]string{false: {"no crash"}, true: nil} {
 		p := program("exit without its lease")

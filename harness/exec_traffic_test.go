@@ -107,7 +107,7 @@ func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 }
 
 func TestUntestedProgramIsSkipped(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	hang := func(member string) func(*harness.World, *harness.Cluster) {
 		return func(w *harness.World, alpha *harness.Cluster) {
@@ -160,7 +160,7 @@ func TestWatchScenarioSkipsProgramWithoutUpdates(t *testing.T) {
 }
 
 func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	p := harness.Exec{
 		Command:   fmt.Sprintf("%s=watch-services@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),

@@ -17,7 +17,7 @@ import (
 // A request takes no virtual time. A manager that asks again as soon as it has the answer must not stop that time, or it could never be
 // judged.
 func TestTightRequestLoopFailsGentleness(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	c := counters.Watching()
 	c.New = harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		asking := make(chan struct{})

@@ -69,7 +69,7 @@ func TestMeasureAfterOutageAwaitsNewUpdate(t *testing.T) {
 }
 
 func TestRequirementsDuringOutageAreNotTested(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	for name, test := range map[string]struct{ noticed, paused bool }{
 		"at its start":       {},
 		"once it is noticed": {noticed: true},
@@ -104,7 +104,7 @@ func TestRequirementsDuringOutageAreNotTested(t *testing.T) {
 }
 
 func TestPasswordChangedMeasuresRecovery(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	s, err := scenarios.Find("password-changed")
 	require.NoError(t, err)
 

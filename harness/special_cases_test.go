@@ -144,7 +144,7 @@ func TestReleasingLockWithErrorFails(t *testing.T) {
 }
 
 func TestManyKeysAllowTwoGracePeriods(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	c := scenarios.ManyKeys()
 	usual := c.Timing
 	c.Timing = func(suggested harness.ManagerTiming) harness.ManagerTiming {

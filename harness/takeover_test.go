@@ -33,7 +33,7 @@ func takeoverScenario(name string) harness.Scenario {
 }
 
 func TestBlackholedLeaderIsCaughtWorking(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for _, mode := range []string{modeCampaignAgain, modeExitLate} {
 		t.Run(mode, func(t *testing.T) {
@@ -68,7 +68,7 @@ func runJob(ctx context.Context, client *clientv3.Client, l harness.Lock, owns f
 }
 
 func TestTakeoverIsUntestedUntilStandbyLeads(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	for _, name := range []string{"owner-blackholed", "owner-frozen", "standby-takes-over"} {
 		for _, contends := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/standby contends=%t", name, contends), func(t *testing.T) {

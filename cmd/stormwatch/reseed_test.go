@@ -14,7 +14,7 @@ import (
 
 // guarded passes leader-isolated in about two runs of three, and which those are is not up to the seed.
 func TestRunRepeatsALuckyPass(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	type line struct {
 		Seed, Runs     int
 		Outcome, Again string

@@ -125,7 +125,7 @@ func revokeAll(t *testing.T, w *harness.World) {
 // A restore brings back an absent instance, under a lease that is no longer renewed. The instance does not return while the load is paused,
 // so the ledger must detect the expiry.
 func TestRestoredInstanceExpires(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	forEachWorkload(t, func(t *testing.T, workload *harness.Workload) {
 		const step = time.Second
 		expired, ttl := 0, bound.Production().LeaseTTL

@@ -252,7 +252,7 @@ func addUnderLock(ctx context.Context, client *clientv3.Client) error {
 }
 
 func TestLockSurvivesFailedRequestsAndDeath(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) { addTwice(t, etcd, addUnderLock) }, etcdtest.Options{KillCallers: true})
 }
 

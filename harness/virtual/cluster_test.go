@@ -296,7 +296,7 @@ func TestStoppedMemberRefusesDial(t *testing.T) {
 
 // Members are killed and restarted, added and removed, while clients write, read and watch.
 func TestMembersChangeUnderTraffic(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		var stops []func()

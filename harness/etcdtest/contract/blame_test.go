@@ -44,6 +44,7 @@ func TestWaiverHidesNoOtherFlaw(t *testing.T) {
 }
 
 func TestWaiverCoversItsOwnFlaw(t *testing.T) {
+	testutil.Long(t)
 	for waive, c := range map[string]struct{ kind, other string }{
 		"lost-lease": {"registration", "long-outage"},
 		"start":      {"cache", "stops"},

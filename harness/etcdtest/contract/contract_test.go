@@ -26,13 +26,15 @@ import (
 
 const childVariable = "STORMWATCH_TEST_CHILD"
 
+func isChild() bool { return os.Getenv(childVariable) != "" }
+
 // report is what a test of a contract has printed.
 type report string
 
 // inChild runs a subject in a process of its own, where it may fail. promises is a pattern for the flag -run.
 func inChild(t *testing.T, subject func(*testing.T), promises string, flags ...string) report {
 	t.Helper()
-	if os.Getenv(childVariable) != "" {
+	if isChild() {
 		subject(t)
 		t.SkipNow()
 	}
@@ -134,6 +136,9 @@ var plainBreaks = map[string]string{
 }
 
 func TestPlainCodeBreaksOnlyUnderSilentFaults(t *testing.T) {
+	if !isChild() { // the child runs with -short
+		testutil.Long(t)
+	}
 	for kind, want := range plainBreaks {
 		t.Run(kind, func(t *testing.T) {
 			r := inChild(t, func(t *testing.T) { kinds[kind](flawless, t) }, "", fmt.Sprint("-test.short=", !testutil.IsNightly()))

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func sessionOf(p contract.Process) (*concurrency.Session, error) {
@@ -174,6 +175,9 @@ func testCases(t *testing.T, cases map[string]modelCase) {
 }
 
 func TestModelOfContest(t *testing.T) {
+	if !isChild() { // the child runs with -short
+		testutil.Long(t)
+	}
 	type wrapper = func(p contract.Process, leads func() bool) func() bool
 	election := func(change wrapper, ttl time.Duration, o contract.Options) func(*testing.T) {
 		return func(t *testing.T) {
@@ -334,15 +338,23 @@ func TestModelOfCache(t *testing.T) {
 	var none contract.Options
 	const rest = "follows|deletes|bursts|compaction"
 	testCases(t, map[string]modelCase{
-		"pages":           {pagedCache(""), "bursts", "", `note +follows +it also takes in "/services2/x"`},
-		"last revision":   {pagedCache("last revision"), "bursts", "bursts", "changes keys of the first page"},
-		"prefix":          {pagedCache("prefix"), "bursts", "bursts", `it lacks the current value of "/services/n34`},
-		"order":           {pagedCache("order"), "bursts", "bursts", `it lacks the current value of "/services/b"`},
-		"header":          {pagedCache("header"), "bursts", "bursts", "and 999 more"},
 		"drops a key":     {with("cache", "steady", none), "compaction", "steady", `kept +compaction`},
 		"ignores changes": {with("cache", "follows", none), rest, "follows", `(?s)kept +deletes.*kept +compaction`},
 		"changes waived":  {with("cache", "follows", contract.Options{Waive: "follows"}), rest, "", `kept +bursts`},
 		"mutex":           {lockedRead, "long-outage", "", `(?s)kept +long-outage.*note +steady`},
+	})
+}
+
+func TestModelOfPagedCache(t *testing.T) {
+	if !isChild() { // the child runs with -short
+		testutil.Long(t)
+	}
+	testCases(t, map[string]modelCase{
+		"pages":         {pagedCache(""), "bursts", "", `note +follows +it also takes in "/services2/x"`},
+		"last revision": {pagedCache("last revision"), "bursts", "bursts", "changes keys of the first page"},
+		"prefix":        {pagedCache("prefix"), "bursts", "bursts", `it lacks the current value of "/services/n34`},
+		"order":         {pagedCache("order"), "bursts", "bursts", `it lacks the current value of "/services/b"`},
+		"header":        {pagedCache("header"), "bursts", "bursts", "and 999 more"},
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 type memberFault struct {
@@ -42,6 +43,7 @@ func (f memberFault) hit(etcd *etcdtest.Cluster, m *harness.Member) (heal func()
 }
 
 func TestWatchAndSessionLeaveBadMember(t *testing.T) {
+	testutil.Long(t)
 	for name, f := range memberFaults {
 		for _, setup := range []string{"plain", "secure", "balanced"} {
 			t.Run(name+","+setup, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 var (
@@ -27,6 +28,7 @@ var (
 
 // Each watch must show the writes to its keys, once and in order. It may end with ErrCompacted only if etcd compacts during a fault.
 func TestWatchesShowExactlyTheWrites(t *testing.T) {
+	testutil.Long(t)
 	var runs, bookmarks int
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

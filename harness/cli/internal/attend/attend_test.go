@@ -146,7 +146,7 @@ func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
 }
 
 func TestWriterKeepsExistingKey(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	theirs := func(o *attend.Options) {
 		var first sync.Once
 		right := o.Config
