@@ -86,6 +86,20 @@ func TestFailureDuringSetupBreaksRecovers(t *testing.T) {
 	require.Equal(t, 1, r.stories())
 }
 
+func TestDeadMemberDoesNotBreakStart(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestCache(t, entry, func(p contract.Process) (values func() []string, stop func() error, err error) {
+			p.Config.Endpoints = p.Endpoints[:1]
+			if p.Client, err = clientv3.New(p.Config); err != nil {
+				return nil, nil, err
+			}
+			return flawless.cache(p)
+		}, contract.Options{Chaos: etcdtest.Options{Members: 3}})
+	}, "^recovers$/^leader-dies@Put:key2#2$")
+	require.Contains(t, r, "it is not ready")
+	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
+}
+
 func TestTwoHoldersLeaveOtherPromisesTested(t *testing.T) {
 	r := inChild(t, func(t *testing.T) { contract.TestLock(t, flaw("one-holder").lock) }, "^(one-holder|lost-lease)$")
 	require.Equal(t, []string{"one-holder"}, r.promises("broken"), r)
