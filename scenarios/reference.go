@@ -21,7 +21,7 @@ import (
 // Reference is the reference manager: with the tidb workload it is package manager/tidb with TiProxy's registration, with other workloads
 // package manager.
 func Reference() harness.Candidate {
-	return referenceCandidate("reference", "Like guarded, plus a freshness probe through another member, and quarantine.",
+	return referenceCandidate("reference", "An idle timeout, a freshness probe through another member, and quarantine.",
 		func(*guard.Options) {})
 }
 
