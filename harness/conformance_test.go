@@ -23,7 +23,7 @@ import (
 // TestEnginesGiveSameResponses makes the same observations on all engines. The embedded engine runs etcd as users do, so if the two differ,
 // the virtual engine is wrong. An older etcd in processes answers as the newest does, except as listed in [differences].
 func TestEnginesGiveSameResponses(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	simulated := make([]string, len(observations))
 	for i, o := range observations {
 		t.Run("virtual/"+o.name, func(t *testing.T) {

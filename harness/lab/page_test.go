@@ -21,7 +21,7 @@ import (
 )
 
 func TestLivePageInjectsAndHeals(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	b := browser.Start(t)
 	r := startSession(t, lab.Options{
 		Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching(),
