@@ -128,6 +128,8 @@ func TestWatchLeavesMemberThatSendsMuch(t *testing.T) {
 		c := open(t, etcd.Config())
 		watch := c.Watch(t.Context(), key)
 		go func() {
+			// A read at the instant of a probe would race with the decision to leave, and its bytes can keep the watch for one more round.
+			time.Sleep(50 * time.Millisecond)
 			for t.Context().Err() == nil {
 				_, _ = c.Get(t.Context(), "/large", clientv3.WithSerializable())
 				time.Sleep(100 * time.Millisecond)
