@@ -3,6 +3,7 @@ package contract_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -35,6 +36,23 @@ func TestRecommendedCodeKeepsAllPromises(t *testing.T) {
 			require.Empty(t, r.promises("(?:broken|blocked|not tested)"), r)
 		})
 	}
+}
+
+// docs/quickstart.md shows this adapter.
+func TestFixOfTheQuickstartKeepsItsPromises(t *testing.T) {
+	testutil.Long(t)
+	Retry := fixes.Retry
+	Register := fixes.Register
+	r := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
+			go Retry(p.Context, func(ctx context.Context) error {
+				return Register(ctx, p.Client, "/services/"+p.Addr, p.Addr, p.TTL)
+			})
+			return nil, nil // without a stop, the test cancels p.Context
+		})
+	}, "", fmt.Sprint("-test.short=", !testutil.IsNightly()))
+	require.Subset(t, r.promises("kept"), []string{"lost-lease", "keys-deleted"}, r)
+	require.NotContains(t, r, "FAIL")
 }
 
 // campaignWith returns an election on package concurrency, whose leader notices the end of its session a second late.
