@@ -109,7 +109,7 @@ func (c Catalogue) command(program string) *cobra.Command {
 		Short: "Test how your program copes when etcd fails",
 		Long: "Run your program against real etcd, break etcd, and see what goes wrong. In its command, {alpha} becomes the URLs of " +
 			"the test cluster.\n\n" +
-			"More: '" + program + " COMMAND --help', docs/reference/commands.md, docs/troubleshooting.md",
+			"More: '" + program + " COMMAND --help', docs/README.md, docs/troubleshooting.md",
 		Example: "  etcdctl get --prefix /shop/ -w json > keys.json    # the keys that it needs\n" +
 			"  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
 			"  run           # with the same settings in stormwatch.yaml\n" +
