@@ -46,6 +46,7 @@ func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 		"LookupSRV SIGURG NOT_SERVING"
 	source := strings.Join([]string{
 		goSource(t), readRepoFile(t, "deploy/soak-job.yaml"), readRepoFile(t, ".github/workflows/soak.yaml"),
+		readRepoFile(t, "Makefile"),
 		foreign,
 	}, " ")
 	known := map[string]bool{}
