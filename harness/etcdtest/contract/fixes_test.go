@@ -3,7 +3,6 @@ package contract_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 	"github.com/stormwatch/stormwatch/harness/internal/model/promise/fixes"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -49,8 +49,8 @@ func TestFixOfTheQuickstartKeepsItsPromises(t *testing.T) {
 				return Register(ctx, p.Client, "/services/"+p.Addr, p.Addr, p.TTL)
 			})
 			return nil, nil // without a stop, the test cancels p.Context
-		})
-	}, "", fmt.Sprint("-test.short=", !testutil.IsNightly()))
+		}, contract.Options{Chaos: etcdtest.Options{NoFaults: !testutil.IsNightly()}})
+	}, "")
 	require.Subset(t, r.promises("kept"), []string{"lost-lease", "keys-deleted"}, r)
 	require.NotContains(t, r, "FAIL")
 }
