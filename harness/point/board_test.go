@@ -417,6 +417,23 @@ func TestAwaitOnAndOff(t *testing.T) {
 	})
 }
 
+// The disk and the applier of an embedded member wait like this for as long as it runs.
+func TestWaitOnClosedBoardDoesNotSpin(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *Board, p Path) {
+		b.Close()
+		done := make(chan struct{})
+		time.AfterFunc(poll/2, func() { close(done) })
+
+		looks := 0
+		err := b.await(done, p, func() bool {
+			looks++
+			return looks > 100
+		})
+		require.Equal(t, 1, looks)
+		require.ErrorIs(t, err, io.ErrClosedPipe)
+	})
+}
+
 func TestClosedBoardPassesEverything(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		enabled := enable(t, b, p, `return("hang")`)
