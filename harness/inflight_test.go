@@ -1,0 +1,83 @@
+package harness_test
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+)
+
+// An update may be committed and shown just before a fault begins, while its writer gets the response just after that. The update does not
+// show that the view has recovered from the fault.
+func TestInFlightUpdateDoesNotProveRecovery(t *testing.T) {
+	e := &slowWriter{Engine: virtual.New(t, 1)}
+	w := counters.Workload()
+	w.Programs = func() []harness.Program { return []harness.Program{{Name: "slow", Run: e.count}} }
+	c := counters.Watching()
+	c.Workloads = []*harness.Workload{w}
+	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager(harness.WatchOn(alpha.Leader()))
+		for before := e.commits.Load(); e.commits.Load() == before; {
+			w.Sleep(w.Timing().Heartbeat / 4)
+		}
+		w.Inject(fault.WithholdEvents(alpha.Leader())).RequireRecovery(alpha)
+	}}
+	r := harness.Execute(t.Context(), e, s, c, harness.Options{Seed: 1})
+	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r.String())
+	require.Contains(t, r.Failed()[0].Evidence, "WithholdEvents(alpha/m")
+	require.Less(t, r.Recovery, time.Duration(0))
+
+	began := r.Record.Faults[0].From
+	isInFlight := func(c record.Commit) bool { return c.Begun <= began && began < c.At }
+	require.True(t, slices.ContainsFunc(r.Record.Commits, isInFlight), "no update was in flight at %v", began)
+}
+
+// slowWriter is an engine that keeps what a workload needs to write and record by itself.
+type slowWriter struct {
+	*virtual.Engine
+	members  harness.Members
+	recorder *record.Recorder
+	commits  atomic.Int64
+}
+
+func (e *slowWriter) Start(ctx context.Context, spec harness.Spec, env harness.Env) (members harness.Members, err error) {
+	e.recorder = env.Recorder
+	e.members, err = e.Engine.Start(ctx, spec, env)
+	return e.members, err
+}
+
+// count counts up; each response arrives a heartbeat late.
+func (e *slowWriter) count(ctx context.Context, l *harness.Ledger) error {
+	direct, err := e.members.Direct("m1")
+	if err != nil {
+		return err
+	}
+
+	one := harness.Subject{Kind: "counter", Name: "one"}
+	pace := l.Pace()
+	defer pace.End()
+	for n := 1; pace.Next(ctx); n++ {
+		c := record.Commit{Begun: l.Elapsed(), Cluster: "alpha", Subject: one, Value: strconv.Itoa(n)}
+		response, err := direct.Put(ctx, counters.Prefix+"one", c.Value)
+		if err != nil {
+			return err
+		}
+
+		e.commits.Add(1)
+		time.Sleep(e.Timing().Heartbeat)
+		c.Revision = response.Header.Revision
+		e.recorder.Commit(c)
+	}
+	return ctx.Err()
+}
