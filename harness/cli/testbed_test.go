@@ -39,7 +39,7 @@ var testbedCommands = map[string]string{
 	"try":    "try 'cluster alpha 3; HangDisk(alpha/leader) for 9s'",
 	"replay": "replay 'cluster alpha 3; HangDisk(alpha/leader) for 9s' --plain",
 	"shrink": "shrink 'cluster alpha 3; HangDisk(alpha/leader) for 1s at 0s' --plain --brief --tries 1",
-	"soak":   "soak --seeds 1 --plain --explain=false",
+	"soak":   "soak --seeds 13 --plain --explain=false",
 	"bench":  "bench --case leader-killed --runs 1",
 	"lab":    "lab --members 2", // the number ends it before it listens
 }
@@ -194,7 +194,7 @@ func TestNamedEngineCountsAPIServers(t *testing.T) {
 
 func TestSoakWritesOutputsIntoItsDirectory(t *testing.T) {
 	testutil.SkipIfShort(t)
-	const line = "soak --seeds 1 --plain --out a/n --report a/n/page.html --record link/all.jsonl --junit a/junit.xml --json "
+	const line = "soak --seeds 13 --plain --out a/n --report a/n/page.html --record link/all.jsonl --junit a/junit.xml --json "
 	chdirWithFiles(t, nil)
 	require.NoError(t, os.Symlink("a/n", "link"))
 
