@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
@@ -94,8 +95,8 @@ func resolve(t testing.TB, options []Options, defaults Options) Options {
 	switch {
 	case len(options) > 1:
 		t.Fatalf("etcdtest: got %d Options: set all fields in one", len(options))
-	case min(o.Deviations, o.Faults, o.Runs, o.Steps) < 0 || o.Timeout < 0:
-		t.Fatal("etcdtest: a bound in Options is negative: use zero for the default, or math.MaxInt for no bound")
+	case o.negativeBound() != "":
+		t.Fatalf("etcdtest: Options.%s is negative: use zero for the default, or math.MaxInt for no bound", o.negativeBound())
 	case o.NoFaults && o.asksForFaults():
 		t.Fatal("etcdtest: Options has NoFaults, and also asks for faults: remove one of them")
 	}
@@ -105,12 +106,33 @@ func resolve(t testing.TB, options []Options, defaults Options) Options {
 	}
 
 	o.Members = cmp.Or(o.Members, defaults.Members)
+	if err := (harness.Spec{Name: "alpha", Members: o.Members}).Check(); err != nil {
+		t.Fatalf("etcdtest: Options.Members: %v", err)
+	}
+
 	o.Timeout = cmp.Or(o.Timeout, time.Hour)
 	o.Faults = cmp.Or(o.Faults, defaults.Faults)
 	o.Deviations = cmp.Or(o.Deviations, max(o.Faults, o.Faults+1)) // the sum may overflow
 	o.Runs = max(cmp.Or(o.Runs, defaults.Runs), leastRuns(t))
 	o.Steps = cmp.Or(o.Steps, 200)
 	return o
+}
+
+// negativeBound returns the name of a field that is negative, or "".
+func (o Options) negativeBound() string {
+	switch {
+	case o.Timeout < 0:
+		return "Timeout"
+	case o.Deviations < 0:
+		return "Deviations"
+	case o.Faults < 0:
+		return "Faults"
+	case o.Runs < 0:
+		return "Runs"
+	case o.Steps < 0:
+		return "Steps"
+	}
+	return ""
 }
 
 // leastRuns returns the number of runs that the environment asks for, or zero.

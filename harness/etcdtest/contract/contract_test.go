@@ -220,7 +220,10 @@ func TestLockThatCannotReportItsLossIsNotBlamed(t *testing.T) {
 func TestBadOptionsAreExplained(t *testing.T) {
 	for advice, options := range map[string]contract.Options{
 		"want whole seconds":          {TTL: 10},
-		"use zero for the default":    {Within: -1},
+		"TTL is -5s":                  {TTL: -5 * time.Second},
+		"Within is -1ns":              {Within: -1},
+		"Grace is 2h":                 {Grace: 2 * time.Hour},
+		"Grace is 30ns":               {Grace: 30},
 		"the promises are registers,": {Waive: "lost-leese"},
 		"want 1, 3 or 5":              {Chaos: etcdtest.Options{Members: 2}},
 		"which is no promise":         {Known: "outage"},
@@ -230,6 +233,11 @@ func TestBadOptionsAreExplained(t *testing.T) {
 			require.Contains(t, inChild(t, func(t *testing.T) { contract.TestRegistration(t, flawless.registration, options) }, ""), advice)
 		})
 	}
+}
+
+func TestLeakNamesItsFunction(t *testing.T) {
+	r := inChild(t, func(t *testing.T) { kinds["cache"]("no-leaks", t) }, "no-leaks")
+	require.Regexp(t, `leave 3 goroutines at plain_test.go:\d+, in contract_test.pause\n`, r)
 }
 
 func TestUnlockThatAlwaysFailsBreaksHandover(t *testing.T) {

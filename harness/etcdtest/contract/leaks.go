@@ -2,6 +2,7 @@ package contract
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -60,6 +61,9 @@ func countGoroutines() map[string]int {
 	counts := map[string]int{}
 	for _, g := range goroutine.InBubble(goroutine.Current().Bubble) {
 		if site := goroutine.Site(g.Frames); site != "" {
+			if i := slices.IndexFunc(g.Frames, goroutine.Frame.IsUnderTest); i >= 0 {
+				site += ", in " + path.Base(g.Frames[i].Function) // many packages have a file of that name
+			}
 			counts["at "+site]++
 		} else if !strings.Contains(strings.ToLower(g.Creator.Function), "server") {
 			counts["of an open client or stream, started by "+g.Creator.Function]++

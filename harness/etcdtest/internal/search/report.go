@@ -151,7 +151,7 @@ func (r Report) Summary() string {
 	summary := fmt.Sprintf("%s passed, %d with a fault", format.Plural(r.Passed, "run", "runs"), r.Faulted)
 	if len(limits) > 0 {
 		summary += "; limits: " + strings.Join(limits, "; ")
-	} else if len(r.Failures) == 0 {
+	} else if len(r.Failures) == 0 && !r.Selected {
 		summary += "; that is " + r.Scope
 	}
 	if len(r.NeedMembers) > 0 {

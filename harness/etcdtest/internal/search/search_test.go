@@ -79,3 +79,8 @@ func TestSharedStateKeepsTheFailure(t *testing.T) {
 	require.ErrorContains(t, report.Err, "The runs share state")
 	require.Equal(t, 1, report.Failed())
 }
+
+func TestSummaryOfSelectedRunClaimsNoScope(t *testing.T) {
+	report := search.Report{Selected: true, Runs: 1, Passed: 1}
+	require.Equal(t, "1 run passed, 0 with a fault", report.Summary())
+}
