@@ -142,8 +142,8 @@ func TestFixedPromiseIsAnnounced(t *testing.T) {
 }
 
 func TestScriptsComeBeforeSearches(t *testing.T) {
-	r := inChild(t, with("cache", "bursts", contract.Options{}), "^(stops|bursts)$", "-test.failfast")
-	require.Equal(t, []string{"bursts"}, r.promises("broken"), r)
+	r := inChild(t, with("cache", "deletes", contract.Options{}), "^(stops|deletes)$", "-test.failfast")
+	require.Equal(t, []string{"deletes"}, r.promises("broken"), r)
 	require.Contains(t, r, "1 run passed, 0 with a fault")
 }
 
