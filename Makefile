@@ -30,9 +30,6 @@ GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m -vet=off
 # By default, go test has one job for each processor. A package that waits in real time would then leave its processor idle.
 TEST_JOBS ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2)
 
-# The scenarios in which the clients of examples/discovery are tested: some of each theme.
-FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
-
 test: ## the quick tests: go test ./..., which includes every scenario, and the separate examples module
 	@echo "go test prints the results in package order, so some take minutes to appear."
 	go list -export ./... >/dev/null # compiles, without linking, what each of the next two would otherwise compile
@@ -42,14 +39,17 @@ test-module:
 	$(GO_TEST) -p $(TEST_JOBS) ./...
 
 test-examples:
-	cd examples && $(GO_TEST) -p 1 ./bugs ./lab ./proxy ./settings
-	cd examples && $(GO_TEST) ./discovery/... -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
+	cd examples && $(GO_TEST) -p 1 ./bugs ./discovery ./lab ./proxy ./settings
 
-test-long: ## only the tests that call testutil.Long: the proofs of the scenarios, the documents' commands, attend and other slow ones
+test-long: ## only the long tests: the proofs of the scenarios, the documents' commands, attend, the example's clients and other slow ones
 	$(MAKE) --no-print-directory -j 2 test-proofs test-commands
+
+# The scenarios in which the clients of examples/discovery are tested: some of each theme.
+FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
 
 test-proofs:
 	.ci/long scenarios
+	cd examples && $(GO_TEST) ./discovery/stormwatch -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
 
 test-commands:
 	.ci/long $(filter-out examples scenarios,$(CODE))

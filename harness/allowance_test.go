@@ -221,7 +221,7 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 // Where reads are answered and a lease cannot be granted, written under or renewed, a view must be fresh, and the manager's keys are not
 // checked. They are checked if one member still does all that.
 func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	method := func(name string) func(harness.Referrer) fault.Fault {
 		return func(m harness.Referrer) fault.Fault { return fault.FailRequest(m, name) }
 	}

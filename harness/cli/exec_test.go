@@ -142,7 +142,7 @@ done | grep clusters # {alpha}`
 
 // A program's mistakes are reported as soon as they are seen.
 func TestProgramMistakesAreUsageErrors(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	echoView := func(clusters string) string {
 		return "echo '{\"clusters\": [" + clusters + "]}'; exec sleep 60 # {alpha}"

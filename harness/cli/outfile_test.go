@@ -15,7 +15,7 @@ import (
 
 // A usage error, however late it is noticed, must leave existing files intact and create no new ones.
 func TestUsageErrorLeavesFilesUnchanged(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	dir := t.TempDir()
 	nowhere := filepath.Join(dir, "no", "such", "folder")
 	merged := writeShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.Passed})

@@ -85,7 +85,7 @@ func TestSignalledChildCountsAsInterrupted(t *testing.T) {
 }
 
 func TestInterruptedMatrixPrintsPartialResults(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	many := strings.Repeat("calm,hung-leader,", 30) + "calm"
 	results, runs := filepath.Join(t.TempDir(), "matrix.jsonl"), filepath.Join(t.TempDir(), "runs.jsonl")
 	c := runAndSignal(t, syscall.SIGINT, "matrix", "--manager", "polling,watching", "--scenario", many, "--json", results, "--record", runs)
@@ -123,7 +123,7 @@ func TestInterruptedBenchPrintsPartialResults(t *testing.T) {
 // In real time the finished series is kept and plotted, and runs in progress are dropped: the plain watch on a frozen member stays stale
 // for a minute, which is too long to wait.
 func TestInterruptedBenchSavesFinishedSeries(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	results, plot := filepath.Join(dir, "bench.jsonl"), filepath.Join(dir, "bench.svg")

@@ -152,6 +152,7 @@ func TestEndlessLoopIsBounded(t *testing.T) {
 }
 
 func TestExpiredLockHolderFails(t *testing.T) {
+	testutil.Long(t)
 	if inChild(t, "FAIL", `A +FAULT: its leases expire`) {
 		exploreAdd(t, addUnderLock, etcdtest.Options{ExpireLeases: true})
 	}

@@ -86,7 +86,7 @@ var embeddedEffects = []string{
 }
 
 func TestFaultEffectsInRealTime(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	cases := allEffects()
 	if !testutil.IsNightly() {
 		cases = slices.DeleteFunc(cases, func(e effectCase) bool { return !slices.Contains(embeddedEffects, e.name) })

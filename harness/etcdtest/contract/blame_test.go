@@ -60,6 +60,7 @@ func TestWaiverCoversItsOwnFlaw(t *testing.T) {
 }
 
 func TestFloodInAnyRunBreaksNoFlood(t *testing.T) {
+	testutil.Long(t)
 	r := inChild(t, func(t *testing.T) {
 		contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
 			for taken := true; taken; {

@@ -207,6 +207,9 @@ func TestComponentThatGivesUpIsStartedAgain(t *testing.T) {
 }
 
 func TestLockThatCannotReportItsLossIsNotBlamed(t *testing.T) {
+	if !isChild() { // the child runs with -short
+		testutil.Long(t)
+	}
 	r := inChild(t, lockOn(func(client *clientv3.Client, p contract.Process) contract.LockFunc {
 		return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
 			unlock, _, err = flawless.lockWith(client, p)(ctx)

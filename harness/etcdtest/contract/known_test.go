@@ -46,6 +46,7 @@ func shabbyCache(p contract.Process) (func() []string, func() error, error) {
 }
 
 func TestPastedLineMakesRedTestGreen(t *testing.T) {
+	testutil.Long(t)
 	const variable = "STORMWATCH_TEST_KNOWN"
 	red := inChild(t, func(t *testing.T) {
 		contract.TestCache(t, entry, shabbyCache, contract.Options{Known: os.Getenv(variable), Chaos: etcdtest.Options{Runs: 3}})

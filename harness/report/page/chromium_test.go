@@ -21,7 +21,7 @@ import (
 
 // One browser serves all tests of the page, each in its own tab.
 func TestReportPageInBrowser(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	b := browser.Start(t)
 	three := []report.Run{
 		sample.Recovers(), sample.HungLeader(),
