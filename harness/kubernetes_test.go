@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -164,6 +165,7 @@ func runReplica(t *testing.T, mode string) {
 		request.Header.Set("If-Match", match)
 		answer, err := client.Do(request)
 		if err != nil {
+			log.Print(err) // the verdict on an exit quotes the output
 			return "", false
 		}
 		defer answer.Body.Close()
