@@ -225,6 +225,7 @@ func TestBadOptionsAreExplained(t *testing.T) {
 		"want whole seconds":          {TTL: 10},
 		"TTL is -5s":                  {TTL: -5 * time.Second},
 		"Within is -1ns":              {Within: -1},
+		"or zero for the default":     {Grace: -1},
 		"Grace is 2h":                 {Grace: 2 * time.Hour},
 		"Grace is 30ns":               {Grace: 30},
 		"the promises are registers,": {Waive: "lost-leese"},
