@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -110,11 +111,13 @@ func TestTighterLimitProperty(t *testing.T) {
 			return result
 		}
 
-		// Go's scheduler can give one seed different elections, so a counterexample has to repeat.
+		// Go's scheduler and gRPC's jitter give one seed different elections and reconnections, so a counterexample has to repeat. Chance
+		// alone makes one run pass and the other fail in up to a quarter of all pairs, and ten times in a row once in a million.
 		var problem string
-		for range 3 {
+		for range 10 {
 			derived := executeBriefly(t, seed, scenario, unlimited)
 			limited := run(tight)
+			requireLooserLimitPasses(t, limited, loose)
 			hidden := slices.Contains(derived.FailedOracles(), "freshness") && !slices.Contains(limited.FailedOracles(), "freshness")
 			loosensCalm := !forOneFault && tight > derived.Record.Bounds().Usual()
 
@@ -130,6 +133,26 @@ func TestTighterLimitProperty(t *testing.T) {
 		}
 		t.Error(problem)
 	})
+}
+
+// requireLooserLimitPasses judges the record of a passed run again under a looser limit, which leaves nothing to chance.
+func requireLooserLimitPasses(t *testing.T, result *harness.Result, limit time.Duration) {
+	if result.Outcome != record.Passed {
+		return
+	}
+	r := result.Record
+	if r.Timing.Within > 0 {
+		r.Timing.Within = limit
+	}
+	for i, f := range r.Faults {
+		if f.Allowance.Name == record.Promised {
+			r.Faults[i].Allowance.Recovery = limit
+		}
+	}
+
+	for _, v := range oracle.Judge(r) {
+		require.NotEqual(t, record.Failed, v.Outcome, "the same run fails %s within %v: %s", v.Oracle, limit, v.Evidence)
+	}
 }
 
 // requireFarLimitChangesNothing measures the record of a passed run again under a limit of an hour. A second run would have other times.
