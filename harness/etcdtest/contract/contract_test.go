@@ -230,6 +230,7 @@ func TestBadOptionsAreExplained(t *testing.T) {
 		"Grace is 30ns":               {Grace: 30},
 		"the promises are registers,": {Waive: "lost-leese"},
 		"want 1, 3 or 5":              {Chaos: etcdtest.Options{Members: 2}},
+		"Options.Chaos.Members: ":     {Chaos: etcdtest.Options{Members: -1}},
 		"which is no promise":         {Known: "outage"},
 		"keep it in Known":            {Known: "stops", Waive: "stops"},
 	} {
