@@ -71,6 +71,7 @@ func TestFloodInAnyRunBreaksNoFlood(t *testing.T) {
 		})
 	}, "^predecessor$")
 	require.Equal(t, []string{"no-flood"}, r.promises("broken"), r)
+	require.Contains(t, r, "1 run passed, 0 with a fault; not counting failures of no-flood")
 }
 
 func TestFailureDuringSetupBreaksRecovers(t *testing.T) {

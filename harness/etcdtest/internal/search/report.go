@@ -149,6 +149,9 @@ func (r Report) Summary() string {
 	}
 
 	summary := fmt.Sprintf("%s passed, %d with a fault", format.Plural(r.Passed, "run", "runs"), r.Faulted)
+	if violated := r.violatedPromises(); len(violated) > 0 {
+		summary += "; not counting failures of " + strings.Join(violated, ", ")
+	}
 	if len(limits) > 0 {
 		summary += "; limits: " + strings.Join(limits, "; ")
 	} else if len(r.Failures) == 0 && !r.Selected {
@@ -161,6 +164,14 @@ func (r Report) Summary() string {
 		summary += "; not asked for with Options.With: " + strings.Join(r.Unasked, ", ")
 	}
 	return summary
+}
+
+func (r Report) violatedPromises() (names []string) {
+	for _, v := range r.Violations {
+		names = append(names, v.Promise)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Shortfalls returns why a test must fail although no run may have: it has run out of time, or has limits that strict does not accept.
