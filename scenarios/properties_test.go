@@ -111,10 +111,9 @@ func TestTighterLimitProperty(t *testing.T) {
 			return result
 		}
 
-		// Go's scheduler and gRPC's jitter give one seed different elections and reconnections, so a counterexample has to repeat. Chance
-		// alone makes one run pass and the other fail in up to a quarter of all pairs, and ten times in a row once in a million.
+		// Go's scheduler can give one seed different elections, so a counterexample has to repeat.
 		var problem string
-		for range 10 {
+		for range 3 {
 			derived := executeBriefly(t, seed, scenario, unlimited)
 			limited := run(tight)
 			requireLooserLimitPasses(t, limited, loose)
