@@ -64,10 +64,11 @@ func historyFor(ctx context.Context, sub balancer.SubConn, w watch) (history, er
 
 	// Only a read shows that a revision is still there, and only a watch shows which is the oldest.
 	request := &pb.RangeRequest{Key: key, Revision: w.next, CountOnly: true}
-	err := invoke(ctx, sub, "/etcdserverpb.KV/Range", request, new(pb.RangeResponse))
+	response := new(pb.RangeResponse)
+	err := invoke(ctx, sub, "/etcdserverpb.KV/Range", request, response)
 	switch {
 	case err == nil, rpctypes.Error(err) == rpctypes.ErrFutureRev, status.Code(err) == codes.Unimplemented:
-		return history{start: w.next}, nil
+		return history{start: w.next, header: response.Header}, nil
 	case rpctypes.Error(err) != rpctypes.ErrCompacted:
 		return unknownHistory, err
 	}

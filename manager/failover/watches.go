@@ -18,15 +18,19 @@ import (
 //	revision    10            50            70
 //	            last event    compaction    last answer    the bookmark says 50, and clientv3 resumes at 51
 //
-// A bookmark skips only what no member can send again, in case the answer was false.
+// That bookmark skips only what no member can send again, in case the answer was false. But a long replay harms every client of the member:
+// etcd reads all its revisions under the lock that writes need, and again for each batch of watches that resumes. So a watch that is far
+// behind the last answer gets a bookmark just before that answer, with or without a compaction.
 
 const (
 	// allWatches is the watch id in the answer to a progress request.
 	allWatches = -1
-	// maxExtraAnswers is how many answers a caller gets at most for a single progress request.
-	maxExtraAnswers = 30
+	// maxPendingAnswers is how many answers can be on their way. Further requests without an answer count as dropped.
+	maxPendingAnswers = 30
 	// maxEarlyRequests limits earlyRequest in each round, since etcd looks at all watches of the stream for each.
 	maxEarlyRequests = 10
+	// maxReplay is how many revisions a watch replays at most, if its member has reported progress past them.
+	maxReplay = 1000
 )
 
 // hasTrueProgress reports whether a version of etcd is 3.5.13 or later. Before that, progress overtakes events (etcd #15220), or one
@@ -41,13 +45,13 @@ func hasTrueProgress(version string) bool {
 type history struct {
 	// start is the oldest revision at which a watch is known to resume.
 	start int64
-	// header is nil unless start is the revision of the member's compaction.
+	// header is that of the member's response, or nil.
 	header *pb.ResponseHeader
 }
 
 var unknownHistory = history{start: math.MaxInt64}
 
-// continues reports whether the member has compacted the same data that an earlier response came from, and not a restored backup.
+// continues reports whether the member has the same data that an earlier response came from, and not a restored backup.
 func (h history) continues(earlier *pb.ResponseHeader) bool {
 	if h.header == nil || h.header.ClusterId != earlier.ClusterId {
 		return false
@@ -60,9 +64,11 @@ type watch struct {
 	key []byte
 	// next is the revision at which clientv3 would resume it.
 	next int64
-	// created is the revision of its confirmation, and earlierRequests the number of progress requests until then.
-	created         int64
-	earlierRequests int
+	// hasStart is true if it was requested with a revision. created is the revision of its confirmation.
+	hasStart bool
+	created  int64
+	// olderAnswers is how many of the next answers may be from before the watch. Its confirmation can overtake them, but its events cannot.
+	olderAnswers int
 	// progress is the last answer that covers it, or nil.
 	progress *pb.ResponseHeader
 }
@@ -94,10 +100,12 @@ func (s *watchSet) send(request *pb.WatchRequest) {
 		delete(s.watches, r.CancelRequest.GetWatchId())
 	case *pb.WatchRequest_ProgressRequest:
 		s.requests++
-		unanswered := min(s.requests-s.answers, maxExtraAnswers)
-		s.callersAnswers = max(s.callersAnswers+1, unanswered)
+		s.callersAnswers = max(s.callersAnswers+1, s.pendingAnswers())
 	}
 }
+
+// pendingAnswers returns how many answers may be on their way.
+func (s *watchSet) pendingAnswers() int { return min(s.requests-s.answers, maxPendingAnswers) }
 
 // regularRequest returns the progress request of a round, or nil.
 func (s *watchSet) regularRequest() *pb.WatchRequest {
@@ -126,8 +134,18 @@ func (s *watchSet) ownRequest() *pb.WatchRequest {
 	return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
 }
 
-// receive records a response, and reports whether the caller gets it.
-func (s *watchSet) receive(r *pb.WatchResponse) (deliver bool) {
+// action is what a stream does with a response.
+type action int
+
+const (
+	deliver action = iota
+	drop
+	// dropAndRepeat also requests progress again, since the caller still waits for an answer.
+	dropAndRepeat
+)
+
+// receive records a response, and returns what to do with it.
+func (s *watchSet) receive(r *pb.WatchResponse) action {
 	s.fragmented = r.Fragment
 	w := s.watches[r.WatchId]
 	switch {
@@ -140,10 +158,11 @@ func (s *watchSet) receive(r *pb.WatchResponse) (deliver bool) {
 	case w == nil || r.Fragment:
 	case len(r.Events) > 0:
 		w.next = r.Events[len(r.Events)-1].Kv.ModRevision + 1
+		w.olderAnswers = 0
 	default:
 		w.next = r.Header.GetRevision() + 1
 	}
-	return true
+	return deliver
 }
 
 func (s *watchSet) confirm(r *pb.WatchResponse) {
@@ -157,25 +176,50 @@ func (s *watchSet) confirm(r *pb.WatchResponse) {
 	}
 
 	revision := r.Header.GetRevision()
-	next := cmp.Or(request.GetStartRevision(), revision)
-	s.watches[r.WatchId] = &watch{key: request.GetKey(), next: next, created: revision, earlierRequests: s.requests}
+	s.watches[r.WatchId] = &watch{
+		key:          request.GetKey(),
+		next:         cmp.Or(request.GetStartRevision(), revision),
+		hasStart:     request.GetStartRevision() != 0,
+		created:      revision,
+		olderAnswers: s.pendingAnswers(),
+	}
 }
 
-func (s *watchSet) receiveProgress(header *pb.ResponseHeader) (deliver bool) {
-	deliver = s.callersAnswers > 0 || !s.hasOwnRequests
-	s.callersAnswers = max(s.callersAnswers-1, 0)
+// receiveProgress records an answer. clientv3 shows it to all watches of the stream and resumes them after it, so the caller must not get
+// an answer to our own request that is older than a watch with a start revision.
+func (s *watchSet) receiveProgress(header *pb.ResponseHeader) action {
 	s.answers++
-
+	tooOld := false
 	for _, w := range s.watches {
-		if deliver {
-			w.next = header.GetRevision() + 1
-		}
-		// A confirmation can overtake an answer from before the watch.
-		if header.GetRevision() > w.created || s.answers > w.earlierRequests {
-			w.progress = header
+		covered := w.recordAnswer(header)
+		if !covered && w.hasStart {
+			tooOld = true
 		}
 	}
+
+	if s.hasOwnRequests && s.callersAnswers == 0 {
+		return drop
+	}
+	if s.hasOwnRequests && tooOld {
+		return dropAndRepeat
+	}
+
+	s.callersAnswers = max(s.callersAnswers-1, 0)
+	for _, w := range s.watches {
+		w.next = header.GetRevision() + 1
+	}
 	return deliver
+}
+
+// recordAnswer keeps an answer if it is certainly newer than the watch, and reports whether it is.
+func (w *watch) recordAnswer(header *pb.ResponseHeader) bool {
+	if w.olderAnswers > 0 && header.GetRevision() <= w.created {
+		w.olderAnswers--
+		return false
+	}
+
+	w.progress = header
+	return true
 }
 
 // oldest returns the watch that a compaction would end first.
@@ -207,17 +251,30 @@ func (s *watchSet) canSkip(w *watch, h history) bool {
 	return w.progress.Revision >= h.start && h.continues(w.progress)
 }
 
-// bookmarks returns one for each watch that cannot resume in h without it, and can with it.
+// bookmarks returns one for each watch that would otherwise end in h, or replay too much of it.
 func (s *watchSet) bookmarks(h history) (all []*pb.WatchResponse) {
 	for _, id := range slices.Sorted(maps.Keys(s.watches)) {
 		w := s.watches[id]
-		if w.next >= h.start || !s.canSkip(w, h) {
+		if !s.canSkip(w, h) {
+			continue
+		}
+		revision, needed := w.bookmark(h)
+		if !needed {
 			continue
 		}
 
 		last := w.progress
-		header := &pb.ResponseHeader{ClusterId: last.ClusterId, MemberId: last.MemberId, RaftTerm: last.RaftTerm, Revision: h.start}
+		header := &pb.ResponseHeader{ClusterId: last.ClusterId, MemberId: last.MemberId, RaftTerm: last.RaftTerm, Revision: revision}
 		all = append(all, &pb.WatchResponse{WatchId: id, Header: header})
 	}
 	return all
+}
+
+// bookmark returns the revision after which a watch that can skip should resume in h.
+func (w *watch) bookmark(h history) (revision int64, needed bool) {
+	replay := w.progress.Revision - max(w.next, h.start)
+	if replay > maxReplay {
+		return w.progress.Revision - 1, true // a watch that resumes after the current revision would silence its stream
+	}
+	return h.start, w.next < h.start
 }

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -100,14 +101,66 @@ func TestBookmarkOnlyWhereNeededAndSafe(t *testing.T) {
 	}
 }
 
+func TestBookmarkSavesOnlyLongReplay(t *testing.T) {
+	for name, c := range map[string]struct {
+		start, progress int64
+		want            []int64
+	}{
+		"a short replay":                    {5, 1005, nil},
+		"a long replay":                     {5, 1006, []int64{1005}},
+		"a short replay after a compaction": {500, 1500, []int64{500}},
+		"a long replay after a compaction":  {500, 1501, []int64{1500}},
+		"a member that was restored":        {5, 3000, nil},
+	} {
+		s := setAfter(create(5), confirm(8), ownRequest, answer(c.progress))
+		var got []int64
+		for _, bookmark := range s.bookmarks(history{c.start, headerAt(2000)}) {
+			got = append(got, bookmark.Header.Revision)
+		}
+		require.Equal(t, c.want, got, name)
+	}
+}
+
+func TestCallerGetsNoAnswerFromBeforeWatch(t *testing.T) {
+	for name, c := range map[string]struct {
+		steps []step
+		want  action
+	}{
+		"a past revision":        {[]step{ownRequest, create(5), confirm(60)}, dropAndRepeat},
+		"a future revision":      {[]step{ownRequest, create(70), confirm(60)}, dropAndRepeat},
+		"no revision":            {[]step{ownRequest, create(0), confirm(60)}, deliver},
+		"after its events":       {[]step{ownRequest, create(5), confirm(60), event(20, false)}, deliver},
+		"a later revision":       {[]step{ownRequest, create(5), confirm(59)}, deliver},
+		"after the older answer": {[]step{ownRequest, create(5), confirm(60), answer(60)}, deliver},
+		"no request of our own":  {[]step{callersRequest, create(5), confirm(60)}, deliver},
+	} {
+		s := setAfter(append(c.steps, callersRequest)...)
+		require.Equal(t, c.want, s.receiveProgress(headerAt(60)), name)
+	}
+}
+
+func TestRequestIsRepeatedOnlySoOften(t *testing.T) {
+	s := setAfter(slices.Repeat([]step{ownRequest}, 500)...)
+	for _, step := range []step{create(5), confirm(60), callersRequest} {
+		step(s)
+	}
+
+	repeats := 0
+	for s.receiveProgress(headerAt(60)) == dropAndRepeat {
+		ownRequest(s)
+		repeats++
+	}
+	require.Equal(t, maxPendingAnswers, repeats)
+}
+
 func TestNoBookmarkIntoAnotherHistory(t *testing.T) {
 	s := setAfter(create(5), confirm(8), ownRequest, answer(60))
 	for name, h := range map[string]history{
-		"unknown":           unknownHistory,
-		"for a later watch": {start: 40},
-		"a lower revision":  {40, headerAt(59)},
-		"a lower term":      {40, &pb.ResponseHeader{ClusterId: 7, RaftTerm: 2, Revision: 90}},
-		"another cluster":   {40, &pb.ResponseHeader{ClusterId: 8, RaftTerm: 3, Revision: 90}},
+		"unknown":          unknownHistory,
+		"without a header": {start: 40},
+		"a lower revision": {40, headerAt(59)},
+		"a lower term":     {40, &pb.ResponseHeader{ClusterId: 7, RaftTerm: 2, Revision: 90}},
+		"another cluster":  {40, &pb.ResponseHeader{ClusterId: 8, RaftTerm: 3, Revision: 90}},
 	} {
 		require.False(t, s.survives(h), name)
 		require.Empty(t, s.bookmarks(h), name)
@@ -118,7 +171,7 @@ func TestCallerGetsAnswersThatMayBeItsOwn(t *testing.T) {
 	delivered := func(s *watchSet) (count int) {
 		for range 1000 {
 			ownRequest(s)
-			if s.receiveProgress(headerAt(9)) {
+			if s.receiveProgress(headerAt(9)) == deliver {
 				count++
 			}
 		}
@@ -133,7 +186,7 @@ func TestCallerGetsAnswersThatMayBeItsOwn(t *testing.T) {
 		ownRequest(silent)
 	}
 	callersRequest(silent)
-	require.Equal(t, maxExtraAnswers, delivered(silent), "after etcd has dropped many requests")
+	require.Equal(t, maxPendingAnswers, delivered(silent), "after etcd has dropped many requests")
 }
 
 func TestOldVersionsHaveNoTrueProgress(t *testing.T) {

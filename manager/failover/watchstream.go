@@ -54,12 +54,24 @@ func (s *watchStream) requestProgress() {
 		return
 	}
 	defer s.sending.Unlock()
+	s.sendOwn(s.set.regularRequest)
+}
+
+// repeatRequest sends a progress request in place of one of the caller's. It can block until the stream ends.
+func (s *watchStream) repeatRequest() {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	s.sendOwn(s.set.ownRequest)
+}
+
+// sendOwn sends the request that a method of the set returns, if any. The caller holds sending.
+func (s *watchStream) sendOwn(newRequest func() *pb.WatchRequest) {
 	if s.closed {
 		return
 	}
 
 	s.mu.Lock()
-	request := s.set.regularRequest()
+	request := newRequest()
 	s.mu.Unlock()
 	if request != nil {
 		_ = s.stream.SendMsg(request) // RecvMsg fails too
@@ -98,7 +110,15 @@ func (s *watchStream) receive(response *pb.WatchResponse) bool {
 	if errors.Is(s.err, errMoved) { // any other error may come from a restore
 		s.bookmarks = s.set.bookmarks(s.destination)
 	}
-	return s.err == nil && s.set.receive(response)
+	if s.err != nil {
+		return false
+	}
+
+	action := s.set.receive(response)
+	if action == dropAndRepeat {
+		go s.repeatRequest()
+	}
+	return action == deliver
 }
 
 func (s *watchStream) oldest() (watch, bool) {
