@@ -186,7 +186,7 @@ func (i interceptor) stream(
 		if err != nil {
 			return nil, c.end(attempt, err)
 		}
-		if c.canMove() && !c.awaitLogin(attempt, loginPatience(attempts)) {
+		if c.mayWait(attempts) && !c.awaitLogin(attempt, loginPatience(attempts)) {
 			c.cancel(nil)
 			continue // with the same token, on the next connection
 		}

@@ -24,6 +24,8 @@ type conn struct {
 	dialErr error
 	health  health
 	calls   map[*call]bool
+	// turnover is how many calls have begun or ended in this round. Each may bring a ping or an error.
+	turnover int64
 	// server is replaced at each change of state. A stream can stay on an earlier socket, whose server is shutting down.
 	server    *server
 	departure departure
@@ -45,7 +47,8 @@ func (c *conn) endRound(interval time.Duration) {
 			bytes = 0 // they belong to a stream such as a snapshot
 		}
 	}
-	bytes -= upkeep(renewals, interval)
+	bytes -= upkeep(renewals+c.turnover, interval)
+	c.turnover = 0
 
 	for call := range c.calls {
 		call.age++

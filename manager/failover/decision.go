@@ -29,9 +29,9 @@ type result struct {
 	answered bool
 	// refused is true if the server does not serve this probe, however healthy it is. A refusal can be an answer too.
 	refused bool
-	// clusterID is zero if it is unknown.
-	clusterID uint64
-	err       error
+	// clusterID and term are zero if they are unknown.
+	clusterID, term uint64
+	err             error
 }
 
 // health is what the probes have shown about one connection.
@@ -45,6 +45,8 @@ type health struct {
 	answers   []round
 	refusals  int
 	clusterID uint64
+	// term is the raft term of the last answer, or zero.
+	term uint64
 	// avoided is true from when the connection is overtaken until it has proven itself again. behindSince is waitingSince from the
 	// start of that time: the late answers of a member that lags do not reset it.
 	avoided     bool
@@ -95,6 +97,7 @@ func (h *health) endProbe(r result) {
 	}
 
 	h.waitingSince = 0
+	h.term = cmp.Or(r.term, h.term)
 	if r.clusterID != 0 {
 		h.clusterID = r.clusterID
 	}
@@ -108,9 +111,13 @@ func (h *health) endProbe(r result) {
 // refusesToken reports whether the last probe was both answered and refused.
 func (h *health) refusesToken() bool { return h.refusals > 0 && len(h.answers) > 0 }
 
-// disconnect forgets the server, since the next one at this address may be another. An avoided connection must still prove itself.
+// disconnect forgets the server, since the next one at this address may be another. An avoided connection must still prove itself, and
+// so must one that has missed an election.
 func (h *health) disconnect() {
-	*h = health{lastProbe: h.lastProbe, probing: h.probing, avoided: h.avoided, behindSince: h.behindSince, removed: h.removed}
+	h.waitingSince = 0
+	h.answers = nil
+	h.refusals = 0
+	h.clusterID = 0
 }
 
 // avoid records that the connection was overtaken.
@@ -151,6 +158,11 @@ func (h *health) mayMoveTo(other *health) bool {
 	return h.clusterID == other.clusterID
 }
 
+// missedElection reports whether other has answered in a later term than h. Then h is hardly the leader.
+func (h *health) missedElection(other *health) bool {
+	return h.term != 0 && other.term > h.term && h.mayMoveTo(other)
+}
+
 // probeWarning decides when to warn that no probe has ever worked.
 type probeWarning struct {
 	firstFailure round
@@ -173,15 +185,16 @@ func (w *probeWarning) record(now round, r result) bool {
 const (
 	// minBulk is more than the probes need in a round.
 	minBulk = 1000
-	// renewalSize is more than the response to a renewal needs, and pingRate more than gRPC's keepalive needs in a second.
-	renewalSize = 200
-	pingRate    = 50
+	// smallMessage is more than the response to a renewal needs, or an error, or the ping with which gRPC's server greets a request.
+	smallMessage = 200
+	// pingRate is more than gRPC's keepalive needs in a second.
+	pingRate = 50
 )
 
-// upkeep returns how many bytes of a round may belong to renewals and pings. These go on while a connection is avoided, so they must not
-// pass for a large response.
-func upkeep(renewals int64, interval time.Duration) int64 {
-	return renewals*renewalSize + int64(interval.Seconds()*pingRate)
+// upkeep returns how many bytes of a round may belong to small messages and keepalives. Even a member that hangs sends these, so they must
+// not pass for a large response.
+func upkeep(messages int64, interval time.Duration) int64 {
+	return messages*smallMessage + int64(interval.Seconds()*pingRate)
 }
 
 // activity is what a movable call has done in the last round.

@@ -61,6 +61,22 @@ func TestAnotherClusterOvertakesNothing(t *testing.T) {
 	require.False(t, good.overtakes(bad))
 }
 
+func TestLaterTermShowsMissedElection(t *testing.T) {
+	answered := func(clusterID, term uint64) *health {
+		h := new(health)
+		h.endProbe(result{answered: true, clusterID: clusterID, term: term})
+		return h
+	}
+	former := answered(1, 2)
+	require.False(t, former.missedElection(answered(1, 2)))
+	require.False(t, former.missedElection(answered(9, 3)), "another cluster")
+	require.False(t, new(health).missedElection(answered(1, 3)), "it may be a leader that has never answered")
+
+	former.endProbe(result{answered: true, refused: true})
+	former.disconnect()
+	require.True(t, former.missedElection(answered(1, 3)))
+}
+
 func TestAvoidedConnectionNeedsThreeAnswers(t *testing.T) {
 	h := play("aaa")
 	h.avoid()

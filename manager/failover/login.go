@@ -103,6 +103,15 @@ func (m *monitor) tryNewToken(c *conn) {
 	c.health.refusals = 0
 }
 
+// mayWait reports whether a new stream may call awaitLogin, after a number of attempts. Renewals wait only once: all members may be slow,
+// and clientv3 gives the first renewal of a lease only a few seconds.
+func (c *call) mayWait(attempts int) bool {
+	if c.renews {
+		return attempts == 0
+	}
+	return c.canMove()
+}
+
 // awaitLogin waits until the member of a new stream has applied the stream's login, which may have gone to another. Until then it refuses
 // the token (etcd #18437), and clientv3 ends a watch or a KeepAliveOnce with that error. It returns false if the member is still behind.
 func (c *call) awaitLogin(ctx context.Context, limit time.Duration) bool {

@@ -34,7 +34,8 @@ func probe(ctx context.Context, sub balancer.SubConn) result {
 	if err != nil {
 		return resultOf(err)
 	}
-	return result{answered: true, clusterID: response.GetHeader().GetClusterId()}
+	header := response.GetHeader()
+	return result{answered: true, clusterID: header.GetClusterId(), term: header.GetRaftTerm()}
 }
 
 // supportsProgress reports whether a server answers progress requests correctly. After an error, another try may help.

@@ -185,12 +185,14 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	}
 
 	c.calls[call] = true
+	c.turnover++
 	p.monitor.logins.use(p.monitor.now)
 	call.route.Store(&route{monitor: p.monitor, conn: c, server: c.server})
 	done := func(info balancer.DoneInfo) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		delete(c.calls, call)
+		c.turnover++
 		if call.renews {
 			p.renewalTimedOut = isTimeout(info.Err) && !c.health.avoided
 		}
@@ -198,15 +200,30 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	return balancer.PickResult{SubConn: c.sub, Done: done}, nil
 }
 
-// next returns the connection whose turn it is. Renewals that have timed out try an avoided one: it may be the leader, which then is the
-// only member that can renew. They move again if it does not.
+// next returns the connection whose turn it is.
 func (p *pool) next(call *call) *conn {
 	choices := p.usable
-	if call != nil && call.renews && p.renewalTimedOut && len(p.avoided) > 0 {
-		choices = p.avoided
+	if call != nil && call.renews {
+		choices = p.renewalChoices()
 	}
 	p.turn++
 	return choices[p.turn%uint(len(choices))]
+}
+
+// renewalChoices returns the connections for a new stream of renewals. Renewals that have timed out try an avoided one: it may be the
+// leader, which then is the only member that can renew. They move again if it does not.
+func (p *pool) renewalChoices() []*conn {
+	avoided := p.inCurrentTerm(p.avoided)
+	if p.renewalTimedOut && len(avoided) > 0 {
+		return avoided
+	}
+	return p.inCurrentTerm(p.usable)
+}
+
+// inCurrentTerm returns the connections that have not missed an election which a usable one has seen.
+func (p *pool) inCurrentTerm(conns []*conn) []*conn {
+	usable := healthOf(p.usable)
+	return slices.DeleteFunc(slices.Clone(conns), func(c *conn) bool { return slices.ContainsFunc(usable, c.health.missedElection) })
 }
 
 // promoteSpare puts the spare connection in the place of c.

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
@@ -107,6 +108,32 @@ func requireDelivery(t *testing.T, etcd *etcdtest.Cluster, watch clientv3.WatchC
 	case <-late:
 		t.Fatalf("the watch has shown nothing for %v", limit)
 	}
+}
+
+// turnTo reads until a read goes to m, so that the next request goes to the member after it.
+func turnTo(t *testing.T, c *clientv3.Client, m *harness.Member) {
+	t.Helper()
+	for last := uint64(0); last != m.Status().ID; {
+		response, err := c.Get(t.Context(), key)
+		require.NoError(t, err)
+		last = response.Header.MemberId
+	}
+}
+
+// keepSending sends requests at a fixed rate per second until the test ends, as the callers of a service do.
+func keepSending(t *testing.T, c *clientv3.Client, op clientv3.Op, rate int, timeout time.Duration) {
+	var requests sync.WaitGroup
+	t.Cleanup(requests.Wait)
+	requests.Go(func() {
+		for t.Context().Err() == nil {
+			requests.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				_, _ = c.Do(ctx, op)
+			})
+			time.Sleep(time.Second / time.Duration(rate))
+		}
+	})
 }
 
 type dialer = func(ctx context.Context, address string) (net.Conn, error)

@@ -142,6 +142,27 @@ func TestWatchLeavesMemberThatSendsMuch(t *testing.T) {
 	})
 }
 
+// A member that answers nothing still sends a ping for each request, and an error for each that expires.
+func TestBusyClientLeavesWithIdleClient(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		bad := etcd.Cluster().Followers()[0] // an election would cost either client a round, by chance
+		idle := open(t, etcd.Config(bad))
+		busy := open(t, etcd.Config(bad))
+		idleWatch := idle.Watch(within(t, time.Minute), key)
+		busyWatch := busy.Watch(within(t, time.Minute), key)
+		idle.SetEndpoints(etcd.Endpoints()...)
+		busy.SetEndpoints(etcd.Endpoints()...)
+		time.Sleep(1500 * time.Millisecond)
+
+		etcd.Inject(fault.HangDisk(bad))
+		keepSending(t, busy.Client, clientv3.OpPut("/other", "x"), 200, 3*time.Second)
+		requireDelivery(t, etcd, idleWatch, promised)
+		idleLeft := time.Now()
+		require.Len(t, (<-busyWatch).Events, 1)
+		require.Less(t, time.Since(idleLeft), time.Second/2, "it has left in a later round")
+	})
+}
+
 func TestWatchLeavesMemberThatSendsSnapshot(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put("/large", strings.Repeat("x", 1_000_000))

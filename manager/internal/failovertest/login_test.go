@@ -183,11 +183,7 @@ func TestRenewalLeavesMemberWhileAwaitingLogin(t *testing.T) {
 				lease, err := c.Grant(t.Context(), 600)
 				require.NoError(t, err)
 				time.Sleep(time.Second)
-				for last := uint64(0); last != bad.Status().ID; {
-					response, err := c.Get(t.Context(), key)
-					require.NoError(t, err)
-					last = response.Header.MemberId
-				}
+				turnTo(t, c.Client, bad)
 
 				etcd.Inject(fault.HangApply(bad))
 				renewed := make(chan error)

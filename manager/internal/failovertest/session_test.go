@@ -1,0 +1,102 @@
+package failover_test
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/manager/failover"
+)
+
+// Until the election, a follower forwards renewals to the frozen leader, and fails them after 7 s. A visit to that leader would cost at
+// least two intervals more.
+func TestRenewalsAvoidFormerLeader(t *testing.T) {
+	for name, interval := range map[string]time.Duration{"already left": time.Second, "not left yet": 4 * time.Second} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				var leases []<-chan *clientv3.LeaseKeepAliveResponse
+				for turn := range 3 {
+					c := open(t, etcd.Config(etcd.Cluster().Followers()[0]), interval)
+					leases = append(leases, keepAlive(t, c.Client))
+					c.SetEndpoints(etcd.Endpoints()...)
+					time.Sleep(10 * time.Millisecond)
+					turnTo(t, c.Client, etcd.Cluster().Members()[turn])
+				}
+				time.Sleep(5300 * time.Millisecond) // the second renewals are about to be sent
+				for _, renewals := range leases {
+					<-renewals
+				}
+
+				etcd.Inject(fault.Freeze(etcd.Leader()))
+				frozen := time.Now()
+				for _, renewals := range leases {
+					require.NotNil(t, <-renewals, "the lease has expired")
+					require.InDelta(t, 8, time.Since(frozen).Seconds(), 1)
+				}
+			})
+		})
+	}
+}
+
+// keepAlive renews a new lease every 5 s.
+func keepAlive(t *testing.T, c *clientv3.Client) <-chan *clientv3.LeaseKeepAliveResponse {
+	t.Helper()
+	lease, err := c.Grant(t.Context(), 15)
+	require.NoError(t, err)
+	renewals, err := c.KeepAlive(t.Context(), lease.ID)
+	require.NoError(t, err)
+
+	time.Sleep(10 * time.Millisecond) // the stream opens
+	return renewals
+}
+
+// clientv3 ends a session whose first renewal takes a second longer than DialTimeout. No member is better than the others.
+func TestNewSessionsSurviveSlowCluster(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		config := etcd.Config()
+		config.DialTimeout = 5 * time.Second
+		var plain, protected []*clientv3.Client
+		for range 12 {
+			plain = append(plain, newClient(t, config))
+			protected = append(protected, newClient(t, failover.Protect(config)))
+		}
+		keepSending(t, etcd.Client(), clientv3.OpPut("/other", "x"), 5, time.Minute)
+		for _, m := range etcd.Cluster().Members() {
+			etcd.Inject(fault.SlowDisk(m, 300*time.Millisecond))
+		}
+		time.Sleep(3 * time.Second)
+
+		var plainLost, protectedLost atomic.Int64
+		var sessions sync.WaitGroup
+		for i := range plain {
+			sessions.Go(func() { countLostSession(t, plain[i], &plainLost) })
+			sessions.Go(func() { countLostSession(t, protected[i], &protectedLost) })
+			time.Sleep(370 * time.Millisecond)
+		}
+		sessions.Wait()
+
+		require.Less(t, plainLost.Load(), int64(len(plain)/2), "the cluster is too slow for a comparison")
+		require.LessOrEqual(t, protectedLost.Load(), plainLost.Load()+2)
+	}, etcdtest.Options{Auth: true})
+}
+
+func countLostSession(t *testing.T, c *clientv3.Client, lost *atomic.Int64) {
+	session, err := concurrency.NewSession(c)
+	if !assert.NoError(t, err) {
+		return
+	}
+
+	select {
+	case <-session.Done():
+		lost.Add(1)
+	case <-time.After(10 * time.Second):
+	}
+}
