@@ -37,7 +37,15 @@ type member struct {
 // newOperator turns logins on.
 func newOperator(t *testing.T, members []*plainetcd.Member) *operator {
 	enableLogins(t, connect(t, clientv3.Config{Endpoints: []string{members[0].Endpoint}, Logger: zap.NewNop()}))
+	return connectOperator(t, members)
+}
 
+// startWithoutLogins starts a cluster for a test that measures times. Checking passwords would take most of a processor.
+func startWithoutLogins(t *testing.T) *operator {
+	return connectOperator(t, plainetcd.Start(t, plainetcd.Options{Binary: etcdBinary(t)}))
+}
+
+func connectOperator(t *testing.T, members []*plainetcd.Member) *operator {
 	o := &operator{t: t}
 	for _, m := range members {
 		root := connect(t, loginConfig(rootUser, m.Endpoint))
@@ -71,6 +79,10 @@ func loginConfig(user, endpoint string) clientv3.Config {
 		DialTimeout: testutil.Timeout,
 		Logger:      zap.NewNop(),
 	}
+}
+
+func plainConfig(m *member) clientv3.Config {
+	return clientv3.Config{Endpoints: []string{m.Endpoint}, Logger: zap.NewNop()}
 }
 
 func (o *operator) endpoints() (endpoints []string) {

@@ -76,6 +76,16 @@ func (s *service) awaitRenewalElsewhere(ctx context.Context, memberID uint64) er
 	}
 }
 
+// awaitNextRenewal shows that the session is still renewed. A dead one would look alive for up to a TTL.
+func (s *service) awaitNextRenewal(ctx context.Context) error {
+	for len(s.renewals) > 0 {
+		<-s.renewals
+	}
+
+	const noMember = 0
+	return s.awaitRenewalElsewhere(ctx, noMember)
+}
+
 // readFromEach makes as many reads at once as there are endpoints. The client sends them to its connections in turn.
 func (s *service) readFromEach(ctx context.Context) error {
 	var reads errgroup.Group

@@ -60,16 +60,6 @@ func (s *subject) releaseLock(t *testing.T, via *member) {
 	require.NoError(t, err)
 }
 
-// awaitNextRenewal shows that the session is still renewed. A dead one would look alive for up to a TTL.
-func (s *subject) awaitNextRenewal(ctx context.Context) error {
-	for len(s.renewals) > 0 {
-		<-s.renewals
-	}
-
-	const noMember = 0
-	return s.awaitRenewalElsewhere(ctx, noMember)
-}
-
 // watch is a task that succeeds if it gets each version of a key once and in order, up to lastValue.
 type watch struct {
 	*task
