@@ -13,9 +13,13 @@
 // elsewhere. Writes and maintenance calls are never interrupted. If no member is better, nothing moves. While no connection answers, the
 // client also tries new ones, since a load balancer may lead them to another member.
 //
-// A watch that moves after a compaction first gets one progress notification, which has no events. If its member has not reported progress
-// up to the compaction, its stream waits for that member. After 30 intervals it moves anyway, and that watch ends with ErrCompacted. No
-// event is lost or repeated, as long as etcd's progress is true.
+// A move costs what a reconnect costs, and a plain client would not have reconnected. The client logs in again, repeats its reads, and
+// reopens its watches one by one. etcd checks their permissions again, and replays what they have missed. So a compaction, a changed
+// password, a revoked permission or an expired Config.Token can end a watch that would have stayed open.
+//
+// A watch that moves after a compaction, or after 1,000 revisions without an event, first gets one progress notification, which has no
+// events. If its member has not reported progress up to the compaction, its stream waits for that member. After 30 intervals it moves
+// anyway, and that watch ends with ErrCompacted. No event is lost or repeated, as long as etcd's progress is true.
 //
 // The package does not notice a silent watch on a healthy member, a restore from a backup, or anything behind a proxy that ends gRPC.
 //
@@ -28,12 +32,13 @@
 // cluster id causes no move. A transaction that only reads counts as a read.
 //
 // Renewals leave B once one has had no answer for an interval, since a leader that is merely behind still renews them. They return to B if
-// they time out elsewhere. With etcd's default tokens they cannot return, since that leader applies no login.
+// they time out elsewhere. With etcd's default tokens they cannot return, since that leader applies no login. A new stream of renewals
+// never goes to a member whose last answer was in an earlier term than that of another.
 //
 // A long replay or a large response can itself stall a member, so moves back off. If members keep stalling within ten intervals of a move
 // (or within 3 s), watches make their third move after 9 intervals, the fourth after 27, and so on. A read makes its third move after a
 // minute, and the fourth after two more. A call also stays while it gets no whole message and its connection receives 1 kB per interval,
-// beyond renewals and pings: on a slow link, the probes wait behind a large response.
+// beyond pings, renewals and 200 bytes for each call that begins or ends: on a slow link, the probes wait behind a large response.
 //
 // While all connections or dials hang, the client dials a spare one, at first every 2 intervals and later every 30. It keeps the first that
 // does better.
@@ -43,9 +48,9 @@
 // closed, or when gRPC closes the connections of an unused client. That takes 30 minutes, or up to an hour if its tokens expire.
 //
 // A member refuses one of etcd's default tokens until it has applied the login. So a new stream of watches or renewals first waits for one
-// probe of its member, and tries the next member if that is slow. A login that meets an election or times out is repeated while its context
-// lasts, except the one in clientv3.New. If a probe finds that the token has expired, the client logs in again. After a refused password,
-// probes start no login until one of the client's own has worked.
+// probe of its member, and tries the next member if that is slow. Renewals wait only once. A login that meets an election or times out is
+// repeated while its context lasts, except the one in clientv3.New. If a probe finds that the token has expired, the client logs in again.
+// After a refused password, probes start no login until one of the client's own has worked.
 package failover
 
 import (
