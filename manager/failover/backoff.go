@@ -124,6 +124,17 @@ type logins struct {
 	wrongPassword bool
 	// simpleTokens is true for etcd's default tokens, which a member knows only once it has applied their login.
 	simpleTokens bool
+	// took is how long the last one took.
+	took time.Duration
+}
+
+// awaited reports whether a new stream waits for its member to apply its login, after a number of attempts. clientv3 gives the first
+// renewal of a lease only a few seconds. So renewals wait only once, and not if the login has shown that the wait would be too short.
+func (l *logins) awaited(renews bool, attempts int) bool {
+	if renews && (attempts > 0 || l.took > loginPatience(0)) {
+		return false
+	}
+	return l.simpleTokens
 }
 
 // due reports whether to log in for a request that was sent in the given round.

@@ -57,6 +57,8 @@ type call struct {
 	// conn.endRound sets these, under the pool's lock.
 	stays, wasUnanswered bool
 	age                  round
+	// term is that of its connection when a stream of renewals last waited for no answer. The pool's lock guards it.
+	term uint64
 }
 
 func (c *call) canMove() bool { return c.cancel != nil }
@@ -186,7 +188,7 @@ func (i interceptor) stream(
 		if err != nil {
 			return nil, c.end(attempt, err)
 		}
-		if c.mayWait(attempts) && !c.awaitLogin(attempt, loginPatience(attempts)) {
+		if c.canMove() && !c.awaitLogin(attempt, attempts) {
 			c.cancel(nil)
 			continue // with the same token, on the next connection
 		}

@@ -56,6 +56,9 @@ func (c *conn) endRound(interval time.Duration) {
 		last.backsOff = time.Duration(call.age)*interval < call.patience
 		call.stays = last.stays()
 		call.wasUnanswered = call.unanswered.Load() > 0
+		if !call.wasUnanswered {
+			call.term = c.health.term
+		}
 	}
 }
 

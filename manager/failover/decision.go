@@ -158,7 +158,7 @@ func (h *health) mayMoveTo(other *health) bool {
 	return h.clusterID == other.clusterID
 }
 
-// missedElection reports whether other has answered in a later term than h. Then h is hardly the leader.
+// missedElection reports whether other has answered in a later term than h. Then h is not the leader, unless it has just won.
 func (h *health) missedElection(other *health) bool {
 	return h.term != 0 && other.term > h.term && h.mayMoveTo(other)
 }

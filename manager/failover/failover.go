@@ -32,8 +32,8 @@
 // cluster id causes no move. A transaction that only reads counts as a read.
 //
 // Renewals leave B once one has had no answer for an interval, since a leader that is merely behind still renews them. They return to B if
-// they time out elsewhere. With etcd's default tokens they cannot return, since that leader applies no login. A new stream of renewals
-// never goes to a member whose last answer was in an earlier term than that of another.
+// they time out elsewhere. With etcd's default tokens they cannot return, since that leader applies no login. Renewals avoid a member that
+// has not answered since the last election. It gets them only if they time out in the new term too, since it may then be the new leader.
 //
 // A long replay or a large response can itself stall a member, so moves back off. If members keep stalling within ten intervals of a move
 // (or within 3 s), watches make their third move after 9 intervals, the fourth after 27, and so on. A read makes its third move after a
@@ -48,9 +48,9 @@
 // closed, or when gRPC closes the connections of an unused client. That takes 30 minutes, or up to an hour if its tokens expire.
 //
 // A member refuses one of etcd's default tokens until it has applied the login. So a new stream of watches or renewals first waits for one
-// probe of its member, and tries the next member if that is slow. Renewals wait only once. A login that meets an election or times out is
-// repeated while its context lasts, except the one in clientv3.New. If a probe finds that the token has expired, the client logs in again.
-// After a refused password, probes start no login until one of the client's own has worked.
+// probe of its member, and tries the next member if that is slow. Renewals wait only once, and not after a slow login. A login that meets
+// an election or times out is repeated while its context lasts, except the one in clientv3.New. If a probe finds that the token has
+// expired, the client logs in again. After a refused password, probes start no login until one of the client's own has worked.
 package failover
 
 import (

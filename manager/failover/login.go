@@ -54,12 +54,13 @@ func (m *monitor) renewToken(sent round) {
 // logIn sends a login until its result is final. clientv3 sends it once, and ends all watches of a stream that it cannot resume.
 func (cl client) logIn(ctx context.Context, send func(context.Context) error, response *pb.AuthenticateResponse) error {
 	for attempts := 0; ; attempts++ {
+		began := time.Now()
 		r, err := cl.read(ctx, send)
 		if r == nil {
 			return err
 		}
 
-		repeat := r.monitor.recordLogin(response.Token, err)
+		repeat := r.monitor.recordLogin(response.Token, time.Since(began), err)
 		if !repeat || !sleep(ctx, loginPause(attempts)) {
 			return err
 		}
@@ -77,10 +78,11 @@ func sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // recordLogin takes the result of each login of the client, and reports whether to repeat it.
-func (m *monitor) recordLogin(token string, err error) (repeat bool) {
+func (m *monitor) recordLogin(token string, took time.Duration, err error) (repeat bool) {
 	m.pool.mu.Lock()
 	defer m.pool.mu.Unlock()
 	m.logins.record(m.now, token, err)
+	m.logins.took = took
 
 	for _, c := range m.pool.connsInUse() {
 		if err == nil && c.health.refusesToken() {
@@ -103,26 +105,17 @@ func (m *monitor) tryNewToken(c *conn) {
 	c.health.refusals = 0
 }
 
-// mayWait reports whether a new stream may call awaitLogin, after a number of attempts. Renewals wait only once: all members may be slow,
-// and clientv3 gives the first renewal of a lease only a few seconds.
-func (c *call) mayWait(attempts int) bool {
-	if c.renews {
-		return attempts == 0
-	}
-	return c.canMove()
-}
-
 // awaitLogin waits until the member of a new stream has applied the stream's login, which may have gone to another. Until then it refuses
 // the token (etcd #18437), and clientv3 ends a watch or a KeepAliveOnce with that error. It returns false if the member is still behind.
-func (c *call) awaitLogin(ctx context.Context, limit time.Duration) bool {
+func (c *call) awaitLogin(ctx context.Context, attempts int) bool {
 	r := c.route.Load()
-	if r == nil || !r.monitor.hasSimpleTokens() {
+	if r == nil || !r.monitor.awaitsLogin(c, attempts) {
 		return true
 	}
 
 	c.unanswered.Add(1) // renewals move only while they wait for an answer
 	defer c.unanswered.Add(-1)
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, loginPatience(attempts))
 	defer cancel()
 	if !mayBeBehind(probe(ctx, r.conn.sub).err) {
 		return true
@@ -132,8 +125,8 @@ func (c *call) awaitLogin(ctx context.Context, limit time.Duration) bool {
 	return false
 }
 
-func (m *monitor) hasSimpleTokens() bool {
+func (m *monitor) awaitsLogin(c *call, attempts int) bool {
 	m.pool.mu.Lock()
 	defer m.pool.mu.Unlock()
-	return m.logins.simpleTokens
+	return m.logins.awaited(c.renews, attempts)
 }

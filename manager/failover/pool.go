@@ -34,8 +34,9 @@ type pool struct {
 	usable, avoided []*conn
 	err             error
 	turn            uint
-	// renewalTimedOut is true if the last stream of lease renewals has timed out on a trusted connection.
-	renewalTimedOut bool
+	// renewalTimedOut is true if the last stream of lease renewals has timed out on a trusted connection, and renewalMetElection if the
+	// term changed while it waited.
+	renewalTimedOut, renewalMetElection bool
 	// monitor is nil until the first request.
 	monitor *monitor
 }
@@ -185,6 +186,7 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 	}
 
 	c.calls[call] = true
+	call.term = c.health.term
 	c.turnover++
 	p.monitor.logins.use(p.monitor.now)
 	call.route.Store(&route{monitor: p.monitor, conn: c, server: c.server})
@@ -195,6 +197,7 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 		c.turnover++
 		if call.renews {
 			p.renewalTimedOut = isTimeout(info.Err) && !c.health.avoided
+			p.renewalMetElection = c.health.term > call.term
 		}
 	}
 	return balancer.PickResult{SubConn: c.sub, Done: done}, nil
@@ -213,11 +216,19 @@ func (p *pool) next(call *call) *conn {
 // renewalChoices returns the connections for a new stream of renewals. Renewals that have timed out try an avoided one: it may be the
 // leader, which then is the only member that can renew. They move again if it does not.
 func (p *pool) renewalChoices() []*conn {
-	avoided := p.inCurrentTerm(p.avoided)
-	if p.renewalTimedOut && len(avoided) > 0 {
-		return avoided
+	candidates := p.inCurrentTerm(p.avoided)
+	switch {
+	case p.renewalTimedOut && len(candidates) > 0:
+		return candidates
+	case !p.renewalTimedOut, p.renewalMetElection:
+		return p.inCurrentTerm(p.usable)
 	}
-	return p.inCurrentTerm(p.usable)
+
+	// No election explains the timeout, so the new leader may have hung before it answered a probe.
+	if len(p.avoided) > 0 {
+		return p.avoided
+	}
+	return p.usable
 }
 
 // inCurrentTerm returns the connections that have not missed an election which a usable one has seen.

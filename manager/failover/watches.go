@@ -272,9 +272,10 @@ func (s *watchSet) bookmarks(h history) (all []*pb.WatchResponse) {
 
 // bookmark returns the revision after which a watch that can skip should resume in h.
 func (w *watch) bookmark(h history) (revision int64, needed bool) {
+	latest := w.progress.Revision - 1 // a watch that resumes after the current revision would silence its stream
 	replay := w.progress.Revision - max(w.next, h.start)
 	if replay > maxReplay {
-		return w.progress.Revision - 1, true // a watch that resumes after the current revision would silence its stream
+		return latest, true
 	}
-	return h.start, w.next < h.start
+	return min(h.start, latest), w.next < h.start
 }

@@ -219,9 +219,11 @@ func (m *model) check(w *modelWatch) (bookmarks int) {
 			next = event.Kv.ModRevision + 1
 		}
 		if response.IsProgressNotify() && !m.requestsProgress {
-			require.Contains(t, m.compactions, response.Header.Revision)
-			require.Less(t, next, response.Header.Revision, "a needless bookmark")
-			next = response.Header.Revision + 1
+			revision := response.Header.Revision
+			atCompaction := slices.Contains(m.compactions, revision) || slices.Contains(m.compactions, revision+1)
+			require.True(t, atCompaction, "a bookmark at revision %d", revision)
+			require.LessOrEqual(t, next, revision, "a needless bookmark")
+			next = revision + 1
 			bookmarks++
 		}
 	}

@@ -37,12 +37,25 @@ func addRevisions(t *testing.T, etcd *etcdtest.Cluster, count int) int64 {
 }
 
 func TestQuietWatchSkipsLongReplay(t *testing.T) {
+	testResumesAtCurrentRevision(t, func(t *testing.T, etcd *etcdtest.Cluster) int64 { return addRevisions(t, etcd, 1100) })
+}
+
+func TestProgressOutlivesCompactionOfIdleCluster(t *testing.T) {
+	testResumesAtCurrentRevision(t, func(t *testing.T, etcd *etcdtest.Cluster) int64 {
+		current := addRevisions(t, etcd, 5)
+		etcd.Inject(fault.Compact(etcd.Cluster()))
+		return current
+	})
+}
+
+// testResumesAtCurrentRevision moves a quiet watch after a history, which returns its last revision.
+func testResumesAtCurrentRevision(t *testing.T, history func(*testing.T, *etcdtest.Cluster) int64) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		follower := etcd.Cluster().Followers()[0]
 		c := open(t, etcd.Config(follower))
 		watch := c.Watch(within(t, time.Minute), key)
 		c.SetEndpoints(etcd.Endpoints()...)
-		current := addRevisions(t, etcd, 1100)
+		current := history(t, etcd)
 		time.Sleep(3 * time.Second)
 
 		etcd.Inject(fault.Freeze(follower))

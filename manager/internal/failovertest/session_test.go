@@ -46,6 +46,33 @@ func TestRenewalsAvoidFormerLeader(t *testing.T) {
 	}
 }
 
+// The new leader's last answer is from the old term, but only that member can renew a lease.
+func TestRenewalsFindLeaderThatHangsAfterElection(t *testing.T) {
+	for _, interval := range []time.Duration{time.Second, 10 * time.Second} {
+		t.Run(interval.String(), func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				former := etcd.Leader()
+				next := etcd.Cluster().Followers()[0]
+				c := open(t, etcd.Config(former), interval)
+				session, err := concurrency.NewSession(c.Client, concurrency.WithTTL(60))
+				require.NoError(t, err)
+				time.Sleep(100 * time.Millisecond)
+				c.SetEndpoints(etcd.Endpoints()...)
+				time.Sleep(10 * time.Second)
+
+				writer := etcd.Client(former)
+				_, err = writer.MoveLeader(t.Context(), next.Status().ID)
+				require.NoError(t, err)
+				keepSending(t, writer, clientv3.OpPut("/other", "x"), 10, time.Second)
+				heal := etcd.Inject(fault.HangApply(next))
+				defer heal()
+				time.Sleep(90 * time.Second)
+				require.NoError(t, session.Ctx().Err())
+			})
+		})
+	}
+}
+
 // keepAlive renews a new lease every 5 s.
 func keepAlive(t *testing.T, c *clientv3.Client) <-chan *clientv3.LeaseKeepAliveResponse {
 	t.Helper()
@@ -85,6 +112,28 @@ func TestNewSessionsSurviveSlowCluster(t *testing.T) {
 
 		require.Less(t, plainLost.Load(), int64(len(plain)/2), "the cluster is too slow for a comparison")
 		require.LessOrEqual(t, protectedLost.Load(), plainLost.Load()+2)
+	}, etcdtest.Options{Auth: true})
+}
+
+// A member that takes that long for a login would not answer a probe in time either.
+func TestRenewalSkipsWaitAfterSlowLogin(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		plain := newClient(t, etcd.Config())
+		protected := open(t, etcd.Config(), time.Minute) // on such a link, a probe delays what follows it
+		lease, err := plain.Grant(t.Context(), 600)
+		require.NoError(t, err)
+		for _, m := range etcd.Cluster().Members() {
+			etcd.Inject(fault.DelayClients(m, 260*time.Millisecond))
+		}
+
+		renewalTime := func(c *clientv3.Client) time.Duration {
+			began := time.Now()
+			_, err := c.KeepAliveOnce(t.Context(), lease.ID)
+			require.NoError(t, err)
+			return time.Since(began)
+		}
+		const wait = 500 * time.Millisecond
+		require.Less(t, renewalTime(protected.Client), renewalTime(plain)+wait)
 	}, etcdtest.Options{Auth: true})
 }
 
