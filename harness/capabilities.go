@@ -15,6 +15,7 @@ import (
 
 // newManager creates a manager and describes it to the run. This is the only place that detects the optional interfaces of a [Manager].
 func (c Candidate) newManager(s Setup) (caps managers.Capabilities, err error) {
+	s.defaultClient = new(bool)
 	m, err := c.New(s)
 	if err == nil && m == nil {
 		err = errors.New("it returned neither a manager nor an error")
@@ -31,6 +32,7 @@ func (c Candidate) newManager(s Setup) (caps managers.Capabilities, err error) {
 	}
 	caps.View = func(cluster string) (observe.Sample, bool) { v, ok := m.View(cluster); return toObservedView(v), ok }
 	caps.Close = m.Close
+	caps.OwnClient = !*s.defaultClient
 	_, caps.Outlives = m.(Outliver)
 	if m, ok := m.(interface{ returned() error }); ok {
 		caps.Returned = m.returned

@@ -170,6 +170,9 @@ type Setup struct {
 	// Rand returns random numbers in [0, 1) derived from the run's seed. A manager that takes its jitter from it draws the same numbers in
 	// each run of a seed. It is safe for concurrent use.
 	Rand func() float64
+
+	// defaultClient is set to true by a [Mirror] that gives the code a client with clientv3's defaults. It may be nil.
+	defaultClient *bool
 }
 
 // NewManager creates a manager for one run. An error, a nil manager or a panic is a failure of the manager.

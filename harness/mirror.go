@@ -48,6 +48,10 @@ func (m Mirror) New(s Setup) (Manager, error) {
 	if m.Follow == nil && m.FollowTarget == nil && m.Own == nil {
 		return nil, errors.New("the Mirror lacks Follow, FollowTarget or Own: one of them calls the code under test")
 	}
+	if s.defaultClient != nil && m.FollowTarget == nil && m.Client == nil {
+		*s.defaultClient = true
+	}
+
 	all := &mirrorManager{mirror: m, clusters: map[string]*clusterMirror{}, requestTimeout: max(time.Second, s.Timing.RequestTimeout)}
 	if m.Own == nil {
 		return all, nil

@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -77,7 +78,18 @@ func TestBenchDistinguishesCappedBackoff(t *testing.T) {
 
 	require.False(t, isEverLate("sound", 3))
 	require.True(t, isEverLate("grpc-default-backoff", 20)) // a dial may come just after the outage
-	require.False(t, isEverLate("naive", 3), "it declares no cap")
+	require.True(t, isEverLate("naive", 20), "it declares no cap, and so gets the default")
+}
+
+func TestBenchAllowsDefaultClientItsBackoff(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	outage := bench.Case{Name: "long-outage", Fault: "Reset(alpha/leader)"}
+	r := bench.Run(t.Context(), virtual.New(t, 1), outage, defaultClient(), bench.Options{Seed: 1})
+	require.Greater(t, r.Bound, 2*time.Minute, r.String())
 }
 
 func TestBenchDistinguishesStallingFromStuck(t *testing.T) {

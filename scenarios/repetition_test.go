@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/fakes/flawed"
 	"github.com/stormwatch/stormwatch/harness"
@@ -76,7 +77,7 @@ func TestOnlyLastingGrowthIsALeak(t *testing.T) {
 	}
 }
 
-func TestBackoffIsJudgedOnlyIfDeclared(t *testing.T) {
+func TestUndeclaredBackoffGetsDefaultCap(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
@@ -85,14 +86,35 @@ func TestBackoffIsJudgedOnlyIfDeclared(t *testing.T) {
 	s := scenarioByName(t, "long-outages")
 	c := flawed.Naive()
 	r := execute(t, s, c)
-	require.Equal(t, record.NotAsked, r.Outcome, r.String())
-	require.Contains(t, r.Cause, "declare BackoffCap")
+	require.Equal(t, record.Failed, r.Outcome, r.String())
+	require.Equal(t, "long-backoff", r.Failed()[0].Diagnosis)
 
-	const limit = 5 * time.Second
-	for _, within := range []harness.Limits{{Any: limit}, {Of: map[string]time.Duration{"Reset": limit}}} {
-		c.Within = within
-		r = execute(t, s, c)
-		requireCaught(t, r, c)
-		require.Contains(t, r.Failed()[0].Symptom, "the limit is 5 s")
+	c.Within = harness.Limits{Of: map[string]time.Duration{"Reset": 5 * time.Second}}
+	r = execute(t, s, c)
+	requireCaught(t, r, c)
+	require.Contains(t, r.Failed()[0].Symptom, "the limit is 5 s")
+
+	c.Within = harness.Limits{Of: map[string]time.Duration{"Reset": 150 * time.Second}} // as explain advises
+	r = execute(t, s, c)
+	require.NotContains(t, r.FailedOracles(), "freshness", r.String())
+}
+
+func TestBackoffOfDefaultClientIsNotJudged(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
 	}
+
+	r := execute(t, scenarioByName(t, "long-outages"), defaultClient())
+	require.Equal(t, record.NotAsked, r.Outcome, r.String())
+	require.Contains(t, r.Cause, "Stormwatch has made the client")
+}
+
+// defaultClient is a watch on the client that the harness makes.
+func defaultClient() harness.Candidate {
+	watch := func(ctx context.Context, client *clientv3.Client) error {
+		for range client.Watch(ctx, "/key") {
+		}
+		return nil
+	}
+	return harness.NewClient("mine", watch, harness.Keys(map[string]string{"/key": "value"}))
 }

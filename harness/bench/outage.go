@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
@@ -37,7 +36,7 @@ func outageScenario(f fault.Fault) harness.Scenario {
 }
 
 // countFromOutageEnd makes the recovery and the bound of a finished run of longOutage count from the end of the fault.
-func countFromOutageEnd(r *harness.Result, m harness.Candidate, suggested bound.Manager) {
+func countFromOutageEnd(r *harness.Result) {
 	outage := r.Record.Faults[0]
 	if r.Recovery >= 0 {
 		took, fresh := r.Record.Recovery("alpha", outage.To)
@@ -48,9 +47,7 @@ func countFromOutageEnd(r *harness.Result, m harness.Candidate, suggested bound.
 	}
 
 	r.Bound = cmp.Or(outage.Allowance.Recovery, r.Record.Bounds().Regain(1))
-	hasLimit := outage.Allowance.Recovery > 0 || r.Record.Timing.Within > 0
-	hasCap := m.Timing == nil || m.Timing(suggested).BackoffCap > 0
-	if !hasLimit && !hasCap {
+	if log := r.Record.DeliveryLog("alpha"); log != nil && log.UnknownBackoff {
 		r.Bound += defaultRedialDelay()
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
@@ -47,6 +48,8 @@ type Group struct {
 	LogTail     *logs.Tail
 	OneEndpoint bool // each is given one endpoint of a cluster
 	Owners      bool // the scenario is about managers that hold locks
+	// Backoff means that the scenario is about their pauses between attempts, and DeclaresBackoff that the candidate limits those.
+	Backoff, DeclaresBackoff bool
 	// LongLeaseReason describes a lease that is too long for a run to wait for; empty if there is none.
 	LongLeaseReason string
 	// CheckFailure is how the last run of the user's check has failed; empty if it has not.
@@ -178,6 +181,8 @@ type Capabilities struct {
 	Returned func() error
 	// Outlives means that it continues after its Close.
 	Outlives bool
+	// OwnClient means that it is Go code that configures its own etcd client.
+	OwnClient bool
 }
 
 // Manager is a manager of a run, from its start until its Close.
@@ -266,7 +271,30 @@ func (m *Manager) firstApply(clusters []*cluster.Cluster) error {
 	if all.Owners && m.caps.Claims == nil {
 		return run.SkipError(fmt.Sprintf("the scenario is about locks and elections, and %s takes part in none", all.Name))
 	}
+	if err := m.checkBackoff(); err != nil {
+		return err
+	}
 	return m.Apply(run.Start, clusters)
+}
+
+// checkBackoff decides whether the manager must keep to a backoff cap. If not, it records that, and skips a scenario about backoff. Go code
+// that configures its own client gets the default cap, since whoever has forgotten one has none to declare.
+func (m *Manager) checkBackoff() error {
+	if m.group.DeclaresBackoff || m.caps.OwnClient {
+		return nil
+	}
+	for _, c := range m.group.Clusters {
+		m.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { l.UnknownBackoff = true })
+	}
+
+	switch {
+	case !m.group.Backoff:
+		return nil
+	case m.group.Kind.Separate:
+		return run.SkipError("the scenario is about backoff, so declare BackoffCap in Timing, or set a limit for Reset in Within")
+	}
+	return run.SkipError("the scenario is about backoff, and Stormwatch has made the client, with gRPC's default: " +
+		"to test your own settings, use a Mirror with Client or FollowTarget")
 }
 
 // Close calls the manager's Close. Its own keys must be gone at the end.

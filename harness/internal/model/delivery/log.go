@@ -41,6 +41,11 @@ type Log struct {
 	Abandoned  []AbandonedLease
 	Listings   map[string][]Listing // by key
 
+	ClosedCalls []ClosedCalls
+	// UnknownBackoff means that nothing limits the client's pauses between dials: it declares no limit, and does not configure its own
+	// client in Go.
+	UnknownBackoff bool
+
 	contender Contender
 
 	now          time.Duration
@@ -159,6 +164,7 @@ func (l *Log) Copy() *Log {
 		Uses: slices.Clip(l.Uses), Locks: slices.Clone(l.Locks), LockPuts: slices.Clip(l.LockPuts), HolderOnly: l.HolderOnly,
 		Marks: slices.Clip(l.Marks), Waits: slices.Clone(l.Waits), Upkeep: l.Upkeep, Watches: slices.Clone(l.Watches),
 		WriteBacks: slices.Clip(l.WriteBacks), Abandoned: slices.Clone(l.Abandoned), Listings: maps.Clone(l.Listings),
+		ClosedCalls: slices.Clone(l.ClosedCalls), UnknownBackoff: l.UnknownBackoff,
 	}
 }
 
