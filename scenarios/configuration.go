@@ -1,6 +1,8 @@
 package scenarios
 
 import (
+	"slices"
+
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
@@ -96,9 +98,9 @@ func configuration() []harness.Scenario {
 		},
 		{
 			Name:     "close-while-everything-hangs",
-			Summary:  "The client is closed while all members of six clusters are frozen.",
+			Summary:  "All members are frozen. A cluster that never answered is removed, and then the client is closed.",
 			Incident: "tiproxy #1104 (review): Close waits for requests to unresponsive members",
-			Clusters: append(clustersOf(3, "alpha"), clustersOf(1, "beta", "gamma", "delta", "epsilon", "zeta")...),
+			Clusters: append(clustersOf(3, "alpha"), clustersOf(1, "beta", "gamma", "delta", "epsilon", "zeta", "eta", "theta")...),
 			Body:     closeWhileEverythingHangs,
 		},
 	}
@@ -299,12 +301,25 @@ func endpointWithoutAddress(w *harness.World) {
 }
 
 func closeWhileEverythingHangs(w *harness.World) {
-	w.StartManager(harness.WatchOn(w.Cluster("alpha").Leader()))
+	lost, absent := w.Cluster("eta"), w.Cluster("theta")
+	others := slices.DeleteFunc(w.Clusters(), func(c *harness.Cluster) bool { return c == lost || c == absent })
+	w.StartManager(harness.WatchOn(w.Cluster("alpha").Leader()), harness.Without(absent))
 
-	for _, c := range w.Clusters() {
-		for _, m := range c.Members() {
-			w.Inject(fault.Freeze(m))
-		}
+	// At the close, the manager is retrying on one cluster, and has not noticed anything on the others.
+	if _, err := w.Process(firstManager); err != nil { // a program has its own time to exit
+		lost.PauseLoad() // its view has no chance to recover
+		w.Sleep(w.Bounds().Usual())
+		onAll(w, lost, fault.Freeze)
+		_, heal := onAll(w, lost, fault.Reset) // so that a client without keepalive retries too
+		heal()
+		onAll(w, absent, fault.Freeze)
+		w.Manage(w.Clusters()...)
+		w.Sleep(waitBounds(w).CutOff() + w.Bounds().Attach())
+		w.Manage(append(others, lost)...)
+	}
+
+	for _, c := range others {
+		onAll(w, c, fault.Freeze)
 	}
 	w.Sleep(w.Timing().Heartbeat)
 	w.CloseManager()
