@@ -179,6 +179,7 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 		bug, fixed          harness.Candidate
 	}{
 		{"expired-token", "auth-token-expired", managerByName(t, "keeps-token"), sound},
+		{"closed-client", "cluster-removed-under-load", managerByName(t, "reads-closed-client"), sound},
 		{"compacted-revision", "compacted-while-away", watcher{neverRereads: true}.candidate(), plain},
 		{"revision-went-back", "revision-goes-back", managerByName(t, "ignores-restore"), sound},
 		{"missed-updates", "hung-leader-disk", managerByName(t, "resume-from-now"), sound},
@@ -231,6 +232,7 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 // wantDiagnoses lists the flawed managers by the diagnosis that their proof gets. No known bug fits the others.
 var wantDiagnoses = map[string]string{
 	"close-leak":         "leaks-runtime keeps-last-cluster swap-keeps-old grants-again",
+	"closed-client":      "reads-closed-client",
 	"compacted-revision": "ignores-compaction",
 	"error-not-retried":  "stops-when-refused",
 	"false-health":       "always-well open-is-well",

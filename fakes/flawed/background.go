@@ -66,6 +66,38 @@ func leakWatches(ctx context.Context, c *cluster, client *clientv3.Client) {
 	}
 }
 
+// readThroughFirstClient reads a key at intervals, through the first client that the manager ever had for the cluster.
+func readThroughFirstClient(ctx context.Context, c *cluster, client *clientv3.Client) {
+	first, _ := c.manager.firstClients.LoadOrStore(c.target.Cluster, client)
+	for s := c.manager.setup; ctx.Err() == nil; etcd.Pause(ctx, s.Timing.IdleTimeout) {
+		answers(ctx, c, first.(*clientv3.Client))
+	}
+}
+
+// reconnectWithoutContext checks a cluster at intervals. Once that has answered and then stopped, it retries even after ctx has ended.
+func reconnectWithoutContext(ctx context.Context, c *cluster, client *clientv3.Client) {
+	hasAnswered := false
+	for s := c.manager.setup; ctx.Err() == nil; etcd.Pause(ctx, s.Timing.RequestTimeout) {
+		if answers(ctx, c, client) {
+			hasAnswered = true
+			continue
+		}
+
+		retries := hasAnswered && ctx.Err() == nil
+		for retries && !answers(context.Background(), c, client) {
+			time.Sleep(s.Timing.RequestTimeout)
+		}
+	}
+}
+
+// answers reports whether a read succeeds in time.
+func answers(ctx context.Context, c *cluster, client *clientv3.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.manager.setup.Timing.RequestTimeout)
+	defer cancel()
+	_, err := client.Get(ctx, "/metrics/owner")
+	return err == nil
+}
+
 // watchWithoutKeepalive opens an extra watch on a default client. Without keepalive, it waits forever on a dead connection (etcd #8980).
 func watchWithoutKeepalive(ctx context.Context, c *cluster, _ *clientv3.Client) {
 	config := c.target.Config()

@@ -21,6 +21,8 @@ type manager struct {
 	traits  traits
 	lock    lock // shared by all clusters; only some managers use it
 
+	firstClients sync.Map // by cluster; see readThroughFirstClient
+
 	mu       sync.Mutex
 	clusters map[string]*cluster
 	removed  []*cluster // removed but not closed

@@ -401,6 +401,16 @@ func table() []row {
 			mutate:  func(t *traits) { t.keepsOldClients = true },
 		},
 		{
+			name: "reads-closed-client", caught: oracle.Leaks{}, proof: "cluster-removed-under-load",
+			summary: "Has a reader that keeps each cluster's first client, although a reload closes it (tiproxy #1104, review).",
+			mutate:  func(t *traits) { t.background = readThroughFirstClient },
+		},
+		{
+			name: "reconnects-on-close", caught: oracle.Leaks{}, proof: "close-while-everything-hangs",
+			summary: "Does not stop retrying on a cluster that it has lost, so its Close waits for that cluster.",
+			mutate:  func(t *traits) { t.background = reconnectWithoutContext },
+		},
+		{
 			name: "revokes-in-turn", caught: oracle.Leaks{}, proof: "close-while-everything-hangs",
 			summary: "Waits a whole request timeout for each member in turn to revoke its lease on close.",
 			mutate:  func(t *traits) { t.revokesInTurn = true },

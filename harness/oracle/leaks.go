@@ -7,14 +7,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Leaks requires five things:
+// Leaks requires six things:
 //
 //   - Nothing is left of the manager after its Close, nor of a cluster after its removal.
 //   - Its connections and goroutines do not grow with the rounds of a scenario that counts them.
+//   - It stops calling a client within two minutes of closing it.
 //   - Close returns within [bound.Bounds.Close].
 //   - While the manager runs, it keeps no more watches of a key open at once than it declares, or than it had before the first fault: a
 //     manager that moves to another member closes the watch that it leaves. Nor does their number keep growing while nothing is wrong.
@@ -28,6 +30,10 @@ type Leaks struct{}
 
 // Name is "leaks".
 func (Leaks) Name() string { return "leaks" }
+
+func (Leaks) needs(m *manager, w evidence.Wait) []evidence.Need {
+	return append(m.watchNeeds(w), m.closedClientNeeds(w)...)
+}
 
 // judge lists what was left and compares how long Close took with its bound.
 func (o Leaks) judge(m *manager) record.Verdict {
@@ -48,6 +54,11 @@ func (o Leaks) judge(m *manager) record.Verdict {
 		wrong = append(wrong, fmt.Sprintf("Close, called at %s, %s\nat %s %s%s", at, what, at, strings.Join(places, "; "),
 			m.InForce(m.ManagerClose)))
 		broken, instants = "slow close", append(instants, m.ManagerClose)
+	}
+	if calls, ok := m.lateClosedCalls(); ok {
+		wrong = append(wrong, fmt.Sprintf("%s; that was at %s", calls, record.Stamp(calls.Closed)))
+		broken = cmp.Or(broken, rule.ClosedClient)
+		instants = append(instants, calls.Last)
 	}
 	list := func(find func(*tenure) []violation) (items []string) {
 		for _, t := range m.tenures {

@@ -56,12 +56,13 @@ func All() []Oracle {
 // Judge returns the verdicts of all checks on the record of the first manager of a world. Each manager is judged separately, and each check
 // reports its worst verdict. If a check failed for several managers, it has a verdict for each of them. [OneOwner] and [EndState]
 // judge all managers together, and have a verdict for each kind of finding. A view that is stale at the end, with an excuse, adds a verdict
-// that says that its recovery was not tested.
+// that says that its recovery was not tested. So do calls on a closed client that the run was too short to judge.
 func Judge(r *record.Record) []record.Verdict {
 	all := newManagers(r)
 	verdicts := judgeAll(all, All())
 	for _, m := range all {
 		verdicts = append(verdicts, m.staleEnds()...)
+		verdicts = append(verdicts, m.unclearedCalls()...)
 	}
 	return verdicts
 }

@@ -150,9 +150,9 @@ func (t *tenure) checkExtraWatches(key string, most int, s span) []violation {
 	return nil
 }
 
-// needs waits while a manager on the wire has more watches than before the first fault. If they grew before that fault, which may have
-// closed them, it waits for a calm period whose thirds can be compared.
-func (Leaks) needs(m *manager, w evidence.Wait) (needs []evidence.Need) {
+// watchNeeds waits while a manager on the wire has more watches than before the first fault. If they grew before that fault, which may
+// have closed them, it waits for a calm period whose thirds can be compared.
+func (m *manager) watchNeeds(w evidence.Wait) (needs []evidence.Need) {
 	if w.Stage != evidence.End || !m.isOnWire() {
 		return nil
 	}

@@ -35,15 +35,19 @@ func (l *burstLimiter) tooMany(now time.Duration) bool {
 // call.
 func (w *Wire) recordSend(what record.Sending, method string) {
 	w.Recorder.Sent(w.Cluster, what, path.Base(method))
-	w.mu.Lock()
-	wait := w.limiter.tooMany(w.Recorder.Now())
-	w.mu.Unlock()
-	var held time.Duration
-	if wait {
-		held = burstPause
-	}
+	held := w.burstPause()
 	w.log(func(l *delivery.Log) { l.RecordSend(int(what), held) })
-	if wait {
+	if held > 0 {
 		<-time.After(held)
 	}
+}
+
+// burstPause counts a message, and returns how long its sender must wait.
+func (w *Wire) burstPause() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.limiter.tooMany(w.Recorder.Now()) {
+		return burstPause
+	}
+	return 0
 }

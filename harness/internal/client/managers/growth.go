@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
 // A leak grows in every batch of rounds, whereas a pool stops growing once it is full.
@@ -14,9 +14,6 @@ const (
 	roundsPerBatch = 3
 	maxBatches     = 8
 )
-
-// releaseDelay is how long a manager may keep what it has replaced, for example to let requests finish.
-const releaseDelay = 2 * time.Minute
 
 // resource is something that a manager may pile up. One of its fields is set.
 type resource struct {
@@ -48,7 +45,7 @@ func (m *Manager) CheckGrowth(round func()) error {
 		}
 	}
 
-	if err := m.run.Sleep(releaseDelay); err != nil {
+	if err := m.run.Sleep(run.ReleaseDelay); err != nil {
 		return err
 	}
 	counts[maxBatches] = m.resources()

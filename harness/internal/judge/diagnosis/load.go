@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
@@ -50,6 +51,15 @@ func (f *failure) hadErrors(at time.Duration) bool {
 	return slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool { return fault.InForce(at) }) ||
 		slices.ContainsFunc(f.log.Waits, func(w delivery.Wait) bool { return w.Failed && recent(w.To) }) ||
 		slices.ContainsFunc(f.log.Follows, func(p delivery.FollowPeriod) bool { return p.Lost && recent(p.To) })
+}
+
+// closedClient returns the start of the evidence. That begins with a file's name, which keeps its case.
+func closedClient(f *failure) string {
+	if !f.hasRule(rule.ClosedClient) {
+		return ""
+	}
+	calls, _, _ := strings.Cut(f.v.Evidence, "; ")
+	return calls + "."
 }
 
 func falseHealth(f *failure) string {

@@ -14,6 +14,7 @@ var table = []Diagnosis{
 	{"lease-leak", "its leases pile up", "renew one lease, or revoke the old one", byRule(rule.GrowingLeases)},
 
 	// Errors that a retry cannot cure:
+	{"closed-client", "it keeps calling a client that is closed", "get the current client for each call", closedClient},
 	{"expired-token", "it does not log in again when its token has expired", "log in again after “invalid auth token”", expiredToken},
 	{
 		"compacted-revision", "it does not recover when its revision has been compacted",

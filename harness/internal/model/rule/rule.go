@@ -47,6 +47,7 @@ const (
 	TooManyWatches  = "too many created watches"
 	TooManyRequests = "too many requests"
 	LeftInCluster   = "left in the cluster"
+	ClosedClient    = "closed client"
 	FalseClaim      = "false claim"
 	NeedlessMove    = "needless move"
 	AbsurdTTL       = "absurd TTL"
