@@ -248,7 +248,7 @@ func (s *shell) saveRecords(t *testing.T) {
 
 // readOnlyCommand matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build
 // cache, and a pattern such as ./... does not follow symbolic links.
-var readOnlyCommand = regexp.MustCompile(`^go (install|list|test|-C examples run) |^go run \./cmd/stormwatch run [a-z -]+$`)
+var readOnlyCommand = regexp.MustCompile(`^go (install|list|test|-C examples (run|test)) `)
 
 // runOther runs a command line other than the installed stormwatch, and returns its exit status.
 func (s *shell) runOther(t *testing.T, environment []string, line string) (code int) {
