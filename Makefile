@@ -11,7 +11,7 @@ export GOGC ?= 400
 SEED ?= 1
 
 .PHONY: run help docs test test-module test-examples test-long test-proofs test-commands
-.PHONY: test-guard test-processes lint bench upgrade-etcd release test-replay test-patched newest-go night
+.PHONY: test-guard test-processes lint api bench upgrade-etcd release test-replay test-patched newest-go night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -88,6 +88,12 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	cd examples/service && go vet ./...
 	$(TOOL) staticcheck ./...
 	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
+
+# The newest release, which programs must keep compiling against.
+API_BASE := d0569ae1
+
+api: ## compares the exported API with that of the commit API_BASE, and fails on an incompatible change
+	@.ci/api $(API_BASE)
 
 bench: ## the benchmarks: failover times, the load on a calm cluster, the speed of the engines, and the cost of manager/failover
 	go test -run '^$$' -bench . ./scenarios ./harness/... ./manager/internal/failoversockets
