@@ -7,9 +7,9 @@ import (
 // Bounds are the time limits that a manager must meet. Each is derived from the timing alone, as a sum of its intervals.
 type Bounds struct{ Timing Timing }
 
-// Calm is how stale a view may be while nothing is wrong: the event reaches the manager within a heartbeat (etcd's heartbeat interval is
-// meant to be about one round trip), and the harness sees the view at its next look. A manager that polls reads the update at its next
-// poll.
+// Calm is the healthy lag: how stale a view may be while nothing is wrong. The event reaches the manager within a heartbeat (etcd's
+// heartbeat interval is meant to be about one round trip), and the harness sees it at its next call of View. A manager that polls reads the
+// update at its next poll.
 func (b Bounds) Calm() time.Duration {
 	return b.Timing.Heartbeat + b.Timing.Poll + b.Timing.Observe + b.Timing.Slack
 }
@@ -100,16 +100,16 @@ func (b Bounds) SilentCluster(members int) time.Duration {
 	return b.Timing.Load + notice + b.Start(members)
 }
 
-// Tolerable is the smallest delay of events that a probe is certain to notice: when the probe's grace period ends, the update before the
-// last one, which was committed two load intervals before the probe, is still not delivered.
+// Tolerable is the minimum detectable delay: the smallest delay of events that a probe is certain to notice. When the probe's grace period
+// ends, the update before the last one, which was committed two load intervals before the probe, is still not delivered.
 func (b Bounds) Tolerable() time.Duration { return b.Timing.ProbeGrace + 2*b.Timing.Load }
 
-// Bearable is how much extra staleness slow members may cause before a manager has a reason to leave one. Raft tolerates a delay of a
-// heartbeat, and a manager that did not would hop from one busy member to the next.
+// Bearable is the lag of slow members: how much extra staleness they may cause before a manager has a reason to leave one. Raft tolerates a
+// delay of a heartbeat, and a manager that did not would hop from one busy member to the next.
 func (b Bounds) Bearable() time.Duration { return 10 * b.Timing.Heartbeat }
 
-// Usual is how far a view may always lag behind the control client: 2 s, since a program may batch changes before it acts on them. A
-// manager that polls gets an update at its next poll, and may have to retry that poll.
+// Usual is the baseline lag: how far a view may always be behind the control client. It is 2 s, since a program may batch changes before it
+// acts on them. A manager that polls gets time for its next poll and for a retry. The manager's promise, if any, replaces both.
 func (b Bounds) Usual() time.Duration {
 	if b.Timing.Within > 0 {
 		return max(b.Timing.Within, b.Timing.Observe) // even a view without any lag is seen that late
@@ -117,8 +117,9 @@ func (b Bounds) Usual() time.Duration {
 	return 2*time.Second + b.Timing.Poll*3/2
 }
 
-// Regain is how long a view may take to be fresh again after a change; the staleness rule calls it T. It covers waiting for an update to
-// miss, noticing that the member does not deliver it, and trying each silent member in turn. The manager's promise, if any, replaces it.
+// Regain is the recovery time: how long a view may take to be fresh again after a change. The staleness rule calls it T. It covers waiting
+// for an update to miss, noticing that the member does not deliver it, and trying each silent member in turn. The manager's promise, if
+// any, replaces it.
 func (b Bounds) Regain(silent int) time.Duration {
 	if b.Timing.Within > 0 {
 		return b.Timing.Within
@@ -163,8 +164,9 @@ func (b Bounds) Round() time.Duration {
 // Overtime is how long after a change a run that has failed waits for the manager, to tell late from never.
 func (b Bounds) Overtime() time.Duration { return 45 * b.Timing.Election }
 
-// Told is how long an owner may take to detect that its lease was revoked. Only the next renewal shows it. The owner renews the lease
-// every third of its TTL, as clientv3 does, or as often as it refreshes its keys, and that request may take until its timeout.
+// Told is the time to notice a lost lease: how long an owner may take to detect that its lease was revoked. Only the next renewal shows it.
+// The owner renews the lease every third of its TTL, as clientv3 does, or as often as it refreshes its keys, and that request may take
+// until its timeout.
 func (b Bounds) Told() time.Duration {
 	return max(b.Timing.LeaseTTL/3, b.Timing.Refresh) + b.Attach() + b.Calm()
 }
@@ -198,5 +200,5 @@ func (b Bounds) CutOff() time.Duration {
 	return max(b.Failover(), b.DeadConnection()+b.Calm())
 }
 
-// Look is how long View may take. View must answer from memory, and a twentieth of a heartbeat is too short for a request.
+// Look is the time limit for a call of View. View must answer from memory, and a twentieth of a heartbeat is too short for a request.
 func (b Bounds) Look() time.Duration { return b.Timing.Heartbeat/20 + b.Timing.Slack }

@@ -95,7 +95,7 @@ type (
 		DialOptions(manager int) []grpc.DialOption
 	}
 
-	// Answers lets the harness query members directly, bypassing all links and fault points.
+	// Answers is direct access to the members: the harness queries them through it, bypassing all links and fault points.
 	Answers interface {
 		// Status is what a member reports about itself now. It does not block.
 		Status(member string) Status
@@ -158,8 +158,8 @@ type (
 	// the manager shows it.
 	LongPaths interface{ PathLength() int }
 
-	// Doors are [Addresses] with proxies for managers in separate processes. A proxy records their traffic without their cooperation. The
-	// method Doors returns a function that opens the proxy for a member.
+	// Doors are client proxies, which [Addresses] may offer for managers in separate processes. A proxy records their traffic without their
+	// cooperation. The method Doors returns a function that opens the proxy for a member.
 	Doors interface {
 		Doors(manager int) func(member string) (url string, err error)
 	}

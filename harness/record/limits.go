@@ -15,8 +15,8 @@ type Limit struct {
 	Any, Start bool
 	// Max is the allowed staleness, unless Any.
 	Max time.Duration
-	// Unkept means that the manager's keys and ownership are not checked: any staleness is allowed, or the control client could not hold a
-	// lease.
+	// Unkept means that the ownership checks are skipped, for the manager's own keys and its locks. It is set while any staleness is
+	// allowed, during the recovery time after a change, and while the control client could not hold a lease.
 	Unkept bool
 	// Why is the reason for the limit. Of is [LostReach] if the control client could not learn anything, or could not hold a lease.
 	Why string

@@ -14,7 +14,7 @@ func (r *Record) Who() string {
 	return fmt.Sprint("manager ", r.Manager)
 }
 
-// Deed is a write by a replica of a Kubernetes controller: a change of an object, as its API server logged it.
+// Deed is a controller write: a change of an object by a replica of a Kubernetes controller, as its API server logged it.
 type Deed struct {
 	Cluster string
 	// At is the earliest instant at which the replica may have sent the request, and Done is when the server answered.
