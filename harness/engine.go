@@ -7,16 +7,35 @@ import (
 	"github.com/stormwatch/stormwatch/harness/engine"
 )
 
-// These are aliases. Package engine documents their fields and methods, for example:
+// Spec describes a cluster that a [Scenario] starts. Its fields are:
 //
-//	go doc harness/engine.Spec
+//	Name    string
+//	Members int   // 1, 3 or 5; they are called m1, m2 and so on
+//	Auth    bool  // clients must log in
+//	TLS     bool  // members and clients must present certificates
+type Spec = engine.Spec
+
+// Status is what a [Member] reports about itself. Its fields are:
+//
+//	Up      bool    // it serves clients
+//	ID      uint64  // its raft id
+//	Leader  uint64  // the id of the member that it follows; zero if none
+//	Term    uint64
+//	Applied uint64  // the index of the last entry that it has applied
+type Status = engine.Status
+
+// Engine runs the etcd clusters of a scenario. The packages harness/virtual, harness/embedded and harness/process each have one.
+type Engine = engine.Engine
+
+// Direct is a client of one [Member] that bypasses the faults of links. It embeds a *clientv3.Client.
+type Direct = engine.Direct
+
+// These aliases are for code that implements an [Engine]. Package engine documents their fields and methods, for example:
+//
+//	go doc github.com/stormwatch/stormwatch/harness/engine.Env
 type (
-	Spec       = engine.Spec
-	Engine     = engine.Engine
 	Env        = engine.Env
 	Members    = engine.Members
-	Status     = engine.Status
-	Direct     = engine.Direct
 	Membership = engine.Membership
 	Joined     = engine.Joined
 )

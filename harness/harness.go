@@ -1,6 +1,50 @@
 // Package harness tests an etcd client against real etcd clusters. It breaks the clusters the way production does, and checks that the
 // client recovers within bounds derived from its timing. In this API, the client under test is called a [Manager].
 //
+// # Index by task
+//
+// Describe your client as a [Candidate]:
+//
+//   - Go code that takes an etcd client: [NewClient]. This is the quickest way.
+//   - Go code that can report the keys it sees: [Mirror].
+//   - A lock or an election: [NewOwner].
+//   - A manager of several clusters: implement [Manager], and call [NewCandidate].
+//   - A separate program in any language: [Exec].
+//   - Its intervals, and the limits that it promises: [ManagerTiming], [Limits].
+//   - The keys that it follows: [Keys], [Writes], or your own [Workload].
+//
+// Test it:
+//
+//   - In every built-in scenario, from a Go test: scenarios.Test.
+//   - In one scenario: [Run] from a test, or [Execute] from a command. Both return a [Result].
+//   - For how long it takes to fail over: package harness/bench.
+//   - With the stormwatch commands, such as the nightly soak: package harness/cli.
+//
+// Write your own [Scenario], whose body gets a [World]:
+//
+//   - Find a member: [World.Cluster], [Cluster], [Member].
+//   - Start, reload and close the client: [World.StartManager], [WatchOn], [World.Manage], [World.CloseManager].
+//   - Inject a fault and heal it: [World.Inject], [Injection.Heal]. Package harness/fault has the faults.
+//   - Require a result: [Injection.RequireRecovery], [Injection.RequireCalm], [Injection.RequireIdleTimeout], [World.RequireFresh].
+//
+// Choose the [Engine] that runs etcd:
+//
+//   - In this process, on a simulated clock: package harness/virtual.
+//   - In this process, in real time: package harness/embedded.
+//   - As one process per member: package harness/process.
+//
+// Test code without describing it as a candidate:
+//
+//   - With your own assertions, in an ordinary Go test: package harness/etcdtest.
+//   - With ready-made tests for a cache, a registration, a lock or an election: package harness/etcdtest/contract.
+//
+// The paths are relative to the module. To read about one of these packages:
+//
+//	go doc github.com/stormwatch/stormwatch/harness/etcdtest
+//	go doc github.com/stormwatch/stormwatch/scenarios.Test
+//
+// # The parts of a run
+//
 //	scenario ──────────────► World ◄───────────── Engine: virtual | embedded | process
 //	(in the words of          │
 //	 the incident)            ├── Cluster alpha:  m1  m2  m3 ◄── faults (fault points)
@@ -9,15 +53,6 @@
 //	                          ├── workload writes   Manager (yours, as a Candidate)
 //	                          │      │                 │ View, read at short intervals
 //	                          └──►  Record  ──►  checks  ──►  Result: verdicts with evidence
-//
-// Describe your client with a [Candidate]. The quickest way is [NewClient], which takes a function that runs your code with an etcd client.
-// Use [Mirror] if your code can report the keys it sees, [NewOwner] for locks and elections, and [Exec] for a separate program in any
-// language.
-//
-// Then call [Run] from a test, or [Execute] from a command; both return a [Result]. The [Engine] decides how etcd runs: in this process on
-// a simulated clock (package virtual), in this process in real time (package embedded), or as one process per member (package process).
-//
-// The body of a [Scenario] gets a [World], and needs only this package and package fault.
 package harness
 
 import (
@@ -80,16 +115,30 @@ type Outliver interface{ OutlivesRun() }
 // scenario is skipped.
 type IdleTimeout interface{ IdleTimeout() time.Duration }
 
-// Subject identifies something that has a value, such as a service instance. It consists of a kind and a name.
+// Subject identifies something that has a value, such as a service instance. Its fields are:
+//
+//	Kind string  // the name of one of the workload's kinds
+//	Name string  // which one of that kind it is
 type Subject = record.Subject
 
-// Kind is a category of facts that a workload declares. For its fields: go doc harness/record.Kind
+// Kind is a category of facts that a workload declares. Its fields are:
+//
+//	Name   string
+//	Rising bool  // a subject's values are decimal numbers that only rise
+//	Every  int   // the most load intervals between two updates; zero: no limit
+//
+// For the details:
+//
+//	go doc github.com/stormwatch/stormwatch/harness/record.Kind
 type Kind = record.Kind
 
-// Change is a subject's new value; an empty value says that the subject is gone.
+// Change is a subject's new value. Its fields are:
+//
+//	Subject Subject
+//	Value   string  // empty: the subject is gone
 type Change = record.Change
 
-// Facts are the values of all subjects that exist. A subject that is not in the map does not exist.
+// Facts is a map from each [Subject] to its value, a string. A subject that is not in the map does not exist.
 type Facts = cluster.Facts
 
 // View is what a manager believes about a cluster. The harness only reads it, so the manager may share its map as long as it is never
@@ -99,9 +148,15 @@ type View struct {
 	Facts Facts
 	// Revision is the etcd revision that the facts are based on: they show every update up to it. It never decreases. Zero: unknown.
 	Revision int64
-	// Health says whether the manager believes that the view is up to date.
+	// Health says whether the manager believes that the view is up to date. The check "honesty" limits how long it may be wrong:
+	//   - A stale view may stay UpToDate for as long as it is allowed to be stale, see [record.Record.Allowed]. While the manager is
+	//     cut off from all members, the limit is [bound.Bounds.CutOff].
+	//   - A fresh view may stay OutOfDate for [bound.Bounds.Failover] once nothing is wrong.
+	//   - HealthUnknown is never wrong.
 	Health Health
-	// Err is the last error of the cluster; it stays after recovery, until another error. Nil: there was none.
+	// Err is the cluster's last error, or nil. It does not excuse a stale view. No check requires it to be cleared, so it may stay
+	// after recovery. But the harness notices an error only when Err changes. So clear an [IdleTimeout] error when the watch gets
+	// a response, or a later timeout with an equal error may go unseen.
 	Err error
 }
 
@@ -178,5 +233,22 @@ type Setup struct {
 // NewManager creates a manager for one run. An error, a nil manager or a panic is a failure of the manager.
 type NewManager func(Setup) (Manager, error)
 
-// ManagerTiming holds a manager's own intervals. For its fields: go doc harness/bound.Manager
+// ManagerTiming holds a manager's own intervals, from which its bounds are derived. [Candidate.Timing] returns it. Each field is a
+// [time.Duration]. Zero means that the manager has no such interval, unless a default is noted:
+//
+//	RequestTimeout    // the timeout of one attempt; zero: the engine's default
+//	BackoffCap        // the longest pause between attempts; zero: the default
+//	KeepAlive         // gRPC's keepalive time plus timeout; zero: the default
+//	ProgressInterval  // how often it requests progress on a watch
+//	IdleTimeout       // how long it keeps a watch that delivers nothing
+//	ProbeInterval     // how often it reads through another member
+//	ProbeTimeout      // the timeout of such a read
+//	ProbeGrace        // how long a watch may lag behind such a read
+//	Poll              // how often it rereads everything
+//	Sync              // how often it reads the member list
+//	LeaseTTL          // the TTL of the lease of its own keys
+//
+// For all fields:
+//
+//	go doc github.com/stormwatch/stormwatch/harness/bound.Manager
 type ManagerTiming = bound.Manager
