@@ -146,7 +146,8 @@ type Facts = cluster.Facts
 type View struct {
 	// Facts are the facts of the kinds that the candidate shows; others are ignored.
 	Facts Facts
-	// Revision is the etcd revision that the facts are based on: they show every update up to it. It never decreases. Zero: unknown.
+	// Revision is the etcd revision that the facts are based on: they show every update up to it. It decreases only after a
+	// restore. Zero: unknown.
 	Revision int64
 	// Health says whether the manager believes that the view is up to date. The check "honesty" limits how long it may be wrong:
 	//   - A stale view may stay UpToDate for as long as it is allowed to be stale, see [record.Record.Allowed]. While the manager is
