@@ -136,6 +136,28 @@ func TestShortRunNotesCallsOnClosedClient(t *testing.T) {
 	require.Contains(t, r.String(), "whether it stops calling a closed client")
 }
 
+func TestCloseMustEndPausesBetweenFirstAttempts(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	sleepsAfterFailure := func(ctx context.Context, target harness.Target) {
+		client, err := clientv3.New(target.Config())
+		require.NoError(t, err)
+		defer client.Close()
+
+		attempt, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		if _, err := client.Get(attempt, "/owner"); err != nil {
+			time.Sleep(20 * time.Second)
+		}
+	}
+	r := execute(t, scenarioByName(t, "close-while-everything-hangs"), withSideTask(sleepsAfterFailure))
+	require.Equal(t, []string{"leaks"}, r.FailedOracles(), r.String())
+	require.Contains(t, r.Failed()[0].Evidence, "Close")
+}
+
 func TestRemovalMustEndFirstAttempts(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {

@@ -305,7 +305,7 @@ func closeWhileEverythingHangs(w *harness.World) {
 	others := slices.DeleteFunc(w.Clusters(), func(c *harness.Cluster) bool { return c == lost || c == absent })
 	w.StartManager(harness.WatchOn(w.Cluster("alpha").Leader()), harness.Without(absent))
 
-	// At the close, the manager is retrying on one cluster, and has not noticed anything on the others.
+	// At the close, the manager is retrying on two clusters, and has not noticed anything on the others.
 	if _, err := w.Process(firstManager); err != nil { // a program has its own time to exit
 		lost.PauseLoad() // its view has no chance to recover
 		w.Sleep(w.Bounds().Usual())
@@ -316,6 +316,8 @@ func closeWhileEverythingHangs(w *harness.World) {
 		w.Manage(w.Clusters()...)
 		w.Sleep(waitBounds(w).CutOff() + w.Bounds().Attach())
 		w.Manage(append(others, lost)...)
+		w.Manage(w.Clusters()...)
+		w.Sleep(w.Bounds().Attach())
 	}
 
 	for _, c := range others {

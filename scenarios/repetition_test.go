@@ -104,9 +104,13 @@ func TestBackoffOfDefaultClientIsNotJudged(t *testing.T) {
 		return
 	}
 
-	r := execute(t, scenarioByName(t, "long-outages"), defaultClient())
-	require.Equal(t, record.NotAsked, r.Outcome, r.String())
-	require.Contains(t, r.Cause, "Stormwatch has made the client")
+	withoutTiming := defaultClient()
+	withoutTiming.Timing = nil
+	for _, c := range []harness.Candidate{defaultClient(), withoutTiming} {
+		r := execute(t, scenarioByName(t, "long-outages"), c)
+		require.Equal(t, record.NotAsked, r.Outcome, r.String())
+		require.Contains(t, r.Cause, "Stormwatch has made the client")
+	}
 }
 
 // defaultClient is a watch on the client that the harness makes.

@@ -42,7 +42,7 @@ var checkTexts = map[string]string{
 		"while it holds the lease.",
 	"end state": "Once the faults have ended, your `--check` passes, and a Kubernetes controller has harmed no object.",
 	"leaks": "No goroutine, connection, watch or lease is left behind or piles up, nor do old values. No removed cluster is served, " +
-		"and no client is called two minutes after it was closed.",
+		"and no request goes to a client two minutes after it was closed.",
 	"gentleness": "The client's dials, requests and watches stay within a budget. It does not keep sending requests that etcd " +
 		"refuses, or leave a healthy or slightly slow member.",
 	"honesty": "The client reports its health truthfully. A stale view does not claim to be up to date, and a fresh one does not " +

@@ -27,8 +27,10 @@ func (c closedCalls) deadline() time.Duration { return c.Closed + runstate.Relea
 
 func (c closedCalls) areLate() bool { return c.Last > c.deadline() }
 
-// clearedAt returns when calls that went on at their pace would have been seen after the deadline.
-func (c closedCalls) clearedAt() time.Duration { return c.deadline() + c.LongestPause + time.Second }
+// clearedAt returns when calls that went on at their pace would have been seen after the deadline. A single call shows no pace.
+func (c closedCalls) clearedAt() time.Duration {
+	return c.deadline() + max(c.LongestPause+time.Second, time.Minute)
+}
 
 func (c closedCalls) String() string {
 	return fmt.Sprintf("%s called a client of %s %s after it was closed",

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	runstate "github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -18,7 +19,7 @@ func (m *manager) staleEnds() (verdicts []record.Verdict) {
 	end := m.Until(record.Tenure{To: -1})
 	for _, t := range m.tenures {
 		limit, ok := t.limitAt(end)
-		if !ok || t.unreadable {
+		if !ok || t.unreadable || t.wasNeverHealthy() {
 			continue
 		}
 
@@ -36,4 +37,12 @@ func (m *manager) staleEnds() (verdicts []record.Verdict) {
 		}))
 	}
 	return verdicts
+}
+
+// wasNeverHealthy reports whether a fault has lasted from before the manager got the cluster until it was closed, as a scenario about
+// shutdown intends.
+func (t *tenure) wasNeverHealthy() bool {
+	return slices.ContainsFunc(t.FaultsOn(t.cluster), func(f record.Fault) bool {
+		return f.InForce(t.span.From) && f.InForce(t.span.To)
+	})
 }

@@ -23,6 +23,7 @@ func TestExcusedStaleEndIsNotTested(t *testing.T) {
 		},
 		"T has not passed": {run(lateFault, commit("alpha", 47, "t", "1")), "it was 3s old at the end"},
 		"it is starting":   {run(commit("alpha", 20, "t", "1"), tenures("alpha", 47, never)), "has just been given the cluster"},
+		"it never could":   {run(lateFault, commit("alpha", 20, "t", "1"), tenures("alpha", 47, never)), ""},
 		"it has recovered": {run(noReads("alpha", 15, 40), seen("alpha", 16, 20, "t", "1")), ""},
 		"the usual lag":    {run(lateFault, commit("alpha", 49, "t", "1")), ""},
 		"it has no excuse": {run(commit("alpha", 47, "t", "1")), ""},
