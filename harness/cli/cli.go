@@ -107,12 +107,12 @@ func (c Catalogue) command(program string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   program,
 		Short: "Test how your program copes when etcd fails",
-		Long: "Run your program against real etcd, break etcd, and see what goes wrong. In its command, {alpha} becomes the URLs of " +
-			"the test cluster.\n\n" +
+		Long: "Test your program against a real etcd that fails. {alpha} becomes etcd's URLs.\n\n" +
 			"More: '" + program + " COMMAND --help', docs/README.md, docs/troubleshooting.md",
-		Example: "  etcdctl get --prefix /shop/ -w json > keys.json    # the keys that it needs\n" +
+		Example: "  run hung-leader-disk --manager naive    # a scenario finds a bug\n" +
+			"  bench --runs 10                         # the failover benchmark\n" +
+			"  etcdctl get --prefix /shop/ -w json > keys.json    # the keys that it needs\n" +
 			"  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
-			"  run           # with the same settings in stormwatch.yaml\n" +
 			"  test ./...    # your Go tests: see docs/quickstart.md",
 		Version: versionText(program),
 		// Execute prints the errors itself, all in one form. After a wrong flag a page of help would hide the error.

@@ -100,8 +100,10 @@ func TestFirstScreenTestsAProgram(t *testing.T) {
 	}
 }
 
-func TestRootHelpShowsGoTests(t *testing.T) {
-	require.Contains(t, helpAt(t, 80), "\n  stormwatch test ./... ")
+func TestRootHelpShowsTheMainUses(t *testing.T) {
+	for _, example := range []string{"run hung-leader-disk", "bench", "test ./..."} {
+		require.Contains(t, helpAt(t, 80), "\n  stormwatch "+example+" ")
+	}
 }
 
 func TestControllerExampleWarnsOfFixedPorts(t *testing.T) {
