@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -86,7 +87,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 	return b.execute(cmd, func(one run, r *harness.Result) bool {
 		r.Known = p.known.has(r)
 		brief := p.isSearch() && isPassed(r) || b.countOnly && (isPassed(r) || isSkipped(r))
-		b.progress.End(one.name, terminal.OutcomeText(r.Outcome), r, brief)
+		b.progress.End(one.name, outcomeWithChecks(r), r, brief)
 		if !p.isSearch() && r.Record != nil {
 			for _, step := range schedule.LeftOut(r.Record) {
 				b.progress.Report("warning: a step was left out: " + step)
@@ -125,6 +126,15 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		}
 		return resultsError(results, p.known)
 	})
+}
+
+// outcomeWithChecks returns a run's outcome, followed by the checks that failed.
+func outcomeWithChecks(r *harness.Result) string {
+	outcome := terminal.OutcomeText(r.Outcome)
+	if r.Outcome != record.Failed {
+		return outcome
+	}
+	return outcome + " " + strings.Join(appendFailedChecks(nil, r), ", ")
 }
 
 func isPassed(r *harness.Result) bool { return r.Outcome == record.Passed }

@@ -133,6 +133,7 @@ func TestFailurePrintsEvidenceAndRerunCommand(t *testing.T) {
 		`which still believed it was the leader$`, c.stdout)
 	require.Regexp(t, `(?m)^  again: .*run hung-leader --engine virtual --manager watching --workload counters --seed 1$`, c.stdout)
 	require.Contains(t, c.stdout, "0 passed, 1 failed, 0 not judged")
+	require.Contains(t, c.stderr, "[1/1] hung-leader on virtual FAILED freshness in ")
 }
 
 func TestPlainAndFullTranscripts(t *testing.T) {

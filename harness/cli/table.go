@@ -36,10 +36,8 @@ type row struct {
 func (rw *row) add(r *harness.Result) {
 	rw.runs++
 	rw.hasNewFailure = rw.hasNewFailure || r.Outcome == record.Failed && !r.Known
+	rw.failed = appendFailedChecks(rw.failed, r)
 	for _, v := range r.Failed() {
-		if name := rank.CheckName(v); !slices.Contains(rw.failed, name) {
-			rw.failed = append(rw.failed, name)
-		}
 		if rw.excess == nil {
 			rw.excess = map[string]time.Duration{}
 		}
@@ -48,6 +46,16 @@ func (rw *row) add(r *harness.Result) {
 	if r.Bound > 0 && rw.recovery >= 0 && (r.Recovery < 0 || r.Recovery >= rw.recovery) {
 		rw.recovery, rw.bound, rw.waited = r.Recovery, r.Bound, max(r.Waited, r.Bound)
 	}
+}
+
+// appendFailedChecks appends the checks that a run failed, unless the list has them.
+func appendFailedChecks(checks []string, r *harness.Result) []string {
+	for _, v := range r.Failed() {
+		if name := rank.CheckName(v); !slices.Contains(checks, name) {
+			checks = append(checks, name)
+		}
+	}
+	return checks
 }
 
 // verdict returns the outcome, and what failed.
