@@ -30,7 +30,7 @@ var (
 	}
 	etcdGroup    = help.Group{Title: "etcd", Names: "clusters members etcd etcd-binary engine"}
 	managerGroup = help.Group{Title: "Go managers and workloads", Names: "manager workload"}
-	runsGroup    = help.Group{Title: "Runs", Names: "seed seeds trials workers limit plain"}
+	runsGroup    = help.Group{Title: "Runs", Names: "seed seeds first trials workers limit plain"}
 	hiddenGroup  = help.Group{Title: help.HiddenTitle, Names: "brief blind"}
 )
 

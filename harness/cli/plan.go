@@ -77,7 +77,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		fmt.Fprintln(cmd.ErrOrStderr(), p.timeEstimate())
 	}
 	var results []*harness.Result
-	var found, unusable *harness.Result // the result that ended a search, and the usage error that ended the plan
+	var found, unusable *harness.Result // the result that ended a search or --first, and the usage error that ended the plan
 	b.omitted = func(one run, i int) *harness.Result {
 		if unusable == nil || i >= len(p.tasks) {
 			return nil
@@ -100,8 +100,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		if found != nil || unusable != nil {
 			return false
 		}
-		// A run that the user has interrupted is not judged, but it is not what the search looks for.
-		if p.isSearch() && (r.Outcome == record.Failed && !r.Known || r.Outcome == record.NotJudged && !b.interrupted(r)) {
+		if p.stopsAt(r) && !b.interrupted(r) {
 			found = r
 		}
 		if r.Usage && p.client.Program != nil && (found != nil || neverStarts(results, p.parallelism(one.Engine))) {
@@ -112,8 +111,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		p.print(out, results)
 		appendJobSummary(cmd, func(markdown io.Writer) { p.printer().markdown(markdown, results) })
 		if found != nil {
-			fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", found.Seed, &p.seeds, found.Scenario,
-				found.Engine)
+			p.printStop(out, found, len(results))
 		}
 		p.printNextSteps(out, results)
 		applies := func(r *harness.Result) bool {
@@ -126,6 +124,26 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		}
 		return resultsError(results, p.known)
 	})
+}
+
+// stopsAt reports whether a result ends the plan early.
+func (p *plan) stopsAt(r *harness.Result) bool {
+	isNewFailure := r.Outcome == record.Failed && !r.Known
+	if p.isSearch() {
+		return isNewFailure || r.Outcome == record.NotJudged
+	}
+	return p.first && isNewFailure
+}
+
+// printStop prints which result ended the plan, after done runs.
+func (p *plan) printStop(out io.Writer, last *harness.Result, done int) {
+	total := len(p.tasks) * len(p.engines)
+	switch {
+	case p.isSearch():
+		fmt.Fprintf(out, "seed %d is the first of %s that did not pass, with %s on %s\n", last.Seed, &p.seeds, last.Scenario, last.Engine)
+	case done < total:
+		fmt.Fprintf(out, "stopped at the first new failure, after %d of %d runs\n", done, total)
+	}
 }
 
 // outcomeWithChecks returns a run's outcome, followed by the checks that failed.

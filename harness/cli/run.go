@@ -66,6 +66,7 @@ func newRun(c Catalogue) *cobra.Command {
 		},
 	}
 	a.add(run, c)
+	run.Flags().BoolVar(&a.first, "first", false, "stop at the first new failure")
 	run.Flags().Func("trials", "the `number` of trials that request-faults may run, or all (default: 40 for a program, else all)",
 		func(text string) (err error) {
 			if text == "all" {

@@ -202,6 +202,21 @@ func TestTheWorstOutcomeIsTheExitCode(t *testing.T) {
 	require.Contains(t, c.stdout, "1 passed, 1 failed, 1 not judged")
 }
 
+func TestFirstStopsAtANewFailure(t *testing.T) {
+	testutil.SkipIfShort(t)
+	args := []string{"run", "two-members", "hung-leader", "calm", "--manager", "watching", "--first"}
+	c := call(t.Context(), args...)
+	require.Equal(t, exitFailed, c.code, c.stderr)
+	require.Contains(t, c.stdout, "0 passed, 1 failed, 1 not judged\n")
+	require.Contains(t, c.stdout, "stopped at the first new failure, after 2 of 3 runs\n")
+
+	known := filepath.Join(t.TempDir(), "known.txt")
+	require.NoError(t, os.WriteFile(known, []byte("hung-leader: stale-watch\n"), 0o600))
+	c = call(t.Context(), append(args, "--known", known)...)
+	require.Contains(t, c.stdout, "1 passed, 0 failed, 1 not judged, 1 failed as known\n")
+	require.NotContains(t, c.stdout, "stopped")
+}
+
 func TestKnownFailuresDoNotFailRun(t *testing.T) {
 	testutil.SkipIfShort(t)
 	known := filepath.Join(t.TempDir(), "known.txt")

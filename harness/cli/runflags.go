@@ -25,7 +25,9 @@ type runFlags struct {
 	known      string
 	logs       string
 	workers    int
-	trials     int // only run has the flag
+	// Only run has these flags.
+	trials int
+	first  bool
 }
 
 // The values of --transcript.
