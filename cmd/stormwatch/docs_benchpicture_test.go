@@ -43,7 +43,7 @@ func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 }
 
 var (
-	measuredFigure = regexp.MustCompile(`(median|p99|in|of|stale|up to) [\d.]+`)
+	measuredFigure = regexp.MustCompile(`(median|max|in|of|stale|up to) [\d.]+`)
 	tickNumber     = regexp.MustCompile(`^[\d.]+$`)
 )
 

@@ -20,14 +20,31 @@ func TestBenchMeasuresAndPrintsATable(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(c.stdout), "\n")
 	require.Len(t, lines, 3)
 	require.Equal(t, []string{
-		"CASE", "MANAGER", "RUNS", "MIN", "MEDIAN", "P99", "MAX", "BOUND", "OVER", "NEVER",
-		"STALE-MEDIAN", "STALE-P99", "STALE-MAX", "STALE-TIME",
+		"CASE", "MANAGER", "RUNS", "MIN", "MEDIAN", "MAX", "BOUND", "OVER", "NEVER",
+		"STALE-MEDIAN", "STALE-MAX", "STALE-TIME",
 	},
 		strings.Fields(lines[0]))
-	require.Regexp(t, `^member-frozen +polling +2( +\d+\.\d{3}s){5} +0 +0( +\d+\.\d{3}s){3} +\d+%$`, lines[1])
-	require.Regexp(t, `^member-frozen +watching +2( +never){4} +\d+\.\d{3}s +2 +2( +1\d\d\.\d{3}s){3} +9\d%$`, lines[2])
+	require.Regexp(t, `^member-frozen +polling +2( +\d+\.\d{3}s){4} +0 +0( +\d+\.\d{3}s){2} +\d+%$`, lines[1])
+	require.Regexp(t, `^member-frozen +watching +2( +never){3} +\d+\.\d{3}s +2 +2( +1\d\d\.\d{3}s){2} +9\d%$`, lines[2])
 	require.Contains(t, c.stderr, "[1/2] member-frozen with the polling manager: 2 runs, ")
 	require.Contains(t, c.stderr, "[2/2] member-frozen with the watching manager: 2 runs, ")
+}
+
+func TestBenchTableHasP99FromAHundredRuns(t *testing.T) {
+	table := func(runs int) string {
+		s := &series{}
+		for i := range runs {
+			took := time.Duration(i+1) * time.Second
+			s.Measured = append(s.Measured, bench.Measurement{Took: took, Stale: 2 * took})
+		}
+		var out strings.Builder
+		printRecoveryTable(&out, []*series{s, {}})
+		return out.String()
+	}
+
+	require.NotContains(t, table(99), "P99")
+	require.Regexp(t, `MEDIAN +P99 +MAX .* STALE-MEDIAN +STALE-P99 +STALE-MAX`, table(100))
+	require.Regexp(t, ` 50.000s +99.000s +100.000s .* 100.000s +198.000s +200.000s`, table(100))
 }
 
 func TestBenchMeasuresAnyFault(t *testing.T) {
@@ -37,7 +54,7 @@ func TestBenchMeasuresAnyFault(t *testing.T) {
 		"SlowDisk=1m")
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.Regexp(t, `(?m)^leader-killed +polling +2 +\d`, c.stdout)
-	require.Regexp(t, `(?m)^SlowDisk\(alpha/leader, 250ms\) +polling +2( +\d+\.\d{3}s){4} +60\.\d{3}s +0 +0`, c.stdout)
+	require.Regexp(t, `(?m)^SlowDisk\(alpha/leader, 250ms\) +polling +2( +\d+\.\d{3}s){3} +60\.\d{3}s +0 +0`, c.stdout)
 }
 
 func TestBenchPrintsLinesForBenchstat(t *testing.T) {
@@ -81,7 +98,7 @@ func TestBenchReportsUnmeasuredRuns(t *testing.T) {
 	testutil.SkipIfShort(t)
 	c := call(t.Context(), "bench", "--runs", "2", "--case", "leader-killed", "--manager", "dying,polling")
 	require.Equal(t, exitNotJudged, c.code)
-	require.Regexp(t, `(?m)^leader-killed +dying +0( +-){5} +0 +0( +-){4}$`, c.stdout)
+	require.Regexp(t, `(?m)^leader-killed +dying +0( +-){4} +0 +0( +-){3}$`, c.stdout)
 	require.Regexp(t, `(?m)^leader-killed +polling +2 +\d`, c.stdout)
 	require.Contains(t, c.stderr,
 		"leader-killed with the dying manager, seed 1: the run's process died: panic: at the disco (exit status 2)\n")

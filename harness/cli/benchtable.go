@@ -10,11 +10,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // printRecoveryTable prints a line for each series with measurements. It adds an engine column if any engine runs in real time, and a
-// column for the swept interval, if any.
+// column for the swept interval, if any. The P99 columns need enough runs in every series.
 func printRecoveryTable(out io.Writer, list []*series) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	engines := slices.ContainsFunc(list, func(s *series) bool { return s.engine.Kind != runner.Virtual })
@@ -26,7 +27,17 @@ func printRecoveryTable(out io.Writer, list []*series) {
 	if swept != nil {
 		head += strings.ToUpper(swept.Name) + "\t"
 	}
-	fmt.Fprintln(w, head+"RUNS\tMIN\tMEDIAN\tP99\tMAX\tBOUND\tOVER\tNEVER\tSTALE-MEDIAN\tSTALE-P99\tSTALE-MAX\tSTALE-TIME")
+
+	withP99 := !slices.ContainsFunc(list, hasTooFewRunsForP99)
+	p99 := func(cell string) string {
+		if !withP99 {
+			return ""
+		}
+		return cell + "\t"
+	}
+	fmt.Fprintf(w, "%sRUNS\tMIN\tMEDIAN\t%sMAX\tBOUND\tOVER\tNEVER\tSTALE-MEDIAN\t%sSTALE-MAX\tSTALE-TIME\n",
+		head, p99("P99"), p99("STALE-P99"))
+
 	for _, row := range list {
 		if len(row.Measured) == 0 {
 			continue // the user interrupted bench before this series
@@ -44,11 +55,17 @@ func printRecoveryTable(out io.Writer, list []*series) {
 			limit = record.Stamp(s.Bound)
 			share = fmt.Sprintf("%.0f%%", 100*s.StaleShare)
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", len(s.Took),
-			quantile(s.Took, 0), quantile(s.Took, 0.5), quantile(s.Took, 0.99), quantile(s.Took, 1), limit, s.Over, s.Never,
-			quantile(s.MeasuredStale, 0.5), quantile(s.MeasuredStale, 0.99), quantile(s.MeasuredStale, 1), share)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s%s\t%s\t%d\t%d\t%s\t%s%s\t%s\n", len(s.Took),
+			quantile(s.Took, 0), quantile(s.Took, 0.5), p99(quantile(s.Took, 0.99)), quantile(s.Took, 1), limit, s.Over, s.Never,
+			quantile(s.MeasuredStale, 0.5), p99(quantile(s.MeasuredStale, 0.99)), quantile(s.MeasuredStale, 1), share)
 	}
 	_ = w.Flush() // Execute reports a write error
+}
+
+// hasTooFewRunsForP99 is false for a series without a measurement, which has no quantiles at all.
+func hasTooFewRunsForP99(s *series) bool {
+	runs := len(s.Summary().Took)
+	return 0 < runs && runs < rank.MinP99Samples
 }
 
 // quantile prints a quantile, "-" if there is none.

@@ -10,6 +10,7 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 )
 
 const recoveriesHeading = "Seconds until the client's view was fresh again"
@@ -34,14 +35,32 @@ func groupSeries(list []*bench.Series) (titles []string, groups map[string][]*be
 	return titles, groups
 }
 
+// tail is the quantile by which a picture shows the slow recoveries.
+type tail struct {
+	name  string
+	share float64
+}
+
+// tailOf returns the p99 if every series with measurements has enough for that, and otherwise the maximum.
+func tailOf(list []*bench.Series) tail {
+	for _, s := range list {
+		runs := len(s.Summary().Took)
+		if 0 < runs && runs < rank.MinP99Samples {
+			return tail{"max", 1}
+		}
+	}
+	return tail{"p99", 0.99}
+}
+
 // Recoveries writes a picture of the recoveries of some series in one of the [Formats]: a panel for each case and engine, with a row for
-// each manager that has every recovery, their median and p99, and what the fault allows. The panels share one axis, with the runs that
-// never recovered at its right edge. Series without measurements are left out.
+// each manager that has every recovery, their median and p99, and what the fault allows. Below 100 runs, the maximum replaces the p99. The
+// panels share one axis, with the runs that never recovered at its right edge. Series without measurements are left out.
 func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 	var panels []panel
 	titles, groups := groupSeries(list)
+	slow := tailOf(list)
 	for _, title := range titles {
-		panels = append(panels, casePanel(title, groups[title]))
+		panels = append(panels, casePanel(title, groups[title], slow))
 	}
 
 	seconds, _ := coordinates(panels...)
@@ -58,13 +77,13 @@ func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 }
 
 // casePanel has a row for each series.
-func casePanel(title string, list []*bench.Series) panel {
+func casePanel(title string, list []*bench.Series, slow tail) panel {
 	p := panel{title: title}
-	var each, median, p99, bound, never plotter.XYs
+	var each, median, slowest, bound, never plotter.XYs
 	for i, s := range list {
 		sum := s.Summary()
 		y := float64(i)
-		p.rows = append(p.rows, row{s.Manager, describeRecoveries(sum)})
+		p.rows = append(p.rows, row{s.Manager, describeRecoveries(sum, slow)})
 
 		for j, took := range sum.Took[:len(sum.Took)-sum.Never] {
 			_, part := math.Modf(float64(j) * math.Phi) // spreads the points over the height of the row
@@ -75,16 +94,16 @@ func casePanel(title string, list []*bench.Series) panel {
 		}
 
 		half, _ := sum.Took.Quantile(0.5)
-		most, _ := sum.Took.Quantile(0.99)
+		most, _ := sum.Took.Quantile(slow.share)
 		median = addPoint(median, half, y)
-		p99 = addPoint(p99, most, y)
+		slowest = addPoint(slowest, most, y)
 		bound = addPoint(bound, sum.Bound, y)
 	}
 
 	p.series = []series{
 		{"a recovery", style{shade: lightBlue, shape: draw.CircleGlyph{}}, each},
 		{"median", medianStyle, median},
-		{"p99", p99Style, p99},
+		{slow.name, p99Style, slowest},
 		{"bound: what the fault allows", boundStyle, bound},
 		{"never: still stale or stalling at the end", failedStyle, never},
 	}
@@ -92,10 +111,10 @@ func casePanel(title string, list []*bench.Series) panel {
 }
 
 // describeRecoveries returns the text of a row. If most runs have not recovered, it has their staleness instead of quantiles.
-func describeRecoveries(sum bench.Summary) string {
+func describeRecoveries(sum bench.Summary, slow tail) string {
 	never := fmt.Sprintf("never in %d of %d runs", sum.Never, len(sum.Took))
 	half, _ := sum.Took.Quantile(0.5)
-	most, _ := sum.Took.Quantile(0.99)
+	most, _ := sum.Took.Quantile(slow.share)
 	worst, _ := sum.MeasuredStale.Quantile(1)
 
 	switch {
@@ -104,7 +123,7 @@ func describeRecoveries(sum bench.Summary) string {
 	case sum.Never > 0:
 		return fmt.Sprintf("%s, median %s, bound %s", never, inSeconds(half), inSeconds(sum.Bound))
 	}
-	return fmt.Sprintf("median %s, p99 %s, bound %s", inSeconds(half), inSeconds(most), inSeconds(sum.Bound))
+	return fmt.Sprintf("median %s, %s %s, bound %s", inSeconds(half), slow.name, inSeconds(most), inSeconds(sum.Bound))
 }
 
 // addPoint adds a point for a length of time, unless it never ended.

@@ -47,6 +47,19 @@ func TestRecoveriesChartHasRowPerManager(t *testing.T) {
 	require.NotContains(t, svg.String(), "not measured")
 }
 
+func TestChartsShowMaximumBelowAHundredRuns(t *testing.T) {
+	list := testSeries()[2:4]
+	list[1].Measured = list[1].Measured[:99]
+
+	var svg strings.Builder
+	require.NoError(t, Recoveries(&svg, "svg", list))
+	require.NoError(t, Sweep(&svg, "svg", list))
+	for _, text := range []string{"max", "median 1.24 s, max 1.98 s, bound 13.0 s", "reference, max"} {
+		require.Contains(t, svg.String(), ">"+text+"</text>")
+	}
+	require.NotContains(t, svg.String(), "p99")
+}
+
 func TestRowWithoutRecoveryShowsStaleness(t *testing.T) {
 	s := &bench.Series{Manager: "guarded", Measured: []bench.Measurement{
 		{Took: -1, Bound: 13 * time.Second, Stale: 10 * time.Second, Length: 3 * time.Minute, Stalled: time.Minute},

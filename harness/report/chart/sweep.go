@@ -26,11 +26,12 @@ var palette = []style{
 
 // Sweep writes a picture of a sweep in one of the [Formats]: a panel for each case, with the median and the p99 of each manager over the
 // values of the interval, and the bound. The panels share one vertical axis, with the quantiles that never recovered at its top edge.
-// Every series must have a Set.
+// Below 100 runs, the maximum replaces the p99. Every series must have a Set.
 func Sweep(to io.Writer, format string, list []*bench.Series) error {
 	var panels []panel
 	var managers []string
 	titles, groups := groupSeries(list)
+	slow := tailOf(list)
 	for _, title := range titles {
 		group := slices.SortedStableFunc(slices.Values(groups[title]),
 			func(a, b *bench.Series) int { return int(a.Set.Value - b.Set.Value) })
@@ -41,11 +42,11 @@ func Sweep(to io.Writer, format string, list []*bench.Series) error {
 			}
 		}
 		for i, manager := range managers {
-			median, p99, bound := palette[i%len(palette)], palette[i%len(palette)], palette[i%len(palette)]
-			median.line, p99.line, bound.line, bound.shape = solid, dashed, dotted, nil
+			median, slowest, bound := palette[i%len(palette)], palette[i%len(palette)], palette[i%len(palette)]
+			median.line, slowest.line, bound.line, bound.shape = solid, dashed, dotted, nil
 			lines := []series{
 				{name: manager + ", median", style: median},
-				{name: manager + ", p99", style: p99},
+				{name: manager + ", " + slow.name, style: slowest},
 				{name: manager + ", bound", style: bound},
 			}
 			for _, s := range group {
@@ -54,7 +55,7 @@ func Sweep(to io.Writer, format string, list []*bench.Series) error {
 				}
 				sum := s.Summary()
 				half, _ := sum.Took.Quantile(0.5)
-				most, _ := sum.Took.Quantile(0.99)
+				most, _ := sum.Took.Quantile(slow.share)
 				for j, took := range []time.Duration{half, most, sum.Bound} {
 					point := plotter.XY{X: s.Set.Value.Seconds(), Y: took.Seconds()}
 					if took == bench.Never {

@@ -7,3 +7,6 @@ import "math"
 func Quantile[T any](sorted []T, share float64) T {
 	return sorted[max(int(math.Ceil(share*float64(len(sorted))))-1, 0)]
 }
+
+// MinP99Samples is how many samples a 99th percentile needs. With fewer, it is just their maximum.
+const MinP99Samples = 100
