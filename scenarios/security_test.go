@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -49,6 +50,39 @@ func TestLeaseMayExpireAfterCertificateRotation(t *testing.T) {
 	timing.Stay = 0 // otherwise the lease expires before the manager is closed
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, scenarios.Reference(), harness.Options{Seed: 1, Timing: &timing})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
+}
+
+// A follower forwards a login to the leader. If that crashes just then, the login gets no answer until its timeout. The test uses the short
+// intervals of real time, and moves the crash across the round trips of the logins that follow a reload.
+func TestReferenceRepeatsLostLoginInTime(t *testing.T) {
+	testutil.Long(t)
+	testutil.Parallel(t)
+	timing := bound.Compressed()
+	timing.Slack = 0
+	latency := timing.Heartbeat / 10
+
+	for _, after := range []time.Duration{3 * latency, 5 * latency, 7 * latency} {
+		t.Run(after.String(), func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+
+			body := func(w *harness.World) {
+				alpha := w.Cluster("alpha")
+				leader := alpha.Leader()
+				w.StartManager(harness.WatchOn(leader))
+				w.Inject(fault.ChangePassword(alpha))
+				w.Sleep(timing.RequestTimeout)
+
+				w.Inject(fault.SlowLink(leader, latency, 0))
+				w.Manage(alpha)
+				w.Sleep(after)
+				w.Inject(fault.Kill(leader)).RequireRecovery(alpha)
+			}
+			s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3, Auth: true}}, Body: body}
+			harness.Run(t, virtual.New(t, 1), s, scenarios.Reference(), harness.Options{Seed: 1, Timing: &timing})
+		})
+	}
 }
 
 // oneLogin is a manager that gives up on a cluster for good if its first login fails.
