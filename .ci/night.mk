@@ -18,6 +18,7 @@ COMPUTING += release            # a program that no longer builds for another sy
 
 # These run many clusters at once in real time.
 CROWDED += test-real-time       # an answer of an old etcd, or a program's mistake, that the quick cases do not show
+CROWDED += test-embedded        # a scenario that the reference manager passes only in virtual time
 CROWDED += test-kubernetes      # a verdict that only a real API server shows to be wrong
 CROWDED += test-wild            # a row of the track record that no longer holds for its library
 CROWDED += test-newest-deps     # a private name that has changed in an etcd or gRPC that users can already get
@@ -67,6 +68,9 @@ test-real-time: ## the tests in real time, with the slow ones that make test ski
 	go test -count 1 -timeout 30m -p 1 ./scenarios ./harness/fault -run 'InRealTime$$' -all
 	go -C examples test -count 1 ./lab -all
 	go test -count 1 -timeout 30m ./internal/gotest -run TestSpin -patched
+
+test-embedded: ## the reference manager through every scenario on the embedded engine; SCENARIOS='leader-killed no-leader' selects
+	go run ./cmd/stormwatch run --engine embedded --seed $(SEED) $(SCENARIOS)
 
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
 twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./internal/rejudge -told $$kept && rm -r $$kept
