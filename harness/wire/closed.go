@@ -55,7 +55,8 @@ func (s *clientSet) check(cc *grpc.ClientConn, now time.Duration) {
 // recordIfClosed records a call if its client is closed, and reports whether it is. Such a call never leaves the process, so it is no
 // traffic.
 func (w *Wire) recordIfClosed(from caller, cc *grpc.ClientConn) bool {
-	if from.conn != nil { // the client is that of a proxy
+	isProxy := from.conn != nil
+	if isProxy || cc == nil {
 		return false
 	}
 	closed, isClosed := w.clients.closedAt(cc, w.Recorder.Now())
