@@ -209,6 +209,7 @@ func (c *cache) survey() (p chaos.Profile) {
 	p.FollowsNewKeys = isFollowed("b") && isFollowed("c")
 	p.IgnoresChanges = p.FollowsNewKeys && !isFollowed("a") && c.hasSeveralKeys()
 	c.remarkOnNeighbour()
+	c.limit(noLeaks, "only watches of the same keys were compared")
 	return p
 }
 

@@ -18,11 +18,42 @@ func (r *run) violate(promise string, err error) {
 	if err == nil || r.waives(promise) {
 		return
 	}
-	if promise == r.promise {
+	switch {
+	case r.remarkInEpilogue(promise, err.Error()):
+	case promise == r.promise:
 		r.noteProblem(err)
-	} else {
+	default:
 		r.observer.NoteViolation(promise, r.problemOf(err))
 	}
+}
+
+// giveOnlyNotes ends the test of the promise. From now on, a failure of any promise gives only a note that begins with a condition.
+func (r *run) giveOnlyNotes(condition string) {
+	r.mu.Lock()
+	r.epilogue = condition
+	r.mu.Unlock()
+	r.observer.NoteEpilogue(chaos.Remark{Promise: r.promise, Text: condition})
+}
+
+// remarkInEpilogue turns a promise's first failure after giveOnlyNotes into a note. It returns false before that call.
+func (r *run) remarkInEpilogue(promise, problem string) bool {
+	r.mu.Lock()
+	condition := r.epilogue
+	isFirst := condition != "" && !slices.Contains(r.remarked, promise)
+	if isFirst {
+		r.remarked = append(r.remarked, promise)
+	}
+	r.mu.Unlock()
+
+	if isFirst {
+		r.remark(promise, "%s, %s", condition, problem)
+	}
+	return condition != ""
+}
+
+// limit adds to a promise's row how far it was checked.
+func (r *run) limit(promise, text string) {
+	r.observer.NoteRemark(chaos.Remark{Promise: promise, Text: text, IsLimit: true})
 }
 
 // remark adds a row to the table that fails nothing.
@@ -53,7 +84,7 @@ func (r *run) poll(look func(), promises ...string) {
 		return
 	}
 	for _, promise := range promises {
-		r.remark(promise, "it was checked only in its own runs, since a mutex has stopped the clock: use stormwatch test")
+		r.limit(promise, "checked only in its own runs, since a mutex has stopped the clock")
 	}
 }
 

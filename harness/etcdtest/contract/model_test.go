@@ -341,7 +341,7 @@ func TestModelOfCache(t *testing.T) {
 		"drops a key":     {with("cache", "steady", none), "compaction", "steady", `kept +compaction`},
 		"ignores changes": {with("cache", "follows", none), rest, "follows", `(?s)kept +deletes.*kept +compaction`},
 		"changes waived":  {with("cache", "follows", contract.Options{Waive: "follows"}), rest, "", `kept +bursts`},
-		"mutex":           {lockedRead, "long-outage", "", `(?s)kept +long-outage.*note +steady`},
+		"mutex":           {lockedRead, "long-outage", "", `kept +long-outage`},
 	})
 }
 

@@ -185,7 +185,8 @@ func (f finding) describe(broken rule) string {
 		broken.sentence, problem, f.Problem.Stack, f.Story, broken.name)
 }
 
-// abridged returns the finding without a stack, and with about that many rows: the last faults, what surrounds them, and the end.
+// abridged returns the finding without a stack, and with about that many rows: the check that has failed, the last faults, what
+// surrounds them, and the end.
 func (f finding) abridged(rows int) finding {
 	f.Problem.Stack = ""
 	lines := strings.Split(f.Story, "\n")
@@ -197,6 +198,11 @@ func (f finding) abridged(rows int) finding {
 	centers := []int{len(lines) - 2} // the last line is the command
 	for i, line := range slices.Backward(lines) {
 		if strings.Contains(line, "FAULT") && len(centers) <= mostFaults {
+			centers = append(centers, i)
+		}
+	}
+	for i, line := range lines {
+		if strings.Contains(line, isNotReady) || strings.Contains(line, doesNotWork) {
 			centers = append(centers, i)
 		}
 	}

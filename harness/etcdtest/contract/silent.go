@@ -69,7 +69,7 @@ func (r *run) probeDuring(w workload, heal func()) {
 // failAfterHealing ends the run with the error of a check. If the check still fails without the silent fault, that breaks recovers.
 func (r *run) failAfterHealing(err error, c check) {
 	problem := r.problemOf(err)
-	r.observer.Note(0, "it does not work", problem.Text)
+	r.observer.Note(0, doesNotWork, problem.Text)
 
 	r.heal()
 	if r.wait(r.Within, chaos.EveryFault, c) != nil {

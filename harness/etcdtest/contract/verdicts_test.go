@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -135,6 +136,32 @@ func TestTableBeginsWithBrokenRows(t *testing.T) {
 
 	names, _ := neededKnown(trials)
 	require.Equal(t, []string{"steps-down"}, names)
+}
+
+func TestKeptRowHasItsLimits(t *testing.T) {
+	trials := electionTrials("", map[string][]search.Failure{"steps-down": {failed(checkSingle, faulted, cutOff)}})
+	table := judge(trials).table([]chaos.Remark{
+		{Promise: stable, Text: "only by day", IsLimit: true},
+		{Promise: stable, Text: "only by day", IsLimit: true},
+		{Promise: "steps-down", Text: "only by night", IsLimit: true},
+		{Promise: handover, Text: "it took 5s", Length: 5 * time.Second},
+		{Promise: handover, Text: "it took 3s", Length: 3 * time.Second},
+		{Promise: handover, Text: "it goes on renewing"},
+	})
+
+	require.Regexp(t, `kept +stable .*, or it leaves \(only by day\)\n`, table)
+	require.NotContains(t, table, "only by night")
+	require.Regexp(t, `\n *note +handover +it goes on renewing\n *note +handover +it took 5s$`, table)
+	require.NotContains(t, table, "it took 3s")
+}
+
+func TestAbridgedStoryKeepsFailedCheck(t *testing.T) {
+	filler := strings.Repeat("client 1  Range\n", 30)
+	story := "run 2 failed:\n" + filler + "test  " + isNotReady + "\n" + filler + "test  the promise is broken\nagain: go test"
+
+	abridged := finding{Failure: search.Failure{Story: story}}.abridged(minRows).Story
+	require.Contains(t, abridged, isNotReady)
+	require.Less(t, len(abridged), len(story)/3)
 }
 
 func TestKeptNeedsEveryRunToPass(t *testing.T) {

@@ -22,6 +22,7 @@ type incident struct {
 	kind   *kind
 	until  <-chan struct{} // replaces its length if it is scripted
 	member *harness.Member // replaces the watched one if a script has chosen it
+	key    string          // the only one to delete, if a script has chosen it
 	event  *event          // its beginning, in the story
 
 	// The kind's begin sets these.

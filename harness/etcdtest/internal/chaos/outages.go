@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -85,7 +86,17 @@ func deleteKeys(i *incident) error {
 		return nil
 	}
 	i.run.locked(func() { i.run.leases.lost = true })
-	return i.inject(fault.DeleteKeys(i.cluster))
+	if i.key == "" {
+		return i.inject(fault.DeleteKeys(i.cluster))
+	}
+
+	i.run.noteResult(i.event, fmt.Sprintf("only %q", i.key))
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	return i.cluster.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
+		_, err := d.Delete(ctx, i.key)
+		return err
+	})
 }
 
 func hasLeasedKey(c *harness.Cluster) (found bool) {

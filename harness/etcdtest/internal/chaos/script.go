@@ -24,6 +24,12 @@ func (o *Observer) ScriptOn(name string, c *harness.Cluster, m *harness.Member) 
 	return o.beginScripted(&incident{run: o.run, kind: kindNamed(name), client: client{cluster: c}, member: m})
 }
 
+// ScriptDeletion is the fault keys-deleted for a single key.
+func (o *Observer) ScriptDeletion(c *harness.Cluster, key string) {
+	end, _ := o.beginScripted(&incident{run: o.run, kind: kindNamed("keys-deleted"), client: client{cluster: c}, key: key})
+	end()
+}
+
 func (o *Observer) beginScripted(i *incident) (end func(), ok bool) {
 	r := o.run
 	if r.shared.Filter.Removes(i.kind.name) {

@@ -1,0 +1,219 @@
+package contract_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// These tests check that a row claims only what was checked, and blames the promise whose flaw it is.
+
+// releasedBy tests a sessionLock whose unlock is replaced. ctx is that of the call for the lock.
+func releasedBy(release func(ctx context.Context, unlock func() error) error, o contract.Options) func(*testing.T) {
+	return func(t *testing.T) {
+		contract.TestLock(t, func(p contract.Process) (contract.LockFunc, func() error, error) {
+			return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+				unlock, lost, err := sessionLock(p.Client, p)(ctx)
+				return func() error { return release(ctx, unlock) }, lost, err
+			}, nil, nil
+		}, o)
+	}
+}
+
+func TestSlowHandoverIsMeasured(t *testing.T) {
+	late := func(_ context.Context, unlock func() error) error {
+		time.AfterFunc(5*time.Second, func() { _ = unlock() })
+		return nil
+	}
+	lateIfCancelled := func(ctx context.Context, unlock func() error) error {
+		if ctx.Err() != nil {
+			return late(ctx, unlock)
+		}
+		return unlock()
+	}
+	within := func(limit time.Duration) contract.Options { return contract.Options{Handover: limit} }
+
+	testCases(t, map[string]modelCase{
+		"no limit": {releasedBy(late, within(0)), "handover", "", `note +handover .* no holder for 5s: set Options.Handover`},
+		"beyond":   {releasedBy(late, within(3*time.Second)), "handover", "handover", "there is no holder for 5s, although"},
+		"within":   {releasedBy(late, within(6*time.Second)), "handover", "", "its scripted run has passed"},
+		"context":  {releasedBy(lateIfCancelled, within(3*time.Second)), "handover", "handover", "the holder's context has ended"},
+	})
+	t.Run("context lives without the option", func(t *testing.T) {
+		r := inChild(t, releasedBy(lateIfCancelled, within(0)), "^handover$", "-test.short")
+		require.Contains(t, r, "its scripted run has passed")
+		require.Empty(t, r.promises("note"), r)
+	})
+}
+
+func TestRowOfBlindLockHasItsLimit(t *testing.T) {
+	if !isChild() {
+		testutil.Long(t)
+	}
+	r := inChild(t, func(t *testing.T) {
+		o := contract.Options{}
+		o.Chaos.Runs = 3
+		contract.TestLock(t, func(p contract.Process) (contract.LockFunc, func() error, error) {
+			return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+				unlock, _, err := sessionLock(p.Client, p)(ctx)
+				return unlock, nil, err
+			}, nil, nil
+		}, o)
+	}, "^exclusive$")
+	require.Regexp(t, `kept +exclusive .*\(checked only until a lease is lost`, r)
+}
+
+// announcer keeps two keys under one session.
+type announcer struct {
+	// guarded are the prefixes of the keys that it reads each second.
+	guarded []string
+	// maxTerms and maxFailures are after how many lost sessions, or failed attempts in a row, it gives up. Zero: never.
+	maxTerms, maxFailures int
+	// exits means that it reports the end of a term.
+	exits bool
+}
+
+func (a announcer) test(t *testing.T) {
+	contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+		go a.run(p)
+		return nil, nil
+	})
+}
+
+func (a announcer) run(p contract.Process) {
+	terms, failures := 0, 0
+	for ; p.Context.Err() == nil; pause(p.Context, time.Second) {
+		if a.announce(p) != nil {
+			failures++
+			if failures == a.maxFailures {
+				return
+			}
+			continue
+		}
+
+		failures = 0
+		terms++
+		if a.exits {
+			p.Fail(errors.New("the session has ended"))
+		}
+		if terms == a.maxTerms {
+			return
+		}
+	}
+}
+
+// announce blocks for one term. It returns an error if that has not begun.
+func (a announcer) announce(p contract.Process) error {
+	ctx, cancel := context.WithTimeout(p.Context, 3*time.Second)
+	defer cancel()
+	lease, err := p.Client.Grant(ctx, int64(p.TTL.Seconds()))
+	if err != nil {
+		return err
+	}
+	leased := clientv3.WithLease(lease.ID)
+	_, err = p.Client.Txn(ctx).Then(clientv3.OpPut("/health/"+p.Addr, "", leased), clientv3.OpPut("/service/"+p.Addr, "", leased)).Commit()
+	if err != nil {
+		return err
+	}
+	session, err := concurrency.NewSession(p.Client, concurrency.WithLease(lease.ID), concurrency.WithContext(p.Context))
+	if err != nil {
+		return err
+	}
+	defer session.Orphan()
+
+	for ; session.Ctx().Err() == nil; pause(session.Ctx(), time.Second) {
+		for _, prefix := range a.guarded {
+			if got, err := p.Client.Get(session.Ctx(), prefix+p.Addr); err == nil && got.Count == 0 {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+func TestKeysAreDeletedOneByOne(t *testing.T) {
+	wrongKey := announcer{guarded: []string{"/health/"}}
+	testCases(t, map[string]modelCase{
+		"registration": {wrongKey.test, "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/service/10.0.0.1:80" is`},
+		"lock":         {lockOn(withBadge), "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/badge/`},
+	})
+	t.Run("both keys", func(t *testing.T) {
+		r := inChild(t, announcer{guarded: []string{"/health/", "/service/"}}.test, "^keys-deleted$", "-test.short")
+		require.Equal(t, []string{"keys-deleted"}, r.promises("kept"), r)
+		require.Empty(t, r.promises("note"), r)
+	})
+}
+
+// withBadge is a keyLock whose holder has a second key, which it does not watch.
+func withBadge(client *clientv3.Client, p contract.Process) contract.LockFunc {
+	return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+		unlock, lost, err := keyLock(true)(client, p)(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		session, err := sessionOf(p)
+		if err != nil {
+			return nil, nil, errors.Join(err, unlock())
+		}
+
+		_, err = client.Put(ctx, "/badge/"+p.Addr, "", clientv3.WithLease(session.Lease()))
+		return func() error { return errors.Join(session.Close(), unlock()) }, lost, err
+	}
+}
+
+func TestRestartAfterLostLeaseIsNoted(t *testing.T) {
+	testCases(t, map[string]modelCase{
+		"exits": {announcer{exits: true}.test, "lost-lease", "", `(?s)kept +lost-lease.*note +lost-lease .* gives up`},
+	})
+	t.Run("recovers", func(t *testing.T) {
+		r := inChild(t, announcer{}.test, "^lost-lease$", "-test.short")
+		require.Equal(t, []string{"lost-lease"}, r.promises("kept"), r)
+		require.Empty(t, r.promises("note"), r)
+	})
+}
+
+func TestLaterLossExcusesNoFirstLoss(t *testing.T) {
+	const both = "lost-lease|long-outage"
+	testCases(t, map[string]modelCase{
+		"two flaws":   {announcer{maxTerms: 2, maxFailures: 4}.test, both, "lost-lease long-outage", ""},
+		"first loss":  {announcer{maxTerms: 1}.test, both, "lost-lease", `blocked +long-outage +by lost-lease`},
+		"second loss": {announcer{maxTerms: 2}.test, both, "lost-lease", `kept +long-outage`},
+	})
+}
+
+// quittingLock never tries again in a process that has had an error.
+func quittingLock(client *clientv3.Client, p contract.Process) contract.LockFunc {
+	var quit sync.Once
+	hasQuit := make(chan struct{})
+	return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+		select {
+		case <-hasQuit:
+			return nil, nil, errTaken
+		default:
+		}
+
+		if _, err := client.Put(ctx, "/attempts", ""); err != nil {
+			quit.Do(func() { close(hasQuit) })
+			return nil, nil, err
+		}
+		return leasedLock(client, p)(ctx)
+	}
+}
+
+func TestFlawOfRecoverySparesHandover(t *testing.T) {
+	if !isChild() {
+		testutil.Long(t)
+	}
+	r := inChild(t, lockOn(quittingLock), "^handover$")
+	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
+	require.Contains(t, r, "although a new instance can win")
+}

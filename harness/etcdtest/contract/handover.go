@@ -1,0 +1,86 @@
+package contract
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
+
+// This file checks that a winner which leaves makes way for the next, and how soon.
+
+// promptHandover is the longest time without a winner that gets no note. It allows for a caller's retryPause.
+const promptHandover = 2 * time.Second
+
+// checkVacancy measures how long a new winner has waited since the last one left cleanly. Sound code may poll, or leave its key to expire,
+// so only the user can set a limit.
+func (c *contest) checkVacancy(next *instance) {
+	left, ok := c.vacantSince(next)
+	isClean := !c.hasEnding(byKill) && len(c.observer.History().Faults) == 0
+	if !ok || !isClean {
+		return
+	}
+
+	vacancy := time.Since(left).Round(100 * time.Millisecond)
+	switch {
+	case c.Handover == 0 && vacancy > promptHandover && !c.waives(handover):
+		text := fmt.Sprintf("without any fault, a handover has left no %s for %v: set Options.Handover to limit that", c.role, vacancy)
+		c.observer.NoteRemark(chaos.Remark{Promise: handover, Text: text, Length: vacancy})
+	case c.Handover != 0 && vacancy > c.Handover:
+		const text = "without any fault, there is no %s for %v%s, although client %d is waiting and Options.Handover is %v"
+		cause := ""
+		if c.endsContext.Load() {
+			cause = " after the holder's context has ended just before its unlock"
+		}
+		c.violate(handover, failure(checkVacancy, text, c.role, vacancy, cause, next.number, c.Handover))
+	}
+}
+
+// vacantSince returns when the last winner before next has left. It returns false unless next was waiting by then.
+func (c *contest) vacantSince(next *instance) (left time.Time, ok bool) {
+	for _, i := range c.allInstances() {
+		if i == next || i.term.count == 0 {
+			continue
+		}
+		if i.term.active {
+			return left, false
+		}
+		if i.term.ended.After(left) {
+			left = i.term.ended
+		}
+	}
+	return left, left.After(next.term.wanted)
+}
+
+// expectSuccessor breaks the promise if the instances that have left are in the way. If a newcomer can win, they are not: then the
+// instances that remain have given up after a fault, which breaks recovers.
+func (c *contest) expectSuccessor() {
+	err := c.wait(c.Within, chaos.EveryFault, c.hasSuccessor)
+	mayBeRecovery := c.neededRecovery() && !c.accepts(c.promise) // an accepted failure stays with its promise
+	if err == nil || !mayBeRecovery {
+		c.require(err)
+		return
+	}
+
+	problem := c.problemOf(err)
+	c.observer.Note(0, doesNotWork, problem.Text)
+	c.join(4)
+	if c.wait(c.Within, chaos.EveryFault, c.atLeastOne) == nil {
+		problem.Check = checkWorks
+		problem.Triggers = append(problem.Triggers, gaveUp)
+		problem.Text += ", although a new instance can win"
+	}
+	c.note(problem)
+	c.require(nil)
+}
+
+// neededRecovery reports whether a fault has done more than delay a message. A delay only shows a race, such as a missed release.
+func (r *run) neededRecovery() bool {
+	h := r.observer.History()
+	breaksSomething := func(fault string) bool {
+		return !strings.HasPrefix(fault, "late-") && !strings.HasPrefix(fault, "stalled-")
+	}
+	return h.RequestFailed && len(h.Faults) > 0 || slices.ContainsFunc(h.Faults, breaksSomething)
+}
