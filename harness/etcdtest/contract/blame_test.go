@@ -16,6 +16,8 @@ import (
 
 func (r report) stories() int { return strings.Count(string(r), "again: ") }
 
+func (r report) hasFailed() bool { return strings.Contains(string(r), "FAIL") }
+
 func TestOneFlawHasOneStory(t *testing.T) {
 	r := inChild(t, func(t *testing.T) {
 		contract.TestRegistration(t, flaw("lost-lease").registration, contract.Options{Chaos: etcdtest.Options{Runs: 10}})

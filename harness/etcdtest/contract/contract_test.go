@@ -161,7 +161,7 @@ var flaws = map[string]string{
 
 func TestEachPromiseHasSubjectThatBreaksIt(t *testing.T) {
 	for kind, promises := range contract.Promises() {
-		subjects := flaws[kind] + " " + plainBreaks[kind]
+		subjects := flaws[kind] + " " + plainBreaks[kind] + " no-deadlock" // see TestDeadlockHasItsOwnRow
 		if kind == "lock" {
 			subjects += " " + flaws["election"] // they share their tests
 		}

@@ -62,7 +62,9 @@ func allFindings(trials []trial) []finding {
 // fate returns fails or accepted.
 func (f finding) fate(trials []trial) fate {
 	blamed := trials[f.blamed]
-	if blamed.waived || blamed.known && !f.isInexcusable(trials) {
+	// Earlier releases have printed the promise of its run for a deadlock.
+	isKnown := blamed.known || f.Problem.Check == chaos.Deadlock && trials[f.run].known
+	if blamed.waived || isKnown && !f.isInexcusable(trials) {
 		return accepted
 	}
 	return fails
@@ -151,7 +153,8 @@ func (b *blame) addViolations() {
 func (b *blame) add(run, subject int, failure search.Failure) finding {
 	f := finding{Failure: failure, run: run, subject: subject}
 	f.blamed, f.breaks = b.culprit(subject, failure.Problem)
-	if f.breaks && b.trials[f.blamed].hasCauseFor(failure.Problem.Check) {
+	isDeadlock := failure.Problem.Check == chaos.Deadlock // one that is accepted for its run must not excuse the next
+	if f.breaks && !isDeadlock && b.trials[f.blamed].hasCauseFor(failure.Problem.Check) {
 		showsLate := slices.Contains(failure.Problem.Triggers, laterLoss)
 		b.needsSecondLease[f.blamed] = showsLate && (!b.isCause[f.blamed] || b.needsSecondLease[f.blamed])
 		b.isCause[f.blamed] = true

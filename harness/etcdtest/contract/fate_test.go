@@ -56,6 +56,7 @@ func drawTest(random *rand.Rand) (d drawnTest) {
 	for _, p := range rules {
 		t := trial{rule: p, untried: leftOut, waived: random.IntN(12) == 0, unselected: random.Float64() < unselectedShare}
 		t.known = !t.waived && random.Float64() < knownShare
+		t.unselected = t.unselected && p.hasSubtest()
 		d.trials = append(d.trials, t)
 	}
 
@@ -95,7 +96,7 @@ func simulate(d drawnTest, turns *rand.Rand) *simulation {
 
 	var open []int
 	for i, t := range s.trials {
-		if !t.waived && !t.unselected && s.step(i) {
+		if t.hasSubtest() && !t.waived && !t.unselected && s.step(i) {
 			s.trials[i].searched = true
 			open = append(open, i)
 		}

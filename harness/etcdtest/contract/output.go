@@ -117,7 +117,7 @@ func (s *suite) printWhole(t *testing.T, all verdicts) {
 // conclude prints the stories, the table, and the line that accepts the failures.
 func (s *suite) conclude(t *testing.T) {
 	t.Helper()
-	all := judge(s.trials)
+	all := judge(s.trials).rows()
 	table := all.table(s.notes())
 	if testing.Verbose() {
 		s.printWhole(t, all)

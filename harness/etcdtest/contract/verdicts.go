@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
 type status string
@@ -41,6 +42,28 @@ func judge(trials []trial) (all verdicts) {
 	return all
 }
 
+// rows returns the verdicts for the table. A deadlock cannot always be told from a clock that has stopped, so its promise has a row only
+// if a run has shown one, or the options name it.
+func (all verdicts) rows() (rows verdicts) {
+	isUntested := func(v verdict) bool { return v.hasSubtest() && v.status == notTested }
+	for _, v := range all {
+		switch {
+		case v.hasSubtest(), v.status != notTested:
+		case !v.known:
+			continue
+		case replay.Built():
+			v.detail = "under stormwatch test, a deadlock breaks the promise of its run"
+		case slices.ContainsFunc(all, isUntested):
+			v.detail = "no run has deadlocked, but other promises were not tested"
+		default:
+			v.status = kept
+			v.detail = "no run has deadlocked"
+		}
+		rows = append(rows, v)
+	}
+	return rows
+}
+
 // judgePromise returns the verdict that some findings give on promise i.
 func judgePromise(trials []trial, i int, findings []finding) verdict {
 	v := verdict{trial: trials[i]}
@@ -62,6 +85,9 @@ func judgePromise(trials []trial, i int, findings []finding) verdict {
 	v.detail = ""
 	if !slices.ContainsFunc(own, func(f finding) bool { return f.run == i }) {
 		v.detail = fmt.Sprintf("%s: a run of %s shows otherwise", v.sentence, trials[v.stories[0].run].name)
+	}
+	if v.status == known && !v.known {
+		v.detail += "; put it into Known in place of the promises that it blocks"
 	}
 	return v
 }

@@ -138,6 +138,19 @@ func TestTableBeginsWithBrokenRows(t *testing.T) {
 	require.Equal(t, []string{"steps-down"}, names)
 }
 
+func TestNoDeadlockHasRowOnlyIfNamedOrBroken(t *testing.T) {
+	trials := electionTrials("", nil)
+	own := &trials[indexOf(trials, noDeadlock)]
+	own.report = nil
+	require.NotContains(t, judge(trials).rows().table(nil), noDeadlock)
+
+	own.known = true
+	require.Regexp(t, `kept +no-deadlock +no run has deadlocked: `+removeFromKnown, judge(trials).rows().table(nil))
+
+	trials[indexOf(trials, stops)].report = nil
+	require.Regexp(t, `not tested +no-deadlock +no run has deadlocked, but`, judge(trials).rows().table(nil))
+}
+
 func TestKeptRowHasItsLimits(t *testing.T) {
 	trials := electionTrials("", map[string][]search.Failure{"steps-down": {failed(checkSingle, faulted, cutOff)}})
 	table := judge(trials).table([]chaos.Remark{

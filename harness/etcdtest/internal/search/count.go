@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
 // MissedAdvice is for an injected fault that has not hit.
@@ -33,6 +35,9 @@ func (s *Search) count(a Attempt, o Outcome) {
 	r.Runs++
 	if o.Stalled {
 		r.Stalled++
+	}
+	if o.Chaos.Problem.Check == chaos.Deadlock {
+		s.deadlocks++
 	}
 	r.addWaived(o.Chaos.Waived...)
 

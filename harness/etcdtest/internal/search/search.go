@@ -14,7 +14,7 @@ package search
 import "fmt"
 
 const (
-	// maxStalls is how many stalled runs end a search. Each keeps its etcd server in memory until the process exits.
+	// maxStalls is how many stalled or deadlocked runs end a search. Each keeps its etcd server in memory until the process exits.
 	maxStalls = 50
 	// maxGroups is how many groups of failures end it.
 	maxGroups = 8
@@ -69,10 +69,11 @@ type Search struct {
 	// Isolated means that each run has a process of its own.
 	Isolated bool
 
-	report   Report
-	filtered int
-	injected bool     // the test has injected a fault
-	missed   []string // the injected faults that have hit in no run
+	report    Report
+	filtered  int
+	deadlocks int
+	injected  bool     // the test has injected a fault
+	missed    []string // the injected faults that have hit in no run
 }
 
 // All makes the runs of the strategy.
@@ -132,7 +133,7 @@ func (s *Search) try(run Run) {
 		s.report.Unsafe = o.Unsafe
 		s.stop(Cut, fmt.Sprintf("stopped after %s, since %s", run.Name(), o.Unsafe))
 	}
-	if s.report.Stalled >= maxStalls && !s.Isolated {
+	if s.report.Stalled+s.deadlocks >= maxStalls && !s.Isolated {
 		s.stop(Cut, fmt.Sprintf("cut short after the clock had stopped in %d", maxStalls))
 	}
 }
