@@ -54,7 +54,8 @@ func (r *runner) explore(t *testing.T, conclude func(*testing.T, search.Report))
 	})
 }
 
-// exploreSelected makes one run, and then all runs unless it has failed.
+// exploreSelected makes one run, and then all runs unless it has failed. A promise gets only that run: its search could fail for the flaws
+// of the promises that the flag leaves out.
 func (r *runner) exploreSelected(t *testing.T, run search.Run, conclude func(*testing.T, search.Report)) {
 	t.Helper()
 	// The flag lets only this subtest run, but all that are below it.
@@ -62,7 +63,7 @@ func (r *runner) exploreSelected(t *testing.T, run search.Run, conclude func(*te
 		selected.Helper()
 		r.warmUp(selected, run)
 		report := r.newSearch(selected).One(run, selectedName)
-		if len(report.Failures)+len(report.Violations) == 0 {
+		if r.promise == nil && len(report.Failures) == 0 {
 			selected.Logf("the run %s does not fail, so all runs follow", run.Name())
 			report = r.newSearch(selected).All()
 		}

@@ -2,6 +2,8 @@ package contract_test
 
 import (
 	"context"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -102,6 +104,33 @@ func TestDeadMemberDoesNotBreakStart(t *testing.T) {
 	}, "^recovers$/^leader-dies@Put:key2#2$")
 	require.Contains(t, r, "it is not ready")
 	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
+}
+
+func TestCommandRepeatsOnlyItsRun(t *testing.T) {
+	const variable = "STORMWATCH_TEST_FLAW"
+	red := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			state := os.Getenv(variable)
+			if state == "removed" {
+				return flaw("lost-lease").registration(p)
+			}
+			if _, err := p.Client.Get(p.Context, "/version"); err != nil && state != "fixed" {
+				return nil, nil // it never registers
+			}
+			return flaw("lost-lease").registration(p)
+		})
+	}, "^recovers$", "-test.failfast", quiet)
+	command := regexp.MustCompile(`again: .*\$/(\^recovers\$/.*)' -count=1 -v\n`).FindStringSubmatch(string(red))
+	require.NotNil(t, command, red)
+
+	for state, row := range map[string]string{
+		"fixed":   `kept +recovers .*only in the run`,
+		"removed": `not tested +recovers +a fault of this run does not hit`,
+	} {
+		r := runChild(t, []string{variable + "=" + state}, command[1])
+		require.Regexp(t, row, r)
+		require.False(t, r.hasFailed(), r)
+	}
 }
 
 func TestTwoHoldersLeaveOtherPromisesTested(t *testing.T) {

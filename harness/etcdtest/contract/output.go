@@ -58,7 +58,9 @@ func (s *suite) concludePromise(t *testing.T, i int) {
 	}
 
 	isCut := report.End == search.NoStart || report.End == search.Deadline
-	if !t.Failed() && (isCut || v.status == blocked || v.status == known) {
+	isSkipped := report.Selected && report.Skipped.Runs > 0
+	hasNoPass := isCut || isSkipped || v.status == blocked || v.status == known
+	if hasNoPass && !t.Failed() {
 		logLines(t, strings.TrimSpace(string(v.status)+" "+v.detail))
 		t.SkipNow()
 	}

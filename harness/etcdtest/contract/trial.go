@@ -79,6 +79,8 @@ func (t trial) withoutFailures() (status, string) {
 		return notTested, leftOut
 	case t.runs > 0 && r.Faulted == 0:
 		return notTested, "its scripted run has passed, but there was no search"
+	case t.runs > 0 && r.Selected:
+		return kept, t.sentence + " (only in the run that -run names)"
 	}
 	return kept, ""
 }
