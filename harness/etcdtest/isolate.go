@@ -36,6 +36,7 @@ func (r *runner) serve(order *isolate.Order) {
 	r.ctx = context.Background()
 	r.spins = &order.Spins
 	r.profile = &order.Profile
+	r.options.Seed = order.Seed
 
 	finalizers := isolate.HoldFinalizers()
 	defer finalizers.Release()
@@ -70,7 +71,7 @@ func (r *runner) serve(order *isolate.Order) {
 // runInChild is runInBubble in a new process.
 func (r *runner) runInChild(t *testing.T, a search.Attempt) (o search.Outcome) {
 	run := a.Run.(search.FaultRun)
-	r.children.Settings = isolate.Settings{Spins: *r.spins, Profile: *r.profile, Single: r.isSingle(a)}
+	r.children.Settings = isolate.Settings{Spins: *r.spins, Profile: *r.profile, Single: r.isSingle(a), Seed: r.options.Seed}
 	exit := r.children.Await(run.Name(), run.Likely(r.children.Workers-1))
 	err := json.Unmarshal(exit.Result, &o)
 	isClean := exit.Err == nil && err == nil && o.Status != search.Failed

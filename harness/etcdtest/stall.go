@@ -129,9 +129,10 @@ func (s *stall) patience() time.Duration {
 func (s *stall) isHeldOutside() bool { return replay.Built() && !s.inherited }
 
 // isDeadlock reports whether the code would hang in real time too.
-func (s *stall) isDeadlock() bool {
-	return len(s.external)+len(s.holders) == 0 && !s.inherited && !s.isHeldOutside()
-}
+func (s *stall) isDeadlock() bool { return s.hasOwnCause() && len(s.holders) == 0 }
+
+// hasOwnCause reports whether only mutexes that this bubble has locked stop it.
+func (s *stall) hasOwnCause() bool { return len(s.external) == 0 && !s.inherited && !s.isHeldOutside() }
 
 func (s *stall) Error() string {
 	switch {

@@ -1,6 +1,8 @@
 package contract_test
 
 import (
+	"fmt"
+	"math/rand"
 	"os"
 	"sync"
 	"testing"
@@ -64,4 +66,48 @@ func TestKnownDeadlockHidesNoFlood(t *testing.T) {
 	}, "^no-flood$", "-test.failfast")
 	require.Equal(t, []string{"no-deadlock"}, r.promises("known"), r)
 	require.Equal(t, []string{"no-flood"}, r.promises("broken"), r)
+}
+
+// stopClock makes a goroutine wait for a mutex while its holder sleeps, after some time.
+func stopClock(mu *sync.Mutex, after time.Duration) {
+	hold := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		time.Sleep(time.Second)
+	}
+	time.AfterFunc(after, hold)
+	time.AfterFunc(after+time.Millisecond, hold)
+}
+
+// Only the run of long-outage lasts this long.
+const lateInOutage = 9 * time.Minute
+
+func TestStalledScriptIsRepeatedWithOtherSeeds(t *testing.T) {
+	testutil.Long(t)
+	const seed = 7
+	drawsOfSeed := map[int64]bool{}
+	source := rand.NewSource(seed)
+	for range 1000 { // etcd draws some too
+		drawsOfSeed[source.Int63()] = true
+	}
+	stallsWithFirstSeed := func(p contract.Process) (func() error, error) {
+		if drawsOfSeed[rand.Int63()] {
+			stopClock(new(sync.Mutex), lateInOutage)
+		}
+		return flaw("long-outage").registration(p)
+	}
+	for _, isolate := range []bool{false, true} {
+		t.Run(fmt.Sprint("isolate=", isolate), func(t *testing.T) {
+			options := contract.Options{Chaos: etcdtest.Options{Seed: seed, Isolate: isolate}}
+			r := inChild(t, func(t *testing.T) { contract.TestRegistration(t, stallsWithFirstSeed, options) }, "^long-outage$")
+			require.Equal(t, []string{"long-outage"}, r.promises("broken"), r)
+		})
+	}
+}
+
+func TestKnownLineWarnsOfStalledScript(t *testing.T) {
+	testutil.Long(t)
+	stalls := func(*contract.Process) { stopClock(new(sync.Mutex), lateInOutage) }
+	r := inChild(t, registrationAfter(stalls), "^(long-outage|keys-deleted)$")
+	require.Regexp(t, `may be incomplete, since the clock has stopped in runs of long-outage\n.*\n +Known: "keys-deleted",`, r)
 }

@@ -154,7 +154,21 @@ func (s *suite) printKnown(t *testing.T) {
 	if testing.Short() || slices.ContainsFunc(s.trials, func(p trial) bool { return p.unselected }) {
 		advice += " (the whole test may find more)"
 	}
+	if stalled := s.stalledPromises(names); len(stalled) > 0 {
+		logLines(t, "the Known line may be incomplete, since the clock has stopped in runs of "+strings.Join(stalled, ", "))
+	}
 	logLines(t, fmt.Sprintf("%s:\nKnown: %q,", advice, strings.Join(names, " ")))
+}
+
+// stalledPromises returns those that are not listed, and have had a run without a verdict since its clock stopped.
+func (s *suite) stalledPromises(listed []string) (names []string) {
+	for _, p := range s.trials {
+		hasStalled := p.results().Stalled > 0 && p.results().Skipped.Runs > 0
+		if hasStalled && !slices.Contains(listed, p.name) {
+			names = append(names, p.name)
+		}
+	}
+	return names
 }
 
 // printAbridged prints the stories of the broken promises, in what the subtests have left of some lines.

@@ -36,6 +36,7 @@ type Order struct {
 type Settings struct {
 	// Single is true if the user has asked for just this run.
 	Single bool
+	Seed   uint64
 	// Spins are the places where earlier runs have looped without a pause.
 	Spins   []string
 	Profile chaos.Profile

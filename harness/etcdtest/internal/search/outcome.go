@@ -24,6 +24,8 @@ type Outcome struct {
 	// Reason is why it was skipped or excused. Stalled means that its clock has stopped.
 	Reason  string
 	Stalled bool
+	// Retryable means that a mutex of its own has stopped the clock, which another seed may avoid.
+	Retryable bool
 	// Unpruned means that the runs that are like this failed one must still be made.
 	Unpruned bool
 	// Unsafe is why no other run should follow it.
