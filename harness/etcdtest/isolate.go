@@ -63,7 +63,7 @@ func (r *runner) serve(order *isolate.Order) {
 		return o
 	})
 	if err != nil {
-		t.Fatalf("etcdtest: Options.Isolate: %v", err)
+		t.Fatalf("etcdtest: %s: %v", r.isolateOption(), err)
 	}
 	t.SkipNow() // unlike os.Exit, this leaves cleanups, the end of TestMain and coverage to run
 }
@@ -86,8 +86,8 @@ func (r *runner) runInChild(t *testing.T, a search.Attempt) (o search.Outcome) {
 		return search.Outcome{Status: search.OutOfTime}
 	case !exit.Began:
 		fmt.Fprint(t.Output(), exit.OtherOutput)
-		failRun(t, "etcdtest: Options.Isolate: a new process did not reach this call (%s): each repeats TestMain and this test alone, "+
-			"so they must work several times at once, and the test must keep its name", exit.Status())
+		failRun(t, "etcdtest: %s: a new process did not reach this call (%s): each repeats TestMain and this test alone, "+
+			"so they must work several times at once, and the test must keep its name", r.isolateOption(), exit.Status())
 		const why = "a new process could not begin it"
 		return search.Outcome{Status: search.Skipped, Reason: why, Unsafe: why}
 	case err != nil:

@@ -88,10 +88,11 @@ func (r *runner) warmUp(t *testing.T, selected search.Run) {
 func (r *runner) newSearch(t *testing.T) *search.Search {
 	failFast := flag.Lookup("test.failfast").Value.String() == "true"
 	return &search.Search{
-		Strategy: r.newStrategy(),
-		Execute:  func(a search.Attempt) search.Outcome { return r.subtest(t, a) },
-		FailFast: func() bool { return failFast && t.Failed() }, // an accepted failure has not failed t
-		Isolated: r.options.Isolate,
+		Strategy:      r.newStrategy(),
+		Execute:       func(a search.Attempt) search.Outcome { return r.subtest(t, a) },
+		FailFast:      func() bool { return failFast && t.Failed() }, // an accepted failure has not failed t
+		Isolated:      r.options.Isolate,
+		IsolateOption: r.isolateOption(),
 	}
 }
 

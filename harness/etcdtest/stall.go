@@ -152,6 +152,22 @@ func (s *stall) Error() string {
 		"unless an Unlock is missing, one of these holds it:\n%s", describeWaits(s.waiters), describeWaits(s.holders))
 }
 
+// summary is Error without the advice and the holders.
+func (s *stall) summary() string {
+	if len(s.external) > 0 {
+		return "a wait for something outside the bubble has stopped the clock\n" + describeWaits(s.external)
+	}
+	return "a mutex has stopped the clock\n" + describeWaits(s.waiters)
+}
+
+// adviceForPromise is Error for package contract. A process for each run helps only if the mutex has outlived an earlier one.
+func (s *stall) adviceForPromise() string {
+	if s.inherited && len(s.external) == 0 {
+		return "an earlier run may have left a mutex locked; if it is global, set Chaos.Isolate\n" + describeWaits(s.waiters)
+	}
+	return s.Error()
+}
+
 // describeWaits returns a line for each place at which goroutines wait.
 func describeWaits(all []goroutine.Info) string {
 	var lines []string

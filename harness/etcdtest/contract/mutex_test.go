@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand"
 	"os"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -110,4 +111,25 @@ func TestKnownLineWarnsOfStalledScript(t *testing.T) {
 	stalls := func(*contract.Process) { stopClock(new(sync.Mutex), lateInOutage) }
 	r := inChild(t, registrationAfter(stalls), "^(long-outage|keys-deleted)$")
 	require.Regexp(t, `may be incomplete, since the clock has stopped in runs of long-outage\n.*\n +Known: "keys-deleted",`, r)
+}
+
+func TestAdviceOnMutexesIsPrintedOnce(t *testing.T) {
+	testutil.Long(t)
+	var global sync.Mutex
+	for name, c := range map[string]struct {
+		mutex        func() *sync.Mutex
+		namesIsolate int
+	}{
+		"own":    {func() *sync.Mutex { return new(sync.Mutex) }, 0},
+		"global": {func() *sync.Mutex { return &global }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			stalls := func(*contract.Process) { stopClock(c.mutex(), time.Second) }
+			r := inChild(t, registrationAfter(stalls), "^(stops|expires)$")
+			require.Regexp(t, `not tested +stops +a mutex has stopped the clock\n`, r)
+			require.Regexp(t, `not tested +expires +a mutex has stopped the clock\n`, r)
+			require.Equal(t, 1-c.namesIsolate, strings.Count(string(r), "use stormwatch test"), r)
+			require.Equal(t, c.namesIsolate, strings.Count(string(r), "Chaos.Isolate"), r)
+		})
+	}
 }

@@ -121,6 +121,9 @@ func (s *suite) conclude(t *testing.T) {
 	t.Helper()
 	all := judge(s.trials).rows()
 	table := all.table(s.notes())
+	for _, advice := range s.advice() {
+		table += "\n" + advice
+	}
 	if testing.Verbose() {
 		s.printWhole(t, all)
 	} else {
@@ -140,6 +143,21 @@ func (s *suite) conclude(t *testing.T) {
 			fmt.Printf("contract: %s has kept %s: %s\n", t.Name(), v.name, removeFromKnown)
 		}
 	}
+}
+
+// advice returns what to do about the runs whose clock has stopped, once for each kind of stall.
+func (s *suite) advice() (all []string) {
+	seen := map[string]bool{}
+	for _, p := range s.trials {
+		for _, advice := range p.results().Advice {
+			kind, _, _ := strings.Cut(advice, "\n")
+			if !seen[kind] {
+				seen[kind] = true
+				all = append(all, advice)
+			}
+		}
+	}
+	return all
 }
 
 // printKnown prints the value of Options.Known with which the test passes, if there is one.

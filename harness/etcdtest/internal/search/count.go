@@ -51,6 +51,9 @@ func (s *Search) count(a Attempt, o Outcome) {
 	case Skipped:
 		example := a.Run.Name() + ": " + o.Reason
 		r.Skipped.add(example)
+		if o.Advice != "" {
+			r.Advice = append(r.Advice, o.Advice)
+		}
 		if a.Run.Faults() > 0 {
 			r.skippedFaults.add(example)
 		}

@@ -26,6 +26,8 @@ type Outcome struct {
 	Stalled bool
 	// Retryable means that a mutex of its own has stopped the clock, which another seed may avoid.
 	Retryable bool
+	// Advice is what to do about the stall of a promise's run. Its first line is the same for all stalls of a kind.
+	Advice string
 	// Unpruned means that the runs that are like this failed one must still be made.
 	Unpruned bool
 	// Unsafe is why no other run should follow it.

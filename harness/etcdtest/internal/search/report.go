@@ -39,6 +39,7 @@ type Report struct {
 	Faulted      int // of those that passed
 	Skipped      Tally
 	Stalled      int
+	Advice       []string // of the stalled runs that were skipped
 	// Failures has each run that has failed or was excused, in order. Groups puts those that have failed together.
 	Failures []Failure
 	Groups   []*chaos.Failure

@@ -66,8 +66,9 @@ type Search struct {
 	Execute  func(Attempt) Outcome
 	// FailFast reports whether to end it at a failure. It may be nil.
 	FailFast func() bool
-	// Isolated means that each run has a process of its own.
-	Isolated bool
+	// Isolated means that each run has a process of its own. IsolateOption is the name of that option.
+	Isolated      bool
+	IsolateOption string
 
 	report    Report
 	filtered  int
@@ -159,7 +160,11 @@ func (s *Search) goOnAfter(failed FaultRun, o Outcome) {
 		return
 	}
 	if s.FailFast != nil && s.FailFast() {
-		s.stop(Cut, "stopped by -failfast, without checking whether the runs share state, which Options.Isolate prevents")
+		why := "stopped by -failfast, without checking whether the runs share state"
+		if !s.Isolated {
+			why += ", which " + s.IsolateOption + " prevents"
+		}
+		s.stop(Cut, why)
 		return
 	}
 
@@ -186,9 +191,9 @@ func (s *Search) repeatHealthy(failed FaultRun) {
 		return
 	}
 
-	advice := "make all state in the body, or set Options.Isolate"
+	advice := "make all state in the body, or set " + s.IsolateOption
 	if s.Isolated {
-		advice = "even with Options.Isolate, runs share files and ports"
+		advice = "even with " + s.IsolateOption + ", runs share files and ports"
 	}
 	s.stop(Cut, "")
 	s.report.Unsafe = again.Unsafe
