@@ -187,3 +187,9 @@ func TestSearchShowsOnlyEndOfFailedLog(t *testing.T) {
 
 	require.Contains(t, runChild(t, []string{"ETCD_CLIENT_DEBUG=warn"}, "^keys-deleted$"), "a warning of clientv3")
 }
+
+func TestPanicInBackgroundAdvisesIsolate(t *testing.T) {
+	crashes := func(*contract.Process) { go func() { panic("a crash") }() }
+	r := inChild(t, registrationAfter(crashes), "^registers$")
+	require.Regexp(t, `panic: a crash\n\ngoroutine .*set Chaos.Isolate`, r)
+}

@@ -1,6 +1,11 @@
 package search
 
-import "github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+import (
+	"context"
+	"runtime/pprof"
+
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
+)
 
 // Controls is what a run of a promise can do beyond a user's test.
 type Controls struct {
@@ -16,3 +21,12 @@ type Controls struct {
 
 // ProcessLabel is the profiler label that has the tag of a goroutine's process.
 const ProcessLabel = "process"
+
+// CrashLabels returns the profiler labels for the goroutines of a promise's run. Nothing of ours runs after a panic in the background, but
+// Go prints the labels of its goroutine. The function of a timer has none.
+func CrashLabels(isolated bool) context.Context {
+	if isolated {
+		return context.Background()
+	}
+	return pprof.WithLabels(context.Background(), pprof.Labels("after a crash", "set Chaos.Isolate to get the story and the table"))
+}
