@@ -217,3 +217,45 @@ func TestFlawOfRecoverySparesHandover(t *testing.T) {
 	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
 	require.Contains(t, r, "although a new instance can win")
 }
+
+// loadsOnce is a cache whose start is correct. When its watch ends, it either quits or watches from the present.
+func loadsOnce(quits bool) func(*testing.T) {
+	return cacheOn(func(p contract.Process) (func() []string, func() error, error) {
+		list, err := p.Client.Get(p.Context, "/services/", clientv3.WithPrefix())
+		if err != nil {
+			return nil, nil, err
+		}
+		var view contract.View
+		for _, kv := range list.Kvs {
+			view.Put(string(kv.Key), string(kv.Value))
+		}
+
+		go func() {
+			for from := list.Header.Revision + 1; p.Context.Err() == nil; from = 0 {
+				for response := range p.Client.Watch(p.Context, "/services/", clientv3.WithPrefix(), clientv3.WithRev(from)) {
+					flawless.apply(&view, response.Events)
+				}
+				if quits {
+					return
+				}
+				pause(p.Context, time.Second)
+			}
+		}()
+		return view.Values, nil, nil
+	})
+}
+
+func TestCompactionTellsQuittingFromSkipping(t *testing.T) {
+	testCases(t, map[string]modelCase{
+		"quits": {loadsOnce(true), "compaction", "compaction", "it misses a later change too"},
+		"skips": {loadsOnce(false), "compaction", "compaction", "it does follow a later change"},
+	})
+}
+
+func TestEndedWatchSparesStart(t *testing.T) {
+	if !isChild() {
+		testutil.Long(t)
+	}
+	r := inChild(t, loadsOnce(true), "^stops$")
+	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
+}

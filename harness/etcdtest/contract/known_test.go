@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -130,9 +129,10 @@ func TestOrderOfTurnsChangesNoVerdict(t *testing.T) {
 func TestRecoversNotesItsOneMember(t *testing.T) {
 	for members, hasNote := range map[int]bool{0: true, 3: false} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
-			options := contract.Options{Chaos: etcdtest.Options{Members: members}}
-			r := inChild(t, with("registration", flawless, options), "^recovers$", "-test.short")
-			require.Equal(t, hasNote, slices.Contains(r.promises("note"), "recovers"), r)
+			options := contract.Options{Chaos: etcdtest.Options{Members: members, Runs: 2}}
+			r := inChild(t, with("registration", flawless, options), "^recovers$")
+			require.Equal(t, []string{"recovers"}, r.promises("kept"), r)
+			require.Equal(t, hasNote, strings.Contains(string(r), "(on one etcd member"), r)
 		})
 	}
 }
