@@ -152,6 +152,14 @@ func (s *stall) Error() string {
 		"unless an Unlock is missing, one of these holds it:\n%s", describeWaits(s.waiters), describeWaits(s.holders))
 }
 
+// effect names the stall in a few words.
+func (s *stall) effect() string {
+	if s.isDeadlock() {
+		return "it deadlocks"
+	}
+	return "its wait stops the clock"
+}
+
 // summary is Error without the advice and the holders.
 func (s *stall) summary() string {
 	if len(s.external) > 0 {

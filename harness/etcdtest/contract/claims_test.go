@@ -44,7 +44,7 @@ func TestSlowHandoverIsMeasured(t *testing.T) {
 
 	testCases(t, map[string]modelCase{
 		"no limit": {releasedBy(late, within(0)), "handover", "", `note +handover .* no holder for 5s: set Options.Handover`},
-		"beyond":   {releasedBy(late, within(3*time.Second)), "handover", "handover", "there is no holder for 5s, although"},
+		"beyond":   {releasedBy(late, within(3*time.Second)), "handover", "handover", `there is no holder for 5\S*s, although`},
 		"within":   {releasedBy(late, within(6*time.Second)), "handover", "", "its scripted run has passed"},
 		"context":  {releasedBy(lateIfCancelled, within(3*time.Second)), "handover", "handover", "the holder's context has ended"},
 	})
@@ -52,6 +52,40 @@ func TestSlowHandoverIsMeasured(t *testing.T) {
 		r := inChild(t, releasedBy(lateIfCancelled, within(0)), "^handover$", "-test.short")
 		require.Contains(t, r, "its scripted run has passed")
 		require.Empty(t, r.promises("note"), r)
+	})
+}
+
+// slowElection tests a sound election whose leader goes on leading for drain after stop is called, and then leaves a gap.
+func slowElection(drain, gap, limit time.Duration) func(*testing.T) {
+	slowLock := func(client *clientv3.Client, p contract.Process) contract.LockFunc {
+		return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+			unlock, lost, err := sessionLock(client, p)(ctx)
+			if err == nil {
+				time.Sleep(gap)
+			}
+			return unlock, lost, err
+		}
+	}
+
+	return func(t *testing.T) {
+		contract.TestElection(t, func(p contract.Process) (func() bool, func() error, error) {
+			leads, stop, err := flawless.campaign(p, slowLock)
+			return leads, func() error {
+				if leads() {
+					time.Sleep(drain)
+				}
+				return stop()
+			}, err
+		}, contract.Options{Handover: limit})
+	}
+}
+
+func TestHandoverCountsOnlyTimeWithoutLeader(t *testing.T) {
+	const ms, both = time.Millisecond, "handover|stable"
+	testCases(t, map[string]modelCase{
+		"just within": {slowElection(0, 450*ms, 480*ms), both, "", "its scripted run has passed"},
+		"beyond":      {slowElection(0, 750*ms, 480*ms), both, "handover", "there is no leader for"},
+		"draining":    {slowElection(3*time.Second, 0, time.Second), both, "", "its scripted run has passed"},
 	})
 }
 
@@ -78,8 +112,8 @@ type announcer struct {
 	guarded []string
 	// maxTerms and maxFailures are after how many lost sessions, or failed attempts in a row, it gives up. Zero: never.
 	maxTerms, maxFailures int
-	// exits means that it reports the end of a term.
-	exits bool
+	// exitsAfter is the term whose end it reports. Zero: none.
+	exitsAfter int
 }
 
 func (a announcer) test(t *testing.T) {
@@ -102,7 +136,7 @@ func (a announcer) run(p contract.Process) {
 
 		failures = 0
 		terms++
-		if a.exits {
+		if terms == a.exitsAfter {
 			p.Fail(errors.New("the session has ended"))
 		}
 		if terms == a.maxTerms {
@@ -170,9 +204,26 @@ func withBadge(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	}
 }
 
+// exitingLock cannot report its loss, but ends its process with its session.
+func exitingLock(client *clientv3.Client, p contract.Process) contract.LockFunc {
+	return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+		session, err := sessionOf(p)
+		if err != nil {
+			return nil, nil, err
+		}
+		context.AfterFunc(session.Ctx(), func() { p.Fail(errors.New("the session has ended")) })
+
+		mutex := concurrency.NewMutex(session, "/lock")
+		return func() error { return mutex.Unlock(p.Context) }, nil, mutex.Lock(ctx)
+	}
+}
+
 func TestRestartAfterLostLeaseIsNoted(t *testing.T) {
+	const note = `(?s)kept +lost-lease.*note +lost-lease .* gives up`
 	testCases(t, map[string]modelCase{
-		"exits": {announcer{exits: true}.test, "lost-lease", "", `(?s)kept +lost-lease.*note +lost-lease .* gives up`},
+		"first loss":  {announcer{exitsAfter: 1}.test, "lost-lease", "", note},
+		"second loss": {announcer{exitsAfter: 2}.test, "lost-lease", "", note},
+		"blind lock":  {lockOn(exitingLock), "lost-lease", "", note},
 	})
 	t.Run("recovers", func(t *testing.T) {
 		r := inChild(t, announcer{}.test, "^lost-lease$", "-test.short")

@@ -15,8 +15,11 @@ import (
 // mostDeletions bounds the keys that are deleted one by one.
 const mostDeletions = 8
 
-// leasedKeys returns the keys that are under the leases of an instance, sorted.
+// leasedKeys returns the keys that are under the leases of an instance, sorted. The instance may be nil.
 func (r *run) leasedKeys(i *instance) (keys []string) {
+	if i == nil {
+		return nil
+	}
 	all, err := r.direct.Get(r.t.Context(), "", clientv3.WithPrefix())
 	if err != nil {
 		return nil
@@ -36,38 +39,52 @@ func (r *run) deleteEachKey(owner func() *instance, react func(i *instance, key 
 	r.violate(noFlood, r.noFlood())
 	r.require(nil)
 
-	for n := range mostDeletions {
-		i := owner()
-		if i == nil {
-			return
-		}
+	i := owner()
+	count := len(r.leasedKeys(i))
+	if count < 2 {
+		return
+	}
+	if count > mostDeletions {
+		r.limit(keysDeleted, fmt.Sprintf("only %d of its %d keys were deleted one by one", mostDeletions, count))
+	}
+
+	r.giveOnlyNotes("after a restart")
+	for n := range min(count, mostDeletions) {
+		// A new process has its keys in the same order, even if a replaced key gets another name.
+		i.end(byKill)
+		time.Sleep(2*r.TTL + 2*time.Second)
+		r.start(i.number)
+		time.Sleep(r.TTL)
+
+		i = owner()
 		keys := r.leasedKeys(i)
-		if len(keys) < 2 || n >= len(keys) {
+		if n >= len(keys) {
 			return
 		}
 
 		r.giveOnlyNotes(fmt.Sprintf("if only %q is deleted", keys[n]))
 		r.observer.ScriptDeletion(r.etcd.Cluster(), keys[n])
 		react(i, keys[n], func() error {
-			if len(r.leasedKeys(i)) < len(keys) { // the new key may have another name
+			if len(r.leasedKeys(i)) < len(keys) {
 				return failure(checkNotices, "the key is missing")
 			}
 			return nil
 		})
-		time.Sleep(r.TTL)
 	}
 }
 
 func (r *registration) deleteEach() {
-	r.deleteEachKey(func() *instance { return r.own }, func(i *instance, key string, replaced check) {
-		if r.wait(r.Within, chaos.EveryFault, replaced) == nil {
-			return
-		}
+	newest := func() *instance {
+		all := r.allInstances()
+		i := all[len(all)-1]
+		_ = r.wait(r.Within, chaos.EveryFault, r.listed(i)) // otherwise it has no keys to delete
+		return i
+	}
 
-		r.remark(keysDeleted, "if only %q is deleted, it does not put that key back", key)
-		i.end(byKill)
-		r.begin()
-		time.Sleep(2*r.TTL + 2*time.Second) // the keys of its predecessor expire
+	r.deleteEachKey(newest, func(_ *instance, key string, replaced check) {
+		if r.wait(r.Within, chaos.EveryFault, replaced) != nil {
+			r.remark(keysDeleted, "if only %q is deleted, it does not put that key back", key)
+		}
 	})
 }
 
@@ -93,9 +110,6 @@ func (c *contest) deleteEach() {
 			effect = ", and there is a second " + c.role
 		}
 		c.remark(keysDeleted, "if only %q is deleted, the %s does not notice%s", key, c.role, effect)
-		i.end(byKill)
-		time.Sleep(2*c.TTL + 2*time.Second) // its other keys expire
-		c.join(i.number)
 	})
 }
 

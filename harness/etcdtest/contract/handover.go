@@ -23,12 +23,19 @@ func (c *contest) checkVacancy(next *instance) {
 		return
 	}
 
-	vacancy := time.Since(left).Round(100 * time.Millisecond)
+	vacancy := time.Since(left)
+	certain := vacancy
+	if !c.isLock() {
+		certain -= lookInterval // the leader may have won just after the last look
+	}
+
 	switch {
-	case c.Handover == 0 && vacancy > promptHandover && !c.waives(handover):
+	case c.Handover == 0 && certain > promptHandover && !c.waives(handover):
+		vacancy = vacancy.Round(100 * time.Millisecond)
 		text := fmt.Sprintf("without any fault, a handover has left no %s for %v: set Options.Handover to limit that", c.role, vacancy)
 		c.observer.NoteRemark(chaos.Remark{Promise: handover, Text: text, Length: vacancy})
-	case c.Handover != 0 && vacancy > c.Handover:
+	case c.Handover != 0 && certain > c.Handover:
+		vacancy = vacancy.Round(time.Millisecond)
 		const text = "without any fault, there is no %s for %v%s, although client %d is waiting and Options.Handover is %v"
 		cause := ""
 		if c.endsContext.Load() {
@@ -40,6 +47,7 @@ func (c *contest) checkVacancy(next *instance) {
 
 // vacantSince returns when the last winner before next has left. It returns false unless next was waiting by then.
 func (c *contest) vacantSince(next *instance) (left time.Time, ok bool) {
+	var last *instance
 	for _, i := range c.allInstances() {
 		if i == next || i.term.count == 0 {
 			continue
@@ -48,10 +56,20 @@ func (c *contest) vacantSince(next *instance) (left time.Time, ok bool) {
 			return left, false
 		}
 		if i.term.ended.After(left) {
+			last = i
 			left = i.term.ended
 		}
 	}
-	return left, left.After(next.term.wanted)
+	if !left.After(next.term.wanted) {
+		return left, false
+	}
+
+	// A leader may go on leading while it stops. Only the script of handover looks at it then.
+	isStopping := !c.isLock() && last.leaving.Load()
+	if led := last.ledWhileStopping.Load(); led != nil && led.After(left) {
+		left = *led
+	}
+	return left, !isStopping || c.promise == handover
 }
 
 // expectSuccessor breaks the promise if the instances that have left are in the way. If a newcomer can win, they are not: then the
