@@ -235,8 +235,12 @@ func TestDocumentedJobIsBriefWhenGreen(t *testing.T) {
 	const (
 		progress = "=== RUN   TestShop/stops/healthy\n        --- PASS: TestShop/stops/healthy (0.01s)\n"
 		story    = "        0.010s  alpha  FAULT: etcd compacts\n"
-		known    = "        known  lost-lease  it gets a new lease each time it loses one\n"
-		fixed    = "        kept   expires     it goes when its process dies: if you have fixed it, remove it from Known\n"
+		subtest  = "        blocked by lost-lease\n" // without the name of its promise
+		known    = "        known       lost-lease   it gets a new lease each time it loses one\n"
+		blocked  = "        blocked     long-outage  by lost-lease\n"
+		untested = "        not tested  recovers     left out by -run, -skip or -failfast\n"
+		fixed    = "        kept        expires      it goes when its process dies: if you have fixed it, remove it from Known\n"
+		rows     = known + blocked + untested + fixed
 		result   = "--- PASS: TestShop (9.00s)\nok  \texample.com/shop\t9.1s\n"
 	)
 	var job struct {
@@ -247,8 +251,8 @@ func TestDocumentedJobIsBriefWhenGreen(t *testing.T) {
 	require.NoError(t, yaml.Unmarshal([]byte(goTestsJob(t)), &job))
 	steps := job.Jobs.Test.Steps
 
-	for status, want := range []string{known + fixed + result, story + known + fixed + result} {
-		stub := fmt.Sprintf("stormwatch() { printf %%s '%s'; return %d; }\n", progress+story+known+fixed+result, status)
+	for status, want := range []string{rows + result, story + subtest + rows + result} {
+		stub := fmt.Sprintf("stormwatch() { printf %%s '%s'; return %d; }\n", progress+story+subtest+rows+result, status)
 		output, code := execute(t, t.TempDir(), nil, "sh", "-e", "-c", stub+steps[len(steps)-1].Run)
 		require.Equal(t, status, code)
 		require.Equal(t, want, output)
