@@ -177,8 +177,10 @@ func (a announcer) announce(p contract.Process) error {
 func TestKeysAreDeletedOneByOne(t *testing.T) {
 	wrongKey := announcer{guarded: []string{"/health/"}}
 	testCases(t, map[string]modelCase{
-		"registration": {wrongKey.test, "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/service/10.0.0.1:80" is`},
-		"lock":         {lockOn(withBadge), "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/badge/`},
+		"registration": {
+			wrongKey.test, "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/service/10.0.0.1:80" is`,
+		},
+		"lock": {lockOn(withBadge), "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/badge/`},
 	})
 	t.Run("both keys", func(t *testing.T) {
 		r := inChild(t, announcer{guarded: []string{"/health/", "/service/"}}.test, "^keys-deleted$", "-test.short")
