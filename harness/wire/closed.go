@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -13,43 +14,49 @@ import (
 
 // clientSet knows when each client that has made a call was closed. gRPC reports that only to a goroutine that waits for it, which would
 // count as the manager's. So the set looks whenever a connection closes. A client without any is found closed at its next call.
+//
+// It has no map: using one draws from the random numbers of the runtime, which also decide the order of a run.
 type clientSet struct {
-	mu     sync.Mutex
-	open   map[*grpc.ClientConn]bool
-	closed map[*grpc.ClientConn]time.Duration
+	mu           sync.Mutex
+	open, closed []client
+}
+
+type client struct {
+	conn     *grpc.ClientConn
+	closedAt time.Duration
 }
 
 // closedAt returns when the client of a call was closed, if it was.
 func (s *clientSet) closedAt(cc *grpc.ClientConn, now time.Duration) (at time.Duration, isClosed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open == nil {
-		s.open = map[*grpc.ClientConn]bool{}
-		s.closed = map[*grpc.ClientConn]time.Duration{}
-	}
-	if _, known := s.closed[cc]; !known {
-		s.open[cc] = true
-		s.check(cc, now)
+	isIt := func(c client) bool { return c.conn == cc }
+	if cc.GetState() != connectivity.Shutdown {
+		if !slices.ContainsFunc(s.open, isIt) {
+			s.open = append(s.open, client{conn: cc})
+		}
+		return 0, false
 	}
 
-	at, isClosed = s.closed[cc]
-	return at, isClosed
+	if i := slices.IndexFunc(s.closed, isIt); i >= 0 {
+		return s.closed[i].closedAt, true
+	}
+	s.open = slices.DeleteFunc(s.open, isIt)
+	s.closed = append(s.closed, client{cc, now})
+	return now, true
 }
 
 // checkAll finds the clients that have been closed.
 func (s *clientSet) checkAll(now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for cc := range s.open {
-		s.check(cc, now)
-	}
-}
-
-func (s *clientSet) check(cc *grpc.ClientConn, now time.Duration) {
-	if cc.GetState() == connectivity.Shutdown {
-		delete(s.open, cc)
-		s.closed[cc] = now
-	}
+	s.open = slices.DeleteFunc(s.open, func(c client) bool {
+		isClosed := c.conn.GetState() == connectivity.Shutdown
+		if isClosed {
+			s.closed = append(s.closed, client{c.conn, now})
+		}
+		return isClosed
+	})
 }
 
 // recordIfClosed records a call if its client is closed, and reports whether it is. Such a call never leaves the process, so it is no
