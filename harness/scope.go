@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -17,6 +18,7 @@ func scopeOf(b bound.Bounds, switches []Switch, s record.Scope) record.Scope {
 			one.Point, s.Manager = p, manager
 		}
 		s.Touch(m.Name(), effect(b, one))
+		s.Harm |= harmOf(one)
 		from, to, betweenPeers := one.Point.Peers(m.Name())
 		if betweenPeers {
 			s.Touch(from, 0)
@@ -55,6 +57,28 @@ func effect(b bound.Bounds, s Switch) record.Effect {
 	}
 	_, unary := s.Point.Method()
 	return effectIf(unary && unanswered, record.Unreachable)
+}
+
+// harms has the harm of each decision at a fault point that has one.
+var harms = map[point.Name]map[point.Kind]harm.Set{
+	point.WatchEvent:       {point.Delay: harm.DelaysEvents},
+	point.ProgressResponse: {point.Drop: harm.DropsProgress},
+	point.WatchCreate:      {point.Drop: harm.DropsNewWatches},
+	point.LeaseKeepAlive:   {point.Drop: harm.DropsRenewals},
+	point.Resolve:          {point.Refuse: harm.BreaksName, point.Hang: harm.BreaksName},
+}
+
+// harmOf returns the harm that a switch does, or zero.
+func harmOf(s Switch) harm.Set {
+	if _, _, betweenPeers := s.Point.Peers(s.Member.Name()); betweenPeers && s.Decision.Stops() {
+		return harm.CutsPeers
+	}
+	if _, unary := s.Point.Method(); unary && s.Decision.Kind == point.Drop {
+		return harm.DropsResponses
+	}
+
+	at, _, _ := strings.Cut(string(s.Point), "/") // ignore the watch
+	return harms[point.Name(at)][s.Decision.Kind]
 }
 
 func effectIf(cond bool, e record.Effect) record.Effect {

@@ -12,10 +12,10 @@ import (
 var (
 	hangAPIServer = defineManagerFault("HangAPIServer",
 		"a Kubernetes controller's API server freezes while the others keep serving; healing resumes it",
-		(*harness.ManagerProcess).HangAPIServer)
+		0, (*harness.ManagerProcess).HangAPIServer)
 	killAPIServer = defineManagerFault("KillAPIServer",
 		"a Kubernetes controller's API server is killed while the others keep serving; healing restarts it",
-		(*harness.ManagerProcess).KillAPIServer)
+		0, (*harness.ManagerProcess).KillAPIServer)
 )
 
 // HangAPIServer freezes the API server of a controller (numbered from 1). It needs [harness.Exec.Kubernetes].

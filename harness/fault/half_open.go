@@ -10,8 +10,10 @@ import (
 var halfOpen = define("HalfOpen",
 	"the member's open client connections go silent for good, without an error; new ones work",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		scope := memberScope(record.Silent, on.member)
+		scope.Strands = true
 		return harness.Plan{
-			Scope: memberScope(record.Silent, on.member),
+			Scope: scope,
 			// The control client reconnects, so it does not see this fault.
 			Allowance: record.Allowance{Name: "silent cluster", Recovery: w.Bounds().SilentCluster(len(on.member.Cluster().Members()))},
 			Lingers:   on.member.Stranded,

@@ -10,7 +10,7 @@ import (
 var hangManagerDisk = func() *kind {
 	k := defineManagerFault("HangManagerDisk",
 		"a client program's disk syncs hang while the rest of its process keeps running",
-		(*harness.ManagerProcess).HangDisk)
+		0, (*harness.ManagerProcess).HangDisk)
 	hang := k.plan
 	k.plan = func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		plan, err := hang(w, on)

@@ -6,14 +6,17 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 )
 
 var killAfterWrite = define("KillAfterWrite",
 	"a Kubernetes controller is killed between two writes of a reconcile; healing restarts it",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		return controllerPlan(w, on, func(ctx context.Context, p *harness.ManagerProcess) (func(context.Context) error, error) {
+		plan, err := controllerPlan(w, on, func(ctx context.Context, p *harness.ManagerProcess) (func(context.Context) error, error) {
 			return managers.KillAfterWrite(ctx, p, on.write)
 		})
+		plan.Scope.Harm = harm.EndsClient
+		return plan, err
 	})
 
 // KillAfterWrite waits until a controller makes the write at a position of a reconcile, and kills it before it can make another. Positions

@@ -1,10 +1,13 @@
 package fault
 
-import "github.com/stormwatch/stormwatch/harness"
+import (
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
+)
 
 var killManager = defineManagerFault("KillManager",
 	"a client program is killed along with its child processes; healing restarts it",
-	(*harness.ManagerProcess).Kill)
+	harm.EndsClient, (*harness.ManagerProcess).Kill)
 
 // KillManager kills a manager (numbered from 1). Healing restarts it. Like [Pause], it needs a manager in a separate process.
 func KillManager(manager int) Fault { return Fault{killManager, arguments{manager: manager}} }

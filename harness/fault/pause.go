@@ -4,23 +4,26 @@ import (
 	"context"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 var pause = defineManagerFault("Pause",
 	"a client program's process freezes, as if its machine were suspended; healing resumes it",
-	(*harness.ManagerProcess).Pause)
+	harm.SuspendsClient, (*harness.ManagerProcess).Pause)
 
 // Pause freezes a manager (numbered from 1), as a suspended machine or a long GC pause does. Healing resumes it. The manager must run as a
 // separate process; see [harness.Exec].
 func Pause(manager int) Fault { return Fault{pause, arguments{manager: manager}} }
 
 // defineManagerFault defines a fault on the manager itself. It applies to all of the manager's clusters, but harms none of them.
-func defineManagerFault(name, about string, do func(*harness.ManagerProcess, context.Context) (func(context.Context) error, error)) *kind {
+func defineManagerFault(
+	name, about string, does harm.Set, do func(*harness.ManagerProcess, context.Context) (func(context.Context) error, error),
+) *kind {
 	return define(name, about, func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		process, err := w.Process(on.manager)
 		return harness.Plan{
-			Scope: record.Scope{Manager: on.manager},
+			Scope: record.Scope{Manager: on.manager, Harm: does},
 			Do:    func(ctx context.Context) (func(context.Context) error, error) { return do(process, ctx) },
 		}, err
 	})

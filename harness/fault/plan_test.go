@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -112,6 +113,12 @@ func TestRecordedScopeOfEachFault(t *testing.T) {
 		s.Cut = pairs
 		return s
 	}
+	does := func(h harm.Set, s record.Scope) record.Scope {
+		s.Harm = h
+		return s
+	}
+	stranded := on(silent)
+	stranded.Strands = true
 	isolated := [][2]string{{"m1", "m2"}, {"m2", "m1"}, {"m1", "m3"}, {"m3", "m1"}}
 	ofManager := func(e record.Effect) record.Scope {
 		s := record.ScopeOf("alpha", e, "m1", "m2", "m3")
@@ -126,22 +133,22 @@ func TestRecordedScopeOfEachFault(t *testing.T) {
 		"Blackhole(alpha/m1)":                     on(unreachable | silent),
 		"BlackholeManager(alpha, 1)":              ofManager(unreachable | silent),
 		"DelayManager(alpha, 1, 399ms)":           slow(ofManager(0), 399*ms),
-		"DelayWatch(alpha/m1, 1s)":                on(withheld | record.Behind),
-		"DropProgress(alpha/m1)":                  on(silent),
+		"DelayWatch(alpha/m1, 1s)":                does(harm.DelaysEvents, on(withheld|record.Behind)),
+		"DropProgress(alpha/m1)":                  does(harm.DropsProgress, on(silent)),
 		"DropProgressRequests(alpha/m1)":          on(0),
-		"DropAnswer(alpha/m1, Range)":             on(unreachable),
-		"DropKeepAlives(alpha/m1)":                on(0),
-		"DropWatchCreate(alpha/m1)":               on(withheld),
+		"DropAnswer(alpha/m1, Range)":             does(harm.DropsResponses, on(unreachable)),
+		"DropKeepAlives(alpha/m1)":                does(harm.DropsRenewals, on(0)),
+		"DropWatchCreate(alpha/m1)":               does(harm.DropsNewWatches, on(withheld)),
 		"FailDisk(alpha/m1)":                      on(crippled | unreachable | silent),
 		"FailRequest(alpha/m1, Txn)":              on(unreachable),
-		"Freeze(alpha/m1)":                        cut(on(unreachable|silent, "m2", "m3"), isolated...),
-		"HalfOpen(alpha/m1)":                      on(silent),
+		"Freeze(alpha/m1)":                        does(harm.CutsPeers, cut(on(unreachable|silent, "m2", "m3"), isolated...)),
+		"HalfOpen(alpha/m1)":                      stranded,
 		"HangApply(alpha/m1)":                     on(crippled),
 		"HangDisk(alpha/m1)":                      on(crippled),
-		"Isolate(alpha/m1)":                       cut(on(0, "m2", "m3"), isolated...),
+		"Isolate(alpha/m1)":                       does(harm.CutsPeers, cut(on(0, "m2", "m3"), isolated...)),
 		"Kill(alpha/m1)":                          down,
-		"Partition([alpha/m1], [alpha/m2])":       cut(on(0, "m2"), isolated[:2]...),
-		"PartitionOneWay([alpha/m1], [alpha/m2])": cut(on(0, "m2"), isolated[0]),
+		"Partition([alpha/m1], [alpha/m2])":       does(harm.CutsPeers, cut(on(0, "m2"), isolated[:2]...)),
+		"PartitionOneWay([alpha/m1], [alpha/m2])": does(harm.CutsPeers, cut(on(0, "m2"), isolated[0])),
 		"Refuse(alpha/m1)":                        on(unreachable),
 		"RemoveMember(alpha/m1)":                  on(unreachable | silent),
 		"Reset(alpha/m1)":                         on(unreachable),

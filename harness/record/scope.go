@@ -3,6 +3,8 @@ package record
 import (
 	"slices"
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 )
 
 // Scope is what a fault affects in one cluster. All members are names.
@@ -21,8 +23,11 @@ type Scope struct {
 	Revokes bool
 	// ReadOnly means that the cluster refuses writes. Reads and watches continue.
 	ReadOnly bool
-	// Strands means that the open connections from a controller to its API server go silent.
+	// Strands means that open connections go silent for good, while new ones work: those to its members, or for a fault of the manager
+	// itself, those to its API server.
 	Strands bool
+	// Harm says what else it does. The harness derives that from the fault's switches, so users need not set it.
+	Harm harm.Set
 }
 
 // Itself reports whether the fault hits the manager rather than a cluster.

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
@@ -212,7 +213,8 @@ func (p *programClient) allowRestart(pause time.Duration) bool {
 // recordExit records that a program has exited and will be restarted after a pause, and so how long its views may be stale.
 func (p *programClient) recordExit(pause time.Duration) {
 	p.Recorder.Fault(record.Fault{
-		Name: selfExitFault, Text: fmt.Sprintf("%s(%d)", selfExitFault, p.Number), Word: "gone", Scope: record.Scope{Manager: p.Number},
+		Name: selfExitFault, Text: fmt.Sprintf("%s(%d)", selfExitFault, p.Number), Word: "gone",
+		Scope:     record.Scope{Manager: p.Number, Harm: harm.EndsClient},
 		Allowance: record.Allowance{Name: record.Promised, Recovery: pause + p.program.Exec.Ready},
 	})()
 }

@@ -1,0 +1,33 @@
+// Package harm names what a fault does beyond the effects on single members in package record.
+//
+// Checks and diagnoses ask for a harm, and never for a fault's name, so that a user's own fault is judged like a built-in one.
+package harm
+
+// Set is a set of harms.
+type Set uint16
+
+const (
+	// CutsPeers means that raft messages do not arrive at all. On a slow link they are only late.
+	CutsPeers Set = 1 << iota
+	// DelaysEvents means that the events of watches arrive after a delay, while the fault lasts.
+	DelaysEvents
+	// DropsProgress means that responses to progress requests are lost.
+	DropsProgress
+	// DropsResponses means that a member executes calls of some method, and never answers them.
+	DropsResponses
+	// DropsNewWatches means that a member never answers requests for new watches.
+	DropsNewWatches
+	// DropsRenewals means that a member never answers lease renewals.
+	DropsRenewals
+	// BreaksName means that a member's host name does not resolve.
+	BreaksName
+	// DeletesKeys means that the client's keys are deleted, while their leases stay.
+	DeletesKeys
+	// SuspendsClient means that the client's process is frozen, and continues later.
+	SuspendsClient
+	// EndsClient means that the client's process is gone.
+	EndsClient
+)
+
+// Has reports whether the set has any of some harms.
+func (s Set) Has(harms Set) bool { return s&harms != 0 }
