@@ -1,12 +1,13 @@
 // Package diagnosis names the known bug behind a failed check, and says how to fix it.
 //
-// A diagnosis follows from recorded facts, by the table in table.go. If no row fits there is none, since a wrong one is worse. It never
-// changes an outcome.
+// table.go lists the diagnoses, each with its rules. A rule is a list of facts about the record and a sentence; see rule.go. The first rule
+// that fits wins. If none does, there is no diagnosis, since a wrong one is worse. A diagnosis never changes an outcome.
 package diagnosis
 
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/oracle"
@@ -20,8 +21,7 @@ type Diagnosis struct {
 	// Summary says what the client does wrong, and Fix the cheapest way to stop it.
 	Summary, Fix string
 
-	// facts returns the recorded facts that show this bug in a failure, as a sentence; empty if they do not.
-	facts func(*failure) string
+	rules rules
 }
 
 // All returns the diagnoses in the order in which they are tried.
@@ -64,39 +64,51 @@ func Of(verdicts []record.Verdict) (all []Diagnosis) {
 	return all
 }
 
-// Apply sets Symptom in the failed verdicts on a run, and Diagnosis and Remedies in those that a row fits.
-func Apply(r *record.Record, verdicts []record.Verdict) {
-	if r.Trial.IsOfJob() { // the rows are about services
-		return
+// Apply sets Symptom in the failed verdicts on a run, and Diagnosis and Remedies in those that a rule fits. For each of those verdicts, it
+// returns a line for every diagnosis that it tried in vain, with the fact that each of its rules lacked.
+func Apply(r *record.Record, verdicts []record.Verdict) (tried map[int][]string) {
+	if r.Trial.IsOfJob() || r.Beside > 0 { // the rules are about services; on an external cluster, the faults and the traffic are unknown
+		return nil
 	}
 
-	cutOff := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
+	unrecovered := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
 		return slices.ContainsFunc(v.Wrong, func(w record.Wrong) bool { return w.To >= r.Until(record.Tenure{To: -1}) })
 	})
+	tried = map[int][]string{}
 	for i, v := range verdicts {
-		if v.Outcome != record.Failed || r.Beside > 0 { // on an external cluster, the faults and the traffic are unknown
+		if v.Outcome != record.Failed || v.Rule == rule.Check { // only its author knows what a user's check tests
 			continue
 		}
-		if v.Rule == rule.Check { // only its author knows what it tests
-			continue
-		}
+
 		f := newFailure(r, v)
-		f.unrecovered = cutOff
-		verdicts[i].Symptom = f.plainSymptom()
-		if r.Trial != nil && f.fromCheck(oracle.Recovery{}) {
-			name, fact := f.trialDiagnosis()
-			verdicts[i].Diagnosis, verdicts[i].Symptom = name, joinLines(f.headline(), fact, f.quietFact(), f.firstError())
-			continue
-		}
-		for _, d := range table {
-			if facts := d.facts(f); facts != "" {
-				verdicts[i].Diagnosis, verdicts[i].Symptom = d.Name, f.symptom(d, facts)
-				break
-			}
-		}
-		if AboutFailover(verdicts[i].Diagnosis) {
-			verdicts[i].Remedies = f.remedies()
-		}
-		f.nameReload(&verdicts[i])
+		f.unrecovered = unrecovered
+		tried[i] = f.diagnose(&verdicts[i])
 	}
+	return tried
+}
+
+// diagnose fills in the failure's verdict, and returns what the rules before its diagnosis lacked.
+func (f *failure) diagnose(v *record.Verdict) (tried []string) {
+	if f.Trial != nil && f.fromCheck(oracle.Recovery{}) {
+		name, fact := f.trialDiagnosis()
+		v.Diagnosis, v.Symptom = name, joinLines(f.headline(), fact, f.quietFact(), f.firstError())
+		return nil
+	}
+
+	v.Symptom = f.plainSymptom()
+	for _, d := range table {
+		sentence, lacking := d.rules.try(f)
+		if sentence != "" {
+			v.Diagnosis, v.Symptom = d.Name, f.symptom(d, sentence)
+			break
+		}
+		if len(lacking) > 0 {
+			tried = append(tried, d.Name+" needs "+strings.Join(lacking, "; or "))
+		}
+	}
+	if AboutFailover(v.Diagnosis) {
+		v.Remedies = f.remedies()
+	}
+	f.nameReload(v)
+	return tried
 }

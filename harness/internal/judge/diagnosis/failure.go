@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -47,7 +48,7 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 	if f.log = f.DeliveryLog(f.v.Cluster); f.log == nil {
 		f.log = delivery.New()
 	}
-	for _, fault := range f.FaultsOn(f.v.Cluster) {
+	for _, fault := range f.faults() {
 		if fault.From <= v.At {
 			f.faultStart, f.lastChange = fault.From, max(f.lastChange, fault.From)
 		}
@@ -66,48 +67,71 @@ func (f *failure) fromCheck(checks ...oracle.Oracle) bool {
 	return slices.ContainsFunc(checks, func(o oracle.Oracle) bool { return o.Name() == f.v.Oracle })
 }
 
-// stale reports whether the client's data was too old, and no other cluster was to blame.
-func (f *failure) stale() bool {
+// viewWasStale holds if the client's data was too old, and no other cluster was to blame.
+func viewWasStale(f *failure) bool {
 	return f.fromCheck(oracle.Freshness{}) && f.hasRule(rule.StaleView, rule.NotShown)
 }
 
-// faultOn returns the first fault that was in force on a member at the failure.
-func (f *failure) faultOn(member string) (record.Fault, bool) {
-	if faults := f.faultsOnMember(member); len(faults) > 0 {
-		return faults[0], true
+// viewWentBack holds if the client showed older data than before, although etcd had not gone back itself.
+func viewWentBack(f *failure) bool { return f.fromCheck(oracle.NoWayBack{}) && len(f.Restores) == 0 }
+
+// wasLate holds if the client's view or its own key came back too late.
+func wasLate(f *failure) bool { return viewWasStale(f) || f.hasRule(rule.OwnKeyLate) }
+
+func wasUnavailable(f *failure) bool { return f.fromCheck(oracle.Availability{}) }
+func crashed(f *failure) bool        { return f.v.Oracle == run.NoCrash.String() }
+
+// of returns the same failure with the record of another client.
+func (f *failure) of(m *record.Record) *failure {
+	other := *f
+	if other.Record, other.log = m, m.DeliveryLog(f.v.Cluster); other.log == nil {
+		other.log = delivery.New()
 	}
-	return record.Fault{}, false
+	return &other
 }
 
-// faultsOnMember returns the faults that were in force on a member at the failure.
-func (f *failure) faultsOnMember(member string) (faults []record.Fault) {
-	for _, fault := range f.FaultsOn(f.v.Cluster) {
-		if fault.InForce(f.v.At) && slices.Contains(f.badMembers(fault), member) {
-			faults = append(faults, fault)
-		}
+func allClients(f *failure) (all []*failure) {
+	for _, m := range f.all {
+		all = append(all, f.of(m))
 	}
-	return faults
+	return all
 }
 
-// badMembers returns the targets of a fault, without the side of a partition that has a majority and so keeps working.
-func (f *failure) badMembers(fault record.Fault) []string {
-	c, _ := f.Cluster(f.v.Cluster)
-	half := len(c.Members) / 2
+// at returns the failure as if it had been at another instant.
+func (f *failure) at(instant time.Duration) *failure {
+	then := *f
+	then.v.At = instant
+	return &then
+}
 
-	switch {
-	case len(fault.Against) > half:
-		return fault.On
-	case len(fault.Against) > 0 && len(fault.On) > half:
-		return fault.Against
+// The following return the parts of the record that are about the failure's cluster.
+
+func (f *failure) faults() []record.Fault { return f.FaultsOn(f.v.Cluster) }
+func (f *failure) members() []string      { c, _ := f.Cluster(f.v.Cluster); return c.Members }
+func (f *failure) tenure() record.Tenure  { t, _ := f.TenureAt(f.v.Cluster, f.v.At); return t }
+
+func (f *failure) connections() []record.Connection {
+	return filter(f.Connections, func(c record.Connection) bool { return c.Cluster == f.v.Cluster })
+}
+
+func (f *failure) watches() []record.Watch {
+	return filter(f.Watches, func(w record.Watch) bool { return w.Cluster == f.v.Cluster })
+}
+
+// tenureEnd returns until when the run observed the process that failed.
+func (f *failure) tenureEnd() time.Duration {
+	if t, ok := f.TenureAt(f.v.Cluster, f.v.At); ok {
+		return f.Until(t)
 	}
-	return fault.Hurt()
+	return f.v.At
 }
 
 // countSent counts the client's traffic of one kind in a period. method selects requests, whatever their protocol; empty: all.
 func (f *failure) countSent(kind record.Sending, method string, from, to time.Duration) (n int) {
 	for _, t := range f.Traffic {
 		at := time.Duration(t.Second) * time.Second
-		if t.Cluster == f.v.Cluster && from < at+time.Second && at <= to && strings.Contains(strings.ToLower(t.Method), method) {
+		inPeriod := from < at+time.Second && at <= to
+		if inPeriod && t.Cluster == f.v.Cluster && strings.Contains(strings.ToLower(t.Method), method) {
 			n += t.Of(kind)
 		}
 	}
@@ -124,15 +148,8 @@ func (f *failure) markTimes(what string, from time.Duration) (instants []time.Du
 	return instants
 }
 
-// byRule returns the facts of a diagnosis that a check's rule identifies. They are the first line of its evidence.
-func byRule(rules ...string) func(*failure) string {
-	return func(f *failure) string {
-		if !f.hasRule(rules...) {
-			return ""
-		}
-		return f.headline()
-	}
-}
+// plainly returns a sentence that is the same for every failure.
+func plainly(sentence string) func(*failure) string { return func(*failure) string { return sentence } }
 
 // headline returns the start of the evidence as a sentence.
 func (f *failure) headline() string {
@@ -150,4 +167,16 @@ func (f *failure) headline() string {
 // rounded prints a duration with at most one decimal.
 func rounded(d time.Duration) string {
 	return fmt.Sprint(d.Round(100*time.Millisecond).Seconds(), " s")
+}
+
+// between reports whether an instant lies in a period, with both of its ends.
+func between(at, from, to time.Duration) bool { return from <= at && at <= to }
+
+func filter[T any](all []T, keep func(T) bool) (kept []T) {
+	for _, one := range all {
+		if keep(one) {
+			kept = append(kept, one)
+		}
+	}
+	return kept
 }

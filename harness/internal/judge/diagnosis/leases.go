@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has the facts about leases, and the keys under them.
+// This file has the rules for a client whose own key stayed missing.
 
 // missingSince returns since when one of the client's own keys had been missing at the failure.
 func (f *failure) missingSince() (from time.Duration) {
@@ -27,57 +28,18 @@ func (f *failure) missingSince() (from time.Duration) {
 	return from
 }
 
-// leases returns the leases that a client had been granted in the cluster by the failure.
-func (f *failure) leases(manager int) []record.Lease {
-	return slices.DeleteFunc(slices.Clone(f.Leases), func(l record.Lease) bool {
-		return l.Cluster != f.v.Cluster || l.Manager != manager || l.At > f.v.At
-	})
-}
-
-// grantedSince reports whether the client got a lease between an instant and the failure. The harness sees a missing key a little late.
-func (f *failure) grantedSince(since time.Duration) bool {
-	return slices.ContainsFunc(f.leases(f.Manager), func(l record.Lease) bool { return l.At >= since-f.Timing.Election-f.Bounds().Calm() })
-}
-
-// lostLease returns the lease whose loss has cost the client its key, if it has got no other since.
-func (f *failure) lostLease() (lost record.Lease, ok bool) {
-	from := f.missingSince()
-	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
-	for _, l := range f.leases(f.Manager) {
-		current := f.Outlives || l.Renewed >= t.From // a program registers before it is ready
-		if current && l.Renewed < from && l.Renewed >= lost.Renewed {
-			lost, ok = l, true
-		}
-	}
-	return lost, ok && f.hasRule(rule.OwnKeyLate) && !f.grantedSince(from)
-}
-
-// renewsLostLease reports whether the client kept sending renewals after its key was gone, and etcd never told it that the lease was too.
-func (f *failure) renewsLostLease() bool {
-	l, lost := f.lostLease()
-	renewals := f.countSent(record.Requests, "keepalive", f.missingSince()+time.Second, max(f.v.At, f.violation.To))
-	return lost && renewals > 0 && len(f.markTimes(delivery.LeaseNotFound, l.Renewed)) == 0
-}
-
-// tenureEnd returns until when the run observed the process that failed.
-func (f *failure) tenureEnd() time.Duration {
-	if t, ok := f.TenureAt(f.v.Cluster, f.v.At); ok {
-		return f.Until(t)
-	}
-	return f.v.At
-}
-
 // missingUntil returns for how long the run saw the client do without its key: until its tenure ended, or until a later fault that may
-// have made it start over. ok is false if the key came back before that, so that the client was only late.
-func (f *failure) missingUntil() (until time.Duration, ok bool) {
+// have made it start over. stayed is false if the key came back before that, so that the client was only late.
+func (f *failure) missingUntil() (until time.Duration, stayed bool) {
 	until = f.tenureEnd()
 	i := slices.IndexFunc(f.Keys, func(k record.Keys) bool {
-		return k.Cluster == f.v.Cluster && f.v.At < k.At && k.At < until && len(k.Missing) == 0
+		isComplete := k.Cluster == f.v.Cluster && len(k.Missing) == 0
+		return isComplete && f.v.At < k.At && k.At < until
 	})
 	if i < 0 {
 		return until, true
 	}
-	for _, fault := range f.FaultsOn(f.v.Cluster) {
+	for _, fault := range f.faults() {
 		if f.v.At < fault.From && fault.From < f.Keys[i].At {
 			return fault.From, true
 		}
@@ -85,204 +47,150 @@ func (f *failure) missingUntil() (until time.Duration, ok bool) {
 	return until, false
 }
 
-// mayBeStuck reports whether the client may have been waiting for a bad member during a period. With unsent, only a request counts that
-// could not reach the member, since the others are seen.
-func (f *failure) mayBeStuck(from, to time.Duration, unsent bool) bool {
-	return slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-		inForce := fault.From < to && from < f.Ended(fault.To)
-		// What these faults have swallowed stays unanswered after they end.
-		lasting := fault.From < to && slices.Contains([]string{"HalfOpen", "DropAnswer", "DropKeepAlives"}, fault.Name)
-		return inForce && fault.Scope.Itself() || slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
-			open := c.Cluster == f.v.Cluster && c.Opened < min(to, f.Ended(fault.To)) && from < f.Ended(c.Closed)
-			return open && (inForce || lasting) && slices.Contains(fault.Hurt(), c.Member) && (!unsent || f.dropsTraffic(fault, c.Member))
-		})
+func keyStayedMissing(f *failure) bool { _, stayed := f.missingUntil(); return stayed }
+
+// leases returns the leases that the client had been granted in the cluster by the failure.
+func (f *failure) leases() []record.Lease {
+	return filter(f.Leases, func(l record.Lease) bool { return l.Cluster == f.v.Cluster && l.Manager == f.Manager && l.At <= f.v.At })
+}
+
+// grantedSince reports whether the client got a lease between an instant and the failure. The harness sees a missing key a little late.
+func (f *failure) grantedSince(since time.Duration) bool {
+	return slices.ContainsFunc(f.leases(), func(l record.Lease) bool { return l.At >= since-f.Timing.Election-f.Bounds().Calm() })
+}
+
+// lostLease returns the lease that the client had renewed last before its key went missing.
+func (f *failure) lostLease() (lost record.Lease, ok bool) {
+	for _, l := range f.leases() {
+		current := f.Outlives || l.Renewed >= f.tenure().From // a program registers before it is ready
+		if current && l.Renewed < f.missingSince() && l.Renewed >= lost.Renewed {
+			lost, ok = l, true
+		}
+	}
+	return lost, ok
+}
+
+// lostItsLease holds if the loss of a lease has cost the client its key, and it has got no other since.
+func lostItsLease(f *failure) bool { _, ok := f.lostLease(); return ok && neededLease(f) }
+
+// renewedLostLease holds if the client kept sending renewals after its key was gone, and etcd never told it that the lease was too.
+func renewedLostLease(f *failure) bool {
+	l, _ := f.lostLease()
+	renewals := f.countSent(record.Requests, "keepalive", f.missingSince()+time.Second, max(f.v.At, f.violation.To))
+	return lostItsLease(f) && renewals > 0 && len(f.markTimes(delivery.LeaseNotFound, l.Renewed)) == 0
+}
+
+var keyNotRewritten = rules{
+	keptLeaseWithoutKey.when(leaseCameAfterKeyLoss).say(func(f *failure) string {
+		return fmt.Sprintf("It got a new lease at %s and kept renewing it, but did not put its key again.", record.Stamp(f.lastLease().At))
+	}),
+	keptLeaseWithoutKey.when(keyWasDeleted).say(func(f *failure) string {
+		return fmt.Sprintf("Its key was deleted at %s, and it kept renewing the lease.", record.Stamp(f.missingSince()))
+	}),
+}
+
+var keptLeaseWithoutKey = broke(rule.OwnKeyLate).when(hadLease, keptRenewing, keyStayedMissing, couldPutKey).unless(wroteDuringFault)
+
+func hadLease(f *failure) bool { return len(f.leases()) > 0 }
+
+// lastLease returns the client's newest lease. It must have one.
+func (f *failure) lastLease() record.Lease {
+	leases := f.leases()
+	return leases[len(leases)-1]
+}
+
+func keptRenewing(f *failure) bool {
+	l := f.lastLease()
+	return l.Renewed >= f.v.At-f.Timing.LeaseTTL && l.Renewed > max(f.missingSince(), l.At)
+}
+
+func couldPutKey(f *failure) bool {
+	until, _ := f.missingUntil()
+	return f.couldSend(until)
+}
+
+// wroteDuringFault holds if the client sent a write that a fault may have swallowed. That write may have been the key's.
+func wroteDuringFault(f *failure) bool {
+	until, _ := f.missingUntil()
+	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
+		from := max(fault.From, f.lastLease().At, f.missingSince()-f.Timing.Election)
+		to := min(f.Ended(fault.To), until)
+		writes := f.countSent(record.Requests, "put", from, to) + f.countSent(record.Requests, "txn", from, to)
+		return len(fault.Hurt()) > 0 && from < to && writes > 0
 	})
 }
 
-// mayBackOff reports whether the client may have been waiting to dial again at an instant. A backoff that doubles never pauses for longer
-// than it has been failing.
-func (f *failure) mayBackOff(since, at time.Duration) bool {
-	return !f.connected(at) && f.countSent(record.Dials, "", (since+at)/2, at) > 0
+func leaseCameAfterKeyLoss(f *failure) bool {
+	granted := f.lastLease().At
+	return f.missingSince() < granted && granted < f.v.At-f.Bounds().Attach()
 }
 
-// couldAct reports whether the client was free to send a request to etcd for a while before an instant. since is when it last succeeded.
-func (f *failure) couldAct(since, until time.Duration, unsent bool) bool {
-	from := until - f.Timing.RequestTimeout
-	then := *f
-	then.v.At = until
-	if then.hindered(from) {
-		return false
-	}
-
-	return !f.mayBeStuck(from, until, unsent) && (unsent || !f.mayBackOff(since, until))
-}
-
-// marked reports whether any client's log has a mark.
-func (f *failure) marked(what string) bool {
-	return slices.ContainsFunc(f.all, func(m *record.Record) bool {
-		return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool {
-			log := m.DeliveryLog(c.Name)
-			return log != nil && slices.ContainsFunc(log.Marks, func(mark delivery.Mark) bool { return mark.What == what })
-		})
+func keyWasDeleted(f *failure) bool {
+	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
+		return fault.Scope.Harm.Has(harm.DeletesKeys) && f.lastLease().At < fault.From && fault.From <= f.missingSince()
 	})
 }
 
-// of returns the same failure with the record of another client.
-func (f *failure) of(m *record.Record) *failure {
-	other := *f
-	if other.Record, other.log = m, m.DeliveryLog(f.v.Cluster); other.log == nil {
-		other.log = delivery.New()
-	}
-	return &other
+var renewalsStopped = rules{
+	when(lostItsLease, keyStayedMissing).unless(lossWasUnavoidable, renewalMayHaveBeenStuck, triedToRenew).say(func(f *failure) string {
+		l, _ := f.lostLease()
+		return fmt.Sprintf("It last renewed its lease at %s, although etcd was serving, and its key expired.", record.Stamp(l.Renewed))
+	}),
 }
 
-// leaseOnDeadConnection returns the facts of no-keepalive for a client that has lost its lease, and whose only connections lead nowhere.
-func leaseOnDeadConnection(f *failure) (text string) {
-	if _, lost := f.lostLease(); !lost || f.renewsLostLease() {
-		return ""
-	}
-	for _, c := range f.Connections {
-		if c.Cluster != f.v.Cluster || c.Opened > f.v.At || f.Ended(c.Closed) < f.v.At {
-			continue
-		}
-		waits := append(slices.Clone(c.Waits), record.Silence{From: c.Since, To: f.End})
-		i := slices.IndexFunc(waits, func(w record.Silence) bool {
-			return 0 <= w.From && w.From+f.Bounds().DeadConnection() < f.v.At && f.v.At <= w.To
-		})
-		dead := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-			return c.Opened < fault.From && fault.From < f.v.At && slices.Contains(fault.Hurt(), c.Member) &&
-				f.dropsTraffic(fault, c.Member) && (fault.InForce(f.v.At) || fault.Name == "HalfOpen")
-		})
-		if !dead || i < 0 || slices.ContainsFunc(c.Pings, func(at time.Duration) bool { return at > waits[i].From }) {
-			return ""
-		}
-		text = fmt.Sprintf("Its lease expired while it waited on the silent connection to %s, where it sent no ping for %s.",
-			c.Member, rounded(f.v.At-waits[i].From))
-	}
-	return text
+// lastChance returns the last third of the lost lease's TTL, in which a renewal was overdue.
+func (f *failure) lastChance() (from, to time.Duration) {
+	l, _ := f.lostLease()
+	return l.Renewed + f.Timing.LeaseTTL*2/3, l.Renewed + f.Timing.LeaseTTL
 }
 
-func ttlUnit(f *failure) string {
-	isLease := func(left record.Leftover) bool { _, ok := f.leftLease(left); return ok }
-	if f.hasRule(rule.LeftInCluster) && f.marked(delivery.TTLInMilliseconds) && slices.ContainsFunc(f.Left, isLease) {
-		return "It renewed a lease as often as if its TTL were in milliseconds, and left a lease that will not expire for a long time."
-	}
-	return byRule(rule.AbsurdTTL)(f)
+func lossWasUnavoidable(f *failure) bool { return f.v.Trigger == rule.LeaseLost }
+func renewalMayHaveBeenStuck(f *failure) bool {
+	from, to := f.lastChance()
+	return f.mayBeStuck(from, to, false)
 }
 
-func keyNotRewritten(f *failure) string {
-	from, leases := f.missingSince(), f.leases(f.Manager)
-	until, stayed := f.missingUntil()
-	if !f.hasRule(rule.OwnKeyLate) || len(leases) == 0 || !stayed || !f.couldAct(from, until, true) {
-		return ""
-	}
-	last, deleted := leases[len(leases)-1], false
-	for _, fault := range f.FaultsOn(f.v.Cluster) {
-		deleted = deleted || fault.Name == "DeleteKeys" && last.At < fault.From && fault.From <= from
-		// A write during a fault may have been the key's.
-		start, end := max(fault.From, last.At, from-f.Timing.Election), min(f.Ended(fault.To), until)
-		if len(fault.Hurt()) > 0 && start < end &&
-			f.countSent(record.Requests, "put", start, end)+f.countSent(record.Requests, "txn", start, end) > 0 {
-			return ""
-		}
-	}
-	switch {
-	case last.Renewed < f.v.At-f.Timing.LeaseTTL || last.Renewed <= max(from, last.At):
-	case last.At > from && last.At < f.v.At-f.Bounds().Attach():
-		return fmt.Sprintf("It got a new lease at %s and kept renewing it, but did not put its key again.", record.Stamp(last.At))
-	case deleted:
-		return fmt.Sprintf("Its key was deleted at %s, and it kept renewing the lease.", record.Stamp(from))
-	}
-	return ""
+// triedToRenew also holds for a client that tries again after the expiry. That one renews too rarely, but has not stopped.
+func triedToRenew(f *failure) bool {
+	from, to := f.lastChance()
+	until, _ := f.missingUntil()
+	dialed := !f.connected(to) && f.countSent(record.Dials, "", from, to) > 0 // beside a connection, it is gRPC that dials, by itself
+	return dialed || f.countSent(record.Requests, "keepalive", from, max(to, until)) > 0
 }
 
-func renewalsStopped(f *failure) string {
-	l, ok := f.lostLease()
-	until, stayed := f.missingUntil()
-	from, to := l.Renewed+f.Timing.LeaseTTL*2/3, l.Renewed+f.Timing.LeaseTTL
-	// A client that tries again after the expiry renews too rarely, but has not stopped.
-	tries := f.countSent(record.Requests, "keepalive", from, max(to, until))
-	if !f.connected(to) { // otherwise it is gRPC that dials, by itself
-		tries += f.countSent(record.Dials, "", from, to)
-	}
-	if !ok || !stayed || f.v.Trigger == rule.LeaseLost || f.mayBeStuck(from, to, false) || tries > 0 {
-		return ""
-	}
-	return fmt.Sprintf("It last renewed its lease at %s, although etcd was serving, and its key expired.", record.Stamp(l.Renewed))
-}
-
-func leaseNotReplaced(f *failure) string {
-	if l, ok := f.lostLease(); ok && !f.renewsLostLease() {
-		until, stayed := f.missingUntil()
-		// A client that etcd has not told may still be waiting for the answer to a renewal.
-		told := len(f.markTimes(delivery.LeaseNotFound, l.Renewed)) > 0
-		if !stayed || f.asksForLease(l.Renewed, until) || !f.couldAct(l.Renewed, until, told) {
-			return ""
-		}
+var leaseNotReplaced = rules{
+	when(lostItsLease, keyStayedMissing, couldAskForLease).unless(renewedLostLease, askedForLease).say(func(f *failure) string {
 		return fmt.Sprintf("Its key was gone with its lease at %s, and it asked for no new lease.", record.Stamp(f.missingSince()))
-	}
-	for _, m := range f.all {
-		client, leases := f.of(m), f.leases(m.Manager)
-		if !f.hasRule(rule.Ownerless) || len(leases) == 0 {
-			continue
-		}
-		renewed := slices.MaxFunc(leases, func(a, b record.Lease) int { return cmp.Compare(a.Renewed, b.Renewed) }).Renewed
-		refused, until := client.markTimes(delivery.LeaseNotFound, renewed), client.tenureEnd()
-		if len(refused) > 1 && !client.asksForLease(renewed, until) && client.couldAct(renewed, until, true) {
-			return fmt.Sprintf("From %s on, it kept using a lease that etcd said was gone, so the lock had no holder.",
-				record.Stamp(refused[0]))
-		}
-	}
-	return ""
+	}),
+	broke(rule.Ownerless).among(allClients).when(hadLease).say(findUseOfLostLease),
 }
 
-// asksForLease reports whether the client requested a lease in a period. Traffic is counted by the second, so the first one is left out.
-func (f *failure) asksForLease(from, to time.Duration) bool {
+func couldAskForLease(f *failure) bool {
+	l, _ := f.lostLease()
+	until, _ := f.missingUntil()
+	if told := len(f.markTimes(delivery.LeaseNotFound, l.Renewed)) > 0; told {
+		return f.couldSend(until)
+	}
+	return f.couldGetAnswer(l.Renewed, until) // it may still be waiting for the answer to a renewal
+}
+
+func askedForLease(f *failure) bool {
+	l, _ := f.lostLease()
+	until, _ := f.missingUntil()
+	return f.sentGrant(l.Renewed, until)
+}
+
+// sentGrant reports whether the client requested a lease in a period. Traffic is counted by the second, so the first one is left out.
+func (f *failure) sentGrant(from, to time.Duration) bool {
 	return f.countSent(record.Requests, "grant", from+time.Second, to) > 0
 }
 
-// closeLeak names a leftover that the client could have removed. A key says nothing by itself: it stays after a revocation has failed.
-func closeLeak(f *failure) string {
-	if !f.hasRule(rule.LeftInCluster) || f.unrecovered { // it may have been unable to clean up
+// findUseOfLostLease looks for repeated refusals of the client's lease, after which it could have asked for another, and did not.
+func findUseOfLostLease(f *failure) string {
+	renewed := slices.MaxFunc(f.leases(), func(a, b record.Lease) int { return cmp.Compare(a.Renewed, b.Renewed) }).Renewed
+	refused := f.markTimes(delivery.LeaseNotFound, renewed)
+	if len(refused) < 2 || f.sentGrant(renewed, f.tenureEnd()) || !f.couldSend(f.tenureEnd()) {
 		return ""
 	}
-	for _, left := range f.Left {
-		if what := cmp.Or(f.leakedLease(left), f.leakedConnection(left.At)); what != "" && !left.Goroutine {
-			return fmt.Sprintf("%s was still there at %s, after %s.", what, record.Stamp(left.At), left.After)
-		}
-	}
-	return ""
-}
-
-// leftLease returns the lease that a leftover names.
-func (f *failure) leftLease(left record.Leftover) (record.Lease, bool) {
-	for _, l := range f.Leases {
-		if left.What == delivery.LeaseName(l.ID, l.Cluster) {
-			return l, true
-		}
-	}
-	return record.Lease{}, false
-}
-
-// leakedLease describes a leftover if it is a lease. It is empty after a fault, when a client may have to leave its lease to expire.
-func (f *failure) leakedLease(left record.Leftover) string {
-	l, ok := f.leftLease(left)
-	if !ok || f.marked(delivery.LongLease) || slices.ContainsFunc(f.Faults, func(fault record.Fault) bool {
-		return fault.Scope.Cluster == l.Cluster && fault.From < l.Renewed+f.Timing.LeaseTTL && l.Renewed < f.Ended(fault.To)
-	}) {
-		return ""
-	}
-	return "Its " + left.What
-}
-
-// leakedConnection describes a connection that was open at an instant, to a cluster that the client did not have just before.
-func (f *failure) leakedConnection(at time.Duration) string {
-	for _, m := range f.all {
-		for _, c := range m.Connections {
-			if _, managed := m.TenureAt(c.Cluster, at-1); !managed && c.Opened <= at && at <= m.Ended(c.Closed) {
-				return fmt.Sprintf("Its connection to %s/%s", c.Cluster, c.Member)
-			}
-		}
-	}
-	return ""
+	return fmt.Sprintf("From %s on, it kept using a lease that etcd said was gone, so the lock had no holder.", record.Stamp(refused[0]))
 }

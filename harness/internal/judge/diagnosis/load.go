@@ -11,78 +11,99 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has the facts about a client's load, and about how it ends.
+// This file has the rules for a client's load, its health reports, and its exits.
 
 // busyLoopRate is a number of attempts per second that no backoff allows.
 const busyLoopRate = 15
 
-func noBackoff(f *failure) string {
-	if f.Replica {
-		return byRule(rule.TooManyObjectWatches)(f)
+// budgets has the traffic that each rule of the check "load" limits.
+var budgets = map[string]struct {
+	kind record.Sending
+	noun string
+}{
+	rule.TooManyDials:    {record.Dials, "connection attempts"},
+	rule.TooManyWatches:  {record.Watches, "new watches"},
+	rule.TooManyRequests: {record.Requests, "requests"},
+}
+
+var noBackoff = rules{
+	broke(rule.TooManyObjectWatches).when(isController),
+	// Many attempts alone are no proof: a new client dials every member, and each of many watches may have its own backoff.
+	broke(rule.TooManyDials, rule.TooManyWatches, rule.TooManyRequests).when(retriedAtOnce, exceededAnyBackoff).unless(isController).
+		say(func(f *failure) string {
+			return fmt.Sprintf("It made up to %d %s a second without a pause, from %s on.",
+				f.peakRate(), budgets[f.v.Rule].noun, record.Stamp(f.v.At))
+		}),
+}
+
+func isController(f *failure) bool { return f.Replica }
+
+// peakRate returns the most attempts in one second of the window that exceeded its budget.
+func (f *failure) peakRate() (most int) {
+	for at := f.v.At; at < f.v.At+f.Bounds().Window(); at += time.Second {
+		most = max(most, f.countSent(budgets[f.v.Rule].kind, "", at, at))
 	}
-	kind, ok := map[string]record.Sending{
-		rule.TooManyDials: record.Dials, rule.TooManyWatches: record.Watches, rule.TooManyRequests: record.Requests,
-	}[f.v.Rule]
-	most := 0
-	for at := f.v.At; ok && at < f.v.At+f.Bounds().Window(); at += time.Second {
-		most = max(most, f.countSent(kind, "", at, at))
-	}
-	// Many attempts are no proof: a new client dials every member, and each of many watches may have its own backoff.
-	end := f.v.At + f.Bounds().Window()
-	busy := slices.ContainsFunc(f.log.Marks, func(m delivery.Mark) bool {
-		return m.What == delivery.BusyLoop(int(kind)) && f.v.At <= m.At && m.At <= end && f.hadErrors(m.At)
+	return most
+}
+
+func retriedAtOnce(f *failure) bool {
+	busyLoop := delivery.BusyLoop(int(budgets[f.v.Rule].kind))
+	return slices.ContainsFunc(f.log.Marks, func(m delivery.Mark) bool {
+		return m.What == busyLoop && between(m.At, f.v.At, f.v.At+f.Bounds().Window()) && f.hadErrors(m.At)
 	})
+}
+
+func exceededAnyBackoff(f *failure) bool {
 	keys := map[string]bool{}
-	for _, w := range f.Watches {
-		if w.Cluster == f.v.Cluster && !f.OfThing(w) {
+	for _, w := range f.watches() {
+		if !f.OfThing(w) {
 			keys[w.Key] = true
 		}
 	}
-	if !busy || most < busyLoopRate*max(1, len(keys)-f.Prefixes) {
-		return ""
-	}
-	what := map[record.Sending]string{record.Dials: "connection attempts", record.Watches: "new watches", record.Requests: "requests"}
-	return fmt.Sprintf("It made up to %d %s a second without a pause, from %s on.", most, what[kind], record.Stamp(f.v.At))
+	return f.peakRate() >= busyLoopRate*max(1, len(keys)-f.Prefixes)
 }
 
 // hadErrors reports whether the client may have been getting errors in the second before an instant.
 func (f *failure) hadErrors(at time.Duration) bool {
 	recent := func(t time.Duration) bool { return at-time.Second <= t && t <= at }
-	return slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool { return fault.InForce(at) }) ||
+	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool { return fault.InForce(at) }) ||
 		slices.ContainsFunc(f.log.Waits, func(w delivery.Wait) bool { return w.Failed && recent(w.To) }) ||
 		slices.ContainsFunc(f.log.Follows, func(p delivery.FollowPeriod) bool { return p.Lost && recent(p.To) })
 }
 
-// closedClient returns the start of the evidence. That begins with a file's name, which keeps its case.
-func closedClient(f *failure) string {
-	if !f.hasRule(rule.ClosedClient) {
-		return ""
-	}
-	calls, _, _ := strings.Cut(f.v.Evidence, "; ")
-	return calls + "."
+var closedClient = rules{
+	broke(rule.ClosedClient).say(func(f *failure) string {
+		calls, _, _ := strings.Cut(f.v.Evidence, "; ") // it begins with a file's name, which keeps its case
+		return calls + "."
+	}),
 }
 
-func falseHealth(f *failure) string {
-	if !f.hasRule(rule.FalseClaim) {
-		return ""
-	}
-	// A recent read may have been the check. And no check against etcd shows that the client has mishandled what it got.
+// No check against etcd shows that the client has mishandled what it got, so a delivered update is another bug.
+var falseHealth = rules{broke(rule.FalseClaim).unless(updateWasDelivered, checkedRecently)}
+
+// checkedRecently holds if the client had just made a linearizable read, which may have been its health check.
+func checkedRecently(f *failure) bool {
 	since := f.v.At - f.Bounds().Usual()
-	local := slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool { return u.Serializable && since <= u.At && u.At <= f.v.At })
-	checked := f.countSent(record.Requests, "range", since, f.v.At) > 0 && len(f.waits(since, "range")) == 0 && !local
-	if _, delivered := f.delivered(); delivered || checked {
-		return ""
-	}
-	return f.headline()
+	serializable := slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
+		return u.Serializable && between(u.At, since, f.v.At)
+	})
+	return f.countSent(record.Requests, "range", since, f.v.At) > 0 && len(f.waits(since, "range")) == 0 && !serializable
 }
 
-func exitsOnError(f *failure) string {
-	// Errors end with their fault, but a lease may expire later. With --restart, only an exit that no fault explains fails.
-	recent := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-		return fault.From <= f.v.At && f.v.At <= f.Ended(fault.To)+f.Bounds().Failover()
+var exitsOnError = rules{
+	when(crashed, isProgram, faultWasRecent).unless(wasSupervised).say(func(f *failure) string {
+		return fmt.Sprintf("It exited %s after the fault began.", rounded(f.v.At-f.faultStart))
+	}),
+}
+
+func isProgram(f *failure) bool { return f.Outlives }
+
+// wasSupervised holds with --restart, where only an exit that no fault explains fails.
+func wasSupervised(f *failure) bool { return f.v.Trigger == rule.Supervised }
+
+// faultWasRecent allows for a lease that expires after its fault has ended.
+func faultWasRecent(f *failure) bool {
+	return f.faultStart > 0 && slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
+		return between(f.v.At, fault.From, f.Ended(fault.To)+f.Bounds().Failover())
 	})
-	if !f.crashed() || !f.Outlives || f.faultStart == 0 || !recent || f.v.Trigger == rule.Supervised {
-		return ""
-	}
-	return fmt.Sprintf("It exited %s after the fault began.", rounded(f.v.At-f.faultStart))
 }

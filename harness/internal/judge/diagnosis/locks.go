@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// This file has the facts about a client that acts as the holder of a lock in etcd without being it. What became of its last key decides:
+// This file has the rules for a client that acts as the holder of a lock in etcd without being it. What became of its last key decides:
 //
 //	it has no lease ────────────────────────────────► lock-without-lease
 //	it held the lock, and expired ──────────────────► lock-held-too-long
@@ -31,20 +31,14 @@ type suspect struct {
 	lease record.Lease
 }
 
-// firstSuspect returns the first sentence that facts has for a client that acted without the lock. Of two owners, either may be wrong.
-func (f *failure) firstSuspect(facts func(suspect) string) string {
-	if f.Replica || !f.hasRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners) {
-		return ""
-	}
-	for _, m := range f.all {
-		if slices.Contains(f.violation.Managers, m.Manager) {
-			if text := facts(newSuspect(f.of(m))); text != "" {
-				return text
-			}
-		}
-	}
-	return ""
+// withoutLock begins a rule that is tried on each client that acted without the lock. Of two owners, either may be wrong.
+var withoutLock = broke(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners).among(suspects)
+
+func suspects(f *failure) []*failure {
+	return filter(allClients(f), func(client *failure) bool { return !f.Replica && tookPartInViolation(client) })
 }
+
+func tookPartInViolation(f *failure) bool { return slices.Contains(f.violation.Managers, f.Manager) }
 
 func newSuspect(f *failure) suspect {
 	s := suspect{failure: f, keys: f.lockKeys(), began: f.violation.From}
@@ -54,7 +48,7 @@ func newSuspect(f *failure) suspect {
 		}
 	}
 	for _, h := range s.keys {
-		for _, l := range f.leases(f.Manager) {
+		for _, l := range f.leases() {
 			if l.ID == h.Lease && h.From <= s.began+f.Bounds().Calm() {
 				s.key, s.lease = h, l
 			}
@@ -97,15 +91,13 @@ func (f *failure) actedIn(from, to time.Duration) bool {
 	return slices.ContainsFunc(f.Owned, func(o record.Ownership) bool { return f.isAbout(o) && o.From <= to && from <= f.OwnedUntil(o) })
 }
 
-// lostKey reports whether the client's key was gone when the violation began.
-func (s suspect) lostKey() bool {
-	return s.key.Key != "" && 0 <= s.key.To && s.key.To <= s.violation.From+s.Bounds().Calm()
-}
-
 // queuedAt reports whether a key that was older than the client's own existed at an instant, and for a while after it.
 func (s suspect) queuedAt(at time.Duration) bool {
+	later := at + s.Bounds().Calm()
 	return slices.ContainsFunc(s.keys, func(h record.Holding) bool {
-		return h.Lease != 0 && h.Created < s.key.Created && h.From <= at+s.Bounds().Calm() && (h.To < 0 || at+s.Bounds().Calm() < h.To)
+		isAhead := h.Lease != 0 && h.Created < s.key.Created
+		existed := h.From <= later && (h.To < 0 || later < h.To)
+		return isAhead && existed
 	})
 }
 
@@ -119,38 +111,50 @@ func (s suspect) ttl() time.Duration {
 	return s.Timing.LeaseTTL
 }
 
-// expired reports whether the client's key lasted for as long as its lease did. The response to its last renewal may have been delayed.
-func (s suspect) expired() bool {
+// lostItsKey holds if the client's key was gone when the violation began.
+func lostItsKey(f *failure) bool {
+	key := newSuspect(f).key
+	return key.Key != "" && between(key.To, 0, f.violation.From+f.Bounds().Calm())
+}
+
+// keyExpired holds if the client's key lasted for as long as its lease did. The response to its last renewal may have been delayed.
+func keyExpired(f *failure) bool {
+	s := newSuspect(f)
 	return s.key.To >= s.lease.Renewed+s.ttl()-min(s.Timing.RequestTimeout, s.ttl()/2)
 }
 
-// startedOver reports whether the client got another lease between the loss of its key and the start of its work.
-func (s suspect) startedOver() bool {
-	return slices.ContainsFunc(s.leases(s.Manager), func(l record.Lease) bool { return s.key.To < l.At && l.At < s.began })
+// startedOver holds if the client got another lease between the loss of its key and the start of its work.
+func startedOver(f *failure) bool {
+	s := newSuspect(f)
+	return slices.ContainsFunc(s.leases(), func(l record.Lease) bool { return s.key.To < l.At && l.At < s.began })
 }
 
-func lockWithoutLease(f *failure) string {
-	if !f.hasRule(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.Ownerless) {
-		return ""
+func keyEndedInQueue(f *failure) bool  { s := newSuspect(f); return s.queuedAt(s.key.To) }
+func beganInQueue(f *failure) bool     { s := newSuspect(f); return s.queuedAt(s.began) }
+func workedWithItsKey(f *failure) bool { s := newSuspect(f); return s.actedIn(s.key.From, s.key.To) }
+
+var lockWithoutLease = rules{broke(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.Ownerless).say(findKeyWithoutLease)}
+
+// findKeyWithoutLease looks for such a key of the lock. It explains a lock without a holder, or else what its own writer did.
+func findKeyWithoutLease(f *failure) string {
+	ownerless := f.hasRule(rule.Ownerless)
+	at, writers := f.v.At, allClients(f)
+	if !ownerless {
+		at = max(at, f.violation.To) // the harness may see the key only after the first work
+		writers = filter(writers, tookPartInViolation)
 	}
-	at := f.v.At
-	if !f.hasRule(rule.Ownerless) { // the harness may see the key only after the first work
-		at = max(at, f.violation.To)
-	}
-	for _, h := range f.lockKeys() {
-		for _, m := range f.all {
-			// The key explains a lock without a holder, or else what its own writer did.
-			if !f.existed(h, at) || !f.hasRule(rule.Ownerless) && !slices.Contains(f.violation.Managers, m.Manager) {
-				continue
-			}
-			writer := f.of(m)
+
+	for _, h := range filter(f.lockKeys(), func(h record.Holding) bool { return f.existed(h, at) }) {
+		for _, writer := range writers {
 			put, removed := writer.log.LeaseRemoved(h.Key, at)
+			isThisKey := h.Lease == 0 || put >= h.From-f.Bounds().Calm()
 			// A client that does not work after such a put has released the lock with it.
-			if removed && (h.Lease == 0 || put >= h.From-f.Bounds().Calm()) && writer.actedIn(put+f.Bounds().Calm(), f.End) {
+			if removed && isThisKey && writer.actedIn(put+f.Bounds().Calm(), f.End) {
 				return fmt.Sprintf("At %s it put the lock's key %s without a lease.", record.Stamp(put), format.Value(h.Key))
 			}
-			if f.hasRule(rule.Ownerless) && h.Lease == 0 &&
-				slices.ContainsFunc(m.Owned, func(o record.Ownership) bool { return f.isAbout(o) && o.Key == h.Key && o.Lease == 0 }) {
+
+			claims := func(o record.Ownership) bool { return f.isAbout(o) && o.Key == h.Key && o.Lease == 0 }
+			if ownerless && h.Lease == 0 && slices.ContainsFunc(writer.Owned, claims) {
 				return fmt.Sprintf("The lock's key %s had no lease, and outlived its holder's claim.", format.Value(h.Key))
 			}
 		}
@@ -158,67 +162,70 @@ func lockWithoutLease(f *failure) string {
 	return ""
 }
 
-func lockHeldTooLong(f *failure) string {
-	if o, ok := f.lastGrant(); ok && f.violation.To > o.Until {
-		return byRule(rule.WithoutLease)(f)
-	}
-	return f.firstSuspect(func(s suspect) string {
-		calm := s.Bounds().Calm()
-		if !s.lostKey() || s.queuedAt(s.key.To) || !s.actedIn(s.key.From, s.key.To) || s.startedOver() ||
-			!s.hasRule(rule.WithoutLock) && s.began > s.key.To {
-			return ""
-		}
-		// Its own clock could have stopped it only if the lease expired, or if it worked for longer than the lease could have lived.
-		if s.expired() || s.lease.Renewed <= s.key.To+calm && s.violation.To > s.lease.Renewed+s.ttl()+calm {
-			return s.headline()
-		}
-		return ""
+var lockHeldTooLong = rules{
+	broke(rule.WithoutLease).when(outlivedItsLeaseObject),
+	withoutLock.when(lostItsKey, workedWithItsKey, clockCouldHaveStoppedIt).unless(keyEndedInQueue, startedOver, claimedAfterKeyLoss),
+}
+
+// clockCouldHaveStoppedIt holds if the lease expired, or if the client worked for longer than the lease could have lived.
+func clockCouldHaveStoppedIt(f *failure) bool {
+	s, calm := newSuspect(f), f.Bounds().Calm()
+	outlivedLease := s.lease.Renewed <= s.key.To+calm && s.violation.To > s.lease.Renewed+s.ttl()+calm
+	return keyExpired(f) || outlivedLease
+}
+
+func claimedAfterKeyLoss(f *failure) bool {
+	s := newSuspect(f)
+	return !s.hasRule(rule.WithoutLock) && s.began > s.key.To // a program makes no claims, and only its work is seen
+}
+
+var expiredWaiter = rules{
+	withoutLock.when(lostItsKey, keyEndedInQueue, keyExpired).unless(workedWithItsKey, beganInQueue, queuedAgain).
+		say(func(f *failure) string {
+			s := newSuspect(f)
+			return fmt.Sprintf("Its key expired in the queue at %s, and it began to work at %s, when the keys before it were gone.",
+				record.Stamp(s.key.To), record.Stamp(s.began))
+		}),
+}
+
+func queuedAgain(f *failure) bool {
+	s := newSuspect(f)
+	return slices.ContainsFunc(s.log.LockPuts, func(p delivery.Put) bool {
+		return p.Key != s.key.Key && s.key.To < p.At && p.At <= s.began
 	})
 }
 
-func expiredWaiter(f *failure) string {
-	return f.firstSuspect(func(s suspect) string {
-		waited := s.lostKey() && s.queuedAt(s.key.To) && !s.actedIn(s.key.From, s.key.To)
-		queuedAgain := slices.ContainsFunc(s.log.LockPuts, func(p delivery.Put) bool {
-			return p.Key != s.key.Key && s.key.To < p.At && p.At <= s.began
-		})
-		if !waited || !s.expired() || s.queuedAt(s.began) || queuedAgain {
-			return ""
-		}
-		return fmt.Sprintf("Its key expired in the queue at %s, and it began to work at %s, when the keys before it were gone.",
-			record.Stamp(s.key.To), record.Stamp(s.began))
+var lockNotChecked = rules{
+	broke(rule.NeverLed).say(headlineWithHint),
+	withoutLock.when(beganInQueue).unless(faultMayHaveChangedKeys, holderIsUnknown).say(headlineWithHint),
+	withoutLock.when(hadNoKey).unless(faultMayHaveChangedKeys, holderIsUnknown, etcdConfirmedUnseenKey).say(headlineWithHint),
+}
+
+func hadNoKey(f *failure) bool { return newSuspect(f).key.Key == "" || lostItsKey(f) && startedOver(f) }
+
+// faultMayHaveChangedKeys holds if a fault may have taken the client's key before the harness saw it, or brought an older one back.
+func faultMayHaveChangedKeys(f *failure) bool { return len(f.Taken)+len(f.Restores) > 0 }
+
+// holderIsUnknown holds if the lock had a key without a lease. Only its lease tells whose a key is.
+func holderIsUnknown(f *failure) bool {
+	return slices.ContainsFunc(f.lockKeys(), func(h record.Holding) bool { return h.Lease == 0 && f.existed(h, f.violation.From) })
+}
+
+// etcdConfirmedUnseenKey holds for a key that lived for a moment. The harness does not see such a key, but it sees the response.
+func etcdConfirmedUnseenKey(f *failure) bool {
+	s := newSuspect(f)
+	return slices.ContainsFunc(s.log.LockPuts, func(p delivery.Put) bool {
+		seen := slices.ContainsFunc(s.keys, func(h record.Holding) bool { return h.Key == p.Key && s.existed(h, p.At) })
+		return !seen && s.key.To < p.At && p.At <= s.began
 	})
 }
 
-func lockNotChecked(f *failure) string {
-	if f.hasRule(rule.NeverLed) {
-		return f.headline() + f.flagHint()
-	}
-	if len(f.Taken)+len(f.Restores) > 0 { // a fault may have taken its key before the harness saw it, or brought an older one back
-		return ""
-	}
-	return f.firstSuspect(func(s suspect) string {
-		// The holder of a key without a lease is unknown.
-		unleased := slices.ContainsFunc(s.keys, func(h record.Holding) bool { return h.Lease == 0 && s.existed(h, s.violation.From) })
-		// A key that lives for a moment is not seen, but the response that confirmed it is.
-		confirmed := slices.ContainsFunc(s.log.LockPuts, func(p delivery.Put) bool {
-			return s.key.To < p.At && p.At <= s.began &&
-				!slices.ContainsFunc(s.keys, func(h record.Holding) bool { return h.Key == p.Key && s.existed(h, p.At) })
-		})
-		keyless := s.key.Key == "" || s.lostKey() && s.startedOver()
-		if unleased || !s.queuedAt(s.began) && (!keyless || confirmed) {
-			return ""
-		}
-		return s.headline() + s.flagHint()
-	})
-}
-
-// flagHint returns the line of the evidence that says how to excuse a client that has never held the lock, if it has one.
-func (f *failure) flagHint() string {
+// headlineWithHint adds the line of the evidence that says how to excuse a client that has never held the lock, if it has one.
+func headlineWithHint(f *failure) string {
 	for _, line := range strings.Split(f.v.Evidence, "\n")[1:] {
 		if strings.Contains(line, " --") {
-			return "\n" + strings.ToUpper(line[:1]) + line[1:]
+			return f.headline() + "\n" + strings.ToUpper(line[:1]) + line[1:]
 		}
 	}
-	return ""
+	return f.headline()
 }

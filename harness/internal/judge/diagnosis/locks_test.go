@@ -111,16 +111,16 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 
 // A program's requests are seen only once they have passed the faulty link.
 func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
-	dies := func(name string, to int) func(*record.Record) {
+	dies := func(halfOpen bool, to int) func(*record.Record) {
 		return func(r *record.Record) {
 			r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1, Since: second(10)}}
-			r.Faults[0] = record.Fault{Name: name, From: second(11), To: second(to), Scope: record.Scope{
-				Cluster: "alpha", Members: []record.Touched{{Member: "m1", Effect: record.Unreachable | record.Silent}},
+			r.Faults[0] = record.Fault{From: second(11), To: second(to), Scope: record.Scope{
+				Cluster: "alpha", Strands: halfOpen, Members: []record.Touched{{Member: "m1", Effect: record.Unreachable | record.Silent}},
 			}}
 		}
 	}
 	pings := func(r *record.Record) {
-		dies("HalfOpen", 30)(r)
+		dies(true, 30)(r)
 		r.Connections[0].Pings = []time.Duration{second(20)}
 	}
 	dials := func(r *record.Record) { r.Traffic = []record.Traffic{{Cluster: "alpha", Second: 40, Dials: 1}} }
@@ -129,9 +129,9 @@ func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
 		want    string
 	}{
 		"it is idle":                     {func(*record.Record) {}, "lease-not-replaced"},
-		"its connection works again":     {dies("Blackhole", 30), "lease-not-replaced"},
-		"its connection is still dead":   {dies("Blackhole", -1), "no-keepalive"},
-		"its connection stays half-open": {dies("HalfOpen", 30), "no-keepalive"},
+		"its connection works again":     {dies(false, 30), "lease-not-replaced"},
+		"its connection is still dead":   {dies(false, -1), "no-keepalive"},
+		"its connection stays half-open": {dies(true, 30), "no-keepalive"},
 		"it pings its dead connection":   {pings, ""},
 		"it backs off between dials":     {dials, ""},
 	} {

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has the facts about Kubernetes controllers.
+// This file has the rules for Kubernetes controllers.
 
 // deeds returns the writes that all replicas' API servers have logged.
 func (f *failure) deeds() (all []record.Deed) {
@@ -38,32 +39,37 @@ func (f *failure) lastGrant() (held record.Ownership, ok bool) {
 	return held, ok
 }
 
-func suspendedLeader(f *failure) string {
-	// A fence cannot stop the one write that had passed it when the replica was suspended.
-	if f.violation.From == f.violation.To && slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-		return fault.Name == "Pause" && fault.From <= f.violation.To && f.violation.To <= f.Ended(fault.To)+f.Bounds().Calm()
-	}) {
-		return ""
-	}
-	return byRule(rule.SuspendedLeader)(f)
+var suspendedLeader = rules{broke(rule.SuspendedLeader).unless(wroteOnceAtWakeUp)}
+
+// wroteOnceAtWakeUp holds for the one write that had passed a fence when the replica was suspended. No fence can stop that.
+func wroteOnceAtWakeUp(f *failure) bool {
+	return f.violation.From == f.violation.To && slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
+		return fault.Scope.Harm.Has(harm.SuspendsClient) && between(f.violation.To, fault.From, f.Ended(fault.To)+f.Bounds().Calm())
+	})
 }
 
-func earlyRelease(f *failure) string {
-	if o, ok := f.lastGrant(); !ok || o.To < 0 || o.To > o.Until {
-		return ""
-	}
-	return byRule(rule.WithoutLease)(f)
+var earlyRelease = rules{broke(rule.WithoutLease).when(releasedItsLeaseObject)}
+
+func releasedItsLeaseObject(f *failure) bool {
+	o, ok := f.lastGrant()
+	return ok && between(o.To, 0, o.Until)
 }
 
-// lateRelease explains two holders of a Lease object by a release that came after the first of them had taken it.
-func lateRelease(f *failure) string {
-	held, ok := f.lastGrant()
-	if !ok || !f.hasRule(rule.TwoOwners) {
-		return ""
-	}
+func outlivedItsLeaseObject(f *failure) bool {
+	o, ok := f.lastGrant()
+	return ok && f.violation.To > o.Until
+}
+func hadLeaseObject(f *failure) bool { _, ok := f.lastGrant(); return ok }
+
+var lateRelease = rules{broke(rule.TwoOwners).when(hadLeaseObject).say(findLateRelease)}
+
+// findLateRelease looks for a release of the Lease object that came after the first of its two holders had taken it.
+func findLateRelease(f *failure) string {
+	held, _ := f.lastGrant()
 	for _, m := range f.all {
 		for _, o := range m.Owned {
-			if o.Granted && f.isAbout(o) && max(o.Until, held.From) < o.To && o.To <= f.violation.From+f.Timing.Slack {
+			isLate := max(o.Until, held.From) < o.To && o.To <= f.violation.From+f.Timing.Slack
+			if o.Granted && f.isAbout(o) && isLate {
 				return fmt.Sprintf("Replica %d released the lease %s after replica %d had taken it. Two replicas then held it for %s.",
 					m.Manager, rounded(o.To-held.From), f.Manager, rounded(f.violation.To-f.violation.From))
 			}
@@ -72,31 +78,32 @@ func lateRelease(f *failure) string {
 	return ""
 }
 
-// duplicateChild requires twins with different names. A child that is created again under its name had been deleted unseen.
-func duplicateChild(f *failure) string {
+var duplicateChild = rules{broke(rule.Duplicate).when(childHadNewName)}
+
+// childHadNewName holds for twins with different names. A child that is created again under its name had been deleted unseen.
+func childHadNewName(f *failure) bool {
 	child, ok := f.deedAtFailure(func(d record.Deed) bool { return d.Did == record.Created && !d.Foreign })
-	if !ok || slices.ContainsFunc(f.deeds(), func(d record.Deed) bool {
-		return d.Did == record.Created && d.Done < child.Done && d.Resource == child.Resource && d.Name == child.Name
-	}) {
-		return ""
-	}
-	return byRule(rule.Duplicate)(f)
+	return ok && !slices.ContainsFunc(f.deeds(), func(d record.Deed) bool {
+		hasSameName := d.Resource == child.Resource && d.Name == child.Name
+		return hasSameName && d.Did == record.Created && d.Done < child.Done
+	})
 }
 
-// unfinishedObject requires that a reconcile of the parent had begun. Otherwise the controller may never have learned of it.
-func unfinishedObject(f *failure) string {
+var unfinishedObject = rules{broke(rule.Unfinished).when(reconcileHadBegun)}
+
+// reconcileHadBegun holds if the controller wrote for the parent. Otherwise it may never have learned of it.
+func reconcileHadBegun(f *failure) bool {
 	parent, ok := f.deedAtFailure(func(d record.Deed) bool { return d.UID != "" })
-	if !ok || !slices.ContainsFunc(f.deeds(), func(d record.Deed) bool {
-		return !d.Foreign && d.Did != record.Found && d.Done > parent.Done && (d.UID == parent.UID || d.Owner == parent.UID)
-	}) {
-		return ""
-	}
-	return byRule(rule.Unfinished)(f)
+	return ok && slices.ContainsFunc(f.deeds(), func(d record.Deed) bool {
+		isOwnWrite := !d.Foreign && d.Did != record.Found
+		isForParent := d.UID == parent.UID || d.Owner == parent.UID
+		return isOwnWrite && isForParent && d.Done > parent.Done
+	})
 }
 
-func undoneWrite(f *failure) string {
-	if _, ok := f.deedAtFailure(func(d record.Deed) bool { return d.Undoes != "" && !d.Checked }); !ok {
-		return ""
-	}
-	return byRule(rule.Undone)(f)
+var undoneWrite = rules{broke(rule.Undone).when(undidWithoutPrecondition)}
+
+func undidWithoutPrecondition(f *failure) bool {
+	_, ok := f.deedAtFailure(func(d record.Deed) bool { return d.Undoes != "" && !d.Checked })
+	return ok
 }

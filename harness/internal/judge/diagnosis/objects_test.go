@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -27,7 +28,7 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 				lease.To, lease.Until = second(20), second(28)
 			}
 			r.Owned = []record.Ownership{lease}
-			r.Faults = []record.Fault{{Name: "Pause", From: second(10), To: second(30), Scope: record.Scope{Cluster: "alpha"}}}
+			r.Faults = []record.Fault{{From: second(10), To: second(30), Scope: record.Scope{Cluster: "alpha", Harm: harm.SuspendsClient}}}
 			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
 		}
 	}

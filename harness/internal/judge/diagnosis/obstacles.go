@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -31,11 +32,6 @@ func (f *failure) stillWaits(methods ...string) bool {
 	})
 }
 
-// hidesCalls reports whether a fault may keep a call to a member waiting, without a trace in the record.
-func (f *failure) hidesCalls(fault record.Fault, member string) bool {
-	return f.dropsTraffic(fault, member) || fault.Name == "DropAnswer" || fault.Name == "DropWatchCreate"
-}
-
 // hindered reports whether the client may have been waiting for etcd, in any cluster, between an instant and the failure.
 func (f *failure) hindered(since time.Duration) bool {
 	long := func(w delivery.Wait) bool { return min(w.To, f.v.At)-max(w.From, since) > prompt }
@@ -44,7 +40,7 @@ func (f *failure) hindered(since time.Duration) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
+	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
 		return fault.From <= f.v.At && slices.ContainsFunc(fault.Hurt(), func(member string) bool {
 			return f.hidesCalls(fault, member) && f.exposed(fault, member, since)
 		})
@@ -54,8 +50,8 @@ func (f *failure) hindered(since time.Duration) bool {
 // exposed reports whether the client used a member during its fault, and could still have been waiting for it at an instant.
 func (f *failure) exposed(fault record.Fault, member string, at time.Duration) bool {
 	end := f.Ended(fault.To)
-	held := slices.ContainsFunc(f.Connections, func(c record.Connection) bool {
-		return c.Cluster == f.v.Cluster && c.Member == member && c.Opened <= min(end, f.v.At) && max(at, fault.From) < f.Ended(c.Closed)
+	held := slices.ContainsFunc(f.connections(), func(c record.Connection) bool {
+		return c.Member == member && c.Opened <= min(end, f.v.At) && max(at, fault.From) < f.Ended(c.Closed)
 	})
 	if end < at { // an answer that was dropped stays lost, and traffic that was held up flows again
 		return held && f.Outlives && !f.dropsTraffic(fault, member)
@@ -71,10 +67,41 @@ func (f *failure) redials(since time.Duration) bool {
 	if f.connected(f.v.At - prompt) {
 		return false
 	}
-	for _, c := range f.Connections { // a dial that got it a connection to a healthy member was not in vain
-		if _, bad := f.faultOn(c.Member); c.Cluster == f.v.Cluster && !bad && f.lastChange < c.Opened && c.Opened < f.v.At-prompt {
+	for _, c := range f.connections() { // a dial that got it a connection to a healthy member was not in vain
+		if f.isHealthy(c.Member) && f.lastChange < c.Opened && c.Opened < f.v.At-prompt {
 			since = max(since, c.Opened)
 		}
 	}
 	return f.countSent(record.Dials, "", since.Truncate(time.Second)+time.Second, f.v.At) > 0
+}
+
+// mayBeStuck reports whether the client may have been waiting for a bad member during a period. With unsent, only a request counts that
+// could not reach the member, since the others are seen.
+func (f *failure) mayBeStuck(from, to time.Duration, unsent bool) bool {
+	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
+		inForce := fault.From < to && from < f.Ended(fault.To)
+		swallows := leavesHalfOpen(fault) || fault.Scope.Harm.Has(harm.DropsResponses|harm.DropsRenewals)
+		matters := inForce || swallows && fault.From < to // what it has swallowed stays unanswered after it ends
+		usedMember := slices.ContainsFunc(f.connections(), func(c record.Connection) bool {
+			open := c.Opened < min(to, f.Ended(fault.To)) && from < f.Ended(c.Closed)
+			counts := !unsent || f.dropsTraffic(fault, c.Member)
+			return open && counts && slices.Contains(fault.Hurt(), c.Member)
+		})
+		wasHitItself := inForce && fault.Scope.Itself()
+		return wasHitItself || matters && usedMember
+	})
+}
+
+// couldSend reports whether the client was free to send a request to etcd for a while before an instant.
+func (f *failure) couldSend(until time.Duration) bool {
+	from := until - f.Timing.RequestTimeout
+	return !f.at(until).hindered(from) && !f.mayBeStuck(from, until, true)
+}
+
+// couldGetAnswer is couldSend for a client that first needs an answer from etcd. since is when it last had one.
+func (f *failure) couldGetAnswer(since, until time.Duration) bool {
+	from := until - f.Timing.RequestTimeout
+	// A backoff that doubles never pauses for longer than it has been failing.
+	mayBackOff := !f.connected(until) && f.countSent(record.Dials, "", (since+until)/2, until) > 0
+	return !mayBackOff && !f.at(until).hindered(from) && !f.mayBeStuck(from, until, false)
 }

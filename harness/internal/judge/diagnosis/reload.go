@@ -36,7 +36,7 @@ func (f *failure) nameReload(v *record.Verdict) {
 // onset returns when the failure began. exact is false if that is only when a limit ran out, which can be many reloads later.
 func (f *failure) onset() (at time.Duration, exact bool) {
 	if !f.hasRule(rule.Ownerless) {
-		prompt := f.stale() || f.hasRule(rule.LeftInCluster)
+		prompt := viewWasStale(f) || f.hasRule(rule.LeftInCluster)
 		return f.v.At, prompt || f.v.Oracle == run.Apply.String()
 	}
 
@@ -81,11 +81,12 @@ func (f *failure) follows(e reload.Event, at time.Duration) bool {
 	if e.Affects(f.v.Cluster) { // it ends the faults that made it necessary
 		calmFrom = e.At + f.Bounds().Election()
 	}
-	disturbed := slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-		return fault.From <= at && (fault.From > e.At || fault.To < 0 || fault.To > calmFrom)
+	disturbed := slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
+		wasOver := fault.From <= e.At && between(fault.To, 0, calmFrom)
+		return fault.From <= at && !wasOver
 	})
 
-	if !f.stale() { // a key or a lock outlives its client
+	if !viewWasStale(f) { // a key or a lock outlives its client
 		soon += f.Timing.LeaseTTL
 	}
 	return !disturbed && at <= e.At+soon

@@ -36,7 +36,7 @@ func (f *failure) remedies() []string {
 	if f.knowsOtherMember(member) {
 		list = append(list, Protect)
 	}
-	if fault.Name != "HalfOpen" { // HAProxy checks on new connections, and those work
+	if !leavesHalfOpen(fault) { // HAProxy checks on new connections, and those work
 		list = append(list, HAProxy)
 	}
 	return list
@@ -44,8 +44,7 @@ func (f *failure) remedies() []string {
 
 // stuckOn returns the member that held the client up, if a fault kept it from answering linearizable requests.
 func (f *failure) stuckOn() (member string, fault record.Fault, ok bool) {
-	cluster, _ := f.Cluster(f.v.Cluster)
-	suspects := cluster.Members
+	suspects := f.members()
 	if watch, _, found := f.badWatch(); found {
 		suspects = []string{watch.Member}
 	}

@@ -9,29 +9,27 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has the facts about a client that uses all members, and does not leave out the one that has failed it.
+// This file has the rule for a client that uses all members, and does not leave out the one that has failed it.
 
-// returnedToBadMember finds a watcher that lacked an update because it had gone back to a member that had held it up before.
-func returnedToBadMember(f *failure) string {
-	missing, known := f.missingUpdate()
-	_, _, watches := f.lastWatch()
-	_, delivered := f.delivered()
-	if !known || !watches || !f.hasHealthyMember() {
-		return ""
-	}
-	if noKeepalive(f) != "" || noRequireLeader(f) != "" { // a setting is the cheaper fix
-		return ""
-	}
+var returnedToBadMember = when(lackedUpdate, hadWatch, hadHealthyMember).unless(settingWouldHelp).say(findReturnToBadMember)
 
-	cluster, _ := f.Cluster(f.v.Cluster)
-	for _, member := range cluster.Members {
+// settingWouldHelp holds if keepalive or a required leader would cure the failure too. Either is the cheaper fix.
+func settingWouldHelp(f *failure) bool {
+	sentence, _ := slices.Concat(noKeepalive, noRequireLeader).try(f)
+	return sentence != ""
+}
+
+// findReturnToBadMember looks for a member that had held the client up before, and to which it had gone back.
+func findReturnToBadMember(f *failure) string {
+	missing, _ := f.missingUpdate()
+	for _, member := range f.members() {
 		fault, bad := f.faultOn(member)
 		if !bad {
 			continue
 		}
 
 		timeout := f.firstIdleTimeout(member, fault.From)
-		if !delivered && f.watchedAgain(member, missing, timeout) {
+		if !updateWasDelivered(f) && f.watchedAgain(member, missing, timeout) {
 			return fmt.Sprintf("Its watch on %s timed out at %s, and it opened another there while %[1]s was %[3]s.",
 				member, record.Stamp(timeout), fault.Word)
 		}
@@ -88,12 +86,11 @@ func (f *failure) firstBadCall(member string, since time.Duration) time.Duration
 
 // watchedAgain reports whether the client opened a watch for a missing update on a member from an instant on, and has had no data since.
 func (f *failure) watchedAgain(member string, missing record.Commit, since time.Duration) bool {
-	watch, _, _ := f.lastWatch()
+	watch, _ := f.lastWatch()
 	received := f.lastReceived(missing)
-	return slices.ContainsFunc(f.Watches, func(w record.Watch) bool {
-		isOfKey := w.Cluster == f.v.Cluster && w.Key == watch.Key
-		isLater := since <= w.Opened && w.Opened <= f.v.At
-		return isOfKey && isLater && w.Member == member && received < f.Ended(w.Closed)
+	return slices.ContainsFunc(f.watches(), func(w record.Watch) bool {
+		isSame := w.Key == watch.Key && w.Member == member
+		return isSame && between(w.Opened, since, f.v.At) && received < f.Ended(w.Closed)
 	})
 }
 
@@ -101,7 +98,7 @@ func (f *failure) watchedAgain(member string, missing record.Commit, since time.
 // update already, only a call that it was still waiting for at the failure explains why it did not show it.
 func (f *failure) calledAgain(member string, missing record.Commit, after time.Duration) (delivery.Wait, bool) {
 	since := f.lastReceived(missing)
-	if _, delivered := f.delivered(); delivered {
+	if updateWasDelivered(f) {
 		since = f.v.At
 	}
 
@@ -109,23 +106,24 @@ func (f *failure) calledAgain(member string, missing record.Commit, after time.D
 		// Of the watches that are refused together, the log keeps only one.
 		isOfKey := call.Keys.Has(missing.Key) || call.Method == "watch"
 		isLater := after <= call.From && after < call.To
-		if isOfKey && isLater && !f.hadWatch(missing.Key, call.To-1) { // a watch may follow at once
+		if isOfKey && isLater && !f.watchedKey(missing.Key, call.To-1) { // a watch may follow at once
 			return call, true
 		}
 	}
 	return delivery.Wait{}, false
 }
 
-// hadWatch reports whether the client had a watch of a key at an instant.
-func (f *failure) hadWatch(key string, at time.Duration) bool {
+// watchedKey reports whether the client had a watch of a key at an instant.
+func (f *failure) watchedKey(key string, at time.Duration) bool {
 	return slices.ContainsFunc(f.log.Follows, func(w delivery.FollowPeriod) bool {
-		return w.Every == 0 && w.Has(key) && w.From <= at && at < w.To
+		isWatchOfKey := w.Every == 0 && w.Has(key)
+		return isWatchOfKey && w.From <= at && at < w.To
 	})
 }
 
 // lastReceived returns when the client last read the key of a missing update, or had an event on its watch, before that update.
 func (f *failure) lastReceived(missing record.Commit) (last time.Duration) {
-	watch, _, _ := f.lastWatch()
+	watch, _ := f.lastWatch()
 	for _, u := range f.log.Updates {
 		isEvent := u.Source == delivery.Event && watch.Has(u.Key)
 		if u.At <= missing.At && (isEvent || u.Has(missing.Key)) {

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// This file has the facts about an update that etcd delivered and the client did not show. At the failure, a client that is late looks like
+// This file has the rules for an update that etcd delivered and the client did not show. At the failure, a client that is late looks like
 // one that has dropped the update. What it shows afterwards tells them apart.
 
 // unshown is the update that a view lacked, and its first delivery.
@@ -28,20 +28,39 @@ func (u unshown) String() string {
 
 // carries reports whether a delivery has the values of a commit.
 func carries(u delivery.Update, c record.Commit) bool {
-	return u.Has(c.Key) && u.At >= c.Begun && u.Source != delivery.KeysOnly &&
-		(u.Revision == c.Revision || u.Source == delivery.Read && u.Revision > c.Revision)
+	hasValues := u.Has(c.Key) && u.Source != delivery.KeysOnly
+	hasRevision := u.Revision == c.Revision || u.Source == delivery.Read && u.Revision > c.Revision
+	return hasValues && hasRevision && u.At >= c.Begun
 }
 
 // delivered returns the update that a view lacked, if etcd had delivered it in good time.
 func (f *failure) delivered() (unshown, bool) {
 	c, ok := f.missingUpdate()
-	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
-	i := slices.IndexFunc(f.log.Updates, func(u delivery.Update) bool { return u.At >= t.From && carries(u, c) })
-	if !ok || f.Viewless || i < 0 || f.log.Updates[i].At+f.Bounds().Calm() > f.v.At {
+	if !ok || f.Viewless {
+		return unshown{}, false
+	}
+
+	since := f.tenure().From
+	i := slices.IndexFunc(f.log.Updates, func(u delivery.Update) bool { return u.At >= since && carries(u, c) })
+	if i < 0 || f.log.Updates[i].At+f.Bounds().Calm() > f.v.At {
 		return unshown{}, false
 	}
 	return unshown{f.log.Updates[i], c}, true
 }
+
+func updateWasDelivered(f *failure) bool { _, ok := f.delivered(); return ok }
+func updateCameOnWatch(f *failure) bool {
+	u, ok := f.delivered()
+	return ok && u.Source == delivery.Event
+}
+
+func updateCameInRead(f *failure) bool {
+	u, ok := f.delivered()
+	return ok && u.Source == delivery.Read
+}
+
+// couldNotShowUpdate holds if the client may have been waiting for etcd since the delivery.
+func couldNotShowUpdate(f *failure) bool { u, _ := f.delivered(); return f.hindered(u.At) }
 
 // shownAt returns when the view first had the value of a commit or of a later one, and which that was. The instant is Never if it did not.
 func (f *failure) shownAt(c record.Commit) (time.Duration, record.Commit) {
@@ -96,16 +115,17 @@ func (f *failure) caughtUp() (u unshown, after time.Duration, ok bool) {
 	}
 	alone := f.lastDelivery(u.commit.Key, at).At < at-prompt && f.freshAt(at)
 	queued := shown.Revision == u.commit.Revision && slices.ContainsFunc(f.log.Updates, func(next delivery.Update) bool {
-		return next.Source == delivery.Event && next.Key == u.commit.Key && next.Revision > shown.Revision && next.At < at-prompt
+		isEventOfKey := next.Source == delivery.Event && next.Key == u.commit.Key
+		return isEventOfKey && next.Revision > shown.Revision && next.At < at-prompt
 	})
 	return u, at - u.At, alone || queued
 }
 
-func lateUpdate(f *failure) string {
-	worst, ok := f.delivered()
-	if !ok || !f.stale() || f.hindered(worst.At) {
-		return ""
-	}
+var lateUpdate = rules{when(viewWasStale, updateWasDelivered).unless(couldNotShowUpdate).say(findUnpromptedCatchUp)}
+
+// findUnpromptedCatchUp looks for a time when the view caught up by itself, about as late as at the failure.
+func findUnpromptedCatchUp(f *failure) string {
+	worst, _ := f.delivered()
 	shown, _ := f.shownAt(worst.commit)
 	// Writes may have gone on during the worst violation. Another of about its length can then tell.
 	const mostViolations = 50
@@ -116,9 +136,7 @@ func lateUpdate(f *failure) string {
 		}
 	}
 	for _, at := range instants {
-		then := *f
-		then.v.At = at
-		if u, after, ok := then.caughtUp(); ok && shown-worst.At <= after+prompt {
+		if u, after, ok := f.at(at).caughtUp(); ok && shown-worst.At <= after+prompt {
 			return fmt.Sprintf("It caught up by itself %s after etcd had delivered %s, so it drops nothing.\n"+
 				"It was late by up to %s. If that is on purpose, --within %s accepts it.", rounded(after), u,
 				rounded(max(f.v.Excess, 100*time.Millisecond)), (shown - worst.commit.At + 2*time.Second).Truncate(time.Second))
@@ -127,28 +145,18 @@ func lateUpdate(f *failure) string {
 	return ""
 }
 
-// waitedToShow reports whether the client had a long call under way from the delivery of an update, and showed it as soon as that ended.
-func (f *failure) waitedToShow(u unshown) bool {
-	at, _ := f.shownAt(u.commit)
-	return at != delivery.Never && slices.ContainsFunc(f.waits(f.v.At, ""), func(w delivery.Wait) bool {
-		return w.From <= u.At+prompt && f.lasted(w) > shortTimeout && at-prompt <= w.To && w.To <= at
-	})
-}
-
-// dropped reports whether the client would not have shown a delivered update without further writes. It may only have been late, unless it
-// showed newer updates meanwhile, waited very long, or proved to be quick as soon as it was written to again.
-func (f *failure) dropped(u unshown) bool {
+// droppedUpdate holds if the client would not have shown the delivered update without further writes. It may only have been late, unless
+// it showed newer updates meanwhile, waited very long, or proved to be quick as soon as it was written to again.
+func droppedUpdate(f *failure) bool {
+	u, _ := f.delivered()
 	at, shown := f.shownAt(u.commit)
-	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
 	usual := f.Bounds().Usual()
 	same := at != delivery.Never && shown.Revision == u.commit.Revision
 	switch last := f.lastDelivery(u.commit.Key, at); {
-	case f.hindered(u.At):
-		return false
 	case !same && f.overtaken(u, at):
 		return true
 	case at == delivery.Never:
-		return f.Until(t)-u.At > 10*usual
+		return f.Until(f.tenure())-u.At > 10*usual
 	case last.Source == delivery.Read && u.At < last.At && at-last.At <= prompt:
 		// A client may also wait, and then read. If it polls, some read always comes just before.
 		return f.keptUp(u.At) && (!same || f.lastDelivery(u.commit.Key, last.At-prompt).At < last.At-usual)
@@ -188,12 +196,13 @@ func (f *failure) keptUp(before time.Duration) bool {
 // overtaken reports whether, before an instant, the view showed an update that was written well after the delivery of the missing one.
 func (f *failure) overtaken(u unshown, before time.Duration) bool {
 	for _, c := range f.Commits {
-		if c.Cluster != f.v.Cluster || c.Subject == u.commit.Subject || c.Value == "" || c.Begun < u.At+prompt || c.At > before {
+		putsOtherKey := c.Cluster == f.v.Cluster && c.Subject != u.commit.Subject && c.Value != ""
+		if !putsOtherKey || c.Begun < u.At+prompt || c.At > before {
 			continue
 		}
 		if slices.ContainsFunc(f.Views, func(v record.View) bool {
-			return v.Cluster == c.Cluster && c.Begun <= v.At && v.At < min(before, c.At+prompt) &&
-				slices.Contains(v.Changes, record.Change{Subject: c.Subject, Value: c.Value})
+			inTime := c.Begun <= v.At && v.At < min(before, c.At+prompt)
+			return inTime && v.Cluster == c.Cluster && slices.Contains(v.Changes, record.Change{Subject: c.Subject, Value: c.Value})
 		}) {
 			return true
 		}
@@ -226,27 +235,25 @@ func (f *failure) wakings() (all []waking) {
 	return all
 }
 
-func mergedSnapshot(f *failure) string {
-	u, ok := f.delivered()
-	if !ok || !f.stale() || u.Source != delivery.Read {
-		return ""
-	}
-	// The read may have been a health check, unless the client has no watch, or one that continued from it.
-	c := u.commit
-	_, _, watches := f.lastWatch()
-	switch {
-	case watches && !f.continuedFrom(u), !f.showsOldState(c.Subject), !f.dropped(u):
-		return ""
-	case c.Value == "":
-		return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(u.At), u)
-	}
-	return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(u.At),
-		format.Value(c.Key))
+var mergedSnapshot = rules{
+	when(viewWasStale, updateCameInRead, usedThatRead, hadShownKey, droppedUpdate).unless(couldNotShowUpdate).say(func(f *failure) string {
+		u, _ := f.delivered()
+		if u.commit.Value == "" {
+			return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(u.At), u)
+		}
+		return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(u.At),
+			format.Value(u.commit.Key))
+	}),
 }
 
-// continuedFrom reports whether a watch began where a read, or a later delivery, had left off. A watch that begins further ahead shows
-// that the client has rejected the read, for example after a restore.
-func (f *failure) continuedFrom(read unshown) bool {
+// usedThatRead holds if the client has no watch, or one that began where the read, or a later delivery, had left off. Otherwise the read
+// may have been a health check, or the client has rejected it, for example after a restore.
+func usedThatRead(f *failure) bool {
+	if !hadWatch(f) {
+		return true
+	}
+
+	read, _ := f.delivered()
 	var reached int64
 	for _, u := range f.log.Updates {
 		if read.At <= u.At && u.At <= f.v.At {
@@ -255,43 +262,40 @@ func (f *failure) continuedFrom(read unshown) bool {
 	}
 
 	return slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
-		inTime := read.At-prompt <= s.At && s.At <= f.v.At
+		isOfKey := s.Has(read.commit.Key) && between(s.At, read.At-prompt, f.v.At)
 		continues := read.commit.Revision < s.Revision && (s.FromNow || s.Revision <= reached+1)
 		overlaps := read.At <= s.At && s.Revision == read.Revision
-		return s.Has(read.commit.Key) && inTime && (continues || overlaps)
+		return isOfKey && (continues || overlaps)
 	})
 }
 
-// showsOldState reports whether the client had a view at the failure, in which it had shown a subject since it was given the cluster.
-func (f *failure) showsOldState(subject record.Subject) bool {
-	t, _ := f.TenureAt(f.v.Cluster, f.v.At)
+// hadShownKey holds if the client had a view at the failure, in which it had shown the update's key since it was given the cluster.
+func hadShownKey(f *failure) bool {
+	u, _ := f.delivered()
+	t := f.tenure()
 	shown, absent := false, false
 	for _, v := range f.Views {
 		if v.Cluster != f.v.Cluster || v.At < t.From || v.At > f.v.At {
 			continue
 		}
 		absent = v.Absent
-		shown = shown || slices.ContainsFunc(v.Changes, func(ch record.Change) bool { return ch.Subject == subject })
+		shown = shown || slices.ContainsFunc(v.Changes, func(ch record.Change) bool { return ch.Subject == u.commit.Subject })
 	}
 	return shown && !absent
 }
 
-// arrivedAfterCancel reports whether the missing update came on a watch that ended with it. clientv3 may resume a watch that its caller has
-// cancelled, and notices that only at the next event.
-func (f *failure) arrivedAfterCancel() bool {
-	u, delivered := f.delivered()
-	return delivered && u.Source == delivery.Event && slices.ContainsFunc(f.log.Watches, func(w delivery.Watch) bool {
-		return w.Cancelled && w.Has(u.Key) && u.At <= w.Closed && w.Closed <= u.At+f.Timing.Heartbeat
-	})
+var ignoredUpdate = rules{
+	when(viewWasStale, updateCameOnWatch, droppedUpdate).unless(couldNotShowUpdate, watchWasCancelled).say(func(f *failure) string {
+		u, _ := f.delivered()
+		return fmt.Sprintf("Its watch delivered %s at %s, and it still showed the old value.", u, record.Stamp(u.At))
+	}),
 }
 
-func ignoredUpdate(f *failure) string {
-	if f.arrivedAfterCancel() {
-		return ""
-	}
-	u, ok := f.delivered()
-	if !ok || !f.stale() || u.Source != delivery.Event || !f.dropped(u) {
-		return ""
-	}
-	return fmt.Sprintf("Its watch delivered %s at %s, and it still showed the old value.", u, record.Stamp(u.At))
+// watchWasCancelled holds if the update came on a watch that ended with it. clientv3 may resume a watch that its caller has cancelled, and
+// notices that only at the next event.
+func watchWasCancelled(f *failure) bool {
+	u, _ := f.delivered()
+	return slices.ContainsFunc(f.log.Watches, func(w delivery.Watch) bool {
+		return w.Cancelled && w.Has(u.Key) && between(w.Closed, u.At, u.At+f.Timing.Heartbeat)
+	})
 }

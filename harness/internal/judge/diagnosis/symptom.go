@@ -36,13 +36,13 @@ func (f *failure) plainSymptom() string {
 	sentence := f.headline()
 	recovery, measured := strings.CutPrefix(f.lateness(), "It ")
 	switch {
-	case f.stale() && strings.HasPrefix(recovery, "stalled"):
+	case viewWasStale(f) && strings.HasPrefix(recovery, "stalled"):
 		sentence = "Its view " + recovery
-	case f.stale() && strings.HasPrefix(recovery, "was stale"):
+	case viewWasStale(f) && strings.HasPrefix(recovery, "was stale"):
 		sentence = "Its data " + recovery
-	case f.stale() && measured:
+	case viewWasStale(f) && measured:
 		sentence = "Its data went stale, and it " + recovery
-	case f.stale():
+	case viewWasStale(f):
 		age, _, _ := strings.Cut(strings.TrimSuffix(sentence, "."), ": ")
 		sentence = age + "."
 	case measured:
@@ -57,14 +57,14 @@ func joinLines(lines ...string) string {
 
 // lateness compares the time that the client took to recover with its limit. Both are those of the table, if it has them.
 func (f *failure) lateness() string {
-	if !f.stale() && !f.hasRule(rule.OwnKeyLate) {
+	if !wasLate(f) {
 		return ""
 	}
 	since := f.lastChange
 	if f.hasRule(rule.OwnKeyLate) {
 		since = max(since, f.missingSince())
 	}
-	t, _ := f.TenureAt(f.v.Cluster, f.v.At) // it ends early if the program exits
+	t := f.tenure() // it ends early if the program exits
 	limit, took, waited := f.v.At-since, f.violation.To-since, f.Until(t)-since
 	if took >= waited {
 		took = -1
@@ -79,8 +79,9 @@ func (f *failure) lateness() string {
 		took = r.Took
 		waited = r.Waited
 	}
-	for _, fault := range f.FaultsOn(f.v.Cluster) {
-		if fault.InForce(f.v.At) && fault.To >= 0 && (took < 0 || fault.To <= since+took) {
+	for _, fault := range f.faults() {
+		endedFirst := fault.To >= 0 && (took < 0 || fault.To <= since+took)
+		if fault.InForce(f.v.At) && endedFirst {
 			took, waited = -1, min(waited, fault.To-since)
 		}
 	}
@@ -112,7 +113,7 @@ func recoveredByHeal(r trouble.Recovery) bool {
 
 // lateRecovery returns the recovery that had missed its limit when the view was too stale. next is the one after it, or zero.
 func (f *failure) lateRecovery() (late, next trouble.Recovery, ok bool) {
-	if !f.stale() {
+	if !viewWasStale(f) {
 		return late, next, false
 	}
 
@@ -189,7 +190,8 @@ func (f *failure) firstError() string {
 		if f.Trial != nil && n.At < since {
 			usual[digits.ReplaceAllString(n.Text, "")] = true
 		}
-		if n.Program != f.Manager || n.At < since || n.At > f.v.At || f.Replica || usual[digits.ReplaceAllString(n.Text, "")] {
+		isOwn := n.Program == f.Manager && !f.Replica
+		if !isOwn || !between(n.At, since, f.v.At) || usual[digits.ReplaceAllString(n.Text, "")] {
 			continue
 		}
 		if line := strings.TrimSpace(n.Text); errorRank(line) > best {

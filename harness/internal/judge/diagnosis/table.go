@@ -1,17 +1,21 @@
 package diagnosis
 
 import (
-	"cmp"
-
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 )
 
 // table has the diagnoses. The first that fits wins, so an error that etcd returned comes before what the client did next.
 var table = []Diagnosis{
 	// Bugs that need no fault, whatever errors the client had:
-	{"lost-update", "it overwrites a change that it has not seen", "compare the key's revision when you put it", byRule(rule.LostUpdate)},
-	{"old-values-kept", "it lists old values beside the current one", "replace a key's value on each put", byRule(rule.GrowingValues)},
-	{"lease-leak", "its leases pile up", "renew one lease, or revoke the old one", byRule(rule.GrowingLeases)},
+	{
+		"lost-update", "it overwrites a change that it has not seen", "compare the key's revision when you put it",
+		rules{broke(rule.LostUpdate)},
+	},
+	{
+		"old-values-kept", "it lists old values beside the current one", "replace a key's value on each put",
+		rules{broke(rule.GrowingValues)},
+	},
+	{"lease-leak", "its leases pile up", "renew one lease, or revoke the old one", rules{broke(rule.GrowingLeases)}},
 
 	// Errors that a retry cannot cure:
 	{"closed-client", "it keeps calling a client that is closed", "get the current client for each call", closedClient},
@@ -44,14 +48,10 @@ var table = []Diagnosis{
 
 	// Bad members:
 	{"serializable-read", "it reads old data from a member that is behind", "use linearizable reads", serializableRead},
+	{"no-failover", "it keeps returning to a bad member", "stop using that endpoint for a while, and use the others", noFailover},
 	{
-		"no-failover", "it keeps returning to a bad member", "stop using that endpoint for a while, and use the others",
-		func(f *failure) string { return cmp.Or(noFailover(f), returnedToBadMember(f)) },
-	},
-	{
-		"no-keepalive", "it is slow to leave a dead connection",
-		"set keepalive to 10 s with a timeout of 3 s, or a read timeout",
-		func(f *failure) string { return cmp.Or(noKeepalive(f), leaseOnDeadConnection(f)) },
+		"no-keepalive", "it is slow to leave a dead connection", "set keepalive to 10 s with a timeout of 3 s, or a read timeout",
+		noKeepalive,
 	},
 	{"no-require-leader", "it stays on a member that has lost its leader", "make the watch require a leader", noRequireLeader},
 	{"stale-watch", "it stays on a member that sends no updates", "check the watch against another member", staleWatch},
@@ -86,25 +86,27 @@ var table = []Diagnosis{
 	},
 	{"lock-not-checked", "it works without having taken the lock", "work only after etcd has confirmed the lock", lockNotChecked},
 
-	// Single requests:
-	{"watch-gap", "it misses a change between its read and its watch", "watch from the revision after that of the read", trialsOnly},
-	{"error-not-retried", "it runs on after a failed request, and does not retry", "retry with a backoff, or exit", trialsOnly},
-	{"leak-after-error", "an error leaves a watch or a lease behind", "release what the failed attempt had opened", trialsOnly},
+	// Single requests, which trialDiagnosis names:
+	{"watch-gap", "it misses a change between its read and its watch", "watch from the revision after that of the read", nil},
+	{"error-not-retried", "it runs on after a failed request, and does not retry", "retry with a backoff, or exit", nil},
+	{"leak-after-error", "an error leaves a watch or a lease behind", "release what the failed attempt had opened", nil},
 
 	// Kubernetes objects:
 	{
 		"deleted-in-use", "it deletes an object that is in use", "delete with a precondition on the resourceVersion",
-		byRule(rule.DeletedInUse),
+		rules{broke(rule.DeletedInUse)},
 	},
 	{"duplicate-child", "it creates a child twice", "derive the child's name from the parent's", duplicateChild},
 	{"unfinished-object", "an interrupted reconcile is not finished", "check each child in every reconcile", unfinishedObject},
 	{
 		"failed-for-good", "it gives up on an object that is like the others",
-		"retry after an error, or accept an intended failure by listing this name in --known", byRule(rule.FailedStatus),
+		"retry after an error, or accept an intended failure by listing this name in --known",
+		rules{broke(rule.FailedStatus)},
 	},
 	{
 		"forgotten-finalizer", "it leaves its finalizer on a deleted object",
-		"handle deletions in every reconcile, and retry after an error", byRule(rule.Finalizer),
+		"handle deletions in every reconcile, and retry after an error",
+		rules{broke(rule.Finalizer)},
 	},
 	{
 		"undone-write", "a former leader undoes the new leader's write", "send the resourceVersion that you read, or add a fence",
@@ -116,9 +118,12 @@ var table = []Diagnosis{
 	{"no-backoff", "it retries without a pause", "back off between attempts", noBackoff},
 	{
 		"too-many-pings", "it pings more often than etcd allows", "ping every 10 s, and only while a stream is open",
-		byRule(rule.TooManyPings),
+		rules{broke(rule.TooManyPings)},
 	},
-	{"watch-leak", "its watches pile up", "cancel each watch before you open the next", byRule(rule.ExtraWatches, rule.GrowingWatches)},
+	{
+		"watch-leak", "its watches pile up", "cancel each watch before you open the next",
+		rules{broke(rule.ExtraWatches, rule.GrowingWatches)},
+	},
 	{"close-leak", "it leaves something behind when it is closed", "revoke its leases and close its clients", closeLeak},
 	{"exits-on-error", "it exits during a fault", "retry instead, or add --restart if a supervisor restarts it", exitsOnError},
 }

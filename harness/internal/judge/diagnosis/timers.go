@@ -9,81 +9,95 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has the facts about a client's backoff and its idle timeout.
+// This file has the rules for a client's backoff and its idle timeout.
 
-// advisedBackoffCap is the cap that the fix of longBackoff has.
+// advisedBackoffCap is the cap that the fix of long-backoff has.
 const advisedBackoffCap = 3 * time.Second
 
-func longBackoff(f *failure) string {
-	late := f.stale() || f.hasRule(rule.OwnKeyLate)
-	if !late || !f.hasHealthyMember() {
-		return ""
-	}
+var longBackoff = rules{
+	when(wasLate, hadHealthyMember, pausedLongBetweenDials).unless(dialedSinceLastChange, dialMayHaveHung).say(func(f *failure) string {
+		_, longest := f.dialPauses()
+		return fmt.Sprintf("Its pauses between dials had grown to %s, so it still had no connection %s after etcd was back.",
+			rounded(longest), rounded(f.v.At-f.lastChange))
+	}),
+}
 
-	var disconnected time.Duration
-	for _, c := range f.Connections {
-		if c.Cluster == f.v.Cluster && c.Opened <= f.v.At && f.Ended(c.Closed)-c.Opened > prompt { // a briefer one is a failed attempt
-			disconnected = max(disconnected, f.Ended(c.Closed))
+// disconnectedAt returns when the client lost its last connection. A very brief one is a failed attempt, and does not count.
+func (f *failure) disconnectedAt() (at time.Duration) {
+	for _, c := range f.connections() {
+		if c.Opened <= f.v.At && f.Ended(c.Closed)-c.Opened > prompt {
+			at = max(at, f.Ended(c.Closed))
 		}
 	}
+	return at
+}
 
-	// Only a pause between two dials counts, since a client that never dials again may have given up.
-	var last, longest time.Duration
+// dialPauses returns the last dial before the failure, and the longest pause since the client was disconnected. Only a pause between two
+// dials counts, since a client that never dials again may have given up.
+func (f *failure) dialPauses() (lastDial, longest time.Duration) {
+	disconnected := f.disconnectedAt()
 	for _, t := range f.Traffic {
 		at := time.Duration(t.Second) * time.Second
 		if t.Cluster != f.v.Cluster || t.Dials == 0 || at+time.Second <= disconnected {
 			continue
 		}
-		if last > 0 {
-			longest = max(longest, at-last)
+		if lastDial > 0 {
+			longest = max(longest, at-lastDial)
 		}
 		if at+time.Second > f.v.At {
 			break
 		}
-		last = at
+		lastDial = at
 	}
-
-	limit := max(advisedBackoffCap, f.Timing.BackoffCap)*6/5 + time.Second // gRPC adds jitter, and dials are counted by the second
-	if longest <= limit || last > f.lastChange || f.dialMayHang(disconnected) {
-		return ""
-	}
-	return fmt.Sprintf("Its pauses between dials had grown to %s, so it still had no connection %s after etcd was back.",
-		rounded(longest), rounded(f.v.At-f.lastChange))
+	return lastDial, longest
 }
 
-// dialMayHang reports whether a fault has dropped traffic between an instant and the failure. A dial that hangs looks like a pause.
-func (f *failure) dialMayHang(since time.Duration) bool {
-	return slices.ContainsFunc(f.FaultsOn(f.v.Cluster), func(fault record.Fault) bool {
-		during := fault.From <= f.v.At && since < f.Ended(fault.To)
+func pausedLongBetweenDials(f *failure) bool {
+	_, longest := f.dialPauses()
+	return longest > max(advisedBackoffCap, f.Timing.BackoffCap)*6/5+time.Second // gRPC adds jitter, and dials are counted by the second
+}
+
+func dialedSinceLastChange(f *failure) bool {
+	lastDial, _ := f.dialPauses()
+	return lastDial > f.lastChange
+}
+
+// dialMayHaveHung holds if a fault has dropped traffic since the client was disconnected. A dial that hangs looks like a pause.
+func dialMayHaveHung(f *failure) bool {
+	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
+		during := fault.From <= f.v.At && f.disconnectedAt() < f.Ended(fault.To)
 		return during && slices.ContainsFunc(fault.Hurt(), func(member string) bool { return f.dropsTraffic(fault, member) })
 	})
 }
 
-func falseIdleTimeout(f *failure) string {
-	reported := f.v.At
-	if f.hasRule(rule.NeedlessMove) {
-		i := slices.IndexFunc(f.Errors, func(e record.ViewError) bool {
-			return e.Cluster == f.v.Cluster && e.Idle > 0 && (f.v.At-e.At).Abs() <= f.Bounds().Attach()
-		})
-		if i < 0 {
-			return ""
+var falseIdleTimeout = rules{when(timedOutWithoutFault, progressCouldComeInTime).say(findWatchWithoutProgress)}
+
+// falseTimeout returns when the client reported an idle timeout that no fault explains.
+func (f *failure) falseTimeout() (at time.Duration, ok bool) {
+	if !f.hasRule(rule.NeedlessMove) {
+		return f.v.At, f.v.Trigger == rule.QuietCluster
+	}
+	for _, e := range f.Errors {
+		if e.Cluster == f.v.Cluster && e.Idle > 0 && (f.v.At-e.At).Abs() <= f.Bounds().Attach() {
+			return e.At, true
 		}
-		reported = f.Errors[i].At
-	} else if f.v.Trigger != rule.QuietCluster {
-		return ""
 	}
+	return 0, false
+}
 
+func timedOutWithoutFault(f *failure) bool    { _, ok := f.falseTimeout(); return ok }
+func progressCouldComeInTime(f *failure) bool { return f.Timing.IdleTimeout > f.Bounds().IdleLate() }
+
+// findWatchWithoutProgress looks for a watch that had been silent for the whole timeout when the client reported it.
+func findWatchWithoutProgress(f *failure) string {
+	reported, _ := f.falseTimeout()
 	late := f.Bounds().IdleLate()
-	if f.Timing.IdleTimeout <= late { // no progress can come that often
-		return ""
-	}
-
-	for _, w := range slices.Backward(f.Watches) {
+	for _, w := range slices.Backward(f.watches()) {
 		silences := append(slices.Clip(w.Silences), record.Silence{From: w.Last, To: f.Ended(w.Closed)})
 		i := slices.IndexFunc(silences, func(s record.Silence) bool {
 			return s.From+f.Timing.IdleTimeout <= reported+late && reported-late <= s.To
 		})
-		if i < 0 || w.Cluster != f.v.Cluster || f.OfThing(w) {
+		if i < 0 || f.OfThing(w) {
 			continue
 		}
 

@@ -88,6 +88,3 @@ func (f *failure) keepsMeetingCompaction() bool {
 		return m.What == delivery.Compacted && m.At > f.Trial.From+f.Trial.Limit/2
 	})
 }
-
-// trialsOnly is the facts of a diagnosis that only trials give.
-func trialsOnly(*failure) string { return "" }

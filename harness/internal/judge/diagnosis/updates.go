@@ -7,33 +7,37 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has the facts about what etcd delivered, and about the errors that it returned instead.
+// This file has the rules for what etcd delivered, and for the errors that it returned instead.
 
-// lacksData reports whether the failure may come from data that the client did not get.
-func (f *failure) lacksData() bool {
-	return f.stale() || f.hasRule(rule.MissedUpdates, rule.RefusedRequest) || f.fromCheck(oracle.Availability{}) || f.crashed()
+// mayLackData holds if the failure may come from data that the client did not get.
+func mayLackData(f *failure) bool {
+	hasOldData := viewWasStale(f) || f.hasRule(rule.MissedUpdates, rule.RefusedRequest)
+	return hasOldData || wasUnavailable(f) || crashed(f)
 }
 
-// received reports whether the client got data between an instant and the failure, from a read or from anywhere.
-func (f *failure) received(since time.Duration, read bool) bool {
-	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
-		return since <= u.At && u.At <= f.v.At && (!read || u.Source == delivery.Read)
-	})
+// wasStaleOrIncomplete holds if the view lacked an update, however that was found.
+func wasStaleOrIncomplete(f *failure) bool {
+	return viewWasStale(f) || f.fromCheck(oracle.NothingLost{})
 }
 
-// crashed reports whether the failure is an exit of the program.
-func (f *failure) crashed() bool { return f.v.Oracle == run.NoCrash.String() }
+// received reports whether the client got data between an instant and the failure.
+func (f *failure) received(since time.Duration) bool {
+	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool { return between(u.At, since, f.v.At) })
+}
 
 // mishandled reports whether the failure can be put down to an error that etcd returned at some instants: the client exited because of it,
 // ran into it again, or had the time and the means to react.
 func (f *failure) mishandled(errors []time.Duration) bool {
+	if len(errors) == 0 {
+		return false
+	}
+
 	first, last := errors[0], errors[len(errors)-1]
-	if f.crashed() {
+	if crashed(f) {
 		return f.v.At-last < f.Bounds().Attach()
 	}
 	return len(errors) > 1 || first+prompt < f.v.At && !f.hindered(first)
@@ -51,43 +55,58 @@ func (f *failure) triedToRead(since time.Duration) bool {
 	return slices.ContainsFunc(f.waits(since, "range"), func(w delivery.Wait) bool { return w.Failed || f.lasted(w) > prompt })
 }
 
-func expiredToken(f *failure) string {
-	refused := f.markTimes(delivery.TokenRefused, 0)
-	if !f.lacksData() && !f.hasRule(rule.OwnKeyLate) || len(refused) == 0 || f.received(refused[len(refused)-1], false) ||
-		!f.mishandled(refused) {
-		return ""
-	}
-	// A token from just before the refusal was too new for its member (etcd #18437).
-	if f.countSent(record.Requests, "authenticate", refused[0]-f.Timing.Heartbeat, f.v.At) > 0 {
-		return ""
-	}
-	return fmt.Sprintf("etcd refused its token from %s on, and it did not log in again.", record.Stamp(refused[0]))
+var expiredToken = rules{
+	when(mayLackDataOrKey, mishandledRefusedToken).unless(gotDataAfterRefusal, loggedInAgain).say(func(f *failure) string {
+		return fmt.Sprintf("etcd refused its token from %s on, and it did not log in again.", record.Stamp(f.tokenRefusals()[0]))
+	}),
 }
 
-func compactedRevision(f *failure) string {
-	refused := slices.DeleteFunc(f.markTimes(delivery.Compacted, 0), f.readAgain)
-	if !f.lacksData() || len(refused) == 0 || !f.mishandled(refused) {
-		return ""
-	}
-	last := refused[len(refused)-1]
+func (f *failure) tokenRefusals() []time.Duration { return f.markTimes(delivery.TokenRefused, 0) }
+
+func mayLackDataOrKey(f *failure) bool       { return mayLackData(f) || f.hasRule(rule.OwnKeyLate) }
+func mishandledRefusedToken(f *failure) bool { return f.mishandled(f.tokenRefusals()) }
+func gotDataAfterRefusal(f *failure) bool    { return f.received(slices.Max(f.tokenRefusals())) }
+
+// loggedInAgain also counts a login just before the refusal: that token was too new for its member (etcd #18437).
+func loggedInAgain(f *failure) bool {
+	return f.countSent(record.Requests, "authenticate", f.tokenRefusals()[0]-f.Timing.Heartbeat, f.v.At) > 0
+}
+
+var compactedRevision = rules{
+	when(mayLackData, mishandledCompaction).unless(updateWasDueOnLaterWatch, triedToReadAfterCompaction).say(func(f *failure) string {
+		return fmt.Sprintf("etcd refused its revision as compacted at %s, and it did not read its keys again.",
+			record.Stamp(f.compactions()[0]))
+	}),
+}
+
+// compactions returns the instants at which etcd refused a compacted revision, and after which the client did not read again.
+func (f *failure) compactions() []time.Duration {
+	return slices.DeleteFunc(f.markTimes(delivery.Compacted, 0), f.readAgain)
+}
+
+func mishandledCompaction(f *failure) bool { return f.mishandled(f.compactions()) }
+
+func updateWasDueOnLaterWatch(f *failure) bool {
 	c, known := f.missingUpdate()
-	w, _, watched := f.lastWatch()
-	movedOn := known && watched && last < w.From && last < c.Begun // the update was due on a later watch
-	if movedOn || f.triedToRead(last+1) && !f.hasRule(rule.RefusedRequest) {
-		return ""
-	}
-	return fmt.Sprintf("etcd refused its revision as compacted at %s, and it did not read its keys again.", record.Stamp(refused[0]))
+	w, watched := f.lastWatch()
+	return known && watched && slices.Max(f.compactions()) < min(w.From, c.Begun)
 }
 
-func revisionWentBack(f *failure) string {
+func triedToReadAfterCompaction(f *failure) bool {
+	return f.triedToRead(slices.Max(f.compactions())+1) && !f.hasRule(rule.RefusedRequest)
+}
+
+var revisionWentBack = rules{when(wasStaleOrIncomplete).say(findWatchAheadOfRestore)}
+
+// findWatchAheadOfRestore looks for a watch that waited for a revision from before a restore, while the client tried no new read.
+func findWatchAheadOfRestore(f *failure) string {
 	for _, restore := range f.Restores {
-		for _, w := range f.Watches {
-			waits := w.Cluster == restore.Cluster && w.Ahead && restore.At <= w.Opened && w.Opened <= f.v.At
-			if waits && restore.Cluster == f.v.Cluster && (f.stale() || f.fromCheck(oracle.NothingLost{})) &&
-				!f.readAgain(restore.At) && !f.triedToRead(w.Opened) {
-				return fmt.Sprintf("etcd went back to revision %d at %s, and its watch waited for a later one.",
-					restore.Revision, record.Stamp(restore.At))
-			}
+		waited := slices.ContainsFunc(f.watches(), func(w record.Watch) bool {
+			return w.Ahead && between(w.Opened, restore.At, f.v.At) && !f.triedToRead(w.Opened)
+		})
+		if waited && restore.Cluster == f.v.Cluster && !f.readAgain(restore.At) {
+			return fmt.Sprintf("etcd went back to revision %d at %s, and its watch waited for a later one.",
+				restore.Revision, record.Stamp(restore.At))
 		}
 	}
 	return ""
@@ -96,38 +115,53 @@ func revisionWentBack(f *failure) string {
 // newestRevision returns the highest revision of a range that the client had from events before an instant, or from reads before another.
 func (f *failure) newestRevision(keys delivery.Range, events, reads time.Duration) (revision int64) {
 	for _, u := range f.log.Updates {
-		if (u.At < events || u.Source != delivery.Event && u.At <= reads) && (keys.Has(u.Key) || u.Has(keys.Key)) {
+		inTime := u.At < events || u.Source != delivery.Event && u.At <= reads
+		if inTime && overlap(keys, u.Range) {
 			revision = max(revision, u.Revision)
 		}
 	}
 	return revision
 }
 
-func missedUpdates(f *failure) string {
-	if !f.stale() && !f.fromCheck(oracle.NothingLost{}) {
-		return ""
-	}
+func overlap(a, b delivery.Range) bool { return a.Has(b.Key) || b.Has(a.Key) }
+
+var missedUpdates = rules{
+	when(wasStaleOrIncomplete, newWatchSkippedUpdate).unless(triedToReadAfterNewWatch).say(func(f *failure) string {
+		start, had, _ := f.skippingWatch()
+		return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, start.Range, start.Revision)
+	}),
+	broke(rule.MissedUpdates).when(wasStaleOrIncomplete).unless(newWatchSkippedUpdate),
+}
+
+// skippingWatch returns the last watch that began beyond an update that the client lacked, and the revision that the client had then.
+func (f *failure) skippingWatch() (start delivery.Start, had int64, ok bool) {
 	missing, _ := f.missingUpdate()
 	for _, s := range slices.Backward(f.log.Starts) {
 		had := f.newestRevision(s.Range, s.At, f.v.At)
 		skipped := func(c record.Commit) bool {
-			return c.Cluster == f.v.Cluster && s.Has(c.Key) && had < c.Revision && c.Revision < s.Revision && (!f.stale() || c == missing)
+			isLacked := c.Cluster == f.v.Cluster && (!viewWasStale(f) || c == missing)
+			isInGap := had < c.Revision && c.Revision < s.Revision
+			return isLacked && isInGap && s.Has(c.Key)
 		}
-		if s.At > f.v.At || had == 0 || !slices.ContainsFunc(f.Commits, skipped) {
-			continue
+		if s.At <= f.v.At && had > 0 && slices.ContainsFunc(f.Commits, skipped) {
+			return s, had, true
 		}
-		if f.triedToRead(s.At) { // a client may watch first, and read afterwards
-			return ""
-		}
-		return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
 	}
-	return byRule(rule.MissedUpdates)(f)
+	return start, 0, false
 }
 
-func replayedEvents(f *failure) string {
-	if !f.fromCheck(oracle.NoWayBack{}) || len(f.Restores) > 0 {
-		return ""
-	}
+func newWatchSkippedUpdate(f *failure) bool { _, _, ok := f.skippingWatch(); return ok }
+
+// triedToReadAfterNewWatch holds for a client that may watch first, and read afterwards.
+func triedToReadAfterNewWatch(f *failure) bool {
+	start, _, _ := f.skippingWatch()
+	return f.triedToRead(start.At)
+}
+
+var replayedEvents = rules{when(viewWentBack).say(findReplayingWatch)}
+
+// findReplayingWatch looks for a recent watch that began before what the client had, and delivered older events.
+func findReplayingWatch(f *failure) string {
 	for _, s := range f.log.Starts {
 		if s.At > f.v.At || s.At+f.Bounds().Usual() <= f.v.At {
 			continue
@@ -136,7 +170,7 @@ func replayedEvents(f *failure) string {
 		had, replayed := f.newestRevision(s.Range, s.At, s.At), false
 		for _, u := range f.log.Updates {
 			switch event := u.Source == delivery.Event; {
-			case !s.Has(u.Key) && !u.Has(s.Key):
+			case !overlap(s.Range, u.Range):
 			case u.At < s.At || u.At == s.At && !event:
 				last = u.Revision
 			case event && u.At <= f.v.At+prompt && u.Revision < had:
@@ -150,11 +184,13 @@ func replayedEvents(f *failure) string {
 	return ""
 }
 
+func lackedUpdate(f *failure) bool { _, ok := f.missingUpdate(); return ok }
+
 // missingUpdate returns the update that a stale view lacked at the failure. If its subject has been deleted since, that is the deletion,
 // with the subject's key.
 func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 	t, ok := f.TenureAt(f.v.Cluster, f.v.At)
-	if !ok || !f.stale() && !f.hasRule(rule.FalseClaim) {
+	if !ok || !viewWasStale(f) && !f.hasRule(rule.FalseClaim) {
 		return c, false
 	}
 	points := f.Staleness(t)

@@ -1,0 +1,87 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file has the rules for a client that waits on a dead connection.
+
+// With the settings that no-keepalive advises, a client pings a silent connection after pingAfter, and closes it after pingLimit. Without
+// pings, it closes it after readLimit. Each has a second to spare.
+const pingAfter, pingLimit, readLimit = 11 * time.Second, 14 * time.Second, 16 * time.Second
+
+var noKeepalive = rules{
+	broke(rule.DeadWatch),
+	when().say(findDeadConnection),
+	broke(rule.DeadConnection).when(waitedBeyondPingLimit),
+	when(lostItsLease).unless(renewedLostLease).say(findUnpingedConnection),
+}
+
+// findDeadConnection looks for a connection that a fault had silenced, and that the client kept for longer than keepalive would have.
+func findDeadConnection(f *failure) string {
+	watch, _, stale := f.badWatch()
+	for _, c := range f.connections() {
+		fault, bad := f.faultOn(c.Member)
+		dead := bad && f.dropsTraffic(fault, c.Member)
+		held := c.Opened < fault.From && f.v.At <= f.Ended(c.Closed)
+		hasWatch := stale && c.Member == watch.Member
+		matters := hasWatch || f.hasRule(rule.DeadConnection)
+		if !dead || !held || !matters {
+			continue
+		}
+
+		silent := min(f.Ended(c.Closed), f.Ended(fault.To), fault.From+f.Bounds().Overtime()) - fault.From
+		i := slices.IndexFunc(c.Pings, func(at time.Duration) bool { return fault.From < at && at < fault.From+silent })
+		switch {
+		case i >= 0 && silent > pingLimit:
+			return fmt.Sprintf("It pinged the silent connection to %s after %s, and kept it for another %s.",
+				c.Member, rounded(c.Pings[i]-fault.From), rounded(fault.From+silent-c.Pings[i]))
+		case i < 0 && silent > pingAfter && f.awaited(c, fault.From+time.Second, fault.From+pingAfter):
+			return fmt.Sprintf("It sent no ping on the silent connection to %s for %s.", c.Member, rounded(silent))
+		case silent > readLimit && hasWatch: // its frames cannot be read
+			return fmt.Sprintf("It kept the silent connection to %s for %s.", c.Member, rounded(silent))
+		}
+	}
+	return ""
+}
+
+func waitedBeyondPingLimit(f *failure) bool {
+	since := f.v.At - f.Bounds().DeadConnection()
+	return slices.ContainsFunc(f.connections(), func(c record.Connection) bool { return f.awaited(c, since, since+pingLimit) })
+}
+
+// awaited reports whether a stream was open on a connection throughout a period, and nothing arrived.
+func (f *failure) awaited(c record.Connection, from, to time.Duration) bool {
+	inLastWait := between(c.Since, 0, from) && to <= f.Ended(c.Closed)
+	return inLastWait || slices.ContainsFunc(c.Waits, func(w record.Silence) bool { return w.From <= from && to <= w.To })
+}
+
+// findUnpingedConnection describes an open connection, if all of them were dead, and the client had long been waiting there without a ping.
+func findUnpingedConnection(f *failure) (text string) {
+	for _, c := range f.connections() {
+		if !between(f.v.At, c.Opened, f.Ended(c.Closed)) {
+			continue
+		}
+
+		waits := append(slices.Clone(c.Waits), record.Silence{From: c.Since, To: f.End})
+		i := slices.IndexFunc(waits, func(w record.Silence) bool {
+			return 0 <= w.From && w.From+f.Bounds().DeadConnection() < f.v.At && f.v.At <= w.To
+		})
+		dead := slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
+			hitIt := c.Opened < fault.From && fault.From < f.v.At && slices.Contains(fault.Hurt(), c.Member)
+			lasts := fault.InForce(f.v.At) || leavesHalfOpen(fault)
+			return hitIt && lasts && f.dropsTraffic(fault, c.Member)
+		})
+		if !dead || i < 0 || slices.ContainsFunc(c.Pings, func(at time.Duration) bool { return at > waits[i].From }) {
+			return ""
+		}
+		text = fmt.Sprintf("Its lease expired while it waited on the silent connection to %s, where it sent no ping for %s.",
+			c.Member, rounded(f.v.At-waits[i].From))
+	}
+	return text
+}

@@ -1,0 +1,146 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file has the rules for a client that does not try again.
+
+var watchNotReopened = rules{
+	when(watchHadEnded, hadTimeToReopen).
+		unless(watchWasOnBadMember, askedForWatch, couldNotReopen, readAfterRestore, mayHaveTriedToReopen).
+		say(func(f *failure) string {
+			w, _ := f.lastWatch()
+			return fmt.Sprintf("Its watch of %s ended at %s, and it asked for no new one although etcd was serving.",
+				w.Range, record.Stamp(w.To))
+		}),
+}
+
+// reopenDue returns when the client should have reopened its last watch: after its end, the last change of a fault, and an election.
+func (f *failure) reopenDue() time.Duration {
+	w, _ := f.lastWatch()
+	return max(w.To, f.lastChange) + 3*f.Timing.Election
+}
+
+func watchHadEnded(f *failure) bool {
+	w, ok := f.lastWatch()
+	return ok && between(w.To, f.tenure().From, f.v.At)
+}
+
+func hadTimeToReopen(f *failure) bool { return f.reopenDue() <= f.v.At }
+func couldNotReopen(f *failure) bool  { return f.hindered(f.reopenDue()) }
+
+// askedForWatch also holds for a client that asks after the failure. That one is slow, but has the loop.
+func askedForWatch(f *failure) bool {
+	w, _ := f.lastWatch()
+	later := slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
+		return s.Range == w.Range && f.v.At < s.At && s.At <= f.Until(f.tenure())
+	})
+	return later || f.countSent(record.Watches, "", f.reopenDue(), f.v.At) > 0
+}
+
+// readAfterRestore holds for a client that may have the loop, and rejects the older data that it reads.
+func readAfterRestore(f *failure) bool {
+	restored := slices.ContainsFunc(f.Restores, func(r record.Restore) bool { return r.Cluster == f.v.Cluster && r.At <= f.v.At })
+	return restored && f.readAgain(f.reopenDue())
+}
+
+// mayHaveTriedToReopen holds if the client asked in vain, or may have asked at an address that leads nowhere.
+func mayHaveTriedToReopen(f *failure) bool {
+	w, _ := f.lastWatch()
+	due := f.reopenDue()
+	answered := f.received(due) || slices.ContainsFunc(f.leases(), func(l record.Lease) bool { return l.Renewed > due })
+	nameLost := slices.ContainsFunc(f.Faults, func(fault record.Fault) bool { return fault.Scope.Harm.Has(harm.BreaksName) })
+	moved := len(f.TargetChanges) > 0 || nameLost
+	tried := moved || f.countSent(record.Requests, "", due, f.v.At) > 0 || f.redials(w.To)
+	return f.triedToRead(due) || tried && !answered
+}
+
+// shortTimeout is the longest timeout of an attempt that counts as short.
+const shortTimeout = 2500 * time.Millisecond
+
+var noRetry = rules{
+	when(neededLease, stillWaitedForLease).say(plainly("It asked for a new lease, and kept waiting for the answer.")),
+	couldRetry.when(neededLease, grantWasStuck).say(aboutBadMember("It asked for a new lease in vain, and used %s, which was %s.")),
+	couldRetry.when(renewedLostLease).say(aboutBadMember("Its lease expired while its renewals went to %s, which was %s.")),
+	couldRetry.when(wasUnavailable, probesWaitedForEtcd, requestWasStuck).
+		say(aboutBadMember("Its probes kept failing while it sent requests to %s, which was %s.")),
+	couldRetry.when(viewWasStale, updateWasDelivered, showedUpdateAfterLongCall).say(func(f *failure) string {
+		u, _ := f.delivered()
+		member, fault := f.lastBadMember()
+		return fmt.Sprintf("It had %s, but showed it only after a request had waited while %s was %s.", u, member, fault.Word)
+	}),
+	couldRetry.when(viewWasStale, onlyPolled, pollWasStuck).unless(updateWasDelivered).
+		say(aboutBadMember("Its polls went to %s, which was %s.")),
+	couldRetry.when(stillWaitedForNewWatch).unless(updateWasDelivered).
+		say(aboutBadMember("It tried to get a new watch, and kept waiting for an answer while %s was %s.")),
+}
+
+var couldRetry = when(usedBadMember, hadHealthyMember)
+
+func neededLease(f *failure) bool {
+	return f.hasRule(rule.OwnKeyLate) && !f.grantedSince(f.missingSince())
+}
+func stillWaitedForLease(f *failure) bool { return f.stillWaits("leasegrant") }
+func onlyPolled(f *failure) bool {
+	return !hadWatch(f) && len(f.log.Follows) > 0 && len(f.log.Starts) == 0
+}
+
+func grantWasStuck(f *failure) bool {
+	since := f.missingSince()
+	return f.countSent(record.Requests, "grant", since, f.v.At) > 0 && f.stuck(since, "leasegrant")
+}
+
+func requestWasStuck(f *failure) bool {
+	_, fault := f.lastBadMember()
+	return f.stuck(fault.From, "range", "rangestream", "txn", "put", "deleterange", "leasegrant")
+}
+
+func pollWasStuck(f *failure) bool {
+	_, fault := f.lastBadMember()
+	return f.stuck(fault.From, "range", "txn")
+}
+
+// stuck reports whether a call of one of the methods, between an instant and the failure, waited too long, or failed and was not tried
+// again. The calls of a program are only seen if they reach the member.
+func (f *failure) stuck(since time.Duration, methods ...string) bool {
+	member, fault := f.lastBadMember()
+	return f.Outlives && f.hidesCalls(fault, member) || slices.ContainsFunc(f.waits(since, ""), func(w delivery.Wait) bool {
+		gaveUp := w.Failed && !w.Retried
+		return slices.Contains(methods, w.Method) && (gaveUp || f.lasted(w) > shortTimeout)
+	})
+}
+
+func stillWaitedForNewWatch(f *failure) bool {
+	w, ok := f.lastWatch()
+	ended := ok && w.To < f.v.At
+	return ended && f.connected(f.v.At) && f.stillWaits("range", "watch")
+}
+
+// showedUpdateAfterLongCall holds if a long call was under way from the delivery of the update, and the view had it as soon as that ended.
+func showedUpdateAfterLongCall(f *failure) bool {
+	u, _ := f.delivered()
+	shown, _ := f.shownAt(u.commit)
+	return shown != delivery.Never && slices.ContainsFunc(f.waits(f.v.At, ""), func(w delivery.Wait) bool {
+		return w.From <= u.At+prompt && f.lasted(w) > shortTimeout && between(w.To, shown-prompt, shown)
+	})
+}
+
+// probesWaitedForEtcd holds if the program sends requests while it is probed, and a probe failed during the fault that either waited, or
+// ended with a failed call. Otherwise the program refuses for a reason of its own.
+func probesWaitedForEtcd(f *failure) bool {
+	_, fault := f.lastBadMember()
+	asks := slices.ContainsFunc(f.Prompted, func(t record.Traffic) bool { return t.Cluster == f.v.Cluster && t.Requests > 0 })
+	return asks && slices.ContainsFunc(f.Probes, func(p record.Probe) bool {
+		refused := func(w delivery.Wait) bool { return w.Failed && p.From <= w.From && w.To <= p.To }
+		waitedOrRefused := p.To-p.From > prompt/3 || slices.ContainsFunc(f.log.Waits, refused)
+		return p.Error != "" && p.To > fault.From && waitedOrRefused
+	})
+}

@@ -1,0 +1,115 @@
+package diagnosis
+
+import (
+	"fmt"
+	"reflect"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// A fact is a statement about a failure, which the record confirms or not. The name of its function is the statement.
+type fact func(*failure) bool
+
+// A Rule says when a failure gets a diagnosis, and with which sentence:
+//
+//	broke(rule.OwnKeyLate).when(lostItsLease).unless(askedForLease).say(describeLostLease)
+//
+// Its parts are tried from left to right, and all are optional.
+type Rule struct {
+	broken         []string
+	subjects       func(*failure) []*failure
+	facts, excuses []fact
+	sentence       func(*failure) string
+}
+
+// rules are the alternatives of one diagnosis. The first that fits wins.
+type rules []Rule
+
+// broke begins a rule for failures by any of these rules of the checks.
+func broke(broken ...string) Rule { return Rule{broken: broken} }
+
+// when begins a rule for failures of any check.
+func when(facts ...fact) Rule { return Rule{facts: facts} }
+
+// among tries the rest of the rule on several clients in turn, and not only on the one that has failed.
+func (r Rule) among(subjects func(*failure) []*failure) Rule {
+	r.subjects = subjects
+	return r
+}
+
+// when adds facts that must all hold.
+func (r Rule) when(facts ...fact) Rule {
+	r.facts = slices.Concat(r.facts, facts)
+	return r
+}
+
+// unless adds facts of which none may hold. Most say that the client may already have the fix.
+func (r Rule) unless(excuses ...fact) Rule {
+	r.excuses = slices.Concat(r.excuses, excuses)
+	return r
+}
+
+// say sets the sentence; the default is the start of the check's evidence. A function whose name begins with "find" first searches the
+// record for the connection, watch or key that shows the bug. If there is none, it returns nothing, and the rule does not fit.
+func (r Rule) say(sentence func(*failure) string) Rule {
+	r.sentence = sentence
+	return r
+}
+
+// try returns the rule's sentence if it fits a failure, and otherwise the first thing that was lacking.
+func (r Rule) try(f *failure) (sentence, lacking string) {
+	if len(r.broken) > 0 && !f.hasRule(r.broken...) {
+		return "", fmt.Sprintf("a failure by %q", r.broken)
+	}
+	if r.subjects == nil {
+		return r.tryFacts(f)
+	}
+
+	lacking = nameOf(r.subjects)
+	for _, subject := range r.subjects(f) {
+		if sentence, lacking = r.tryFacts(subject); sentence != "" {
+			break
+		}
+	}
+	return sentence, lacking
+}
+
+func (r Rule) tryFacts(f *failure) (sentence, lacking string) {
+	for _, holds := range r.facts {
+		if !holds(f) {
+			return "", nameOf(holds)
+		}
+	}
+	for _, holds := range r.excuses {
+		if holds(f) {
+			return "", "not " + nameOf(holds)
+		}
+	}
+
+	if r.sentence == nil {
+		return f.headline(), ""
+	}
+	if sentence = r.sentence(f); sentence == "" {
+		return "", nameOf(r.sentence)
+	}
+	return sentence, ""
+}
+
+// try returns the sentence of the first rule that fits, and what each rule before it lacked.
+func (all rules) try(f *failure) (sentence string, lacking []string) {
+	for _, r := range all {
+		sentence, lack := r.try(f)
+		if sentence != "" {
+			return sentence, lacking
+		}
+		lacking = append(lacking, lack)
+	}
+	return "", lacking
+}
+
+// nameOf returns the name of a function without its package.
+func nameOf(function any) string {
+	name := runtime.FuncForPC(reflect.ValueOf(function).Pointer()).Name()
+	return name[strings.LastIndex(name, ".")+1:]
+}
