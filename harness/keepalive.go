@@ -30,7 +30,7 @@ func (w *World) allowance(f Fault, plan Plan) record.Allowance {
 	}
 	b := w.Bounds()
 	own := w.candidate.timing(b.Timing) // without a poll that was seen on the wire: the client may watch other keys
-	if own.ProbeInterval > 0 || own.IdleTimeout > 0 || own.Poll > 0 || !w.keepaliveHelps(fault, plan) {
+	if own.ProbeInterval > 0 || own.IdleTimeout > 0 || own.Poll > 0 || !w.keepaliveHelps(plan) {
 		return plan.Allowance
 	}
 	needed := b.Timing.Load + keepaliveRecovery + b.Calm()
@@ -41,9 +41,10 @@ func (w *World) allowance(f Fault, plan Plan) record.Allowance {
 }
 
 // keepaliveHelps reports whether a fault leaves client connections open and silent, while a new connection may work.
-func (w *World) keepaliveHelps(fault string, plan Plan) bool {
+func (w *World) keepaliveHelps(plan Plan) bool {
 	scope := scopeOf(w.Bounds(), plan.Switches, record.Scope{}) // a member that is down is silent too, but resets its connections
 	const dead = record.Unreachable | record.Silent
 	silent := slices.ContainsFunc(scope.Members, func(m record.Touched) bool { return m.Effect&dead == dead })
-	return fault == "HalfOpen" || silent && !w.candidate.OneEndpoint
+	halfOpen := plan.Scope.Strands && !plan.Scope.Itself()
+	return halfOpen || silent && !w.candidate.OneEndpoint
 }

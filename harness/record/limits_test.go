@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 )
 
 const ms = time.Millisecond
@@ -97,7 +98,7 @@ func TestStalenessLimitFollowsControlClient(t *testing.T) {
 	withheld := newFault(20*s, 40*s)
 	withheld.Scope = ScopeOf("alpha", Withheld, all...)
 	delayed := withheld
-	delayed.Name = "DelayWatch"
+	delayed.Scope.Harm = harm.DelaysEvents
 	updateArrives := func(at, delay time.Duration) func(*Record) {
 		return func(r *Record) {
 			c := commitAt(at, first, "2")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
@@ -41,7 +42,7 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 		}
 		for _, m := range f.Scope.Members {
 			cut := trouble.Cut{
-				Span: during, Member: m.Member, Delays: f.Name == "DelayWatch",
+				Span: during, Member: m.Member, Delays: f.Scope.Harm.Has(harm.DelaysEvents),
 				Unreachable: m.Effect&Unreachable != 0, DropsResponses: m.Effect&Silent != 0, Withheld: m.Effect&Withheld != 0,
 			}
 			switch f.Allowance.Name {

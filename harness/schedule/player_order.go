@@ -7,17 +7,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
-// rebuilds are the faults that change a cluster's members or their data. Another fault would make their outcome unpredictable.
-var rebuilds = []string{"AddLearner", "AddMember", "Backup", "RemoveMember", "Restore", "RestoreBumped", "RestoreMember", "WipeAndRejoin"}
-
-// restarts are the other faults that stop and start members.
-var restarts = []string{"FailDisk", "Kill", "LoseQuorum", "MisadvertiseMember", "Restart", "RollingRestart", "Upgrade"}
-
 // dependsOn reports whether a task must wait for an earlier one that is still under way. The end of a fault that only blocks or delays
 // something waits for nothing but its own beginning, since any other task may be waiting for it.
 //
-// A fault waits for a rebuild of its cluster, and a restart for another that may concern the same member. A reload waits for a program
-// that is starting, and no step begins while the rival starts.
+// A fault waits for a rebuild of its cluster, whose outcome it would make unpredictable, and a restart for another that may concern the
+// same member. A reload waits for a program that is starting, and no step begins while the rival starts.
 func (t *task) dependsOn(earlier *task) bool {
 	switch {
 	case t.Step == earlier.Step:
@@ -27,17 +21,17 @@ func (t *task) dependsOn(earlier *task) bool {
 	case earlier.startsRival():
 		return !t.Undo
 	case t.isReload():
-		return earlier.isReload() || earlier.isOnProgram() || earlier.is(rebuilds) || earlier.isOnCredentials()
+		return earlier.isReload() || earlier.isOnProgram() || earlier.is(kinds.Rebuilds) || earlier.isOnCredentials()
 	case t.isOnProgram():
 		return earlier.isReload()
 	case earlier.isReload() || !t.sharesCluster(earlier):
 		return false
-	case !t.Undo && (t.is(rebuilds) || earlier.is(rebuilds)):
+	case !t.Undo && (t.is(kinds.Rebuilds) || earlier.is(kinds.Rebuilds)):
 		return true
 	case t.isOnCredentials():
 		return earlier.isOnCredentials()
 	}
-	stops := slices.Concat(rebuilds, restarts)
+	const stops = kinds.Rebuilds | kinds.Restarts
 	return t.is(stops) && earlier.is(stops) && !t.isOnOtherMember(earlier)
 }
 
@@ -49,7 +43,7 @@ func (t *task) kind() kinds.Kind {
 	return kinds.Kind{}
 }
 
-func (t *task) is(names []string) bool { return slices.Contains(names, t.kind().Name) }
+func (t *task) is(trait kinds.Trait) bool { return t.kind().Is(trait) }
 
 func (t *task) isOnCredentials() bool { return t.kind().Is(kinds.Auth | kinds.TLS) }
 
@@ -84,7 +78,7 @@ func (t *task) isOnOtherMember(other *task) bool {
 func (t *task) memberName() string {
 	inject, _ := t.action.(Inject)
 	m, ok := inject.Fault.Member()
-	if !ok || !t.is(restarts) || slices.Contains([]string{harness.RoleLeader, harness.RoleFollower, harness.RoleWatched}, m.Member) {
+	if !ok || !t.is(kinds.Restarts) || slices.Contains([]string{harness.RoleLeader, harness.RoleFollower, harness.RoleWatched}, m.Member) {
 		return ""
 	}
 	return m.Member

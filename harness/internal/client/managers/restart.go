@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -143,10 +144,10 @@ func (p *programClient) hasExited() bool {
 
 // otherFaults returns the faults that concern the program in a cluster, apart from those that have ended its process.
 func otherFaults(r *record.Record, c *cluster.Cluster) []record.Fault {
-	return slices.DeleteFunc(r.FaultsOn(c.Name()), func(f record.Fault) bool {
-		return f.Name == "KillManager" || f.Name == "KillAfterWrite" || f.Name == selfExitFault
-	})
+	return slices.DeleteFunc(r.FaultsOn(c.Name()), endsClient)
 }
+
+func endsClient(f record.Fault) bool { return f.Scope.Harm.Has(harm.EndsClient) }
 
 // hadOtherFault reports whether one of the other faults was active since an instant, or so shortly before it that etcd had no leader yet.
 func (p *programClient) hadOtherFault(since time.Duration) bool {

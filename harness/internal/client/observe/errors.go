@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -67,7 +68,7 @@ func (o *Observer) keepsTimingOutEarly(r *record.Record) bool {
 	log := r.DeliveryLog(o.cluster)
 	paused := slices.ContainsFunc(r.Rests, func(p record.Rest) bool { return p.Cluster == o.cluster && p.From <= o.errAt && p.To < 0 })
 	disturbed := slices.ContainsFunc(r.FaultsOn(o.cluster), func(f record.Fault) bool {
-		return r.Ended(f.To) >= o.errAt && f.Name != "DropProgress" // another fault is a reason to cancel a watch
+		return r.Ended(f.To) >= o.errAt && !f.Scope.Harm.Has(harm.DropsProgress) // another fault is a reason to cancel a watch
 	})
 	if log == nil || !paused || disturbed {
 		return false

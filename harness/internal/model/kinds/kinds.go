@@ -26,7 +26,8 @@ type Trait uint16
 
 // Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and
 // Leases mean that it affects only those, and Wide that it affects the whole cluster although it names a member. Trial means that only a
-// trial can judge it, InProcess that the client must run in this process, and Job that it must be a job.
+// trial can judge it, InProcess that the client must run in this process, and Job that it must be a job. Rebuilds means that it changes
+// a cluster's members or their data, and Restarts that it only stops and starts members.
 const (
 	Once Trait = 1 << iota
 	TLS
@@ -37,6 +38,8 @@ const (
 	Trial
 	InProcess
 	Job
+	Rebuilds
+	Restarts
 )
 
 // Is reports whether the kind has a trait.
@@ -66,10 +69,10 @@ func Of(name string) Kind {
 
 // All lists the kinds, sorted by name.
 var All = []Kind{
-	{"AddLearner", "CLUSTER", 0, "", 2, NoMember},
-	{"AddMember", "CLUSTER", Once, "", 2, NoMember},
+	{"AddLearner", "CLUSTER", Rebuilds, "", 2, NoMember},
+	{"AddMember", "CLUSTER", Once | Rebuilds, "", 2, NoMember},
 	{"Alarm", "CLUSTER", 0, "", 4, NoMember},
-	{"Backup", "CLUSTER", Once, "", 1, NoMember},
+	{"Backup", "CLUSTER", Once | Rebuilds, "", 1, NoMember},
 	{"Blackhole", "MEMBER", 0, "unreachable", 6, NoMember},
 	{"BlackholeManager", "CLUSTER MANAGER", 0, "unreachable", 4, NoMember},
 	{"ChangeAfterRead", "CLUSTER MANAGER READ", Once | Trial, "", 0, NoMember},
@@ -94,7 +97,7 @@ var All = []Kind{
 	{"EndWatch", "CLUSTER MANAGER WATCH", Once, "", 0, NoMember},
 	{"ExpireCertificates", "CLUSTER", TLS, "", 2, NoMember},
 	{"ExpireTokens", "CLUSTER", Once | Auth, "", 2, NoMember},
-	{"FailDisk", "MEMBER", 0, "dead", 3, OneMember},
+	{"FailDisk", "MEMBER", Restarts, "dead", 3, OneMember},
 	{"FailRequest", "MEMBER METHOD", 0, "", 3, NoMember},
 	{"Failpoint", "CLUSTER PATH TERMS", InProcess, "", 0, NoMember},
 	{"Freeze", "MEMBER", 0, "frozen", 7, OneMember},
@@ -106,7 +109,7 @@ var All = []Kind{
 	{"HangManagerDisk", "MANAGER", 0, "without its disk", 0, NoMember},
 	{"HoldWrite", "CLUSTER MANAGER WRITE", Once | Trial, "", 0, NoMember},
 	{"Isolate", "MEMBER", 0, "cut off", 8, OneMember},
-	{"Kill", "MEMBER", 0, "killed", 5, OneMember},
+	{"Kill", "MEMBER", Restarts, "killed", 5, OneMember},
 	{"KillAPIServer", "MANAGER", 0, "its API server gone", 0, NoMember},
 	{"KillAfterWrite", "MANAGER POSITION", 0, "killed", 0, NoMember},
 	{"KillJob", "CLUSTER MANAGER PUT", Once | Trial | Job, "", 0, NoMember},
@@ -115,9 +118,9 @@ var All = []Kind{
 	{"LoseLease", "CLUSTER", Once | Leases, "", 4, NoMember},
 	{"LoseLeaseBeforeWrite", "CLUSTER MANAGER PUT", Once | Trial, "", 0, NoMember},
 	{"LoseName", "MEMBER", 0, "", 0, NoMember},
-	{"LoseQuorum", "CLUSTER", 0, "down", 6, AllMembers},
+	{"LoseQuorum", "CLUSTER", Restarts, "down", 6, AllMembers},
 	{"LoseResponse", "CLUSTER MANAGER SWAP", Once, "", 0, NoMember},
-	{"MisadvertiseMember", "MEMBER", Wide, "wrongly advertised", 2, OneMember},
+	{"MisadvertiseMember", "MEMBER", Wide | Restarts, "wrongly advertised", 2, OneMember},
 	{"MoveLeader", "MEMBER", Once | Wide, "", 4, NoMember},
 	{"Partition", "GROUPS", 0, "cut off", 6, OneMember},
 	{"PartitionOneWay", "GROUPS", 0, "cut off one way", 5, OneMember},
@@ -126,20 +129,20 @@ var All = []Kind{
 	{"RefuseConnections", "CLUSTER MANAGER", Once | Trial, "", 0, NoMember},
 	{"RefuseFrom", "CLUSTER MANAGER ACCESS", Once | Trial | Job, "", 0, NoMember},
 	{"RefuseRequest", "CLUSTER MANAGER REQUEST", Once, "", 0, NoMember},
-	{"RemoveMember", "MEMBER", Once, "", 2, OneMember},
+	{"RemoveMember", "MEMBER", Once | Rebuilds, "", 2, OneMember},
 	{"Reset", "MEMBER", 0, "reset", 5, NoMember},
-	{"Restart", "MEMBER", Once, "", 3, OneMember},
-	{"Restore", "CLUSTER", Once, "", 1, AllMembers},
-	{"RestoreBumped", "CLUSTER", Once, "", 0, AllMembers},
-	{"RestoreMember", "MEMBER", Once, "", 2, OneMember},
-	{"RollingRestart", "CLUSTER", Once, "", 2, OneMember},
+	{"Restart", "MEMBER", Once | Restarts, "", 3, OneMember},
+	{"Restore", "CLUSTER", Once | Rebuilds, "", 1, AllMembers},
+	{"RestoreBumped", "CLUSTER", Once | Rebuilds, "", 0, AllMembers},
+	{"RestoreMember", "MEMBER", Once | Rebuilds, "", 2, OneMember},
+	{"RollingRestart", "CLUSTER", Once | Restarts, "", 2, OneMember},
 	{"RotateCertificates", "CLUSTER", Once | TLS, "", 2, NoMember},
 	{"SilenceWatch", "MEMBER", Watches, "withholding events of one watch", 3, NoMember},
 	{"SlowApply", "MEMBER DELAY", 0, "slow", 4, NoMember},
 	{"SlowDisk", "MEMBER DELAY", 0, "slow", 5, OneMember},
 	{"SlowLink", "MEMBER DELAY JITTER", 0, "slow", 4, OneMember},
 	{"StallRead", "CLUSTER MANAGER READ", Once, "", 0, NoMember},
-	{"Upgrade", "CLUSTER VERSION", Once, "", 0, NoMember},
-	{"WipeAndRejoin", "MEMBER", Once, "", 2, OneMember},
+	{"Upgrade", "CLUSTER VERSION", Once | Restarts, "", 0, NoMember},
+	{"WipeAndRejoin", "MEMBER", Once | Rebuilds, "", 2, OneMember},
 	{"WithholdEvents", "MEMBER", Watches, "withholding events", 6, NoMember},
 }
