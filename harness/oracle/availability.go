@@ -102,21 +102,24 @@ func (Availability) needs(m *manager, w evidence.Wait) []evidence.Need {
 	switch w.Stage {
 	case evidence.Update: // a stale view may be an outage, which takes several failures to show
 		i := slices.IndexFunc(m.all, func(one *manager) bool { return one.Manager == w.Manager })
-		enough = i < 0 || !probes.ViewFails(m.all[i].Record) || m.all[i].Deadline(w.Cluster, w.From) >= m.End ||
-			slices.ContainsFunc(m.current(""), func(t *tenure) bool { return !probes.ViewFails(t.Record) })
+		overdue := i >= 0 && probes.ViewFails(m.all[i].Record) && m.all[i].Deadline(w.Cluster, w.From) < m.End
+		enough = !overdue || slices.ContainsFunc(m.current(""), func(t *tenure) bool { return !probes.ViewFails(t.Record) })
 	case evidence.Fault:
 		count := m.probesSince(w.Active)
-		enough = count >= probes.Window || count == 0 && m.End > m.Deadline(w.Cluster, w.Active)+2*probes.Timeout ||
-			m.Lost(w.Cluster, record.LostReach)
+		noneWillCount := count == 0 && m.End > m.Deadline(w.Cluster, w.Active)+2*probes.Timeout
+		enough = count >= probes.Window || noneWillCount || m.Lost(w.Cluster, record.LostReach)
 	case evidence.End:
 		deleted := slices.ContainsFunc(m.Commits, func(c record.Commit) bool { return c.Value == "" })
-		tested := deleted && len(m.Probes) > 0 && m.Probes[0].View || m.probesSince(probes.FirstFault(m.Record)) >= probes.Window
+		probeIsView := len(m.Probes) > 0 && m.Probes[0].View
+		tested := deleted && probeIsView || m.probesSince(probes.FirstFault(m.Record)) >= probes.Window
 		untested := slices.ContainsFunc(m.Checks, func(e record.Expectation) bool { return e.Oracle == rule.Impact })
 		answers := slices.ContainsFunc(m.all, func(one *manager) bool {
 			recent := probes.Since(one.Probes, w.From)
 			return len(recent) >= probes.Window/2 && len(probes.Failed(recent[len(recent)-probes.Window/2:])) == 0
 		})
-		if enough = (tested || untested) && answers || m.probesSince(w.From) >= probes.Window; !tested && !untested {
+		decided := tested || untested
+		enough = decided && answers || m.probesSince(w.From) >= probes.Window
+		if !decided {
 			need.Untested = fmt.Sprintf("fewer than %d probes ran while the program had to answer", probes.Window)
 		}
 	}

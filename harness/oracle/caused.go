@@ -52,7 +52,9 @@ func (t *tenure) causedTraffic(what trafficKind, sent []int) []int {
 func (t *tenure) updateCost(sent, updates []int) float64 {
 	var ratios []float64
 	for s, n := range updates {
-		if during := second(s); n > 0 && t.From <= during.From && during.To <= t.To && !t.faults.Overlaps(during) {
+		during := second(s)
+		inTenure := t.From <= during.From && during.To <= t.To
+		if n > 0 && inTenure && !t.faults.Overlaps(during) {
 			ratios = append(ratios, float64(sent[s])/float64(n))
 		}
 	}

@@ -246,7 +246,8 @@ func (t *tenure) deadConnections() (wrong []violation) {
 			for _, cut := range t.times.Cut {
 				limit := max(t.Bounds().DeadConnection(), cut.Promised)
 				from, to := max(wait.From, cut.From, t.From), min(wait.To, cut.To, t.To)
-				if to-from > limit && cut.Member == conn.Member && cut.Unreachable && cut.DropsResponses {
+				dead := cut.Member == conn.Member && cut.Unreachable && cut.DropsResponses
+				if dead && to-from > limit {
 					wrong = append(wrong, violation{
 						rule: rule.DeadConnection, cluster: t.cluster, at: from + limit, excess: to - from, text: fmt.Sprintf(
 							"the connection to %s/%s, opened at %s, stayed open although it was silent from %s to %s; %s allowed",

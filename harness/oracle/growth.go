@@ -20,7 +20,8 @@ func (t *tenure) growth() (wrong []violation) {
 	}
 	calm := func(at time.Duration) bool {
 		// A program's first tenure begins only once it can be judged, which a pile may have brought about.
-		return (t.From <= at || t.From == t.Tenures[0].From) && at <= t.To && !t.disrupted.Contains(at)
+		hasBegun := t.From <= at || t.From == t.Tenures[0].From
+		return hasBegun && at <= t.To && !t.disrupted.Contains(at)
 	}
 	// The number of leases levels off after one TTL, so the rule is about how many there are, and not about a rise.
 	if pile := log.LeasePile(calm); pile != nil {
@@ -53,7 +54,8 @@ func (t *tenure) oldValues(log *delivery.Log, key string) (before, after deliver
 			began = a.From
 		}
 		switch {
-		case a.From < t.From || b.To > t.To || a.Count < 2 || b.Count == 0 || b.Oldest <= a.Oldest:
+		case a.From < t.From || b.To > t.To:
+		case a.Count < 2 || b.Count == 0 || b.Oldest <= a.Oldest:
 		case t.deletedDuring(key, span{From: began, To: b.To}): // a history may end with its key
 		case b.Oldest < a.Newest || !reloaded(log, key, span{From: a.From - t.Bounds().Usual(), To: b.To}):
 			return before, after, false
@@ -67,14 +69,15 @@ func (t *tenure) oldValues(log *delivery.Log, key string) (before, after deliver
 // deletedDuring reports whether the workload deleted a key within a period.
 func (t *tenure) deletedDuring(key string, s span) bool {
 	return slices.ContainsFunc(t.Commits, func(c record.Commit) bool {
-		return c.Cluster == t.cluster && c.Subject.Name == key && c.Value == "" && s.From <= c.At && c.Begun <= s.To
+		deletesKey := c.Cluster == t.cluster && c.Subject.Name == key && c.Value == ""
+		return deletesKey && s.From <= c.At && c.Begun <= s.To
 	})
 }
 
 // reloaded reports whether a client both read a key and began to watch it within a period.
 func reloaded(log *delivery.Log, key string, s span) bool {
 	read := func(u delivery.Update) bool {
-		return u.Source == delivery.Read && u.Has(key) && s.From <= u.At && u.At <= s.To
+		return u.Source == delivery.Read && u.Has(key) && between(u.At, s.From, s.To)
 	}
 	watch := func(w delivery.Start) bool { return w.Has(key) && s.From <= w.At && w.At <= s.To }
 	return slices.ContainsFunc(log.Updates, read) && slices.ContainsFunc(log.Starts, watch)

@@ -80,7 +80,7 @@ func newHistory(t *tenure) *history {
 // views returns the views that the manager itself showed in the tenure.
 func (t *tenure) views() (views []record.View) {
 	for _, v := range t.Views {
-		if !t.Viewless && v.Cluster == t.cluster && v.At >= t.From && v.At < t.To {
+		if !t.Viewless && t.covers(v.Cluster, v.At) {
 			views = append(views, v)
 		}
 	}

@@ -41,7 +41,8 @@ func (o Leaks) judge(m *manager) record.Verdict {
 	var instants []time.Duration
 	broken := "" // of the first item
 	took := m.Ended(m.ManagerClosed) - m.ManagerClose
-	if allowed := m.Bounds().Close(); !m.Outlives && m.ManagerClose >= 0 && (m.ManagerClosed < 0 || took > allowed) {
+	wasClosed := !m.Outlives && m.ManagerClose >= 0
+	if allowed := m.Bounds().Close(); wasClosed && (m.ManagerClosed < 0 || took > allowed) {
 		what := "took " + formatUsage(took, allowed)
 		if m.ManagerClosed < 0 {
 			what = fmt.Sprintf("had not returned after %s, %s allowed", brief(2*allowed), brief(allowed))

@@ -52,7 +52,7 @@ func shardsOf(managers []*manager, all []*ownership) shards {
 // heldAt returns the keys of the unnamed Lease objects that a replica held at an instant.
 func (m *manager) heldAt(all []*ownership, at time.Duration) (keys []string) {
 	for _, o := range all {
-		if o.owner == m && !o.isExplicit() && o.From <= at && at <= o.to {
+		if o.owner == m && !o.isExplicit() && between(at, o.From, o.to) {
 			keys = append(keys, o.Key)
 		}
 	}

@@ -69,7 +69,8 @@ func (t *tenure) longestGap(kind string) (longest span) {
 		last = at
 	}
 	for _, c := range t.Commits {
-		if c.Cluster == t.cluster && c.Subject.Kind == kind && !c.Restored && c.At > t.From && c.At < t.To {
+		isUpdate := c.Cluster == t.cluster && c.Subject.Kind == kind && !c.Restored
+		if isUpdate && c.At > t.From && c.At < t.To {
 			written(c.At)
 		}
 	}

@@ -49,7 +49,8 @@ func (m *manager) isOnWire() bool { return m.Viewless || m.Outlives && !m.Replic
 func (m *manager) current(cluster string) (open []*tenure) {
 	for _, one := range m.all {
 		for i, t := range one.tenures {
-			if one.Tenures[i].To < 0 && one.ManagerClose < 0 && (cluster == "" || cluster == t.cluster) {
+			lasts := one.Tenures[i].To < 0 && one.ManagerClose < 0
+			if lasts && (cluster == "" || cluster == t.cluster) {
 				open = append(open, t)
 			}
 		}
@@ -87,7 +88,8 @@ func isSettling(w evidence.Wait) bool { return w.Stage == evidence.Fault || w.St
 // overtime tells a late recovery from none: while a program is still failing a check, everything stays as it is, for at most
 // [bound.Bounds.Overtime] since the last change.
 func overtime(o Oracle, m *manager, w evidence.Wait, what string) []evidence.Need {
-	if w.Stage != evidence.Overtime || !m.isOnWire() || !m.Outlives || len(m.Faults) == 0 {
+	isProgram := m.isOnWire() && m.Outlives
+	if w.Stage != evidence.Overtime || !isProgram || len(m.Faults) == 0 {
 		return nil
 	}
 	lasts := func(wrong record.Wrong) bool { return wrong.To+m.Bounds().Usual() > m.End }

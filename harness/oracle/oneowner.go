@@ -141,8 +141,8 @@ func ownerships(managers []*manager) (all []*ownership) {
 	for _, o := range all {
 		o.isLeader = !jobs[o.owner]
 		i := slices.IndexFunc(all, func(other *ownership) bool {
-			return o.key == nil && other.key != nil && other.owner != o.owner && other.Cluster == o.Cluster && other.Thing == o.Thing &&
-				other.owner.Ended(other.key.To) > o.From
+			hasLiveKey := other.key != nil && other.owner.Ended(other.key.To) > o.From
+			return o.key == nil && o.competesWith(other) && hasLiveKey
 		})
 		if i >= 0 {
 			o.keyCreator = all[i].owner
@@ -160,13 +160,15 @@ func (o *ownership) resolveKey() {
 		}
 	}
 	for _, g := range o.owner.Owned { // a replica may claim to work while it holds its lease
-		if g.Granted && g.Cluster == o.Cluster && (g.Thing == o.Thing || !o.Granted && !slices.Contains(o.owner.Things, g.Key)) {
+		backsClaim := g.Thing == o.Thing || !o.Granted && !slices.Contains(o.owner.Things, g.Key)
+		if g.Granted && g.Cluster == o.Cluster && backsClaim {
 			existed = append(existed, span{From: g.From, To: o.owner.OwnedUntil(g)})
 		}
 	}
 	o.keySpans, o.deletedAt = trouble.Union(existed), -1
 	for _, t := range o.owner.Taken {
-		if t.Cluster == o.Cluster && t.Key == o.Key && o.From <= t.At && o.deletedAt < 0 {
+		isItsKey := t.Cluster == o.Cluster && t.Key == o.Key
+		if isItsKey && o.From <= t.At && o.deletedAt < 0 {
 			o.deletedAt = t.At
 		}
 	}
@@ -193,7 +195,7 @@ func (o *ownership) checkKey() (wrong []violation) {
 		switch where := o.searchPrefixes(); {
 		case o.key == nil && o.keySpans.Contains(gap.From):
 			why = "its lease had expired"
-		case o.keySpans.Contains(gap.From) || o.key != nil && o.key.To >= 0 && o.key.To <= gap.From:
+		case o.keySpans.Contains(gap.From) || o.key != nil && between(o.key.To, 0, gap.From):
 			why = fmt.Sprintf("it was gone at %s, as %s/%s showed at revision %d",
 				record.Stamp(o.owner.Ended(o.key.To)), o.Cluster, o.key.Member, o.key.Gone)
 		case o.keyCreator != nil:
@@ -244,10 +246,15 @@ func (o *ownership) searchPrefixes() []string {
 	return o.owner.Things
 }
 
+// competesWith reports whether two claims are of different managers, and on the same lock.
+func (o *ownership) competesWith(other *ownership) bool {
+	return o.owner != other.owner && o.Cluster == other.Cluster && o.Thing == other.Thing
+}
+
 // checkOverlap returns a violation if two managers claimed the same lock at once.
 func checkOverlap(a, b *ownership) []violation {
 	from, to := max(a.From, b.From), min(a.exclusiveUntil(), b.exclusiveUntil())
-	if a.owner == b.owner || a.Cluster != b.Cluster || a.Thing != b.Thing || to-from <= a.owner.Timing.Slack {
+	if !a.competesWith(b) || to-from <= a.owner.Timing.Slack {
 		return nil
 	}
 	did := "managers owned " + a.Thing.String()
@@ -337,7 +344,8 @@ func (o *ownership) connections(at time.Duration) []string {
 	}
 	var to []string
 	for _, c := range o.owner.Connections {
-		if c.Cluster == o.Cluster && c.Opened <= at && (c.Closed < 0 || c.Closed > at) {
+		open := c.Opened <= at && (c.Closed < 0 || c.Closed > at)
+		if open && c.Cluster == o.Cluster {
 			to = append(to, c.Cluster+"/"+c.Member)
 		}
 	}

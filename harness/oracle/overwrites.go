@@ -64,7 +64,8 @@ func editedKeys(puts []delivery.WriteBack) map[string]bool {
 func (t *tenure) commitsSinceBase(put delivery.WriteBack) (since []record.Commit) {
 	history := t.History(t.cluster, put.Sent)
 	for _, c := range t.Commits {
-		before := c.Cluster == t.cluster && c.Subject.Name == put.Key && c.History == history && 0 < c.Revision && c.Revision < put.Revision
+		isOfKey := c.Cluster == t.cluster && c.Subject.Name == put.Key && c.History == history
+		before := isOfKey && 0 < c.Revision && c.Revision < put.Revision
 		if before && (since != nil || c.Value == put.Base) {
 			since = append(since, c)
 		}

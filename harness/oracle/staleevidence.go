@@ -35,7 +35,8 @@ func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	ruleName := rule.StaleView
 	missing := formatCommit(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
 	deletes := func(c record.Commit) bool {
-		return c.Cluster == l.cluster && c.Subject == u.Subject && c.Value == "" && u.At <= c.At && c.At <= l.at
+		isOfKey := c.Cluster == l.cluster && c.Subject == u.Subject
+		return isOfKey && c.Value == "" && between(c.At, u.At, l.at)
 	}
 	if i := slices.IndexFunc(m.Commits, deletes); i >= 0 && len(m.Probes) > 0 {
 		parts = append(parts, "it still showed a key that was deleted at "+record.Stamp(m.Commits[i].At))

@@ -39,7 +39,7 @@ func (m *manager) takeoverDeadline(w evidence.Wait) time.Duration {
 }
 
 // leaderNeeds keeps a fault active for the time to recover, since a leader that still renews its lease may yet give up when its other
-// requests time out. A command that says whether it leads has to run again then: it may hang, and its last answer be out of date.
+// requests time out. The --leads command must be polled again after that time: it may hang, and its last answer may be stale.
 func (m *manager) leaderNeeds(w evidence.Wait) []evidence.Need {
 	if w.Stage != evidence.Fault || m.Lock.Cluster != w.Cluster {
 		return nil
@@ -64,28 +64,43 @@ func (m *manager) successorNeeds(w evidence.Wait) (needs []evidence.Need) {
 	for _, c := range m.Clusters {
 		current := m.current(c.Name)
 		for _, prefix := range m.Things {
-			vacant, settled := time.Duration(-1), false
-			for _, o := range all {
-				if o.Cluster == c.Name && strings.HasPrefix(o.Key, prefix) {
-					runs := slices.ContainsFunc(current, func(t *tenure) bool { return t.manager == o.owner })
-					vacant, settled = max(vacant, o.to), settled || runs && o.to >= m.End || !o.isLeader && o.From >= w.From
-				}
-			}
-			if vacant < 0 || settled {
+			since, vacant := m.vacantSince(all, c.Name, prefix, w.From)
+			if !vacant {
 				continue
 			}
 			due := latestDue(current, w)
-			from := min(max(due, vacant), due+b.Expiry()+b.Registered()) // owners may come and go forever
+			from := min(max(due, since), due+b.Expiry()+b.Registered()) // owners may come and go forever
 			needs = append(needs, evidence.Need{What: "a new owner", Until: from + b.Takeover() + b.Calm(), Always: !m.isOnWire()})
 		}
 	}
 	return needs
 }
 
+// vacantSince returns when the last claim on a lock ended. vacant is false if it has had none, if a running manager holds it, or if it is
+// taken for each job, and has been taken since the wait began.
+func (m *manager) vacantSince(all []*ownership, cluster, prefix string, waitBegan time.Duration) (since time.Duration, vacant bool) {
+	current := m.current(cluster)
+	for _, o := range all {
+		if o.Cluster != cluster || !strings.HasPrefix(o.Key, prefix) {
+			continue
+		}
+
+		ownerRuns := slices.ContainsFunc(current, func(t *tenure) bool { return t.manager == o.owner })
+		held := ownerRuns && o.to >= m.End
+		takenAgain := !o.isLeader && o.From >= waitBegan
+		if held || takenAgain {
+			return 0, false
+		}
+		since, vacant = max(since, o.to), true
+	}
+	return since, vacant
+}
+
 // workNeeds lets a program work after its lock has changed hands, since only then can a former holder give itself away.
 func (m *manager) workNeeds(cluster string) []evidence.Need {
 	turns := m.Turns()
-	if len(turns) < 2 || turns[len(turns)-1].To >= 0 || cluster != "" && cluster != m.Lock.Cluster {
+	hasNewHolder := len(turns) >= 2 && turns[len(turns)-1].To < 0
+	if !hasNewHolder || cluster != "" && cluster != m.Lock.Cluster {
 		return nil
 	}
 	calm, last := m.Bounds().Calm(), turns[len(turns)-1].From

@@ -24,7 +24,8 @@ func (o *ownership) releaseTenure() *tenure {
 			continue
 		}
 		replaced := slices.ContainsFunc(t.TargetChanges, func(m record.TargetChange) bool {
-			return m.Cluster == t.cluster && o.From < m.At && m.At <= o.to+calm && o.to < m.At+t.StartBound(t.cluster)
+			duringClaim := o.From < m.At && m.At <= o.to+calm
+			return m.Cluster == t.cluster && duringClaim && o.to < m.At+t.StartBound(t.cluster)
 		})
 		if o.to+calm < t.To && !replaced && !trouble.Union(t.times.ClientFaults).Contains(o.to) {
 			return t
@@ -50,7 +51,8 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	}
 	renewed := time.Duration(-1)
 	for _, l := range o.owner.Leases { // the key and lease of a very short claim may not have been seen
-		if l.Cluster == o.Cluster && l.Manager == o.owner.Manager && l.At <= o.to && (o.Lease == 0 || l.ID == o.Lease) {
+		isOwn := l.Cluster == o.Cluster && l.Manager == o.owner.Manager && l.At <= o.to
+		if isOwn && (o.Lease == 0 || l.ID == o.Lease) {
 			renewed = max(renewed, l.Renewed)
 		}
 	}

@@ -46,7 +46,7 @@ func (m *manager) needlessMoves() (wrong []violation) {
 // reportedStale reports whether the view started claiming to be out of date within [bound.Bounds.Attach] before an instant.
 func (t *tenure) reportedStale(at time.Duration) bool {
 	return slices.ContainsFunc(t.Healths, func(h record.Health) bool {
-		return h.Cluster == t.cluster && h.Said == record.SaysOutOfDate && at-t.Bounds().Attach() <= h.At && h.At <= at
+		return h.Cluster == t.cluster && h.Said == record.SaysOutOfDate && between(h.At, at-t.Bounds().Attach(), at)
 	})
 }
 

@@ -68,7 +68,7 @@ func (m *manager) holderSpans(turns []record.Turn) spans {
 		}
 		to := m.Ended(t.To) + b.Calm()
 		if slices.ContainsFunc(m.Taken, func(k record.Taken) bool {
-			return k.Cluster == lock.Cluster && k.Key == t.Key && t.From <= k.At && k.At <= to
+			return k.Cluster == lock.Cluster && k.Key == t.Key && between(k.At, t.From, to)
 		}) {
 			to += max(b.Told(), b.Timing.LeaseTTL) // it learns of the loss at its next renewal
 		}
@@ -144,7 +144,8 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 func (m *manager) unleasedLockKey(at time.Duration) string {
 	log := m.DeliveryLog(m.Lock.Cluster)
 	for _, h := range m.Holdings {
-		if log != nil && h.Cluster == m.Lock.Cluster && h.Lease == 0 && h.From <= at && at <= m.Ended(h.To) {
+		isUnleased := h.Cluster == m.Lock.Cluster && h.Lease == 0
+		if log != nil && isUnleased && between(at, h.From, m.Ended(h.To)) {
 			if _, removed := log.LeaseRemoved(h.Key, at); removed {
 				return h.Key
 			}
@@ -157,7 +158,7 @@ func (m *manager) unleasedLockKey(at time.Duration) string {
 // something that it does as a standby.
 func (m *manager) silentAsStandby(firstWork time.Duration) bool {
 	return m.Work[0].From == firstWork && slices.ContainsFunc(m.Holdings, func(h record.Holding) bool {
-		return h.Cluster == m.Lock.Cluster && 0 <= h.To && h.To <= firstWork && slices.ContainsFunc(m.Leases, func(l record.Lease) bool {
+		return h.Cluster == m.Lock.Cluster && between(h.To, 0, firstWork) && slices.ContainsFunc(m.Leases, func(l record.Lease) bool {
 			return l.ID == h.Lease && l.Manager == m.Manager && h.To-h.From > m.Timing.LeaseTTL/2
 		})
 	})
