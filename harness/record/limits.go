@@ -144,11 +144,16 @@ func (r *Record) Worst(t Tenure, since time.Duration) (worst Point, allowed time
 	limits, over := r.Allowed(t), time.Duration(-1<<62)
 	for _, p := range r.Staleness(t) {
 		for _, l := range limits {
-			// It was a little less stale when the limit ended.
-			if at := min(p.At, l.To); !l.Any && p.At > since && l.From < p.At && l.To > p.At-p.Staleness &&
-				p.Staleness-(p.At-at)-l.Max > over {
-				worst, allowed, over = Point{At: at, Staleness: p.Staleness - (p.At - at), Oldest: p.Oldest}, l.Max,
-					p.Staleness-(p.At-at)-l.Max
+			applies := !l.Any && l.From < p.At && l.To > p.At-p.Staleness
+			if !applies || p.At <= since {
+				continue
+			}
+
+			at := min(p.At, l.To)
+			staleness := p.Staleness - (p.At - at) // it was a little less stale when the limit ended
+			if staleness-l.Max > over {
+				over = staleness - l.Max
+				worst, allowed = Point{At: at, Staleness: staleness, Oldest: p.Oldest}, l.Max
 			}
 		}
 	}

@@ -87,22 +87,34 @@ func resolveClaimKeys(managers ...*Record) {
 	}
 	for _, m := range managers {
 		for i := range m.Owned {
-			o, longest, calm := &m.Owned[i], time.Duration(-1), m.Bounds().Calm()
-			if o.Lease != 0 {
-				continue
+			if o := &m.Owned[i]; o.Lease == 0 {
+				m.resolveClaimKey(o, grantee)
 			}
-			prefix := o.Key
-			for _, h := range m.Holdings {
-				by, known := grantee[Lease{Cluster: h.Cluster, ID: h.Lease}]
-				lasts := m.Ended(h.To)
-				if m.Beside > 0 && lasts > o.From+calm {
-					lasts = math.MaxInt64 - time.Duration(h.Created)
-				}
-				if h.Cluster == o.Cluster && strings.HasPrefix(h.Key, prefix) && (by == m.Manager || !known) &&
-					lasts > max(o.From, longest) && (h.From <= o.From+calm || longest < 0 && h.From <= m.OwnedUntil(*o)) {
-					longest, o.Key, o.Lease = lasts, h.Key, h.Lease
-				}
-			}
+		}
+	}
+}
+
+// resolveClaimKey completes one claim. grantee has the number of the manager that got each lease.
+func (r *Record) resolveClaimKey(o *Ownership, grantee map[Lease]int) {
+	prefix := o.Key
+	settled := o.From + r.Bounds().Calm() // the harness has seen the claim's key by then
+	longest := time.Duration(-1)
+	for _, h := range r.Holdings {
+		by, known := grantee[Lease{Cluster: h.Cluster, ID: h.Lease}]
+		isOfLock := h.Cluster == o.Cluster && strings.HasPrefix(h.Key, prefix)
+		if !isOfLock || known && by != r.Manager {
+			continue
+		}
+
+		lasts := r.Ended(h.To)
+		if r.Beside > 0 && lasts > settled {
+			lasts = math.MaxInt64 - time.Duration(h.Created) // the oldest wins
+		}
+		seenInTime := h.From <= settled
+		isLastResort := longest < 0 && h.From <= r.OwnedUntil(*o)
+		if lasts > max(o.From, longest) && (seenInTime || isLastResort) {
+			longest = lasts
+			o.Key, o.Lease = h.Key, h.Lease
 		}
 	}
 }

@@ -63,6 +63,8 @@ type event struct {
 	ObjectRef                                struct{ APIGroup, APIVersion, Resource, Subresource, Namespace, Name string }
 	ResponseStatus                           struct{ Code int }
 	RequestObject, ResponseObject            json.RawMessage
+
+	sent, now object // those two, parsed
 }
 
 // ParseAuditEntry reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server
@@ -72,71 +74,139 @@ func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	if json.Unmarshal([]byte(line), &e) != nil || e.Verb == "" {
 		return d, false
 	}
-	var sent, now object
-	_, _ = json.Unmarshal(e.RequestObject, &sent), json.Unmarshal(e.ResponseObject, &now) // either may be missing, or have another shape
-	if strings.Contains(e.RequestURI, "dryRun=All") || strings.HasPrefix(e.Verb, "delete") && len(sent.DryRun) > 0 ||
-		len(sent.DeleteOptions.DryRun) > 0 {
+	_ = json.Unmarshal(e.RequestObject, &e.sent) // either may be missing, or have another shape
+	_ = json.Unmarshal(e.ResponseObject, &e.now)
+	if e.isDryRun() {
 		return d, false
 	}
-	ref, code := e.ObjectRef, e.ResponseStatus.Code
-	name, kind := path.Join(ref.Namespace, cmp.Or(ref.Name, now.Metadata.Name)), now.Kind
-	subresource := ref.Subresource != "" && ref.Subresource != "status" // it answers with an object of its own, such as a Scale
-	if kind == "Status" || e.Verb == "deletecollection" {
-		kind = ""
-	}
-	d.Received, d.Answered, d.Did = e.RequestReceivedTimestamp, e.StageTimestamp, pastTense[e.Verb]
-	if removed := e.Verb == "delete" || now.Metadata.DeletionTimestamp != ""; kind != "" && (!removed || now.isTerminating()) {
-		d.version, _ = strconv.ParseInt(now.Metadata.ResourceVersion, 10, 64) // the answer to a removal has the last version
-	}
-	partial := subresource || kind == "PartialObjectMetadata" || kind == "Table"
-	if partial {
-		kind = ""
-	}
-	d.Object, d.Foreign = strings.TrimSpace(cmp.Or(kind, ref.Resource)+" "+name), e.User.Username == harnessUser
+
+	d = e.entry()
 	switch {
 	case e.Verb == "watch":
-		d.Watch, d.Ended, d.Object = e.AuditID, e.Stage != "ResponseStarted", d.Object+selectors(e.RequestURI)
+		d.Watch = e.AuditID
+		d.Ended = e.Stage != "ResponseStarted"
+		d.Object += selectors(e.RequestURI)
 		return d, true
-	case ref.Resource == "leases" && ref.APIGroup == "coordination.k8s.io":
-		d.Lease, d.Holder = LeaseKey(name), now.Spec.HolderIdentity
-		d.Renewed, d.Duration = now.Spec.RenewTime, time.Duration(now.Spec.LeaseDurationSeconds)*time.Second
-		if code/100 != 2 {
-			d.Did = ""
-		} else if d.Did == record.Deleted {
-			d.Holder = ""
-		}
+	case e.ObjectRef.Resource == "leases" && e.ObjectRef.APIGroup == "coordination.k8s.io":
+		e.describeLease(&d)
 		return d, true
-	case ref.Subresource != "":
-		d.Object += " (" + ref.Subresource + ")"
-	case code == http.StatusCreated: // by a server-side apply, perhaps
-		d.Did = record.Created
 	}
-	d.Resource, d.Name = ref.Resource, name
-	d.Checked = sent.Preconditions.ResourceVersion != "" || sent.Metadata.ResourceVersion != ""
-	if d.list = path.Join("/apis", ref.APIGroup, ref.APIVersion, ref.Resource); ref.APIGroup == "" {
-		d.list = path.Join("/api", ref.APIVersion, ref.Resource)
-	}
-	if code == http.StatusConflict && e.Verb != "create" { // any replica may make sure that an object exists
+
+	e.describeTarget(&d)
+	code := e.ResponseStatus.Code
+	switch {
+	case code == http.StatusConflict && e.Verb != "create": // any replica may make sure that an object exists
 		d.Conflict = true
 		return d, true
-	}
-	if code >= http.StatusInternalServerError && e.Verb != "create" { // it may still have happened, but is not held against the replica
+	case code >= http.StatusInternalServerError && e.Verb != "create": // it may still have happened, but is not held against the replica
 		d.Foreign = true
 		return d, d.Did != ""
 	}
-	if d.Partial = partial; now.Metadata.UID != "" && !subresource && (d.Did != record.Deleted || now.isTerminating()) {
+
+	e.describeResult(&d)
+	deletedNothing := d.Did == record.DeletedAll && len(e.now.Items) == 0
+	return d, e.succeeded() && d.Did != "" && !deletedNothing
+}
+
+func (e *event) succeeded() bool { return e.ResponseStatus.Code/100 == 2 }
+func (e *event) name() string {
+	return path.Join(e.ObjectRef.Namespace, cmp.Or(e.ObjectRef.Name, e.now.Metadata.Name))
+}
+
+func (e *event) isDryRun() bool {
+	inOptions := strings.HasPrefix(e.Verb, "delete") && len(e.sent.DryRun) > 0
+	return inOptions || len(e.sent.DeleteOptions.DryRun) > 0 || strings.Contains(e.RequestURI, "dryRun=All")
+}
+
+// kind returns the kind of the object in the response; empty if it has none.
+func (e *event) kind() string {
+	if e.now.Kind == "Status" || e.Verb == "deletecollection" {
+		return ""
+	}
+	return e.now.Kind
+}
+
+// returnsOtherObject reports whether the request is for a subresource that answers with an object of its own, such as a Scale.
+func (e *event) returnsOtherObject() bool {
+	return e.ObjectRef.Subresource != "" && e.ObjectRef.Subresource != "status"
+}
+
+// isPartial reports whether the response lacks the object's values.
+func (e *event) isPartial() bool {
+	return e.returnsOtherObject() || e.kind() == "PartialObjectMetadata" || e.kind() == "Table"
+}
+
+// entry returns what all kinds of entries have in common.
+func (e *event) entry() AuditEntry {
+	d := AuditEntry{Received: e.RequestReceivedTimestamp, Answered: e.StageTimestamp}
+	d.Did = pastTense[e.Verb]
+	d.Foreign = e.User.Username == harnessUser
+
+	kind := e.kind()
+	removes := e.Verb == "delete" || e.now.Metadata.DeletionTimestamp != ""
+	isGone := removes && !e.now.isTerminating() // the response then has the last version, and no new one
+	if kind != "" && !isGone {
+		d.version, _ = strconv.ParseInt(e.now.Metadata.ResourceVersion, 10, 64)
+	}
+	if kind == "" || e.isPartial() {
+		kind = e.ObjectRef.Resource
+	}
+	d.Object = strings.TrimSpace(kind + " " + e.name())
+	return d
+}
+
+func (e *event) describeLease(d *AuditEntry) {
+	d.Lease = LeaseKey(e.name())
+	d.Holder = e.now.Spec.HolderIdentity
+	d.Renewed = e.now.Spec.RenewTime
+	d.Duration = time.Duration(e.now.Spec.LeaseDurationSeconds) * time.Second
+	if !e.succeeded() {
+		d.Did = ""
+	} else if d.Did == record.Deleted {
+		d.Holder = ""
+	}
+}
+
+// describeTarget fills in what a write was for.
+func (e *event) describeTarget(d *AuditEntry) {
+	ref := e.ObjectRef
+	if ref.Subresource != "" {
+		d.Object += " (" + ref.Subresource + ")"
+	} else if e.ResponseStatus.Code == http.StatusCreated { // by a server-side apply, perhaps
+		d.Did = record.Created
+	}
+
+	d.Resource, d.Name = ref.Resource, e.name()
+	d.Checked = e.sent.Preconditions.ResourceVersion != "" || e.sent.Metadata.ResourceVersion != ""
+	d.list = path.Join("/apis", ref.APIGroup, ref.APIVersion, ref.Resource)
+	if ref.APIGroup == "" {
+		d.list = path.Join("/api", ref.APIVersion, ref.Resource)
+	}
+}
+
+// describeResult fills in what the object was like after a write.
+func (e *event) describeResult(d *AuditEntry) {
+	d.Partial = e.isPartial()
+	stillExists := d.Did != record.Deleted || e.now.isTerminating()
+	if e.now.Metadata.UID != "" && !e.returnsOtherObject() && stillExists {
 		describe(&d.Deed, e.ResponseObject)
 	}
+
 	switch {
 	case d.Did == record.Deleted:
 		d.fields = map[string]uint64{}
 	case d.Terminating:
-		d.releases = ref.Subresource == "" && d.Finalizers != "" && (e.Verb == "patch" && removesFinalizers(e.RequestObject) ||
-			e.Verb == "update" && sent.Metadata.Name != "" && len(sent.Metadata.Finalizers) == 0)
-	case d.UID != "" && !partial:
+		d.releases = e.ObjectRef.Subresource == "" && d.Finalizers != "" && e.dropsFinalizers()
+	case d.UID != "" && !d.Partial:
 		d.fields = fieldHashes(e.ResponseObject)
 	}
-	return d, code/100 == 2 && d.Did != "" && (d.Did != record.DeletedAll || len(now.Items) > 0)
+}
+
+func (e *event) dropsFinalizers() bool {
+	if e.Verb == "patch" {
+		return removesFinalizers(e.RequestObject)
+	}
+	return e.Verb == "update" && e.sent.Metadata.Name != "" && len(e.sent.Metadata.Finalizers) == 0
 }
 
 // selectors returns the selectors of a watch, to be appended to its resource.

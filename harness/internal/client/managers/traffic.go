@@ -66,41 +66,69 @@ func (m *Manager) Settled() bool {
 // or a slow start.
 func (m *Manager) readyWithoutView(clusters []*cluster.Cluster, started time.Duration, last bool) bool {
 	all, sources := m.group, m.group.Sources()
-	byEffects := sources.Claims == Work || all.Kind.Exec.Probe != ""
 	var used, followed []*cluster.Cluster
-	renewing, mayShow := false, false
+	awaitsRenewal, followsWrites := false, false
 	for _, c := range clusters {
 		if queryLog(m, c, func(l *delivery.Log) bool { return l.Heard < started }) {
 			continue
 		}
+
 		follows, written := m.follows(c)
-		keeps := len(m.maintainedKeys(c)) > 0 || queryLog(m, c, (*delivery.Log).HasLeasePile) // then no renewal will come
 		if follows {
 			followed = append(followed, c)
 		}
+		followsWrites = followsWrites || written
+
+		keeps := len(m.maintainedKeys(c)) > 0 || queryLog(m, c, (*delivery.Log).HasLeasePile) // then no renewal will come
 		unrenewed, longLived := m.unrenewedKeys(c)
-		if follows || keeps || byEffects || len(longLived) > 0 && last {
+		hasKeys := keeps || last && len(longLived) > 0
+		if follows || hasKeys || m.isJudgedByEffects() {
 			used = append(used, c)
 		}
-		renewing = renewing || !keeps && sources.Claims != Work && len(unrenewed) > 0
-		mayShow = mayShow || written && sources.View == Reported && (len(all.Workload.Keys) == 0 || all.ReadySet)
+		if !keeps && sources.Claims != Work && len(unrenewed) > 0 {
+			awaitsRenewal = true
+		}
 	}
 	if len(used) == 0 {
 		return false
 	}
+
 	m.activeSince = cmp.Or(m.activeSince, m.run.Elapsed())
 	if sources.first != nil { // a rival or a restarted program is to do what the first process did
-		return len(used) >= len(sources.first.clusters) && (!renewing || last)
+		return len(used) >= len(sources.first.clusters) && (!awaitsRenewal || last)
 	}
-	// A program prints its view soon after its first read, unless the user has announced a view or a slow start.
-	mayShow = mayShow && (all.ReadySet || all.Kind.Exec.Ask != "" || m.run.Elapsed()-m.activeSince < m.run.Bounds().Election())
-	complete := len(followed) == len(clusters) && (sources.View == Traffic || cluster.HasConstantValues(all.Workload))
-	slow := len(followed) < len(clusters) && (all.ReadySet && !byEffects || m.run.Timing().Poll > 0)
-	if !last && (renewing || mayShow || slow || !complete && !m.Settled()) {
+	awaitsView := followsWrites && m.mayStillShowView()
+	mayDoMore := awaitsRenewal || awaitsView || m.mayFollowMore(len(followed) == len(clusters))
+	if mayDoMore && !last {
 		return false
 	}
 	all.useTraffic(clusters, &clusterUsage{used, followed})
 	return true
+}
+
+// isJudgedByEffects reports whether the manager's work or its probe can show a failure, whatever keys it uses.
+func (m *Manager) isJudgedByEffects() bool {
+	return m.group.Sources().Claims == Work || m.group.Kind.Exec.Probe != ""
+}
+
+// mayStillShowView reports whether a manager that follows the workload's keys may yet report a view. A program prints it soon after its
+// first read, unless the user has announced a view or a slow start.
+func (m *Manager) mayStillShowView() bool {
+	all := m.group
+	expected := all.Sources().View == Reported && (len(all.Workload.Keys) == 0 || all.ReadySet)
+	announced := all.ReadySet || all.Kind.Exec.Ask != ""
+	return expected && (announced || m.run.Elapsed()-m.activeSince < m.run.Bounds().Election())
+}
+
+// mayFollowMore reports whether the manager may yet turn to further keys. everywhere says that it follows some in every cluster.
+func (m *Manager) mayFollowMore(everywhere bool) bool {
+	all := m.group
+	if everywhere {
+		complete := all.Sources().View == Traffic || cluster.HasConstantValues(all.Workload)
+		return !complete && !m.Settled()
+	}
+	startsSlowly := all.ReadySet && !m.isJudgedByEffects()
+	return startsSlowly || m.run.Timing().Poll > 0 || !m.Settled()
 }
 
 // HasLateView reports whether a program has shown a view of the workload only after it was found to show none.
