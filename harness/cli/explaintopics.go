@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/help/chaosfault"
+	"github.com/stormwatch/stormwatch/harness/internal/help/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
-	"github.com/stormwatch/stormwatch/harness/internal/model/chaosfault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/promise"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/internal/text"
 )

@@ -12,9 +12,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/help/chaosfault"
+	"github.com/stormwatch/stormwatch/harness/internal/help/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
-	"github.com/stormwatch/stormwatch/harness/internal/model/chaosfault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/promise"
 )
 
 // explainWith returns what explain prints in a catalogue whose scenarios have the given names, and need no run.

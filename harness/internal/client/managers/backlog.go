@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/objects"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

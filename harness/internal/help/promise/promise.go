@@ -44,7 +44,7 @@ func Names() (names []string) {
 // Explanation returns what the promise means, the usual mistake and its fix, in Markdown.
 func (p Promise) Explanation() string {
 	return codeRE.ReplaceAllStringFunc(p.text, func(line string) string {
-		const whole = "A whole cache, registration and election are in `harness/internal/model/promise/fixes` in Stormwatch's repository."
+		const whole = "A whole cache, registration and election are in `harness/internal/help/promise/fixes` in Stormwatch's repository."
 		return "```go\n" + codeOf(strings.Fields(line)[1:]) + "\n```\n\n" + whole
 	})
 }

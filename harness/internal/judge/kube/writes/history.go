@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/owners"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/owners"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
