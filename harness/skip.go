@@ -47,8 +47,8 @@ func (w *World) skipIfUnreadable(oracle run.Requirement, c *Cluster) bool {
 	return true
 }
 
-// skipIfNoUpdates skips a requirement if the control client cannot read, and there is no update to try the view with. It waits for one
-// unless the cluster has no quorum.
+// skipIfNoUpdates skips a requirement if the control client cannot reach etcd and nothing is committed: staleness cannot be measured then.
+// It waits for a commit unless the cluster has no quorum.
 func (w *World) skipIfNoUpdates(oracle run.Requirement, c *Cluster) bool {
 	if !w.Lost(c, record.LostReach) {
 		return false

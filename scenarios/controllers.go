@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// A scenario begins faults for this long. A kill costs a lease duration, and any other fault the time until the next parent comes.
+// A scenario begins faults for this long. Each kill takes a lease duration. Other faults wait for the workload to create the next parent.
 const (
 	killPeriod    = 70 * time.Second
 	failingPeriod = 60 * time.Second
@@ -19,8 +19,8 @@ const (
 // cacheLag is long enough for any reconcile to finish on the old data.
 const cacheLag = 3 * time.Second
 
-// begin injects a fault. The error says why it has nothing to try. Otherwise the injection is nil if the fault has hit nothing, which the
-// result says.
+// begin injects a fault. It returns an error if no untried request is left, and a nil injection if no request matched. The run's result
+// reports such a miss.
 func begin(w *harness.World, format string, args ...any) (*harness.Injection, error) {
 	f, err := fault.Parse(fmt.Sprintf(format, args...))
 	if err != nil {

@@ -6,5 +6,5 @@ type step struct {
 	whole string
 }
 
-// StepOf returns the name of the fault that injects it.
+// StepOf returns the name of the composite fault that s is part of, such as LoseQuorum.
 func (s step) StepOf() string { return s.whole }

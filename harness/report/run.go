@@ -71,7 +71,7 @@ type Record struct {
 	// Holdings are the keys of owners and waiters, each with its lifetime.
 	Holdings   []Holding `json:"holdings,omitempty"`
 	Transcript []Entry   `json:"transcript"`
-	// Viewless means that the managers showed no views, so that Views has what they were told.
+	// Viewless means that the managers expose no state, so Views is reconstructed from what etcd sent them.
 	Viewless bool `json:"viewless,omitempty"`
 	// Replicas means that the managers are replicas of a Kubernetes controller.
 	Replicas bool `json:"replicas,omitempty"`

@@ -20,7 +20,7 @@ type watchStream struct {
 	set         *watchSet
 	destination history
 
-	// err has ended the stream, and follows the bookmarks. Only RecvMsg uses them.
+	// err is the stream's final error. RecvMsg returns it after the queued bookmarks, and nothing else uses the two.
 	err       error
 	bookmarks []*pb.WatchResponse
 }

@@ -24,8 +24,8 @@ func (p *pool) checkMembers(ctx context.Context) {
 	}
 }
 
-// untilNextRound returns the pause after a round of checks. It ends early when a minority may be followed, and at once if that time has
-// come since the round began.
+// untilNextRound returns the pause after a round of checks. A minority of the endpoints is only trusted after a wait, so the pause ends
+// early when that wait does, and at once if the wait has ended since the round began.
 func (p *pool) untilNextRound(began time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -28,7 +28,7 @@ func testLeaks(r *run, w workload) {
 		return countGoroutines(), r.exits
 	}
 
-	var leaks []chaos.Problem // they wait for the end, since stops may explain them, but no pile
+	var leaks []chaos.Problem // reported last: a failure of "stops" may explain a leak, but not a pile-up
 	defer func() {
 		if len(leaks) > 0 {
 			r.note(leaks[0])

@@ -21,7 +21,7 @@ type Cause struct {
 // precision is the resolution of the search for the cause.
 const precision = 100 * time.Millisecond
 
-// epsilon is how long a fault that has just begun lasts in a prefix that ends with it.
+// epsilon is the duration given to a fault when the schedule is cut off at that fault's start.
 const epsilon = time.Millisecond
 
 // cause finds the earliest instant from which healing everything no longer prevents the failure of the best schedule.

@@ -1,4 +1,5 @@
 package chaos
 
-// PacedLoop is the check for a busy loop on a closed channel. Unlike a [BusyLoop], it gets pauses, so its run goes on.
+// PacedLoop is the check for a busy loop on a closed channel. Unlike with a [BusyLoop], the harness inserts sleeps into the loop, so
+// virtual time advances and the run can finish.
 const PacedLoop Check = "paced loop"

@@ -23,8 +23,8 @@ type ControlClient struct {
 	Recorder    *record.Recorder
 }
 
-// Run runs the control client until ctx ends. Like a leader election, it makes one request at a time. A server that uses a hung member of
-// etcd in turn with the others would always answer one of several.
+// Run runs the control client until ctx ends. Its requests are sequential, like those of a leader election. The API server uses etcd's
+// members in turn, so of parallel requests one would always succeed, and hide a hung member.
 func (c *ControlClient) Run(ctx context.Context) {
 	run.Poll(ctx, c.Every, func() {
 		if c.Epoch() > 0 {

@@ -107,7 +107,7 @@ func (c *Check) Run(ctx context.Context) (result program.CheckResult) {
 	return result
 }
 
-// call calls the function for one cluster. As with a probe, what it makes the manager send is neither excess traffic nor a poll.
+// call calls the function for one cluster. Requests that it causes are left out of the rate limit and of the detection of polls.
 func (c *Check) call(ctx context.Context, t cluster.Target) program.CheckResult {
 	ctx, cancel := context.WithTimeout(ctx, program.CheckTimeout)
 	defer cancel()

@@ -84,9 +84,8 @@ func (e Exec) unreachableReason(command string, targets []cluster.Target) string
 	return ""
 }
 
-// withCheckFiles returns e, which is filled in for the check, with the paths of copies in place of the files that hold the program's
-// endpoints. A script or a configuration in {dir} would otherwise send the check's requests as the program's. A file that the program has
-// changed is its state, so the check sees the original.
+// withCheckFiles gives --check its own copies of the files in {dir} that contain endpoints, so that its requests are not attributed to the
+// program. e has the check's endpoints filled in. A file that the program has changed is its state, so the check sees the original.
 func (p *Program) withCheckFiles(e Exec) (Exec, error) {
 	dir := p.instance.dir + "-check"
 	var names []string

@@ -39,8 +39,8 @@ const (
 	Deleted = "deleted"
 )
 
-// Untried is the text of the zero kind. Like a member's role, it is resolved when a fault begins: to the most promising kind that this
-// fault has not tried in the run.
+// Untried is a wildcard argument, and the text of the zero kind. When a fault is injected with it, it selects the most promising kind of
+// write that this fault has not hit yet in the run.
 const Untried = "untried"
 
 const resourcePattern = `[a-z][a-z0-9-]*`
