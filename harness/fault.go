@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/clientpoint"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -187,6 +188,11 @@ func (i *Injection) End() error {
 	}
 
 	err := i.undo(i.world.run.Context)
+	if errors.Is(err, clientpoint.ErrCannotTell) {
+		why := fmt.Sprintf("whether any code evaluated %s: %v", i, err)
+		verdict := record.Verdict{Oracle: "failpoint", Outcome: record.NotAsked, Rule: rule.Untested, Evidence: why}
+		return i.world.run.Expect(record.Expectation{Cluster: i.plan.Scope.Cluster, Verdict: verdict})
+	}
 	if errors.Is(err, clientpoint.ErrNotEvaluated) { // it is healed, but the run must not pass
 		verdict := record.Verdict{Oracle: "failpoint", Outcome: record.NotJudged, Evidence: fmt.Sprintf("%s was %v", i, err)}
 		return i.world.run.Expect(record.Expectation{Cluster: i.plan.Scope.Cluster, Verdict: verdict})

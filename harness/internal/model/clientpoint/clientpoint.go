@@ -13,6 +13,9 @@ import (
 // ErrNotEvaluated means that no code evaluated a failpoint while it was on.
 var ErrNotEvaluated = errors.New("never evaluated while it was on; check its path, and run failpoint-ctl enable before you build")
 
+// ErrCannotTell means that it is unknown whether any code evaluated a failpoint.
+var ErrCannotTell = errors.New("this version of github.com/pingcap/failpoint does not show it")
+
 // stack holds the terms of one failpoint.
 type stack struct {
 	original string    // the terms before the first Enable; empty: it was off
@@ -26,7 +29,8 @@ var (
 )
 
 // Enable puts terms in force until restore is called. If calls for a path overlap, the latest terms that remain are in force. After the
-// last restore, the failpoint has its original terms again. That restore returns [ErrNotEvaluated] if none of the terms was evaluated.
+// last restore, the failpoint has its original terms again. That restore returns [ErrNotEvaluated] if none of the terms was evaluated,
+// or [ErrCannotTell].
 func Enable(path, terms string) (restore func() error, err error) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -73,6 +77,9 @@ func (s *stack) remove(path string, terms *string) error {
 
 	if err := set(path, s.original); err != nil {
 		return err
+	}
+	if slices.Contains(s.markers, nil) {
+		return ErrCannotTell
 	}
 	if !slices.ContainsFunc(s.markers, func(count *int) bool { return *count == 0 }) {
 		return ErrNotEvaluated

@@ -14,14 +14,16 @@ var registry failpoint.Failpoints
 // of 1. Its count of 0 passes every evaluation on to the terms that follow.
 const marker = "1*0*off->"
 
-// enableMarked enables a failpoint, and returns the marker's count. It may be read once the failpoint has other terms, or is off.
-func enableMarked(path, terms string) (count *int, err error) {
-	count = new(int)
-	err = failpoint.EnableWith(path, marker+terms, func() error {
-		// The user's module may select a version of the library with other fields. Every failpoint then counts as evaluated.
-		defer func() { _ = recover() }()
+// pointsField is the field of the library's registry that holds the failpoints. A test changes it.
+var pointsField = "reg"
 
-		point := field(reflect.ValueOf(&registry), "reg").MapIndex(reflect.ValueOf(path))
+// enableMarked enables a failpoint, and returns the marker's count. It may be read once the failpoint has other terms, or is off. The count
+// is nil if the user's module selects a version of the library with other fields.
+func enableMarked(path, terms string) (count *int, err error) {
+	err = failpoint.EnableWith(path, marker+terms, func() error {
+		defer func() { _ = recover() }() // reflection panics on a missing field
+
+		point := field(reflect.ValueOf(&registry), pointsField).MapIndex(reflect.ValueOf(path))
 		parsed := field(point, "t")
 		field(parsed, "desc").SetString(terms) // failpoint.Status returns it
 
