@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,11 +32,9 @@ func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 // requireClaims fails the test if the check had nothing to judge.
 func requireClaims(t *testing.T, r *harness.Result) {
 	t.Helper()
-	for _, v := range r.Verdicts {
-		if v.Oracle == (oracle.OneOwner{}).Name() {
-			require.Equal(t, record.Passed, v.Outcome, v)
-		}
-	}
+	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Oracle == oracle.OneOwner{}.Name() })
+	require.GreaterOrEqual(t, i, 0, "the run has no verdict on ownership: %s", r)
+	require.Equal(t, record.Passed, r.Verdicts[i].Outcome, r.Verdicts[i])
 }
 
 func TestOwnerScenariosSkipNonOwners(t *testing.T) {
