@@ -1,6 +1,5 @@
 // Package internal groups the helpers for processes, files and text. They import neither etcd nor the harness, although some know a
 // little about them: logs has a file for each etcd member, and goroutine tells etcd's stack frames from the user's.
 //
-// Two folders serve contributors. Folder night tests make night. Command rejudge judges saved runs again, so it imports the
-// harness and belongs to the top layer.
+// Folder night tests make night.
 package internal

@@ -1,5 +1,5 @@
-// Command rejudge judges saved runs again, and prints each verdict that differs from the original. Package archive explains how to save
-// runs.
+// Command rejudge judges saved runs again, and prints each verdict and diagnosis that differs from the original. Package archive explains
+// how to save runs.
 package main
 
 import (
@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/archive"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -30,7 +29,18 @@ type totals struct {
 func main() {
 	brief := flag.Bool("brief", false, "print only the totals")
 	byDelivery := flag.Bool("told", false, "compare each run's freshness as judged by its views and by what etcd told the manager")
+	why := flag.String("why", "", "for the run in this `file`, print the fact that each rule before its diagnosis lacked")
 	flag.Parse()
+	if *why != "" {
+		var r harness.Result
+		if err := archive.Read(*why, &r); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		printWhy(os.Stdout, &r)
+		return
+	}
+
 	flawed := map[string]bool{}
 	for _, c := range scenarios.Managers() {
 		flawed[c.Name] = c.Caught != ""
@@ -83,11 +93,13 @@ func recordFiles(dir string) (files []string, err error) {
 
 // add judges a run again, and returns what differs.
 func (s *totals) add(r *harness.Result, flawed bool) (differs []string) {
-	judged := oracle.Judge(r.Record)
+	judged, _ := rejudge(r)
 	before, now := evidence(r.Verdicts, record.Failed), evidence(judged, record.Failed)
 	differs = slices.Concat(missing("no more", before, now), missing("now", now, before))
 	unjudged, unjudgedNow := evidence(r.Verdicts, record.NotJudged), evidence(judged, record.NotJudged)
 	differs = slices.Concat(differs, missing("judged by", unjudged, unjudgedNow), missing("not judged by", unjudgedNow, unjudged))
+	diagnosed, diagnosedNow := diagnoses(r.Verdicts), diagnoses(judged)
+	differs = slices.Concat(differs, missing("no more", diagnosed, diagnosedNow), missing("now", diagnosedNow, diagnosed))
 	s.runs++
 	s.changed += min(len(differs), 1)
 	if flawed {
@@ -128,10 +140,14 @@ func missing(word string, verdicts, others map[string]string) (lines []string) {
 func evidence(verdicts []record.Verdict, outcome record.Outcome) map[string]string {
 	all := map[string]string{}
 	for _, v := range verdicts {
-		judged := slices.ContainsFunc(oracle.All(), func(o oracle.Oracle) bool { return o.Name() == v.Oracle })
-		if judged && v.Outcome == outcome && all[v.Oracle] == "" {
-			all[v.Oracle], _, _ = strings.Cut(v.Evidence, "\n")
+		if isOfCheck(v) && v.Outcome == outcome && all[v.Oracle] == "" {
+			all[v.Oracle] = firstLine(v.Evidence)
 		}
 	}
 	return all
+}
+
+func firstLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return line
 }

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// rejudge returns the verdicts of today's checks and diagnoses on a run, after its scenario's requirements, which keep their outcomes.
+// tried has, by index, the diagnoses that did not fit.
+func rejudge(r *harness.Result) (verdicts []record.Verdict, tried map[int][]string) {
+	for _, v := range r.Verdicts {
+		if !isOfCheck(v) {
+			v.Diagnosis, v.Symptom, v.Remedies = "", "", nil
+			verdicts = append(verdicts, v)
+		}
+	}
+	verdicts = append(verdicts, oracle.Judge(r.Record)...)
+	return verdicts, diagnosis.Apply(r.Record, verdicts)
+}
+
+func isOfCheck(v record.Verdict) bool {
+	return slices.ContainsFunc(oracle.All(), func(o oracle.Oracle) bool { return o.Name() == v.Oracle })
+}
+
+// printWhy prints each failure of a run, the fact that each earlier rule lacked, and the diagnosis that it got.
+func printWhy(out io.Writer, r *harness.Result) {
+	verdicts, tried := rejudge(r)
+	for i, v := range verdicts {
+		if v.Outcome != record.Failed {
+			continue
+		}
+
+		fmt.Fprintf(out, "%s failed at %s, by the rule %q\n", v.Oracle, record.Stamp(v.At), v.Rule)
+		for _, line := range tried[i] {
+			fmt.Fprintf(out, "  %s\n", line)
+		}
+		if v.Diagnosis == "" {
+			fmt.Fprintln(out, "  no diagnosis fits")
+		} else {
+			fmt.Fprintf(out, "  %s fits\n", v.Diagnosis)
+		}
+	}
+}
+
+// diagnoses returns the diagnosed failures, each as its check and diagnosis, with its symptom.
+func diagnoses(verdicts []record.Verdict) map[string]string {
+	all := map[string]string{}
+	for _, v := range verdicts {
+		if v.Diagnosis != "" {
+			all[v.Oracle+" as "+v.Diagnosis] = firstLine(v.Symptom)
+		}
+	}
+	return all
+}
