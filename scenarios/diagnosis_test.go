@@ -29,12 +29,15 @@ type watcher struct {
 }
 
 func (w watcher) candidate() harness.Candidate {
-	mirror := harness.Mirror{Follow: w.follow, Client: func(c *clientv3.Config) {
-		if !w.noKeepalive {
-			c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, 3*time.Second
-		}
-	}}
+	mirror := harness.Mirror{Follow: w.follow}
+	if !w.noKeepalive {
+		mirror.Client = setKeepalive
+	}
 	return harness.NewCandidate("watcher", mirror.New, services.Workload())
+}
+
+func setKeepalive(c *clientv3.Config) {
+	c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, 3*time.Second
 }
 
 func (w watcher) follow(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
@@ -67,9 +70,13 @@ func (w watcher) follow(ctx context.Context, client *clientv3.Client, publish fu
 		if w.anyLeader {
 			watching = ctx
 		}
-		for response := range client.Watch(watching, prefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1)) {
+		start := revision
+		for response := range client.Watch(watching, prefix, clientv3.WithPrefix(), clientv3.WithRev(start)) {
 			read = response.CompactRevision > 0 && !w.neverRereads
 			for _, e := range response.Events {
+				if e.Kv.ModRevision == start {
+					continue
+				}
 				if e.Type == clientv3.EventTypePut {
 					keys[string(e.Kv.Key)] = string(e.Kv.Value)
 				} else if !w.ignoresDeletes {
@@ -158,7 +165,7 @@ func locker(checks bool) harness.Candidate {
 		}
 		return err
 	}
-	return harness.NewOwner("locker", harness.Mirror{Own: own}, lock.Workload())
+	return harness.NewOwner("locker", harness.Mirror{Own: own, Client: setKeepalive}, lock.Workload())
 }
 
 func managerByName(t *testing.T, name string) harness.Candidate {
@@ -214,17 +221,37 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 				return
 			}
 			s := scenarioByName(t, c.scenario)
-			check := c.bug.Caught // TestFlawedManagersFailExpectedCheck runs a flawed manager in its proof
+			// TestFlawedManagersFailExpectedCheck runs a flawed manager in its proof.
 			if c.bug.Proof != s.Name || !slices.Contains(strings.Fields(wantDiagnoses[c.diagnosis]), c.bug.Name) {
 				bug := execute(t, s, c.bug)
-				i := slices.IndexFunc(bug.Verdicts, func(v record.Verdict) bool { return v.Diagnosis == c.diagnosis })
-				require.GreaterOrEqual(t, i, 0, bug)
-				check = bug.Verdicts[i].Oracle
+				require.True(t, slices.ContainsFunc(bug.Verdicts, func(v record.Verdict) bool { return v.Diagnosis == c.diagnosis }), bug)
 			}
 
 			fixed := execute(t, s, c.fixed)
-			require.Contains(t, []record.Outcome{record.Passed, record.Failed}, fixed.Outcome, fixed)
-			require.NotContains(t, fixed.FailedOracles(), check, fixed)
+			require.Equal(t, record.Passed, fixed.Outcome, "the fix must pass the other checks too: %s", fixed)
+		})
+	}
+}
+
+// ownFault has the plan of a built-in fault under another name.
+type ownFault struct{ harness.Fault }
+
+func (f ownFault) Name() string { return "My" + f.Fault.Name() }
+
+func TestOwnFaultIsDiagnosedByItsEffect(t *testing.T) {
+	testutil.Long(t)
+	for want, newFault := range map[string]func(harness.Referrer) fault.Fault{
+		"no-require-leader": fault.Isolate, "no-keepalive": fault.HalfOpen, "stale-watch": fault.HangDisk,
+	} {
+		t.Run(want, func(t *testing.T) {
+			s := harness.Scenario{Name: "own", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+				alpha := w.Cluster("alpha")
+				w.StartManager(harness.WatchOn(alpha.Leader()))
+				w.Inject(ownFault{newFault(alpha.Leader())}).RequireRecovery(alpha)
+			}}
+			r := execute(t, s, watcher{anyLeader: true, noKeepalive: true}.candidate())
+			require.Equal(t, record.Failed, r.Outcome, r)
+			require.Equal(t, want, r.Failed()[0].Diagnosis, r)
 		})
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 )
 
+const resumeFix = "resume at the last revision that you have, and skip its events"
+
 // table has the diagnoses. The first that fits wins, so an error that etcd returned comes before what the client did next.
 var table = []Diagnosis{
 	// Bugs that need no fault, whatever errors the client had:
@@ -30,8 +32,8 @@ var table = []Diagnosis{
 	},
 
 	// Updates:
-	{"missed-updates", "a new watch skips the updates since the last one", "resume at the revision after the last event", missedUpdates},
-	{"replayed-events", "a new watch delivers old events again", "resume at the revision after the last event", replayedEvents},
+	{"missed-updates", "a new watch skips the updates since the last one", resumeFix, missedUpdates},
+	{"replayed-events", "a new watch delivers old events again", resumeFix, replayedEvents},
 	{"late-update", "it shows updates late", "apply them sooner, or accept the delay with --within", lateUpdate},
 	{"merged-snapshot", "it keeps old data after reading its keys again", "replace the cache with each full read", mergedSnapshot},
 	{
@@ -87,7 +89,7 @@ var table = []Diagnosis{
 	{"lock-not-checked", "it works without having taken the lock", "work only after etcd has confirmed the lock", lockNotChecked},
 
 	// Single requests, which trialDiagnosis names:
-	{"watch-gap", "it misses a change between its read and its watch", "watch from the revision after that of the read", nil},
+	{"watch-gap", "it misses a change between its read and its watch", "watch from the revision of the read, and skip its events", nil},
 	{"error-not-retried", "it runs on after a failed request, and does not retry", "retry with a backoff, or exit", nil},
 	{"leak-after-error", "an error leaves a watch or a lease behind", "release what the failed attempt had opened", nil},
 
