@@ -41,11 +41,24 @@ func (rw *row) add(r *harness.Result) {
 		if rw.excess == nil {
 			rw.excess = map[string]time.Duration{}
 		}
-		rw.excess[v.Oracle] = max(rw.excess[v.Oracle], v.Excess)
+		rw.excess[v.Oracle] = max(rw.excess[v.Oracle], missedBy(v))
 	}
 	if r.Bound > 0 && rw.recovery >= 0 && (r.Recovery < 0 || r.Recovery >= rw.recovery) {
 		rw.recovery, rw.bound, rw.waited = r.Recovery, r.Bound, max(r.Waited, r.Bound)
 	}
+}
+
+// missedBy returns by how much a failure missed its limit. A view may be old throughout a failover, so one that is a second late is only a
+// second over its limit, however old it is by then.
+func missedBy(v record.Verdict) time.Duration {
+	var longest time.Duration
+	for _, w := range v.Wrong {
+		longest = max(longest, w.To-w.From)
+	}
+	if longest == 0 {
+		return v.Excess
+	}
+	return min(v.Excess, longest)
 }
 
 // appendFailedChecks appends the checks that a run failed, unless the list has them.
