@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -54,6 +55,26 @@ func TestHangingApplyIsReported(t *testing.T) {
 		return closeStub{stuck, func() error { close(closed); return m.Close() }}
 	})
 	require.Contains(t, requireFailure(t, execute(t, oneMember, c, startManager), "start"), "Apply of [alpha] has not returned after")
+}
+
+func TestHungCallIsTheOnlyProblemAndNamesItsLine(t *testing.T) {
+	for call, wrap := range map[string]func(harness.Manager, <-chan struct{}) harness.Manager{
+		"Apply": func(m harness.Manager, never <-chan struct{}) harness.Manager {
+			hang := applyStub{m, func(context.Context, []harness.Target) error { <-never; return nil }}
+			return closeStub{hang, func() error { <-never; return nil }}
+		},
+		"Close": func(m harness.Manager, never <-chan struct{}) harness.Manager {
+			return closeStub{m, func() error { <-never; return nil }}
+		},
+	} {
+		t.Run(call, func(t *testing.T) {
+			c := wrapPlain(func(m harness.Manager) harness.Manager { return wrap(m, make(chan struct{})) })
+			r := execute(t, oneMember, c, startManager)
+			require.Contains(t, r.FailedOracles(), "leaks")
+			require.Regexp(t, `has 1 problem:\n\n1\. \w+: `+call+`.*: it waits at manage_test\.go:\d+\n`,
+				report.Problems([]*harness.Result{r}))
+		})
+	}
 }
 
 // The context of Apply ends when Apply returns, so what continues after Apply must not use it.

@@ -155,13 +155,16 @@ func (h *history) applyRevision(v record.View) (before int64) {
 	return 0
 }
 
-// contradiction returns an update that contradicts the revision that a view claims, and the problem. An update up to that revision
+// contradiction describes an update that contradicts the revision that a view claims; empty if none does. An update up to that revision
 // contradicts it if the view shows neither it nor a later one of its subject, or if it began only after the view was shown, so that the
-// manager could not know the revision. The problem is empty if there is no contradiction. A manager that recovers from a restore may not
-// know of it yet, so its revision could belong to either history. And a member that withholds events may have told it that there were none.
-func (h *history) contradiction(v record.View) (update record.Commit, problem string) {
+// manager could not know the revision. A manager that recovers from a restore may not know of it yet, so its revision could belong to
+// either history. And a member that withholds events may have told it that there were none.
+func (h *history) contradiction(v record.View) string {
 	if h.generation < h.History(h.cluster, v.At) || h.withholdingFault(h.cluster, v.At) != "" {
-		return record.Commit{}, ""
+		return ""
+	}
+	claim := func() string {
+		return fmt.Sprintf("at %s the view claimed revision %d", record.Stamp(v.At), v.Revision)
 	}
 	for _, s := range h.subjects {
 		updates, last := h.updates[s], h.lastIndexUpTo(s, v.Revision)
@@ -169,13 +172,13 @@ func (h *history) contradiction(v record.View) (update record.Commit, problem st
 			continue
 		}
 		if u := updates[last]; u.Begun > v.At {
-			return u, fmt.Sprintf("the view claimed revision %d before the update with revision %d had begun", v.Revision, u.Revision)
+			return fmt.Sprintf("etcd had not reached revision %d yet, but %s", u.Revision, claim())
 		}
 		if !h.showsFrom(s, last, v.At) {
-			return updates[last], fmt.Sprintf("the view claimed revision %d", v.Revision)
+			return fmt.Sprintf("%s, but %s and showed %s", etcdHad(updates[last]), claim(), h.describeVisible(s))
 		}
 	}
-	return record.Commit{}, ""
+	return ""
 }
 
 // lastIndexUpTo returns the index of a subject's last update up to a revision of the history that the view has entered, or -1. Revisions

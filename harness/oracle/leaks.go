@@ -44,8 +44,13 @@ func (o Leaks) judge(m *manager) record.Verdict {
 	wasClosed := !m.Outlives && m.ManagerClose >= 0
 	if allowed := m.Bounds().Close(); wasClosed && (m.ManagerClosed < 0 || took > allowed) {
 		what := "took " + formatUsage(took, allowed)
+		broken = "slow close"
 		if m.ManagerClosed < 0 {
 			what = fmt.Sprintf("had not returned after %s, %s allowed", brief(2*allowed), brief(allowed))
+			broken = rule.HungClose
+		}
+		if i := slices.IndexFunc(m.Left, isHungClose); i >= 0 {
+			what += ": " + m.Left[i].What
 		}
 		var places []string
 		for _, c := range m.Clusters { // Close waits for the slowest of them
@@ -54,7 +59,7 @@ func (o Leaks) judge(m *manager) record.Verdict {
 		at := record.Stamp(m.ManagerClose)
 		wrong = append(wrong, fmt.Sprintf("Close, called at %s, %s\nat %s %s%s", at, what, at, strings.Join(places, "; "),
 			m.InForce(m.ManagerClose)))
-		broken, instants = "slow close", append(instants, m.ManagerClose)
+		instants = append(instants, m.ManagerClose)
 	}
 	if calls, ok := m.lateClosedCalls(); ok {
 		wrong = append(wrong, fmt.Sprintf("%s; that was at %s", calls, record.Stamp(calls.Closed)))
@@ -72,7 +77,7 @@ func (o Leaks) judge(m *manager) record.Verdict {
 	}
 	wrong = append(wrong, list((*tenure).tooManyWatches)...)
 	var left, goroutines []string
-	for _, l := range m.Left {
+	for _, l := range slices.DeleteFunc(slices.Clone(m.Left), isHungClose) {
 		instants = append(instants, l.At)
 		text := fmt.Sprintf("%s still there at %s, after %s", l.What, record.Stamp(l.At), l.After)
 		if l.Goroutine {
@@ -97,3 +102,6 @@ func (o Leaks) judge(m *manager) record.Verdict {
 	}
 	return passed(o, "nothing left, Close took %s", formatUsage(took, m.Bounds().Close()))
 }
+
+// isHungClose reports whether a leftover is the call of Close itself. Its text then says where that waits.
+func isHungClose(l record.Leftover) bool { return l.After == rule.HungClose }

@@ -27,17 +27,17 @@ func TestUncommittedValueFails(t *testing.T) {
 		{
 			name:     "never committed",
 			history:  run(seen("alpha", 10, 0.1, "t", "1"), show("alpha", 12, "t", "5"), show("alpha", 13, "t", "1")),
-			evidence: []string{`^alpha: checkpoint t = 5 was shown at 12\.000s but never committed; at 12\.000s alpha/m1 led`},
+			evidence: []string{`^alpha: etcd never had checkpoint t = 5, but the view showed it at 12\.000s; at 12\.000s alpha/m1 led`},
 		},
 		{
 			name:     "committed in another cluster only",
 			history:  run(seen("beta", 10, 0.1, "t", "1"), show("alpha", 12, "t", "1")),
-			evidence: []string{`^alpha: checkpoint t = 1 was shown at 12\.000s but never committed`},
+			evidence: []string{`^alpha: etcd never had checkpoint t = 1, but the view showed it at 12\.000s`},
 		},
 		{
 			name:     "evidence names the first and the count",
 			history:  run(show("alpha", 13, "t", "6"), show("beta", 12, "t", "5")),
-			evidence: []string{`^beta: checkpoint t = 5 .*; this is the first of 2 violations$`},
+			evidence: []string{`^beta: etcd never had checkpoint t = 5, .*; this is the first of 2 violations$`},
 		},
 		{
 			name:    "shown before its writer had the answer",
@@ -47,7 +47,7 @@ func TestUncommittedValueFails(t *testing.T) {
 		{
 			name:     "shown before its writer had begun",
 			history:  run(commit("alpha", 10, "t", "1"), begunAt(9), show("alpha", 8.999, "t", "1")),
-			evidence: []string{`^alpha: checkpoint t = 1 was shown at 8\.999s, before its writer had begun to write it; at 8\.999s`},
+			evidence: []string{`^alpha: etcd did not have checkpoint t = 1 yet, but the view showed it at 8\.999s, before its writer`},
 		},
 		{
 			name: "an older value is not invented",
@@ -63,7 +63,7 @@ func TestUncommittedValueFails(t *testing.T) {
 		{
 			name:     "a tenure that is over was judged",
 			history:  run(show("alpha", 10, "t", "1"), tenures("alpha", 0, 20, 30, never)),
-			evidence: []string{`never committed`},
+			evidence: []string{`etcd never had`},
 		},
 	})
 }
@@ -75,8 +75,8 @@ func TestVanishedSubjectFails(t *testing.T) {
 			history: run(seen("alpha", 10, 0.1, "t", "1"), seen("alpha", 11, 0.1, "b", "up"), func(r *record.Record) {
 				r.Views = append(r.Views, record.View{At: at(20), Cluster: "alpha", Changes: []record.Change{gone("b"), gone("t")}})
 			}, show("alpha", 20.1, "t", "1"), show("alpha", 20.1, "b", "up")),
-			evidence: []string{`^alpha: backend b = up, checkpoint t = 1 vanished from the view at 20\.000s but had not ` +
-				`been deleted; at 20\.000s [^;]*$`},
+			evidence: []string{`^alpha: etcd had not deleted backend b = up, but it vanished from the view at 20\.000s, ` +
+				`with 1 more fact; also gone: checkpoint t = 1; at 20\.000s [^;]*$`},
 		},
 		{
 			name:    "deleted",
@@ -91,13 +91,13 @@ func TestVanishedSubjectFails(t *testing.T) {
 		{
 			name:     "vanished before its deletion was begun",
 			history:  run(seen("alpha", 10, 0.1, "b", "up"), commit("alpha", 20, "b", ""), begunAt(19), show("alpha", 18.9, "b", "")),
-			evidence: []string{`backend b = up vanished from the view at 18\.900s`},
+			evidence: []string{`backend b = up, but it vanished from the view at 18\.900s`},
 		},
 		{
 			name: "vanished once it was there again",
 			history: run(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", 11, 0.1, "b", ""), seen("alpha", 12, 0.1, "b", "2"),
 				show("alpha", 20, "b", ""), show("alpha", 20.1, "b", "2")),
-			evidence: []string{`backend b = 2 vanished from the view at 20\.000s`},
+			evidence: []string{`backend b = 2, but it vanished from the view at 20\.000s`},
 		},
 		{
 			name:    "not yet there in a new tenure",
@@ -137,8 +137,8 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			history: run(commit("alpha", 10, "t", "1"), commit("alpha", 11, "u", "1"), showAt("alpha", 11.1, "u", "1", 2),
 				showAt("alpha", 11.15, "t", "1", 2)),
 			evidence: []string{
-				`^alpha: at 11\.100s the view claimed revision 2 and showed no checkpoint t; etcd had checkpoint t = 1 \(revision 1, ` +
-					`committed at 10\.000s\); at 11\.100s`,
+				`^alpha: etcd had checkpoint t = 1 \(revision 1, committed at 10\.000s\), but at 11\.100s the view ` +
+					`claimed revision 2 and showed no checkpoint t; at 11\.100s`,
 			},
 		},
 		{
@@ -152,7 +152,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			name: "an update of the commit before is shown",
 			history: run(commit("alpha", 10, "b", "1"), commit("alpha", 11, "b", "2"), showAt("alpha", 11.1, "b", "1", 2),
 				showAt("alpha", 11.15, "b", "2", 2)),
-			evidence: []string{`claimed revision 2 and showed backend b = 1; etcd had backend b = 2 \(revision 2`},
+			evidence: []string{`etcd had backend b = 2 \(revision 2.* claimed revision 2 and showed backend b = 1;`},
 		},
 		{
 			name:    "a later update is shown",
@@ -163,7 +163,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			name: "a deletion is not shown",
 			history: run(commit("alpha", 10, "b", "1"), show("alpha", 10.1, "b", "1"), commit("alpha", 11, "b", ""),
 				seen("alpha", 11.5, 0, "t", "1"), showAt("alpha", 11.6, "t", "1", 3), show("alpha", 11.7, "b", "")),
-			evidence: []string{`claimed revision 3 and showed backend b = 1; etcd had backend b gone \(revision 2`},
+			evidence: []string{`etcd had deleted backend b \(revision 2.* claimed revision 3 and showed backend b = 1;`},
 		},
 		{
 			name: "an expired key has no revision to contradict",
@@ -182,8 +182,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			history: run(commit("alpha", 10, "t", "1"), commit("alpha", 11, "t", "2"), commit("alpha", 12, "t", "3"),
 				showAt("alpha", 10.1, "t", "1", 10100), showAt("alpha", 11.1, "t", "2", 11100), showAt("alpha", 12.1, "t", "3", 12100)),
 			evidence: []string{
-				`^alpha: at 10\.100s the view claimed revision 10100 before the update with revision 3 had ` +
-					`begun and showed checkpoint t = 1;`,
+				`^alpha: etcd had not reached revision 3 yet, but at 10\.100s the view claimed revision 10100;`,
 				`this is the first of 2 violations$`,
 			},
 		},
@@ -231,19 +230,19 @@ func TestTransactionMustAppearAtomically(t *testing.T) {
 			name:    "one first",
 			history: run(swap, showAt("alpha", 10.05, "b1", "2", 3), showAt("alpha", 10.1, "b2", "", 4)),
 			evidence: []string{
-				`^alpha: at 10\.050s the view showed backend b1 = 2 \(revision 4, committed at 10\.000s\), but backend b2 = 1; one ` +
-					`transaction wrote it and backend b2 gone \(revision 4, committed at 10\.000s\); at 10\.050s`,
+				`^alpha: etcd had deleted backend b2 \(revision 4, committed at 10\.000s\), but at 10\.050s the view showed ` +
+					`backend b2 = 1, and already a part of that transaction: backend b1 = 2; at 10\.050s`,
 			},
 		},
 		{
 			name:     "the other first",
 			history:  run(swap, showAt("alpha", 10.05, "b2", "", 3), showAt("alpha", 10.1, "b1", "2", 4)),
-			evidence: []string{`the view showed backend b2 gone \(revision 4, committed at 10\.000s\), but backend b1 = 1;`},
+			evidence: []string{`etcd had backend b1 = 2 .* showed backend b1 = 1, .* transaction: backend b2 gone;`},
 		},
 		{
 			name:     "a value that was never committed shows no transaction",
 			history:  run(commit("alpha", 10, "b1", "2"), commit("alpha", 10, "b2", "1"), inOneTxn, showAt("alpha", 10.05, "b1", "x", 1)),
-			evidence: []string{`^alpha: backend b1 = x was shown at 10\.050s but never committed; at [^;]*$`},
+			evidence: []string{`^alpha: etcd never had backend b1 = x, but the view showed it at 10\.050s; at [^;]*$`},
 		},
 		{
 			name: "a view without a revision", history: run(swap, show("alpha", 10.05, "b1", "2"), show("alpha", 10.1, "b2", "")),
@@ -282,8 +281,8 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 			name:    "the view ends with something else than the ledger",
 			history: run(back, watch("alpha", "/k", 0, 20, never)),
 			evidence: []string{
-				`^alpha: the view ended with backend b = 1, etcd with backend b = 2 \(revision 2, committed at 20\.000s\); at 50\.000s ` +
-					`alpha/m1 led, the watch was on alpha/m2$`,
+				`^alpha: etcd had backend b = 2 \(revision 2, committed at 20\.000s\), but the view ended with backend b = 1; ` +
+					`at 50\.000s alpha/m1 led, the watch was on alpha/m2$`,
 			},
 		},
 		{name: "the manager was never closed", history: run(back, neverClosed), want: record.Passed},
@@ -296,26 +295,26 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 			name: "for T after a fault it may lack what is as young", history: run(backFrom(42), hang("alpha", 40, 45)),
 			want: record.Passed,
 		},
-		{name: "and nothing older", history: run(backFrom(41.9), hang("alpha", 40, 45)), evidence: []string{`^alpha: the view ended`}},
+		{name: "and nothing older", history: run(backFrom(41.9), hang("alpha", 40, 45)), evidence: []string{`but the view ended`}},
 		{name: "no quorum at the end", history: run(back, noReads("alpha", 30, never)), want: record.Passed},
 		{
 			name: "another cluster's fault is no excuse", history: run(back, hang("beta", 40, 45)),
-			evidence: []string{`^alpha: the view ended`},
+			evidence: []string{`but the view ended`},
 		},
 		{name: "a stale view is left to freshness", history: run(back, commit("alpha", 47.9, "t", "1")), want: record.Passed},
 		{
 			name: "an update of the last 2 s may be under way", history: run(backFrom(48)), want: record.Passed,
 		},
-		{name: "and none before", history: run(backFrom(47.75)), evidence: []string{`^alpha: the view ended`}},
+		{name: "and none before", history: run(backFrom(47.75)), evidence: []string{`but the view ended`}},
 		{
 			name:     "other lost updates still fail",
 			history:  run(back, commit("alpha", 48, "t", "2")),
-			evidence: []string{`^alpha: the view ended with backend b = 1`},
+			evidence: []string{`but the view ended with backend b = 1`},
 		},
 		{
 			name:     "the only update of a subject",
 			history:  run(seen("alpha", 10, 0.1, "b", "1"), show("alpha", 20, "b", "x")),
-			evidence: []string{`^alpha: backend b = x was shown at 20\.000s but never committed; .*; this is the first of 2 violations$`},
+			evidence: []string{`^alpha: etcd never had backend b = x, but the view showed it at 20\.000s; .* first of 2 violations$`},
 		},
 		{
 			name: "a cluster that the manager is given when it is closed", history: run(back, tenures("alpha", 0, 22, 50, never)),

@@ -50,10 +50,10 @@ func (h *history) rollback(v record.View, s *record.Subject, from, to string) vi
 	}
 	held := "etcd had no update yet"
 	if c, ok := h.newest(s, v.At); ok {
-		held = "the newest update in etcd was " + formatCommit(c)
+		held = etcdHad(c)
 	}
-	return violation{rule: "went back", cluster: v.Cluster, at: v.At, text: fmt.Sprintf("%s went back from %s to %s at %s; %s",
-		what, from, to, record.Stamp(v.At), held)}
+	return violation{rule: "went back", cluster: v.Cluster, at: v.At, text: fmt.Sprintf(
+		"%s, but in the view %s went back from %s to %s at %s", held, what, from, to, record.Stamp(v.At))}
 }
 
 // checkRollback applies a change of a view to the history, and returns a violation if the subject went back in time.

@@ -24,8 +24,8 @@ func TestViewMustNotRollBack(t *testing.T) {
 			history: run(showAt("alpha", 10, "t", "1", 120), showAt("alpha", 12, "u", "1", 90), showAt("alpha", 13, "v", "1", 20),
 				watch("alpha", "/k", 0, 12, never)),
 			evidence: []string{
-				`^alpha: the revision went back from 120 to 90 at 12\.000s; etcd had no update yet; at 12\.000s alpha/m1 led, the watch ` +
-					`was on alpha/m2; this is the first of 2 violations$`,
+				`^alpha: etcd had no update yet, but in the view the revision went back from 120 to 90 at 12\.000s; ` +
+					`at 12\.000s alpha/m1 led, the watch was on alpha/m2; this is the first of 2 violations$`,
 			},
 		},
 		{
@@ -41,14 +41,14 @@ func TestViewMustNotRollBack(t *testing.T) {
 		{
 			name:    "a checkpoint goes back, as a number",
 			history: run(seen("alpha", 10, 0.1, "t", "99"), seen("alpha", 11, 0.1, "t", "100"), show("alpha", 12, "t", "99")),
-			evidence: []string{`^alpha: checkpoint t went back from 100 to 99 at 12\.000s; the newest update ` +
-				`in etcd was checkpoint t = 100 `},
+			evidence: []string{`^alpha: etcd had checkpoint t = 100 .*, but in the view ` +
+				`checkpoint t went back from 100 to 99 at 12\.000s;`},
 		},
 		{
 			name: "after it was not shown for a while",
 			history: run(seen("alpha", 9, 0.1, "t", "8"), seen("alpha", 10, 0.1, "t", "9"), show("alpha", 11, "t", ""),
 				show("alpha", 12, "t", "8")),
-			evidence: []string{`^alpha: checkpoint t went back from 9 to 8 at 12\.000s`},
+			evidence: []string{`in the view checkpoint t went back from 9 to 8 at 12\.000s`},
 		},
 		{
 			name:    "a task that was removed may begin again",
@@ -59,8 +59,8 @@ func TestViewMustNotRollBack(t *testing.T) {
 			name:    "a backend shows an older value",
 			history: run(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", 11, 0.1, "b", "2"), show("alpha", 20, "b", "1")),
 			evidence: []string{
-				`^alpha: backend b went back from 2 to 1, an older value, at 20\.000s; the newest update in etcd was backend b = 2 ` +
-					`\(revision 2, committed at 11\.000s\); at 20\.000s`,
+				`^alpha: etcd had backend b = 2 \(revision 2, committed at 11\.000s\), but in the view ` +
+					`backend b went back from 2 to 1, an older value, at 20\.000s; at 20\.000s`,
 			},
 		},
 		{
@@ -112,13 +112,13 @@ func TestViewMustNotRollBack(t *testing.T) {
 			name: "the first tenure is judged too",
 			history: run(showAt("alpha", 12, "t", "9", 12), showAt("alpha", 13, "t", "9", 11), tenures("alpha", 0, 20, 30, never),
 				showAt("alpha", 30, "t", "9", 12)),
-			evidence: []string{`^alpha: the revision went back from 12 to 11 at 13\.000s; etcd had no update yet; at 13\.000s [^;]*$`},
+			evidence: []string{`no update yet, but in the view the revision went back from 12 to 11 at 13\.000s; at 13\.000s [^;]*$`},
 		},
 		{
 			name: "and so is the last",
 			history: run(showAt("alpha", 12, "t", "9", 5), tenures("alpha", 0, 20, 30, never), showAt("alpha", 31, "t", "9", 12),
 				showAt("alpha", 32, "t", "9", 11)),
-			evidence: []string{`^alpha: the revision went back from 12 to 11 at 32\.000s; etcd had no update yet; at 32\.000s [^;]*$`},
+			evidence: []string{`no update yet, but in the view the revision went back from 12 to 11 at 32\.000s; at 32\.000s [^;]*$`},
 		},
 		{
 			name: "a view of an unmanaged cluster is not judged",

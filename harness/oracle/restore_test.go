@@ -58,13 +58,13 @@ func TestNoWayBackAcrossARestore(t *testing.T) {
 	check(t, NoWayBack{}, []verdictCase{
 		{name: "the view goes back once", history: run(follows), want: record.Passed},
 		{name: "and not twice", history: run(follows, showAt("alpha", 26, "b", "x", 2)), evidence: []string{
-			`^alpha: the revision went back from 3 to 2 at 26\.000s`,
+			`in the view the revision went back from 3 to 2 at 26\.000s`,
 		}},
 		{name: "and not before the restore", history: run(commitsThenRestore(), showAt("alpha", 19, "t", "9", 2)), evidence: []string{
-			`^alpha: the revision went back from 4 to 2 at 19\.000s`, `this is the first of 2 violations`,
+			`in the view the revision went back from 4 to 2 at 19\.000s`, `this is the first of 2 violations`,
 		}},
 		{name: "nor again to what was undone", history: run(follows, showAt("alpha", 26, "b", "y", 4)), evidence: []string{
-			`^alpha: backend b went back from x to y, an older value, at 26\.000s`,
+			`in the view backend b went back from x to y, an older value, at 26\.000s`,
 		}},
 		{name: "after two restores twice", want: record.Passed, history: run(
 			follows, restored(30, 2, map[string]string{"t": "9", "b": "x"}), showAt("alpha", 31, "t", "9", 2),
@@ -84,13 +84,13 @@ func TestNothingLostAcrossARestore(t *testing.T) {
 			name:    "a view of the new history shows nothing that was undone",
 			history: run(commitsThenRestore(), showAt("alpha", 24, "t", "9", 2)),
 			evidence: []string{
-				`^alpha: at 24\.000s the view claimed revision 2 and showed backend b = y; etcd had backend b = x ` +
-					`\(revision 2, committed at 20\.000s\)`,
+				`^alpha: etcd had backend b = x \(revision 2, committed at 20\.000s\), ` +
+					`but at 24\.000s the view claimed revision 2 and showed backend b = y;`,
 			},
 		},
 		{name: "a commit at a reused revision", history: run(
 			commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 26, "b", "x", 3),
-		), evidence: []string{`at 26\.000s the view claimed revision 3 and showed checkpoint t = 9; etcd had checkpoint t = 11`}},
+		), evidence: []string{`etcd had checkpoint t = 11 .* 26\.000s the view claimed revision 3 and showed checkpoint t = 9;`}},
 		{name: "a key that the backup does not have vanishes rightly", want: record.Passed, history: run(
 			seen("alpha", 10, 0.1, "b", "x"), restored(20, 1, nil), show("alpha", 24, "b", ""),
 		)},
@@ -108,7 +108,7 @@ func TestRestoreWithoutRevisionDrop(t *testing.T) {
 	check(t, NothingLost{}, []verdictCase{
 		{name: "it shows what was written since", want: record.Passed, history: run(since, reads)},
 		{name: "it keeps what was undone", history: run(since, showAt("alpha", 30, "b", "z", 5)), evidence: []string{
-			`^alpha: at 30\.000s the view claimed revision 5 and showed checkpoint t = 10; etcd had checkpoint t = 9`,
+			`etcd had checkpoint t = 9 .* 30\.000s the view claimed revision 5 and showed checkpoint t = 10;`,
 		}},
 		{
 			name: "its history is still unknown", want: record.Passed,
@@ -132,7 +132,7 @@ func TestViewFollowsRestoresOneByOne(t *testing.T) {
 	check(t, NoWayBack{}, []verdictCase{follows})
 	check(t, NothingLost{}, []verdictCase{follows, {
 		name: "it follows only the first", history: run(first, showAt("alpha", 30, "b", "x", 3)),
-		evidence: []string{`^alpha: at 30\.000s the view claimed revision 3 and showed checkpoint t = 11; etcd had checkpoint t = 9`},
+		evidence: []string{`etcd had checkpoint t = 9 .* 30\.000s the view claimed revision 3 and showed checkpoint t = 11;`},
 	}})
 }
 

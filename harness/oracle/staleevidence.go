@@ -30,7 +30,11 @@ func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	u := (*record.Commit)(l.what.(*missingUpdate))
 	since := m.lastChange(l.cluster, u.Subject, l.at)
 	when, delivered := m.ToldAt(*u)
-	delivered = delivered && when <= l.at
+	seen := delivered && when <= l.at
+	if seen && !m.Viewless {
+		when = m.DeliveryLog(l.cluster).WithoutProbes().First(writeOf(*u))
+	}
+	delivered = seen && when <= l.at
 	parts, state := m.describeWatches(l, delivered && !m.Viewless)
 	ruleName := rule.StaleView
 	missing := formatCommit(*u) + "; " + m.Showed(l.cluster, u.Subject, l.at)
@@ -50,6 +54,8 @@ func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	case delivered:
 		parts, since = append(parts, fmt.Sprintf("etcd delivered the update at %s, but it was not shown", record.Stamp(when))), when
 		ruleName = rule.NotShown
+	case seen:
+		missing += "; no watch and no full read had delivered it"
 	case m.DeliveryLog(l.cluster) != nil && u.Key != "":
 		missing += "; etcd had not delivered it"
 	}

@@ -58,6 +58,14 @@ func TestEvidenceStartsWithAgeAndCause(t *testing.T) {
 			all(on("m2"), delivers(25.1, 2)),
 			"etcd delivered the update at 25.100s, but it was not shown; ",
 		},
+		"only a probe had it": {
+			all(on("m2"), delivers(25.1, 2), func(r *record.Record) {
+				log := r.DeliveryLog("alpha")
+				log.Follows = []delivery.FollowPeriod{{Range: delivery.Range{Key: "\x00", End: "\xff"}, To: delivery.Never}}
+				log.Updates[0].Source = delivery.Read
+			}),
+			"its watch was on m2, which was healthy; ",
+		},
 		"only an older update was delivered": {all(on("m2"), delivers(27, 1)), "its watch was on m2, which was healthy; "},
 		"delivered after the view was stale": {all(on("m2"), delivers(40, 2)), "its watch was on m2, which was healthy; "},
 		"delivered before the restore":       {all(on("m2"), delivers(15, 2)), "its watch was on m2, which was healthy; "},

@@ -68,7 +68,7 @@ func (g *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
 // servesRemoved reports whether View returns facts of a cluster that the manager does not have.
 func (m *Manager) servesRemoved(c *cluster.Cluster) bool {
 	var serves bool
-	err, returned := m.call(m.run.Bounds().Look(), func() error {
+	hung, err := m.call(m.run.Bounds().Look(), func() error {
 		view, ok := m.caps.View(c.Name())
 		serves = ok && len(view.Facts) > 0
 		return nil
@@ -76,7 +76,7 @@ func (m *Manager) servesRemoved(c *cluster.Cluster) bool {
 	if err != nil {
 		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("View of the removed cluster %s %v", c, err)})
 	}
-	return returned && serves
+	return hung == nil && serves
 }
 
 // recordLeftovers waits until find finds nothing and the closed managers have no goroutines, for limit at most, and records what is left.

@@ -26,6 +26,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
@@ -307,14 +308,17 @@ func (m *Manager) Close() {
 	for _, c := range m.group.Clusters {
 		m.endTenure(c)
 	}
-	err, returned := m.call(m.run.Bounds().Close()+m.group.Kind.Exec.End, m.caps.Close)
+	hung, err := m.call(m.run.Bounds().Close()+m.group.Kind.Exec.End, m.caps.Close)
 	if _, p := errors.AsType[run.PanicError](err); p {
 		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("Close %v", err)})
 	}
-	if returned {
+	if hung == nil {
 		m.Recorder.ManagerClosed()
 	} else {
 		m.run.Note("the manager's Close did not return in time")
+		if site := hung.site(); site != "" {
+			m.Recorder.LeftGoroutine(rule.HungClose, "it waits at "+site)
+		}
 	}
 	if err != nil {
 		m.run.Note("the manager's Close returned: %v", err)
@@ -342,18 +346,36 @@ func (m *Manager) ownKeys(c *cluster.Cluster) (own []string) {
 func (m *Manager) hasShownView() bool { return m.caps.HasShownView != nil && m.caps.HasShownView() }
 
 // call calls a method of the manager that may take as long as limit. It waits twice that time, so that the evidence can distinguish a call
-// that is late from one that never returns.
-func (m *Manager) call(limit time.Duration, method func() error) (err error, returned bool) {
+// that is late from one that never returns. Then it returns hung, which is nil otherwise.
+func (m *Manager) call(limit time.Duration, method func() error) (hung *hungCall, err error) {
 	result := make(chan error, 1)
-	go m.withLabel(func() { result <- run.Catch(method) })
+	var id atomic.Uint64
+	go m.withLabel(func() {
+		id.Store(goroutine.Current().ID)
+		result <- run.Catch(method)
+	})
+
 	timer := time.NewTimer(2 * limit)
 	defer timer.Stop()
 	select {
 	case err := <-result:
-		return err, true
+		return nil, err
 	case <-timer.C:
-		return nil, false
+		return &hungCall{id.Load()}, nil
 	}
+}
+
+// hungCall is a call of the manager that has not returned.
+type hungCall struct{ goroutine uint64 }
+
+// site returns the user's line at which the call waits; empty if it has none, as with a program.
+func (c *hungCall) site() string {
+	for _, g := range goroutine.All() {
+		if g.ID == c.goroutine {
+			return goroutine.Site(g.Frames)
+		}
+	}
+	return ""
 }
 
 // withLabel calls f with a profiler label. Every goroutine that f starts inherits the label, which distinguishes it from the world's own

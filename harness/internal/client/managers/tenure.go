@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/reload"
@@ -63,12 +64,18 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 		m.Recorder.Reloaded(since, m.changesSince(before))
 	}
 	m.applies++
-	err, returned := m.call(limit, func() error { return m.caps.Apply(ctx, targets) })
+	hung, err := m.call(limit, func() error { return m.caps.Apply(ctx, targets) })
+	var failure record.Expectation
 	switch {
-	case !returned:
-		err = fmt.Errorf("Apply of %v has not returned after %v, its context ended after %v", clusters, 2*limit, limit)
+	case hung != nil:
+		failure = run.Expectation(oracle, "", record.Failed, "Apply of %v has not returned after %v, its context ended after %v",
+			clusters, 2*limit, limit)
+		failure.Rule = rule.HungApply
+		if site := hung.site(); site != "" {
+			failure.Evidence += ": it waits at " + site
+		}
 	case err != nil:
-		err = fmt.Errorf("Apply of %v: %w", clusters, err)
+		failure = run.Expectation(oracle, "", record.Failed, "Apply of %v: %v", clusters, err)
 	default:
 		return nil
 	}
@@ -76,7 +83,7 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 		m.endTenure(c)
 	}
 	m.Recorder.Refused(since)
-	return m.run.Expect(run.Expectation(oracle, "", record.Failed, "%v", err))
+	return m.run.Expect(failure)
 }
 
 // currentTargets returns the target of each cluster that the manager has.

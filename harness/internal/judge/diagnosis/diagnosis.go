@@ -74,6 +74,7 @@ func Apply(r *record.Record, verdicts []record.Verdict) (tried map[int][]string)
 	unrecovered := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
 		return slices.ContainsFunc(v.Wrong, func(w record.Wrong) bool { return w.To >= r.Until(record.Tenure{To: -1}) })
 	})
+	hang := firstHang(r, verdicts)
 	tried = map[int][]string{}
 	for i, v := range verdicts {
 		if v.Outcome != record.Failed || v.Rule == rule.Check { // only its author knows what a user's check tests
@@ -82,7 +83,15 @@ func Apply(r *record.Record, verdicts []record.Verdict) (tried map[int][]string)
 
 		f := newFailure(r, v)
 		f.unrecovered = unrecovered
-		tried[i] = f.diagnose(&verdicts[i])
+		switch {
+		case f.followsHang(hang):
+			verdicts[i].Trigger, verdicts[i].Symptom = rule.AfterHungCall, f.plainSymptom()
+		case rule.IsHungCall(v.Rule):
+			verdicts[i].Symptom = f.plainSymptom()
+			f.nameReload(&verdicts[i])
+		default:
+			tried[i] = f.diagnose(&verdicts[i])
+		}
 	}
 	return tried
 }

@@ -158,7 +158,8 @@ func (f *failure) headline() string {
 		line, _, _ = strings.Cut(line, details)
 	}
 	line = strings.TrimPrefix(line, f.v.Cluster+": ")
-	if strings.HasPrefix(line, f.v.Cluster+"/") || line == "" { // a member's name keeps its case
+	beginsWithName := strings.HasPrefix(line, f.v.Cluster+"/") || strings.HasPrefix(line, "etcd ") // it keeps its case
+	if beginsWithName || line == "" {
 		return line + "."
 	}
 	return strings.ToUpper(line[:1]) + line[1:] + "."

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -33,7 +34,7 @@ func carries(u delivery.Update, c record.Commit) bool {
 	return hasValues && hasRevision && u.At >= c.Begun
 }
 
-// delivered returns the update that a view lacked, if etcd had delivered it in good time.
+// delivered returns the update that a view lacked, if a watch or a full read had delivered it in good time.
 func (f *failure) delivered() (unshown, bool) {
 	c, ok := f.missingUpdate()
 	if !ok || f.Viewless {
@@ -41,7 +42,7 @@ func (f *failure) delivered() (unshown, bool) {
 	}
 
 	since := f.tenure().From
-	i := slices.IndexFunc(f.log.Updates, func(u delivery.Update) bool { return u.At >= since && carries(u, c) })
+	i := slices.IndexFunc(f.log.Updates, func(u delivery.Update) bool { return u.At >= since && carries(u, c) && !f.log.IsProbe(u) })
 	if i < 0 || f.log.Updates[i].At+f.Bounds().Calm() > f.v.At {
 		return unshown{}, false
 	}
@@ -244,6 +245,58 @@ var mergedSnapshot = rules{
 		return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(u.At),
 			format.Value(u.commit.Key))
 	}),
+	broke(rule.WrongRevision).say(findKeyThatSurvivedRead),
+}
+
+// findKeyThatSurvivedRead looks for a key that the view still showed when it claimed the revision of a full read without that key. The
+// deletion must have come in no event, or the client may have dropped that instead.
+func findKeyThatSurvivedRead(f *failure) string {
+	shown, claimed := f.viewAtFailure()
+	for _, c := range f.Commits {
+		isShown := c.Cluster == f.v.Cluster && c.Key != "" && shown[c.Subject] == c.Value
+		if !isShown || c.Value == "" {
+			continue
+		}
+		deletion, deleted := f.lastDeletion(c, claimed)
+		i := slices.IndexFunc(f.log.Updates, func(u delivery.Update) bool { return carries(u, deletion) && !f.log.IsProbe(u) })
+		if !deleted || i < 0 {
+			continue
+		}
+
+		read := f.log.Updates[i]
+		if read.Source == delivery.Read && read.Revision == claimed && read.At <= f.v.At {
+			return fmt.Sprintf("etcd had deleted %s at %s. It read its keys at %s, and still showed that one.",
+				format.Value(c.Key), record.Stamp(deletion.At), record.Stamp(read.At))
+		}
+	}
+	return ""
+}
+
+// viewAtFailure returns the values that the view showed at the failure, and the revision that it claimed.
+func (f *failure) viewAtFailure() (shown map[record.Subject]string, revision int64) {
+	shown = map[record.Subject]string{}
+	for _, v := range f.Views {
+		if v.Cluster != f.v.Cluster || !between(v.At, f.tenure().From, f.v.At) {
+			continue
+		}
+		revision = v.Revision
+		for _, ch := range v.Changes {
+			shown[ch.Subject] = ch.Value
+		}
+	}
+	return shown, revision
+}
+
+// lastDeletion returns the last commit of a put's subject up to a revision, with the put's key, if that is a deletion.
+func (f *failure) lastDeletion(put record.Commit, revision int64) (last record.Commit, ok bool) {
+	for _, c := range f.Commits {
+		isOfSubject := c.Cluster == put.Cluster && c.Subject == put.Subject && c.History == put.History
+		if isOfSubject && 0 < c.Revision && c.Revision <= revision {
+			last = c
+		}
+	}
+	last.Key = put.Key
+	return last, last.Revision > 0 && last.Value == ""
 }
 
 // usedThatRead holds if the client has no watch, or one that began where the read, or a later delivery, had left off. Otherwise the read

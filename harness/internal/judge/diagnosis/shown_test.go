@@ -116,3 +116,38 @@ func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 		})
 	}
 }
+
+// /k is deleted at revision 2, and the view still shows it when it claims revision 3.
+func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
+	all := delivery.Range{Key: "/", End: "0"}
+	diagnose := func(deliver func(*delivery.Log)) string {
+		log := delivery.New()
+		log.RecordWatch(0, delivery.Start{Range: all, Revision: 1})
+		log.Advance(second(3), 0, false)
+		deliver(log)
+
+		subject := record.Subject{Name: "/k"}
+		r := &record.Record{
+			Run: &record.Run{Timing: bound.Production(), End: second(60)}, Manager: 1, ManagerClose: -1,
+			Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Told: map[string]*told.Log{"alpha": (*told.Log)(log)},
+			Views: []record.View{
+				{At: second(1), Cluster: "alpha", Revision: 1, Changes: []record.Change{{Subject: subject, Value: "1"}}},
+				{At: second(4), Cluster: "alpha", Revision: 3},
+			},
+		}
+		r.Commits = []record.Commit{
+			{Cluster: "alpha", Subject: subject, Key: "/k", Value: "1", Revision: 1},
+			{Cluster: "alpha", Subject: subject, Revision: 2, Begun: second(2), At: second(2)},
+		}
+		verdicts := []record.Verdict{{Oracle: oracle.NothingLost{}.Name(), Rule: rule.WrongRevision, Outcome: record.Failed, At: second(4)}}
+		Apply(r, verdicts)
+		return verdicts[0].Diagnosis
+	}
+
+	read := func(l *delivery.Log) { l.RecordDelivery(0, all, 3, delivery.Read) }
+	probe := func(l *delivery.Log) { l.RecordDelivery(0, delivery.Range{Key: "/k"}, 3, delivery.Read) }
+	eventFirst := func(l *delivery.Log) { l.RecordDelivery(0, delivery.Range{Key: "/k"}, 2, delivery.Event); read(l) }
+	require.Equal(t, "merged-snapshot", diagnose(read))
+	require.Empty(t, diagnose(probe))
+	require.Empty(t, diagnose(eventFirst))
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -48,7 +49,24 @@ func (f *failure) plainSymptom() string {
 	case measured:
 		sentence = "Its key was gone, and it " + recovery
 	}
-	return joinLines(sentence, f.firstError())
+	return joinLines(sentence, cmp.Or(f.firstError(), f.viewError()))
+}
+
+// viewError quotes the error that a stale view had at the failure; empty if it had none.
+func (f *failure) viewError() string {
+	errors := filter(f.Errors, func(e record.ViewError) bool {
+		return e.Cluster == f.v.Cluster && between(e.At, f.tenure().From, f.v.At)
+	})
+	if !viewWasStale(f) || len(errors) == 0 {
+		return ""
+	}
+
+	last := errors[len(errors)-1]
+	if last.Cleared > 0 && last.Cleared <= f.v.At {
+		return ""
+	}
+	text, _, _ := strings.Cut(last.Text, "\n")
+	return "Its view had the error: " + format.Error(text)
 }
 
 func joinLines(lines ...string) string {

@@ -74,6 +74,9 @@ func verdictCause(v record.Verdict) cause {
 	if v.Diagnosis != "" {
 		return cause{diagnosis: v.Diagnosis}
 	}
+	if rule.IsHungCall(v.Rule) { // at the start or in a reload
+		return cause{rule: v.Rule}
+	}
 	if v.Rule == rule.Check { // with or without a fault
 		return cause{oracle: v.Oracle, rule: v.Rule}
 	}

@@ -24,10 +24,9 @@ type Problem[T any] struct {
 	failures []failure[T]
 }
 
-// Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. Those about failover come
-// after the client's own bugs, and before a false health report that was only seen with them. Those without a name come last, since a
-// named one is often their cause.
-// failed returns the failures of a run that count.
+// Problems returns the problems of some runs, ordered by their check and then by how far they exceeded its limit. A call that hangs comes
+// first. Those about failover come after the client's own bugs, and before a false health report that was only seen with them. Those
+// without a name come last, since a named one is often their cause. failed returns the failures of a run that count.
 func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[T]) {
 	needsFault := func(v record.Verdict) int { // a check that fails without a fault says nothing about the faults of other runs
 		if v.Trigger == rule.NoFault {
@@ -40,7 +39,7 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 	}
 	byCause := map[cause]*Problem[T]{}
 	for _, r := range runs {
-		for _, v := range failed(r) {
+		for _, v := range withoutEffectsOfHang(failed(r)) {
 			c := verdictCause(v)
 			p := byCause[c]
 			if p == nil {
@@ -56,6 +55,9 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 		}
 	}
 	group := func(p *Problem[T]) int {
+		if rule.IsHungCall(p.Verdict.Rule) {
+			return -1
+		}
 		if p.Verdict.Diagnosis == "" && p.Verdict.Rule != rule.Check {
 			return 3
 		}
@@ -69,6 +71,17 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 	}
 	slices.SortStableFunc(all, func(a, b *Problem[T]) int { return cmp.Or(group(a)-group(b), worse(a.Verdict, b.Verdict)) })
 	return all
+}
+
+// withoutEffectsOfHang returns a run's failures without those that follow from a hung call. They stay if that call is not among them, as
+// when the user has accepted it.
+func withoutEffectsOfHang(failures []record.Verdict) []record.Verdict {
+	follows := func(v record.Verdict) bool { return v.Trigger == rule.AfterHungCall }
+	causes := slices.DeleteFunc(slices.Clone(failures), follows)
+	if slices.ContainsFunc(causes, func(v record.Verdict) bool { return rule.IsHungCall(v.Rule) }) {
+		return causes
+	}
+	return failures
 }
 
 // followsFromFailover reports whether a problem is a false health report, and each of its runs also failed to leave a bad member.

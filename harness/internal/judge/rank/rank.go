@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -21,6 +22,8 @@ func severityOf(v record.Verdict) int {
 	switch {
 	case v.Outcome != record.Failed:
 		return len(checksBySeverity) + 1
+	case rule.IsHungCall(v.Rule): // it is the cause of what follows
+		return -1
 	case i < 0:
 		return len(checksBySeverity)
 	}

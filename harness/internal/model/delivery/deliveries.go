@@ -121,3 +121,19 @@ func (l *Log) StartAfter(w Write) (Start, bool) {
 	}
 	return l.Starts[i], true
 }
+
+// IsProbe reports whether a delivery is the read of a single key, by a client that watches a range with that key. Such a read checks the
+// watch, and the client need not show its result.
+func (l *Log) IsProbe(u Update) bool {
+	if u.Source == Event || u.End != "" {
+		return false
+	}
+	return slices.ContainsFunc(l.Follows, func(f FollowPeriod) bool { return f.Every == 0 && f.End != "" && f.Has(u.Key) })
+}
+
+// WithoutProbes returns a copy of the log that lacks those deliveries.
+func (l *Log) WithoutProbes() *Log {
+	without := *l
+	without.Updates = slices.DeleteFunc(slices.Clone(l.Updates), l.IsProbe)
+	return &without
+}

@@ -26,6 +26,7 @@ const (
 	NotShown             = "update not shown"
 	DeadWatch            = "dead watch"
 	MissedUpdates        = "missed updates"
+	WrongRevision        = "wrong revision"
 	OwnKeyLate           = "own key late"
 	WithoutKey           = "without its key"
 	WithoutLock          = "without the lock"
@@ -66,6 +67,17 @@ const (
 	JobHang  = "hang"
 	JobCrash = "runtime fault"
 )
+
+// HungApply and HungClose are the rules for a call of a manager that has never returned. AfterHungCall is the trigger of the failures that
+// follow from it.
+const (
+	HungApply     = "hung apply"
+	HungClose     = "hung close"
+	AfterHungCall = "after a hung call"
+)
+
+// IsHungCall reports whether a rule is HungApply or HungClose.
+func IsHungCall(rule string) bool { return rule == HungApply || rule == HungClose }
 
 // Missed is the trigger of a note on trials that hit nothing, or could not be planned.
 const Missed = "missed"
