@@ -112,7 +112,7 @@ func (f *failure) diagnose(v *record.Verdict) (tried []string) {
 			break
 		}
 		if len(lacking) > 0 {
-			tried = append(tried, d.Name+" needs "+strings.Join(lacking, "; or "))
+			tried = append(tried, d.Name+" needs "+strings.Join(slices.Compact(lacking), "; or "))
 		}
 	}
 	if AboutFailover(v.Diagnosis) {

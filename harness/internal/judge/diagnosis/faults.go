@@ -53,7 +53,8 @@ func (f *failure) connected(at time.Duration) bool {
 
 // dropsTraffic reports whether a fault leaves the connections to a member open, but lets nothing through.
 func (f *failure) dropsTraffic(fault record.Fault, member string) bool {
-	return fault.Touches(f.v.Cluster, member, record.Unreachable|record.Silent) || leavesHalfOpen(fault)
+	isUnreachableAndSilent := fault.Touches(f.v.Cluster, member, record.Unreachable|record.Silent)
+	return isUnreachableAndSilent || leavesHalfOpen(fault)
 }
 
 // leavesHalfOpen reports whether a fault silences the open connections to its members for good, while new ones work.
@@ -85,8 +86,8 @@ func (f *failure) lastWatch() (last delivery.FollowPeriod, ok bool) {
 
 func hadWatch(f *failure) bool { _, ok := f.lastWatch(); return ok }
 
-// badWatch returns the watch on which the missing update was due, if it was on a member with a fault and on no other. A watch is still
-// open for the client if it could not hear of its end.
+// badWatch returns the watch on which the missing update was due, if it was on a bad member, and had not moved to a healthy one. A watch
+// is still open for the client if it could not hear of its end.
 func (f *failure) badWatch() (watch record.Watch, fault record.Fault, ok bool) {
 	last, watched := f.lastWatch()
 	unlogged := viewWasStale(f) && len(f.log.Starts) == 0 // it makes its own clients, so only the members have seen its watches
@@ -119,7 +120,8 @@ func (f *failure) badWatch() (watch record.Watch, fault record.Fault, ok bool) {
 
 func watchWasOnBadMember(f *failure) bool { _, _, ok := f.badWatch(); return ok }
 
-// lastBadMember returns the last member that the client used during a fault on it; empty if there is none.
+// lastBadMember returns the bad member that the client turned to last; empty if there is none. The log has only the first use of each
+// member after each fault.
 func (f *failure) lastBadMember() (member string, fault record.Fault) {
 	for _, u := range f.log.Uses {
 		if on, bad := f.faultOn(u.Member); bad && between(u.At, on.From, f.v.At) {

@@ -19,7 +19,7 @@ var noKeepalive = rules{
 	broke(rule.DeadWatch),
 	when().say(findDeadConnection),
 	broke(rule.DeadConnection).when(waitedBeyondPingLimit),
-	when(lostItsLease).unless(renewedLostLease).say(findUnpingedConnection),
+	when(lostItsLease).unless(renewedUnawareOfLoss).say(findUnpingedConnection),
 }
 
 // findDeadConnection looks for a connection that a fault had silenced, and that the client kept for longer than keepalive would have.

@@ -28,7 +28,7 @@ func (f *failure) missingSince() (from time.Duration) {
 	return from
 }
 
-// missingUntil returns for how long the run saw the client do without its key: until its tenure ended, or until a later fault that may
+// missingUntil returns until when the run saw the client do without its key: the end of its tenure, or a later fault that may
 // have made it start over. stayed is false if the key came back before that, so that the client was only late.
 func (f *failure) missingUntil() (until time.Duration, stayed bool) {
 	until = f.tenureEnd()
@@ -59,6 +59,11 @@ func (f *failure) grantedSince(since time.Duration) bool {
 	return slices.ContainsFunc(f.leases(), func(l record.Lease) bool { return l.At >= since-f.Timing.Election-f.Bounds().Calm() })
 }
 
+// neededLease holds if the client's key was late, and it had got no lease since the key went missing.
+func neededLease(f *failure) bool {
+	return f.hasRule(rule.OwnKeyLate) && !f.grantedSince(f.missingSince())
+}
+
 // lostLease returns the lease that the client had renewed last before its key went missing.
 func (f *failure) lostLease() (lost record.Lease, ok bool) {
 	for _, l := range f.leases() {
@@ -73,8 +78,8 @@ func (f *failure) lostLease() (lost record.Lease, ok bool) {
 // lostItsLease holds if the loss of a lease has cost the client its key, and it has got no other since.
 func lostItsLease(f *failure) bool { _, ok := f.lostLease(); return ok && neededLease(f) }
 
-// renewedLostLease holds if the client kept sending renewals after its key was gone, and etcd never told it that the lease was too.
-func renewedLostLease(f *failure) bool {
+// renewedUnawareOfLoss holds if the client kept sending renewals after its key was gone, and etcd never told it that the lease was too.
+func renewedUnawareOfLoss(f *failure) bool {
 	l, _ := f.lostLease()
 	renewals := f.countSent(record.Requests, "keepalive", f.missingSince()+time.Second, max(f.v.At, f.violation.To))
 	return lostItsLease(f) && renewals > 0 && len(f.markTimes(delivery.LeaseNotFound, l.Renewed)) == 0
@@ -159,7 +164,7 @@ func triedToRenew(f *failure) bool {
 }
 
 var leaseNotReplaced = rules{
-	when(lostItsLease, keyStayedMissing, couldAskForLease).unless(renewedLostLease, askedForLease).say(func(f *failure) string {
+	when(lostItsLease, keyStayedMissing, couldAskForLease).unless(renewedUnawareOfLoss, askedForLease).say(func(f *failure) string {
 		return fmt.Sprintf("Its key was gone with its lease at %s, and it asked for no new lease.", record.Stamp(f.missingSince()))
 	}),
 	broke(rule.Ownerless).among(allClients).when(hadLease).say(findUseOfLostLease),
@@ -180,7 +185,7 @@ func askedForLease(f *failure) bool {
 	return f.sentGrant(l.Renewed, until)
 }
 
-// sentGrant reports whether the client requested a lease in a period. Traffic is counted by the second, so the first one is left out.
+// sentGrant reports whether the client requested a lease in a period. Traffic is counted by the second, so it ignores the first second.
 func (f *failure) sentGrant(from, to time.Duration) bool {
 	return f.countSent(record.Requests, "grant", from+time.Second, to) > 0
 }

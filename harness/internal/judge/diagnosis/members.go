@@ -17,7 +17,7 @@ var noFailover = rules{
 		say(aboutBadWatch("It reopened its watch only on %s, which was %s.")),
 	when(wasLate, usedBadMember, hadHealthyMember, couldNoticeFault, keptDialing).
 		unless(watchWasOnBadMember, usedGoodMember, updateWasDelivered).
-		say(aboutBadMember("It kept dialing %s, which was %s, and tried no other member.")),
+		say(aboutBadMember("It kept dialing %s, which was %s, and tried no healthy member.")),
 	returnedToBadMember,
 }
 

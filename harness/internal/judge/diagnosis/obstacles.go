@@ -92,7 +92,7 @@ func (f *failure) mayBeStuck(from, to time.Duration, unsent bool) bool {
 	})
 }
 
-// couldSend reports whether the client was free to send a request to etcd for a while before an instant.
+// couldSend reports whether the client was free to send a request to etcd for one request timeout before an instant.
 func (f *failure) couldSend(until time.Duration) bool {
 	from := until - f.Timing.RequestTimeout
 	return !f.at(until).hindered(from) && !f.mayBeStuck(from, until, true)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
-	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -69,7 +68,7 @@ const shortTimeout = 2500 * time.Millisecond
 var noRetry = rules{
 	when(neededLease, stillWaitedForLease).say(plainly("It asked for a new lease, and kept waiting for the answer.")),
 	couldRetry.when(neededLease, grantWasStuck).say(aboutBadMember("It asked for a new lease in vain, and used %s, which was %s.")),
-	couldRetry.when(renewedLostLease).say(aboutBadMember("Its lease expired while its renewals went to %s, which was %s.")),
+	couldRetry.when(renewedUnawareOfLoss).say(aboutBadMember("Its lease expired while its renewals went to %s, which was %s.")),
 	couldRetry.when(wasUnavailable, probesWaitedForEtcd, requestWasStuck).
 		say(aboutBadMember("Its probes kept failing while it sent requests to %s, which was %s.")),
 	couldRetry.when(viewWasStale, updateWasDelivered, showedUpdateAfterLongCall).say(func(f *failure) string {
@@ -85,9 +84,6 @@ var noRetry = rules{
 
 var couldRetry = when(usedBadMember, hadHealthyMember)
 
-func neededLease(f *failure) bool {
-	return f.hasRule(rule.OwnKeyLate) && !f.grantedSince(f.missingSince())
-}
 func stillWaitedForLease(f *failure) bool { return f.stillWaits("leasegrant") }
 func onlyPolled(f *failure) bool {
 	return !hadWatch(f) && len(f.log.Follows) > 0 && len(f.log.Starts) == 0
