@@ -110,7 +110,7 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 	i := &Injection{world: w, name: f.Name(), plan: plan}
 	// The fault is recorded before it begins: killing a member takes a while, and has effects before it is done.
 	i.recordEnd = w.run.Recorder.Fault(record.Fault{
-		Name: f.Name(), Text: plan.Text, Word: kinds.Of(f.Name()).Word, On: plan.On, Against: plan.Against,
+		Name: f.Name(), Text: plan.Text, Word: kinds.WordOf(f.Name()), On: plan.On, Against: plan.Against,
 		Scope: scopeOf(w.Bounds(), plan.Switches, plan.Scope), Allowance: plan.Allowance,
 	})
 	// Bounds count from the time in the record: a clock that is read a second time has moved on.

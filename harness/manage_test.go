@@ -77,6 +77,14 @@ func TestHungCallIsTheOnlyProblemAndNamesItsLine(t *testing.T) {
 	}
 }
 
+func TestHungMirrorNamesTheLineOfItsFollower(t *testing.T) {
+	follow := func(context.Context, *clientv3.Client, func(harness.View)) error { select {} }
+	c := plain()
+	c.New = harness.Mirror{Follow: follow}.New
+	r := execute(t, oneMember, c, startManager)
+	require.Regexp(t, `1\. leaks: Close, .*: its goroutines wait at manage_test\.go:\d+\n`, report.Problems([]*harness.Result{r}))
+}
+
 // The context of Apply ends when Apply returns, so what continues after Apply must not use it.
 func TestApplyContextEndsOnReturn(t *testing.T) {
 	var applied context.Context

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
@@ -231,6 +232,13 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 			require.Equal(t, record.Passed, fixed.Outcome, "the fix must pass the other checks too: %s", fixed)
 		})
 	}
+}
+
+func TestIgnoredDeletionIsOneProblem(t *testing.T) {
+	testutil.Long(t)
+	r := execute(t, scenarioByName(t, "compacted-while-away"), watcher{ignoresDeletes: true}.candidate())
+	require.Greater(t, len(r.Failed()), 1, r)
+	require.Contains(t, report.Problems([]*harness.Result{r}), "has 1 problem:\n\n1. ignored-update")
 }
 
 // ownFault has the plan of a built-in fault under another name.

@@ -128,7 +128,7 @@ func TestFailurePrintsEvidenceAndRerunCommand(t *testing.T) {
 	c := call(t.Context(), "run", "hung-leader", "--manager", "watching", "--verbose")
 	require.Equal(t, exitFailed, c.code)
 	require.Regexp(t, `(?m)^1\. stale-watch: `, c.stdout)
-	require.Regexp(t, `(?m)^hung-leader +virtual +watching +counters +>14\.450s +11\.950s +FAILED: freshness by 2\.\ds`, c.stdout)
+	require.Regexp(t, `(?m)^hung-leader +virtual +watching +counters +>14\.450s +11\.950s +FAILED: freshness by 2\.\ds or more`, c.stdout)
 	require.Regexp(t, `(?m)^  freshness: the view of alpha was .* old, 10\.\ds more than allowed: its watch was on m\d, hung since .*, `+
 		`which still believed it was the leader$`, c.stdout)
 	require.Regexp(t, `(?m)^  again: .*run hung-leader --engine virtual --manager watching --workload counters --seed 1$`, c.stdout)

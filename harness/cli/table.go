@@ -73,11 +73,18 @@ func appendFailedChecks(checks []string, r *harness.Result) []string {
 
 // verdict returns the outcome, and what failed.
 func (rw *row) verdict() string {
-	failed := mapSlice(rw.failed, func(oracle string) string {
-		if by := rw.excess[oracle]; by > 0 {
-			return fmt.Sprintf("%s by %.1fs", oracle, by.Seconds())
+	failed := mapSlice(rw.failed, func(check string) string {
+		by, isFreshness := rw.excess[check], check == oracle.Freshness{}.Name()
+		if by == 0 && isFreshness && rw.bound > 0 {
+			by = rw.recovery - rw.bound // the user's limit is on the recovery itself
 		}
-		return oracle
+		switch {
+		case by > 0 && rw.recovery < 0: // the run did not wait for the end
+			return fmt.Sprintf("%s by %.1fs or more", check, by.Seconds())
+		case by > 0:
+			return fmt.Sprintf("%s by %.1fs", check, by.Seconds())
+		}
+		return check
 	})
 	switch {
 	case len(failed) == 0, rw.first.Outcome != record.Failed && !rw.hasNewFailure:

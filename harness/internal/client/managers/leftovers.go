@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // Close closes the managers that the scenario has not closed, the last first, and records what they leave behind. All faults have healed.
@@ -174,36 +175,46 @@ func describeGoroutines(count int, stack string) string {
 	return fmt.Sprintf("goroutine: %d × %s", count, stack)
 }
 
-// countGoroutines counts a manager's goroutines by their stacks. It knows them by a profiler label, which a goroutine inherits from the one
-// that starts it.
+// countGoroutines counts a manager's goroutines by their stacks.
 func countGoroutines(label string) map[string]int {
-	var profile bytes.Buffer
-	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // writing to a buffer cannot fail
-
-	_, groups, _ := strings.Cut(profile.String(), "\n") // the first line has the total
-
 	counts := map[string]int{}
-	for group := range strings.SplitSeq(groups, "\n\n") {
-		if strings.Contains(group, fmt.Sprintf("%q:%q", managerLabel, label)) {
-			count, stack := parseGroup(group)
-			counts[stack] += count
-		}
+	for _, group := range goroutineGroups(label) {
+		count, stack := parseGroup(group)
+		counts[stack] += count
 	}
 	return counts
 }
 
+// goroutineGroups returns a manager's groups in the goroutine profile. It knows them by a profiler label, which a goroutine inherits from
+// the one that starts it.
+func goroutineGroups(label string) []string {
+	var profile bytes.Buffer
+	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // writing to a buffer cannot fail
+
+	_, groups, _ := strings.Cut(profile.String(), "\n") // the first line has the total
+	labelled := fmt.Sprintf("%q:%q", managerLabel, label)
+	return slices.DeleteFunc(strings.Split(groups, "\n\n"), func(group string) bool { return !strings.Contains(group, labelled) })
+}
+
 // parseGroup returns the number of goroutines in a group of the goroutine profile, and their functions in one line, the innermost first.
 func parseGroup(group string) (count int, stack string) {
-	lines := strings.Split(group, "\n")
-	_, _ = fmt.Sscan(lines[0], &count) // the runtime begins each group with that number
+	_, _ = fmt.Sscan(group, &count) // the runtime begins each group with that number
 
 	var functions []string
-	for _, line := range lines[1:] {
+	for _, frame := range framesOf(group) {
+		functions = append(functions, frame.Function)
+	}
+	return count, strings.Join(functions, " < ")
+}
+
+// framesOf returns the stack of a group of the goroutine profile, the innermost frame first.
+func framesOf(group string) (frames []goroutine.Frame) {
+	for _, line := range strings.Split(group, "\n")[1:] {
 		fields := strings.Fields(line)
 		if len(fields) >= 3 && strings.HasPrefix(fields[1], "0x") {
 			name, _, _ := strings.Cut(fields[2], "+")
-			functions = append(functions, name)
+			frames = append(frames, goroutine.Frame{Function: name, Position: strings.Join(fields[3:], " ")})
 		}
 	}
-	return count, strings.Join(functions, " < ")
+	return frames
 }

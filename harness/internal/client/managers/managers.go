@@ -316,8 +316,8 @@ func (m *Manager) Close() {
 		m.Recorder.ManagerClosed()
 	} else {
 		m.run.Note("the manager's Close did not return in time")
-		if site := hung.site(); site != "" {
-			m.Recorder.LeftGoroutine(rule.HungClose, "it waits at "+site)
+		if where := hung.where(); where != "" {
+			m.Recorder.LeftGoroutine(rule.HungClose, where)
 		}
 	}
 	if err != nil {
@@ -361,21 +361,8 @@ func (m *Manager) call(limit time.Duration, method func() error) (hung *hungCall
 	case err := <-result:
 		return nil, err
 	case <-timer.C:
-		return &hungCall{id.Load()}, nil
+		return &hungCall{goroutine: id.Load(), label: m.label}, nil
 	}
-}
-
-// hungCall is a call of the manager that has not returned.
-type hungCall struct{ goroutine uint64 }
-
-// site returns the user's line at which the call waits; empty if it has none, as with a program.
-func (c *hungCall) site() string {
-	for _, g := range goroutine.All() {
-		if g.ID == c.goroutine {
-			return goroutine.Site(g.Frames)
-		}
-	}
-	return ""
 }
 
 // withLabel calls f with a profiler label. Every goroutine that f starts inherits the label, which distinguishes it from the world's own

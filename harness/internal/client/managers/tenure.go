@@ -71,8 +71,8 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 		failure = run.Expectation(oracle, "", record.Failed, "Apply of %v has not returned after %v, its context ended after %v",
 			clusters, 2*limit, limit)
 		failure.Rule = rule.HungApply
-		if site := hung.site(); site != "" {
-			failure.Evidence += ": it waits at " + site
+		if where := hung.where(); where != "" {
+			failure.Evidence += ": " + where
 		}
 	case err != nil:
 		failure = run.Expectation(oracle, "", record.Failed, "Apply of %v: %v", clusters, err)

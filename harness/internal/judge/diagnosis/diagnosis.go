@@ -48,6 +48,9 @@ func AboutFailover(name string) bool {
 	return slices.Contains([]string{"stale-watch", "no-keepalive", "no-require-leader", "no-failover", "no-retry"}, name)
 }
 
+// KeepsOldData reports whether a diagnosis is about data that the client has received and not applied. Its view is then stale for good.
+func KeepsOldData(name string) bool { return name == "ignored-update" || name == "merged-snapshot" }
+
 // String returns the name and the summary.
 func (d Diagnosis) String() string { return d.Name + ": " + d.Summary }
 

@@ -146,8 +146,15 @@ func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 
 	read := func(l *delivery.Log) { l.RecordDelivery(0, all, 3, delivery.Read) }
 	probe := func(l *delivery.Log) { l.RecordDelivery(0, delivery.Range{Key: "/k"}, 3, delivery.Read) }
+	firstPage := func(l *delivery.Log) { l.RecordDelivery(0, delivery.Range{Key: "/", End: "/l\x00"}, 3, delivery.Read) }
+	allPages := func(l *delivery.Log) {
+		firstPage(l)
+		l.RecordDelivery(0, delivery.Range{Key: "/l\x00", End: "0"}, 3, delivery.Read)
+	}
 	eventFirst := func(l *delivery.Log) { l.RecordDelivery(0, delivery.Range{Key: "/k"}, 2, delivery.Event); read(l) }
 	require.Equal(t, "merged-snapshot", diagnose(read))
+	require.Equal(t, "merged-snapshot", diagnose(allPages))
 	require.Empty(t, diagnose(probe))
+	require.Empty(t, diagnose(firstPage))
 	require.Empty(t, diagnose(eventFirst))
 }

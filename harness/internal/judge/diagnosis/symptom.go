@@ -21,11 +21,14 @@ func (f *failure) symptom(d Diagnosis, facts string) string {
 		return facts
 	}
 
-	lateness := f.lateness()
-	if strings.HasPrefix(lateness, "It stalled") { // summaries show only the first line, and the table does not count stalls
-		return joinLines(facts+" "+lateness, f.firstError())
+	lateness, ownError := f.lateness(), cmp.Or(f.firstError(), f.viewError())
+	switch {
+	case KeepsOldData(d.Name): // it is not about the time to recover
+		return joinLines(facts, ownError)
+	case strings.HasPrefix(lateness, "It stalled"): // summaries show only the first line, and the table does not count stalls
+		return joinLines(facts+" "+lateness, ownError)
 	}
-	return joinLines(facts, lateness, f.firstError())
+	return joinLines(facts, lateness, ownError)
 }
 
 // plainSymptom describes a failure without a diagnosis in one sentence, and adds the client's own error. It is empty if the evidence is an

@@ -35,7 +35,10 @@ var table = []Diagnosis{
 	{"missed-updates", "a new watch skips the updates since the last one", resumeFix, missedUpdates},
 	{"replayed-events", "a new watch delivers old events again", resumeFix, replayedEvents},
 	{"late-update", "it shows updates late", "apply them sooner, or accept the delay with --within", lateUpdate},
-	{"merged-snapshot", "it keeps old data after reading its keys again", "replace the cache with each full read", mergedSnapshot},
+	{
+		"merged-snapshot", "it keeps old data after reading its keys again",
+		"replace the cache with each full read, and show it at once", mergedSnapshot,
+	},
 	{
 		"ignored-update", "it does not show an update that etcd has delivered",
 		"apply every event, also deletions and those that arrive during a reload", ignoredUpdate,

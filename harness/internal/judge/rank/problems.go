@@ -10,6 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -39,7 +40,7 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 	}
 	byCause := map[cause]*Problem[T]{}
 	for _, r := range runs {
-		for _, v := range withoutEffectsOfHang(failed(r)) {
+		for _, v := range withoutEffects(failed(r)) {
 			c := verdictCause(v)
 			p := byCause[c]
 			if p == nil {
@@ -73,15 +74,20 @@ func Problems[T any](runs []T, failed func(T) []record.Verdict) (all []*Problem[
 	return all
 }
 
-// withoutEffectsOfHang returns a run's failures without those that follow from a hung call. They stay if that call is not among them, as
-// when the user has accepted it.
-func withoutEffectsOfHang(failures []record.Verdict) []record.Verdict {
-	follows := func(v record.Verdict) bool { return v.Trigger == rule.AfterHungCall }
-	causes := slices.DeleteFunc(slices.Clone(failures), follows)
-	if slices.ContainsFunc(causes, func(v record.Verdict) bool { return rule.IsHungCall(v.Rule) }) {
-		return causes
-	}
-	return failures
+// withoutEffects returns a run's failures without those that follow from another of them: from a hung call, or from data that the client
+// has not applied. They stay if their cause is not among the failures, as when the user has accepted it.
+func withoutEffects(failures []record.Verdict) []record.Verdict {
+	hangs := slices.ContainsFunc(failures, func(v record.Verdict) bool {
+		return rule.IsHungCall(v.Rule) && v.Trigger != rule.AfterHungCall
+	})
+	keepsOldData := slices.ContainsFunc(failures, func(v record.Verdict) bool { return diagnosis.KeepsOldData(v.Diagnosis) })
+	return slices.DeleteFunc(slices.Clone(failures), func(v record.Verdict) bool {
+		if v.Trigger == rule.AfterHungCall {
+			return hangs
+		}
+		showsOldData := v.Rule == rule.LostAtEnd || v.Rule == rule.WrongRevision || v.Oracle == oracle.Isolation{}.Name()
+		return keepsOldData && showsOldData && v.Diagnosis == ""
+	})
 }
 
 // followsFromFailover reports whether a problem is a false health report, and each of its runs also failed to leave a bad member.

@@ -3,6 +3,7 @@ package delivery
 import (
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"time"
 
@@ -122,13 +123,22 @@ func (l *Log) StartAfter(w Write) (Start, bool) {
 	return l.Starts[i], true
 }
 
-// IsProbe reports whether a delivery is the read of a single key, by a client that watches a range with that key. Such a read checks the
-// watch, and the client need not show its result.
+// IsProbe reports whether a delivery is the read of a single key or of only a first page, by a client that watches a range with that key.
+// Such a read checks the watch, and the client need not show its result.
 func (l *Log) IsProbe(u Update) bool {
-	if u.Source == Event || u.End != "" {
+	if u.Source == Event || u.End != "" && !l.isLonePage(u) {
 		return false
 	}
 	return slices.ContainsFunc(l.Follows, func(f FollowPeriod) bool { return f.Every == 0 && f.End != "" && f.Has(u.Key) })
+}
+
+// isLonePage reports whether a limit has cut a read short, and the client has not gone on from there.
+func (l *Log) isLonePage(u Update) bool {
+	cutShort := len(u.End) > 1 && strings.HasSuffix(u.End, "\x00")
+	return cutShort && !slices.ContainsFunc(l.Updates, func(next Update) bool {
+		isLaterRange := next.Source != Event && next.End != "" && next.At >= u.At
+		return isLaterRange && u.Key < next.Key && next.Key <= u.End
+	})
 }
 
 // WithoutProbes returns a copy of the log that lacks those deliveries.

@@ -67,6 +67,14 @@ func Of(name string) Kind {
 	return k
 }
 
+// WordOf returns the word that describes a member under a fault, which may be a user's own.
+func WordOf(name string) string {
+	if !slices.ContainsFunc(All, func(k Kind) bool { return k.Name == name }) {
+		return "under " + name
+	}
+	return Of(name).Word
+}
+
 // All lists the kinds, sorted by name.
 var All = []Kind{
 	{"AddLearner", "CLUSTER", Rebuilds, "", 2, NoMember},

@@ -26,6 +26,7 @@ const (
 	NotShown             = "update not shown"
 	DeadWatch            = "dead watch"
 	MissedUpdates        = "missed updates"
+	LostAtEnd            = "lost at the end"
 	WrongRevision        = "wrong revision"
 	OwnKeyLate           = "own key late"
 	WithoutKey           = "without its key"

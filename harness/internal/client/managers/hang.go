@@ -1,0 +1,36 @@
+package managers
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// hungCall is a call of a manager that has not returned.
+type hungCall struct {
+	goroutine uint64
+	label     string // of all the manager's goroutines
+}
+
+// where names the user's line at which the call waits; empty if there is none, as with a program. The call of a Mirror only waits for the
+// user's goroutines, so it names the lines of those.
+func (c *hungCall) where() string {
+	for _, g := range goroutine.All() {
+		if g.ID == c.goroutine && g.IsUnderTest() {
+			return "it waits at " + goroutine.Site(g.Frames)
+		}
+	}
+
+	var sites []string
+	for _, group := range goroutineGroups(c.label) {
+		if frames := framesOf(group); slices.ContainsFunc(frames, goroutine.Frame.IsUnderTest) {
+			sites = append(sites, goroutine.Site(frames))
+		}
+	}
+	if len(sites) == 0 {
+		return ""
+	}
+	slices.Sort(sites)
+	return "its goroutines wait at " + strings.Join(slices.Compact(sites), ", ")
+}
