@@ -15,7 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
-	"github.com/stormwatch/stormwatch/harness/internal/help/promise/fixes"
+	"github.com/stormwatch/stormwatch/harness/internal/help/promise/snippets"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
@@ -41,8 +41,8 @@ func TestRecommendedCodeKeepsAllPromises(t *testing.T) {
 // docs/quickstart.md shows this adapter.
 func TestFixOfTheQuickstartKeepsItsPromises(t *testing.T) {
 	testutil.Long(t)
-	Retry := fixes.Retry
-	Register := fixes.Register
+	Retry := snippets.Retry
+	Register := snippets.Register
 	r := inChild(t, func(t *testing.T) {
 		contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
 			go Retry(p.Context, func(ctx context.Context) error {
@@ -80,7 +80,7 @@ func TestRecommendedCampaignKeepsExpiredWaiter(t *testing.T) {
 	}
 	testCases(t, map[string]modelCase{
 		"plain":       {campaignWith(plain), "expired-waiter", "expired-waiter", "wins, although its lease had expired"},
-		"recommended": {campaignWith(fixes.Campaign), "expired-waiter", "", `kept +expired-waiter`},
+		"recommended": {campaignWith(snippets.Campaign), "expired-waiter", "", `kept +expired-waiter`},
 	})
 }
 
@@ -91,8 +91,8 @@ func startRetrying(p contract.Process, attempt func(context.Context, *clientv3.C
 		return nil, err
 	}
 
-	stopAttempts := fixes.Start(p.Context, func(ctx context.Context) {
-		fixes.Retry(ctx, func(ctx context.Context) error { return attempt(ctx, client) })
+	stopAttempts := snippets.Start(p.Context, func(ctx context.Context) {
+		snippets.Retry(ctx, func(ctx context.Context) error { return attempt(ctx, client) })
 	})
 	return func() error {
 		stopAttempts()
@@ -101,16 +101,16 @@ func startRetrying(p contract.Process, attempt func(context.Context, *clientv3.C
 }
 
 func recommendedCache(p contract.Process) (values func() []string, stop func() error, err error) {
-	var cache fixes.Cache
+	var cache snippets.Cache
 	stop, err = startRetrying(p, func(ctx context.Context, client *clientv3.Client) error {
-		return fixes.Follow(ctx, client, "/services/", &cache)
+		return snippets.Follow(ctx, client, "/services/", &cache)
 	})
 	return func() []string { return slices.Collect(maps.Values(cache.Values())) }, stop, err
 }
 
 func recommendedRegistration(p contract.Process) (stop func() error, err error) {
 	return startRetrying(p, func(ctx context.Context, client *clientv3.Client) error {
-		return fixes.Register(ctx, client, "/services/"+p.Addr, "up", p.TTL)
+		return snippets.Register(ctx, client, "/services/"+p.Addr, "up", p.TTL)
 	})
 }
 
@@ -122,7 +122,7 @@ func recommendedElection(p contract.Process) (leads func() bool, stop func() err
 		leading.Store(false)
 	}
 	stop, err = startRetrying(p, func(ctx context.Context, client *clientv3.Client) error {
-		return fixes.Lead(ctx, client, "/leader", p.TTL, work)
+		return snippets.Lead(ctx, client, "/leader", p.TTL, work)
 	})
 	return leading.Load, stop, err
 }
@@ -146,8 +146,8 @@ func lockByLeading(ctx context.Context, c *clientv3.Client, p contract.Process) 
 		terms <- term
 		<-term.Done()
 	}
-	stop := fixes.Start(attempts, func(ctx context.Context) {
-		fixes.Retry(ctx, func(ctx context.Context) error { return fixes.Lead(ctx, c, "/lock", p.TTL, work) })
+	stop := snippets.Start(attempts, func(ctx context.Context) {
+		snippets.Retry(ctx, func(ctx context.Context) error { return snippets.Lead(ctx, c, "/lock", p.TTL, work) })
 	})
 	unlock = func() error {
 		endAttempts()

@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-//go:embed fixes/fixes.go
-var fixes string
+//go:embed snippets/snippets.go
+var snippets string
 
-// declaration is a function, a method, a type or a variable of package fixes.
+// declaration is a function, a method, a type or a variable of package snippets.
 type declaration struct {
 	source   string // with its comment
 	isMethod bool
@@ -21,9 +21,9 @@ type declaration struct {
 	names, selectors []string
 }
 
-// codeOf returns declarations of package fixes, followed by all that they use, and preceded by their imports.
+// codeOf returns declarations of package snippets, followed by all that they use, and preceded by their imports.
 func codeOf(names []string) string {
-	file, _ := parser.ParseFile(token.NewFileSet(), "", fixes, parser.ParseComments) // it is compiled too
+	file, _ := parser.ParseFile(token.NewFileSet(), "", snippets, parser.ParseComments) // it is compiled too
 	all := declarationsOf(file)
 
 	var sources, used []string
@@ -120,5 +120,5 @@ func sourceOf(comment *ast.CommentGroup, node ast.Node) string {
 	if comment != nil {
 		start = comment.Pos()
 	}
-	return fixes[start-1 : node.End()-1]
+	return snippets[start-1 : node.End()-1]
 }

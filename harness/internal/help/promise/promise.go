@@ -14,7 +14,7 @@ type Promise struct {
 }
 
 // pages has a heading "# NAME, NAME: SUMMARY" for each text. A line "Code: FUNCTION FUNCTION" stands for those functions of package
-// fixes, with all that they use.
+// snippets, with all that they use.
 //
 //go:embed promises.md
 var pages string
@@ -44,7 +44,7 @@ func Names() (names []string) {
 // Explanation returns what the promise means, the usual mistake and its fix, in Markdown.
 func (p Promise) Explanation() string {
 	return codeRE.ReplaceAllStringFunc(p.text, func(line string) string {
-		const whole = "A whole cache, registration and election are in `harness/internal/help/promise/fixes` in Stormwatch's repository."
+		const whole = "A whole cache, registration and election are in `harness/internal/help/promise/snippets` in Stormwatch's repository."
 		return "```go\n" + codeOf(strings.Fields(line)[1:]) + "\n```\n\n" + whole
 	})
 }

@@ -17,7 +17,7 @@ import (
 func TestPagesNameOnlyExistingFunctions(t *testing.T) {
 	for _, line := range codeRE.FindAllString(pages, -1) {
 		for _, name := range strings.Fields(line)[1:] {
-			require.Contains(t, fixes, " "+name+"(")
+			require.Contains(t, snippets, " "+name+"(")
 		}
 	}
 }

@@ -1,6 +1,6 @@
-// Package fixes has the code that the command explain shows for the promises: a cache (Follow), a registration (Register) and an election
-// (Lead). Run each under Retry, on a client with keepalives and failover.Protect.
-package fixes
+// Package snippets has the code that the command explain shows for the promises: a cache (Follow), a registration (Register) and an
+// election (Lead). Run each under Retry, on a client with keepalives and failover.Protect.
+package snippets
 
 import (
 	"context"
