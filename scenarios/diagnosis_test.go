@@ -234,9 +234,17 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 	}
 }
 
+// The fault makes no call wait. A client that waits for etcd may have had no time for an update, and gets no diagnosis.
 func TestIgnoredDeletionIsOneProblem(t *testing.T) {
 	testutil.Long(t)
-	r := execute(t, scenarioByName(t, "compacted-while-away"), watcher{ignoresDeletes: true}.candidate())
+	s := harness.Scenario{Name: "own", Clusters: []harness.Spec{{Name: "alpha", Members: 3}, {Name: "beta", Members: 3}}}
+	s.Body = func(w *harness.World) {
+		w.StartManager()
+		w.Inject(fault.DropProgress(w.Cluster("alpha").Leader()))
+		w.Sleep(time.Minute)
+	}
+
+	r := execute(t, s, watcher{ignoresDeletes: true}.candidate())
 	require.Greater(t, len(r.Failed()), 1, r)
 	require.Contains(t, report.Problems([]*harness.Result{r}), "has 1 problem:\n\n1. ignored-update")
 }
