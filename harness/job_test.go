@@ -3,6 +3,7 @@
 package harness_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -248,6 +249,27 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 				require.Equal(t, []string{c.fails}, r.FailedOracles(), r)
 				require.Empty(t, r.Failed()[0].Diagnosis)
 			}
+		})
+	}
+}
+
+func TestCheckThatPassesWithoutJobIsNoted(t *testing.T) {
+	testutil.Long(t)
+	const note = "your check also passes without the job"
+	for check, isNoted := range map[string]bool{
+		"has /a before":                         true,
+		"has /b done":                           false,
+		"test -f {dir}/done || no-such-command": false,
+		"test -d {dir}/ -a {dir}/ != /":         true,
+	} {
+		t.Run(check, func(t *testing.T) {
+			job := harness.Exec{Command: "put /b done; touch {dir}/done", Check: check}
+			if strings.Contains(check, "before") {
+				job.Setup = "put /a before"
+			}
+			r := executeJob(t, "trial startup; RefuseRequest(alpha, 1, Put:/b)", job)
+			require.Equal(t, record.Passed, r.Outcome, r)
+			require.Equal(t, isNoted, strings.Contains(r.String(), note), r)
 		})
 	}
 }

@@ -10,6 +10,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
+// checkWithoutJob reports whether the check of a job passes although the job has not run. It comes before all other runs, which may leave
+// files outside their folders. Any failure is ignored: the healthy runs report what is wrong.
+func (s *series) checkWithoutJob() (passes bool) {
+	if !s.candidate.isJob() || !s.candidate.hasCheck() {
+		return false
+	}
+
+	var profile trials.Profile
+	s.run(withoutFault(s.clusters()), "without-job", &trials.Run{Healthy: true, WithoutJob: true, Profile: &profile})
+	return profile.CheckPassesAlone
+}
+
 // learnJob completes a baseline from the healthy runs of a job. They are judged like a trial, so it needs no other control.
 func (b *baseline) learnJob(profiles [2]trials.Profile, results [2]*Result) {
 	for _, r := range results {
@@ -83,6 +95,10 @@ func (t *tally) jobNotes() []string {
 	add("the job's leases were revoked, to spare the wait for their expiry,", func(j *trial.JobRecord) bool { return j.Revoked })
 	add("the job's lock outlasts the limit: it passed after a lease with a longer TTL was revoked,",
 		func(j *trial.JobRecord) bool { return j.LongLock })
+
+	if t.checkPassesAlone {
+		notes = append(notes, "your check also passes without the job, so it cannot show that the job works")
+	}
 
 	return notes
 }

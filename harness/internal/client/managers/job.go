@@ -37,6 +37,16 @@ func (j Job) Launch() error {
 	return err
 }
 
+// PrepareCheck makes the job's folder and files, and starts no process.
+func (j Job) PrepareCheck() error {
+	targets, err := j.targets(j.clusters)
+	if err != nil {
+		return err
+	}
+
+	return j.program.PrepareCheck(targets)
+}
+
 // HasExited reports whether the job's process and all of its children are gone.
 func (j Job) HasExited() bool { return j.hasExited() }
 

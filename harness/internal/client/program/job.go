@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // validateJob returns an error if a job has a setting that only a service can have.
@@ -39,6 +41,13 @@ func (e Exec) validateJob() error {
 func ServiceFlagError(flag string) error {
 	return fmt.Errorf("--%s is for a program that keeps running: give a job its data with --keys or --setup, and judge it with --check",
 		flag)
+}
+
+// PrepareCheck makes the folder and the files that a launch would, for a check that runs without one.
+func (p *Program) PrepareCheck(targets []cluster.Target) error {
+	p.secrets = p.Secrets()
+	_, err := p.prepare(targets)
+	return err
 }
 
 // LastLines returns the last n lines that the latest process has printed, without blank ones and without secrets.
