@@ -274,6 +274,13 @@ func TestCheckThatPassesWithoutJobIsNoted(t *testing.T) {
 	}
 }
 
+func TestStoryNamesOneOfTwoClusters(t *testing.T) {
+	testutil.Long(t)
+	const trial = "cluster alpha 1; cluster beta 1; " + refusedPut
+	r := executeJob(t, trial, harness.Exec{Command: "true {beta}; put /a done || true", Check: "has /a done"})
+	require.Regexp(t, `(?s)after etcd refused one Put of /a in alpha, .*Put /a in alpha +FAULT: refused`, r.String())
+}
+
 func TestJobUsageErrors(t *testing.T) {
 	testutil.Nightly(t)
 	for cause, c := range map[string]struct {

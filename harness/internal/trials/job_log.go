@@ -20,6 +20,8 @@ import (
 
 // jobLog has what each run of a job has done. It keeps no values, which may be secret. It is safe for concurrent use.
 type jobLog struct {
+	clusters int // how many the job was given; it does not change
+
 	mu    sync.Mutex
 	runs  []*runLog
 	steps int

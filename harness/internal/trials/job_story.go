@@ -13,17 +13,18 @@ import (
 // contextLines is how many lines a long run shows around its start, its end, its fault and its first repeated write.
 const contextLines = 5
 
-// story returns the log of a trial with the named fault. It shows the first two runs, the first rerun that has written, the first
-// with a revocation, and the last.
-func (l *jobLog) story(fault string, hideSecrets func(string) string) (lines []record.StoryLine) {
+// story returns the log of a trial with a fault. It shows the first two runs, the first rerun that has written, the first with a
+// revocation, and the last.
+func (l *jobLog) story(fault Fault, hideSecrets func(string) string) (lines []record.StoryLine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
-	if fault == "RefuseConnections" {
-		lines = append(lines, record.StoryLine{Actor: "run 1", Action: "connects", Result: "etcd is unreachable", Fault: true})
+	if fault.Name == "RefuseConnections" {
+		action := "connects" + l.place(fault.Cluster)
+		lines = append(lines, record.StoryLine{Actor: "run 1", Action: action, Result: "etcd is unreachable", Fault: true})
 	}
 
-	w := storyWriter{fault: fault, hideSecrets: hideSecrets, writes: map[string]*event{}}
+	w := storyWriter{fault: fault.Name, hideSecrets: hideSecrets, place: l.place, writes: map[string]*event{}}
 	shown := []int{0, 1, 1 + slices.IndexFunc(l.runs[1:], (*runLog).hasWritten), len(l.runs) - 1}
 	shown = append(shown, slices.IndexFunc(l.runs, func(r *runLog) bool { return r.revoked }))
 	previous := 0
@@ -44,11 +45,19 @@ func (l *jobLog) story(fault string, hideSecrets func(string) string) (lines []r
 	return lines
 }
 
+// place names a cluster at the end of a phrase, unless it is the only one.
+func (l *jobLog) place(cluster string) string {
+	if l.clusters < 2 {
+		return ""
+	}
+	return " in " + cluster
+}
+
 // storyWriter puts events into words.
 type storyWriter struct {
 	fault       string
 	hideSecrets func(string) string
-	cluster     string            // that of the first request; only the others are named
+	place       func(cluster string) string
 	writes      map[string]*event // the last write with each action
 }
 
@@ -83,10 +92,7 @@ func (w *storyWriter) lineOf(e *event) record.StoryLine {
 		keys.Key = w.hideSecrets(keys.Key)
 		line.Action += " " + keys.String()
 	}
-	w.cluster = cmp.Or(w.cluster, e.cluster)
-	if e.cluster != w.cluster {
-		line.Action += " in " + e.cluster
-	}
+	line.Action += w.place(e.cluster)
 
 	line.Result = cmp.Or(w.hideSecrets(e.Result), "no response")
 	switch {

@@ -27,7 +27,7 @@ func TestLongStoryKeepsItsFaultAndHidesSecrets(t *testing.T) {
 		log.addExit(managers.JobExit{Status: "exit status 1"})
 	}
 
-	story := log.story("RefuseRequest", strings.NewReplacer("secret", "hidden").Replace)
+	story := log.story(Fault{Name: "RefuseRequest"}, strings.NewReplacer("secret", "hidden").Replace)
 	require.Less(t, len(story), 60)
 	require.Regexp(t, `(?s)\(38 more steps\).* 50  run 1 +Put /hidden +FAULT: refused.*\(7 more runs in 7s\).*1000  run 10`,
 		rank.WithStory("", story))

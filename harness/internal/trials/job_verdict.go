@@ -72,6 +72,6 @@ func (j *jobRun) judge(exit managers.JobExit, failure string) {
 func (j *jobRun) reject(v record.Verdict) {
 	v.Outcome = record.Failed
 	j.logLongLeases()
-	v.Story = j.log.story(j.lastFault().Name, j.secrets.Hide)
+	v.Story = j.log.story(j.lastFault(), j.secrets.Hide)
 	j.must(j.run.Expect(record.Expectation{Verdict: v}))
 }
