@@ -281,6 +281,14 @@ func TestStoryNamesOneOfTwoClusters(t *testing.T) {
 	require.Regexp(t, `(?s)after etcd refused one Put of /a in alpha, .*Put /a in alpha +FAULT: refused`, r.String())
 }
 
+func TestBusyJobMissesLimitAndDoesNotHang(t *testing.T) {
+	testutil.Long(t)
+	job := harness.Exec{Command: "put /a done || while get /a; do sleep 0.2; done", Within: harness.Limits{Any: time.Second}}
+	r := executeJob(t, refusedPut, job)
+	require.Contains(t, r.String(), "missed-limit: after etcd refused one Put of /a, the job missed your limit of 1s")
+	require.NotRegexp(t, `\b(hangs?|hung)\b`, r.String())
+}
+
 func TestJobUsageErrors(t *testing.T) {
 	testutil.Nightly(t)
 	for cause, c := range map[string]struct {

@@ -49,6 +49,8 @@ func TestKnownLinesTellAJobsFailuresApart(t *testing.T) {
 	require.NoError(t, err)
 
 	require.True(t, known.lists("request-faults", hang))
+	require.True(t, known.lists("request-faults", record.Verdict{Oracle: "no crash", Finding: "missed-limit"}))
+	require.False(t, knownFailures{"": {"missed-limit"}}.lists("request-faults", hang))
 	for check, want := range map[string]bool{"second run": true, "recovery": false, "end state": false, "no crash": false} {
 		require.Equal(t, want, known.lists("request-faults", record.Verdict{Oracle: check}), check)
 	}

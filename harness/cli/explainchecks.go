@@ -53,8 +53,8 @@ var checkTexts = map[string]string{
 	"second run": "A job that is run again, and exits with status 0, passes your `--check`. Otherwise it has done a step twice, or " +
 		"has skipped one. See docs/jobs.md.",
 	"no crash": "The client does not panic, exit or spin. A program may exit with status 0 once it has released everything, and " +
-		"with `--restart` also because of a fault. A job may exit with any status, but must not hang or have a runtime fault. " +
-		"After a crash, nothing else is checked.",
+		"with `--restart` also because of a fault. A job may exit with any status, but must not hang, miss your `--within` " +
+		"or have a runtime fault. After a crash, nothing else is checked.",
 	"load": "The workload keeps writing. This checks the run and not your client, so a gap makes the run \"not judged\".",
 	"watch promises": "etcd delivers every event once and in order, unless a fault prevents it. This checks etcd and not your client, " +
 		"so a violation makes the run \"not judged\".",

@@ -27,6 +27,8 @@ type jobLog struct {
 	steps int
 	// running means that the job has a process. Other requests are those of the check.
 	running bool
+	// lastRequest is when the job last sent one, other than a renewal.
+	lastRequest time.Duration
 }
 
 // runLog has the events from the start of one process to that of the next.
@@ -94,7 +96,7 @@ func (l *jobLog) addExit(exit managers.JobExit) {
 		line.Result = "killed while it waits for a response"
 		line.Fault = true
 	case exit.Hung:
-		line.Action = "hangs"
+		line.Result = "killed, since its time is up"
 	case exit.Crashed:
 		line.Action = "crashes"
 	}
@@ -120,6 +122,9 @@ func (l *jobLog) observe(c *cluster.Cluster, hideSecrets func(string) string) {
 			call.Key = request.Pattern(shown)
 		}
 		l.add(e, true)
+		if call.Method != "LeaseKeepAlive" {
+			l.noteRequest(cluster.Requests(c).Run.Elapsed())
+		}
 
 		apply := call.Apply
 		call.Apply = func(ctx context.Context) (any, error) {
@@ -134,6 +139,18 @@ func (l *jobLog) observe(c *cluster.Cluster, hideSecrets func(string) string) {
 			return response, err
 		}
 	})
+}
+
+func (l *jobLog) noteRequest(at time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastRequest = at
+}
+
+func (l *jobLog) lastRequestAt() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastRequest
 }
 
 // isChange reports whether a request has changed anything but leases.

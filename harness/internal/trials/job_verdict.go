@@ -24,6 +24,11 @@ func (j *jobRun) rejectHangOrCrash(exit managers.JobExit) {
 	case exit.Crashed:
 		v.Rule = rule.JobCrash
 		v.Evidence = fmt.Sprintf("%s crashed\nIt ended with %s", subject, exit.Description)
+	case exit.Hung && j.mayBeOnlySlow():
+		v.Rule = rule.JobHang
+		v.Finding = rule.MissedLimit
+		v.Evidence = fmt.Sprintf("%s missed your limit of %v\nIt takes %v without a fault, and had not exited after %v, so %s",
+			subject, j.within(), j.Length.Round(time.Second/10), j.limit().Round(time.Second/10), exit.Description)
 	case exit.Hung:
 		v.Rule = rule.JobHang
 		v.Finding = rule.JobHang
@@ -34,6 +39,9 @@ func (j *jobRun) rejectHangOrCrash(exit managers.JobExit) {
 	}
 	j.reject(v)
 }
+
+// mayBeOnlySlow reports whether it was the user's limit that ended the job, and the job had not been silent for long.
+func (j *jobRun) mayBeOnlySlow() bool { return j.within() > 0 && j.silence < j.Length+hungAfter }
 
 // judge records the verdicts on a job that has neither hung nor crashed. failure is that of the check, if any.
 func (j *jobRun) judge(exit managers.JobExit, failure string) {

@@ -29,7 +29,7 @@ const Undiagnosed = "undiagnosed"
 var (
 	oracles  = oracleNames()
 	checks   = slices.Concat(oracles, run.Requirements[:])
-	problems = append(diagnosis.Names(), Undiagnosed, rule.JobHang)
+	problems = append(diagnosis.Names(), Undiagnosed, rule.JobHang, rule.MissedLimit)
 	allNames = slices.Concat(checks, problems)
 )
 
@@ -142,6 +142,7 @@ type Failure struct {
 // Accepts reports whether the entry makes a failure known.
 func (e Entry) Accepts(f Failure) bool {
 	problem := e.Name != "" && (e.Name == cmp.Or(f.Diagnosis, Undiagnosed) || e.Name == f.Finding)
+	problem = problem || e.Name == rule.JobHang && f.Finding == rule.MissedLimit // released lists call that a hang
 	switch {
 	case e.Scope == "":
 		return problem || e.Name == f.Oracle && f.Cause == ""

@@ -141,6 +141,8 @@ func fixOf(d diagnosis.Diagnosis, v record.Verdict) string {
 
 func jobTitle(v record.Verdict) string {
 	switch {
+	case v.Finding == rule.MissedLimit:
+		return "the job misses your limit"
 	case v.Rule == rule.JobHang:
 		return "the job hangs"
 	case v.Rule == rule.JobCrash:
@@ -153,10 +155,10 @@ func jobTitle(v record.Verdict) string {
 	return "the job reports a false success"
 }
 
-// CheckName returns what a table calls a failure: its check, unless a job hangs.
+// CheckName returns what a table calls a failure: its check, unless a job has not exited.
 func CheckName(v record.Verdict) string {
 	if v.Rule == rule.JobHang {
-		return rule.JobHang
+		return cmp.Or(v.Finding, rule.JobHang)
 	}
 	return v.Oracle
 }

@@ -69,6 +69,9 @@ const (
 	JobCrash = "runtime fault"
 )
 
+// MissedLimit is the finding of a JobHang if the job may only have been slower than the user's limit. Any other has the finding JobHang.
+const MissedLimit = "missed-limit"
+
 // HungApply and HungClose are the rules for a call of a manager that has never returned. AfterHungCall is the trigger of the failures that
 // follow from it.
 const (
