@@ -3,6 +3,7 @@
 package harness_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -287,6 +288,17 @@ func TestBusyJobMissesLimitAndDoesNotHang(t *testing.T) {
 	r := executeJob(t, refusedPut, job)
 	require.Contains(t, r.String(), "missed-limit: after etcd refused one Put of /a, the job missed your limit of 1s")
 	require.NotRegexp(t, `\b(hangs?|hung)\b`, r.String())
+}
+
+func TestTrialsStopEarlyOnceSecondRunFails(t *testing.T) {
+	testutil.Nightly(t)
+	job := harness.Exec{
+		Command: "mkdir {dir}/started || exit 0; put /a done; put /b done; put /c done", Check: "has /c done", Within: shortLimit,
+	}
+	r := executeJob(t, "", job)
+	require.Equal(t, []string{"second run"}, r.FailedOracles(), r)
+	require.Contains(t, r.Failed()[0].Evidence, "the job was run again", "the problem must be one that has waited")
+	require.Regexp(t, `\d+ of the failed trials stopped early`, fmt.Sprint(r.NotAsked()))
 }
 
 func TestJobUsageErrors(t *testing.T) {

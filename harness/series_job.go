@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/trials"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -68,6 +69,21 @@ func (s *series) byPosition(a attempt) (_ attempt, ok bool) {
 	return a, err == nil
 }
 
+// hasSecondRunFailure reports whether a trial has failed as "second run", and that was confirmed.
+func (s *series) hasSecondRunFailure() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return slices.ContainsFunc(s.tally.with(record.Failed), func(r *Result) bool {
+		return slices.Contains(r.FailedOracles(), run.SecondRun.String())
+	})
+}
+
+func stoppedEarly(r *Result) bool {
+	job := trialOf(r).Job
+	return job != nil && job.StoppedEarly
+}
+
 // jobNotes returns what the trials of a job have not looked for, and how often it got over a fault only with help.
 func (t *tally) jobNotes() []string {
 	if t.baseline.job == nil {
@@ -96,6 +112,10 @@ func (t *tally) jobNotes() []string {
 	add("the job's lock outlasts the limit: it passed after a lease with a longer TTL was revoked,",
 		func(j *trial.JobRecord) bool { return j.LongLock })
 
+	if early := slices.DeleteFunc(t.with(record.Failed), func(r *Result) bool { return !stoppedEarly(r) }); len(early) > 0 {
+		notes = append(notes, fmt.Sprintf("%d of the failed trials stopped early, since two reruns changed nothing; "+
+			"try '%s' waits the whole limit", len(early), early[0].Schedule))
+	}
 	if t.checkPassesAlone {
 		notes = append(notes, "your check also passes without the job, so it cannot show that the job works")
 	}

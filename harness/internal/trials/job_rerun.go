@@ -19,13 +19,17 @@ import (
 //  5. It exits with 0, and this or an earlier rerun was complete: the trial fails as "second run". A rerun is complete if it exits with 0
 //     after as many writes as a healthy run.
 //  6. The limit has passed: the trial fails as "second run" or "recovery".
-//  7. Otherwise the job is run again, after a pause.
+//  7. Another trial has failed as "second run", and the last two reruns exited with 0 without a write: the trial fails in the same way,
+//     and says that it stopped early. Until then each trial waits, since a correct job may skip its work until a lock has aged.
+//  8. Otherwise the job is run again, after a pause.
 
 const (
 	// minPause is the shortest pause between reruns. Later ones take a quarter of the time so far.
 	minPause = 2 * time.Second
 	// minRetryTime is how long a failing job is rerun although the check might pass: once its lock is gone, it may do its work twice.
 	minRetryTime = 15 * time.Second
+	// maxIdleReruns is how many reruns in a row may change nothing, once a trial may stop early.
+	maxIdleReruns = 2
 )
 
 // rerun is what is known after the job was run again.
@@ -37,9 +41,13 @@ type rerun struct {
 	mayBeLocked, canUnlock bool
 }
 
+// isIdle reports whether a rerun claimed success and changed nothing, although no lease was in its way.
+func (r rerun) isIdle() bool { return r.exit.Succeeded && r.writes == 0 && !r.mayBeLocked }
+
 // rerunUntilDecided runs the job again, until waiting cannot help any more. It returns the exit that counts, and the check's failure.
 func (j *jobRun) rerunUntilDecided() (exit managers.JobExit, failure string) {
 	var falseSuccess *managers.JobExit // the last that has written, which explains more than a later exit
+	idle := 0
 	for {
 		r := j.runAgain()
 		if j.needsCheck(r) {
@@ -54,7 +62,14 @@ func (j *jobRun) rerunUntilDecided() (exit managers.JobExit, failure string) {
 		if r.exit.Succeeded && r.writes > 0 {
 			falseSuccess = &r.exit
 		}
-		if j.isFinal(r) {
+		idle++
+		if !r.isIdle() {
+			idle = 0
+		}
+
+		final := j.isFinal(r)
+		j.record.StoppedEarly = !final && idle >= maxIdleReruns && j.MayStopEarly()
+		if final || j.record.StoppedEarly {
 			return *cmp.Or(falseSuccess, &r.exit), failure
 		}
 		j.makeWay(r)
@@ -134,7 +149,7 @@ func (j *jobRun) pause() {
 	}
 
 	if waited < run.LongWait && run.LongWait <= waited+length {
-		j.announce("reruns the job for up to %v more", left.Round(time.Second))
+		j.announceWait("reruns the job", left)
 	}
 	j.must(j.run.Sleep(length))
 }

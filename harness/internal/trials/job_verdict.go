@@ -64,6 +64,9 @@ func (j *jobRun) judge(exit managers.JobExit, failure string) {
 	switch {
 	case !j.isRerun():
 		v.Evidence = "the job exited with status 0, but your check failed" + details
+	case j.record.StoppedEarly:
+		v.Oracle = run.SecondRun.String()
+		v.Evidence = "two reruns exited with status 0 and changed nothing while your check failed, so the trial stopped early" + details
 	case exit.Succeeded:
 		v.Oracle = run.SecondRun.String()
 		v.Evidence = "the job was run again and exited with status 0, but your check failed" + details

@@ -22,6 +22,8 @@ type JobRecord struct {
 	LongLock bool
 	// EarlySuccess means that a rerun exited with status 0 while the check failed.
 	EarlySuccess bool
+	// StoppedEarly means that the trial has failed before its limit, since its reruns changed nothing.
+	StoppedEarly bool
 }
 
 // IsOfJob reports whether r is the record of a job. r may be nil.
