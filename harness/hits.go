@@ -25,11 +25,12 @@ type hitReport struct {
 	inScenario bool
 	// checkOutput is how the user's check has last failed.
 	checkOutput string
+	hasCheck    bool
 }
 
 // noteHits keeps what the faults have done once the scenario's body is over.
 func (w *World) noteHits() {
-	w.hits = hitReport{hits: w.managers.Hits(), inScenario: w.scenario.SkipUntested}
+	w.hits = hitReport{hits: w.managers.Hits(), inScenario: w.scenario.SkipUntested, hasCheck: w.candidate.hasCheck()}
 	counted := map[string]bool{}
 	for _, h := range w.hits.hits {
 		if !counted[h.Fault] && w.hits.inScenario {
@@ -40,7 +41,11 @@ func (w *World) noteHits() {
 
 // apply traces each harm in a result to its fault, and says what the faults of a scenario have covered.
 func (h hitReport) apply(r *Result) {
-	if len(h.hits) == 0 || len(r.Verdicts) == 0 {
+	if len(r.Verdicts) == 0 {
+		return
+	}
+	r.Verdicts = append(r.Verdicts, h.cleanupSkips(r.Record)...)
+	if len(h.hits) == 0 {
 		return
 	}
 	hits := slices.DeleteFunc(slices.Clone(h.hits), func(hit managers.Hit) bool { return hit.Untested != "" })
@@ -68,6 +73,27 @@ func (h hitReport) apply(r *Result) {
 	for _, note := range h.notes(len(hits)) {
 		r.addNote(note)
 	}
+}
+
+// cleanupSkips says why a run cannot show a finalizer that goes although its cleanup has failed. Each reason has its own finding, since a
+// command prints it only if it holds in all runs.
+func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
+	if r == nil || !r.Replica || !writes.Of(r).ParentsHaveFinalizers() {
+		return nil
+	}
+
+	skip := func(finding, text string) {
+		v := record.Verdict{Oracle: oracle.EndState{}.Name(), Outcome: record.NotAsked, Finding: finding}
+		v.Evidence = text + " (docs/kubernetes.md#finalizers)"
+		skips = append(skips, v)
+	}
+	if !slices.ContainsFunc(h.hits, func(hit managers.Hit) bool { return hit.RefusedCleanup }) {
+		skip("failed cleanup", "failed cleanups, since parents have finalizers, but no fault has refused a write of a cleanup")
+	}
+	if !h.hasCheck {
+		skip("leftovers", "what a finalizer leaves behind, since that takes your own check")
+	}
+	return skips
 }
 
 func (h hitReport) notes(hits int) []string {

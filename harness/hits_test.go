@@ -59,3 +59,26 @@ func TestFaultsThatHitNothingAreNoPass(t *testing.T) {
 	require.Contains(t, passed(miss, hitOn("a")).String(),
 		"passed\n  1 fault hit the controller\n  tested nothing: DelayCache: no event came")
 }
+
+func TestUntestedCleanupIsNotChecked(t *testing.T) {
+	skips := func(finalizers string, h hitReport) (findings []string) {
+		rec := &record.Record{Deeds: []record.Deed{
+			{At: 1, Did: record.Created, Foreign: true, Name: "shop/a", UID: "a"},
+			{At: 2, Did: record.Changed, Name: "shop/a", UID: "a", Finalizers: finalizers},
+		}}
+		rec.Replica = true
+		r := &Result{Outcome: record.Passed, Verdicts: []record.Verdict{{Oracle: "one owner", Outcome: record.Passed}}, Record: rec}
+		h.apply(r)
+		for _, v := range r.NotAsked() {
+			findings = append(findings, v.Finding)
+		}
+		return findings
+	}
+	cleanup := []managers.Hit{{RefusedCleanup: true}}
+
+	require.Equal(t, []string{"failed cleanup", "leftovers"}, skips("shop/grant", hitReport{}))
+	require.Equal(t, []string{"failed cleanup"}, skips("shop/grant", hitReport{hits: []managers.Hit{hitOn("a")}, hasCheck: true}))
+	require.Equal(t, []string{"leftovers"}, skips("shop/grant", hitReport{hits: cleanup}))
+	require.Empty(t, skips("shop/grant", hitReport{hits: cleanup, hasCheck: true}))
+	require.Empty(t, skips("orphan", hitReport{}))
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/owners"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -89,17 +90,12 @@ func (s *Set) goesPromptly(resource, finalizer string) bool {
 func (s *Set) lingering() (all []suspect) {
 	for _, o := range s.all {
 		if s.isKept(o) && s.mayBeHit(o) && slices.ContainsFunc(o.finalizers, func(name string) bool {
-			return !isForCollector(name) && !s.waitsWithoutFault(o.Resource, name)
+			return !owners.IsCollectorFinalizer(name) && !s.waitsWithoutFault(o.Resource, name)
 		}) {
 			all = append(all, suspect{o, o.terminating, true})
 		}
 	}
 	return all
-}
-
-// isForCollector reports whether a finalizer is for the garbage collector, which few runs have.
-func isForCollector(finalizer string) bool {
-	return finalizer == "orphan" || finalizer == "foregroundDeletion"
 }
 
 // releasedByAnnotation returns the finalizers that an object lost right after its annotation.
@@ -152,7 +148,8 @@ func (s *Set) ForgottenFinalizers() (harm []Violation, unchecked string) {
 					o.Object, name, kept))
 			}
 		}
-		if i := slices.IndexFunc(o.finalizers, func(name string) bool { return !isForCollector(name) }); i >= 0 && s.isKept(o) {
+		i := slices.IndexFunc(o.finalizers, func(name string) bool { return !owners.IsCollectorFinalizer(name) })
+		if i >= 0 && s.isKept(o) {
 			harm = append(harm, o.doubt("%s was deleted and still has its finalizer %s, which may wait on purpose",
 				o.Object, o.finalizers[i]))
 		}

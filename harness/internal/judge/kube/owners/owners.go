@@ -45,3 +45,8 @@ func (g *Graph[T]) Root(object *T) *T {
 	}
 	return object
 }
+
+// IsCollectorFinalizer reports whether a finalizer is for the garbage collector, which few runs have.
+func IsCollectorFinalizer(finalizer string) bool {
+	return finalizer == "orphan" || finalizer == "foregroundDeletion"
+}

@@ -19,6 +19,8 @@ type History struct {
 
 	all   []Write // those of other clients too
 	graph *owners.Graph[Object]
+
+	hasFinalizers bool
 }
 
 // Write is a change that a replica has made, or is about to make.
@@ -49,6 +51,8 @@ type Object struct {
 	reconcile *Reconcile // the current one; nil unless another client has written the object
 	served    bool       // a replica has written it or one of its descendants
 	deleted   bool
+	// finalizers are those after its last write, without the garbage collector's.
+	finalizers []string
 }
 
 // Of returns the history in the record of a run's first replica, which includes the others.
@@ -84,6 +88,10 @@ func (h *History) add(w *Write) {
 		h.graph.Add(w.Deed, o)
 	}
 	w.object, o.Owner, o.deleted = o, cmp.Or(w.Owner, o.Owner), o.deleted || w.Did == record.Deleted
+	if w.UID != "" {
+		o.finalizers = slices.DeleteFunc(strings.Fields(w.Finalizers), owners.IsCollectorFinalizer)
+		h.hasFinalizers = h.hasFinalizers || o.isParent() && len(o.finalizers) > 0
+	}
 	if w.Foreign {
 		o.beginReconcile(w.Did == record.Created && !partial)
 		return

@@ -1,7 +1,9 @@
 package writes
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,7 +14,7 @@ import (
 )
 
 // history reads lines such as "work created Store a" and "replica changed Store a status", one every 400 ms. A Pod or a ConfigMap
-// belongs to the Store with its name.
+// belongs to the Store with its name. The last word is a subresource, or "finalized" if the object has a finalizer after the write.
 func history(lines ...string) *History {
 	r := &record.Record{}
 	for i, line := range lines {
@@ -24,7 +26,9 @@ func history(lines ...string) *History {
 		if word[2] == "Pod" || word[2] == "ConfigMap" {
 			d.Owner = uidOf("Store", word[3])
 		}
-		if word[4] != "" {
+		if word[4] == "finalized" {
+			d.Finalizers = "shop/grant"
+		} else if word[4] != "" {
 			d.Object += " (" + word[4] + ")"
 		}
 		r.Deeds = append(r.Deeds, d)
@@ -121,4 +125,47 @@ func TestOnlyOneOfSeveralParentsIsDeleted(t *testing.T) {
 func TestOnlyWatchedResourcesLag(t *testing.T) {
 	watches := []record.Watch{{Key: "stores"}, {Key: "pods ns app=store"}, {Key: "configmapsets"}, {Key: "nodes"}}
 	require.Equal(t, []string{"pods", "stores"}, history(lifeOf("a")...).Resources(0, watches))
+}
+
+func TestObjectWithoutOwnerIsForParentInItsName(t *testing.T) {
+	for name, want := range map[string]string{"grant-a": "ns/a", "grant-a-2": "ns/a-2", "a-20": "ns/a", "grant": "", "grant-idle": ""} {
+		h := history(slices.Concat(lifeOf("a-2"), lifeOf("a"), []string{"work created Store idle"})...)
+		parent := cmp.Or(h.ParentOf(h.Preview(Delete, "roles", name, nil)), &Object{})
+		require.Equal(t, want, parent.Name, name)
+	}
+}
+
+func TestCleanupIsForDeletedParentWithFinalizer(t *testing.T) {
+	lines := []string{
+		"work created Store a", "replica changed Store a finalized", "replica created Pod a", "replica created Role grant-a",
+		"work created Store b", "replica changed Store b finalized", "replica created Pod b", "work deleted Store a finalized",
+	}
+	for _, c := range []struct {
+		verb, resource, name string
+		want                 bool
+	}{
+		{Delete, "pods", "ns/a", true},
+		{Delete, "roles", "ns/grant-a", true},
+		{Delete, "roles", "ns/7f3e", true},
+		{Update, "roles", "ns/7f3e", false},
+		{Update, "stores", "ns/a", false},
+		{Delete, "pods", "ns/b", false},
+		{Delete, "roles", "ns/grant-b", false},
+	} {
+		h := history(lines...)
+		require.Equal(t, c.want, h.IsCleanup(h.Preview(c.verb, c.resource, c.name, nil)), c)
+	}
+
+	gone := history(append(lines, "replica changed Store a")...)
+	require.False(t, gone.IsCleanup(gone.Preview(Delete, "pods", "ns/a", nil)))
+	require.True(t, gone.ParentsHaveFinalizers())
+	require.False(t, history(lifeOf("a")...).ParentsHaveFinalizers())
+}
+
+func TestParentDeletedSince(t *testing.T) {
+	before := history(lifeOf("a")...)
+	after := history(append(lifeOf("a"), "work deleted Store a")...)
+	require.True(t, after.WasDeletedSince(before.Objects[0]))
+	require.False(t, before.WasDeletedSince(before.Objects[0]))
+	require.False(t, after.WasDeletedSince(after.Objects[0]))
 }
