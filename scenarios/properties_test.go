@@ -12,6 +12,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/fakes/tidb"
@@ -86,7 +89,11 @@ func TestTighterLimitProperty(t *testing.T) {
 	forEachDraw(t, nil, func(t *testing.T, seed uint64, r *rand.Rand) {
 		c := oneOf(r, limitCases...)
 		scenario := scenarioByName(t, c.scenario)
-		candidate := managerByName(t, oneOf(r, "reference", "reference", "hedged", "sound", "poller", "naive"))
+		hasJitter := oneOf(r, true, false)
+		candidate := withoutJitter(watcher{polls: oneOf(r, true, false)})
+		if hasJitter {
+			candidate = managerByName(t, oneOf(r, "reference", "reference", "hedged", "sound", "poller", "naive"))
+		}
 		unlimited := candidate
 		forOneFault := oneOf(r, true, false)
 		tight := drawDuration(r, 100*time.Millisecond, 10*time.Second)
@@ -111,7 +118,15 @@ func TestTighterLimitProperty(t *testing.T) {
 			return result
 		}
 
-		// Go's scheduler can give one seed different elections, so a counterexample has to repeat.
+		// Jitter can give two runs of one seed very different recovery times, so each record is then only compared with itself.
+		if hasJitter {
+			requireLooserLimitPasses(t, run(tight), loose)
+			requireFarLimitChangesNothing(t, executeBriefly(t, seed, scenario, unlimited))
+			return
+		}
+
+		// Only separate runs show a limit that changes the run itself. Go's scheduler can give one seed different elections, so a
+		// counterexample has to repeat.
 		var problem string
 		for range 3 {
 			derived := executeBriefly(t, seed, scenario, unlimited)
@@ -132,6 +147,17 @@ func TestTighterLimitProperty(t *testing.T) {
 		}
 		t.Error(problem)
 	})
+}
+
+// withoutJitter returns a watcher for which neither gRPC nor clientv3 draws the length of a pause.
+func withoutJitter(w watcher) harness.Candidate {
+	configure := func(c *clientv3.Config) {
+		setKeepalive(c)
+		c.BackoffJitterFraction = math.SmallestNonzeroFloat64 // zero selects the default
+		steady := backoff.Config{BaseDelay: time.Second / 2, Multiplier: 1, MaxDelay: time.Second / 2}
+		c.DialOptions = append(c.DialOptions, grpc.WithConnectParams(grpc.ConnectParams{Backoff: steady, MinConnectTimeout: time.Second}))
+	}
+	return harness.NewCandidate("steady", harness.Mirror{Follow: w.follow, Client: configure}.New, services.Workload())
 }
 
 // requireLooserLimitPasses judges the record of a passed run again under a looser limit, which leaves nothing to chance.
