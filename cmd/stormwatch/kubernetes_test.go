@@ -56,3 +56,30 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 		})
 	}
 }
+
+func TestControllerMistakesOfCleanupNeedACheck(t *testing.T) {
+	if *mistakes == "" {
+		testutil.Unavailable(t, "make test-kubernetes builds the controllers and an API server")
+	}
+	check := []string{"--check", "'" + *mistakes + "' check-grants"}
+	for name, c := range map[string]struct {
+		flags, scenario string
+		check           []string
+		code            int
+		want, not       string
+	}{
+		"leaks":      {"", "request-faults", check, 1, `refused one deletion of Secret, .*"parent-\w+" not found`, "#finalizers"},
+		"fixed":      {"--fixed", "request-faults", check, 0, "1 passed", "#finalizers"},
+		"no check":   {"", "request-faults", nil, 0, "not checked: what a finalizer leaves behind", "failed cleanups"},
+		"no refusal": {"", "parent-deleted", check, 0, "not checked: failed cleanups", "leaves behind"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			args := []string{"run", c.scenario, "--kubernetes", "--exec", "exec '" + *mistakes + "' " + c.flags + " leaks"}
+			output, code := runStormwatch(t, t.TempDir(), nil, append(args, c.check...)...)
+			require.Equal(t, c.code, code, output)
+			require.Regexp(t, c.want, output)
+			require.NotContains(t, output, c.not)
+		})
+	}
+}

@@ -16,7 +16,7 @@ import (
 
 var controllers = map[string]func(){
 	"unfinished": unfinished, "duplicates": duplicates, "copies": copies, "drains": drains, "shards": shards, "heartbeat": heartbeat,
-	"applies": applies, "collects": collects, "campaigns": campaigns, "counts": counts,
+	"applies": applies, "collects": collects, "campaigns": campaigns, "counts": counts, "leaks": leaks, "check-grants": checkGrants,
 }
 
 var apply = metav1.ApplyOptions{FieldManager: "mistakes", Force: true}
