@@ -1,4 +1,5 @@
 # Argo's workflow controller, given Workflows. It does not start without its ConfigMap.
+# It renews every 5 s and retries for 10 s, so it works until its lease of 15 s expires. LEADER_ELECTION_RETRY_PERIOD=2s would leave a margin.
 name: argo-workflows
 exec: |
   ./api {kubeconfig} /api/v1/namespaces/argo/configmaps --output /dev/null --data-binary '
