@@ -113,7 +113,7 @@ func (t *tally) jobNotes() []string {
 		func(j *trial.JobRecord) bool { return j.LongLock })
 
 	if early := slices.DeleteFunc(t.with(record.Failed), func(r *Result) bool { return !stoppedEarly(r) }); len(early) > 0 {
-		notes = append(notes, fmt.Sprintf("%d of the failed trials stopped early, since two reruns changed nothing; "+
+		notes = append(notes, fmt.Sprintf("%d of the failed trials stopped early, since two reruns changed nothing in etcd; "+
 			"try '%s' waits the whole limit", len(early), early[0].Schedule))
 	}
 	if t.checkPassesAlone {

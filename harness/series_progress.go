@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/trials"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -49,21 +48,23 @@ func (p *pace) measure(trial func() *Result) *Result {
 	return r
 }
 
-// estimate returns how long some rounds of trials will take, if only those fail that are late already. A failure takes the limit twice,
-// since it is confirmed. Nothing is known until a trial has passed or is late.
-func (p *pace) estimate(rounds int, limit time.Duration) time.Duration {
+// estimate returns how long some rounds of trials take if they pass, and how much longer if those fail that are late already. A failure
+// takes the limit twice, since it is confirmed. healthy is the length of a run without a fault.
+func (p *pace) estimate(rounds int, healthy, limit time.Duration) (passing, extra time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	usual := p.passTime / time.Duration(max(p.passes, 1))
-	var wait time.Duration
+	usual := healthy
+	if p.passes > 0 {
+		usual = p.passTime / time.Duration(p.passes)
+	}
 	for _, began := range p.running {
-		if took := time.Since(began); took > max(longTrial, 2*usual) {
-			wait = max(wait, 2*limit-took)
+		if took := time.Since(began) - 2*healthy; took > longTrial {
+			extra = max(extra, 2*limit-took)
 		}
 	}
 
-	return time.Duration(rounds)*usual + wait
+	return time.Duration(rounds) * usual, extra
 }
 
 // showProgress announces the progress of a job's trials until stop is called.
@@ -75,7 +76,17 @@ func (s *series) showProgress() (stop func()) {
 	atOnce := s.atOnce
 	ctx, cancel := context.WithCancel(s.ctx)
 	var showing sync.WaitGroup
-	showing.Go(func() { run.Poll(ctx, progressInterval, func() { s.announceProgress(atOnce) }) })
+	showing.Go(func() {
+		ticks := time.Tick(progressInterval)
+		for {
+			select {
+			case <-ticks:
+				s.announceProgress(atOnce)
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
 
 	return func() {
 		cancel()
@@ -89,11 +100,14 @@ func (s *series) announceProgress(atOnce int) {
 	left := len(s.tally.with(record.NotJudged))
 	s.mu.Unlock()
 
-	text := fmt.Sprintf("has finished %d of %s", total-left, countTrials(total))
 	rounds := (left + atOnce - 1) / atOnce
 	limit := cmp.Or(s.candidate.Within.Any, trials.RecoveryLimit)
-	if estimate := s.pace.estimate(rounds, limit).Round(time.Second); estimate > 0 {
-		text += fmt.Sprintf("; about %v left, unless more of them fail", estimate)
+	passing, extra := s.pace.estimate(rounds, s.baseline.profile.Length, limit)
+
+	text := fmt.Sprintf("has finished %d of %s; ", total-left, countTrials(total))
+	text += fmt.Sprintf("about %v left if the others pass", passing.Round(time.Second))
+	if extra > 0 {
+		text += fmt.Sprintf(", and %v if the slow ones fail", (passing + extra).Round(time.Second))
 	}
 	s.announce("%s", text)
 }

@@ -27,17 +27,27 @@ func (j *jobRun) rejectHangOrCrash(exit managers.JobExit) {
 	case exit.Hung && j.mayBeOnlySlow():
 		v.Rule = rule.JobHang
 		v.Finding = rule.MissedLimit
-		v.Evidence = fmt.Sprintf("%s missed your limit of %v\nIt takes %v without a fault, and had not exited after %v, so %s",
-			subject, j.within(), j.Length.Round(time.Second/10), j.limit().Round(time.Second/10), exit.Description)
+		v.Evidence = fmt.Sprintf("%s missed your limit of %v\n%s", subject, j.within(), j.describeTimeout(exit))
 	case exit.Hung:
 		v.Rule = rule.JobHang
 		v.Finding = rule.JobHang
-		v.Evidence = fmt.Sprintf("%s hung for %v\nIt takes %v without a fault, so %s",
-			subject, j.limit().Round(time.Second), j.Length.Round(time.Second/10), exit.Description)
+		v.Evidence = fmt.Sprintf("%s hung for %v\n%s", subject, j.limit().Round(time.Second), j.describeTimeout(exit))
 	default:
 		return
 	}
 	j.reject(v)
+}
+
+// describeTimeout says how long a job was given, and quotes its output.
+func (j *jobRun) describeTimeout(exit managers.JobExit) string {
+	const tenth = time.Second / 10
+	limit := "a limit"
+	if j.within() > 0 {
+		limit = "your limit"
+	}
+
+	return fmt.Sprintf("It got its usual %v plus %s of %v, not counting the fault. After %v without a request, %s",
+		j.Length.Round(tenth), limit, (j.limit() - j.Length).Round(tenth), j.silence.Round(tenth), exit.Description)
 }
 
 // mayBeOnlySlow reports whether it was the user's limit that ended the job, and the job had not been silent for long.
@@ -66,7 +76,7 @@ func (j *jobRun) judge(exit managers.JobExit, failure string) {
 		v.Evidence = "the job exited with status 0, but your check failed" + details
 	case j.record.StoppedEarly:
 		v.Oracle = run.SecondRun.String()
-		v.Evidence = "two reruns exited with status 0 and changed nothing while your check failed, so the trial stopped early" + details
+		v.Evidence = "two reruns exited with status 0 and changed nothing in etcd while your check failed, so the trial stopped early" + details
 	case exit.Succeeded:
 		v.Oracle = run.SecondRun.String()
 		v.Evidence = "the job was run again and exited with status 0, but your check failed" + details

@@ -23,11 +23,8 @@ type Hit struct {
 	Event, Steps string
 	// Parents are those that it may have harmed.
 	Parents []*writes.Object
-	// RefusedCleanup means that it has refused a write that a finalizer waits for.
-	RefusedCleanup bool
 
-	onWrite   bool // it hit a write for its only parent
-	reconcile int  // the number of the parent's reconcile; zero if it hit no single one
+	reconcile int // the number of the parent's reconcile; zero if it hit no single one
 }
 
 func (h Hit) isInReconcileOf(w *writes.Write) bool {
@@ -109,14 +106,8 @@ func (g *Group) UntriedTargets(fault string) (targets []string) {
 		targets = history.Resources(since, watches)
 	}
 	return slices.DeleteFunc(targets, func(target string) bool {
-		tries := slices.DeleteFunc(slices.Clone(hits), func(h Hit) bool { return h.Fault != fault || h.Target != target })
-		return len(tries) > 1 || len(tries) == 1 && !tries[0].isWasted(history)
+		return slices.ContainsFunc(hits, func(h Hit) bool { return h.Fault == fault && h.Target == target })
 	})
-}
-
-// isWasted reports whether the user's work has deleted the parent of a hit, and with it any harm. Such a hit gets one more try.
-func (h Hit) isWasted(now *writes.History) bool {
-	return h.onWrite && h.Fault != deleteAfterWrite && now.WasDeletedSince(h.Parents[0])
 }
 
 // UntriedTarget returns the first of [Group.UntriedTargets] for a fault on a controller.
@@ -136,15 +127,11 @@ func UntriedTarget(p *Process, fault string) (string, error) {
 
 // isSpent reports whether a write is for a parent that a fault has hit already. A new reconcile of it will do if no other parents come.
 func (g *Group) isSpent(history *writes.History, w *writes.Write) bool {
-	parent := history.ParentOf(w)
-	if parent == nil {
-		return false
-	}
-
+	parent := w.Reconcile.Parent
 	othersCome := slices.ContainsFunc(history.Objects, func(o *writes.Object) bool {
 		return o != parent && o.Resource == parent.Resource && o.Foreign && o.At > g.Run.Elapsed()-reconcileTimeout/3
 	})
 	return slices.ContainsFunc(g.Hits(), func(h Hit) bool {
-		return h.isInReconcileOf(w) || othersCome && h.onWrite && h.Parents[0].UID == parent.UID
+		return h.isInReconcileOf(w) || othersCome && h.reconcile > 0 && h.Parents[0].UID == parent.UID
 	})
 }

@@ -149,11 +149,7 @@ func (t *writeTrap) passAfter(r kube.Request) (lose bool) {
 // fire acts if the write is the one that the trap waits for, and reports whether it has.
 func (t *writeTrap) fire(history *writes.History, w *writes.Write) bool {
 	group := t.client.group
-	if !t.kind.Includes(w) || t.accepts != nil && !t.accepts(history, w) {
-		return false
-	}
-	wantsNewParent := t.kind.After != "" || w.Reconcile == nil
-	if wantsNewParent && group.isSpent(history, w) {
+	if !t.kind.Includes(w) || t.accepts != nil && !t.accepts(history, w) || t.kind.After != "" && group.isSpent(history, w) {
 		return false
 	}
 	if !t.mu.TryLock() { // it is acting on another write
@@ -165,13 +161,8 @@ func (t *writeTrap) fire(history *writes.History, w *writes.Write) bool {
 	}
 	t.over = true
 	hit := Hit{Fault: t.fault, Target: t.kind.String(), At: group.Run.Elapsed(), Steps: fmt.Sprintf(t.steps, t.kind)}
-	hit.RefusedCleanup = t.fault == refuseRequest && history.IsCleanup(w)
-	if parent := history.ParentOf(w); parent != nil {
-		hit.Parents = []*writes.Object{parent}
-		hit.onWrite = true
-	}
 	if w.Reconcile != nil {
-		hit.reconcile = w.Reconcile.Number
+		hit.Parents, hit.reconcile = []*writes.Object{w.Reconcile.Parent}, w.Reconcile.Number
 	}
 	var err error
 	if hit.Event, err = t.act(w, history.Phrase(w)); err != nil {
