@@ -76,24 +76,41 @@ func (h hitReport) apply(r *Result) {
 }
 
 // cleanupSkips says why a run cannot show a finalizer that goes although its cleanup has failed. Each reason has its own finding, since a
-// command prints it only if it holds in all runs.
+// command prints it only if it holds in all runs. A doubt is always printed.
 func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
-	if r == nil || !r.Replica || !writes.Of(r).ParentsHaveFinalizers() {
+	if r == nil || !r.Replica {
+		return nil
+	}
+	history := writes.Of(r)
+	if !history.ParentsHaveFinalizers() {
 		return nil
 	}
 
-	skip := func(finding, text string) {
-		v := record.Verdict{Oracle: oracle.EndState{}.Name(), Outcome: record.NotAsked, Finding: finding}
+	skip := func(finding, rule, text string) {
+		v := record.Verdict{Oracle: oracle.EndState{}.Name(), Outcome: record.NotAsked, Finding: finding, Rule: rule}
 		v.Evidence = text + " (docs/kubernetes.md#finalizers)"
 		skips = append(skips, v)
 	}
-	if !slices.ContainsFunc(h.hits, func(hit managers.Hit) bool { return hit.RefusedCleanup }) {
-		skip("failed cleanup", "failed cleanups, since parents have finalizers, but no fault has refused a write of a cleanup")
+	refused := h.refusedCleanups()
+	others := slices.DeleteFunc(history.CleanupKinds(), func(k writes.Kind) bool { return slices.Contains(refused, k) })
+	if len(refused) == 0 {
+		skip("cleanup", "", "failed cleanups, since parents have finalizers, but no fault has refused a write that is known to be a cleanup")
+	} else if len(others) > 0 && h.inScenario {
+		skip("part of a cleanup", rule.Doubt, "a cleanup that fails at "+others[0].String()+", since no fault has refused that write")
 	}
 	if !h.hasCheck {
-		skip("leftovers", "what a finalizer leaves behind, since that takes your own check")
+		skip("leftovers", "", "what a finalizer leaves behind, since that takes your own check")
 	}
 	return skips
+}
+
+func (h hitReport) refusedCleanups() (kinds []writes.Kind) {
+	for _, hit := range h.hits {
+		if hit.RefusedCleanup != (writes.Kind{}) {
+			kinds = append(kinds, hit.RefusedCleanup)
+		}
+	}
+	return kinds
 }
 
 func (h hitReport) notes(hits int) []string {
@@ -111,28 +128,38 @@ func (h hitReport) notes(hits int) []string {
 
 // causeOf returns the hit on the parent that a failure is about. Of several on that parent, it returns the last one before the failure.
 func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause managers.Hit, ok bool) {
-	parent := writes.Of(r).RootAt(v.At) // harm is dated by a write to its object
+	history := writes.Of(r)
+	parent := history.RootAt(v.At) // harm is dated by a write to its object
 	if v.Rule == rule.Check {
-		parent = h.firstNamedParent()
+		parent = h.firstNamedParent(history.Parents())
 	}
-	for _, hit := range h.hits {
-		isHit := slices.ContainsFunc(hit.Parents, func(o *writes.Object) bool { return parent != nil && o.UID == parent.UID })
-		if isHit && (!ok || hit.At <= v.At) {
+	for _, hit := range h.hitsOn(parent) {
+		if !ok || hit.At <= v.At {
 			cause, ok = hit, true
 		}
 	}
 	return cause, ok
 }
 
-// firstNamedParent returns the first parent with a hit whose name or UID the user's check has printed; nil if there is none.
-func (h hitReport) firstNamedParent() (parent *writes.Object) {
+// hitsOn returns the hits that may have harmed a parent, which may be nil.
+func (h hitReport) hitsOn(parent *writes.Object) []managers.Hit {
+	isParent := func(o *writes.Object) bool { return parent != nil && o.UID == parent.UID }
+	return slices.DeleteFunc(slices.Clone(h.hits), func(hit managers.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
+}
+
+// firstNamedParent returns the first of some parents whose name or UID the user's check has printed. It returns nil if the check has also
+// printed one that no fault has hit, since it then seems to list healthy parents too.
+func (h hitReport) firstNamedParent(parents []*writes.Object) (parent *writes.Object) {
 	first := len(h.checkOutput)
-	for _, hit := range h.hits {
-		for _, o := range hit.Parents {
-			names := regexp.QuoteMeta(path.Base(o.Name)) + "|" + regexp.QuoteMeta(o.UID)
-			if at := regexp.MustCompile(`\b(` + names + `)\b`).FindStringIndex(h.checkOutput); at != nil && at[0] < first && o.UID != "" {
-				parent, first = o, at[0]
-			}
+	for _, o := range parents {
+		names := regexp.QuoteMeta(path.Base(o.Name)) + "|" + regexp.QuoteMeta(o.UID)
+		at := regexp.MustCompile(`\b(` + names + `)\b`).FindStringIndex(h.checkOutput)
+		switch {
+		case at == nil || o.UID == "":
+		case len(h.hitsOn(o)) == 0:
+			return nil
+		case at[0] < first:
+			parent, first = o, at[0]
 		}
 	}
 	return parent

@@ -23,6 +23,11 @@ func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 		{Done: 2, Did: record.Created, Foreign: true, Name: "shop/job-3", UID: "uid-of-job-3"},
 		{Done: 3, Did: record.Created, Name: "shop/pod", UID: "pod", Owner: "uid-of-job-2"},
 	}}
+	for _, name := range []string{"job-1", "job-12", "job-13"} {
+		parent := record.Deed{At: 4, Did: record.Created, Foreign: true, Name: "shop/" + name, UID: "uid-of-" + name}
+		status := record.Deed{At: 5, Did: record.Changed, Name: parent.Name, UID: parent.UID}
+		rec.Deeds = append(rec.Deeds, parent, status)
+	}
 	for _, c := range []struct {
 		at                  time.Duration
 		checkOutput, parent string
@@ -32,6 +37,7 @@ func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 		{checkOutput: "job-12 has two buckets, and so has job-1", parent: "job-12"},
 		{checkOutput: "two buckets are tagged uid-of-job-2", parent: "job-2"},
 		{checkOutput: "job-13 has two buckets"},
+		{checkOutput: "ok: job-1 job-13; wrong: job-2"},
 	} {
 		v := record.Verdict{Oracle: "end state", Outcome: record.Failed, At: c.at, Symptom: "Harm."}
 		if c.checkOutput != "" {
@@ -61,24 +67,30 @@ func TestFaultsThatHitNothingAreNoPass(t *testing.T) {
 }
 
 func TestUntestedCleanupIsNotChecked(t *testing.T) {
-	skips := func(finalizers string, h hitReport) (findings []string) {
+	skips := func(finalizers string, hasCheck bool, refused ...int) (findings []string) {
 		rec := &record.Record{Deeds: []record.Deed{
 			{At: 1, Did: record.Created, Foreign: true, Name: "shop/a", UID: "a"},
-			{At: 2, Did: record.Changed, Name: "shop/a", UID: "a", Finalizers: finalizers},
+			{At: 2, Did: record.Deleted, Foreign: true, Name: "shop/a", UID: "a", Finalizers: finalizers},
+			{At: 3, Did: record.Deleted, Resource: "roles", Name: "reader"},
+			{At: 4, Did: record.Deleted, Resource: "roles", Name: "writer"},
 		}}
 		rec.Replica = true
-		r := &Result{Outcome: record.Passed, Verdicts: []record.Verdict{{Oracle: "one owner", Outcome: record.Passed}}, Record: rec}
-		h.apply(r)
-		for _, v := range r.NotAsked() {
+
+		h := hitReport{hits: []managers.Hit{hitOn("a")}, inScenario: true, hasCheck: hasCheck}
+		for _, nth := range refused {
+			kind := writes.Kind{Verb: writes.Delete, Resource: "roles", After: writes.Deleted, Nth: nth}
+			h.hits = append(h.hits, managers.Hit{RefusedCleanup: kind})
+		}
+		for _, v := range h.cleanupSkips(rec) {
 			findings = append(findings, v.Finding)
 		}
 		return findings
 	}
-	cleanup := []managers.Hit{{RefusedCleanup: true}}
 
-	require.Equal(t, []string{"failed cleanup", "leftovers"}, skips("shop/grant", hitReport{}))
-	require.Equal(t, []string{"failed cleanup"}, skips("shop/grant", hitReport{hits: []managers.Hit{hitOn("a")}, hasCheck: true}))
-	require.Equal(t, []string{"leftovers"}, skips("shop/grant", hitReport{hits: cleanup}))
-	require.Empty(t, skips("shop/grant", hitReport{hits: cleanup, hasCheck: true}))
-	require.Empty(t, skips("orphan", hitReport{}))
+	require.Equal(t, []string{"cleanup", "leftovers"}, skips("shop/grant", false))
+	require.Equal(t, []string{"cleanup"}, skips("shop/grant", true))
+	require.Equal(t, []string{"part of a cleanup"}, skips("shop/grant", true, 1))
+	require.Equal(t, []string{"leftovers"}, skips("shop/grant", false, 1, 2))
+	require.Empty(t, skips("shop/grant", true, 1, 2))
+	require.Empty(t, skips("orphan", false))
 }

@@ -68,7 +68,7 @@ func TestControllerMistakesOfCleanupNeedACheck(t *testing.T) {
 		code            int
 		want, not       string
 	}{
-		"leaks":      {"", "request-faults", check, 1, `refused one deletion of Secret, .*"parent-\w+" not found`, "#finalizers"},
+		"leaks":      {"", "request-faults", check, 1, `refused one deletion of Secret for the deleted ConfigMap`, "#finalizers"},
 		"fixed":      {"--fixed", "request-faults", check, 0, "1 passed", "#finalizers"},
 		"no check":   {"", "request-faults", nil, 0, "not checked: what a finalizer leaves behind", "failed cleanups"},
 		"no refusal": {"", "parent-deleted", check, 0, "not checked: failed cleanups", "leaves behind"},

@@ -23,6 +23,8 @@ type Hit struct {
 	Event, Steps string
 	// Parents are those that it may have harmed.
 	Parents []*writes.Object
+	// RefusedCleanup is the kind of the write that it has refused, if a finalizer waited for that; otherwise zero.
+	RefusedCleanup writes.Kind
 
 	reconcile int // the number of the parent's reconcile; zero if it hit no single one
 }
@@ -106,8 +108,14 @@ func (g *Group) UntriedTargets(fault string) (targets []string) {
 		targets = history.Resources(since, watches)
 	}
 	return slices.DeleteFunc(targets, func(target string) bool {
-		return slices.ContainsFunc(hits, func(h Hit) bool { return h.Fault == fault && h.Target == target })
+		tries := slices.DeleteFunc(slices.Clone(hits), func(h Hit) bool { return h.Fault != fault || h.Target != target })
+		return len(tries) > 1 || len(tries) == 1 && !tries[0].isWasted(history)
 	})
+}
+
+// isWasted reports whether the user's work has deleted the parent of a hit, and with it any harm. Such a hit gets one more try.
+func (h Hit) isWasted(now *writes.History) bool {
+	return h.reconcile > 0 && h.Fault != deleteAfterWrite && now.WasDeletedSince(h.Parents[0])
 }
 
 // UntriedTarget returns the first of [Group.UntriedTargets] for a fault on a controller.

@@ -164,6 +164,9 @@ func (t *writeTrap) fire(history *writes.History, w *writes.Write) bool {
 	if w.Reconcile != nil {
 		hit.Parents, hit.reconcile = []*writes.Object{w.Reconcile.Parent}, w.Reconcile.Number
 	}
+	if t.fault == refuseRequest && w.IsCleanup {
+		hit.RefusedCleanup = w.Kind
+	}
 	var err error
 	if hit.Event, err = t.act(w, history.Phrase(w)); err != nil {
 		t.done <- group.addMiss(t.fault, hit.Target, "%v", err)

@@ -3,6 +3,7 @@ package writes
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +21,8 @@ type History struct {
 	all   []Write // those of other clients too
 	graph *owners.Graph[Object]
 
-	hasFinalizers bool
+	parents       map[string]*Object // the latest with each name, without its namespace
+	hasFinalizers bool               // some parent has had one
 }
 
 // Write is a change that a replica has made, or is about to make.
@@ -30,6 +32,8 @@ type Write struct {
 	Kind    Kind
 	// Reconcile is nil if the write is for no parent.
 	Reconcile *Reconcile
+	// IsCleanup means that it changes another object for a parent that is being finalized.
+	IsCleanup bool
 
 	object *Object
 }
@@ -48,11 +52,10 @@ type Reconcile struct {
 type Object struct {
 	record.Deed
 
-	reconcile *Reconcile // the current one; nil unless another client has written the object
-	served    bool       // a replica has written it or one of its descendants
-	deleted   bool
-	// finalizers are those after its last write, without the garbage collector's.
-	finalizers []string
+	reconcile    *Reconcile // the current one; nil unless another client has written the object
+	served       bool       // a replica has written it or one of its descendants
+	deleted      bool
+	hasFinalizer bool // it is a parent with a finalizer, other than the garbage collector's
 }
 
 // Of returns the history in the record of a run's first replica, which includes the others.
@@ -67,6 +70,7 @@ func Of(r *record.Record) *History {
 	}
 	slices.SortStableFunc(all, func(a, b Write) int { return cmp.Compare(a.At, b.At) })
 	h := &History{all: all, graph: owners.NewGraph(func(o *Object) string { return o.Owner })}
+	h.parents = map[string]*Object{}
 	for i := range all {
 		h.add(&all[i])
 	}
@@ -88,22 +92,28 @@ func (h *History) add(w *Write) {
 		h.graph.Add(w.Deed, o)
 	}
 	w.object, o.Owner, o.deleted = o, cmp.Or(w.Owner, o.Owner), o.deleted || w.Did == record.Deleted
-	if w.UID != "" {
-		o.finalizers = slices.DeleteFunc(strings.Fields(w.Finalizers), owners.IsCollectorFinalizer)
-		h.hasFinalizers = h.hasFinalizers || o.isParent() && len(o.finalizers) > 0
-	}
 	if w.Foreign {
 		o.beginReconcile(w.Did == record.Created && !partial)
+	} else {
+		h.addToReconcile(w)
+	}
+	h.noteParent(w)
+}
+
+// addToReconcile adds a replica's write, and completes its kind if it is for a parent.
+func (h *History) addToReconcile(w *Write) {
+	h.Writes = append(h.Writes, w)
+	parent := h.parentOf(w)
+	if parent == nil {
 		return
 	}
-	h.Writes = append(h.Writes, w)
-	if root := h.graph.Root(o); root.reconcile != nil {
-		r := root.reconcile
-		w.Reconcile, r.writes, root.served = r, append(r.writes, w), true
-		for _, earlier := range r.writes {
-			if earlier.Kind.general() == w.Kind.general() {
-				w.Kind.After, w.Kind.Nth = r.after, w.Kind.Nth+1
-			}
+
+	r := parent.reconcile
+	w.Reconcile, r.writes, parent.served = r, append(r.writes, w), true
+	w.IsCleanup = parent != w.object && parent.isFinalizing()
+	for _, earlier := range r.writes {
+		if earlier.Kind.general() == w.Kind.general() {
+			w.Kind.After, w.Kind.Nth = r.after, w.Kind.Nth+1
 		}
 	}
 }
@@ -148,6 +158,8 @@ func (h *History) Preview(verb, resource, name string, body []byte) *Write {
 		uids := uid.FindAllString(string(body), -1)
 		if i := slices.IndexFunc(uids, func(uid string) bool { return h.graph.ByUID(uid) != nil }); i >= 0 && w.Object == "" {
 			w.Owner = uids[i]
+		} else if verb == Create && w.Object == "" { // the path has no name
+			w.Name = path.Join(name, h.nameIn(body))
 		}
 	}
 	h.add(w)

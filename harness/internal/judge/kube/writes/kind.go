@@ -1,7 +1,7 @@
 // Package writes sorts the writes of a Kubernetes controller into kinds, and chooses those that faults should hit.
 //
-// A parent is an object without an owner that another client has written. A reconcile is the controller's writes to a parent and its
-// descendants, until another client writes the parent again.
+// A parent is an object without an owner that another client has written. A reconcile is the controller's writes for a parent, until
+// another client writes that parent again.
 package writes
 
 import (

@@ -4,53 +4,114 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/owners"
 )
+
+// This file finds the parent of a write. An object in another namespace, or in none, cannot have an owner reference to its parent. It is
+// often named after it, and a finalizer deletes it.
 
 func (o *Object) isParent() bool { return o.reconcile != nil && o.Owner == "" }
 
 // isFinalizing reports whether the object is a deleted parent that a finalizer still keeps.
-func (o *Object) isFinalizing() bool { return o.isParent() && o.deleted && len(o.finalizers) > 0 }
+func (o *Object) isFinalizing() bool { return o.isParent() && o.deleted && o.hasFinalizer }
 
-// ParentsHaveFinalizers reports whether any parent has ever had a finalizer.
-func (h *History) ParentsHaveFinalizers() bool { return h.hasFinalizers }
-
-// WasDeletedSince reports whether a parent from an earlier history of the run has been deleted since then.
-func (h *History) WasDeletedSince(earlier *Object) bool {
-	now := h.graph.ByUID(earlier.UID)
-	return now != nil && now.deleted && !earlier.deleted
-}
-
-// ParentOf returns the parent that a write is for; nil if that is unknown. An object that cannot have an owner reference, such as a
-// cluster-wide one, is often named after its parent. So without an owner, it is the parent with the longest name within the object's.
-func (h *History) ParentOf(w *Write) (parent *Object) {
-	if w.Reconcile != nil {
-		return w.Reconcile.Parent
+// noteParent notes a write, if it is to a parent.
+func (h *History) noteParent(w *Write) {
+	o := w.object
+	if !o.isParent() {
+		return
 	}
 
+	h.parents[path.Base(o.Name)] = o
+	if w.UID != "" {
+		o.hasFinalizer = len(slices.DeleteFunc(strings.Fields(w.Finalizers), owners.IsCollectorFinalizer)) > 0
+		h.hasFinalizers = h.hasFinalizers || o.hasFinalizer
+	}
+}
+
+// parentOf returns the parent that a replica's write is for; nil if that is unknown.
+func (h *History) parentOf(w *Write) *Object {
+	root := h.graph.Root(w.object)
+	if root.reconcile != nil {
+		return root
+	}
+	if named := h.namedIn(path.Base(root.Name)); named != nil {
+		return named
+	}
+	if w.Kind.Verb == Delete {
+		return h.onlyFinalizing()
+	}
+	return nil
+}
+
+var wordInName = regexp.MustCompile(`[a-z0-9]+`)
+
+// namedIn returns the parent with the longest name that consists of whole words of another name; nil if there is none. The controller must
+// have worked for that parent, or its name may be there by chance.
+func (h *History) namedIn(name string) (parent *Object) {
+	words := wordInName.FindAllStringIndex(name, -1)
 	longest := 0
-	for _, o := range h.Objects {
-		name := path.Base(o.Name)
-		isCandidate := o.isParent() && o.served && len(name) >= longest
-		if isCandidate && containsWord(path.Base(w.Name), name) {
-			parent = o
-			longest = len(name)
+	for i, first := range words {
+		for _, last := range words[i:] {
+			part := name[first[0]:last[1]]
+			if o := h.parents[part]; o != nil && o.served && len(part) > longest {
+				parent = o
+				longest = len(part)
+			}
 		}
 	}
 	return parent
 }
 
-func containsWord(text, word string) bool {
-	return regexp.MustCompile(`\b` + regexp.QuoteMeta(word) + `\b`).MatchString(text)
+var nameInBody = regexp.MustCompile(`[a-z0-9][a-z0-9.:-]{0,252}`)
+
+// nameIn returns the first text in the body of a request that has a parent's name within it; empty if there is none.
+func (h *History) nameIn(body []byte) string {
+	for _, name := range nameInBody.FindAllString(string(body), -1) {
+		if h.namedIn(name) != nil {
+			return name
+		}
+	}
+	return ""
 }
 
-// IsCleanup reports whether the latest write is one that a finalizer waits for: it changes another object for a deleted parent. If its
-// parent is unknown, it must be a deletion while some parent is being finalized.
-func (h *History) IsCleanup(w *Write) bool {
-	if parent := h.ParentOf(w); parent != nil {
-		return parent != w.object && parent.isFinalizing()
+// onlyFinalizing returns the parent that is being finalized; nil if there is none, or several.
+func (h *History) onlyFinalizing() (parent *Object) {
+	for _, o := range h.Objects {
+		if !o.isFinalizing() {
+			continue
+		}
+		if parent != nil {
+			return nil
+		}
+		parent = o
 	}
+	return parent
+}
 
-	return w.Did == record.Deleted && slices.ContainsFunc(h.Objects, (*Object).isFinalizing)
+// ParentsHaveFinalizers reports whether any parent has ever had a finalizer.
+func (h *History) ParentsHaveFinalizers() bool { return h.hasFinalizers }
+
+// Parents returns the parents that the controller has worked for.
+func (h *History) Parents() []*Object {
+	return slices.DeleteFunc(slices.Clone(h.Objects), func(o *Object) bool { return !o.isParent() || !o.served })
+}
+
+// CleanupKinds returns the kinds of the deletions that finalizers have waited for, as far as faults tell them apart.
+func (h *History) CleanupKinds() (kinds []Kind) {
+	for _, w := range h.Writes {
+		isCleanupDeletion := w.IsCleanup && w.Kind.Verb == Delete
+		if isCleanupDeletion && w.Kind.Nth <= maxNth && !slices.Contains(kinds, w.Kind) {
+			kinds = append(kinds, w.Kind)
+		}
+	}
+	return kinds
+}
+
+// WasDeletedSince reports whether a parent from an earlier history of the run has been deleted since then.
+func (h *History) WasDeletedSince(earlier *Object) bool {
+	now := h.graph.ByUID(earlier.UID)
+	return now != nil && now.deleted && !earlier.deleted
 }

@@ -55,7 +55,7 @@ func texts(kinds []Kind) (list []string) {
 }
 
 func TestKindsNameWhatHappenedToTheParent(t *testing.T) {
-	h := history(append(lifeOf("a"), "replica created Secret a", "work deleted Store a", "replica changed Store a",
+	h := history(append(lifeOf("a"), "replica created Secret shared", "work deleted Store a", "replica changed Store a",
 		"work created Store b", "work changed Store b", "replica created Pod b")...)
 	var kinds []Kind
 	for _, w := range h.Writes {
@@ -130,8 +130,11 @@ func TestOnlyWatchedResourcesLag(t *testing.T) {
 func TestObjectWithoutOwnerIsForParentInItsName(t *testing.T) {
 	for name, want := range map[string]string{"grant-a": "ns/a", "grant-a-2": "ns/a-2", "a-20": "ns/a", "grant": "", "grant-idle": ""} {
 		h := history(slices.Concat(lifeOf("a-2"), lifeOf("a"), []string{"work created Store idle"})...)
-		parent := cmp.Or(h.ParentOf(h.Preview(Delete, "roles", name, nil)), &Object{})
-		require.Equal(t, want, parent.Name, name)
+		body := []byte(`{"kind":"Role","metadata":{"name":"` + name + `"}}`)
+		for _, w := range []*Write{h.Preview(Create, "roles", "", body), h.Preview(Delete, "roles", name, nil)} {
+			reconcile := cmp.Or(w.Reconcile, &Reconcile{Parent: &Object{}})
+			require.Equal(t, want, reconcile.Parent.Name, name)
+		}
 	}
 }
 
@@ -153,11 +156,14 @@ func TestCleanupIsForDeletedParentWithFinalizer(t *testing.T) {
 		{Delete, "roles", "ns/grant-b", false},
 	} {
 		h := history(lines...)
-		require.Equal(t, c.want, h.IsCleanup(h.Preview(c.verb, c.resource, c.name, nil)), c)
+		require.Equal(t, c.want, h.Preview(c.verb, c.resource, c.name, nil).IsCleanup, c)
 	}
 
+	twice := history(append(lines, "replica deleted Role 7f3e", "replica deleted Role grant-a")...)
+	require.Equal(t, []string{"delete:roles:deleted", "delete:roles:deleted:2"}, texts(twice.CleanupKinds()))
+
 	gone := history(append(lines, "replica changed Store a")...)
-	require.False(t, gone.IsCleanup(gone.Preview(Delete, "pods", "ns/a", nil)))
+	require.False(t, gone.Preview(Delete, "pods", "ns/a", nil).IsCleanup)
 	require.True(t, gone.ParentsHaveFinalizers())
 	require.False(t, history(lifeOf("a")...).ParentsHaveFinalizers())
 }
