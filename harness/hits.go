@@ -75,44 +75,6 @@ func (h hitReport) apply(r *Result) {
 	}
 }
 
-// cleanupSkips says why a run cannot show a finalizer that goes although its cleanup has failed. Each reason has its own finding, since a
-// command prints it only if it holds in all runs. A doubt is always printed.
-func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
-	if r == nil || !r.Replica {
-		return nil
-	}
-	history := writes.Of(r)
-	if !history.ParentsHaveFinalizers() {
-		return nil
-	}
-
-	skip := func(finding, rule, text string) {
-		v := record.Verdict{Oracle: oracle.EndState{}.Name(), Outcome: record.NotAsked, Finding: finding, Rule: rule}
-		v.Evidence = text + " (docs/kubernetes.md#finalizers)"
-		skips = append(skips, v)
-	}
-	refused := h.refusedCleanups()
-	others := slices.DeleteFunc(history.CleanupKinds(), func(k writes.Kind) bool { return slices.Contains(refused, k) })
-	if len(refused) == 0 {
-		skip("cleanup", "", "failed cleanups, since parents have finalizers, but no fault has refused a write that is known to be a cleanup")
-	} else if len(others) > 0 && h.inScenario {
-		skip("part of a cleanup", rule.Doubt, "a cleanup that fails at "+others[0].String()+", since no fault has refused that write")
-	}
-	if !h.hasCheck {
-		skip("leftovers", "", "what a finalizer leaves behind, since that takes your own check")
-	}
-	return skips
-}
-
-func (h hitReport) refusedCleanups() (kinds []writes.Kind) {
-	for _, hit := range h.hits {
-		if hit.RefusedCleanup != (writes.Kind{}) {
-			kinds = append(kinds, hit.RefusedCleanup)
-		}
-	}
-	return kinds
-}
-
 func (h hitReport) notes(hits int) []string {
 	notes := []string{format.Plural(hits, "fault", "faults") + " hit the controller"}
 	if h.omitted > 0 {

@@ -57,7 +57,8 @@ func setFinalizers(parent *corev1.ConfigMap, names ...string) {
 func createAndDeleteParents() {
 	parents := work.CoreV1().ConfigMaps(namespace)
 	for n := 1; ; n++ {
-		parent, err := parents.Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "parent-"}}, metav1.CreateOptions{})
+		parent := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "parent-"}}
+		parent, err := parents.Create(ctx, parent, metav1.CreateOptions{})
 		time.Sleep(2 * time.Second)
 		if err == nil && n%3 == 0 {
 			_ = parents.Delete(ctx, parent.Name, metav1.DeleteOptions{})

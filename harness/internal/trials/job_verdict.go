@@ -76,7 +76,8 @@ func (j *jobRun) judge(exit managers.JobExit, failure string) {
 		v.Evidence = "the job exited with status 0, but your check failed" + details
 	case j.record.StoppedEarly:
 		v.Oracle = run.SecondRun.String()
-		v.Evidence = "two reruns exited with status 0 and changed nothing in etcd while your check failed, so the trial stopped early" + details
+		v.Evidence = "two reruns exited with status 0 and changed nothing in etcd while your check failed, so the trial stopped early"
+		v.Evidence += details
 	case exit.Succeeded:
 		v.Oracle = run.SecondRun.String()
 		v.Evidence = "the job was run again and exited with status 0, but your check failed" + details

@@ -1,0 +1,48 @@
+package harness
+
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// cleanupSkips says why a run cannot show a finalizer that goes although its cleanup has failed. Each reason has its own finding, since a
+// command prints it only if it holds in all runs. A doubt is always printed.
+func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
+	if r == nil || !r.Replica {
+		return nil
+	}
+	history := writes.Of(r)
+	if !history.ParentsHaveFinalizers() {
+		return nil
+	}
+
+	skip := func(finding, ruleName, text string) {
+		v := record.Verdict{Oracle: oracle.EndState{}.Name(), Outcome: record.NotAsked, Finding: finding, Rule: ruleName}
+		v.Evidence = text + " (docs/kubernetes.md#finalizers)"
+		skips = append(skips, v)
+	}
+	refused := h.refusedCleanups()
+	others := slices.DeleteFunc(history.CleanupKinds(), func(k writes.Kind) bool { return slices.Contains(refused, k) })
+	if len(refused) == 0 {
+		skip("cleanup", "", "failed cleanups, since parents have finalizers, but no fault has refused a write known to be a cleanup")
+	} else if len(others) > 0 && h.inScenario {
+		skip("part of a cleanup", rule.Doubt, "a cleanup that fails at "+others[0].String()+", since no fault has refused that write")
+	}
+	if !h.hasCheck {
+		skip("leftovers", "", "what a finalizer leaves behind, since that takes your own check")
+	}
+	return skips
+}
+
+func (h hitReport) refusedCleanups() (kinds []writes.Kind) {
+	for _, hit := range h.hits {
+		if hit.RefusedCleanup != (writes.Kind{}) {
+			kinds = append(kinds, hit.RefusedCleanup)
+		}
+	}
+	return kinds
+}
