@@ -131,7 +131,7 @@ func shards() {
 			began := time.Now()
 			election{lease: fmt.Sprint("shard-", shard)}.lead(func() {
 				set(client, fmt.Sprint("shard-", shard), "at", time.Now())
-				if !*fixed && time.Since(began) > 40*time.Second {
+				if !*fixed && time.Since(began) > 30*time.Second { // both contend for it by now, and neither has taken over
 					set(client, fmt.Sprint("shard-", 3-shard), "at", time.Now())
 				}
 			})
