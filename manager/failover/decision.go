@@ -160,7 +160,7 @@ func (h *health) mayMoveTo(other *health) bool {
 
 // missedElection reports whether other has answered in a later term than h. Then h is not the leader, unless it has just won.
 func (h *health) missedElection(other *health) bool {
-	return h.term != 0 && other.term > h.term && h.mayMoveTo(other)
+	return other.term > h.term && h.mayMoveTo(other)
 }
 
 // probeWarning decides when to warn that no probe has ever worked.

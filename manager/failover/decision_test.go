@@ -70,7 +70,7 @@ func TestLaterTermShowsMissedElection(t *testing.T) {
 	former := answered(1, 2)
 	require.False(t, former.missedElection(answered(1, 2)))
 	require.False(t, former.missedElection(answered(9, 3)), "another cluster")
-	require.False(t, new(health).missedElection(answered(1, 3)), "it may be a leader that has never answered")
+	require.True(t, new(health).missedElection(answered(1, 3)), "it has never answered")
 
 	former.endProbe(result{answered: true, refused: true})
 	former.disconnect()

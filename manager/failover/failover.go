@@ -33,7 +33,8 @@
 //
 // Renewals leave B once one has had no answer for an interval, since a leader that is merely behind still renews them. They return to B if
 // they time out elsewhere. With etcd's default tokens they cannot return, since that leader applies no login. Renewals avoid a member that
-// has not answered since the last election. It gets them only if they time out in the new term too, since it may then be the new leader.
+// has not answered in the latest term that the probes have seen. It gets them only if they time out in that term too, since it may then be
+// the new leader.
 //
 // A long replay or a large response can itself stall a member, so moves back off. If members keep stalling within ten intervals of a move
 // (or within 3 s), watches make their third move after 9 intervals, the fourth after 27, and so on. A read makes its third move after a

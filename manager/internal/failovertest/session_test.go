@@ -46,6 +46,27 @@ func TestRenewalsAvoidFormerLeader(t *testing.T) {
 	}
 }
 
+// The leader freezes before the first probe, so the client never learns its term.
+func TestRenewalsAvoidLeaderThatNeverAnswered(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		config := etcd.Config(etcd.Cluster().Followers()[0])
+		config.DialTimeout = time.Minute // it limits the first renewal
+		c := open(t, config, time.Second)
+		keepAlive(t, c.Client)
+		lease, err := c.Grant(t.Context(), 60)
+		require.NoError(t, err)
+		c.SetEndpoints(etcd.Endpoints()...)
+		time.Sleep(100 * time.Millisecond)
+
+		etcd.Inject(fault.Freeze(etcd.Leader()))
+		frozen := time.Now()
+		renewals, err := c.KeepAlive(t.Context(), lease.ID)
+		require.NoError(t, err)
+		require.NotNil(t, <-renewals, "the lease has expired")
+		require.InDelta(t, 8, time.Since(frozen).Seconds(), 1)
+	})
+}
+
 // The new leader's last answer is from the old term, but only that member can renew a lease.
 func TestRenewalsFindLeaderThatHangsAfterElection(t *testing.T) {
 	for _, interval := range []time.Duration{time.Second, 10 * time.Second} {
