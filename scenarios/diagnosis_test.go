@@ -254,6 +254,28 @@ type ownFault struct{ harness.Fault }
 
 func (f ownFault) Name() string { return "My" + f.Fault.Name() }
 
+// switchesOnly is a fault whose plan names no targets.
+type switchesOnly struct{ ownFault }
+
+func (f switchesOnly) Resolve(w *harness.World) (harness.Plan, error) {
+	plan, err := f.Fault.Resolve(w)
+	return harness.Plan{Text: plan.Text, Switches: plan.Switches}, err
+}
+
+func TestOwnPartitionSparesTheMajority(t *testing.T) {
+	testutil.Long(t)
+	s := harness.Scenario{Name: "own", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.StartManager(harness.WatchOn(alpha.Leader()))
+		w.Sleep(10 * time.Second) // it connects to the other members
+		w.Inject(switchesOnly{ownFault{fault.Isolate(alpha.Leader())}}).RequireRecovery(alpha)
+	}}
+
+	r := execute(t, s, watcher{anyLeader: true}.candidate())
+	require.Equal(t, record.Failed, r.Outcome, r)
+	require.Contains(t, r.Failed()[0].Remedies, "protect", r)
+}
+
 func TestOwnFaultIsDiagnosedByItsEffect(t *testing.T) {
 	testutil.Long(t)
 	for want, newFault := range map[string]func(harness.Referrer) fault.Fault{

@@ -377,7 +377,8 @@ func (m *Member) Misadvertise(wrong bool) { m.cluster.servers.Misadvertise(m.nam
 // CutClients resets the connections of the member's clients.
 func (m *Member) CutClients() { m.cluster.servers.CutClients(m.name) }
 
-// StrandClients makes the connections of the member's clients half-open, see [engine.Links].
+// StrandClients makes the connections of the member's clients half-open, see [engine.Links]. A fault that calls it sets Strands
+// in its plan's Scope.
 func (m *Member) StrandClients() { m.cluster.servers.StrandClients(m.name) }
 
 // Stranded reports whether half-open connections of the member's clients are still open.

@@ -35,8 +35,24 @@ func (f *failure) badMembers(fault record.Fault) []string {
 		return fault.On
 	case len(fault.Against) > 0 && len(fault.On) > half:
 		return fault.Against
+	case len(fault.On) == 0 && len(fault.Scope.Cut) > 0:
+		return f.cutOffMembers(fault)
 	}
 	return fault.Hurt()
+}
+
+// cutOffMembers is badMembers for a partition that names no targets. It spares a member that has only lost a minority of the others.
+func (f *failure) cutOffMembers(fault record.Fault) (members []string) {
+	for _, m := range fault.Scope.Members {
+		reached := filter(f.members(), func(peer string) bool {
+			out, in := [2]string{m.Member, peer}, [2]string{peer, m.Member}
+			return !slices.Contains(fault.Scope.Cut, out) && !slices.Contains(fault.Scope.Cut, in)
+		})
+		if m.Effect != 0 || len(reached) <= len(f.members())/2 {
+			members = append(members, m.Member)
+		}
+	}
+	return members
 }
 
 // isHealthy reports whether a member had no fault at the failure.

@@ -237,15 +237,18 @@ func (f *failure) wakings() (all []waking) {
 }
 
 var mergedSnapshot = rules{
-	when(viewWasStale, updateCameInRead, usedThatRead, hadShownKey, droppedUpdate).unless(couldNotShowUpdate).say(func(f *failure) string {
-		u, _ := f.delivered()
-		if u.commit.Value == "" {
-			return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(u.At), u)
-		}
-		return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(u.At),
-			format.Value(u.commit.Key))
-	}),
+	when(viewWasStale, updateCameInRead, usedThatRead, hadShownKey, droppedUpdate).unless(couldNotShowUpdate, showedUnknownValue).
+		say(describeUnappliedRead),
 	broke(rule.WrongRevision).say(findKeyThatSurvivedRead),
+}
+
+func describeUnappliedRead(f *failure) string {
+	u, _ := f.delivered()
+	if u.commit.Value == "" {
+		return fmt.Sprintf("It read its keys at %s, after %s, and still showed the key.", record.Stamp(u.At), u)
+	}
+	return fmt.Sprintf("It read its keys at %s, after the last write of %s, and still showed the old value.", record.Stamp(u.At),
+		format.Value(u.commit.Key))
 }
 
 // findKeyThatSurvivedRead looks for a key that the view still showed when it claimed the revision of a full read without that key. The
@@ -338,10 +341,21 @@ func hadShownKey(f *failure) bool {
 }
 
 var ignoredUpdate = rules{
-	when(viewWasStale, updateCameOnWatch, droppedUpdate).unless(couldNotShowUpdate, watchWasCancelled).say(func(f *failure) string {
-		u, _ := f.delivered()
-		return fmt.Sprintf("Its watch delivered %s at %s, and it still showed the old value.", u, record.Stamp(u.At))
-	}),
+	when(viewWasStale, updateCameOnWatch, droppedUpdate).unless(couldNotShowUpdate, watchWasCancelled, showedUnknownValue).
+		say(func(f *failure) string {
+			u, _ := f.delivered()
+			return fmt.Sprintf("Its watch delivered %s at %s, and it still showed the old value.", u, record.Stamp(u.At))
+		}),
+}
+
+// showedUnknownValue holds if the view had a value that etcd never had, in place of the update. The client may have garbled that update.
+func showedUnknownValue(f *failure) bool {
+	u, _ := f.delivered()
+	shown, _ := f.viewAtFailure()
+	value := shown[u.commit.Subject]
+	return value != "" && !slices.ContainsFunc(f.Commits, func(c record.Commit) bool {
+		return c.Subject == u.commit.Subject && c.Value == value
+	})
 }
 
 // watchWasCancelled holds if the update came on a watch that ended with it. clientv3 may resume a watch that its caller has cancelled, and

@@ -65,6 +65,13 @@ func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 			}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
+
+			if c.gone == 0 {
+				show(deleted, "garbled")
+				verdicts[0].Diagnosis = ""
+				Apply(r, verdicts)
+				require.Empty(t, verdicts[0].Diagnosis, "it does not show the old value")
+			}
 		})
 	}
 }

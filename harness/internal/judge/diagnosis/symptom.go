@@ -68,7 +68,7 @@ func (f *failure) viewError() string {
 	if last.Cleared > 0 && last.Cleared <= f.v.At {
 		return ""
 	}
-	text, _, _ := strings.Cut(last.Text, "\n")
+	text := strings.Join(strings.Fields(last.Text), " ") // errors.Join has a line for each error
 	return "Its view had the error: " + format.Error(text)
 }
 

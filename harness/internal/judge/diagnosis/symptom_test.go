@@ -105,11 +105,11 @@ func TestStaleViewQuotesItsError(t *testing.T) {
 	symptom := func(cleared time.Duration) string {
 		r := record.Empty()
 		r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
-		r.Errors = []record.ViewError{{Cluster: "alpha", At: second(10), Text: "the etcd client is closed", Cleared: cleared}}
+		r.Errors = []record.ViewError{{Cluster: "alpha", At: second(10), Text: "sync:\nthe etcd client is closed", Cleared: cleared}}
 		verdicts := []record.Verdict{{Oracle: "freshness", Rule: rule.StaleView, Outcome: record.Failed, Evidence: "old", At: second(20)}}
 		Apply(r, verdicts)
 		return verdicts[0].Symptom
 	}
-	require.Equal(t, "Old.\nIts view had the error: the etcd client is closed", symptom(0))
+	require.Equal(t, "Old.\nIts view had the error: sync: the etcd client is closed", symptom(0))
 	require.Equal(t, "Old.", symptom(second(15)))
 }

@@ -66,7 +66,16 @@ func dialedSinceLastChange(f *failure) bool {
 func dialMayHaveHung(f *failure) bool {
 	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
 		during := fault.From <= f.v.At && f.disconnectedAt() < f.Ended(fault.To)
-		return during && slices.ContainsFunc(fault.Hurt(), func(member string) bool { return f.dropsTraffic(fault, member) })
+		hangsDials := func(member string) bool { return f.dropsTraffic(fault, member) && !f.wentDown(member, fault) }
+		return during && slices.ContainsFunc(fault.Hurt(), hangsDials)
+	})
+}
+
+// wentDown reports whether a member stopped when a fault began. It then refuses each dial at once.
+func (f *failure) wentDown(member string, fault record.Fault) bool {
+	return slices.ContainsFunc(f.Beliefs, func(b record.Belief) bool {
+		isMember := b.Cluster == f.v.Cluster && b.Member == member
+		return isMember && b.Down && between(b.At, fault.From, fault.From+prompt)
 	})
 }
 
