@@ -78,8 +78,9 @@ func (rw *row) verdict() string {
 		if by == 0 && isFreshness && rw.bound > 0 {
 			by = rw.recovery - rw.bound // the user's limit is on the recovery itself
 		}
+		endIsUnknown := rw.recovery < 0 || isFreshness && rw.bound == 0
 		switch {
-		case by > 0 && rw.recovery < 0: // the run did not wait for the end
+		case by > 0 && endIsUnknown:
 			return fmt.Sprintf("%s by %.1fs or more", check, by.Seconds())
 		case by > 0:
 			return fmt.Sprintf("%s by %.1fs", check, by.Seconds())
