@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"slices"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
@@ -317,7 +318,8 @@ func closeWhileEverythingHangs(w *harness.World) {
 		w.Sleep(waitBounds(w).CutOff() + w.Bounds().Attach())
 		w.Manage(append(others, lost)...)
 		w.Manage(w.Clusters()...)
-		w.Sleep(w.Bounds().Attach())
+		half := w.Bounds().Attach() / 2
+		w.Sleep(half + time.Duration(w.Rand.Int64N(int64(half)))) // each seed meets the retry loop at another point
 	}
 
 	for _, c := range others {

@@ -26,7 +26,7 @@ func repetition() []harness.Scenario {
 		},
 		{
 			Name:     "long-outages",
-			Summary:  "A cluster is unreachable three times, for up to several minutes. The client must keep to its backoff cap.",
+			Summary:  "A cluster is unreachable three times, for up to several minutes. The client must return within its bound.",
 			Incident: "TiDB #69047: gRPC's pause between two dials grows to two minutes, unless the client limits it",
 			Clusters: clustersOf(1, "alpha", "beta"), // with more members, one lucky dial would hide the long pauses
 			GoCode:   true,
