@@ -1,7 +1,7 @@
 // Package archive saves run results and their records in a folder, so that a change to the checks can be tested on all of them in seconds:
 //
-//	STORMWATCH_KEEP=/tmp/kept stormwatch run    each run that is judged keeps its result
-//	go run ./harness/internal/rejudge /tmp/kept         judges all of them again, and prints each verdict that differs
+//	STORMWATCH_KEEP=/tmp/kept stormwatch run      each run that is judged keeps its result
+//	go run ./harness/internal/rejudge /tmp/kept   judges all of them again, and prints each verdict that differs
 package archive
 
 import (
