@@ -114,6 +114,8 @@ type announcer struct {
 	maxTerms, maxFailures int
 	// exitsAfter is the term whose end it reports. Zero: none.
 	exitsAfter int
+	// hasSpareLease gives it a second lease, without keys.
+	hasSpareLease bool
 }
 
 func (a announcer) test(t *testing.T) {
@@ -124,6 +126,10 @@ func (a announcer) test(t *testing.T) {
 }
 
 func (a announcer) run(p contract.Process) {
+	if a.hasSpareLease {
+		_, _ = sessionOf(p)
+	}
+
 	terms, failures := 0, 0
 	for ; p.Context.Err() == nil; pause(p.Context, time.Second) {
 		if a.announce(p) != nil {
@@ -238,6 +244,7 @@ func TestLaterLossExcusesNoFirstLoss(t *testing.T) {
 	const both = "lost-lease|long-outage"
 	testCases(t, map[string]modelCase{
 		"two flaws":   {announcer{maxTerms: 2, maxFailures: 4}.test, both, "lost-lease long-outage", ""},
+		"spare lease": {announcer{maxTerms: 2, maxFailures: 4, hasSpareLease: true}.test, both, "lost-lease long-outage", ""},
 		"first loss":  {announcer{maxTerms: 1}.test, both, "lost-lease", `blocked +long-outage +by lost-lease`},
 		"second loss": {announcer{maxTerms: 2}.test, both, "lost-lease", `kept +long-outage`},
 	})

@@ -115,12 +115,12 @@ type blame struct {
 	findings []finding
 	// isCause is true for a promise that can explain failures: it is waived, known and not run, or broken by a check that its causes have.
 	isCause []bool
-	// needsSecondLease is true for such a promise if its flaw shows only at a later loss of a lease.
-	needsSecondLease []bool
+	// needsSecondLoss is true for such a promise if its flaw shows only at a later loss of a lease.
+	needsSecondLoss []bool
 }
 
 func newBlame(trials []trial) *blame {
-	b := &blame{trials: trials, needsSecondLease: make([]bool, len(trials))}
+	b := &blame{trials: trials, needsSecondLoss: make([]bool, len(trials))}
 	for _, t := range trials {
 		b.isCause = append(b.isCause, t.waived || t.known && t.unselected)
 	}
@@ -156,7 +156,7 @@ func (b *blame) add(run, subject int, failure search.Failure) finding {
 	isDeadlock := failure.Problem.Check == chaos.Deadlock // one that is accepted for its run must not excuse the next
 	if f.breaks && !isDeadlock && b.trials[f.blamed].hasCauseFor(failure.Problem.Check) {
 		showsLate := slices.Contains(failure.Problem.Triggers, laterLoss)
-		b.needsSecondLease[f.blamed] = showsLate && (!b.isCause[f.blamed] || b.needsSecondLease[f.blamed])
+		b.needsSecondLoss[f.blamed] = showsLate && (!b.isCause[f.blamed] || b.needsSecondLoss[f.blamed])
 		b.isCause[f.blamed] = true
 	}
 	b.findings = append(b.findings, f)
@@ -166,7 +166,7 @@ func (b *blame) add(run, subject int, failure search.Failure) finding {
 // culprit returns the promise that a problem of promise i is put down to, and whether the problem breaks it.
 func (b *blame) culprit(i int, p chaos.Problem) (index int, breaks bool) {
 	for j := range b.trials {
-		isTooEarly := b.needsSecondLease[j] && !slices.Contains(p.Triggers, secondLease)
+		isTooEarly := b.needsSecondLoss[j] && !slices.Contains(p.Triggers, secondLoss)
 		if b.isCause[j] && !isTooEarly && b.mayExplain(j, i, p) {
 			return j, false
 		}

@@ -26,6 +26,7 @@ type leases struct {
 	longestTTL time.Duration // of those that were renewed
 	lost       bool          // a fault has taken one
 	ranOut     bool          // one was not renewed in time, with or without a fault
+	losses     map[int]int   // how often a fault has taken leases, by the number of their client
 }
 
 type leaseID struct {
@@ -39,6 +40,8 @@ type lease struct {
 	owner   client
 	renewed bool
 	orphan  bool // its process was killed, so no fault takes it
+
+	earlierLosses int // those of its owner, at its last renewal
 }
 
 type period struct{ from, to time.Time } // to is zero until it is known
@@ -59,6 +62,16 @@ func (l *leases) knownIn(c *harness.Cluster) (ids []int64) {
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+// noteLoss notes that a fault has taken a lease. The leases that a client loses together count as one loss.
+func (l *leases) noteLoss(lost lease) {
+	if l.losses == nil {
+		l.losses = map[int]int{}
+	}
+	number := lost.owner.number
+	l.losses[number] = max(l.losses[number], lost.earlierLosses+1)
+	l.lost = true
 }
 
 func (l *leases) traitsOf(m *message) trait {
@@ -93,7 +106,8 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 		if _, isLive := r.leases.live[key]; !isLive {
 			r.leases.known = append(r.leases.known, key)
 		}
-		r.leases.live[key] = lease{period: period{answered, answered.Add(ttl - leaseMargin)}, owner: from, renewed: renewed}
+		validity := period{answered, answered.Add(ttl - leaseMargin)}
+		r.leases.live[key] = lease{period: validity, owner: from, renewed: renewed, earlierLosses: r.leases.losses[from.number]}
 	}
 
 	switch response := response.(type) {
@@ -130,7 +144,7 @@ func (r *Run) expireLeases() {
 	for _, l := range expired {
 		r.leases.ranOut = true
 		if !l.orphan && slices.ContainsFunc(r.leases.obstacles, l.overlaps) {
-			r.leases.lost = true
+			r.leases.noteLoss(l)
 		}
 		r.recordAt(l.to.Add(leaseMargin), &event{who: l.owner.String(), what: "lease", result: "not renewed within its TTL"})
 	}
@@ -140,9 +154,9 @@ func (r *Run) expireLeases() {
 func (r *Run) NoteRevocation(c *harness.Cluster) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for id := range r.leases.live {
+	for id, l := range r.leases.live {
 		if id.cluster == c {
-			r.leases.lost = true
+			r.leases.noteLoss(l)
 			delete(r.leases.live, id)
 		}
 	}

@@ -21,8 +21,7 @@ type Ledger struct {
 
 // usage is what one client has done.
 type usage struct {
-	puts   []Put // the last attempt for each key, in order
-	grants int
+	puts []Put // the last attempt for each key, in order
 	// ranges has the revision of the last response about each range that it has read or compared.
 	ranges map[delivery.Range]int64
 }
@@ -128,7 +127,6 @@ func (l *Ledger) noteResponse(client int, ranges []delivery.Range, response any)
 	switch response := response.(type) {
 	case *pb.LeaseGrantResponse:
 		l.ttls[response.GetID()] = time.Duration(response.GetTTL()) * time.Second
-		l.usageOf(client).grants++
 	case interface{ GetHeader() *pb.ResponseHeader }:
 		for _, keys := range ranges {
 			l.usageOf(client).ranges[keys] = response.GetHeader().GetRevision()
@@ -141,13 +139,6 @@ func (l *Ledger) TTL(lease int64) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ttls[lease]
-}
-
-// Grants returns how many leases a client has been granted.
-func (l *Ledger) Grants(client int) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.usageOf(client).grants
 }
 
 // Writer returns the client that has attached a key to a lease, or zero.

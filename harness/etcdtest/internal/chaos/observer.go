@@ -3,6 +3,7 @@ package chaos
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -71,6 +72,8 @@ type History struct {
 	Faults        []string
 	LeaseLost     bool
 	RequestFailed bool
+	// LeaseLosses has, for each client whose leases a fault has taken, how often that was. It is sorted.
+	LeaseLosses []int
 	// LeaseRanOut is true if one was neither renewed nor revoked in time.
 	LeaseRanOut bool
 	// Batched is true if a watch has had several events in one response.
@@ -85,7 +88,7 @@ func (o *Observer) History() History {
 	r.expireLeases()
 	return History{
 		Faults: slices.Clone(o.faults), LeaseLost: r.leases.lost, LeaseRanOut: r.leases.ranOut,
-		RequestFailed: o.requestFailed, Batched: o.batched,
+		RequestFailed: o.requestFailed, Batched: o.batched, LeaseLosses: slices.Sorted(maps.Values(r.leases.losses)),
 	}
 }
 
