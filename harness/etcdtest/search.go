@@ -13,9 +13,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-// selectedName is the name of the subtest for a run that the flag -run has named.
-const selectedName = "selected"
-
 // explore searches through the runs of the body, and passes the report to conclude. If the flag -run names a run, that comes first.
 func (r *runner) explore(t *testing.T, conclude func(*testing.T, search.Report)) {
 	t.Helper()
@@ -62,7 +59,7 @@ func (r *runner) exploreSelected(t *testing.T, run search.Run, conclude func(*te
 	passed := t.Run(run.Name(), func(selected *testing.T) {
 		selected.Helper()
 		r.warmUp(selected, run)
-		report := r.newSearch(selected).One(run, selectedName)
+		report := r.newSearch(selected).One(run, search.SelectedName)
 		if r.promise == nil && len(report.Failures) == 0 {
 			selected.Logf("the run %s does not fail, so all runs follow", run.Name())
 			report = r.newSearch(selected).All()

@@ -113,7 +113,7 @@ func inOrder(trials []trial) []int {
 type blame struct {
 	trials   []trial
 	findings []finding
-	// isCause is true for a promise that can explain failures: it is waived, known and not run, or broken by a check that its causes have.
+	// isCause is true for a promise that can explain failures: it is waived, or broken by a check that its causes have.
 	isCause []bool
 	// needsSecondLoss is true for such a promise if its flaw shows only at a later loss of a lease.
 	needsSecondLoss []bool
@@ -122,7 +122,7 @@ type blame struct {
 func newBlame(trials []trial) *blame {
 	b := &blame{trials: trials, needsSecondLoss: make([]bool, len(trials))}
 	for _, t := range trials {
-		b.isCause = append(b.isCause, t.waived || t.known && t.unselected)
+		b.isCause = append(b.isCause, t.waived)
 	}
 	return b
 }
@@ -165,9 +165,12 @@ func (b *blame) add(run, subject int, failure search.Failure) finding {
 
 // culprit returns the promise that a problem of promise i is put down to, and whether the problem breaks it.
 func (b *blame) culprit(i int, p chaos.Problem) (index int, breaks bool) {
-	for j := range b.trials {
+	for j, other := range b.trials {
+		// A known promise that is not run may have any flaw. But the command that repeats a failed run must fail again.
+		isPresumed := other.known && other.unselected && !b.trials[i].singleRun
 		isTooEarly := b.needsSecondLoss[j] && !slices.Contains(p.Triggers, secondLoss)
-		if b.isCause[j] && !isTooEarly && b.mayExplain(j, i, p) {
+		isCause := isPresumed || b.isCause[j] && !isTooEarly
+		if isCause && b.mayExplain(j, i, p) {
 			return j, false
 		}
 	}

@@ -85,6 +85,13 @@ func TestKnownAcceptsOnlyItsPromises(t *testing.T) {
 	})
 }
 
+func TestUntestedKnownExcusesNoNamedRun(t *testing.T) {
+	r := inChild(t, with("registration", "long-outage", contract.Options{Known: "lost-lease"}), "^long-outage$/^healthy$")
+	require.Equal(t, []string{"long-outage"}, r.promises("broken"), r)
+	require.Equal(t, 1, r.stories(), r)
+	require.True(t, r.hasFailed(), r)
+}
+
 // stuckAfterRefusal is a registration whose stop blocks for good if etcd refuses a request.
 func stuckAfterRefusal(p contract.Process) (func() error, error) {
 	stop, err := flawless.registration(p)

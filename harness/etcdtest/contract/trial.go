@@ -18,6 +18,8 @@ type trial struct {
 	known               bool
 	// unselected is true if a flag has left out its subtest.
 	unselected bool
+	// singleRun is true once a run has failed that the flag -run names.
+	singleRun bool
 	// searched is true if its scripted run has passed, and other runs were due.
 	searched bool
 	// halts is true if its failure has kept other promises from being tested.
