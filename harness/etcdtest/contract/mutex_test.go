@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -67,6 +68,26 @@ func TestKnownDeadlockHidesNoFlood(t *testing.T) {
 	}, "^no-flood$", "-test.failfast")
 	require.Equal(t, []string{"no-deadlock"}, r.promises("known"), r)
 	require.Equal(t, []string{"no-flood"}, r.promises("broken"), r)
+}
+
+func TestRowAgreesWithNoteOnDeadlock(t *testing.T) {
+	testutil.Long(t)
+	var starts atomic.Int64
+	r := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			if starts.Add(1) > 2 { // after those of the survey and the script
+				var mu sync.Mutex
+				for range 2 {
+					mu.Lock()
+				}
+			}
+			go announcer{guarded: []string{"/health/"}}.run(p)
+			return nil, nil
+		}, contract.Options{Known: "no-deadlock"})
+	}, "^keys-deleted$")
+	require.Regexp(t, `note +keys-deleted .*deadlock`, r)
+	require.Equal(t, []string{"no-deadlock"}, r.promises("known"), r)
+	require.False(t, r.hasFailed(), r)
 }
 
 // stopClock makes a goroutine wait for a mutex while its holder sleeps, after some time.

@@ -51,6 +51,9 @@ func (all verdicts) rows() (rows verdicts) {
 		case v.hasSubtest(), v.status != notTested:
 		case !v.known:
 			continue
+		case slices.ContainsFunc(all, verdict.hasDeadlockNote):
+			v.status = known
+			v.detail = "a run that gives only notes has deadlocked"
 		case replay.Built():
 			v.detail = "under stormwatch test, a deadlock breaks the promise of its run"
 		case slices.ContainsFunc(all, isUntested):
@@ -136,6 +139,10 @@ func filter(findings []finding, keep func(finding) bool) (kept []finding) {
 		}
 	}
 	return kept
+}
+
+func (v verdict) hasDeadlockNote() bool {
+	return slices.ContainsFunc(v.results().Remarks, func(note chaos.Remark) bool { return note.IsDeadlock })
 }
 
 func (v verdict) isFixed() bool { return v.known && v.status == kept }
