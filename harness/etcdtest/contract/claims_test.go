@@ -3,6 +3,7 @@ package contract_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -276,6 +277,27 @@ func TestFlawOfRecoverySparesHandover(t *testing.T) {
 	r := inChild(t, lockOn(quittingLock), "^handover$")
 	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
 	require.Contains(t, r, "although a new instance can win")
+}
+
+// idleInQueue stops waiting for the lock if a request fails, but keeps its place in the queue.
+func idleInQueue(client *clientv3.Client, p contract.Process) contract.LockFunc {
+	return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+		unlock, lost, err := flawless.lockWith(client, p)(ctx)
+		if err != nil || !strings.HasSuffix(p.Addr, ":8000") { // the successor in the script
+			return unlock, lost, err
+		}
+		if _, err := client.Delete(ctx, "/vacant"); err != nil {
+			<-ctx.Done()
+			return nil, nil, errors.Join(err, unlock())
+		}
+		return unlock, lost, nil
+	}
+}
+
+func TestIdleWaiterSparesHandover(t *testing.T) {
+	testutil.Long(t)
+	r := inChild(t, electionOn(idleInQueue), "^handover$", "-test.failfast")
+	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
 }
 
 // loadsOnce is a cache whose start is correct. When its watch ends, it either quits or watches from the present.

@@ -72,8 +72,8 @@ func (c *contest) vacantSince(next *instance) (left time.Time, ok bool) {
 	return left, !isStopping || c.promise == handover
 }
 
-// expectSuccessor breaks the promise if the instances that have left are in the way. If a newcomer can win, they are not: then the
-// instances that remain have given up after a fault, which breaks recovers.
+// expectSuccessor breaks the promise if the instances that have left are in the way. They are not if a newcomer can win in place of
+// the instances that remain. Then those have given up after a fault, which breaks recovers.
 func (c *contest) expectSuccessor() {
 	err := c.wait(c.Within, chaos.EveryFault, c.hasSuccessor)
 	mayBeRecovery := c.neededRecovery() && !c.accepts(c.promise) // an accepted failure stays with its promise
@@ -84,11 +84,16 @@ func (c *contest) expectSuccessor() {
 
 	problem := c.problemOf(err)
 	c.observer.Note(0, doesNotWork, problem.Text)
+	for _, i := range c.allInstances() {
+		if !i.leaving.Load() {
+			i.end(byKill) // its own key may be in the way
+		}
+	}
 	c.join(4)
 	if c.wait(c.Within, chaos.EveryFault, c.atLeastOne) == nil {
 		problem.Check = checkWorks
 		problem.Triggers = append(problem.Triggers, gaveUp)
-		problem.Text += ", although a new instance can win"
+		problem.Text += ", although a new instance can win in place of the others"
 	}
 	c.note(problem)
 	c.require(nil)
