@@ -196,6 +196,21 @@ func TestKeysAreDeletedOneByOne(t *testing.T) {
 	})
 }
 
+func TestRowCountsKeysThatWereSkipped(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
+			go announcer{guarded: []string{"/health/", "/service/"}}.run(p)
+			time.AfterFunc(2*p.TTL, func() {
+				if session, err := sessionOf(p); err == nil {
+					_, _ = p.Client.Put(p.Context, "/late", "", clientv3.WithLease(session.Lease()))
+				}
+			})
+			return nil, nil
+		})
+	}, "^keys-deleted$")
+	require.Regexp(t, `kept +keys-deleted .*\(only 2 of its 3 keys`, r)
+}
+
 // withBadge is a keyLock whose holder has a second key, which it does not watch.
 func withBadge(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	return func(ctx context.Context) (func() error, <-chan struct{}, error) {

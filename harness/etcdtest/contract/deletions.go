@@ -44,12 +44,10 @@ func (r *run) deleteEachKey(owner func() *instance, react func(i *instance, key 
 	if count < 2 {
 		return
 	}
-	if count > mostDeletions {
-		r.limit(keysDeleted, fmt.Sprintf("only %d of its %d keys were deleted one by one", mostDeletions, count))
-	}
 
 	r.giveOnlyNotes("after a restart")
-	for n := range min(count, mostDeletions) {
+	n := 0
+	for ; n < min(count, mostDeletions); n++ {
 		// A new process has its keys in the same order, even if a replaced key gets another name.
 		i.end(byKill)
 		time.Sleep(2*r.TTL + 2*time.Second)
@@ -59,7 +57,7 @@ func (r *run) deleteEachKey(owner func() *instance, react func(i *instance, key 
 		i = owner()
 		keys := r.leasedKeys(i)
 		if n >= len(keys) {
-			return
+			break
 		}
 
 		r.giveOnlyNotes(fmt.Sprintf("if only %q is deleted", keys[n]))
@@ -70,6 +68,10 @@ func (r *run) deleteEachKey(owner func() *instance, react func(i *instance, key 
 			}
 			return nil
 		})
+	}
+
+	if n < count {
+		r.limit(keysDeleted, fmt.Sprintf("only %d of its %d keys were deleted one by one", n, count))
 	}
 }
 
