@@ -256,6 +256,19 @@ func TestRestartAfterLostLeaseIsNoted(t *testing.T) {
 	})
 }
 
+func TestExitInOutageHasItsOwnNote(t *testing.T) {
+	exitsInOutage := func(client *clientv3.Client, p contract.Process) contract.LockFunc {
+		ctx, cancel := context.WithTimeout(p.Context, 5*time.Minute)
+		defer cancel()
+		_, err := client.Get(ctx, "/version")
+		p.Fail(err)
+		return leasedLock(client, p)
+	}
+	r := inChild(t, electionOn(exitsInOutage), "^lost-lease$")
+	require.NotContains(t, r, "that loses its lease gives up")
+	require.Regexp(t, `note +lost-lease +an instance in a long outage gives up`, r)
+}
+
 func TestLaterLossExcusesNoFirstLoss(t *testing.T) {
 	const both = "lost-lease|long-outage"
 	testCases(t, map[string]modelCase{
