@@ -56,6 +56,28 @@ func TestSlowHandoverIsMeasured(t *testing.T) {
 	})
 }
 
+func TestHandoverLeavesOutRetryPause(t *testing.T) {
+	tryLock := func(releaseTime time.Duration) func(*testing.T) {
+		return func(t *testing.T) {
+			contract.TestLock(t, func(p contract.Process) (contract.LockFunc, func() error, error) {
+				session, err := sessionOf(p)
+				return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+					mutex := concurrency.NewMutex(session, "/lock")
+					unlock := func() error {
+						time.Sleep(releaseTime)
+						return mutex.Unlock(p.Context)
+					}
+					return unlock, session.Done(), mutex.TryLock(ctx)
+				}, nil, err
+			}, contract.Options{Handover: 500 * time.Millisecond})
+		}
+	}
+	testCases(t, map[string]modelCase{
+		"prompt": {tryLock(0), "handover", "", "its scripted run has passed"},
+		"slow":   {tryLock(2 * time.Second), "handover", "handover", "there is no holder for"},
+	})
+}
+
 // slowElection tests a sound election whose leader goes on leading for drain after stop is called, and then leaves a gap.
 func slowElection(drain, gap, limit time.Duration) func(*testing.T) {
 	slowLock := func(client *clientv3.Client, p contract.Process) contract.LockFunc {

@@ -28,13 +28,14 @@ func (c *contest) checkVacancy(next *instance) {
 	if !c.isLock() {
 		certain -= lookInterval // the leader may have won just after the last look
 	}
+	ownPause := c.pauseSince(left, next.number)
 
 	switch {
 	case c.Handover == 0 && certain > promptHandover && !c.waives(handover):
 		vacancy = vacancy.Round(100 * time.Millisecond)
 		text := fmt.Sprintf("without any fault, a handover has left no %s for %v: set Options.Handover to limit that", c.role, vacancy)
 		c.observer.NoteRemark(chaos.Remark{Promise: handover, Text: text, Length: vacancy})
-	case c.Handover != 0 && certain > c.Handover:
+	case c.Handover != 0 && certain-ownPause > c.Handover:
 		vacancy = vacancy.Round(time.Millisecond)
 		const text = "without any fault, there is no %s for %v%s, although client %d is waiting and Options.Handover is %v"
 		cause := ""
@@ -43,6 +44,21 @@ func (c *contest) checkVacancy(next *instance) {
 		}
 		c.violate(handover, failure(checkVacancy, text, c.role, vacancy, cause, next.number, c.Handover))
 	}
+}
+
+// noteRetry records that an instance's retryPause has ended.
+func (r *run) noteRetry(number int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.retries[number] = time.Now()
+}
+
+// pauseSince returns how much of an instance's last retryPause came after a time. Its earlier pauses have delayed only failed attempts.
+func (r *run) pauseSince(since time.Time, number int) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	untilRetry := max(r.retries[number].Sub(since), 0)
+	return min(untilRetry, retryPause)
 }
 
 // vacantSince returns when the last winner before next has left. It returns false unless next was waiting by then.
