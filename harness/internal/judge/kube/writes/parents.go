@@ -99,11 +99,11 @@ func (h *History) Parents() []*Object {
 	return slices.DeleteFunc(slices.Clone(h.Objects), func(o *Object) bool { return !o.isParent() || !o.served })
 }
 
-// CleanupKinds returns the kinds of the deletions that finalizers have waited for, as far as faults tell them apart.
+// CleanupKinds returns the kinds of the deletions that finalizers have waited for.
 func (h *History) CleanupKinds() (kinds []Kind) {
 	for _, w := range h.Writes {
 		isCleanupDeletion := w.IsCleanup && w.Kind.Verb == Delete
-		if isCleanupDeletion && w.Kind.Nth <= maxNth && !slices.Contains(kinds, w.Kind) {
+		if isCleanupDeletion && !slices.Contains(kinds, w.Kind) {
 			kinds = append(kinds, w.Kind)
 		}
 	}

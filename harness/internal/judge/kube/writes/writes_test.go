@@ -162,6 +162,9 @@ func TestCleanupIsForDeletedParentWithFinalizer(t *testing.T) {
 	twice := history(append(lines, "replica deleted Role 7f3e", "replica deleted Role grant-a")...)
 	require.Equal(t, []string{"delete:roles:deleted", "delete:roles:deleted:2"}, texts(twice.CleanupKinds()))
 
+	many := []string{"replica deleted Role w", "replica deleted Role x", "replica deleted Role y", "replica deleted Role z"}
+	require.Contains(t, texts(history(append(lines, many...)...).CleanupKinds()), "delete:roles:deleted:4", "no fault is planned for it")
+
 	gone := history(append(lines, "replica changed Store a")...)
 	require.False(t, gone.Preview(Delete, "pods", "ns/a", nil).IsCleanup)
 	require.True(t, gone.ParentsHaveFinalizers())
