@@ -114,7 +114,7 @@ func (t *tally) jobNotes() []string {
 
 	if early := slices.DeleteFunc(t.with(record.Failed), func(r *Result) bool { return !stoppedEarly(r) }); len(early) > 0 {
 		notes = append(notes, fmt.Sprintf("%d of the failed trials stopped early, since two reruns changed nothing in etcd; "+
-			"try '%s' waits the whole limit", len(early), early[0].Schedule))
+			"try '%s' waits the whole limit, and may pass", len(early), early[0].Schedule))
 	}
 	if t.checkPassesAlone {
 		notes = append(notes, "your check also passes without the job, so it cannot show that the job works")

@@ -102,12 +102,15 @@ func (s *series) announceProgress(atOnce int) {
 
 	rounds := (left + atOnce - 1) / atOnce
 	limit := cmp.Or(s.candidate.Within.Any, trials.RecoveryLimit)
+	for _, ofFault := range s.candidate.Within.Of {
+		limit = max(limit, ofFault)
+	}
 	passing, extra := s.pace.estimate(rounds, s.baseline.profile.Length, limit)
 
 	text := fmt.Sprintf("has finished %d of %s; ", total-left, countTrials(total))
-	text += fmt.Sprintf("about %v left if the others pass", passing.Round(time.Second))
+	text += fmt.Sprintf("about %v left if the others pass", max(passing, time.Second).Round(time.Second))
 	if extra > 0 {
-		text += fmt.Sprintf(", and %v if the slow ones fail", (passing + extra).Round(time.Second))
+		text += fmt.Sprintf(", and up to %v if the slow ones fail", (passing + extra).Round(time.Second))
 	}
 	s.announce("%s", text)
 }
