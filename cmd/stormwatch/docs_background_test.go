@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -32,12 +33,17 @@ type background struct {
 // viewPort is where the managers of the documents serve their view. With -all, a second program may use the next port.
 const viewPort = 8080
 
-// The port range for labs. It avoids ephemeral ports and the tests of other packages.
+// The port range for labs. It lies above the ports of package freeport, and below the ephemeral ones.
 const (
-	firstPort   = 26000
-	portLimit   = 30000
-	portsPerLab = 21 // two clusters and the page
+	firstPort    = 30000
+	portLimit    = 32768
+	portsPerLab  = 21              // two clusters and the page
+	portsPerPage = portsPerLab + 1 // a lab and a view
+	portBlocks   = (portLimit - firstPort) / portsPerPage
 )
+
+// blocksTried gives each page its own block of ports. A block that looks free may belong to a page whose lab does not listen yet.
+var blocksTried atomic.Int32
 
 var portPattern = regexp.MustCompile(`(127\.0\.0\.1:|--port )(\d+)`)
 
@@ -75,8 +81,10 @@ func (b *background) allocatePorts(t *testing.T) {
 		require.True(t, portsFree(b.port, portsPerLab) && portsFree(b.view, 2), "a port from %d or from %d on is taken", b.view, b.port)
 		return
 	}
-	for first := firstPort; first < portLimit; first += portsPerLab + 1 {
-		if portsFree(first, portsPerLab+1) {
+	for range portBlocks {
+		block := int(blocksTried.Add(1)) % portBlocks
+		first := firstPort + block*portsPerPage
+		if portsFree(first, portsPerPage) {
 			b.port, b.view = first, first+portsPerLab
 			return
 		}
@@ -241,4 +249,15 @@ func (f outputFile) String() string {
 		return err.Error()
 	}
 	return string(text)
+}
+
+func TestPagesGetSeparatePorts(t *testing.T) {
+	if testutil.IsNightly() {
+		t.Skip("with -all, the pages take turns on the documented ports")
+	}
+
+	var first, second background
+	first.allocatePorts(t)
+	second.allocatePorts(t)
+	require.NotEqual(t, first.port, second.port)
 }
