@@ -15,7 +15,8 @@
 //
 // A move costs what a reconnect costs, and a plain client would not have reconnected. The client logs in again, repeats its reads, and
 // reopens its watches one by one. etcd checks their permissions again, and replays what they have missed. So a compaction, a changed
-// password, a revoked permission or an expired Config.Token can end a watch that would have stayed open.
+// password, a revoked permission or an expired Config.Token can end a watch that would have stayed open. A repeated read can miss a
+// deadline that it would have met.
 //
 // A watch that moves after a compaction, or after 1,000 revisions without an event, first gets one progress notification, which has no
 // events. If its member has not reported progress up to the compaction, its stream waits for that member. After 30 intervals it moves
