@@ -267,12 +267,20 @@ func findKeyThatSurvivedRead(f *failure) string {
 		}
 
 		read := f.log.Updates[i]
-		if read.Source == delivery.Read && read.Revision == claimed && read.At <= f.v.At {
+		claimsRead := read.Source == delivery.Read && read.Revision == claimed && read.At <= f.v.At
+		if claimsRead && !f.superseded(read, c.Key) {
 			return fmt.Sprintf("etcd had deleted %s at %s. It read its keys at %s, and still showed that one.",
 				format.Value(c.Key), record.Stamp(deletion.At), record.Stamp(read.At))
 		}
 	}
 	return ""
+}
+
+// superseded reports whether etcd delivered a key at another revision between a read and the failure. The view may have it from there.
+func (f *failure) superseded(read delivery.Update, key string) bool {
+	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
+		return u.Has(key) && u.Revision != read.Revision && between(u.At, read.At, f.v.At)
+	})
 }
 
 // viewAtFailure returns the values that the view showed at the failure, and the revision that it claimed.

@@ -164,4 +164,15 @@ func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 	require.Empty(t, diagnose(probe))
 	require.Empty(t, diagnose(firstPage))
 	require.Empty(t, diagnose(eventFirst))
+
+	readAgainAt := func(revision int64) func(*delivery.Log) {
+		return func(l *delivery.Log) {
+			read(l)
+			l.Advance(second(4), 0, false)
+			l.RecordDelivery(0, all, revision, delivery.Read)
+		}
+	}
+	require.Equal(t, "merged-snapshot", diagnose(readAgainAt(3)))
+	require.Empty(t, diagnose(readAgainAt(1)), "a member that lags still has the key")
+	require.Empty(t, diagnose(readAgainAt(5)), "the key may have been written again")
 }
