@@ -90,7 +90,7 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 
 # The newest release, which programs must keep compiling against.
-API_BASE := d0569ae1
+API_BASE := 8885fa16
 
 api: ## compares the exported API with that of the commit API_BASE, and fails on an incompatible change
 	@.ci/api $(API_BASE)
