@@ -16,7 +16,7 @@ type Program struct{}
 // Options say what to start.
 type Options struct {
 	Command, Dir string
-	Env          []string
+	Env, Hosts   []string
 	Output, Log  func(line string)
 	Copy         func(line string)
 	Read         func([]byte)
@@ -45,7 +45,7 @@ func (*Program) HangDisk(bool) error                  { return errUnix }
 type Runner struct{}
 
 // NewRunner returns an error.
-func NewRunner(string, string, []string) (*Runner, error) { return nil, errUnix }
+func NewRunner(string, string, []string, ...string) (*Runner, error) { return nil, errUnix }
 
 func (*Runner) Run(context.Context, time.Duration) (Result, error) { return Result{}, errUnix }
 func (*Runner) Close()                                             {}

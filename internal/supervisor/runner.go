@@ -21,10 +21,12 @@ type Runner struct {
 	results chan string
 }
 
-// NewRunner starts a guardian for a shell command, which will run in dir with additional environment variables.
-func NewRunner(command, dir string, env []string) (*Runner, error) {
+// NewRunner starts a guardian for a shell command, which will run in dir with additional environment variables. For hosts, see
+// [Options].
+func NewRunner(command, dir string, env []string, hosts ...string) (*Runner, error) {
 	r := &Runner{results: make(chan string, 1)}
-	options := Options{Command: command, Dir: dir, Env: env, Output: func(line string) { r.results <- line }, Log: func(string) {}}
+	options := Options{Command: command, Dir: dir, Env: env, Hosts: hosts, Log: func(string) {}}
+	options.Output = func(line string) { r.results <- line }
 	var err error
 	r.process, err = launch(options, runnerMode)
 	return r, err

@@ -44,6 +44,8 @@ type Options struct {
 	Command, Dir string
 	// Env holds additional environment variables.
 	Env []string
+	// Hosts are reached without the proxy that the environment may name, as the loopback addresses always are.
+	Hosts []string
 	// Output and Log receive its standard output and standard error, line by line, without line endings.
 	Output, Log func(line string)
 	// Read receives each chunk of standard output before it is split into lines. It may be nil.
@@ -73,7 +75,8 @@ func launch(o Options, mode string) (*Program, error) {
 	p := &Program{commands: write, exitPipe: life, outputs: [2]*lineWriter{{onLine: o.Output, onChunk: o.Read}, {onLine: o.Log}}}
 	p.outputs[0].onCopy, p.outputs[1].onCopy, p.ended = o.Copy, o.Copy, make(chan struct{})
 	cmd := exec.Command(self, o.Command)
-	cmd.Dir, cmd.Env = o.Dir, append(append(os.Environ(), o.Env...), modeEnv+"="+mode)
+	cmd.Dir = o.Dir
+	cmd.Env = bypassProxy(slices.Concat(os.Environ(), o.Env, []string{modeEnv + "=" + mode}), o.Hosts)
 	cmd.Stdout, cmd.Stderr = p.outputs[0], p.outputs[1]
 	cmd.ExtraFiles = []*os.File{read, alive}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals are for this process

@@ -66,6 +66,7 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 		return nil, fmt.Errorf("prepare the check: %w", err)
 	}
 	runner := commandRunner{program: p, command: e.Check, dir: e.Dir, env: slices.Concat(env, e.variables()), timeout: CheckTimeout}
+	runner.hosts = hostsOf(control)
 	return &Checker{runner, control}, nil
 }
 

@@ -54,6 +54,16 @@ func TestCheckNeverGetsTheProgramsEndpoints(t *testing.T) {
 	require.Equal(t, "at=own\n", string(own))
 }
 
+func TestCheckReachesItsEndpointsWithoutProxy(t *testing.T) {
+	env := map[string]string{"http_proxy": "http://127.0.0.1:1", "no_proxy": "own"}
+	p := prepared(t, Exec{Command: "app {alpha}", Check: "echo $no_proxy; false", Env: env})
+	c, err := p.NewChecker(alphaAs("http://[::1]:2379", ""))
+	require.NoError(t, err)
+	defer c.Close()
+
+	require.Regexp(t, `own,127\.0\.0\.1,.*,::1$`, c.Run(t.Context()).Failure)
+}
+
 func TestControllersCheckGetsTheWorkContext(t *testing.T) {
 	p := prepared(t, Exec{Command: "app", Kubernetes: true, Check: "echo {kubeconfig} $KUBECONFIG; false"})
 	p.Server, p.env = &kube.Server{WorkKubeconfig: "/work"}, []string{"KUBECONFIG=/controller"}

@@ -47,6 +47,7 @@ type commandRunner struct {
 	program      *Program
 	command, dir string
 	env          []string
+	hosts        []string           // reached without a proxy
 	timeout      time.Duration      // of one run
 	runner       *supervisor.Runner // nil before the first run, and after an error
 }
@@ -58,7 +59,7 @@ func (r *commandRunner) run(ctx context.Context, begin func()) result {
 	var ran supervisor.Result
 	var err error
 	if r.runner == nil {
-		r.runner, err = supervisor.NewRunner(r.command, r.dir, r.env)
+		r.runner, err = supervisor.NewRunner(r.command, r.dir, r.env, r.hosts...)
 	}
 	if begin(); err == nil {
 		answered := p.Run.Recorder.Prompt()

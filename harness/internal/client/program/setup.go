@@ -3,6 +3,7 @@ package program
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -40,7 +41,7 @@ func (p *Program) RunSetup(ctx context.Context, control []cluster.Target, ended 
 		return err
 	}
 
-	runner, err := supervisor.NewRunner(e.Setup, e.Dir, slices.Concat(p.env, unbuffered, e.variables()))
+	runner, err := supervisor.NewRunner(e.Setup, e.Dir, slices.Concat(p.env, unbuffered, e.variables()), hostsOf(control)...)
 	if err != nil {
 		return err
 	}
@@ -62,6 +63,19 @@ func (p *Program) RunSetup(ctx context.Context, control []cluster.Target, ended 
 		return fmt.Errorf("the setup command failed: %s; %s", result.Failure, output)
 	}
 	return nil
+}
+
+// hostsOf returns the hosts of the endpoints, each once. Those of a control target are the members' own, which an engine's user may choose.
+func hostsOf(targets []cluster.Target) (hosts []string) {
+	for _, target := range targets {
+		for _, endpoint := range target.Endpoints {
+			parsed, err := url.Parse(endpoint)
+			if err == nil && !slices.Contains(hosts, parsed.Hostname()) {
+				hosts = append(hosts, parsed.Hostname())
+			}
+		}
+	}
+	return hosts
 }
 
 // startSetupServer starts an API server for the setup of a controller. Those of the replicas start later, and faults can hit them.
