@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -78,6 +80,40 @@ func TestAvailabilityExcusesProbes(t *testing.T) {
 		{name: "another key deleted", history: run(deleted, outage)},
 		{name: "still starting", history: run(outage, func(r *record.Record) { r.ManagerReady = at(26) }), want: record.Passed},
 	})
+}
+
+// A read of the control client enters the record only when it ends. It then excuses the probes since it was sent, which counted so far.
+func TestLateReadLeavesAWindowOfProbes(t *testing.T) {
+	atEnd := evidence.Wait{Stage: evidence.End}
+	for name, lag := range map[string]float64{"slow": 0.9, "late": 1.5, "unanswered": never} {
+		t.Run(name, func(t *testing.T) {
+			const sent = 9.5 // with the twentieth probe
+			ended := sent + lag
+			if lag == never {
+				ended = sent + trouble.ControlTimeout(timing()).Seconds()
+			}
+
+			before := all(runProbes(), controlReads("alpha", 0, sent, 0))
+			after := all(before, controlReads("alpha", sent, sent+0.5, lag), controlReads("alpha", ended, 50, 0))
+			waits := func(now float64) bool {
+				history := before
+				if now >= ended {
+					history = after
+				}
+				needs := Availability{}.needs(newManagers(ongoing(now, history))[0], atEnd)
+				_, pending := evidence.Last(needs, at(now))
+				return pending
+			}
+
+			closed := 1.0
+			for waits(closed) {
+				closed += 0.25
+			}
+
+			v := judge(Availability{}, run(after, func(r *record.Record) { r.ManagerClose = at(closed) }))
+			require.Equal(t, record.Passed, v.Outcome, "closed at %vs: %s", closed, v.Evidence)
+		})
+	}
 }
 
 func TestAvailabilityOfStandbys(t *testing.T) {
