@@ -43,14 +43,13 @@ jobs:
       - uses: actions/setup-go@v7
         with:
           go-version: 1.26.x
-      # The runner has Python, Node, curl and a C compiler. The targets build or install the rest, unless that needs root.
+      # The runner has Python, Node, curl, a browser and a C compiler. The targets build or install the rest, unless that needs root.
       - name: Install what the step needs
         run: |
           install() { sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends "$@"; }
-          install strace
+          install strace haproxy
           case $STEP in
             test-patroni) sudo examples/programs/patroni/install ;;
-            test-haproxy) install haproxy ;;
             test-docs) install etcd-client ;;
           esac
       - name: Run the step

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // The repository is not published, so only the README's last section may refer to a published one.
@@ -41,6 +43,8 @@ func TestReadmeHasTheTestOfTheQuickstart(t *testing.T) {
 }
 
 func TestDocumentedTargetsAreDescribed(t *testing.T) {
+	testutil.NeedTool(t, "make")
+	testutil.NeedTool(t, "awk")
 	help, code := execute(t, root, nil, "make", "help")
 	require.Zero(t, code, help)
 	help += readRepoFile(t, ".ci/night.mk")
@@ -50,6 +54,7 @@ func TestDocumentedTargetsAreDescribed(t *testing.T) {
 }
 
 func TestMakeBenchIncludesTheFailoverBenchmark(t *testing.T) {
+	testutil.NeedTool(t, "make")
 	command, code := execute(t, root, nil, "make", "-n", "bench")
 	require.Zero(t, code, command)
 	require.Regexp(t, `-bench \. .*\./scenarios\b`, command)

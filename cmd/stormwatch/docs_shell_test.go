@@ -165,6 +165,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		return
 	}
 	if target, ok := strings.CutPrefix(c.text, "make "); ok {
+		testutil.NeedTool(t, "make")
 		list := shellWords(target)
 		if target != "help" {
 			t.Logf("%s: %s only says what it would do: it runs whole test suites, this test among them, or changes the checkout", b, c.text)

@@ -73,6 +73,7 @@ func runNightlyScript(t *testing.T, dir string, environment []string, words ...s
 
 // The job exits with the status of soak. A known failure or a single unjudged run does not fail it.
 func TestNightlyScriptPreservesExitStatus(t *testing.T) {
+	testutil.NeedTool(t, "bash")
 	var w workflow
 	require.NoError(t, yaml.Unmarshal([]byte(readRepoFile(t, ".github/workflows/soak.yaml")), &w))
 	var c cronJob

@@ -47,6 +47,10 @@ func echoScript(name string) []byte {
 }
 
 func newJob(t *testing.T) *job {
+	for _, tool := range []string{"bash", "tar", "gzip", "grep"} {
+		testutil.NeedTool(t, tool)
+	}
+
 	text, err := os.ReadFile("../../action.yml")
 	require.NoError(t, err)
 	var action struct{ Runs struct{ Steps []step } }

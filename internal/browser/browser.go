@@ -3,13 +3,12 @@ package browser
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"os/exec"
 	"testing"
 
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // names are the names under which Chromium is installed.
@@ -18,24 +17,10 @@ var names = []string{
 	"chromium-headless-shell",
 }
 
-// Start starts a headless browser that ends with the test. If none is installed, the test is skipped, unless STORMWATCH_NEED_BROWSER is
-// set.
+// Start starts a headless browser that ends with the test. Without one, the test ends as in [testutil.NeedTool].
 func Start(t testing.TB) context.Context {
 	t.Helper()
-	path := ""
-	for _, name := range names {
-		if found, err := exec.LookPath(name); err == nil {
-			path = found
-			break
-		}
-	}
-	if path == "" {
-		why := fmt.Sprintf("no browser is installed: none of %v is in PATH", names)
-		if os.Getenv("STORMWATCH_NEED_BROWSER") != "" {
-			require.Fail(t, why)
-		}
-		t.Skip(why)
-	}
+	path := testutil.NeedTool(t, names...)
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WindowSize(1300, 1000))
 	ctx, cancel := chromedp.NewExecAllocator(t.Context(), options...)

@@ -44,8 +44,8 @@ type repository struct {
 func newRepository(t *testing.T, computing, crowded, waiting string) repository {
 	testutil.SkipIfShort(t)
 	t.Parallel()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("make night needs git")
+	for _, tool := range []string{"make", "bash", "git", "grep", "sed"} {
+		testutil.NeedTool(t, tool)
 	}
 	r := repository{t, t.TempDir(), []string{"COMPUTING=" + computing, "CROWDED=" + crowded, "WAITING=" + waiting}}
 	for name, more := range map[string]string{"Makefile": steps, ".ci/night": "", ".ci/night.mk": "", ".gitignore": ""} {
@@ -159,9 +159,7 @@ func TestStepsVariableSelectsSteps(t *testing.T) {
 
 func TestLanesRunSideBySide(t *testing.T) {
 	r := newRepository(t, "send low", "normal", "receive")
-	if _, err := exec.LookPath("ps"); err != nil {
-		t.Skip("the steps read their priority with ps")
-	}
+	testutil.NeedTool(t, "ps")
 	r.night(true, "")
 	require.Equal(t, r.shell("ps -o nice= -p $$"), r.shell("cat .build/normal"))
 	low, err := strconv.Atoi(r.shell("cat .build/low"))

@@ -23,16 +23,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-func skipWithoutHAProxy(t *testing.T) string {
-	path, err := Find()
-	if err != nil {
-		t.Skip(err)
-	}
-	return path
-}
-
 func TestShippedFileIsValid(t *testing.T) {
-	out, err := exec.Command(skipWithoutHAProxy(t), "-c", "-f", "../../../../deploy/haproxy.cfg").CombinedOutput()
+	out, err := exec.Command(testutil.NeedTool(t, "haproxy"), "-c", "-f", "../../../../deploy/haproxy.cfg").CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.NotContains(t, string(out), "WARNING")
 }
@@ -161,7 +153,7 @@ func (m *fakeMember) awaitChecks(t *testing.T, n int32) {
 
 func TestConnectionMovesOnlyToABetterMember(t *testing.T) {
 	testutil.SkipIfShort(t)
-	skipWithoutHAProxy(t)
+	testutil.NeedTool(t, "haproxy")
 	const blip, lasting = 3, 18 // checks, of which a failing member gets three or four a second
 	for name, test := range map[string]struct {
 		m1, m2, checks int32
