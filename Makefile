@@ -39,7 +39,7 @@ test-module:
 	$(GO_TEST) -p $(TEST_JOBS) ./...
 
 test-examples:
-	cd examples && $(GO_TEST) -p 1 ./bugs ./discovery ./lab ./proxy ./settings
+	cd examples && $(GO_TEST) -p 1 ./bugs ./discovery ./proxy ./settings
 
 test-long: ## only the long tests: the proofs of the scenarios, the documents' commands, attend, the example's clients and other slow ones
 	$(MAKE) --no-print-directory -j 2 test-proofs test-commands
@@ -51,6 +51,7 @@ FEW_RELOADS := cluster-repointed|changed-cluster-hung|close-while|two-managers|p
 
 test-proofs:
 	.ci/long scenarios
+	cd examples && ../.ci/long lab settings
 	cd examples && $(GO_TEST) ./discovery/stormwatch -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
 	cd examples && $(GO_TEST) ./discovery/multicluster -run '/($(FEW_RELOADS))'
 
@@ -63,10 +64,10 @@ CLIENTS := 3.5.21 3.6.17
 # The tests of failover run in a binary that has a second copy of it.
 test-guard: ## manager/failover and manager/guard as a service uses them: copied into another module, with an older etcd client and its gRPC
 	@for client in $(CLIENTS); do \
-		service=$$(mktemp -d) && cp -r manager/failover manager/guard $$service && cp -r manager/failover $$service/second && \
-		printf 'package failover_test\nimport _ "service/second"\n' > $$service/failover/second_test.go && \
-		printf 'module service\ngo 1.23.0\nrequire go.etcd.io/etcd/client/v3 v%s\n' $$client > $$service/go.mod && \
-		(cd $$service && go mod tidy && go vet ./... && go test ./...) && rm -r $$service || exit; \
+		service=$$(mktemp -d) && cp -r manager/failover manager/guard "$$service" && cp -r manager/failover "$$service/second" && \
+		printf 'package failover_test\nimport _ "service/second"\n' > "$$service/failover/second_test.go" && \
+		printf 'module service\ngo 1.23.0\nrequire go.etcd.io/etcd/client/v3 v%s\n' $$client > "$$service/go.mod" && \
+		(cd "$$service" && go mod tidy && go vet ./... && go test ./...) && rm -r "$$service" || exit; \
 	done
 
 test-processes: ## managers on an old and the newest etcd, as processes that need an idle machine

@@ -73,7 +73,7 @@ test-embedded: ## the reference manager through every scenario on the embedded e
 	go run ./cmd/stormwatch run --engine embedded --seed $(SEED) $(SCENARIOS)
 
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
-twice = kept=$$(mktemp -d) && STORMWATCH_KEEP=$$kept $(1) && go run ./harness/internal/rejudge -told $$kept && rm -r $$kept
+twice = kept=$$(mktemp -d) && STORMWATCH_KEEP="$$kept" $(1) && go run ./harness/internal/rejudge -told "$$kept" && rm -r "$$kept"
 
 test-discovery: ## the clients of examples/discovery through every scenario
 	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestLibraryNeedsOnlyEndpoints)

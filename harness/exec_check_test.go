@@ -15,7 +15,7 @@ import (
 )
 
 func TestCheckCommandGetsTheControlEndpoints(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	var endpoint string
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {

@@ -16,7 +16,7 @@ import (
 )
 
 func TestProgramWithOneClusterSkipsSeveralClusters(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for name, why := range map[string]string{
 		"last-cluster-hung":             "the client has only one",
@@ -47,7 +47,7 @@ func TestGoManagerNeverGetsOmittedCluster(t *testing.T) {
 }
 
 func TestProgramLosesOmittedClusterInAReload(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	p := program("reload")
 	p.Command = strings.TrimSuffix(p.Command, " alpha={alpha}")

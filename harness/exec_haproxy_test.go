@@ -19,7 +19,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/client/haproxy"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -48,15 +47,12 @@ func TestPlainProgram(t *testing.T) {
 }
 
 func plainCommand(mode, args string) string {
-	return fmt.Sprintf("%s=%s %s -test.run '^TestPlainProgram$' {alpha} %s", plainVariable, mode, os.Args[0], args)
+	return fmt.Sprintf("%s=%s %s -test.run '^TestPlainProgram$' {alpha} %s", plainVariable, mode, testBinary, args)
 }
 
 // runBehindHAProxy runs a program that is placed on the leader of alpha.
 func runBehindHAProxy(t *testing.T, p harness.Exec, timing bound.Timing, body func(*harness.World, *harness.Cluster)) *harness.Result {
-	testutil.SkipIfShort(t)
-	if _, err := haproxy.Find(); err != nil {
-		t.Skip(err)
-	}
+	testutil.NeedTool(t, "haproxy")
 	t.Parallel()
 	p.HAProxy, p.Workloads = true, []*harness.Workload{harness.Keys(shopKeys)}
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
@@ -85,11 +81,13 @@ func TestHAProxyMovesWatchOffHungLeader(t *testing.T) {
 }
 
 func TestBypassOfHAProxyIsReported(t *testing.T) {
+	testutil.Long(t)
 	r := runBehindHAProxy(t, harness.Exec{Command: plainCommand("sync", "")}, bound.Compressed(), func(*harness.World, *harness.Cluster) {})
 	require.Contains(t, r.String(), "not tested: the program behind HAProxy, since it bypassed it")
 }
 
 func TestHAProxyOutlivesAndRevealsProcesses(t *testing.T) {
+	testutil.Long(t)
 	processes := map[int]bool{}
 	p := harness.Exec{Command: plainCommand("watch", "")}
 	r := runBehindHAProxy(t, p, bound.Compressed(), func(w *harness.World, alpha *harness.Cluster) {

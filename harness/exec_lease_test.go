@@ -79,7 +79,7 @@ func TestProgramIsJudgedByItsRegistration(t *testing.T) {
 }
 
 func TestLeaseTTLComesFromLockKey(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	core, logged := observer.New(zap.WarnLevel)
 	night := []harness.Lock{{Subject: harness.Subject{Name: "night"}, Prefix: "/jobs/night/"}}

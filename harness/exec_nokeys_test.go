@@ -48,10 +48,9 @@ func TestEmptyPrefixProgram(t *testing.T) {
 // startOnEmptyPrefix runs TestEmptyPrefixProgram, and reports whether it became ready.
 func startOnEmptyPrefix(t *testing.T, file string, log *zap.Logger) (r *harness.Result, ready bool) {
 	t.Helper()
-	testutil.SkipIfShort(t)
 	t.Parallel()
 	p := harness.Exec{
-		Command:   fmt.Sprintf("%s=1 exec %s -test.run '^TestEmptyPrefixProgram$' {alpha} '%s'", programVariable, os.Args[0], file),
+		Command:   fmt.Sprintf("%s=1 exec %s -test.run '^TestEmptyPrefixProgram$' {alpha} '%s'", programVariable, testBinary, file),
 		Workloads: []*harness.Workload{counters.Workload()},
 	}
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
@@ -67,6 +66,7 @@ func startOnEmptyPrefix(t *testing.T, file string, log *zap.Logger) (r *harness.
 }
 
 func TestEmptyPrefixAdviceFollowsTheLog(t *testing.T) {
+	testutil.Long(t)
 	r, _ := startOnEmptyPrefix(t, "", nil)
 	require.Contains(t, r.Cause, "no settings")
 	require.Contains(t, r.Cause[strings.LastIndex(r.Cause, "\n"):], noKeysAdvice)
@@ -74,6 +74,7 @@ func TestEmptyPrefixAdviceFollowsTheLog(t *testing.T) {
 
 // The program writes its key only after the warning, so the warning neither waits for the end of its time to start, nor ends it.
 func TestEmptyPrefixWarnsButAllowsLateKeys(t *testing.T) {
+	testutil.Long(t)
 	file := filepath.Join(t.TempDir(), "warned")
 	core, _ := observer.New(zap.WarnLevel)
 	r, ready := startOnEmptyPrefix(t, file, zap.New(core, zap.Hooks(func(e zapcore.Entry) error {

@@ -34,7 +34,7 @@ func program(mode string) harness.Exec {
 	w.Things = []harness.Lock{{Subject: harness.Subject{Kind: "job", Name: "night"}, Prefix: "/jobs/night/"}}
 	return harness.Exec{
 		Name: mode, Workloads: []*harness.Workload{&w}, Ready: 20 * time.Second,
-		Command: fmt.Sprintf("%s='%s' exec %s -test.run '^TestProgram$' alpha={alpha}", programVariable, mode, os.Args[0]),
+		Command: fmt.Sprintf("%s='%s' exec %s -test.run '^TestProgram$' alpha={alpha}", programVariable, mode, testBinary),
 	}
 }
 

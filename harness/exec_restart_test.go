@@ -17,7 +17,6 @@ import (
 
 func runSteps(t *testing.T, p harness.Exec, steps string) *harness.Result {
 	t.Helper()
-	testutil.SkipIfShort(t)
 	t.Parallel()
 	s, err := schedule.Parse("cluster alpha 1; " + steps)
 	require.NoError(t, err)
@@ -48,6 +47,7 @@ func exitsAtSecondStart() harness.Exec {
 const startInOutage = "0s for 1s KillManager(1); 500ms for 2s BlackholeManager(alpha, 1)"
 
 func TestExitAtStartInOutageIsRestarted(t *testing.T) {
+	testutil.Long(t)
 	p := exitsAtSecondStart()
 	p.Restart = true
 	r := runSteps(t, p, startInOutage)
@@ -55,6 +55,7 @@ func TestExitAtStartInOutageIsRestarted(t *testing.T) {
 }
 
 func TestExitAtStartInOutageSuggestsRestart(t *testing.T) {
+	testutil.Long(t)
 	r := runSteps(t, exitsAtSecondStart(), startInOutage)
 	require.Equal(t, []string{"start"}, r.FailedOracles(), r)
 	require.Contains(t, r.String(), "add --restart")

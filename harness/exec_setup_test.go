@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -28,7 +29,11 @@ grant() { call lease/grant "{\"ID\": $1, \"TTL\": ${2:-600}}"; }
 `
 
 // withEtcdFunctions returns a program whose commands can call etcdFunctions, and end at the first error.
-func withEtcdFunctions(e harness.Exec) harness.Exec {
+func withEtcdFunctions(t *testing.T, e harness.Exec) harness.Exec {
+	t.Helper()
+	testutil.NeedTool(t, "curl")
+	testutil.NeedTool(t, "grep")
+
 	e.Files = map[string]string{"etcd.sh": etcdFunctions}
 	for _, command := range []*string{&e.Command, &e.Setup, &e.Check} {
 		if *command != "" {
@@ -40,10 +45,10 @@ func withEtcdFunctions(e harness.Exec) harness.Exec {
 }
 
 func TestSetupKeepsItsKeysAndLeases(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 
-	e := withEtcdFunctions(harness.Exec{
+	e := withEtcdFunctions(t, harness.Exec{
 		Command:   "true",
 		Setup:     "has /shop/a loaded; put /shop/a changed; put /shop/b new; grant 77; put /session open 77",
 		Workloads: []*harness.Workload{harness.Keys(map[string]string{"/shop/a": "loaded"})},
@@ -66,12 +71,12 @@ func TestSetupKeepsItsKeysAndLeases(t *testing.T) {
 }
 
 func TestSetupSharesAllButTheEndpoints(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 
 	e := harness.Exec{
 		Setup:     "echo {port} {number} $COLOUR >>{dir}/shared; cp {dir}/endpoints {dir}/control",
-		Command:   `test "$(cat {dir}/shared)" = "{port} 1 red" && ! cmp {dir}/endpoints {dir}/control && exit 42`,
+		Command:   `test "$(cat {dir}/shared)" = "{port} 1 red" && test "$(cat {dir}/control)" != {alpha} && exit 42`,
 		Env:       map[string]string{"COLOUR": "red"},
 		Files:     map[string]string{"endpoints": "{alpha}"},
 		Workloads: []*harness.Workload{harness.Keys(nil)},
@@ -81,12 +86,12 @@ func TestSetupSharesAllButTheEndpoints(t *testing.T) {
 }
 
 func TestFailedSetupShowsItsOutputWithoutSecrets(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 
 	started := filepath.Join(t.TempDir(), "started")
 	e := harness.Exec{
-		Command:   "touch " + started + " # {alpha}",
+		Command:   "touch " + shell.Quote(started) + " # {alpha}",
 		Setup:     "seq 500; cat; init() { echo refused $2 $API_TOKEN >&2; }; init --password hunter2222; exit 3",
 		Env:       map[string]string{"API_TOKEN": "opensesame"},
 		Workloads: []*harness.Workload{harness.Keys(nil)},

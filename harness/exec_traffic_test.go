@@ -85,7 +85,7 @@ func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 			t.Parallel()
 			p := harness.Exec{Command: "wait", Workloads: []*harness.Workload{harness.Keys(shopKeys)}}
 			for does := range strings.FieldsSeq(processes) {
-				p.Command = fmt.Sprintf("%s=%s@{alpha} %s -test.run '^TestSilentProgram$' & ", silentVariable, does, os.Args[0]) + p.Command
+				p.Command = fmt.Sprintf("%s=%s@{alpha} %s -test.run '^TestSilentProgram$' & ", silentVariable, does, testBinary) + p.Command
 			}
 			if test.want == record.NotJudged {
 				p.Ready = 5 * time.Second
@@ -125,7 +125,7 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 		t.Run(why, func(t *testing.T) {
 			t.Parallel()
 			p := harness.Exec{
-				Command:   fmt.Sprintf("%s=watch-first@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),
+				Command:   fmt.Sprintf("%s=watch-first@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, testBinary),
 				Workloads: []*harness.Workload{harness.Keys(shopKeys)}, OneEndpoint: test.oneEndpoint,
 			}
 			s := harness.Scenario{
@@ -143,10 +143,10 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 }
 
 func TestWatchScenarioSkipsProgramWithoutUpdates(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	p := harness.Exec{
-		Command: fmt.Sprintf("%s=watch@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]), Probe: "true",
+		Command: fmt.Sprintf("%s=watch@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, testBinary), Probe: "true",
 		Workloads: []*harness.Workload{harness.Keys(map[string]string{"/other": ""})},
 	}
 	s := harness.Scenario{
@@ -163,7 +163,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
 	p := harness.Exec{
-		Command:   fmt.Sprintf("%s=watch-services@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, os.Args[0]),
+		Command:   fmt.Sprintf("%s=watch-services@{alpha} %s -test.run '^TestSilentProgram$'", silentVariable, testBinary),
 		Workloads: []*harness.Workload{services.Workload()},
 	}
 	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
@@ -185,7 +185,7 @@ func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 		t.Run(does, func(t *testing.T) {
 			t.Parallel()
 			p := harness.Exec{
-				Command:   fmt.Sprintf("%s=%s@{alpha} %s -test.run '^TestSilentProgram$'; sleep 600", silentVariable, does, os.Args[0]),
+				Command:   fmt.Sprintf("%s=%s@{alpha} %s -test.run '^TestSilentProgram$'; sleep 600", silentVariable, does, testBinary),
 				Workloads: []*harness.Workload{harness.Keys(shopKeys)},
 			}
 			s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {

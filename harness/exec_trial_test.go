@@ -72,7 +72,7 @@ func runRefillTrial(t *testing.T, text string, p harness.Exec, mode string) *har
 
 	s, err := schedule.Parse(text)
 	require.NoError(t, err)
-	p.Command = fmt.Sprintf("%s=%s@{alpha}@{dir} %s -test.run '^TestRefillingProgram$'", refillVariable, mode, os.Args[0])
+	p.Command = fmt.Sprintf("%s=%s@{alpha}@{dir} %s -test.run '^TestRefillingProgram$'", refillVariable, mode, testBinary)
 	p.Probe = "test -e {dir}/filled"
 	p.Workloads = []*harness.Workload{harness.Keys(shopKeys)}
 	c := p.Candidate()

@@ -35,9 +35,10 @@ func executeJob(t *testing.T, text string, e harness.Exec) *harness.Result {
 		require.NoError(t, err)
 	}
 
+	e = withEtcdFunctions(t, e)
 	e.Job = true
 	return harness.Repeat(t, func() *harness.Result {
-		return harness.Execute(t.Context(), embedded.Engine{}, s, withEtcdFunctions(e).Candidate(), harness.Options{})
+		return harness.Execute(t.Context(), embedded.Engine{}, s, e.Candidate(), harness.Options{})
 	})
 }
 
@@ -349,8 +350,10 @@ func TestJobForOneURLIsConfirmedWithOneMember(t *testing.T) {
 func TestKeyThatChangesLaterIsHitByPosition(t *testing.T) {
 	testutil.Nightly(t)
 
-	const script = `key=/later; if mkdir $RUNS/1 || mkdir $RUNS/2; then key=/healthy; fi; echo $key >{dir}/key; put $key done || true`
-	r := executeJob(t, "", harness.Exec{Command: "RUNS=" + t.TempDir() + "; get /a; " + script, Check: "has $(cat {dir}/key) done"})
+	const script = `key=/later; if mkdir "$RUNS/1" || mkdir "$RUNS/2"; then key=/healthy; fi
+		echo $key >{dir}/key; put $key done || true`
+	env := map[string]string{"RUNS": t.TempDir()}
+	r := executeJob(t, "", harness.Exec{Command: "get /a; " + script, Check: "has $(cat {dir}/key) done", Env: env})
 	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
 	require.Equal(t, "cluster alpha 3; trial startup; RefuseRequest(alpha, 1, Put)", r.Failed()[0].Trial)
 }

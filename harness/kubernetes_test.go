@@ -218,7 +218,7 @@ func runReplica(t *testing.T, mode string) {
 func fakeController(t *testing.T, mode, lease string) harness.Exec {
 	t.Helper()
 	server := filepath.Join(t.TempDir(), "kube-apiserver")
-	script := fmt.Sprintf("#!/bin/sh\n%s=serve exec %s -test.run '^TestKubernetes$' -- \"$@\"\n", kubernetesVariable, os.Args[0])
+	script := fmt.Sprintf("#!/bin/sh\n%s=serve exec %s -test.run '^TestKubernetes$' -- \"$@\"\n", kubernetesVariable, testBinary)
 	require.NoError(t, os.WriteFile(server, []byte(script), 0o700))
 	w := *counters.Workload()
 	w.Kinds, w.Prefixes, w.Programs = nil, nil, func() []harness.Program { return nil }
@@ -226,7 +226,7 @@ func fakeController(t *testing.T, mode, lease string) harness.Exec {
 	return harness.Exec{
 		Name: "controller", Workloads: []*harness.Workload{&w}, Kubernetes: true, APIServer: server,
 		AnyReplica: []string{"ConfigMap mine/beat-*"},
-		Command:    fmt.Sprintf("%s='%s' exec %s -test.run '^TestKubernetes$'", kubernetesVariable, mode, os.Args[0]),
+		Command:    fmt.Sprintf("%s='%s' exec %s -test.run '^TestKubernetes$'", kubernetesVariable, mode, testBinary),
 	}
 }
 

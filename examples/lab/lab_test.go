@@ -2,7 +2,6 @@
 package lab_test
 
 import (
-	"os/exec"
 	"runtime"
 	"slices"
 	"testing"
@@ -18,9 +17,15 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-func TestPythonClient(t *testing.T) { try(t, embedded.Engine{}, "python3", "python/client.py") }
+func TestPythonClient(t *testing.T) {
+	testutil.Long(t)
+	try(t, embedded.Engine{}, "python3", "python/client.py")
+}
 
-func TestNodeClient(t *testing.T) { try(t, embedded.Engine{}, "node", "node/client.mjs") }
+func TestNodeClient(t *testing.T) {
+	testutil.Long(t)
+	try(t, embedded.Engine{}, "node", "node/client.mjs")
+}
 
 func TestPythonClientOnOldEtcd(t *testing.T) {
 	testutil.Nightly(t)
@@ -32,9 +37,7 @@ func TestPythonClientOnOldEtcd(t *testing.T) {
 
 func try(t *testing.T, e harness.Engine, interpreter, file string) {
 	t.Parallel()
-	if _, err := exec.LookPath(interpreter); err != nil {
-		t.Skipf("%s is not installed, so the client in it cannot be run: %v", interpreter, err)
-	}
+	testutil.NeedTool(t, interpreter)
 	builtIn := scenarios.All()
 	hung := builtIn[slices.IndexFunc(builtIn, func(s harness.Scenario) bool { return s.Name == "hung-leader-disk" })]
 	run := func(t *testing.T, flag string) *harness.Result {

@@ -25,9 +25,8 @@ import (
 
 // The JSON API leaves an empty value out, and a value need not be text.
 func TestDocumentedClientsSurviveOddValues(t *testing.T) {
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skipf("the clients need Python: %v", err)
-	}
+	testutil.Long(t)
+	testutil.NeedTool(t, "python3")
 	sources := []string{read(t, "../programs/checked.py"), read(t, "../programs/client.py")}
 	inCluster(t, embedded.Engine{}, bound.Outside(), "values", func(f *fixture) {
 		etcd := must(clientv3.New(f.target.Config()))

@@ -103,7 +103,7 @@ func TestRunFromFileHidesSecrets(t *testing.T) {
 }
 
 func TestSoakResumesOnlyTheSameFile(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	chdirWithFiles(t, map[string]string{"stormwatch.yaml": shopFile})
 	r := call(t.Context(), "soak", "--seeds", "1-1")
 	require.Contains(t, r.stdout, "soak of my shop on embedded")

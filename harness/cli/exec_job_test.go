@@ -31,7 +31,7 @@ func TestJobRejectsWhatIsForServices(t *testing.T) {
 }
 
 func TestEarlySuccessSuggestsAJob(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 
 	r := call(t.Context(), "try", "cluster alpha 1; until 1s", "--exec", "true {alpha}")

@@ -75,7 +75,7 @@ func TestScheduleCommandNeedsConsent(t *testing.T) {
 }
 
 func TestStartupFailureStopsRemainingRuns(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	r := call(t.Context(), "run", "--exec", "echo out of order; exit 3", "--seeds", "1-50")
 	require.Equal(t, exitUsage, r.code, r.stderr)
@@ -84,7 +84,8 @@ func TestStartupFailureStopsRemainingRuns(t *testing.T) {
 }
 
 func TestAdviceForAnEarlyExitFitsTheTraffic(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
+	testutil.NeedTool(t, "curl")
 	t.Parallel()
 	const placeholder, placement = "Pass it {alpha}", "accepts its connections"
 	for command, advice := range map[string]string{
@@ -102,7 +103,7 @@ func TestAdviceForAnEarlyExitFitsTheTraffic(t *testing.T) {
 }
 
 func TestTimeEstimateIncludesScheduleLength(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	r := call(t.Context(), "try", "--exec", "exit 1", "5s for 2m HangDisk(alpha/leader)")
 	require.Contains(t, r.stderr, "this takes about 2m45s")
@@ -111,7 +112,7 @@ func TestTimeEstimateIncludesScheduleLength(t *testing.T) {
 }
 
 func TestTimeEstimateAllowsForFailingTrials(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	c := catalogue()
 	c.Scenarios = append(c.Scenarios, harness.Scenario{
@@ -143,6 +144,7 @@ done | grep clusters # {alpha}`
 // A program's mistakes are reported as soon as they are seen.
 func TestProgramMistakesAreUsageErrors(t *testing.T) {
 	testutil.Long(t)
+	testutil.NeedTool(t, "grep")
 	t.Parallel()
 	echoView := func(clusters string) string {
 		return "echo '{\"clusters\": [" + clusters + "]}'; exec sleep 60 # {alpha}"
@@ -178,7 +180,7 @@ func TestCustomKeyValuesCompareAsJSON(t *testing.T) {
 
 // A program that reads its own key layout without declaring it shows none of the workload's writes.
 func TestViewWithoutWrittenKeysIsUsageError(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	r := call(t.Context(), "run", "hung-leader", "--exec",
 		`echo '{"clusters": [{"cluster": "alpha", "keys": {}}]}'; exec sleep 60 # {alpha}`, "--ready-within", "1s")

@@ -15,7 +15,7 @@ import (
 
 // A shell passes such a name for <(COMMAND). The run can mask the value only if it has received the keys.
 func TestPipedKeysReachTheRun(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	reader, writer, err := os.Pipe()
 	require.NoError(t, err)
 	defer reader.Close()

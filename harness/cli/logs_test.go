@@ -20,7 +20,7 @@ func TestLogsNeedRealTime(t *testing.T) {
 }
 
 func TestLogsKeepOutputWithMistypedPlaceholder(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	r := call(t.Context(), "try", "cluster beta2 1; until 1s", "--logs", dir, "--exec", ": {beta2}; seq 99; printf {dri}")

@@ -25,7 +25,7 @@ func TestOneFailedStartStopsNoOtherRun(t *testing.T) {
 }
 
 func TestEveryScenarioHasARowAfterAFailedStart(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Chdir(t.TempDir())
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // fewer parallel runs than scenarios
 	scenarios := catalogue().inProcessScenarios()

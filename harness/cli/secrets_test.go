@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -147,7 +148,7 @@ func TestOutputHidesSecretsInFlags(t *testing.T) {
 
 // Earlier versions saved the whole command.
 func TestSoakResumesWithRetypedSecret(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	program := []string{"--exec", "exit 1 # --password " + secret + " {alpha}"}
@@ -177,7 +178,7 @@ func TestViewErrorsHideURLSecrets(t *testing.T) {
 	dir := t.TempDir()
 	view, restart := serveFailingView(t, `{"clusters": [{"cluster": "alpha"}]}`, 20)
 	r := call(t.Context(), append(outputFlagsIn(dir), "try", "cluster alpha 1; until 3s",
-		"--exec", "touch "+restart+"; PASSWORD="+secret+"; [ ${#PASSWORD} = 7 ] && exec sleep 600 # {alpha}",
+		"--exec", "touch "+shell.Quote(restart)+"; PASSWORD="+secret+"; [ ${#PASSWORD} = 7 ] && exec sleep 600 # {alpha}",
 		"--view", view, "--kinds", "none", "--owns", "leader=/l/",
 		"--transcript",
 		"--verbose")...)

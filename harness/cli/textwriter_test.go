@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -24,14 +25,15 @@ func TestErrorsCannotIssueWorkflowCommands(t *testing.T) {
 }
 
 func TestUnreadyProgramLeavesFilesWithItsEscapedLog(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	in, out := t.TempDir(), t.TempDir()
 	keys, script := filepath.Join(in, "keys.json"), filepath.Join(in, "dies.sh")
 	require.NoError(t, os.WriteFile(keys, []byte(`{"/db": {"password": "`+secret+`-of-db"}}`), 0o600))
 	require.NoError(t, os.WriteFile(script, []byte(`printf '::error::\033[31m`+secret+`-of-db\033[0m ##[group] \000\n'
 		printf '%093d`+secret+`-of-db' 0
 		exit 255`), 0o600))
-	r := call(t.Context(), append([]string{"run", "calm", "--keys", keys, "--exec", "sh " + script + " {alpha}"}, outputFlagsIn(out)...)...)
+	args := []string{"run", "calm", "--keys", keys, "--exec", "sh " + shell.Quote(script) + " {alpha}"}
+	r := call(t.Context(), append(args, outputFlagsIn(out)...)...)
 	require.Equal(t, exitUsage, r.code, r.stdout+r.stderr)
 	require.Contains(t, r.stdout, "\n"+`\::error::*** ##\[group] \x00`+"\n")
 	requireNoSecret(t, out, r)
