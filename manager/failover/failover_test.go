@@ -172,12 +172,12 @@ func TestIdleWatchesResumeAfterBookmarks(t *testing.T) {
 	c.tokenExpired.Store(true)
 	first.hangs.Store(true)
 	for range watches {
-		require.EqualValues(t, compactedRevision+1, await(t, c.watches).start)
+		require.EqualValues(t, currentRevision, await(t, c.watches).start)
 	}
 	for _, watch := range watches {
 		bookmark := await(t, watch)
 		require.True(t, bookmark.IsProgressNotify())
-		require.EqualValues(t, compactedRevision, bookmark.Header.Revision)
+		require.EqualValues(t, currentRevision-1, bookmark.Header.Revision)
 	}
 }
 

@@ -13,14 +13,13 @@ import (
 // This file decides whether the watches of a stream survive a move. It has no clock, lock or network.
 //
 // clientv3 resumes a watch after its last response, and the watch ends if etcd has compacted that revision. So a stream requests progress,
-// and keeps the answers. When it moves, each watch that would end gets a bookmark, which is an ordinary progress notification:
+// and keeps the answers. When it moves, each watch that is behind them gets a bookmark, which is an ordinary progress notification:
 //
 //	revision    10            50            70
-//	            last event    compaction    last answer    the bookmark says 50, and clientv3 resumes at 51
+//	            last event    compaction    last answer    the bookmark says 69, and clientv3 resumes at 70
 //
-// That bookmark skips only what no member can send again, in case the answer was false. But a long replay harms every client of the member:
-// etcd reads all its revisions under the lock that writes need, and again for each batch of watches that resumes. So a watch that is far
-// behind the last answer gets a bookmark just before that answer, with or without a compaction.
+// It gets one without a compaction too, since a replay harms every client of the member. etcd reads the revisions under the lock that
+// writes need, and again for each batch of watches that resumes. Even a few revisions can hold a bulk load.
 
 const (
 	// allWatches is the watch id in the answer to a progress request.
@@ -29,8 +28,6 @@ const (
 	maxPendingAnswers = 30
 	// maxEarlyRequests limits earlyRequest in each round, since etcd looks at all watches of the stream for each.
 	maxEarlyRequests = 10
-	// maxReplay is how many revisions a watch replays at most, if its member has reported progress past them.
-	maxReplay = 1000
 )
 
 // hasTrueProgress reports whether a version of etcd is 3.5.13 or later. Before that, progress overtakes events (etcd #15220), or one
@@ -251,31 +248,18 @@ func (s *watchSet) canSkip(w *watch, h history) bool {
 	return w.progress.Revision >= h.start && h.continues(w.progress)
 }
 
-// bookmarks returns one for each watch that would otherwise end in h, or replay too much of it.
+// bookmarks returns one for each watch that can skip to its last progress in h.
 func (s *watchSet) bookmarks(h history) (all []*pb.WatchResponse) {
 	for _, id := range slices.Sorted(maps.Keys(s.watches)) {
 		w := s.watches[id]
-		if !s.canSkip(w, h) {
-			continue
-		}
-		revision, needed := w.bookmark(h)
-		if !needed {
+		if !s.canSkip(w, h) || w.next >= w.progress.Revision {
 			continue
 		}
 
 		last := w.progress
+		revision := last.Revision - 1 // a watch that resumes after the current revision would silence its stream
 		header := &pb.ResponseHeader{ClusterId: last.ClusterId, MemberId: last.MemberId, RaftTerm: last.RaftTerm, Revision: revision}
 		all = append(all, &pb.WatchResponse{WatchId: id, Header: header})
 	}
 	return all
-}
-
-// bookmark returns the revision after which a watch that can skip should resume in h.
-func (w *watch) bookmark(h history) (revision int64, needed bool) {
-	latest := w.progress.Revision - 1 // a watch that resumes after the current revision would silence its stream
-	replay := w.progress.Revision - max(w.next, h.start)
-	if replay > maxReplay {
-		return latest, true
-	}
-	return min(h.start, latest), w.next < h.start
 }

@@ -78,7 +78,7 @@ func TestBookmarkOnlyWhereNeededAndSafe(t *testing.T) {
 		"an overtaken answer":                {[]step{ownRequest, confirm(60), answer(60)}, waits},
 		"a missing fragment":                 {[]step{confirm(8), ownRequest, answer(60), event(70, true)}, waits},
 		"the last fragment":                  {[]step{confirm(8), event(70, true), event(70, false)}, resumes},
-		"an event just before":               {[]step{confirm(8), event(39, false), ownRequest, answer(60)}, resumes},
+		"an event just before":               {[]step{confirm(8), event(39, false), ownRequest, answer(40)}, resumes},
 		"a periodic notification":            {[]step{confirm(8), respond(&pb.WatchResponse{Header: headerAt(60)})}, resumes},
 		"the caller's progress":              {[]step{confirm(8), ownRequest, callersRequest, answer(60)}, resumes},
 		"a watch that the caller canceled":   {[]step{confirm(8), ownRequest, answer(60), cancelWatch}, resumes},
@@ -96,24 +96,24 @@ func TestBookmarkOnlyWhereNeededAndSafe(t *testing.T) {
 				return
 			}
 			require.Len(t, bookmarks, 1)
-			require.InDelta(t, compacted.start, bookmarks[0].Header.Revision, 1)
+			require.Equal(t, s.watches[0].progress.Revision-1, bookmarks[0].Header.Revision)
 		})
 	}
 }
 
-func TestBookmarkSavesOnlyLongReplay(t *testing.T) {
+func TestWatchResumesAtLastProgress(t *testing.T) {
 	for name, c := range map[string]struct {
 		start, progress int64
 		want            []int64
 	}{
-		"a short replay":                    {5, 1005, nil},
-		"a long replay":                     {5, 1006, []int64{1005}},
-		"a short replay after a compaction": {500, 1500, []int64{500}},
-		"a long replay after a compaction":  {500, 1501, []int64{1500}},
-		"a compaction at the answer":        {500, 500, []int64{499}},
-		"a member that was restored":        {5, 3000, nil},
+		"nothing to skip":            {5, 8, nil},
+		"one revision":               {5, 9, []int64{8}},
+		"many revisions":             {5, 1900, []int64{1899}},
+		"an earlier compaction":      {500, 510, []int64{509}},
+		"a compaction at the answer": {500, 500, []int64{499}},
+		"a member that was restored": {5, 3000, nil},
 	} {
-		s := setAfter(create(5), confirm(8), ownRequest, answer(c.progress))
+		s := setAfter(create(0), confirm(8), ownRequest, answer(c.progress))
 		var got []int64
 		for _, bookmark := range s.bookmarks(history{c.start, headerAt(2000)}) {
 			got = append(got, bookmark.Header.Revision)

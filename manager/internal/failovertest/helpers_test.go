@@ -101,12 +101,19 @@ func requireDelivery(t *testing.T, etcd *etcdtest.Cluster, watch clientv3.WatchC
 	began := time.Now()
 	etcd.Put("/other", "x") // a member that hangs in its apply may still have sent the first write
 	etcd.Put(key, "x")
-	select {
-	case response := <-watch:
-		require.Len(t, response.Events, 1, response.Err())
-		require.LessOrEqual(t, time.Since(began), limit)
-	case <-late:
-		t.Fatalf("the watch has shown nothing for %v", limit)
+
+	for {
+		select {
+		case response := <-watch:
+			if response.IsProgressNotify() { // the bookmark of a move
+				continue
+			}
+			require.Len(t, response.Events, 1, response.Err())
+			require.LessOrEqual(t, time.Since(began), limit)
+			return
+		case <-late:
+			t.Fatalf("the watch has shown no event for %v", limit)
+		}
 	}
 }
 

@@ -36,8 +36,9 @@ func addRevisions(t *testing.T, etcd *etcdtest.Cluster, count int) int64 {
 	return last.Header.Revision
 }
 
-func TestQuietWatchSkipsLongReplay(t *testing.T) {
-	testResumesAtCurrentRevision(t, func(t *testing.T, etcd *etcdtest.Cluster) int64 { return addRevisions(t, etcd, 1100) })
+// A few revisions can hold a bulk load.
+func TestQuietWatchSkipsEvenFewRevisions(t *testing.T) {
+	testResumesAtCurrentRevision(t, func(t *testing.T, etcd *etcdtest.Cluster) int64 { return addRevisions(t, etcd, 3) })
 }
 
 func TestProgressOutlivesCompactionOfIdleCluster(t *testing.T) {
