@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/balancer"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
@@ -34,8 +35,8 @@ type pool struct {
 	usable, avoided []*conn
 	err             error
 	turn            uint
-	// renewalTimedOut is true if the last stream of lease renewals has timed out on a trusted connection, and renewalMetElection if the
-	// term changed while it waited.
+	// renewalTimedOut is true if etcd's own timeout has ended the last stream of lease renewals on a trusted connection. The caller's
+	// deadline does not count, since that member itself may be the bad one. renewalMetElection is true if the term changed while it waited.
 	renewalTimedOut, renewalMetElection bool
 	// monitor is nil until the first request.
 	monitor *monitor
@@ -196,7 +197,7 @@ func (p *pool) Pick(info balancer.PickInfo) (balancer.PickResult, error) {
 		delete(c.calls, call)
 		c.turnover++
 		if call.renews {
-			p.renewalTimedOut = isTimeout(info.Err) && !c.health.avoided
+			p.renewalTimedOut = rpctypes.Error(info.Err) == rpctypes.ErrTimeout && !c.health.avoided
 			p.renewalMetElection = c.health.term > call.term
 		}
 	}

@@ -1,6 +1,7 @@
 package failover_test
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -92,6 +93,28 @@ func TestRenewalsFindLeaderThatHangsAfterElection(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The caller's deadline ends a renewal on a follower that the client has yet to leave. That is no reason to return there.
+func TestMissedDeadlineSendsNoRenewalBack(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		follower := etcd.Cluster().Followers()[0]
+		c := open(t, etcd.Config(follower))
+		lease, err := c.Grant(t.Context(), 60)
+		require.NoError(t, err)
+		time.Sleep(2 * time.Second) // the probes learn the term
+
+		etcd.Inject(fault.Freeze(follower))
+		_, err = c.KeepAliveOnce(within(t, time.Second), lease.ID)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+
+		c.SetEndpoints(etcd.Endpoints()...)
+		time.Sleep(promised)
+		require.Len(t, c.moves(), 1)
+
+		_, err = c.KeepAliveOnce(within(t, time.Second), lease.ID)
+		require.NoError(t, err)
+	})
 }
 
 // keepAlive renews a new lease every 5 s.
