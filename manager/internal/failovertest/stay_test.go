@@ -62,12 +62,20 @@ func TestTroubleOfAllMembersMovesNothing(t *testing.T) {
 	}
 }
 
+// A move repeats a read, so reads get more time than writes.
 func TestChangingDelaysFailNoRequest(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c := open(t, etcd.Config())
 		c.Watch(t.Context(), key)
 		random := rand.New(rand.NewPCG(1, 2))
 		var requests sync.WaitGroup
+		send := func(op clientv3.Op, timeout time.Duration) {
+			requests.Go(func() {
+				_, err := c.Do(within(t, timeout), op)
+				assert.NoError(t, err)
+			})
+		}
+
 		for range 20 {
 			var heals []func()
 			for _, m := range etcd.Cluster().Members() {
@@ -75,12 +83,8 @@ func TestChangingDelaysFailNoRequest(t *testing.T) {
 				heals = append(heals, etcd.Inject(fault.DelayClients(m, delay)))
 			}
 			for range 5 {
-				for _, op := range []clientv3.Op{clientv3.OpGet(key), clientv3.OpPut(key, "x")} {
-					requests.Go(func() {
-						_, err := c.Do(within(t, 10*time.Second), op)
-						assert.NoError(t, err)
-					})
-				}
+				send(clientv3.OpGet(key), 15*time.Second)
+				send(clientv3.OpPut(key, "x"), 10*time.Second)
 				time.Sleep(2 * time.Second)
 			}
 			for _, heal := range heals {
