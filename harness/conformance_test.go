@@ -2,7 +2,6 @@ package harness_test
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 // TestEnginesGiveSameResponses makes the same observations on all engines. The embedded engine runs etcd as users do, so if the two differ,
@@ -77,36 +77,22 @@ var differences = map[string][]string{
 func requireObservation(t *testing.T, e harness.Engine, name string, look func(*testCluster), want string) {
 	t.Helper()
 	for n := 1; ; n++ {
-		try, real := &attempt{TB: t}, ""
+		a := &realtime.Attempt{TB: t}
+		real := ""
 		stall := harness.Stall(e, func() {
-			defer try.end()
-			real = observe(try, e, look)
-			require.Equal(try, want, real)
+			a.Try(func() {
+				real = observe(a, e, look)
+				require.Equal(a, want, real)
+			})
 		})
 		answer, may := flakyAnswers[name]
 		switch {
-		case try.failed == "":
+		case a.Failure() == "":
 			return
 		case n == 3 || stall == nil && (!may || !strings.Contains(real, answer)):
-			t.Fatal(try.failed)
+			t.Fatal(a.Failure())
 		}
-		t.Logf("made again, since the machine (%v) or an entry of etcd's own has disturbed it: %s", stall, try.failed)
-	}
-}
-
-// attempt wraps a test so that a failure ends only the attempt.
-type attempt struct {
-	testing.TB
-	failed string
-}
-
-func (a *attempt) Errorf(format string, args ...any) { a.failed += fmt.Sprintf(format, args...) }
-func (a *attempt) FailNow()                          { panic(a) }
-
-// end is to be deferred around an attempt.
-func (a *attempt) end() {
-	if cause := recover(); cause != nil && cause != any(a) {
-		panic(cause)
+		t.Logf("made again, since the machine (%v) or an entry of etcd's own has disturbed it: %s", stall, a.Failure())
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 func TestFolderAndLogSurviveARestart(t *testing.T) {
@@ -31,7 +32,7 @@ func TestFolderAndLogSurviveARestart(t *testing.T) {
 		w.Inject(fault.KillManager(1)).Heal()
 	}}
 	timing, logs := bound.Compressed(), ""
-	r := harness.Repeat(t, func() *harness.Result {
+	r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result {
 		logs = t.TempDir()
 		return harness.Execute(t.Context(), embedded.Engine{}, s, e.Candidate(), harness.Options{Timing: &timing, Seed: 3, Logs: logs})
 	})

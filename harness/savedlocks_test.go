@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -16,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 const savedLock = "/job/17"
@@ -65,7 +67,8 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			requireLockAcquired(t, try, func(c harness.Candidate) *harness.Result { return execute(t, oneMember, c, startManager) })
+			r := runContender(t, try, func(c harness.Candidate) *harness.Result { return execute(t, oneMember, c, startManager) })
+			require.Equal(t, record.Passed, r.Outcome, r.String())
 		})
 	}
 }
@@ -73,17 +76,20 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 // Programs run on the embedded engine, which sets up its own servers.
 func TestEmbeddedMemberDeletesSavedLock(t *testing.T) {
 	testutil.SkipIfShort(t)
-	requireLockAcquired(t, tryMutex, func(c harness.Candidate) *harness.Result {
-		return harness.Repeat(t, func() *harness.Result { return executeEmbedded(t, oneMember, c, harness.Options{}, startManager) })
+	r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
+		return runContender(a, tryMutex, func(c harness.Candidate) *harness.Result {
+			return executeEmbedded(t, oneMember, c, harness.Options{}, startManager)
+		})
 	})
+	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
 func tryMutex(ctx context.Context, s *concurrency.Session) error {
 	return concurrency.NewMutex(s, "/job").TryLock(ctx)
 }
 
-// requireLockAcquired requires that an attempt succeeds among saved keys, and that the run passes.
-func requireLockAcquired(t *testing.T, try lockAttempt, run func(harness.Candidate) *harness.Result) {
+// runContender runs a client that tries to take a lock among saved keys, and fails the test unless it succeeds.
+func runContender(t testing.TB, try lockAttempt, run func(harness.Candidate) *harness.Result) *harness.Result {
 	t.Helper()
 	w := harness.Keys(map[string]string{savedLock: "old owner", "/services/1": "address"})
 	cluster.SetLeasedKeys(w, []string{savedLock, "/services/1"})
@@ -99,6 +105,6 @@ func requireLockAcquired(t *testing.T, try lockAttempt, run func(harness.Candida
 		return watching("/services/", time.Hour)(ctx, c) // it can be judged only if the registration is still there
 	}
 	r := run(harness.NewClient("contender", code, w))
-	require.NoError(t, got)
-	require.Equal(t, record.Passed, r.Outcome, r.String())
+	assert.NoError(t, got)
+	return r
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 // secureCluster is a cluster with certificates and users.
@@ -34,18 +35,18 @@ func TestMirrorReconnectsAfterCertificateRotation(t *testing.T) {
 				begun.Add(1)
 				return counters.Watch(ctx, client, publish)
 			}}.New
-			rotated := harness.Scenario{Name: "a-test", Clusters: secureCluster, Body: func(w *harness.World) {
-				alpha := w.Cluster("alpha")
-				w.StartManager()
-				w.Manage(alpha)
-				require.EqualValues(t, 1, begun.Load(), "the target has not changed")
-				w.Inject(fault.RotateCertificates(alpha))
-				w.Manage(alpha)
-				w.RequireFresh(alpha)
-				require.EqualValues(t, 2, begun.Load())
-			}}
-			r := harness.Repeat(t, func() *harness.Result {
+			r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
 				begun.Store(0)
+				rotated := harness.Scenario{Name: "a-test", Clusters: secureCluster, Body: func(w *harness.World) {
+					alpha := w.Cluster("alpha")
+					w.StartManager()
+					w.Manage(alpha)
+					require.EqualValues(a, 1, begun.Load(), "the target has not changed")
+					w.Inject(fault.RotateCertificates(alpha))
+					w.Manage(alpha)
+					w.RequireFresh(alpha)
+					require.EqualValues(a, 2, begun.Load())
+				}}
 				return harness.Execute(t.Context(), engine(t), rotated, c, harness.Options{Seed: 1})
 			})
 			require.Equal(t, record.Passed, r.Outcome, r.String())

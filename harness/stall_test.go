@@ -8,11 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 // A failure while the process is stopped, as when it gets no CPU time, may be the machine's fault.
@@ -21,25 +23,21 @@ func TestStalledRunIsNotJudged(t *testing.T) {
 	panicking := wrapPlain(func(m harness.Manager) harness.Manager {
 		return closeStub{m, func() error { _ = m.Close(); panic("at the disco") }}
 	})
-	for stops, outcome := range map[bool]record.Outcome{false: record.Failed, true: record.NotJudged} {
-		run := func() *harness.Result {
-			return executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
-				if stops {
-					pauseProcess(t, w)
-				}
-				w.StartManager()
-			})
-		}
-		r := run()
-		if !stops && r.Stalled != nil {
-			r = harness.Repeat(t, run) // the machine has stalled by itself
-		}
-		require.Equal(t, outcome, r.Outcome, r.String())
-		require.Equal(t, stops, r.Stalled != nil)
-		if stops {
-			require.Regexp(t, `^the machine stalled for \d.*; without that, .* would have failed$`, r.Cause)
-		}
-	}
+
+	r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
+		r := executeEmbedded(t, oneMember, panicking, harness.Options{}, startManager)
+		assert.Nil(a, r.Stalled)
+		return r
+	})
+	require.Equal(t, record.Failed, r.Outcome, r.String())
+
+	r = executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
+		w.StartManager() // stalls count only once the manager has a cluster
+		pauseProcess(t, w)
+	})
+	require.Equal(t, record.NotJudged, r.Outcome, r.String())
+	require.NotNil(t, r.Stalled)
+	require.Regexp(t, `^the machine stalled (for|at) \d.*; without that, .* would have failed$`, r.Cause)
 }
 
 // pauseProcess stops the process for so long that a run is not judged.
@@ -62,12 +60,15 @@ func TestFailureBeforeStallCounts(t *testing.T) {
 			return m.View(cluster)
 		}}
 	})
-	r := executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
-		w.StartManager()
-		panics.Store(true)
-		w.Sleep(time.Second)
+	r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result { // the machine may stall before the failure too
 		panics.Store(false)
-		pauseProcess(t, w)
+		return executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
+			w.StartManager()
+			panics.Store(true)
+			w.Sleep(time.Second)
+			panics.Store(false)
+			pauseProcess(t, w)
+		})
 	})
 	require.NotNil(t, r.Stalled)
 	require.Equal(t, record.Failed, r.Outcome, r.String())

@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 // executeEmbedded runs a scenario of this body on embedded etcd. It requires that afterwards no goroutine and no directory is left.
@@ -90,7 +91,9 @@ func TestInvalidWorldIsClosedWithoutVerdict(t *testing.T) {
 		"a panic": {oneMember, func(*harness.World) { panic("at the disco") }, "panic: at the disco"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := executeEmbedded(t, c.clusters, plain(), harness.Options{Again: "try it again"}, c.body)
+			r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result {
+				return executeEmbedded(t, c.clusters, plain(), harness.Options{Again: "try it again"}, c.body)
+			})
 			require.Contains(t, requireNotJudged(t, r), c.want)
 			require.Contains(t, r.String(), "not judged: ")
 			require.Contains(t, r.String(), "again: try it again")
@@ -170,15 +173,17 @@ func TestWorldClosesAfterGoexit(t *testing.T) {
 
 func TestInterruptedRunIsNotJudged(t *testing.T) {
 	testutil.SkipIfShort(t)
-	ctx, interrupt := context.WithCancel(t.Context())
-	defer interrupt()
 	before := goleak.IgnoreCurrent()
 	dir := t.TempDir()
-	r := harness.Execute(ctx, embedded.Engine{}, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
-		w.StartManager()
-		interrupt()
-		w.Sleep(time.Hour)
-	}}, plain(), harness.Options{Dir: dir})
+	r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result {
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		return harness.Execute(ctx, embedded.Engine{}, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+			w.StartManager()
+			interrupt()
+			w.Sleep(time.Hour)
+		}}, plain(), harness.Options{Dir: dir})
+	})
 	goleak.VerifyNone(t, before)
 	requireEmpty(t, dir)
 	require.Contains(t, requireNotJudged(t, r), "interrupted")

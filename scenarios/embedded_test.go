@@ -1,9 +1,9 @@
 package scenarios_test
 
 import (
-	"slices"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 // Each run starts two clusters of embed.Etcd, and switches on a failpoint in one of them. The reference manager passes, and a flawed one
@@ -38,15 +39,16 @@ func TestFailpointsOnEmbeddedClusters(t *testing.T) {
 	}
 }
 
-// runOnEmbeddedClusters requires that a correct manager passes, and that a flawed one is caught. It does not repeat a run that the machine
-// has spoiled, so that the quick tests stay quick.
+// runOnEmbeddedClusters requires that a correct manager passes, and that a flawed one is caught.
 func runOnEmbeddedClusters(t *testing.T, s harness.Scenario, c harness.Candidate) {
-	r := harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Seed: 1, Dir: t.TempDir()})
 	isFlawed := c.Caught != ""
-	missed := isFlawed && !slices.Contains(r.FailedOracles(), c.Caught) // only what precedes a stall is judged
-	if r.Stalled != nil && (r.Outcome == record.NotJudged || missed) {
-		t.Skip(r.Stalled)
-	}
+	r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
+		r := harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Seed: 1, Dir: t.TempDir()})
+		if isFlawed {
+			assert.Contains(a, r.FailedOracles(), c.Caught) // only what precedes a stall is judged
+		}
+		return r
+	})
 
 	t.Log(r)
 	for _, e := range r.Record.Checks {

@@ -88,6 +88,7 @@ func TestBenchMeasuresInRealTime(t *testing.T) {
 	t.Parallel()
 	c := call(t.Context(), "bench", "--engine", embeddedName, "--runs", "2", "--seed", "7", "--case", "leader-killed", "--manager",
 		"polling", "--gobench")
+	endIfStalled(t, c)
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	line := "BenchmarkRecovery/case=leader-killed/manager=polling/engine=embedded\t1\t" // benchstat must not compare it with virtual time
 	require.Equal(t, 2, strings.Count(c.stdout, line), c.stdout)

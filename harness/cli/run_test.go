@@ -86,6 +86,7 @@ func TestRunPrintsATableAndWritesResults(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results.json")
 	c := call(t.Context(), "run", "hung-leader", "calm", "hung-leader", "--engine", "both", "--seed", "7", "--within", "1m", "--json", file,
 		"--verbose")
+	endIfStalled(t, c)
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `(?m)^SCENARIO +ENGINE +MANAGER +WORKLOAD +RECOVERY +BOUND +VERDICT$`, c.stdout)
 	require.Regexp(t, `(?m)^hung-leader +virtual +polling +counters +\d+\.\d{3}s +60\.000s +passed$`, c.stdout)

@@ -182,6 +182,7 @@ func TestViewErrorsHideURLSecrets(t *testing.T) {
 		"--view", view, "--kinds", "none", "--owns", "leader=/l/",
 		"--transcript",
 		"--verbose")...)
+	endIfStalled(t, r)
 	require.Equal(t, exitFailed, r.code, r.stderr)
 	for _, kind := range []string{
 		"Client.Timeout", "401 Unauthorized", "500 Internal", "invalid character", "unknown field", "you did not specify", "EOF",

@@ -3,7 +3,6 @@ package fault_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -103,56 +103,36 @@ func TestFaultEffectsInRealTime(t *testing.T) {
 // fixture is a world with one cluster of three members, in which a test injects faults and checks their effects.
 type fixture struct {
 	*harness.World
-	t      *attempt
+	t      *realtime.Attempt
 	alpha  *harness.Cluster
 	target harness.Target // what a client of the cluster needs
 	// cleanups close what the test has opened, when its body ends. t.Cleanup would run after virtual time has ended.
-	cleanups []func()
+	cleanups  []func()
+	completed bool // the story ran to its end
 }
 
 // runEffect tests an effect on an engine, and retries if the machine stalled meanwhile.
 func runEffect(t *testing.T, e harness.Engine, tc effectCase) {
 	t.Helper()
-	var last *attempt
-	r := harness.Repeat(t, func() *harness.Result {
-		last = &attempt{}
-		r := last.run(t, e, tc)
-		if last.completed && r.Stalled != nil {
+	var fx *fixture
+	r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
+		fx = &fixture{t: a}
+		r := fx.run(t, e, tc)
+		if fx.completed && r.Stalled != nil {
 			r.Outcome = record.NotAsked // only the story matters, and it completed despite the stall
 		}
 		return r
 	})
-	for _, what := range last.failures {
-		t.Error(what)
-	}
 	require.NotEqual(t, record.NotJudged, r.Outcome, r.Cause)
-	require.True(t, last.completed, r.String())
+	require.True(t, fx.completed, r.String())
 }
-
-// attempt is one run of an effect's body. Its requirements fail the attempt and not the test, since the machine may have stalled.
-type attempt struct {
-	failures  []string
-	completed bool // the story ran to its end
-}
-
-// failNow is the panic value of a requirement that failed. The run recovers it, and is not judged.
-type failNow struct{}
-
-func (failNow) String() string { return "a requirement of the story is not met" }
-
-func (a *attempt) Errorf(format string, args ...any) {
-	a.failures = append(a.failures, fmt.Sprintf(format, args...))
-}
-func (a *attempt) FailNow() { panic(failNow{}) }
-func (a *attempt) Helper()  {}
 
 // run runs the effect's body. The manager is there because a run needs one; it is not judged.
-func (a *attempt) run(t *testing.T, e harness.Engine, tc effectCase) *harness.Result {
-	b := &fixture{t: a}
+func (fx *fixture) run(t *testing.T, e harness.Engine, tc effectCase) *harness.Result {
 	candidate := scenarios.Reference()
 	candidate.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := scenarios.Reference().New(s)
-		return targetRecorder{m, b}, err
+		return targetRecorder{m, fx}, err
 	}
 	if tc.idle { // the other programs write whenever they refresh a lease
 		w := candidate.Workloads[0]
@@ -168,11 +148,12 @@ func (a *attempt) run(t *testing.T, e harness.Engine, tc effectCase) *harness.Re
 	return harness.Execute(t.Context(), e, harness.Scenario{
 		Name: "an-effect", Clusters: []harness.Spec{tc.cluster},
 		Body: func(w *harness.World) {
-			b.World, b.alpha = w, w.Cluster("alpha")
-			defer b.close()
+			fx.World = w
+			fx.alpha = w.Cluster("alpha")
+			defer fx.close()
 			w.StartManager()
-			tc.body(b)
-			a.completed = true
+			tc.body(fx)
+			fx.completed = true
 		},
 	}, candidate, harness.Options{Seed: 1, Dir: dir, Timing: &timing})
 }

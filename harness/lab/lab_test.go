@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 // testSession is a session that runs beside a test.
@@ -135,10 +136,25 @@ func compressedTiming() *bound.Timing {
 	return &t
 }
 
-// repeat runs a session, and retries it if a machine stall spoils it; see [harness.Repeat].
-func repeat(t *testing.T, session func(*testing.T) lab.Outcome) (out lab.Outcome) {
-	harness.Repeat(t, func() *harness.Result {
-		out = session(t)
+// startFunc starts the session of an attempt.
+type startFunc func(lab.Options) *testSession
+
+// repeat plays a session, which it then finishes. It plays again if a machine stall spoils the result, an assertion or a wait; see
+// [realtime.Repeat].
+func repeat(t *testing.T, play func(testing.TB, startFunc)) (out lab.Outcome) {
+	t.Helper()
+	realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
+		var session *testSession
+		start := func(o lab.Options) *testSession {
+			session = startSession(t, o)
+			session.t = a
+			return session
+		}
+		a.Try(func() { play(a, start) })
+		require.NotNil(a, session)
+
+		out = session.finish()
+		require.NoError(t, session.err)
 		return out.Result
 	})
 	return out
@@ -329,8 +345,8 @@ func TestSessionIsJudgedAndReplayable(t *testing.T) {
 	require.NotContains(t, out.Result.String(), "still there", "failpoint's switch was switched off in the end")
 }
 
-func sessionWithAHungDisk(t *testing.T) lab.Outcome {
-	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching()})
+func sessionWithAHungDisk(t testing.TB, start startFunc) {
+	r := start(lab.Options{Clusters: alpha(3), Timing: compressedTiming(), Candidate: counters.Watching()})
 	limit := bound.Bounds{Timing: *compressedTiming()}.Start(3)
 	s := r.await("the manager joins", 2*limit, func(s lab.State) bool { return s.Joined != nil && s.Clusters[0].Leader != "" })
 	require.Equal(t, "watching", s.Manager)
@@ -353,10 +369,6 @@ func sessionWithAHungDisk(t *testing.T) lab.Outcome {
 	healed, err = r.client().Heal(t.Context(), lab.Heal{})
 	require.NoError(t, err)
 	require.Empty(t, healed)
-
-	out := r.finish()
-	require.NoError(t, r.err)
-	return out
 }
 
 func TestScheduleRecordsLeaderByRole(t *testing.T) {

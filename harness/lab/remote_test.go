@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -20,7 +21,7 @@ import (
 )
 
 // serveView is a manager in a separate process, as far as the lab can tell: it has its own client, and serves its view over HTTP.
-func serveView(t *testing.T, manager harness.Manager, fails *atomic.Bool) string {
+func serveView(t testing.TB, manager harness.Manager, fails *atomic.Bool) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if fails.Load() {
 			http.Error(w, "out of order", http.StatusInternalServerError)
@@ -48,18 +49,21 @@ func TestRemoteManagerIsJudgedByView(t *testing.T) {
 	require.Equal(t, []string{"freshness"}, out.Result.FailedOracles(), "that its watch and its client are still there is no failure")
 }
 
-func sessionWithALostView(t *testing.T) lab.Outcome {
+func sessionWithALostView(t testing.TB, start startFunc) {
 	manager, err := harness.Mirror{
 		Follow: counters.Watch,
 		Client: func(c *clientv3.Config) { c.DialTimeout = time.Second },
 	}.New(harness.Setup{})
 	require.NoError(t, err)
 	var fails atomic.Bool
-	r := startSession(t, lab.Options{
+	r := start(lab.Options{
 		Clusters: alpha(3), Timing: compressedTiming(), View: serveView(t, manager, &fails),
 		Workloads: []*harness.Workload{counters.Workload()},
 	})
-	t.Cleanup(func() { require.NoError(t, manager.Close()) })
+	defer func() {
+		r.finish() // the manager is judged until then
+		assert.NoError(t, manager.Close())
+	}()
 	s := r.await("it is waited for", time.Minute, func(s lab.State) bool { return s.Waiting != "" })
 	require.Nil(t, s.Joined)
 	require.NoError(t, manager.Apply(t.Context(), []harness.Target{{Cluster: "alpha", Endpoints: r.ready.Endpoints[0].URLs}}))
@@ -79,9 +83,6 @@ func sessionWithALostView(t *testing.T) lab.Outcome {
 	r.await("its last view is stale", time.Minute, isStale)
 	fails.Store(false)
 	r.await("it is up to date again", time.Minute, func(s lab.State) bool { return *s.Clusters[0].Staleness == 0 })
-	out := r.finish()
-	require.NoError(t, r.err)
-	return out
 }
 
 func TestStateReportsInvalidRemoteView(t *testing.T) {
