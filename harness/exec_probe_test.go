@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -46,10 +47,9 @@ func TestCacheProgram(t *testing.T) {
 
 // runCache runs TestCacheProgram with a probe.
 func runCache(t *testing.T, mode, probe string, ready time.Duration, body func(*harness.World, *harness.Cluster)) *harness.Result {
-	testutil.SkipIfShort(t)
 	t.Parallel()
 	e := harness.Exec{
-		Command: fmt.Sprintf("exec %s -test.run '^TestCacheProgram$'", os.Args[0]), Probe: probe, Ready: ready,
+		Command: fmt.Sprintf("exec %s -test.run '^TestCacheProgram$'", testBinary), Probe: probe, Ready: ready,
 		Env:       map[string]string{"CACHE_MODE": mode, "CACHE_FILE": "{dir}/cache", "CACHE_ETCD": "{alpha}", "API_TOKEN": "hunter2222"},
 		Workloads: []*harness.Workload{harness.Writes(map[string]string{"/app/a": "{id}", "/app/b": "v{id}"})},
 	}
@@ -79,18 +79,21 @@ func TestProbeMayShowTheProgramsOwnValues(t *testing.T) {
 }
 
 func TestRunLastsUntilProbesHaveCounted(t *testing.T) {
+	testutil.Long(t)
 	r := runCache(t, "correct", "cat {dir}/cache", 0, func(*harness.World, *harness.Cluster) {})
 	require.Contains(t, fmt.Sprint(r.Verdicts), "availability passed", r)
 }
 
 func TestProbeFindsIgnoredDeletion(t *testing.T) {
+	testutil.Long(t)
 	r := runCache(t, "keeps", "cat {dir}/cache", 0, deleteKeys)
 	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r)
 }
 
 func TestFailingProbeFailsOnlyAvailability(t *testing.T) {
+	testutil.Long(t)
 	broken := t.TempDir() + "/broken"
-	r := runCache(t, "correct", "test ! -e "+broken+" && cat {dir}/cache", 0, func(w *harness.World, alpha *harness.Cluster) {
+	r := runCache(t, "correct", "test ! -e "+shell.Quote(broken)+" && cat {dir}/cache", 0, func(w *harness.World, alpha *harness.Cluster) {
 		_ = os.Remove(broken)
 		defer os.Remove(broken)
 		delay := w.Inject(fault.DelayWatch(alpha.Leader(), time.Millisecond))
@@ -102,6 +105,7 @@ func TestFailingProbeFailsOnlyAvailability(t *testing.T) {
 }
 
 func TestProbeThatNeverSucceedsIsUsageError(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	for probe, want := range map[string]string{
 		"no-such-command":                   "the probe cannot be run: exit status 127",
@@ -117,6 +121,7 @@ func TestProbeThatNeverSucceedsIsUsageError(t *testing.T) {
 }
 
 func TestStartWaitsForTheFirstProbeToFail(t *testing.T) {
+	testutil.Long(t)
 	r := runCache(t, "correct", "echo asking; sleep 60", time.Second, deleteKeys)
 	require.True(t, r.Usage, r)
 	require.Contains(t, r.Cause, "the probe has not succeeded within 1s: no answer within 2s: asking")

@@ -38,7 +38,20 @@ func program(mode string) harness.Exec {
 	}
 }
 
-const programVariable = "STORMWATCH_TEST_PROGRAM"
+const (
+	programVariable = "STORMWATCH_TEST_PROGRAM"
+	cueVariable     = "STORMWATCH_TEST_CUE"
+)
+
+// awaitCue blocks until the scenario lets the program act; see cuedProgram.
+func awaitCue() {
+	for {
+		if _, err := os.Stat(os.Getenv(cueVariable)); err == nil {
+			return
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+}
 
 // TestProgram is the program's entry point in the child process.
 func TestProgram(t *testing.T) {
@@ -81,7 +94,10 @@ func TestProgram(t *testing.T) {
 	case "show nothing":
 		<-ctx.Done()
 	case "die":
-		time.AfterFunc(3*time.Second, func() { panic("out of luck") })
+		go func() {
+			awaitCue()
+			panic("out of luck")
+		}()
 	case "own forever", "own while connected", "own while it works", "renew without work", "exit without its lease", "work once":
 		go ownJob(ctx, c, mode, func(now bool) { owns.Store(now); show(harness.View{}) })
 	}
@@ -153,14 +169,15 @@ func ownJob(ctx context.Context, c *clientv3.Client, mode string, owns func(bool
 		if concurrency.NewMutex(session, "/jobs/night").Lock(ctx) != nil {
 			continue
 		}
-		session.Orphan() // only this function renews the lease
-		owns(true)
 		if mode == "work once" {
-			time.Sleep(time.Second) // its work
+			owns(true)
+			awaitCue() // its work
 			owns(false)
-			_, _ = c.Revoke(ctx, session.Lease())
+			_ = session.Close()
 			os.Exit(0)
 		}
+		session.Orphan() // only this function renews the lease
+		owns(true)
 		for ctx.Err() == nil && (mode == "own forever" || mode == "renew without work") {
 			_, _ = c.KeepAliveOnce(ctx, session.Lease())
 			time.Sleep(ttl * time.Second / 4)

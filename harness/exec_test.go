@@ -19,7 +19,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
 // runCompressed runs a program through a scenario in real time, with the compressed timing. A stall may change more than the outcome,
@@ -37,6 +39,7 @@ func runCompressed(t *testing.T, s harness.Scenario, p harness.Exec) *harness.Re
 			r = again
 		}
 	}
+	realtime.EndIfStalled(t, r)
 	return r
 }
 
@@ -48,6 +51,20 @@ func runProgram(t *testing.T, mode string, body func(*harness.World, *harness.Cl
 		body(w, w.Cluster("alpha"))
 	}}
 	return runCompressed(t, s, program(mode))
+}
+
+// cuedProgram returns a program whose mode waits for a cue, so that it acts only when the scenario is ready. cue gives it, and then lets
+// the world run for some time.
+func cuedProgram(t *testing.T, mode string) (p harness.Exec, cue func(*harness.World, time.Duration)) {
+	file := filepath.Join(t.TempDir(), "cue")
+	p = program(mode)
+	p.Env = map[string]string{cueVariable: file}
+
+	return p, func(w *harness.World, d time.Duration) {
+		require.NoError(t, os.WriteFile(file, nil, 0o600))
+		defer os.Remove(file) // the run may be repeated
+		w.Sleep(d)
+	}
 }
 
 func TestProgramIsJudgedLikeGoManager(t *testing.T) {
@@ -66,7 +83,7 @@ func TestProgramIsJudgedLikeGoManager(t *testing.T) {
 }
 
 func TestPlacementIgnoresClusterUnknownToProgram(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	s := harness.Scenario{
 		Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}},
@@ -79,7 +96,7 @@ func TestPlacementIgnoresClusterUnknownToProgram(t *testing.T) {
 }
 
 func TestProgramOnHungLeaderIsStale(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		leader := w.Cluster("alpha").Leader()
@@ -92,8 +109,14 @@ func TestProgramOnHungLeaderIsStale(t *testing.T) {
 }
 
 func TestProgramCrashFailsWithLastOutput(t *testing.T) {
-	testutil.SkipIfShort(t)
-	r := runProgram(t, "die", func(w *harness.World, _ *harness.Cluster) { w.Sleep(time.Minute) })
+	testutil.Long(t)
+	t.Parallel()
+	p, cue := cuedProgram(t, "die")
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+		w.StartManager()
+		cue(w, time.Minute)
+	}}
+	r := runCompressed(t, s, p)
 	require.Equal(t, record.Failed, r.Outcome, r)
 	require.Equal(t, []string{"no crash"}, r.FailedOracles(), r)
 	require.Contains(t, r.String(), "panic: out of luck")
@@ -137,7 +160,7 @@ func TestOwnerWithHungDiskMustResign(t *testing.T) {
 }
 
 func TestProgramReceivesReloadsOnStdin(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	p := program("reload")
 	p.Command = strings.ReplaceAll(p.Command, "alpha={alpha}", "")
@@ -158,7 +181,7 @@ func TestProgramReceivesReloadsOnStdin(t *testing.T) {
 }
 
 func TestHealRestartsKilledProgram(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	r := runProgram(t, "own while connected", func(w *harness.World, alpha *harness.Cluster) {
 		w.RequireOwner(alpha)
 		kill := w.Inject(fault.KillManager(1))
@@ -172,16 +195,16 @@ func TestHealRestartsKilledProgram(t *testing.T) {
 
 // This lets it find state that is keyed by its arguments, like a container with a fixed manifest.
 func TestRestartedProgramKeepsItsArguments(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	p, arguments := program("count"), filepath.Join(t.TempDir(), "arguments")
-	p.Command = "echo {alpha} >> " + arguments + " && " + p.Command
+	p.Command = "echo {alpha} >> " + shell.Quote(arguments) + " && " + p.Command
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
 		w.StartManager()
 		w.Inject(fault.KillManager(1)).Heal()
 	}}
 	timing := bound.Compressed()
-	r := harness.Repeat(t, func() *harness.Result {
+	r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result {
 		require.NoError(t, os.RemoveAll(arguments))
 		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{Timing: &timing})
 	})
@@ -219,15 +242,15 @@ func TestExitAfterFaultRequiresRestartOption(t *testing.T) {
 
 // Its children outlive it briefly, and its last view must not count during that time.
 func TestExitWithoutFaultFailsDespiteRestart(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
-	p := program("die")
+	p, cue := cuedProgram(t, "die")
 	p.Command, p.Restart = `(trap "" TERM; exec sleep 5) & `+p.Command, true
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		w.StartManager()
-		w.Sleep(time.Minute)
+		cue(w, time.Minute)
 	}}
-	r := harness.Repeat(t, func() *harness.Result {
+	r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result {
 		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{})
 	})
 	require.Equal(t, []string{"no crash"}, r.FailedOracles(), r)
@@ -236,17 +259,21 @@ func TestExitWithoutFaultFailsDespiteRestart(t *testing.T) {
 }
 
 func TestProgramMayExitAfterItsJob(t *testing.T) {
-	testutil.SkipIfShort(t)
-	r := runProgram(t, "work once", func(w *harness.World, alpha *harness.Cluster) {
-		w.RequireOwner(alpha)
-		w.Sleep(5 * time.Second)
-	})
+	testutil.Long(t)
+	t.Parallel()
+	p, cue := cuedProgram(t, "work once")
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+		w.StartManager()
+		w.RequireOwner(w.Cluster("alpha"))
+		cue(w, 5*time.Second)
+	}}
+	r := runCompressed(t, s, p)
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "check no crash skipped: program 1 released everything")
 }
 
 func TestFailedProgramRestartFailsRun(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	p := program("count")
 	p.Command = "mkdir {dir}/lock && " + p.Command
@@ -261,6 +288,7 @@ func TestFailedProgramRestartFailsRun(t *testing.T) {
 }
 
 func TestClaimOfUnknownLockIsUsageError(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	p := program("own forever")
 	p.Workloads[0].Things[0].Subject.Name = "day"
@@ -268,7 +296,9 @@ func TestClaimOfUnknownLockIsUsageError(t *testing.T) {
 		w.StartManager()
 		w.Sleep(time.Minute)
 	}}
-	r := harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{})
+	r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result {
+		return harness.Execute(t.Context(), embedded.Engine{}, s, p.Candidate(), harness.Options{})
+	})
 	require.True(t, r.Usage, r)
 	require.Contains(t, r.Cause, `the program says that it owns "night" in alpha; it can only own ["day"]`)
 }
@@ -288,11 +318,11 @@ func TestClientFaultsRequireSeparateProcess(t *testing.T) {
 
 // The fake is a script named docker, like the client that waits for the container.
 func TestClientFaultsSkippedInContainer(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	docker := filepath.Join(t.TempDir(), "docker")
 	require.NoError(t, os.WriteFile(docker, []byte("#!/bin/sh\nshift 2\n\"$@\"\n"), 0o700))
-	for _, command := range []string{docker, "exec env " + docker} {
+	for _, command := range []string{shell.Quote(docker), "exec env " + shell.Quote(docker)} {
 		p := program("count")
 		p.Command = strings.Replace(p.Command, "exec ", command+" run image ", 1)
 		s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
@@ -307,7 +337,7 @@ func TestClientFaultsSkippedInContainer(t *testing.T) {
 
 // Polling notices late that a program no longer owns anything. That is not the program's fault.
 func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	owns := filepath.Join(t.TempDir(), "owns")
 	w := *counters.Workload()
@@ -315,7 +345,8 @@ func TestPolledOwnershipEndsAtLastClaim(t *testing.T) {
 	asked := harness.Exec{
 		Command: `trap "" TERM; while :; do sleep 1; done`, End: time.Second, Workloads: []*harness.Workload{&w},
 		Kinds: []string{harness.NoKind},
-		Ask:   `while sleep 1; do echo "{\"clusters\": [{\"cluster\": \"alpha\", \"owns\": [$(cat '` + owns + `')]}]}"; done`,
+		Env:   map[string]string{"OWNS": owns},
+		Ask:   `while sleep 1; do echo "{\"clusters\": [{\"cluster\": \"alpha\", \"owns\": [$(cat "$OWNS")]}]}"; done`,
 	}
 	writeView := func(text string) { require.NoError(t, os.WriteFile(owns, []byte(text), 0o600)) }
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
