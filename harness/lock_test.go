@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -104,6 +105,8 @@ func TestProgramIsJudgedByItsWork(t *testing.T) {
 			t.Parallel()
 			self, err := os.Executable()
 			require.NoError(t, err)
+			self = shell.Quote(self)
+
 			p := test.exec
 			p.Command = fmt.Sprintf("cd {dir}; %s=%s@{alpha} exec %s -test.run '^TestLockProgram$'", lockVariable, test.does, self)
 			p.Workloads, p.Restart = []*harness.Workload{harness.Keys(shopKeys)}, true

@@ -233,6 +233,7 @@ func TestDocumentedJobForGoTestsIsComplete(t *testing.T) {
 }
 
 func TestDocumentedJobIsBriefWhenGreen(t *testing.T) {
+	testutil.NeedTool(t, "grep")
 	const (
 		progress = "=== RUN   TestShop/stops/healthy\n        --- PASS: TestShop/stops/healthy (0.01s)\n"
 		story    = "        0.010s  alpha  FAULT: etcd compacts\n"

@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
@@ -79,7 +80,7 @@ func TestAdvisedTimeoutsMeetOurLimits(t *testing.T) {
 	limited := strings.Replace(plain, "revision + 1}})", "revision + 1}}, timeout=15)", 1)
 	require.NotEqual(t, plain, limited)
 	for name, program := range map[string]harness.Exec{
-		"clientv3": {Command: os.Args[0], Env: map[string]string{watcherVariable: "{alpha}"}},
+		"clientv3": {Command: shell.Quote(os.Args[0]), Env: map[string]string{watcherVariable: "{alpha}"}},
 		"json":     {Command: "python3 {dir}/client.py alpha={alpha}", Files: map[string]string{"client.py": limited}},
 	} {
 		program.Workloads = []*harness.Workload{services.Workload()}

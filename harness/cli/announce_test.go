@@ -44,7 +44,8 @@ func TestAnnouncementSaysWhyNoProgramRuns(t *testing.T) {
 	} {
 		chdirWithFiles(t, map[string]string{test.file: test.content, "a/b/c": "", "s.txt": "until 1s"})
 		t.Chdir(test.folder)
-		require.Contains(t, announcement(t, strings.Fields(test.args)...), test.want)
+		got := announcement(t, strings.Fields(test.args)...)
+		require.Contains(t, strings.ReplaceAll(got, "'", ""), test.want) // the folder's path may need quotes
 	}
 }
 

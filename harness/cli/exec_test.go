@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -67,10 +68,11 @@ func TestProgramFlagUsageErrors(t *testing.T) {
 func TestScheduleCommandNeedsConsent(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "theirs.txt")
 	ran := file + ".ran"
-	require.NoError(t, os.WriteFile(file, []byte("manager --exec 'touch "+ran+"'\ncluster alpha 1\nuntil 1s\n"), 0o600))
+	program := "--exec " + shell.Quote("touch "+shell.Quote(ran))
+	require.NoError(t, os.WriteFile(file, []byte("manager "+program+"\ncluster alpha 1\nuntil 1s\n"), 0o600))
 	r := call(t.Context(), "replay", file)
 	require.Equal(t, exitUsage, r.code)
-	require.Contains(t, r.stderr, "replay "+file+" --exec 'touch "+ran+"'")
+	require.Contains(t, r.stderr, "replay "+shell.Quote(file)+" "+program)
 	require.NoFileExists(t, ran)
 }
 

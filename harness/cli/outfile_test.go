@@ -139,6 +139,7 @@ func TestEmptyPlotLeavesFileUnchanged(t *testing.T) {
 func TestOutputCannotOverwriteInput(t *testing.T) {
 	testutil.SkipIfShort(t)
 	dir := t.TempDir()
+	t.Chdir(dir) // report checks that it can write its page here
 	schedule := filepath.Join(dir, "incident.txt")
 	require.NoError(t, os.WriteFile(schedule, []byte("HangDisk(alpha/leader) for 2s\n"), 0o600))
 	merged := writeShard(t, soak.Shard{}, soak.Line{Seed: 2, Outcome: record.Passed})

@@ -10,6 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -30,7 +31,7 @@ func TestReplayReportsWhetherFailureRecurs(t *testing.T) {
 	require.Equal(t, exitFailed, c.code, c.stderr)
 	require.Regexp(t, `(?m)^last-night +virtual +watching +counters +\S+ +\S+ +FAILED`, c.stdout)
 	require.Contains(t, c.stdout, "last-night on virtual: fails again: freshness\n")
-	require.Contains(t, c.stdout, " replay "+file+" --engine virtual --manager watching --workload counters --seed 3\n")
+	require.Contains(t, c.stdout, " replay "+shell.Quote(file)+" --engine virtual --manager watching --workload counters --seed 3\n")
 
 	c = call(t.Context(), "replay", file, "--manager", "polling", "--json", "-")
 	require.Equal(t, exitPassed, c.code, c.stderr)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -18,6 +19,7 @@ func TestTryRunsInlineScheduleOnEachEngine(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	c := call(t.Context(), "try", "HangDisk(alpha/leader) at 1s for 2s", "--engine", "all", "--brief")
+	endIfStalled(t, c)
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Regexp(t, `(?m)^schedule +virtual +polling +counters +\S+ +\S+ +passed`, c.stdout)
 	require.Regexp(t, `(?m)^schedule +embedded +polling +counters +\S+ +\S+ +passed`, c.stdout)
@@ -36,7 +38,7 @@ func TestTryReadsAFile(t *testing.T) {
 	c := call(t.Context(), "try", file, "--manager", "watching")
 	require.Equal(t, exitFailed, c.code, c.stderr)
 	require.Regexp(t, `(?m)^may-2026 +virtual +watching`, c.stdout)
-	require.Contains(t, c.stdout, " try "+file+" --engine virtual")
+	require.Contains(t, c.stdout, " try "+shell.Quote(file)+" --engine virtual")
 }
 
 func TestTryReadsTheStandardInput(t *testing.T) {

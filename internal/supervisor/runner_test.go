@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func newRunner(t *testing.T, command, dir string) *Runner {
@@ -33,6 +35,7 @@ func TestRunsShareOneSupervisor(t *testing.T) {
 }
 
 func TestRunLeavesNoProcessBehind(t *testing.T) {
+	testutil.NeedTool(t, "setsid")
 	got, err := newRunner(t, `setsid sleep 1000 & echo $!`, t.TempDir()).Run(t.Context(), time.Minute)
 	require.NoError(t, err)
 	require.Zero(t, got.Status)

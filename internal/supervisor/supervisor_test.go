@@ -64,6 +64,8 @@ func TestStoppingProgramKillsOrphans(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux lets a process adopt others")
 	}
+	testutil.NeedTool(t, "setsid")
+
 	for name, end := range map[string]func(*Program){
 		"ended":  func(p *Program) { p.End(100 * time.Millisecond) },
 		"killed": func(p *Program) { p.Kill() },
@@ -85,6 +87,8 @@ func TestKillingHarnessKillsOrphans(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux lets a process adopt others")
 	}
+	testutil.NeedTool(t, "setsid")
+
 	const variable = "STORMWATCH_TEST_IDS"
 	if file := os.Getenv(variable); file != "" {
 		_, out := start(t, orphans+"sleep 1000")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -30,6 +31,7 @@ func onEachSystem(t *testing.T, test func(t *testing.T)) {
 	testutil.SkipIfShort(t)
 	t.Run("native", test)
 	t.Run("portable", func(t *testing.T) {
+		testutil.NeedTool(t, "ps")
 		native := system
 		t.Cleanup(func() { system = native })
 		system = portable
@@ -81,7 +83,7 @@ func TestContainerEngineIsFoundByName(t *testing.T) {
 	onEachSystem(t, func(t *testing.T) {
 		engine := filepath.Join(t.TempDir(), "podman")
 		require.NoError(t, os.Symlink("/bin/sh", engine))
-		p, out := start(t, engine+" -c 'echo; sleep 20; :'; :")
+		p, out := start(t, shell.Quote(engine)+" -c 'echo; sleep 20; :'; :")
 		out.await(t, 1)
 		require.Equal(t, "podman", p.Container())
 	})

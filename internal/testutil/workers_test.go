@@ -53,7 +53,8 @@ func sampleCommand(t *testing.T, subtests string, args ...string) *exec.Cmd {
 	if testing.CoverMode() != "" {
 		t.Skip("there are no workers while coverage is measured")
 	}
-	c := exec.CommandContext(t.Context(), os.Args[0], append(args, "-test.v", "-test.skip=Worker|Tier|Imports|Missing", "-sample="+subtests)...)
+	args = append(args, "-test.v", "-test.skip=Worker|Tier|Imports|Missing", "-sample="+subtests)
+	c := exec.CommandContext(t.Context(), os.Args[0], args...)
 	c.Env = append(os.Environ(), "GOMAXPROCS=2")
 	return c
 }

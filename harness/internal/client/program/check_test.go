@@ -27,7 +27,7 @@ func alphaAs(endpoint, user string) []cluster.Target {
 func prepared(t *testing.T, e Exec) *Program {
 	r := run.New(t.Context(), "test", bound.Outside(), 1)
 	t.Cleanup(r.End)
-	r.ProgramsDir = t.TempDir()
+	r.ProgramsDir = programsDir(t)
 	p := &Program{Exec: e, Run: r, Recorder: r.Recorder, Number: 1, secrets: e.Secrets(), targets: alphaAs("own", "")}
 	_, err := p.prepare(p.targets)
 	require.NoError(t, err)

@@ -14,6 +14,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
+// programsDir returns a directory whose path needs no quotes, as that of a run.
+func programsDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp(DirParent(), "")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+	return dir
+}
+
 func TestCheckRejectsBadFilesAndVariables(t *testing.T) {
 	for _, name := range []string{"", ".", "../a", "a/../../b", "/etc/a", "a/"} {
 		require.ErrorContains(t, Exec{Files: map[string]string{name: ""}}.Validate(), "inside {dir}", name)
@@ -25,7 +34,7 @@ func TestCheckRejectsBadFilesAndVariables(t *testing.T) {
 
 func TestRestartKeepsFolderAndPorts(t *testing.T) {
 	files := map[string]string{"conf/port": "{port}", "own": "typed", "start": "#!/bin/sh\napp {alpha}"}
-	p := Program{Exec: Exec{Command: "{dir} {port}", Files: files}, Number: 1, Run: &run.Run{ProgramsDir: t.TempDir()}}
+	p := Program{Exec: Exec{Command: "{dir} {port}", Files: files}, Number: 1, Run: &run.Run{ProgramsDir: programsDir(t)}}
 	first, err := p.prepare(alphaAt("http://a"))
 	require.NoError(t, err)
 	dir, port, _ := strings.Cut(first.Command, " ")
@@ -67,7 +76,8 @@ func TestDirParentIsShortAndPlain(t *testing.T) {
 }
 
 func TestFilePlaceholdersNeedNoQuotes(t *testing.T) {
-	links, tmp := t.TempDir(), filepath.Join(t.TempDir(), `it's "my" $tmp, 100%`)
+	links := programsDir(t)
+	tmp := filepath.Join(t.TempDir(), `it's "my" $tmp, 100%`)
 	require.NoError(t, os.Mkdir(tmp, 0o700))
 	t.Setenv("TMPDIR", tmp)
 	targets := alphaAt("https://a")

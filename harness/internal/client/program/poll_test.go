@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -37,7 +38,7 @@ func TestTrafficDuringEachKindOfQueryIsPrompted(t *testing.T) {
 				p.pollView(ctx, Exec{View: service.URL})
 			} else {
 				asked := filepath.Join(t.TempDir(), "asked")
-				command := fmt.Sprintf("touch %s; sleep 20", asked)
+				command := fmt.Sprintf("touch %s; sleep 20", shell.Quote(asked))
 				r.Go(func(ctx context.Context) {
 					_ = run.PollUntil(ctx, time.Millisecond, func() bool { found, _ := filepath.Glob(asked); return found != nil })
 					dial()

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // fakeGoCommand puts a go command on the path that notes its calls in a file and then does what a script says. $out is the file that is to
@@ -17,7 +19,7 @@ func fakeGoCommand(t *testing.T, script string) (calls func() int) {
 	t.Helper()
 	dir := t.TempDir()
 	noted := filepath.Join(dir, "calls")
-	text := "#!/bin/sh\necho $* >> " + noted + "\nwhile [ \"$1\" != -o ]; do shift; done; out=$2\n" + script + "\n"
+	text := "#!/bin/sh\necho $* >> " + shell.Quote(noted) + "\nwhile [ \"$1\" != -o ]; do shift; done; out=$2\n" + script + "\n"
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go"), []byte(text), 0o700))
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	return func() int {
@@ -28,7 +30,7 @@ func fakeGoCommand(t *testing.T, script string) (calls func() int) {
 }
 
 func TestConcurrentBuildsCompileOnce(t *testing.T) {
-	calls := fakeGoCommand(t, `grep -q "server/v3 v3.5.21" go.mod && cp go.mod "$out"`)
+	calls := fakeGoCommand(t, `case $(cat go.mod) in *"server/v3 v3.5.21"*) cp go.mod "$out" ;; *) exit 1 ;; esac`)
 	s := Store{filepath.Join(t.TempDir(), "new")}
 	var all sync.WaitGroup
 	for range 5 {
