@@ -49,14 +49,18 @@ func startService(t *testing.T, config clientv3.Config, endpoints []string, memb
 }
 
 func (s *service) awaitEvent(ctx context.Context) error {
-	select {
-	case response := <-s.events:
-		if len(response.Events) == 0 {
-			return fmt.Errorf("the watch has ended: %w", response.Err())
+	for {
+		select {
+		case response := <-s.events:
+			if len(response.Events) > 0 {
+				return nil
+			}
+			if !response.IsProgressNotify() { // the bookmark of a move is one
+				return fmt.Errorf("the watch has ended: %w", response.Err())
+			}
+		case <-ctx.Done():
+			return fmt.Errorf("wait for an event: %w", ctx.Err())
 		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("wait for an event: %w", ctx.Err())
 	}
 }
 
