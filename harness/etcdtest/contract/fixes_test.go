@@ -84,9 +84,15 @@ func TestRecommendedCampaignKeepsExpiredWaiter(t *testing.T) {
 	})
 }
 
-// startRetrying repeats an attempt in the background, on a protected client.
+// protected returns p with a protected config. Follow and Lead need it for hung-leader, and for no other promise.
+func protected(p contract.Process) contract.Process {
+	p.Config = failover.Protect(p.Config)
+	return p
+}
+
+// startRetrying repeats an attempt in the background.
 func startRetrying(p contract.Process, attempt func(context.Context, *clientv3.Client) error) (stop func() error, err error) {
-	client, err := clientv3.New(failover.Protect(p.Config))
+	client, err := clientv3.New(p.Config)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +108,7 @@ func startRetrying(p contract.Process, attempt func(context.Context, *clientv3.C
 
 func recommendedCache(p contract.Process) (values func() []string, stop func() error, err error) {
 	var cache snippets.Cache
-	stop, err = startRetrying(p, func(ctx context.Context, client *clientv3.Client) error {
+	stop, err = startRetrying(protected(p), func(ctx context.Context, client *clientv3.Client) error {
 		return snippets.Follow(ctx, client, "/services/", &cache)
 	})
 	return func() []string { return slices.Collect(maps.Values(cache.Values())) }, stop, err
@@ -121,14 +127,14 @@ func recommendedElection(p contract.Process) (leads func() bool, stop func() err
 		<-ctx.Done()
 		leading.Store(false)
 	}
-	stop, err = startRetrying(p, func(ctx context.Context, client *clientv3.Client) error {
+	stop, err = startRetrying(protected(p), func(ctx context.Context, client *clientv3.Client) error {
 		return snippets.Lead(ctx, client, "/leader", p.TTL, work)
 	})
 	return leading.Load, stop, err
 }
 
 func recommendedLock(p contract.Process) (lock contract.LockFunc, stop func() error, err error) {
-	client, err := clientv3.New(failover.Protect(p.Config))
+	client, err := clientv3.New(protected(p).Config)
 	if err != nil {
 		return nil, nil, err
 	}
