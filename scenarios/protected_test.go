@@ -40,10 +40,10 @@ func TestProtectIsAdvisedWhereItHelps(t *testing.T) {
 	testutil.Parallel(t)
 	remedy := regexp.MustCompile(`Protect|HAProxy`)
 	for _, c := range []struct{ scenario, want string }{
-		{"hung-leader-disk", "Protect HAProxy"},
-		{"leader-isolated", "Protect HAProxy"},
-		{"two-members-blackholed", "Protect HAProxy"},
-		{"advertised-address-unreachable", "Protect HAProxy"},
+		{"hung-leader-disk", "HAProxy Protect"},
+		{"leader-isolated", "HAProxy Protect"},
+		{"two-members-blackholed", "HAProxy Protect"},
+		{"advertised-address-unreachable", "HAProxy Protect"},
 		{"half-open-connection", "Protect"},
 		{"one-watch-silent", ""},
 		{"member-falls-silent", ""},
@@ -63,7 +63,7 @@ func TestProtectIsAdvisedWhereItHelps(t *testing.T) {
 			advice := report.Problems([]*harness.Result{naive})
 			require.Contains(t, advice, "Fix in the client")
 			require.Equal(t, c.want, strings.Join(remedy.FindAllString(advice, -1), " "), advice)
-			require.Equal(t, helps, strings.Contains(naive.String(), "Fix: in Go, use clientv3.New(failover.Protect"), naive)
+			require.NotRegexp(t, remedy, naive.String(), "a single line has only the fix in the client")
 
 			protected := execute(t, s, managerByName(t, "protected"))
 			require.Equal(t, helps, protected.Outcome == record.Passed, protected)

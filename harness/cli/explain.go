@@ -41,8 +41,8 @@ func newExplain(c Catalogue) *cobra.Command {
 			"The output is Markdown.\n\n" +
 			"Names:\n" +
 			"a problem\tits cause, its fix, and the settings of each client library; see list --problems\n" +
-			"protect\tone line of Go that fixes several problems\n" +
 			"haproxy\ta configuration that fixes several problems without a change to the program\n" +
+			"protect\tan experimental line of Go that fixes several problems\n" +
 			"a promise\twhat a ready-made Go test requires, such as lost-lease; the usual mistake, and the fix\n" +
 			"a fault\twhat it does, and how to write it; see list --faults\n" +
 			"a fault of Chaos\twhat it does in a Go test, such as lost or hung-leader\n" +

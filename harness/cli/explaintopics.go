@@ -27,7 +27,7 @@ const problemKind = "problem"
 
 func allTopics() []topic {
 	problems := mapSlice(diagnosis.All(), problemTopic)
-	remedies := []topic{remedyTopic(diagnosis.Protect), remedyTopic(diagnosis.HAProxy)}
+	remedies := mapSlice(diagnosis.RemedyOrder, remedyTopic)
 	checks := mapSlice(checkNames(), checkTopic)
 	topics := slices.Concat(problems, remedies, checks, mapSlice(fault.All(), faultTopic), chaosTopics())
 	for _, p := range promise.All() {

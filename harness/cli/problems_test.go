@@ -113,23 +113,24 @@ func TestFalseHealthFollowsItsCause(t *testing.T) {
 func TestRemediesNameTheRunsThatTheyMiss(t *testing.T) {
 	got := belowTable(printer{}, staleRun("silent"), staleRun("pinned", "haproxy"), staleRun("hung", "protect", "haproxy"))
 	require.Contains(t, got, `
-   Fix in one line of Go: use clientv3.New(failover.Protect(config)), with all endpoints (stormwatch explain protect)
-     That does not fix: silent, pinned
+   Fix in the client: check the watch against another member (stormwatch explain stale-watch)
    Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)
      That does not fix: silent
-   Fix in the client: `)
+   Experimental fix in Go: use clientv3.New(failover.Protect(config)), with all endpoints (stormwatch explain protect)
+     That does not fix: silent, pinned
+`)
 }
 
-func TestExplainNamesProtectFirst(t *testing.T) {
+func TestExplainNamesProtectLast(t *testing.T) {
 	for _, name := range []string{"stale-watch", "no-keepalive", "no-require-leader", "no-failover", "no-retry"} {
-		require.Regexp(t, `(?s)explain protect.*explain haproxy.*Neither helps.*\nFix: `, explainWith(t, nil, name))
+		require.Regexp(t, `(?s)\nFix: .*explain haproxy.*experimental.*explain protect.*Neither helps`, explainWith(t, nil, name))
 	}
-	require.Regexp(t, `(?s)^# protect: .*It does not help:`, explainWith(t, nil, "protect"))
+	require.Regexp(t, `(?s)^# protect: [^\n]*experimental.*It does not help:`, explainWith(t, nil, "protect"))
 }
 
 func TestHAProxyIsOfferedOnlyWhereItApplies(t *testing.T) {
 	run := staleRun("a", "protect", "haproxy")
-	require.Regexp(t, `failover\.Protect.*\n.*Add --haproxy to test that`, belowTable(printer{program: true}, run))
+	require.Regexp(t, `Add --haproxy to test that\n.*failover\.Protect`, belowTable(printer{program: true}, run))
 	require.NotContains(t, belowTable(printer{program: true}, staleRun("silent")), "HAProxy")
 	require.NotContains(t, belowTable(printer{program: true, controller: true}, run), "HAProxy")
 	require.NotContains(t, belowTable(printer{}, run), "--haproxy")
@@ -276,7 +277,7 @@ func TestJobSummaryHasOneBlockAboutFailover(t *testing.T) {
 		run.Verdicts[i].Remedies = []string{"haproxy"}
 	}
 	printer{}.markdown(&out, []*harness.Result{run})
-	require.Regexp(t, "### "+failoverTitle+`\n\n1\. stale-watch: .*\n2\. no-keepalive: .*\n\nFix without .*\n\nFix in the client: `,
+	require.Regexp(t, "### "+failoverTitle+`\n\n1\. stale-watch: .*\n2\. no-keepalive: .*\n\nFix in the client: .*\n\nFix without `,
 		out.String())
 }
 

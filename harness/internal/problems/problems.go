@@ -130,7 +130,7 @@ func failoverLines(p *Problem) []string {
 	return []string{title, facts}
 }
 
-// failoverFixes returns the ways to fix the problems about failover, the cheapest first.
+// failoverFixes returns the ways to fix the problems about failover: the change in the client, and then the remedies.
 func (p Printer) failoverFixes(problems []*Problem) []string {
 	var names, changes []string
 	for _, one := range problems {
@@ -139,7 +139,7 @@ func (p Printer) failoverFixes(problems []*Problem) []string {
 	}
 	inClient := fmt.Sprintf("Fix in the client: %s (stormwatch explain %s)", strings.Join(changes, "; "), strings.Join(names, " "))
 
-	return append(p.remedyLines(problems), inClient)
+	return append([]string{inClient}, p.remedyLines(problems)...)
 }
 
 // remedyLines returns a line for each remedy, and one for the runs in which it does not help.
@@ -159,7 +159,7 @@ func (p Printer) remedyLines(problems []*Problem) (lines []string) {
 
 func (p Printer) remedyLine(name string) string {
 	if name == diagnosis.Protect {
-		return "Fix in one line of Go: " + diagnosis.ProtectFix + " (stormwatch explain protect)"
+		return "Experimental fix in Go: " + diagnosis.ProtectFix + " (stormwatch explain protect)"
 	}
 
 	line := "Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)"

@@ -73,7 +73,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Positive(t, browser.Eval[float64](p, `document.querySelector("#run-1 svg.lanes").getBoundingClientRect().height`),
 			"the first problem's timeline is open")
 		p.Do(click("#run-2 .open"))
-		require.Regexp(t, "^no-keepalive: .*"+symptom+"Fix in one line of Go: .*Protect.*Fix in the client: ", text(p, "#run-2 .problems"))
+		require.Regexp(t, "^no-keepalive: .*"+symptom+"Fix in the client: .*Experimental fix in Go: .*Protect", text(p, "#run-2 .problems"))
 		p.Do(chromedp.KeyEvent("/"), chromedp.KeyEvent("stale-watch"))
 		require.Equal(t, "1 of 2 runs", text(p, "#count"))
 	})

@@ -3,7 +3,6 @@ package page
 import (
 	"html/template"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
@@ -17,17 +16,22 @@ type fix struct {
 
 func fixID(name string) string { return "fix-" + name }
 
-// fixesOf returns the fixes of some problems, each after those of its remedies that are not listed yet.
+// fixesOf returns the fixes of some problems, and then their remedies.
 func fixesOf(problems []problem) (list []fix) {
+	offered := map[string]bool{}
 	for _, p := range problems {
 		for _, r := range p.Remedies {
-			if !slices.ContainsFunc(list, func(f fix) bool { return f.ID == fixID(r.Name) }) {
-				summary, text := diagnosis.ExplainRemedy(r.Name)
-				list = append(list, fix{fixID(r.Name), r.Name + ": " + summary, toHTML(text)})
-			}
+			offered[r.Name] = true
 		}
 		if d, ok := diagnosis.Find(p.Name); ok {
 			list = append(list, fix{fixID(d.Name), d.String(), toHTML(d.Explanation())})
+		}
+	}
+
+	for _, name := range diagnosis.RemedyOrder {
+		if offered[name] {
+			summary, text := diagnosis.ExplainRemedy(name)
+			list = append(list, fix{fixID(name), name + ": " + summary, toHTML(text)})
 		}
 	}
 	return list

@@ -185,8 +185,8 @@
     const item = element("li");
     item.append(element("h2", "", title), element("p", "", symptom));
     if (story) item.append(storyTable(story), element("p", "", details));
-    item.append(...remedies.map(fixLine));
     if (fix) item.append(fixLine({label: remedies.length ? "Fix in the client" : "Fix", fix, name}));
+    item.append(...remedies.map(fixLine));
     return item;
   }
 

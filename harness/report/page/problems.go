@@ -17,7 +17,7 @@ type problem struct {
 	Name  string `json:"name,omitempty"` // of its diagnosis; empty if it has none
 	Seen  string `json:"-"`              // its runs, if there are several to choose from
 	Trial string `json:"-"`              // the schedule of the trial that has shown it, if any
-	// Remedies come before the fix.
+	// Remedies follow the fix.
 	Remedies []remedy `json:"remedies,omitempty"`
 	// Story follows the symptom of a job, and Details follow the story.
 	Story   []record.StoryLine `json:"story,omitempty"`
@@ -74,7 +74,7 @@ func remediesOf(p *rank.Problem[report.Run], runName func(report.Run) string) (l
 		except := rank.Names(r.Except, runName)
 		switch r.Name { // a later release may have saved others
 		case diagnosis.Protect:
-			list = append(list, remedy{r.Name, "Fix in one line of Go", diagnosis.ProtectFix, except})
+			list = append(list, remedy{r.Name, "Experimental fix in Go", diagnosis.ProtectFix, except})
 		case diagnosis.HAProxy:
 			list = append(list, remedy{r.Name, "Fix without a code change", "in most cases, put HAProxy in front of etcd", except})
 		}

@@ -84,10 +84,11 @@ func TestPageNamesOnlyRemediesThatHelp(t *testing.T) {
 	hung := diagnosedRun("hung", "stale-watch", diagnosis.Protect, diagnosis.HAProxy)
 	silent := diagnosedRun("silent", "stale-watch")
 
-	require.Regexp(t, `failover\.Protect.*HAProxy.*Fix in the client`, header(t, hung))
-	require.Regexp(t, `(?s)id="fix-protect".*id="fix-haproxy".*listen etcd`, render(t, []report.Run{hung}, page.Options{}))
+	require.Regexp(t, `Fix in the client.*HAProxy.*Experimental.*failover\.Protect`, header(t, hung))
+	sections := `(?s)id="fix-stale-watch".*id="fix-haproxy".*listen etcd.*id="fix-protect"`
+	require.Regexp(t, sections, render(t, []report.Run{hung}, page.Options{}))
 	require.NotRegexp(t, `Protect|HAProxy`, render(t, []report.Run{silent}, page.Options{}))
-	require.Regexp(t, `failover\.Protect.*That does not fix: silent<.*HAProxy`, header(t, silent, hung))
+	require.Regexp(t, `HAProxy.*That does not fix: silent<.*failover\.Protect`, header(t, silent, hung))
 }
 
 // Problems about failover come last, even if they have more runs.

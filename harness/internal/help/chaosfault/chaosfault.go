@@ -67,9 +67,9 @@ var Groups = []Group{
 			"or 5 members."},
 		{"late-login", "One member answers a login, and the others apply it 5 ms later. Until then they refuse its token with " +
 			`"invalid auth token" (etcd #18437). clientv3 logs in before each new stream, so this ends a new watch, and fails ` +
-			"KeepAliveOnce or the wait for a lock. It retries reads and writes by itself. To fix it, retry after a pause, run " +
-			"etcd with JWT tokens, or use failover.Protect, which has not run in production yet: try it on one instance first. " +
-			"Check the error's text: errors.Is does not recognize it in a watch. The fault needs Options.Auth, and 3 or 5 members."},
+			"KeepAliveOnce or the wait for a lock. It retries reads and writes by itself. To fix it, retry after a pause, or run " +
+			"etcd with JWT tokens. Check the error's text: errors.Is does not recognize it in a watch. The fault needs Options.Auth, " +
+			"and 3 or 5 members."},
 		{"expired", "All leases are revoked at once, whatever their TTL. Options.ExpireLeases adds it too."},
 		{"delayed", "A write times out, and etcd applies it 300 ms later. Options.DelayWrites adds it too."},
 		{"overtaken", "A write times out, and etcd applies it right after the next write of that instance, or after 10 s. " +

@@ -13,6 +13,9 @@ const (
 	HAProxy = "haproxy"
 )
 
+// RemedyOrder is the order in which the remedies are shown, after the fix in the client. Protect is last, since it is experimental.
+var RemedyOrder = []string{HAProxy, Protect}
+
 // ProtectFix is the remedy Protect in a few words.
 const ProtectFix = "use clientv3.New(failover.Protect(config)), with all endpoints"
 

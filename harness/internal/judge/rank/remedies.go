@@ -13,7 +13,7 @@ type Remedy[T any] struct {
 	Except []T
 }
 
-// Remedies returns the remedies that remove any failure of some problems, the cheapest first.
+// Remedies returns the remedies that remove any failure of some problems, in the order to show them.
 func Remedies[T any](problems ...*Problem[T]) []Remedy[T] {
 	var all []failure[T]
 	for _, p := range problems {
@@ -21,7 +21,7 @@ func Remedies[T any](problems ...*Problem[T]) []Remedy[T] {
 	}
 
 	var list []Remedy[T]
-	for _, name := range []string{diagnosis.Protect, diagnosis.HAProxy} {
+	for _, name := range diagnosis.RemedyOrder {
 		remedy := Remedy[T]{Name: name}
 		for _, f := range all {
 			if !slices.Contains(f.remedies, name) {
