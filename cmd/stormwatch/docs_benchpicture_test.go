@@ -14,19 +14,21 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-const (
-	benchPicture = "docs/bench-failover.svg"
-	// benchPictureCommand is the README's command, without the name of the file.
-	benchPictureCommand = "bench --manager reference,protected,naive --runs 10 --plot"
-)
-
 // A plain build does not replay a seed exactly, so the test compares only the texts that do not vary. One seed is enough for those, and
 // only -update runs them all.
 func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 	testutil.Long(t)
-	require.Contains(t, readRepoFile(t, "README.md"), benchPictureCommand)
+	t.Run("readme", func(t *testing.T) { testBenchPicture(t, "README.md", "reference,naive", "docs/bench-failover.svg") })
+	t.Run("fixes", func(t *testing.T) {
+		testBenchPicture(t, "docs/failover.md", "reference,protected,naive", "docs/bench-protected.svg")
+	})
+}
+
+func testBenchPicture(t *testing.T, page, managers, name string) {
+	command := "bench --manager " + managers + " --runs 10 --plot"
+	require.Contains(t, readRepoFile(t, page), command)
 	file := filepath.Join(t.TempDir(), "bench.svg")
-	args := append(strings.Fields(benchPictureCommand), file)
+	args := append(strings.Fields(command), file)
 	if !*update {
 		args = append(args, "--runs", "1")
 	}
@@ -35,9 +37,9 @@ func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 	require.Zero(t, cli.Execute(t.Context(), catalogue(), args, &printed, &printed), printed.String())
 	picture, err := os.ReadFile(file)
 	require.NoError(t, err)
-	updateFile(t, benchPicture, picture)
+	updateFile(t, name, picture)
 
-	saved := readRepoFile(t, benchPicture)
+	saved := readRepoFile(t, name)
 	require.Less(t, len(saved), 150_000)
 	require.Equal(t, stableTexts(t, string(picture)), stableTexts(t, saved), "run make docs to redraw it")
 }

@@ -2,8 +2,11 @@
 //
 //	client, err := clientv3.New(failover.Protect(config))
 //
-// Such a member keeps its connections open and its watches silent, but it cannot complete a linearizable read. So the client probes each
-// of its connections with one such read per second:
+// The package is experimental. It has not run in production, and a move can fail calls that a plain client would have completed. Prefer a
+// fix in the client, such as package guard, or HAProxy.
+//
+// A bad member keeps its connections open and its watches silent, but it cannot complete a linearizable read. So the client probes each of
+// its connections with one such read per second:
 //
 //	round       1    2    3    4    5
 //	member A    ok   ok   ok   ok   ok
@@ -16,11 +19,12 @@
 // A move costs what a reconnect costs, and a plain client would not have reconnected. The client logs in again, repeats its reads, and
 // reopens its watches one by one. etcd checks their permissions again, and replays what they have missed. So a compaction, a changed
 // password, a revoked permission or an expired Config.Token can end a watch that would have stayed open. A repeated read can miss a
-// deadline that it would have met.
+// deadline that it would have met. A revoked permission can also hold up all the client's watches. With a password, a move can make each
+// later Lock or Watch on an old stream fail, for as long as that stream lives. So give each lasting watch its own clientv3.NewWatcher.
 //
-// A watch that moves after a compaction, or after 1,000 revisions without an event, first gets one progress notification, which has no
-// events. If its member has not reported progress up to the compaction, its stream waits for that member. After 30 intervals it moves
-// anyway, and that watch ends with ErrCompacted. No event is lost or repeated, as long as etcd's progress is true.
+// A moved watch resumes just before its last progress. To skip there it first gets one progress notification, which has no events. If its
+// member has not reported progress up to the last compaction, its stream waits for that member. After 30 intervals it moves anyway, and
+// that watch ends with ErrCompacted. No event is lost or repeated, as long as etcd's progress is true.
 //
 // The package does not notice a silent watch on a healthy member, a restore from a backup, or anything behind a proxy that ends gRPC.
 //
@@ -33,9 +37,9 @@
 // cluster id causes no move. A transaction that only reads counts as a read.
 //
 // Renewals leave B once one has had no answer for an interval, since a leader that is merely behind still renews them. They return to B if
-// they time out elsewhere. With etcd's default tokens they cannot return, since that leader applies no login. Renewals avoid a member that
-// has not answered in the latest term that the probes have seen. It gets them only if they time out in that term too, since it may then be
-// the new leader.
+// etcd times them out elsewhere, which takes 7 s. So KeepAliveOnce with a shorter deadline never reaches an avoided leader. With etcd's
+// default tokens no renewal can return, since that leader applies no login. Renewals avoid a member that has not answered in the latest
+// term that the probes have seen. It gets them only if they time out in that term too, since it may then be the new leader.
 //
 // A long replay or a large response can itself stall a member, so moves back off. If members keep stalling within ten intervals of a move
 // (or within 3 s), watches make their third move after 9 intervals, the fourth after 27, and so on. A read makes its third move after a
@@ -68,7 +72,8 @@ import (
 	"google.golang.org/grpc/backoff"
 )
 
-// Protect returns config with failover. Any number of clients can share the result. Call it after setting DialOptions and the logger.
+// Protect returns config with failover, which is experimental. Any number of clients can share the result. Call it after setting
+// DialOptions and the logger.
 //
 // The optional interval is the time between two probes of a connection, from 100 ms to an hour. Zero means the default, one second. With
 // any other value, or with several, clientv3.New returns an error.
