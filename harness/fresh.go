@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/probes"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/requirement"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -43,7 +44,7 @@ func (w *World) requireLasting(c *Cluster) {
 	for _, r := range rec.AllRecoveries(c.Name()) {
 		undecided := r.IsStalling() && !r.Late && !r.Tolerated
 		if undecided && r.End() == rec.End {
-			w.expect(stillStalling(run.Fresh, r))
+			w.expect(requirement.StillStalling(run.Fresh, r))
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/archive"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -22,8 +23,8 @@ import (
 // totals holds the totals: how many runs of flawed and of correct managers failed, before and now, and how long each limit applied to
 // views.
 type totals struct {
-	runs, changed, flawed, caught, caughtNow, falseAlarms, falseAlarmsNow int
-	baseBound, longerBound, unjudged                                      time.Duration
+	runs, changed, outcomes, flawed, caught, caughtNow, falseAlarms, falseAlarmsNow int
+	baseBound, longerBound, unjudged                                                time.Duration
 }
 
 func main() {
@@ -74,9 +75,9 @@ func main() {
 	if *byDelivery {
 		os.Exit(counts.print())
 	}
-	fmt.Printf("%d runs, %d differ\nflawed managers: %d runs, caught in %d before and in %d now\n"+
+	fmt.Printf("%d runs, %d differ, %d in their outcome\nflawed managers: %d runs, caught in %d before and in %d now\n"+
 		"others: %d runs, accused in %d before and in %d now\nviews were judged by 2 s for %v, by more for %v, and not for %v\n",
-		all.runs, all.changed, all.flawed, all.caught, all.caughtNow, all.runs-all.flawed, all.falseAlarms, all.falseAlarmsNow,
+		all.runs, all.changed, all.outcomes, all.flawed, all.caught, all.caughtNow, all.runs-all.flawed, all.falseAlarms, all.falseAlarmsNow,
 		all.baseBound.Round(time.Second), all.longerBound.Round(time.Second), all.unjudged.Round(time.Second))
 }
 
@@ -93,13 +94,18 @@ func recordFiles(dir string) (files []string, err error) {
 
 // add judges a run again, and returns what differs.
 func (s *totals) add(r *harness.Result, flawed bool) (differs []string) {
-	judged, _ := rejudge(r)
+	j := judge.Record(r.Record)
+	judged := j.Verdicts
 	before, now := evidence(r.Verdicts, record.Failed), evidence(judged, record.Failed)
 	differs = slices.Concat(missing("no more", before, now), missing("now", now, before))
 	unjudged, unjudgedNow := evidence(r.Verdicts, record.NotJudged), evidence(judged, record.NotJudged)
 	differs = slices.Concat(differs, missing("judged by", unjudged, unjudgedNow), missing("not judged by", unjudgedNow, unjudged))
 	diagnosed, diagnosedNow := diagnoses(r.Verdicts), diagnoses(judged)
 	differs = slices.Concat(differs, missing("no more", diagnosed, diagnosedNow), missing("now", diagnosedNow, diagnosed))
+	if changesOutcome(r, j.Outcome) {
+		s.outcomes++
+		differs = append(differs, fmt.Sprintf("  the outcome is now %s, and was %s\n", j.Outcome, r.Outcome))
+	}
 	s.runs++
 	s.changed += min(len(differs), 1)
 	if flawed {
@@ -135,13 +141,19 @@ func missing(word string, verdicts, others map[string]string) (lines []string) {
 	return lines
 }
 
-// evidence returns, by check, the first line of evidence of the verdicts with an outcome. It omits scenario requirements, which are not
-// judged again.
+// changesOutcome reports whether a run has another outcome now. An older record does not say why its run was skipped.
+func changesOutcome(r *harness.Result, now record.Outcome) bool {
+	wasSkipped := r.Outcome == record.NotAsked && now == record.Passed && r.Record.Scenario.IsZero()
+	return now != r.Outcome && !wasSkipped
+}
+
+// evidence returns, by check and rule, the first line of evidence of the verdicts with an outcome.
 func evidence(verdicts []record.Verdict, outcome record.Outcome) map[string]string {
 	all := map[string]string{}
 	for _, v := range verdicts {
-		if isOfCheck(v) && v.Outcome == outcome && all[v.Oracle] == "" {
-			all[v.Oracle] = firstLine(v.Evidence)
+		name := strings.TrimSuffix(v.Oracle+", "+v.Rule, ", ")
+		if v.Outcome == outcome && all[name] == "" {
+			all[name] = firstLine(v.Evidence)
 		}
 	}
 	return all

@@ -3,29 +3,16 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
-	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/judge"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// rejudge returns the verdicts of today's checks and diagnoses on a run, after its scenario's requirements, which keep their outcomes.
-// tried has, by index, the diagnoses that did not fit.
+// rejudge returns today's verdicts on a run. tried has, by index, the diagnoses that did not fit.
 func rejudge(r *harness.Result) (verdicts []record.Verdict, tried map[int][]string) {
-	for _, v := range r.Verdicts {
-		if !isOfCheck(v) {
-			v.Diagnosis, v.Symptom, v.Remedies = "", "", nil
-			verdicts = append(verdicts, v)
-		}
-	}
-	verdicts = append(verdicts, oracle.Judge(r.Record)...)
-	return verdicts, diagnosis.Apply(r.Record, verdicts)
-}
-
-func isOfCheck(v record.Verdict) bool {
-	return slices.ContainsFunc(oracle.All(), func(o oracle.Oracle) bool { return o.Name() == v.Oracle })
+	j := judge.Record(r.Record)
+	return j.Verdicts, j.Tried
 }
 
 // printWhy prints each failure of a run, the fact that each earlier rule lacked, and the diagnosis that it got.

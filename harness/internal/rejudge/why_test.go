@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
@@ -31,4 +32,24 @@ func TestWhyNamesWhatEarlierRulesLacked(t *testing.T) {
 		r.Verdicts[i].Diagnosis = ""
 	}
 	require.Contains(t, strings.Join(all.add(r, true), ""), "now freshness as stale-watch: ")
+}
+
+func TestRejudgingRepeatsRequirements(t *testing.T) {
+	for _, name := range []string{"hung-leader-disk", "progress-dropped"} {
+		t.Run(name, func(t *testing.T) {
+			s, err := scenarios.Find(name)
+			require.NoError(t, err)
+			r := harness.Execute(t.Context(), virtual.New(t, 1), s, scenarios.Reference(), harness.Options{Seed: 1})
+			require.Equal(t, record.Passed, r.Outcome, r)
+
+			require.NotEmpty(t, r.Record.Scenario.Requirements)
+			for _, q := range r.Record.Scenario.Requirements {
+				stored := &r.Record.Checks[q.Check].Verdict
+				require.Contains(t, r.Verdicts, *stored, "the timeline and the judge disagree")
+				stored.Evidence = "not from the record"
+			}
+			again, _ := rejudge(r)
+			require.Equal(t, r.Verdicts, again)
+		})
+	}
 }

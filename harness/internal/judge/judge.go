@@ -1,0 +1,158 @@
+package judge
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/impact"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/requirement"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Judgement is what follows from a record. The fields are those of a harness.Result.
+type Judgement struct {
+	Outcome                 record.Outcome
+	Cause                   string
+	Verdicts                []record.Verdict
+	Recovery, Bound, Waited time.Duration
+	// Tried has, by the index of a verdict, the diagnoses that did not fit.
+	Tried map[int][]string
+}
+
+// Record judges the record of a run that was completed.
+func Record(r *record.Record) Judgement {
+	checks, skips := requirement.All(r)
+	judged := oracle.Judge(r)
+	verdicts := slices.Concat(requirementVerdicts(checks, judged), judged)
+	if r.Trial == nil {
+		verdicts = append(verdicts, impact.Verdicts(r)...)
+	}
+
+	j := Judgement{Verdicts: rank.Verdicts(verdicts)}
+	j.Tried = diagnosis.Apply(r, j.Verdicts)
+	j.setRecovery(r, checks)
+	j.Outcome, j.Cause = outcome(j.Verdicts)
+
+	skips = slices.Concat(r.Scenario.Skips, skips)
+	if len(skips) > 0 && j.Outcome == record.Passed {
+		j.Outcome = record.NotAsked
+		j.Cause = joinOnce(skips)
+	}
+	if r.Scenario.SkipUntested {
+		j.skipUntested(r)
+	}
+	return j
+}
+
+// requirementVerdicts returns the verdicts on the scenario's requirements. A wait that timed out is omitted if a check explains it.
+// Otherwise the cause is unknown and the run is not judged.
+func requirementVerdicts(checks []record.Expectation, judged []record.Verdict) []record.Verdict {
+	found := slices.ContainsFunc(judged, func(v record.Verdict) bool {
+		limitTooShort := v.Outcome == record.NotJudged && v.Oracle == oracle.Freshness{}.Name()
+		return v.Outcome == record.Failed || limitTooShort
+	})
+	var list []record.Verdict
+	for _, e := range checks {
+		v := e.Verdict
+		if v.Outcome == record.Failed {
+			v.Cluster, v.At = e.Cluster, e.At
+			if waited := e.Fresh || v.Oracle == run.IdleTimeoutReported.String() || v.Oracle == run.Steady.String(); waited && found {
+				continue
+			} else if waited {
+				v.Outcome = record.NotJudged
+			}
+		}
+		list = append(list, v)
+	}
+	return list
+}
+
+// setRecovery sets the longest recovery that the run has timed.
+func (j *Judgement) setRecovery(r *record.Record, checks []record.Expectation) {
+	for _, e := range checks {
+		isLonger := e.Took < 0 || e.Took >= j.Recovery
+		if e.Bound > 0 && j.Recovery >= 0 && isLonger {
+			j.Recovery, j.Bound, j.Waited = e.Took, e.Bound, e.Waited
+		}
+	}
+
+	t := r.Trial
+	if t == nil {
+		return
+	}
+	if _, recovered := t.Recovery(r.End, nil); recovered {
+		j.Recovery = t.Took(r.End)
+		j.Bound = t.Bound()
+	} else if len(t.Samples) > 0 && r.End >= t.From+t.Limit {
+		j.Recovery = -1
+		j.Bound = t.Bound()
+		j.Waited = t.Limit - t.Deferred
+	}
+}
+
+// outcome returns the outcome of a run with these verdicts. cause is empty if it has passed or failed.
+func outcome(verdicts []record.Verdict) (_ record.Outcome, cause string) {
+	first := func(outcome record.Outcome, counts func(check string) bool) int {
+		return slices.IndexFunc(verdicts, func(v record.Verdict) bool { return v.Outcome == outcome && counts(v.Oracle) })
+	}
+	isAny := func(string) bool { return true }
+	isOfEtcd := func(check string) bool { return check == oracle.Promises{}.Name() }
+	isOfManager := func(check string) bool { return !isOfEtcd(check) && check != oracle.Load{}.Name() }
+
+	// If etcd broke its watch guarantees, even a failure says nothing about the manager.
+	if i := first(record.NotJudged, isOfEtcd); i >= 0 {
+		return record.NotJudged, verdicts[i].Oracle + ": " + verdicts[i].Evidence
+	}
+	if first(record.Failed, isAny) >= 0 {
+		return record.Failed, ""
+	}
+	if i := first(record.NotJudged, isAny); i >= 0 {
+		return record.NotJudged, verdicts[i].Oracle + ": " + verdicts[i].Evidence
+	}
+	if first(record.Passed, isOfManager) >= 0 {
+		return record.Passed, ""
+	}
+	return record.NotAsked, "none of the checks applied"
+}
+
+// skipUntested turns a pass into a skip if the run has tested nothing: the scenario found that, or no fault hit the manager directly.
+func (j *Judgement) skipUntested(r *record.Record) {
+	passedOrSkipped := j.Outcome == record.Passed || j.Outcome == record.NotAsked
+	if !passedOrSkipped || len(j.Verdicts) == 0 {
+		return
+	}
+
+	i := slices.IndexFunc(r.Checks, func(e record.Expectation) bool { return e.Oracle == run.Impact.String() })
+	if i >= 0 {
+		j.Outcome = record.NotAsked
+		j.Cause = r.Checks[i].Evidence
+		return
+	}
+
+	why := impact.NothingTested(r)
+	if why == "" {
+		return
+	}
+
+	j.Outcome = record.NotAsked
+	j.Cause = why
+	if !slices.ContainsFunc(j.Verdicts, func(v record.Verdict) bool { return v.Oracle == run.Impact.String() }) {
+		j.Verdicts = append(j.Verdicts, record.Verdict{Oracle: run.Impact.String(), Outcome: record.NotAsked, Evidence: why})
+	}
+}
+
+// joinOnce returns a line for each different reason.
+func joinOnce(reasons []string) string {
+	var lines []string
+	for _, reason := range reasons {
+		if !slices.Contains(lines, reason) {
+			lines = append(lines, reason)
+		}
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,52 @@
+package requirement
+
+import (
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// calm requires that the view has never been staler than allowed since the fault began.
+func calm(r *record.Record, q scenario.Requirement) record.Expectation {
+	worst, allowed := stalest(r, q)
+	age := record.Stamp(worst.Staleness)
+	limit := record.Stamp(allowed)
+
+	e := run.Expectation(run.Calm, q.Cluster, record.Passed, "%s at most %s stale of %s allowed", q.Cluster, age, limit)
+	if worst.Staleness > allowed {
+		situation := r.Situation(q.Cluster, worst.At)
+		e = run.Expectation(run.Calm, q.Cluster, record.Failed, "%s %s stale, allowed %s: %s", q.Cluster, age, limit, situation)
+	}
+	e.Fresh = true
+	return e
+}
+
+// IsNearlyCalm reports whether the view has at worst missed a user's limit that is tighter than that of a calm cluster.
+func IsNearlyCalm(r *record.Record, q scenario.Requirement) bool {
+	worst, _ := stalest(recordAt(r, q), q)
+	return worst.Staleness <= trouble.Derived(q.Timing).Usual()
+}
+
+// stalest returns the point since the fault began at which the view was closest to its limit, or furthest beyond it.
+func stalest(r *record.Record, q scenario.Requirement) (worst record.Point, allowed time.Duration) {
+	t, ok := r.TenureAt(q.Cluster, q.Fault.From)
+	if !ok {
+		return worst, 0
+	}
+	return r.Worst(t, q.Fault.From)
+}
+
+// steady requires that the cluster has kept its leader since the fault began.
+func steady(r *record.Record, q scenario.Requirement) record.Expectation {
+	e := run.Expectation(run.Steady, q.Cluster, record.Passed, "%s kept its leader", q.Cluster)
+	for _, l := range r.Leaders {
+		if l.Cluster == q.Cluster && l.At > q.Fault.From {
+			e = run.Expectation(run.Steady, q.Cluster, record.Failed, "%s: leader %q at %s, although members were only slow",
+				q.Cluster, l.Member, record.Stamp(l.At))
+		}
+	}
+	return e
+}

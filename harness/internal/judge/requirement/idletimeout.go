@@ -1,0 +1,119 @@
+package requirement
+
+import (
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// idleTimeout requires that the manager has reported an idle timeout, if a watch was silent for long enough.
+func idleTimeout(r *record.Record, q scenario.Requirement) record.Expectation {
+	const addMethod = "if that is its idle timeout, give the error the method IdleTimeout() time.Duration"
+	verdict := func(outcome record.Outcome, text string, args ...any) record.Expectation {
+		return run.Expectation(run.IdleTimeoutReported, q.Cluster, outcome, text, args...)
+	}
+
+	timeout := r.Timing.IdleTimeout
+	s := silenceSince(r, q.Cluster, q.Since)
+	reached := s.longest >= timeout-r.Bounds().IdleLate()
+	overdue := q.Repeated && s.overdue
+	switch {
+	case s.report != nil && !overdue:
+		return verdict(record.Passed, "said on %s after %s", q.Cluster, record.Stamp(s.report.At-q.Fault.From))
+	case q.Repeated:
+		return verdict(record.NotAsked, "its idle timeout fired, but no later report was seen in time: either its timer is not set to "+
+			"the same timeout again, or it repeats an equal error, which does not change its view")
+	case s.otherError != nil && reached:
+		return verdict(record.Failed, "after %s of silence the view of %s had the error %q; %s",
+			record.Stamp(s.longest), q.Cluster, s.otherError.Text, addMethod)
+	case s.otherError != nil:
+		return verdict(record.NotAsked, "the manager gave up its watch before its idle timeout of %v, with the error %q; %s",
+			timeout, s.otherError.Text, addMethod)
+	case s.moved && !reached:
+		return verdict(record.NotAsked, "the manager left the silent member before its idle timeout of %v", timeout)
+	case s.moved || s.longest > timeout+r.Bounds().IdleLate():
+		return verdict(record.Failed, "no view of %s reported an idle timeout after %s of silence; %s",
+			q.Cluster, record.Stamp(s.longest), r.Situation(q.Cluster, r.End))
+	case s.ownKey != "":
+		return verdict(record.NotAsked, "the client's own writes to %s keep its watch busy, so it is never silent for its idle timeout "+
+			"of %v", format.Value(s.ownKey), timeout)
+	}
+	return verdict(record.NotAsked, "no watch on %s was silent for the idle timeout of %v during %s", q.Cluster, timeout, q.Fault.Text)
+}
+
+// Reaction returns whether the manager has so far reported an idle timeout, and whether it has moved a watch to another member.
+func Reaction(r *record.Record, q scenario.Requirement) (reported, moved bool) {
+	s := silenceSince(r, q.Cluster, q.Since)
+	return s.report != nil, s.moved
+}
+
+// silence is what the manager's watches on a cluster have received since a fault began, and how the manager has reacted.
+type silence struct {
+	longest time.Duration // the longest time in which a watch got nothing
+	ownKey  string        // a key that the manager both writes and watches, if any
+
+	report     *record.ViewError // the first error that names an idle timeout
+	otherError *record.ViewError // the last other error
+	moved      bool              // a watch went to another member
+	overdue    bool              // the report came more than a timeout after the one before, in the same silence of one watch
+}
+
+func silenceSince(r *record.Record, cluster string, since time.Duration) silence {
+	s := silence{moved: len(r.Moved(cluster, since, r.End)) > 0}
+	var previous time.Duration // of the last report before since
+	for _, e := range r.Errors {
+		switch {
+		case e.Cluster != cluster:
+		case e.At < since && e.Idle > 0:
+			previous = e.At
+		case e.At < since:
+		case e.Idle == 0:
+			s.otherError = &e
+		case s.report == nil:
+			s.report = &e
+		}
+	}
+
+	for _, w := range r.Watches {
+		if w.Cluster != cluster || r.OfThing(w) {
+			continue
+		}
+		last := record.Silence{From: w.Last, To: r.Ended(w.Closed)}
+		for _, gap := range append(slices.Clip(w.Silences), last) {
+			if gap.To > since {
+				s.longest = max(s.longest, gap.To-gap.From)
+			}
+			if s.report != nil && gap.From+r.Timing.IdleTimeout/2 < previous && s.report.At <= gap.To {
+				s.overdue = s.report.At-previous > r.Timing.IdleTimeout+2*r.Bounds().IdleLate()
+			}
+		}
+	}
+
+	s.ownKey = keyChangedDuringPause(r, cluster)
+	return s
+}
+
+// keyChangedDuringPause returns the key of the manager's last event, if that came while the workload was paused. Only managers write then.
+func keyChangedDuringPause(r *record.Record, cluster string) string {
+	log := r.DeliveryLog(cluster)
+	pause := slices.IndexFunc(r.Rests, func(rest record.Rest) bool { return rest.Cluster == cluster && rest.To < 0 })
+	if log == nil || pause < 0 {
+		return ""
+	}
+
+	quietFrom := r.Rests[pause].From + r.Bounds().Calm()
+	for _, u := range slices.Backward(log.Updates) {
+		if u.At <= quietFrom {
+			break
+		}
+		if u.Source == delivery.Event && u.At <= r.End {
+			return u.Key
+		}
+	}
+	return ""
+}

@@ -1,0 +1,57 @@
+// Package requirement judges what a scenario has required during a fault: the failover bound, the idle timeout, a calm view and a steady
+// leader. Each is a pure function of the record up to the end of the scenario's wait. A running scenario calls the same functions to decide
+// whether it goes on.
+package requirement
+
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Judge returns the verdict on a requirement. If that is [record.NotAsked] for an idle timeout, its evidence is a reason to skip the run.
+func Judge(whole *record.Record, q scenario.Requirement) record.Expectation {
+	r := recordAt(whole, q)
+
+	var e record.Expectation
+	switch q.Name {
+	case run.Recovery.String():
+		e = recovery(r, q)
+	case run.Measured.String():
+		e = measurement(r, q)
+	case run.Calm.String():
+		e = calm(r, q)
+	case run.Steady.String():
+		e = steady(r, q)
+	case run.IdleTimeoutReported.String():
+		e = idleTimeout(r, q)
+	}
+	e.At = q.At
+	return e
+}
+
+// All returns the record's Checks, with a new verdict on each of its requirements, and the reasons for which those skip the run.
+func All(r *record.Record) (checks []record.Expectation, skips []string) {
+	checks = slices.Clone(r.Checks)
+	for _, q := range r.Scenario.Requirements {
+		e := Judge(r, q)
+		if IsSkip(e) {
+			skips = append(skips, e.Evidence)
+		}
+
+		switch {
+		case q.Check >= 0:
+			checks[q.Check] = e
+		case !IsSkip(e):
+			checks = append(checks, e)
+		}
+	}
+	return checks, skips
+}
+
+// IsSkip reports whether a verdict of [Judge] means that the scenario does not apply to the manager.
+func IsSkip(e record.Expectation) bool {
+	return e.Oracle == run.IdleTimeoutReported.String() && e.Outcome == record.NotAsked
+}

@@ -1,0 +1,82 @@
+package requirement
+
+import (
+	"iter"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// In virtual time, the scenario's next step and its effects have the same instant as the end of a wait. So a requirement notes how long
+// the record's lists were, and what was appended later does not count.
+
+// EndWait notes in a requirement that its wait ends with the record as it is now.
+func EndWait(q *scenario.Requirement, r *record.Record) {
+	q.At = r.End
+	q.Timing = r.Timing
+	q.Lengths = map[string]int{}
+	for name, list := range lists(r) {
+		q.Lengths[name] = list.Len()
+	}
+}
+
+// lists yields the slices of a record, with their names.
+func lists(r *record.Record) iter.Seq2[string, reflect.Value] {
+	return func(yield func(string, reflect.Value) bool) {
+		for _, part := range []any{r, r.Run} {
+			for field, value := range reflect.ValueOf(part).Elem().Fields() {
+				if value.Kind() == reflect.Slice && !yield(field.Name, value) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// recordAt returns the record as it was when a requirement's wait ended.
+func recordAt(whole *record.Record, q scenario.Requirement) *record.Record {
+	r := new(*whole)
+	r.Run = new(*whole.Run)
+	r.End = q.At
+	r.Timing = q.Timing
+	for name, list := range lists(r) {
+		list.SetLen(min(list.Len(), q.Lengths[name]))
+	}
+
+	reopen := func(end *time.Duration) {
+		if *end >= q.At {
+			*end = -1
+		}
+	}
+	reopen(&r.ManagerClose)
+	r.Faults = changed(r.Faults, func(f *record.Fault) { reopen(&f.To) })
+	r.Rests = changed(r.Rests, func(s *record.Rest) { reopen(&s.To) })
+	r.Tenures = changed(r.Tenures, func(t *record.Tenure) { reopen(&t.To) })
+	r.Watches = changed(r.Watches, func(w *record.Watch) { rewind(w, q.At) })
+	return r
+}
+
+// changed returns a copy of a list, with a change to each element.
+func changed[T any](list []T, change func(*T)) []T {
+	list = slices.Clone(list)
+	for i := range list {
+		change(&list[i])
+	}
+	return list
+}
+
+// rewind makes a watch what it was at an instant. A short silence is not on record, and then counts as none.
+func rewind(w *record.Watch, at time.Duration) {
+	if w.Closed > at {
+		w.Closed = -1
+	}
+
+	w.Last = min(w.Last, at)
+	if i := slices.IndexFunc(w.Silences, func(s record.Silence) bool { return s.To > at }); i >= 0 {
+		w.Last = min(w.Last, w.Silences[i].From)
+		w.Silences = w.Silences[:i]
+	}
+}
