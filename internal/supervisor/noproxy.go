@@ -4,12 +4,13 @@ package supervisor
 
 import (
 	"cmp"
+	"runtime"
 	"slices"
 	"strings"
 )
 
 // loopback covers the addresses that a run gives to a program. Only some clients understand a range, so the usual ones are named too.
-const loopback = "127.0.0.1,localhost,127.0.0.0/8"
+const loopback = "127.0.0.1,localhost,::1,127.0.0.0/8"
 
 // proxyVariables name a proxy, in lower or upper case.
 var proxyVariables = []string{"http_proxy", "https_proxy", "all_proxy", "grpc_proxy"}
@@ -24,14 +25,20 @@ func bypassProxy(env, hosts []string) []string {
 	}
 
 	namesProxy := func(name string) bool { return values[name] != "" || values[strings.ToUpper(name)] != "" }
-	if !slices.ContainsFunc(proxyVariables, namesProxy) {
-		return env // on macOS, any of these variables makes Python ignore the system's proxy
+	if runtime.GOOS == "darwin" && !slices.ContainsFunc(proxyVariables, namesProxy) {
+		return env // any of these variables would make Python ignore the system's proxy. Elsewhere, the command may still set one
 	}
 
 	// Clients differ in which list they read first. A list that we add hides the others, so it repeats the user's entries.
 	lower := cmp.Or(values["no_proxy"], values["NO_PROXY"])
 	upper := cmp.Or(values["NO_PROXY"], lower)
 	grpc := cmp.Or(values["no_grpc_proxy"], lower)
+
+	if lower == "*" && upper == "*" { // the user wants no proxy, but wget does not know the wildcard
+		for _, name := range proxyVariables {
+			env = append(env, name+"=", strings.ToUpper(name)+"=")
+		}
+	}
 
 	ours := strings.Join(append([]string{loopback}, hosts...), ",")
 	for name, list := range map[string]string{"no_proxy": lower, "NO_PROXY": upper, "no_grpc_proxy": grpc} {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -34,8 +35,6 @@ func outputWith(t *testing.T, variables, command string) string {
 
 func TestProxyExceptionsKeepTheUsersEntries(t *testing.T) {
 	for variables, want := range map[string]string{
-		"":                                    "||",
-		"no_proxy=a":                          "a||",
 		"http_proxy=p":                        "OURS|OURS|OURS",
 		"HTTPS_PROXY=p no_proxy=a,.b":         "a,.b,OURS|a,.b,OURS|a,.b,OURS",
 		"all_proxy=p NO_PROXY=a":              "a,OURS|a,OURS|a,OURS",
@@ -47,6 +46,17 @@ func TestProxyExceptionsKeepTheUsersEntries(t *testing.T) {
 		got := outputWith(t, variables, `printf %s "$no_proxy|$NO_PROXY|$no_grpc_proxy"`)
 		require.Equal(t, strings.ReplaceAll(want, "OURS", loopback), got, variables)
 	}
+}
+
+func TestWildcardTurnsTheProxyOff(t *testing.T) {
+	require.Empty(t, outputWith(t, "http_proxy=p HTTPS_PROXY=p no_proxy=*", `printf %s "$http_proxy$HTTPS_PROXY"`))
+}
+
+func TestCommandMaySetItsOwnProxy(t *testing.T) {
+	if runtime.GOOS == "darwin" {
+		t.Skip("no_proxy is set there only beside a proxy variable")
+	}
+	require.Equal(t, loopback, outputWith(t, "", `printf %s "$no_proxy"`))
 }
 
 func TestOnlyOtherTrafficUsesTheProxy(t *testing.T) {
