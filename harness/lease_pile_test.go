@@ -88,9 +88,7 @@ func TestOnlyAbandonedLeasesPileUp(t *testing.T) {
 			const pile = "/instances/shop with the same value under a new lease, so that 5 of its leases were alive without a key"
 			if test.piles {
 				require.Contains(t, requireFailure(t, r, "leaks"), pile)
-				if test.lasts > 0 { // otherwise the leases that are left after Close name the problem
-					require.Equal(t, "lease-leak", r.Failed()[0].Diagnosis)
-				}
+				require.Equal(t, "lease-leak", r.Failed()[0].Diagnosis)
 				return
 			}
 			require.NotEqual(t, record.NotJudged, r.Outcome, r)

@@ -71,7 +71,7 @@ func TestHungCallIsTheOnlyProblemAndNamesItsLine(t *testing.T) {
 			c := wrapPlain(func(m harness.Manager) harness.Manager { return wrap(m, make(chan struct{})) })
 			r := execute(t, oneMember, c, startManager)
 			require.Contains(t, r.FailedOracles(), "leaks")
-			require.Regexp(t, `has 1 problem:\n\n1\. \w+: `+call+`.*: it waits at manage_test\.go:\d+\n`,
+			require.Regexp(t, `has 1 problem:\n\n1\. \w+: hung-\w+: `+call+`.*: it waits at manage_test\.go:\d+\n`,
 				report.Problems([]*harness.Result{r}))
 		})
 	}
@@ -82,7 +82,8 @@ func TestHungMirrorNamesTheLineOfItsFollower(t *testing.T) {
 	c := plain()
 	c.New = harness.Mirror{Follow: follow}.New
 	r := execute(t, oneMember, c, startManager)
-	require.Regexp(t, `1\. leaks: Close, .*: its goroutines wait at manage_test\.go:\d+\n`, report.Problems([]*harness.Result{r}))
+	require.Regexp(t, `1\. leaks: hung-close: Close, .*: its goroutines wait at manage_test\.go:\d+\n`,
+		report.Problems([]*harness.Result{r}))
 }
 
 // The context of Apply ends when Apply returns, so what continues after Apply must not use it.

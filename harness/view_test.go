@@ -42,12 +42,11 @@ func execute(t *testing.T, clusters []harness.Spec, c harness.Candidate, body fu
 	return harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1})
 }
 
-// requireFailure requires that exactly one verdict failed, from the given check, and returns its evidence.
+// requireFailure requires that only the given check has failed, and returns the evidence of its first verdict.
 func requireFailure(t *testing.T, r *harness.Result, oracle string) string {
 	t.Helper()
 	require.Equal(t, record.Failed, r.Outcome, r.String())
-	require.Len(t, r.Failed(), 1, r.String())
-	require.Equal(t, oracle, r.Failed()[0].Oracle, r.String())
+	require.Equal(t, []string{oracle}, r.FailedOracles(), r.String())
 	return r.Failed()[0].Evidence
 }
 

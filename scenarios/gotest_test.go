@@ -26,6 +26,12 @@ func TestGoTestOutput(t *testing.T) {
 	withOptions := func(o ...scenarios.Options) func(*testing.T) {
 		return func(t *testing.T) { scenarios.Test(t, scenarios.Reference(), o...) }
 	}
+	withKnown := func(known string) func(*testing.T) {
+		return func(t *testing.T) {
+			names := []string{"hung-leader-disk", "hung-follower-disk"}
+			scenarios.Test(t, managerByName(t, "naive"), scenarios.Options{Scenarios: names, Known: known})
+		}
+	}
 	runBody := func(t *testing.T, e harness.Engine, last func(*harness.World)) {
 		s := harness.Scenario{Name: "own", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 			w.StartManager()
@@ -40,6 +46,7 @@ func TestGoTestOutput(t *testing.T) {
 		test   func(*testing.T)
 		passes bool
 		want   []string
+		absent string
 	}{
 		{
 			name:   "pass-and-skip",
@@ -73,6 +80,28 @@ func TestGoTestOutput(t *testing.T) {
 				`incident: etcd #8673`, `the end of the manager's log:\n.* step 10 `, `step 29 at https://\*+@etcd`,
 				`(?s)step 29.*naive has 2 problems:.*1\. stale-watch: [^\n]*leader-unheard`,
 			},
+		},
+		{
+			name: "story-once",
+			test: withKnown("false-health"),
+			want: []string{
+				`: hung-follower-disk FAILED: stale-watch \(see hung-leader-disk\)\n`, `\n +known: false-health\n`,
+				`a soak ignores it.\n.*Options.Known:\n +hung-leader-disk: stale-watch\n +hung-follower-disk: stale-watch\n--- FAIL`,
+			},
+			absent: `hung-follower-disk on virtual|\d\. false-health`,
+		},
+		{
+			name:   "known",
+			test:   withKnown("stale-watch # see the tracker\nfalse-health"),
+			passes: true,
+			want:   []string{`: hung-leader-disk failed as known: stale-watch, false-health\n`},
+			absent: `problem|incident`,
+		},
+		{
+			name:   "misspelt-known",
+			test:   withKnown("hung-leader-dsk: stale-watch"),
+			want:   []string{`Options.Known: no scenario is called "hung-leader-dsk"; the nearest: hung-leader-disk`},
+			absent: `hung-follower-disk`,
 		},
 		{
 			name: "unknown-scenario",
@@ -118,6 +147,9 @@ func TestGoTestOutput(t *testing.T) {
 			assert.NotContains(t, string(output), "panic")
 			for _, want := range c.want {
 				assert.Regexp(t, want, string(output))
+			}
+			if c.absent != "" {
+				assert.NotRegexp(t, c.absent, string(output))
 			}
 		})
 	}

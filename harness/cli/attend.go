@@ -153,7 +153,7 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		}
 	})
 	appendJobSummary(cmd, func(markdown io.Writer) { external.markdown(markdown, parts.results) })
-	return errors.Join(err, cause, resultsError(partsWithWrites(parts.results), nil))
+	return errors.Join(err, cause, resultsError(partsWithWrites(parts.results)))
 }
 
 // partsWithWrites returns the parts that had writes, or all parts if none did. A quiet hour must not affect the outcome of the others.

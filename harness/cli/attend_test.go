@@ -159,7 +159,7 @@ func TestQuietHourDoesNotAffectOutcome(t *testing.T) {
 		{[]*harness.Result{quiet, quiet}, errNotJudged},
 		{[]*harness.Result{broken, passed}, errNotJudged},
 	} {
-		require.ErrorIs(t, resultsError(partsWithWrites(test.hours), nil), test.want)
+		require.ErrorIs(t, resultsError(partsWithWrites(test.hours)), test.want)
 	}
 }
 

@@ -14,7 +14,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/problems"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/reseed"
 )
@@ -77,6 +79,7 @@ type batch struct {
 	announce bool
 	// repeats passes each run through [reseed.Run]. The batch must not be lean.
 	repeats bool
+	known   known.List
 	// json is the value of --json. saveFlags names the other output files.
 	json      string
 	saveFlags saveFlags
@@ -227,9 +230,15 @@ func (b *batch) runSpecs(ctx context.Context, worker runner.Worker, specs []runn
 	return mapSlice(specs, func(spec runner.Spec) *harness.Result {
 		return reseed.Run(spec.Seed, func(seed uint64) *harness.Result {
 			spec.Seed = seed
-			return worker.RunAll(ctx, []runner.Spec{spec}, notify)[0]
+			r := worker.RunAll(ctx, []runner.Spec{spec}, notify)[0]
+			b.markKnown(r)
+			return r
 		})
 	})
+}
+
+func (b *batch) markKnown(r *harness.Result) {
+	r.Known = b.known.Mark(r.Scenario, r.Outcome, r.Verdicts)
 }
 
 // announceFailure prints the first failure of a run, if it has failed. Trials announce their own.
@@ -259,8 +268,8 @@ func unjudgedRuns(results []*harness.Result) (unjudged []*harness.Result) {
 
 // resultsError returns the errors of the runs that did not pass; nil if all passed or failed as known. Each problem has one error. The runs
 // that were not judged follow, the first of each cause before the others.
-func resultsError(results []*harness.Result, known knownFailures) error {
-	first := mapSlice(problemsOf(results, known), func(p *problem) error { return problemFinding(p) })
+func resultsError(results []*harness.Result) error {
+	first := mapSlice(problems.Of(results), func(p *problem) error { return problemFinding(p) })
 	var others []error
 	if slices.ContainsFunc(results, func(r *harness.Result) bool { return r.Outcome == record.Failed && !r.Known }) {
 		others = append(others, errFailed) // the exit status depends on the outcomes alone

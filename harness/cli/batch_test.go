@@ -37,7 +37,7 @@ func TestEachProblemHasItsOwnCommand(t *testing.T) {
 	var summary strings.Builder
 	printer{}.markdown(&summary, results)
 	require.Regexp(t, `(?s)### 1.* try first --.*### 2.* try second --`, summary.String())
-	require.Contains(t, findings(resultsError(results, nil))[1].text, " try second --")
+	require.Contains(t, findings(resultsError(results))[1].text, " try second --")
 }
 
 func TestJSONNamesEachTrial(t *testing.T) {
@@ -58,10 +58,10 @@ func TestJSONNamesEachTrial(t *testing.T) {
 func TestKnownFailureHidesNoUnjudgedTrial(t *testing.T) {
 	r := resultWithTrials()
 	r.Known = true
-	require.Equal(t, exitNotJudged, exitCode(resultsError([]*harness.Result{r}, nil)))
+	require.Equal(t, exitNotJudged, exitCode(resultsError([]*harness.Result{r})))
 
 	r.Trials = r.Trials[:3]
-	require.NoError(t, resultsError([]*harness.Result{r}, nil))
+	require.NoError(t, resultsError([]*harness.Result{r}))
 }
 
 func TestInvalidWorkersAreRefused(t *testing.T) {

@@ -3,8 +3,6 @@
 package cli
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -40,18 +38,18 @@ func TestEarlySuccessSuggestsAJob(t *testing.T) {
 }
 
 func TestKnownLinesTellAJobsFailuresApart(t *testing.T) {
+	accepts := func(lines string, v record.Verdict) bool {
+		v.Outcome = record.Failed
+		return parseKnown(t, lines)(resultOf("request-faults", v))
+	}
 	hang := record.Verdict{Oracle: "no crash", Finding: "hang"}
-	require.True(t, knownFailures{"": {"no crash"}}.lists("request-faults", hang))
+	require.True(t, accepts("no crash", hang))
 
-	path := filepath.Join(t.TempDir(), "known")
-	require.NoError(t, os.WriteFile(path, []byte("hang\nsecond run\n"), 0o600))
-	known, err := readKnownFailures(path, nil)
-	require.NoError(t, err)
-
-	require.True(t, known.lists("request-faults", hang))
-	require.True(t, known.lists("request-faults", record.Verdict{Oracle: "no crash", Finding: "missed-limit"}))
-	require.False(t, knownFailures{"": {"missed-limit"}}.lists("request-faults", hang))
+	const lines = "hang\nsecond run\n"
+	require.True(t, accepts(lines, hang))
+	require.True(t, accepts(lines, record.Verdict{Oracle: "no crash", Finding: "missed-limit"}))
+	require.False(t, accepts("missed-limit", hang))
 	for check, want := range map[string]bool{"second run": true, "recovery": false, "end state": false, "no crash": false} {
-		require.Equal(t, want, known.lists("request-faults", record.Verdict{Oracle: check}), check)
+		require.Equal(t, want, accepts(lines, record.Verdict{Oracle: check}), check)
 	}
 }

@@ -3,8 +3,14 @@ package cli
 import (
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/cli/internal/help"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 )
 
 // remediesNote follows the fix of a problem about failover. Unlike run, explain does not know the fault, so it states the condition.
@@ -20,6 +26,20 @@ func problemTopic(d diagnosis.Diagnosis) topic {
 		}
 		fmt.Fprintf(out, "# %s\n\n%s\n\n", d, text)
 	}}
+}
+
+// ruleTopics returns a topic for each name that a failure without a diagnosis can have.
+func ruleTopics() []topic {
+	texts := maps.Clone(rule.Failures)
+	texts[known.Undiagnosed] = "In a list of known failures, this stands for every such failure. The name of a rule hides less."
+	return mapSlice(slices.Sorted(maps.Keys(texts)), func(broken string) topic {
+		name := rule.Name(broken)
+		text := texts[broken]
+		summary, _, _ := strings.Cut(text, ". ")
+		return topic{name, problemKind, strings.TrimSuffix(summary, "."), func(out io.Writer) {
+			fmt.Fprintf(out, "# %s: a failure without a diagnosis\n\n%s\n\n", name, help.Wrap(text))
+		}}
+	})
 }
 
 func remedyTopic(name string) topic {

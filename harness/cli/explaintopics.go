@@ -30,6 +30,9 @@ func allTopics() []topic {
 	remedies := mapSlice(diagnosis.RemedyOrder, remedyTopic)
 	checks := mapSlice(checkNames(), checkTopic)
 	topics := slices.Concat(problems, remedies, checks, mapSlice(fault.All(), faultTopic), chaosTopics())
+	for _, t := range ruleTopics() {
+		topics = addTopic(topics, t) // a diagnosis of the same name says more
+	}
 	for _, p := range promise.All() {
 		if !slices.ContainsFunc(topics, func(t topic) bool { return t.name == p.Name }) { // split adds a promise to its namesake
 			topics = append(topics, promiseTopic(p))
@@ -103,6 +106,7 @@ func findTopic(args []string) (found topic, words int) {
 func (ef *explainFlags) split(c Catalogue, args []string) (topics []topic, scenarios []string, err error) {
 	toFile := ef.json != "" || ef.dir != ""
 	for len(args) > 0 {
+		args = withoutCheck(args)
 		if i := slices.Index(promise.Names(), args[0]); i >= 0 && !toFile {
 			topics = addTopic(topics, promiseTopic(promise.All()[i]))
 		}
@@ -128,6 +132,20 @@ func (ef *explainFlags) split(c Catalogue, args []string) (topics []topic, scena
 		return nil, nil, fmt.Errorf("--managers applies only to scenarios, and %s is a %s: explain it without the flag", t.name, t.kind)
 	}
 	return topics, scenarios, nil
+}
+
+// withoutCheck drops the check in front of a failure's name, as in "own keys: foreign-key-gone", with or without quotes.
+func withoutCheck(args []string) []string {
+	for i := range args {
+		check, name, found := strings.Cut(strings.Join(args[:i+1], " "), ":")
+		if !found || !slices.Contains(checkNames(), check) {
+			continue
+		}
+		if rest := append(strings.Fields(name), args[i+1:]...); len(rest) > 0 {
+			return rest
+		}
+	}
+	return args
 }
 
 // unknownTopic returns the error for a name that explain does not know. It suggests only names that resemble it.

@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/help/chaosfault"
 	"github.com/stormwatch/stormwatch/harness/internal/help/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 )
 
 // explainWith returns what explain prints in a catalogue whose scenarios have the given names, and need no run.
@@ -121,6 +122,21 @@ func TestExplainSuggestsOnlySimilarNames(t *testing.T) {
 func TestExplainKnowsTheFaultsOfChaos(t *testing.T) {
 	require.Regexp(t, `^# cut-off: .*\n\nThe traffic of one instance`, explainWith(t, nil, "cut-off:client2@Put:shop_test.go:12"))
 	require.Regexp(t, `(?s)\n# HalfOpen.*\n# half-open: .*Options.With names it`, explainWith(t, nil, "half-open"))
+}
+
+func TestExplainKnowsEveryRule(t *testing.T) {
+	for broken := range rule.Failures {
+		name := rule.Name(broken)
+		want := "# " + name + ": a failure without a diagnosis\n"
+		if d, ok := diagnosis.Find(name); ok {
+			want = "# " + d.String() + "\n"
+		}
+		require.Contains(t, explainWith(t, nil, name), want)
+	}
+
+	want := explainWith(t, nil, "foreign-key-gone")
+	require.Equal(t, want, explainWith(t, nil, "own keys: foreign-key-gone"))
+	require.Equal(t, want, explainWith(t, nil, "own", "keys:", "foreign-key-gone"))
 }
 
 func TestExplainKnowsEveryPromise(t *testing.T) {

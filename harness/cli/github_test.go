@@ -111,7 +111,7 @@ func TestAnnotationsBeginWithTheWorstProblem(t *testing.T) {
 		{Oracle: "one owner", Outcome: record.Failed, Evidence: "100%, by two\r\nat once"},
 	}}, &harness.Result{Scenario: "unjudged", Outcome: record.NotJudged, Cause: "a full disk"})
 	var out strings.Builder
-	annotate(&out, resultsError(results, nil), "")
+	annotate(&out, resultsError(results), "")
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	require.Len(t, lines, maxAnnotations+1)
 	require.Equal(t, "::error title=worst on  with the  manager::one owner: 100%25, by two\\r%0A  at once%0A  Seen in: worst", lines[0])
@@ -121,7 +121,7 @@ func TestAnnotationsBeginWithTheWorstProblem(t *testing.T) {
 	require.Equal(t, "a%25%3A%2C%0A", escapeProperty("a%:,\n"))
 	t.Setenv("GITHUB_ACTIONS", "")
 	out.Reset()
-	annotate(&out, resultsError(results, nil), "")
+	annotate(&out, resultsError(results), "")
 	require.Empty(t, out.String())
 }
 

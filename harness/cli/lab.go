@@ -17,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/problems"
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
@@ -267,7 +268,7 @@ func (f *labFlags) run(cmd *cobra.Command, c Catalogue) (err error) {
 	}
 	printVerdicts(out, r)
 	printLinks(out, false, r)
-	return errors.Join(resultsError([]*harness.Result{r}, nil), saveErr)
+	return errors.Join(resultsError([]*harness.Result{r}), saveErr)
 }
 
 // print says where the session can be reached.
@@ -332,7 +333,7 @@ func printVerdicts(out io.Writer, r *harness.Result) {
 	for _, v := range r.Failed() {
 		fmt.Fprintf(out, "FAILED %s: %s\n", v.Oracle, strings.ReplaceAll(v.Evidence, "\n", "\n  "))
 	}
-	for _, p := range problemsOf([]*harness.Result{r}, nil) {
+	for _, p := range problems.Of([]*harness.Result{r}) {
 		if p.Verdict.Diagnosis != "" {
 			fmt.Fprintln(out, rank.Describe(p.Verdict).Text("  "))
 		}

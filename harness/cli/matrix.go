@@ -192,7 +192,7 @@ func (c *matrixCell) MarshalJSON() ([]byte, error) {
 // outcome returns the errors that determine the exit code, or nil.
 func (m *matrix) outcome() error {
 	wrong := mapSlice(m.violations(), func(text string) error { return finding{errFailed, "matrix", text} })
-	return errors.Join(append(wrong, resultsError(m.unjudged, nil))...)
+	return errors.Join(append(wrong, resultsError(m.unjudged))...)
 }
 
 // violations returns what is wrong with the managers and, with --strict, with the scenarios.

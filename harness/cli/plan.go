@@ -12,6 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
+	"github.com/stormwatch/stormwatch/harness/internal/problems"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -29,7 +31,7 @@ type plan struct {
 	// failingCheck is a check that is known to fail, to compare the results with. Empty: no comparison.
 	failingCheck string
 	// known are the failures that are set aside.
-	known knownFailures
+	known known.List
 	// defaultManager is set if the manager is the default, because none was named.
 	defaultManager bool
 	// repeats is set if a doubtful pass is run again with the next seeds.
@@ -71,7 +73,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		outputs: newOutputs(cmd, p.inputs...), worker: p.worker, engines: p.engines, run: p.runAt,
 		numRuns: func(runner.Engine) int { return len(p.tasks) * p.seeds.count() },
 		json:    p.json, saveFlags: p.saveFlags, records: p.transcript != "",
-		workers: p.workers, announce: true, repeats: p.repeats, countOnly: p.wholeCatalogue && !p.verbose,
+		workers: p.workers, known: p.known, announce: true, repeats: p.repeats, countOnly: p.wholeCatalogue && !p.verbose,
 	}
 	if p.client.Program != nil {
 		fmt.Fprintln(cmd.ErrOrStderr(), p.timeEstimate())
@@ -85,7 +87,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 		return omittedResult(one, unusable)
 	}
 	return b.execute(cmd, func(one run, r *harness.Result) bool {
-		r.Known = p.known.has(r)
+		b.markKnown(r)
 		brief := p.isSearch() && isPassed(r) || b.countOnly && (isPassed(r) || isSkipped(r))
 		b.progress.End(one.name, outcomeWithChecks(r), r, brief)
 		if !p.isSearch() && r.Record != nil {
@@ -114,6 +116,9 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 			p.printStop(out, found, len(results))
 		}
 		p.printNextSteps(out, results)
+		if !p.hasSchedule() {
+			problems.PrintKnownLines(out, results, "a file for --known")
+		}
 		applies := func(r *harness.Result) bool {
 			return r.Outcome != record.NotAsked || slices.ContainsFunc(r.Verdicts, isImpactVerdict)
 		}
@@ -122,7 +127,7 @@ func (p *plan) run(cmd *cobra.Command) (err error) {
 			skipped.error = errUsage // the user has chosen only scenarios that cannot apply to the program
 			return skipped
 		}
-		return resultsError(results, p.known)
+		return resultsError(results)
 	})
 }
 
@@ -191,11 +196,16 @@ func omittedResult(one run, cause *harness.Result) *harness.Result {
 func (p *plan) printer() printer {
 	program := p.client.Program
 	return printer{
-		known: p.known, search: p.isSearch(), verbose: p.verbose, program: program != nil, haproxy: program != nil && program.HAProxy,
+		search: p.isSearch(), verbose: p.verbose, program: program != nil, haproxy: program != nil && program.HAProxy,
 		controller: p.client.IsController(),
 		reported:   p.saveFlags.page != "",
-		schedule:   slices.ContainsFunc(p.tasks, func(r run) bool { return r.Scenario.Schedule != "" }),
+		schedule:   p.hasSchedule(),
 	}
+}
+
+// hasSchedule reports whether the user has chosen the faults.
+func (p *plan) hasSchedule() bool {
+	return slices.ContainsFunc(p.tasks, func(r run) bool { return r.Scenario.Schedule != "" })
 }
 
 // print prints the transcripts, the table, and whether p.failingCheck failed again.

@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const failoverTitle = "It does not leave a bad member in time"
@@ -59,16 +60,17 @@ func belowTable(p printer, results ...*harness.Result) string {
 	return rest
 }
 
-func parseKnown(t *testing.T, text string) knownFailures {
+// parseKnown returns a function that marks the known failures of a result, and reports whether it has no others.
+func parseKnown(t *testing.T, text string) func(*harness.Result) bool {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
-	known, err := readKnownFailures(name, nil)
+	list, err := readKnownFailures(name, nil)
 	require.NoError(t, err)
-	return known
+	return func(r *harness.Result) bool { return list.Mark(r.Scenario, r.Outcome, r.Verdicts) }
 }
 
-func TestOwnBugsComeBeforeFailover(t *testing.T) {
+func TestFailoverProblemsShareTheirFixes(t *testing.T) {
 	got := belowTable(printer{program: true},
 		resultOf("a", failedVerdict("gentleness", "no-backoff", time.Minute)),
 		resultOf("b", failedVerdict("freshness", "no-keepalive", 2*time.Second), failedVerdict("gentleness", "no-backoff", 0)),
@@ -82,20 +84,20 @@ func TestOwnBugsComeBeforeFailover(t *testing.T) {
 	keepaliveFix, _ := diagnosis.Find("no-keepalive")
 	require.Equal(t, `shop has 3 problems:
 
-1. `+backoff+`
+It does not leave a bad member in time:
+1. `+stale+` (d, c)
+   It was 3s late.
+2. `+keepalive+` (b)
+   It was 2s late.
+   Fix in the client: `+staleFix.Fix+"; "+keepaliveFix.Fix+` (stormwatch explain stale-watch no-keepalive)
+
+3. `+backoff+`
    It was 1m0s late.
    It printed: oops
    Seen in: a, b
    Fix: `+backoffFix+`
 
-It does not leave a bad member in time:
-2. `+stale+` (d, c)
-   It was 3s late.
-3. `+keepalive+` (b)
-   It was 2s late.
-   Fix in the client: `+staleFix.Fix+"; "+keepaliveFix.Fix+` (stormwatch explain stale-watch no-keepalive)
-
-Details: add --verbose, or --report page.html. Again: run a
+Details: add --verbose, or --report page.html. Again: run d
 
 0 passed, 4 failed, 0 not judged
 `, got)
@@ -107,7 +109,21 @@ func TestFalseHealthFollowsItsCause(t *testing.T) {
 	both := resultOf("a", failedVerdict("freshness", "stale-watch", 0), health)
 
 	require.Regexp(t, `(?s)1\. stale-watch: .*explain stale-watch\)\n\n2\. false-health: `, belowTable(printer{}, both))
-	require.Contains(t, belowTable(printer{}, both, resultOf("b", health)), "1. false-health: ", "in b, it is a bug of its own")
+}
+
+func TestRunEndsWithLinesThatAcceptItsFailures(t *testing.T) {
+	testutil.SkipIfShort(t)
+	args := []string{"run", "hung-leader", "--manager", "watching"}
+	failed := call(t.Context(), args...)
+	require.Equal(t, exitFailed, failed.code, failed.stderr)
+	before, lines, _ := strings.Cut(failed.stdout, "To accept the new failures, add these lines to a file for --known:\n")
+	require.Equal(t, "  hung-leader: stale-watch\n", lines)
+	require.Contains(t, before, "a soak ignores it")
+
+	chdirWithFiles(t, map[string]string{"known.txt": lines})
+	accepted := call(t.Context(), append(args, "--known", "known.txt")...)
+	require.Equal(t, exitPassed, accepted.code, accepted.stdout)
+	require.NotContains(t, accepted.stdout, "To accept")
 }
 
 func TestRemediesNameTheRunsThatTheyMiss(t *testing.T) {
@@ -206,15 +222,15 @@ func TestUncheckedEndStateIsPrintedByDefault(t *testing.T) {
 func TestKnownProblemHidesNoOther(t *testing.T) {
 	stale, keepalive := failedVerdict("freshness", "stale-watch", 0), failedVerdict("freshness", "no-keepalive", 0)
 	for text, elsewhere := range map[string]bool{"a: stale-watch": false, "stale-watch # everywhere": true} {
-		known := parseKnown(t, text)
-		require.True(t, known.has(resultOf("a", stale)), text)
-		require.Equal(t, elsewhere, known.has(resultOf("b", stale)), text)
-		require.False(t, known.has(resultOf("a", keepalive)), text)
-		require.False(t, known.has(resultOf("a", failedVerdict("freshness", "", 0))), text)
+		isKnown := parseKnown(t, text)
+		require.True(t, isKnown(resultOf("a", stale)), text)
+		require.Equal(t, elsewhere, isKnown(resultOf("b", stale)), text)
+		require.False(t, isKnown(resultOf("a", keepalive)), text)
+		require.False(t, isKnown(resultOf("a", failedVerdict("freshness", "", 0))), text)
 		both := resultOf("a", stale, keepalive)
-		require.False(t, known.has(both), text)
-		require.Contains(t, belowTable(printer{known: known}, both), "shop has 1 problem:\n\n"+failoverTitle+":\n1. no-keepalive: ")
-		found := findings(resultsError([]*harness.Result{both}, known))
+		require.False(t, isKnown(both), text)
+		require.Contains(t, belowTable(printer{}, both), "shop has 1 problem:\n\n"+failoverTitle+":\n1. no-keepalive: ")
+		found := findings(resultsError([]*harness.Result{both}))
 		require.Len(t, found, 1)
 		require.Contains(t, found[0].title, "no-keepalive")
 	}
@@ -225,10 +241,10 @@ func TestKnownAcceptsTheNamesOfReleasedLists(t *testing.T) {
 	duplicate.Rule, unfinished.Rule = rule.Duplicate, rule.Unfinished
 	suspended := failedVerdict("one owner", "renewals-stopped", 0)
 	suspended.Finding = rule.SuspendedLeader
-	known := parseKnown(t, "a: freshness, suspended-leader")
-	require.True(t, known.has(resultOf("a", duplicate)))
-	require.True(t, known.has(resultOf("a", suspended)), "whatever its diagnosis is")
-	require.False(t, known.has(resultOf("a", unfinished)))
+	isKnown := parseKnown(t, "a: freshness, suspended-leader")
+	require.True(t, isKnown(resultOf("a", duplicate)))
+	require.True(t, isKnown(resultOf("a", suspended)), "whatever its diagnosis is")
+	require.False(t, isKnown(resultOf("a", unfinished)))
 }
 
 func TestKnownLineWithoutScenarioIsRefused(t *testing.T) {
@@ -249,7 +265,7 @@ func TestGitHubGetsOneAnnotationPerProblem(t *testing.T) {
 	compacted.Symptom = markup
 	var out strings.Builder
 	runs := []*harness.Result{resultOf("a", compacted, failedVerdict("leaks", "", 0)), resultOf("b", compacted)}
-	annotate(&out, resultsError(runs, nil), "")
+	annotate(&out, resultsError(runs), "")
 	title, fix := describe(t, "compacted-revision")
 	require.Equal(t, "::error title="+escapeProperty(title)+`::<img src=x> [a](b) 100%25%0A  \::error::forged%0A  # heading%0A`+
 		"  Seen in: a, b%0A  Fix: "+fix+"%0A  again: run a\n"+

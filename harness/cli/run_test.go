@@ -268,7 +268,7 @@ func TestKnownFileAcceptsTableVerdicts(t *testing.T) {
 		require.NoError(t, os.WriteFile(known, []byte("hung-leader-disk: "+name+", freshness by 10.8s, honesty\n"), 0o600))
 		read, err := readKnownFailures(known, nil)
 		require.NoError(t, err)
-		require.Equal(t, knownFailures{"hung-leader-disk": {name, "freshness", "honesty"}}, read)
+		require.Equal(t, "[hung-leader-disk: "+name+" hung-leader-disk: freshness hung-leader-disk: honesty]", fmt.Sprint(read))
 	}
 }
 

@@ -23,10 +23,9 @@ func TestRunAndMergeReadOneFile(t *testing.T) {
 	saved, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(lines)
 	require.NoError(t, err)
 	chdirWithFiles(t, map[string]string{"known.txt": saved, "typo.txt": "stale-wach"})
-	known, err := readKnownFailures("known.txt", []string{"hung-leader"})
-	require.NoError(t, err)
-	require.True(t, known.has(resultOf("calm", failedVerdict("freshness", "stale-watch", 0), failedVerdict("leaks", "", 0))))
-	require.False(t, known.has(resultOf("calm", failedVerdict("honesty", "", 0))))
+	isKnown := parseKnown(t, saved)
+	require.True(t, isKnown(resultOf("calm", failedVerdict("freshness", "stale-watch", 0), failedVerdict("leaks", "", 0))))
+	require.False(t, isKnown(resultOf("calm", failedVerdict("honesty", "", 0))))
 
 	dir := writeShard(t, soak.Shard{}, unshrunkRun(1, "stale-watch"))
 	c := call(t.Context(), "merge", dir, "--known", "known.txt")

@@ -122,7 +122,6 @@ func rows(results []*harness.Result) []*row {
 
 // printer prints the results of runs.
 type printer struct {
-	known knownFailures
 	// search adds a column that counts the seeds, and verbose the evidence of the failures and the checks that did not apply.
 	search, verbose bool
 	// program means that the client is a separate process, and haproxy that it ran behind HAProxy.
@@ -178,7 +177,7 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 func notes(results []*harness.Result) []string {
 	all := conflictNotes(results)
 	for _, r := range results {
-		if note := reseed.Note(r.Outcome, r.Seed, r.Runs); note != "" {
+		if note := reseed.Of(r).Note(); note != "" {
 			all = append(all, r.Scenario+": "+note)
 		}
 	}
@@ -214,7 +213,7 @@ func (p printer) problems(results []*harness.Result) []*problem {
 	if p.external {
 		return nil
 	}
-	return problemsOf(results, p.known)
+	return problems.Of(results)
 }
 
 // byCause groups results as [rank.ByCause] does.

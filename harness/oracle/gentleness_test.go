@@ -148,7 +148,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 			name: "evidence describes a loop and its count",
 			history: run(watch("alpha", "/a", 0, 50, 50), traffic("alpha", 19, 0, 1, 0), traffic("alpha", 21, 0, 300, 0),
 				traffic("alpha", 22, 0, 400, 0), traffic("alpha", 23, 0, 200, 0),
-				traffic("beta", 21, 10, 0, 0)),
+				traffic("beta", 21, 0, 10, 0)),
 			evidence: []string{`^alpha: 400 created watches from 22s to 23s` + calm +
 				`394 more than allowed in 1s; per second from 17s: 0 0 1 0 300 400 200; .*; this is the worst of 2 ` +
 				`violations, the first was at 21\.000s$`},

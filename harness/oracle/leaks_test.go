@@ -63,7 +63,7 @@ func TestCloseMustLeaveNothingBehind(t *testing.T) {
 				leftover(51, "Close", "goroutine: 2 × run")),
 			evidence: []string{
 				`^lease 7b in beta still there at 51\.000s, after Close; watch 3 on alpha/m1 still there at 20\.000s, after Apply ` +
-					`removed alpha; goroutine: 2 × run still there at 51\.000s, after Close$`,
+					`removed alpha$`,
 			},
 		},
 	})

@@ -35,7 +35,7 @@ func Margins(r *record.Record) []Margin {
 		note("own keys", keys.closest.ratio())
 	}
 	if r.ManagerClose >= 0 && r.ManagerClosed >= 0 {
-		note("Close", float64(r.ManagerClosed-r.ManagerClose)/float64(m.Bounds().Close()))
+		note("Close", float64(m.closeTime())/float64(m.Bounds().Close()))
 	}
 	for _, t := range m.tenures {
 		t.margins(note)

@@ -314,7 +314,7 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 		{
 			name:     "the only update of a subject",
 			history:  run(seen("alpha", 10, 0.1, "b", "1"), show("alpha", 20, "b", "x")),
-			evidence: []string{`^alpha: etcd never had backend b = x, but the view showed it at 20\.000s; .* first of 2 violations$`},
+			evidence: []string{`^alpha: etcd never had backend b = x, but the view showed it at 20\.000s; `},
 		},
 		{
 			name: "a cluster that the manager is given when it is closed", history: run(back, tenures("alpha", 0, 22, 50, never)),

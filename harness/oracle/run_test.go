@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -257,7 +258,8 @@ type verdictCase struct {
 	evidence []string
 }
 
-func judge(o Oracle, r *record.Record) record.Verdict { return o.judge(newManagers(r)[0]) }
+// judge returns a check's first verdict.
+func judge(o Oracle, r *record.Record) record.Verdict { return o.judge(newManagers(r)[0])[0] }
 
 // check judges each history twice. It requires the same verdict both times, with the check's name and the evidence.
 func check(t *testing.T, o Oracle, judgements []verdictCase) {
@@ -273,7 +275,7 @@ func check(t *testing.T, o Oracle, judgements []verdictCase) {
 			require.Equal(t, o.Name(), v.Oracle)
 			require.Equal(t, j.want, v.Outcome, v.Evidence)
 			if v.Outcome == record.Failed {
-				require.Regexp(t, `^[a-z ]+$`, v.Rule, "a failure names its rule")
+				require.NotEmpty(t, rule.Failures[v.Rule], "%q needs a row in rule.Failures", v.Rule)
 			}
 			evidence := strings.ReplaceAll(v.Evidence, "\n", "; ") // the expressions read better on one line
 			for _, want := range j.evidence {

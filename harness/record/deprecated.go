@@ -56,3 +56,8 @@ func (f Fault) Kind() string { return f.Name }
 func (r *Recorder) Told(cluster string, f func(*told.Log)) {
 	r.UpdateDeliveryLog(cluster, func(l *delivery.Log) { f((*told.Log)(l)) })
 }
+
+// Left records a leftover without its rule.
+//
+// Deprecated: Use [Recorder.AddLeftover].
+func (r *Recorder) Left(after, what string) { r.AddLeftover(Leftover{After: after, What: what}) }

@@ -364,18 +364,17 @@ func (r *Recorder) Keys(k Keys) {
 	})
 }
 
-// Left records that something was still there after the event that should have ended it.
-func (r *Recorder) Left(after, what string) {
+// AddLeftover records that something was still there after the event that should have ended it. The caller sets all fields but At.
+func (r *Recorder) AddLeftover(l Leftover) {
 	r.update(func(at time.Duration, rec *Record) {
-		rec.Left = append(rec.Left, Leftover{At: at, After: after, What: what})
+		l.At = at
+		rec.Left = append(rec.Left, l)
 	})
 }
 
-// LeftGoroutine is like Left, for a goroutine.
+// LeftGoroutine is like AddLeftover, for a goroutine.
 func (r *Recorder) LeftGoroutine(after, stack string) {
-	r.update(func(at time.Duration, rec *Record) {
-		rec.Left = append(rec.Left, Leftover{At: at, After: after, What: stack, Goroutine: true})
-	})
+	r.AddLeftover(Leftover{After: after, What: stack, Goroutine: true})
 }
 
 // Note adds a line to the transcript.

@@ -83,7 +83,7 @@ func sampleRecord() *Record {
 			{At: 6 * s, Cluster: "alpha", Missing: []string{"/own/ttl", "/own/info"}, Foreign: []string{"/theirs"}},
 			{At: 7100 * ms, Cluster: "alpha"},
 		},
-		Left: []Leftover{{12500 * ms, "Close", "goroutine: 1 × run < start", true}},
+		Left: []Leftover{{At: 12500 * ms, After: "Close", What: "goroutine: 1 × run < start", Goroutine: true}},
 	}
 }
 

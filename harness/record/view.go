@@ -45,4 +45,6 @@ type Answer struct {
 	Cluster string
 	Problem string
 	Unseen  bool
+	// Rule is the rule of the verdict on it. It is empty in older records.
+	Rule string
 }

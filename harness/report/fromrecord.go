@@ -14,11 +14,12 @@ func NewRun(r *harness.Result, schedule string) Run {
 	run := Run{
 		Format: Format, Scenario: r.Scenario, Engine: r.Engine, Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, Outcome: r.Outcome,
 		Cause: r.Cause, MaxStaleness: format.Ms(r.MaxStaleness), Wall: format.Ms(r.Wall), Virtual: format.Ms(r.Virtual),
-		Verdicts: r.Verdicts,
-		Schedule: schedule,
-		Again:    r.Again,
-		Job:      r.Job,
-		Runs:     r.Runs,
+		Verdicts:  r.Verdicts,
+		Schedule:  schedule,
+		Again:     r.Again,
+		Job:       r.Job,
+		Runs:      r.Runs,
+		LaterRuns: r.LaterRuns,
 	}
 	if run.Verdicts == nil {
 		run.Verdicts = []record.Verdict{}

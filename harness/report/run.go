@@ -19,6 +19,8 @@ type Run struct {
 	Seed     uint64 `json:"seed"`
 	// Runs is the number of runs that this one stands for, if a pass was repeated with the next seeds; otherwise zero.
 	Runs int `json:"runs,omitempty"`
+	// LaterRuns is how many of those came after this one, if it is a known failure.
+	LaterRuns int `json:"later_runs,omitempty"`
 	// Outcome is "passed", "failed", "not asked" or "not judged". Cause says why the run was not judged, or why it was skipped.
 	Outcome record.Outcome `json:"outcome"`
 	Cause   string         `json:"cause,omitempty"`

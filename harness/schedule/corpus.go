@@ -12,10 +12,13 @@ import (
 //	//go:embed corpus/*.txt
 //	var corpus embed.FS
 //
+//	//go:embed known-failures.txt
+//	var known string
+//
 //	func TestCorpusSchedulesPass(t *testing.T) {
 //		files, _ := fs.Sub(corpus, "corpus")
 //		schedule.Corpus(t, files, func(t *testing.T, s schedule.Schedule) {
-//			options := harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload}
+//			options := harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload, Known: known}
 //			harness.Run(t, virtual.New(t, s.Run.Seed), s.Scenario("corpus"), mine(), options)
 //		})
 //	}

@@ -6,8 +6,10 @@ package reseed
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -15,8 +17,8 @@ import (
 const maxRuns = 8
 
 // Run calls run with seed. If that run is in virtual time, and passes although one fault stalled its view several times, Run calls it with
-// the next seeds too, until a run fails or is not judged. It returns that run, or else the first. The result of several runs has their
-// number, and their total time on the wall clock.
+// the next seeds too, until a run has a new failure or is not judged. It returns that run, or else the first with a known failure, or else
+// the first. The result of several runs has their number, and their total time on the wall clock.
 func Run(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
 	result := run(seed)
 	if !isDoubtfulPass(result) {
@@ -25,48 +27,78 @@ func Run(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
 
 	runs := 1
 	wall := result.Wall
-	for runs < maxRuns && result.Outcome == record.Passed {
+	chosen := 1 // the number of the result's run
+	for runs < maxRuns && isAccepted(result) {
 		next := run(seed + uint64(runs))
 		runs++
 		wall += next.Wall
-		if next.Outcome == record.Failed || next.Outcome == record.NotJudged {
+		if isWorse(next, result) {
 			result = next
+			chosen = runs
 		}
 	}
 
 	result.Runs = runs
 	result.Wall = wall
+	if result.Known {
+		result.LaterRuns = runs - chosen
+	}
 	return result
 }
 
+func isAccepted(r *harness.Result) bool { return r.Outcome == record.Passed || r.Known }
+
+func isWorse(r, than *harness.Result) bool {
+	if r.Known {
+		return !than.Known
+	}
+	return r.Outcome == record.Failed || r.Outcome == record.NotJudged
+}
+
+// isDoubtfulPass reports whether a view may have met its limits by luck. A known failure of another check does not change that.
 func isDoubtfulPass(r *harness.Result) bool {
-	if r.Outcome != record.Passed || r.Record == nil || len(r.Trials) > 0 {
+	wasStale := slices.Contains(r.FailedOracles(), oracle.Freshness{}.Name())
+	if !isAccepted(r) || wasStale {
+		return false
+	}
+	if r.Record == nil || len(r.Trials) > 0 {
 		return false
 	}
 	return r.Record.Timing.Virtual() && stalledRepeatedly(r.Record)
 }
 
-// FirstSeed returns the seed that [Run] was called with, given the fields of its result.
-func FirstSeed(outcome record.Outcome, seed uint64, runs int) uint64 {
-	if runs <= 1 || outcome == record.Passed {
-		return seed
-	}
-	return seed - uint64(runs-1)
+// Summary has the fields of a result of [Run] that say which runs it stands for.
+type Summary struct {
+	Outcome         record.Outcome
+	Seed            uint64
+	Runs, LaterRuns int
 }
 
-// Note returns sentences that explain a result of [Run], given its fields; empty if there was only one run.
-func Note(outcome record.Outcome, seed uint64, runs int) string {
-	if runs <= 1 {
-		return ""
-	}
+// Of returns the summary of a result.
+func Of(r *harness.Result) Summary {
+	return Summary{Outcome: r.Outcome, Seed: r.Seed, Runs: r.Runs, LaterRuns: r.LaterRuns}
+}
 
-	first := FirstSeed(outcome, seed, runs)
-	reason := fmt.Sprintf("Seed %d passed, but one fault stalled the view several times, so the next seeds were run too.", first)
-	switch outcome {
-	case record.Passed:
-		return fmt.Sprintf("%s None of the %d runs failed.", reason, runs)
-	case record.Failed:
-		return fmt.Sprintf("%s Seed %d failed, the last of %d runs.", reason, seed, runs)
+// FirstSeed returns the seed that [Run] was called with.
+func (s Summary) FirstSeed() uint64 {
+	if s.Runs <= 1 || s.Outcome == record.Passed {
+		return s.Seed
 	}
-	return fmt.Sprintf("%s Seed %d was not judged, the last of %d runs.", reason, seed, runs)
+	return s.Seed - uint64(s.Runs-1-s.LaterRuns)
+}
+
+// Note returns sentences that explain the result; empty if there was only one run.
+func (s Summary) Note() string {
+	reason := fmt.Sprintf("With seed %d, one fault stalled the view several times, so the next seeds were run too.", s.FirstSeed())
+	switch {
+	case s.Runs <= 1:
+		return ""
+	case s.Outcome == record.Passed:
+		return fmt.Sprintf("%s None of the %d runs failed.", reason, s.Runs)
+	case s.LaterRuns > 0:
+		return fmt.Sprintf("%s None of the %d runs had a new failure.", reason, s.Runs)
+	case s.Outcome == record.Failed:
+		return fmt.Sprintf("%s Seed %d failed, the last of %d runs.", reason, s.Seed, s.Runs)
+	}
+	return fmt.Sprintf("%s Seed %d was not judged, the last of %d runs.", reason, s.Seed, s.Runs)
 }

@@ -1,6 +1,7 @@
 package reseed
 
 import (
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -49,6 +50,7 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 		name     string
 		first    *record.Record
 		outcomes map[uint64]record.Outcome // by seed; the others pass
+		known    []uint64                  // the seeds that fail as known
 		calls    int
 		seed     uint64
 		note     string
@@ -65,6 +67,12 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 		},
 		{
 			name: "fails later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{7: record.Failed},
+			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
+		},
+		{name: "known at once", first: stalledRecord(2), known: []uint64{5, 6}, calls: 8, seed: 5, note: "had a new failure."},
+		{name: "known later", first: stalledRecord(2), known: []uint64{7, 8}, calls: 8, seed: 7, note: "had a new failure."},
+		{
+			name: "new after known", first: stalledRecord(2), known: []uint64{5, 6}, outcomes: map[uint64]record.Outcome{7: record.Failed},
 			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
 		},
 		{
@@ -85,6 +93,10 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 				if outcome, ok := c.outcomes[seed]; ok {
 					result.Outcome = outcome
 				}
+				if slices.Contains(c.known, seed) {
+					result.Outcome = record.Failed
+					result.Known = true
+				}
 				return result
 			})
 
@@ -92,9 +104,9 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 			require.Equal(t, c.calls, max(r.Runs, 1))
 			require.Equal(t, c.seed, r.Seed)
 			require.Equal(t, time.Duration(calls)*time.Second, r.Wall)
-			require.EqualValues(t, 5, FirstSeed(r.Outcome, r.Seed, r.Runs))
+			require.EqualValues(t, 5, Of(r).FirstSeed())
 
-			note := Note(r.Outcome, r.Seed, r.Runs)
+			note := Of(r).Note()
 			require.Equal(t, c.note == "", note == "", note)
 			require.Contains(t, note, c.note)
 		})

@@ -5,16 +5,28 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // Problem is one bug of the client.
 type Problem = rank.Problem[*harness.Result]
+
+// Of returns the problems of the failed runs that are not known, the worst first.
+func Of(results []*harness.Result) []*Problem {
+	return rank.Problems(results, func(r *harness.Result) []record.Verdict {
+		if r.Outcome != record.Failed || r.Known {
+			return nil
+		}
+		return slices.DeleteFunc(r.Failed(), func(v record.Verdict) bool { return v.Known })
+	})
+}
 
 // Printer prints problems. The zero value suits a client in Go.
 type Printer struct {
@@ -24,17 +36,14 @@ type Printer struct {
 	Controller bool // it is a Kubernetes controller
 }
 
-// Print names each problem once, with its fix. Those about failover form one block.
+// Print names each problem once, with its fix. Those about failover form a block if they follow each other.
 func (p Printer) Print(out io.Writer, problems []*Problem) {
 	if len(problems) == 0 {
 		return
 	}
 	fmt.Fprintf(out, "\n%s has %s:\n", problems[0].Worst.Manager, format.Plural(len(problems), "problem", "problems"))
 
-	own, failover, consequences := p.splitProblems(problems)
-	p.printEach(out, 1, own)
-	p.printFailover(out, 1+len(own), failover)
-	p.printEach(out, 1+len(own)+len(failover), consequences)
+	p.eachBlock(out, problems, p.printEach, p.printFailover)
 }
 
 // printEach prints problems one by one, numbered from first.
@@ -44,16 +53,12 @@ func (p Printer) printEach(out io.Writer, first int, problems []*Problem) {
 		if p.Verbose && one.Verdict.Diagnosis == "" { // the evidence follows
 			d.Symptom = ""
 		}
-		fmt.Fprintf(out, "\n%d. %s\n", first+i, d.Text("   ", SeenIn(one)))
+		fmt.Fprintf(out, "\n%d. %s\n", first+i, d.Text("   ", effects(one), SeenIn(one)))
 	}
 }
 
 // printFailover prints the problems about failover, numbered from first, and their shared fixes.
 func (p Printer) printFailover(out io.Writer, first int, failover []*Problem) {
-	if len(failover) == 0 {
-		return
-	}
-
 	fmt.Fprintf(out, "\n%s:\n", failoverTitle)
 	for i, one := range failover {
 		fmt.Fprintf(out, "%d. %s\n", first+i, strings.Join(failoverLines(one), "\n   "))
@@ -63,10 +68,7 @@ func (p Printer) printFailover(out io.Writer, first int, failover []*Problem) {
 
 // PrintMarkdown is like Print, for the summary of a job. Evidence and commands are blocks of code.
 func (p Printer) PrintMarkdown(out io.Writer, problems []*Problem) {
-	own, failover, consequences := p.splitProblems(problems)
-	printEachMarkdown(out, 1, own)
-	p.printFailoverMarkdown(out, 1+len(own), failover)
-	printEachMarkdown(out, 1+len(own)+len(failover), consequences)
+	p.eachBlock(out, problems, printEachMarkdown, p.printFailoverMarkdown)
 }
 
 func printEachMarkdown(out io.Writer, first int, problems []*Problem) {
@@ -80,6 +82,9 @@ func printEachMarkdown(out io.Writer, first int, problems []*Problem) {
 		default:
 			fmt.Fprintf(out, "Symptom: %s\n\n", format.EscapeInline(d.Symptom))
 		}
+		if line := effects(one); line != "" {
+			fmt.Fprintf(out, "%s\n\n", format.EscapeInline(line))
+		}
 		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(SeenIn(one)))
 		if d.Fix != "" {
 			fmt.Fprintf(out, "Fix: %s\n\n", format.EscapeInline(d.Fix))
@@ -89,9 +94,6 @@ func printEachMarkdown(out io.Writer, first int, problems []*Problem) {
 }
 
 func (p Printer) printFailoverMarkdown(out io.Writer, first int, failover []*Problem) {
-	if len(failover) == 0 {
-		return
-	}
 	fmt.Fprintf(out, "### %s\n\n", failoverTitle)
 	for i, one := range failover {
 		fmt.Fprintf(out, "%d. %s\n", first+i, format.EscapeInline(strings.Join(failoverLines(one), ". ")))
@@ -102,21 +104,25 @@ func (p Printer) printFailoverMarkdown(out io.Writer, first int, failover []*Pro
 	fmt.Fprintf(out, "\n%s\n\n", codeBlock(Command(failover[0])))
 }
 
-// splitProblems separates the problems about failover from those before and after them. A controller has no connection to etcd, so all are
-// its own.
-func (p Printer) splitProblems(problems []*Problem) (own, failover, consequences []*Problem) {
-	for _, one := range problems {
-		switch {
-		case diagnosis.AboutFailover(one.Verdict.Diagnosis) && !p.Controller:
-			failover = append(failover, one)
-		case len(failover) == 0:
-			own = append(own, one)
-		default:
-			consequences = append(consequences, one)
-		}
-	}
+// blockPrinter prints problems, numbered from first.
+type blockPrinter func(out io.Writer, first int, problems []*Problem)
 
-	return own, failover, consequences
+// eachBlock prints the problems in order: those about failover with failover, and the others with each. A controller has no connection to
+// etcd, so none of its problems is about failover.
+func (p Printer) eachBlock(out io.Writer, problems []*Problem, each, failover blockPrinter) {
+	isOwn := func(one *Problem) bool { return !diagnosis.AboutFailover(one.Verdict.Diagnosis) || p.Controller }
+	for from := 0; from < len(problems); {
+		to := from + 1
+		if isOwn(problems[from]) {
+			each(out, from+1, problems[from:to])
+		} else {
+			for to < len(problems) && !isOwn(problems[to]) {
+				to++
+			}
+			failover(out, from+1, problems[from:to])
+		}
+		from = to
+	}
 }
 
 const failoverTitle = "It does not leave a bad member in time"
@@ -173,6 +179,14 @@ func codeBlock(text string) string { return "    " + strings.ReplaceAll(text, "\
 
 // Command returns the command that repeats the worst run of a problem.
 func Command(p *Problem) string { return cmp.Or(p.Verdict.Again, p.Worst.Again) }
+
+// effects returns a line that names the failures that follow from a problem; empty if there are none.
+func effects(p *Problem) string {
+	if len(p.Effects) == 0 {
+		return ""
+	}
+	return "Probably follows from it: " + strings.Join(rank.FullNames(p.Effects), ", ")
+}
 
 // SeenIn returns a line that names the runs with a problem.
 func SeenIn(p *Problem) string {

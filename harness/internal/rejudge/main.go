@@ -77,7 +77,8 @@ func main() {
 	}
 	fmt.Printf("%d runs, %d differ, %d in their outcome\nflawed managers: %d runs, caught in %d before and in %d now\n"+
 		"others: %d runs, accused in %d before and in %d now\nviews were judged by 2 s for %v, by more for %v, and not for %v\n",
-		all.runs, all.changed, all.outcomes, all.flawed, all.caught, all.caughtNow, all.runs-all.flawed, all.falseAlarms, all.falseAlarmsNow,
+		all.runs, all.changed, all.outcomes, all.flawed, all.caught, all.caughtNow,
+		all.runs-all.flawed, all.falseAlarms, all.falseAlarmsNow,
 		all.baseBound.Round(time.Second), all.longerBound.Round(time.Second), all.unjudged.Round(time.Second))
 }
 

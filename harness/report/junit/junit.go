@@ -44,7 +44,7 @@ func (r *Report) Add(run report.Run) {
 	}
 	s := r.suites[i]
 	c := testCase{Class: s.class, Name: s.unique(nameOf(run)), Time: seconds(run.Wall / 1000)}
-	c.Output = reseed.Note(run.Outcome, run.Seed, run.Runs)
+	c.Output = reruns(run).Note()
 	switch run.Outcome {
 	case record.Passed:
 	case record.Failed:
@@ -82,11 +82,15 @@ func nameOf(run report.Run) string {
 	if run.Engine == rank.External { // its scenario is its start time
 		return run.Workload
 	}
-	name := fmt.Sprintf("%s, seed %d", run.Scenario, reseed.FirstSeed(run.Outcome, run.Seed, run.Runs))
+	name := fmt.Sprintf("%s, seed %d", run.Scenario, reruns(run).FirstSeed())
 	if run.Inevitable != nil {
 		name += ", shrunk"
 	}
 	return name
+}
+
+func reruns(run report.Run) reseed.Summary {
+	return reseed.Summary{Outcome: run.Outcome, Seed: run.Seed, Runs: run.Runs, LaterRuns: run.LaterRuns}
 }
 
 // message returns a failure on one line: its diagnosis, or else the start of its evidence.

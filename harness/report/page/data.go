@@ -82,7 +82,8 @@ func detailsOf(r report.Run, id string, live bool) (details, error) {
 		Title: lanes.Title(r), Sentence: lanes.Sentence(r), Words: lanes.Words(r), Verdicts: r.Verdicts,
 		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: rank.OutcomeText(r.Outcome), Job: r.Job,
 	}
-	if note := reseed.Note(r.Outcome, r.Seed, r.Runs); note != "" {
+	reruns := reseed.Summary{Outcome: r.Outcome, Seed: r.Seed, Runs: r.Runs, LaterRuns: r.LaterRuns}
+	if note := reruns.Note(); note != "" {
 		d.Sentence += " " + note
 	}
 	o := lanes.Options{ID: id}

@@ -118,7 +118,7 @@ func (s Spec) errorResult(cause error) *harness.Result {
 	result := harness.NotJudged(r, cause)
 	if _, crashed := errors.AsType[*crashError](cause); crashed {
 		result.Outcome, result.Cause = record.Failed, ""
-		result.Verdicts = []record.Verdict{{Oracle: noCrash, Outcome: record.Failed, Evidence: cause.Error()}}
+		result.Verdicts = []record.Verdict{{Oracle: noCrash, Outcome: record.Failed, Rule: rule.Crash, Evidence: cause.Error()}}
 	}
 	return result
 }

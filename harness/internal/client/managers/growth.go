@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // A leak grows in every batch of rounds, whereas a pool stops growing once it is full.
@@ -78,7 +80,7 @@ func (m *Manager) recordGrowth(counts []map[resource]int) {
 
 	after := fmt.Sprintf("%d rounds in which their number kept growing", maxBatches*roundsPerBatch)
 	for _, what := range connections {
-		m.Recorder.Left(after, what)
+		m.Recorder.AddLeftover(record.Leftover{After: after, What: what, Rule: rule.GrowingConnections})
 	}
 	for _, what := range goroutines {
 		m.Recorder.LeftGoroutine(after, what)

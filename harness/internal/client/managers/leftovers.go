@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -35,14 +36,14 @@ func (g *Group) Close() error {
 			limit = g.Run.Bounds().Calm() + g.Run.Bounds().Expiry()
 		}
 	}
-	return g.recordLeftovers("Close", limit, g.list, func() (left []string) {
+	return g.recordLeftovers("Close", limit, g.list, func() (left []record.Leftover) {
 		if slices.ContainsFunc(g.list, func(m *Manager) bool { return m.caps.Outlives }) {
 			return nil // resources still in use cannot be told from leaks
 		}
 		for _, c := range g.Clusters {
 			left = append(left, g.leftovers(c)...)
 			for _, m := range g.list {
-				left = append(left, cluster.RemainingKeys(c, m.keysAtClose[c])...)
+				left = addLeftovers(left, rule.KeyLeft, cluster.RemainingKeys(c, m.keysAtClose[c])...)
 			}
 		}
 		return left
@@ -52,7 +53,7 @@ func (g *Group) Close() error {
 // CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from a manager. If the cluster had a
 // problem, the check is postponed to the end.
 func (g *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
-	return g.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []string {
+	return g.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []record.Leftover {
 		// This is about the time after the removal. If Apply has returned at once, the record has none of it at the first look.
 		if g.closedDuringFault(c) {
 			return nil
@@ -60,7 +61,7 @@ func (g *Group) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
 
 		left := g.leftovers(c)
 		if !g.Kind.Separate && g.First().servesRemoved(c) {
-			left = append(left, "the data that View returns for "+c.Name())
+			left = addLeftovers(left, rule.ViewLeft, "the data that View returns for "+c.Name())
 		}
 		return left
 	})
@@ -75,20 +76,20 @@ func (m *Manager) servesRemoved(c *cluster.Cluster) bool {
 		return nil
 	})
 	if err != nil {
-		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("View of the removed cluster %s %v", c, err)})
+		m.Recorder.Answer(record.Answer{Rule: rule.CallPanicked, Problem: fmt.Sprintf("View of the removed cluster %s %v", c, err)})
 	}
 	return hung == nil && serves
 }
 
 // recordLeftovers waits until find finds nothing and the closed managers have no goroutines, for limit at most, and records what is left.
-func (g *Group) recordLeftovers(after string, limit time.Duration, closed []*Manager, find func() []string) error {
+func (g *Group) recordLeftovers(after string, limit time.Duration, closed []*Manager, find func() []record.Leftover) error {
 	goroutines := func() (stacks []string) {
 		for _, m := range closed {
 			stacks = append(stacks, m.client.goroutines()...)
 		}
 		return stacks
 	}
-	var left []string
+	var left []record.Leftover
 	clean, err := g.Run.Await(limit, func() bool {
 		left = find()
 		return len(left) == 0 && len(goroutines()) == 0 // a list of goroutines is expensive, and a lease may take a minute to expire
@@ -99,22 +100,32 @@ func (g *Group) recordLeftovers(after string, limit time.Duration, closed []*Man
 	for _, stack := range goroutines() {
 		g.Run.Recorder.LeftGoroutine(after, stack)
 	}
-	for _, what := range left {
-		g.Run.Recorder.Left(after, what)
+	for _, l := range left {
+		l.After = after
+		g.Run.Recorder.AddLeftover(l)
 	}
 	return nil
 }
 
+// addLeftovers appends a leftover by a rule for each description.
+func addLeftovers(left []record.Leftover, broken string, descriptions ...string) []record.Leftover {
+	for _, what := range descriptions {
+		left = append(left, record.Leftover{What: what, Rule: broken})
+	}
+	return left
+}
+
 // leftovers describes the client connections, watches and leases on a cluster that do not belong to the workload, nor to a manager that has
 // it.
-func (g *Group) leftovers(c *cluster.Cluster) (left []string) {
+func (g *Group) leftovers(c *cluster.Cluster) (left []record.Leftover) {
 	for _, m := range g.list {
 		if m.Has(c) {
 			continue
 		}
 		m.Recorder.Look(func(r *record.Record) {
 			for _, watch := range r.WatchesAt(c.Name(), r.End) {
-				left = append(left, fmt.Sprintf("watch %d of %s on %s/%s", watch.ID, format.Value(watch.Key), c.Name(), watch.Member))
+				what := fmt.Sprintf("watch %d of %s on %s/%s", watch.ID, format.Value(watch.Key), c.Name(), watch.Member)
+				left = addLeftovers(left, rule.WatchLeft, what)
 			}
 		})
 	}
@@ -125,12 +136,12 @@ func (g *Group) leftovers(c *cluster.Cluster) (left []string) {
 		switch n := cluster.Servers(c).Connections(m.Name()); n {
 		case 0:
 		case 1:
-			left = append(left, fmt.Sprintf("a client connection to %s", m))
+			left = addLeftovers(left, rule.ConnectionLeft, fmt.Sprintf("a client connection to %s", m))
 		default:
-			left = append(left, fmt.Sprintf("%d client connections to %s", n, m))
+			left = addLeftovers(left, rule.ConnectionLeft, fmt.Sprintf("%d client connections to %s", n, m))
 		}
 	}
-	return append(left, cluster.RemainingLeases(c)...)
+	return addLeftovers(left, rule.LeaseLeft, cluster.RemainingLeases(c)...)
 }
 
 // closedDuringFault reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it

@@ -310,7 +310,7 @@ func (m *Manager) Close() {
 	}
 	hung, err := m.call(m.run.Bounds().Close()+m.group.Kind.Exec.End, m.caps.Close)
 	if _, p := errors.AsType[run.PanicError](err); p {
-		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("Close %v", err)})
+		m.Recorder.Answer(record.Answer{Rule: rule.CallPanicked, Problem: fmt.Sprintf("Close %v", err)})
 	}
 	if hung == nil {
 		m.Recorder.ManagerClosed()
@@ -338,7 +338,7 @@ func (m *Manager) ownKeys(c *cluster.Cluster) (own []string) {
 		return nil
 	}
 	if err := run.Catch(func() error { own = m.caps.OwnKeys(c.Name()); return nil }); err != nil {
-		m.Recorder.Answer(record.Answer{Cluster: c.Name(), Problem: fmt.Sprintf("OwnKeys %v", err)})
+		m.Recorder.Answer(record.Answer{Cluster: c.Name(), Rule: rule.CallPanicked, Problem: fmt.Sprintf("OwnKeys %v", err)})
 	}
 	return own
 }

@@ -172,7 +172,8 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 func (m *Manager) observer(name, what string) *observe.Observer {
 	c, err := cluster.Find(m.group.Clusters, name)
 	if err != nil {
-		m.Recorder.Answer(record.Answer{Problem: fmt.Sprintf("the manager pushed a %s of %q, but there is no such cluster", what, name)})
+		problem := fmt.Sprintf("the manager pushed a %s of %q, but there is no such cluster", what, name)
+		m.Recorder.Answer(record.Answer{Rule: rule.UnknownCluster, Problem: problem})
 		return nil
 	}
 	return m.observers[c].Load()

@@ -6,6 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -46,7 +47,7 @@ func (o *Observer) pollClaims() {
 	var claims []Claim
 	var silent time.Duration
 	if err := run.Catch(func() error { claims, silent = o.manager.Claims(o.cluster); return nil }); err != nil {
-		o.recorder.Answer(record.Answer{Cluster: o.cluster, Problem: fmt.Sprintf("Claims %v", err)})
+		o.recorder.Answer(record.Answer{Cluster: o.cluster, Rule: rule.CallPanicked, Problem: fmt.Sprintf("Claims %v", err)})
 		return
 	}
 	now := o.recorder.Now() - silent

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -120,13 +121,13 @@ func (o *Observer) pollView() {
 	o.callStart.Store(nil)
 	o.pollClaims()
 	if err != nil {
-		o.recordProblem(true, "View %v", err)
+		o.recordProblem(rule.CallPanicked, true, "View %v", err)
 		return
 	}
 	if limit := o.run.Bounds().Look(); took > limit && o.manager.Internal {
 		o.run.ReportDelay(took) // the view is recorded late, so the manager would look slow
 	} else if took > limit {
-		o.recordProblem(false, "View took %v, allowed %v", took, limit)
+		o.recordProblem(rule.SlowView, false, "View took %v, allowed %v", took, limit)
 	}
 	o.handleView(view, ok)
 	o.recordRepeatedTimeout()
@@ -137,14 +138,14 @@ func (o *Observer) pollView() {
 func (o *Observer) checkAnswered() {
 	limit := o.run.Bounds().Look()
 	if asked := o.callStart.Load(); asked != nil && time.Since(*asked) > limit && !o.manager.Internal {
-		o.recordProblem(true, "View has not answered after %v, allowed %v", time.Since(*asked), limit)
+		o.recordProblem(rule.SlowView, true, "View has not answered after %v, allowed %v", time.Since(*asked), limit)
 	}
 }
 
 // recordProblem records that View did not answer as it must. unseen says that no view was seen.
-func (o *Observer) recordProblem(unseen bool, format string, args ...any) {
+func (o *Observer) recordProblem(broken string, unseen bool, format string, args ...any) {
 	if !o.ended() {
-		o.recorder.Answer(record.Answer{Cluster: o.cluster, Problem: fmt.Sprintf(format, args...), Unseen: unseen})
+		o.recorder.Answer(record.Answer{Cluster: o.cluster, Rule: broken, Problem: fmt.Sprintf(format, args...), Unseen: unseen})
 	}
 }
 
@@ -173,7 +174,7 @@ func (o *Observer) compare(v Sample) {
 	case time.Since(o.differsSince) > limit:
 		o.differsSince = time.Now()
 		o.recorder.Answer(record.Answer{
-			Cluster: o.cluster, Problem: fmt.Sprintf("View has differed from the pushed facts for %v", limit),
+			Cluster: o.cluster, Rule: rule.ViewNotPushed, Problem: fmt.Sprintf("View has differed from the pushed facts for %v", limit),
 		})
 	}
 }

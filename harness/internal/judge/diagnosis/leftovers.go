@@ -1,10 +1,8 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
@@ -14,7 +12,7 @@ import (
 // This file has the rules for what a client leaves behind.
 
 var ttlUnit = rules{
-	broke(rule.LeftInCluster).when(renewedAsIfInMilliseconds, leftLeaseBehind).
+	broke(rule.LeaseLeft, rule.KeyLeft, rule.LeftInCluster).when(renewedAsIfInMilliseconds, leftLeaseBehind).
 		say(plainly("It renewed a lease as often as if its TTL were in milliseconds, " +
 			"and left a lease that will not expire for a long time.")),
 	broke(rule.AbsurdTTL),
@@ -36,19 +34,34 @@ func (f *failure) marked(what string) bool {
 	})
 }
 
-var closeLeak = rules{broke(rule.LeftInCluster).unless(hadNotRecovered).say(findAvoidableLeftover)}
+// A key says nothing by itself: it stays after a revocation has failed.
+var closeLeak = rules{
+	broke(rule.LeaseLeft, rule.KeyLeft, rule.LeftInCluster).when(leakedItsLease).say(describeLeaks),
+	broke(rule.ConnectionLeft, rule.WatchLeft, rule.GrowingConnections, rule.LeftInCluster).when(leakedItsConnection).say(describeLeaks),
+}
 
-// hadNotRecovered holds for a client that may have been unable to clean up.
-func hadNotRecovered(f *failure) bool { return f.unrecovered }
+func leakedItsLease(f *failure) bool      { return f.findLeftover(f.leakedLease) != "" }
+func leakedItsConnection(f *failure) bool { return f.findLeftover(f.leakedConnection) != "" }
 
-// findAvoidableLeftover looks for a lease or a connection. A key says nothing by itself: it stays after a revocation has failed.
-func findAvoidableLeftover(f *failure) string {
+// describeLeaks names both kinds, since a summary shows only one verdict of a problem.
+func describeLeaks(f *failure) string {
+	return joinLines(f.findLeftover(f.leakedLease), f.findLeftover(f.leakedConnection))
+}
+
+// findLeftover returns a sentence about the first leftover that leaked describes.
+func (f *failure) findLeftover(leaked func(record.Leftover) string) string {
 	for _, left := range f.Left {
-		if what := cmp.Or(f.leakedLease(left), f.leakedConnection(left.At)); what != "" && !left.Goroutine {
+		if what := leaked(left); what != "" && !left.Goroutine {
 			return fmt.Sprintf("%s was still there at %s, after %s.", what, record.Stamp(left.At), left.After)
 		}
 	}
 	return ""
+}
+
+// isLeftover reports whether the failure is about something that the client has left in a cluster.
+func (f *failure) isLeftover() bool {
+	return f.hasRule(rule.ConnectionLeft, rule.GrowingConnections, rule.WatchLeft, rule.LeaseLeft, rule.KeyLeft, rule.ViewLeft,
+		rule.LeftInCluster)
 }
 
 // leftLease returns the lease that a leftover names.
@@ -64,7 +77,7 @@ func (f *failure) leftLease(left record.Leftover) (record.Lease, bool) {
 // leakedLease describes a leftover if it is a lease. It is empty after a fault, when a client may have to leave its lease to expire.
 func (f *failure) leakedLease(left record.Leftover) string {
 	l, ok := f.leftLease(left)
-	if !ok || f.marked(delivery.LongLease) || slices.ContainsFunc(f.Faults, func(fault record.Fault) bool {
+	if !ok || f.marked(delivery.LongLease(l.ID)) || slices.ContainsFunc(f.Faults, func(fault record.Fault) bool {
 		return fault.Scope.Cluster == l.Cluster && fault.From < l.Renewed+f.Timing.LeaseTTL && l.Renewed < f.Ended(fault.To)
 	}) {
 		return ""
@@ -72,8 +85,9 @@ func (f *failure) leakedLease(left record.Leftover) string {
 	return "Its " + left.What
 }
 
-// leakedConnection describes a connection that was open at an instant, to a cluster that the client did not have just before.
-func (f *failure) leakedConnection(at time.Duration) string {
+// leakedConnection describes a connection that was open when a leftover was found, to a cluster that the client no longer had.
+func (f *failure) leakedConnection(left record.Leftover) string {
+	at := left.At
 	for _, m := range f.all {
 		for _, c := range m.Connections {
 			if _, managed := m.TenureAt(c.Cluster, at-1); !managed && c.Opened <= at && at <= m.Ended(c.Closed) {

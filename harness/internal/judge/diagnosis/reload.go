@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
@@ -24,19 +23,13 @@ func (f *failure) nameReload(v *record.Verdict) {
 	if !exact && e.Number > 1 {
 		sentence = fmt.Sprintf("This showed after %s; it may have begun at an earlier reload.", e)
 	}
-	if v.Symptom != "" {
-		first, rest, _ := strings.Cut(v.Symptom, "\n") // summaries show only the first line
-		v.Symptom = joinLines(first+" "+sentence, rest)
-	}
-	if v.Diagnosis == "" { // a test then prints only the evidence
-		v.Evidence = joinLines(v.Evidence, sentence)
-	}
+	addSentence(v, sentence)
 }
 
 // onset returns when the failure began. exact is false if that is only when a limit ran out, which can be many reloads later.
 func (f *failure) onset() (at time.Duration, exact bool) {
 	if !f.hasRule(rule.Ownerless) {
-		prompt := viewWasStale(f) || f.hasRule(rule.LeftInCluster)
+		prompt := viewWasStale(f) || f.isLeftover()
 		return f.v.At, prompt || f.v.Oracle == run.Apply.String()
 	}
 
@@ -60,7 +53,7 @@ func (f *failure) lastReload(at time.Duration) (reload.Event, bool) {
 
 	for _, e := range slices.Backward(f.Reloads) {
 		// In virtual time, the next reload may come at the instant when a leftover is recorded.
-		if e.At < at || e.At == at && !f.hasRule(rule.LeftInCluster) {
+		if e.At < at || e.At == at && !f.isLeftover() {
 			return e, true
 		}
 	}
@@ -72,7 +65,7 @@ func (f *failure) follows(e reload.Event, at time.Duration) bool {
 	if f.v.Oracle == run.Apply.String() {
 		return true
 	}
-	if f.hasRule(rule.LeftInCluster) {
+	if f.isLeftover() {
 		return slices.ContainsFunc(e.Changes, func(c reload.Change) bool { return c.Kind == reload.Remove })
 	}
 

@@ -16,6 +16,7 @@ import (
 func symptomOf(t *testing.T, v record.Verdict, lines ...string) string {
 	r := record.Empty()
 	r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
+	r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
 	r.Faults = []record.Fault{{From: 5 * time.Second, To: -1, Scope: record.Scope{Cluster: "alpha"}}}
 	for _, line := range lines {
 		r.Notes = append(r.Notes, record.Note{At: 10 * time.Second, Program: 1, Text: line})
@@ -105,6 +106,7 @@ func TestStaleViewQuotesItsError(t *testing.T) {
 	symptom := func(cleared time.Duration) string {
 		r := record.Empty()
 		r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
+		r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
 		r.Errors = []record.ViewError{{Cluster: "alpha", At: second(10), Text: "sync:\nthe etcd client is closed", Cleared: cleared}}
 		verdicts := []record.Verdict{{Oracle: "freshness", Rule: rule.StaleView, Outcome: record.Failed, Evidence: "old", At: second(20)}}
 		Apply(r, verdicts)

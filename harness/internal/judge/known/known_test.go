@@ -1,11 +1,13 @@
 package known
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -61,10 +63,66 @@ func TestMisspeltNamesGetTheNearest(t *testing.T) {
 		"freshnes: Kill":               `no check is called "freshnes"; the nearest: freshness`,
 		"freshnes: stale-watch":        "the nearest: freshness",
 		"calm: one ownr":               `calm: no problem or check is called "one ownr"; the nearest: one owner`,
+		"calm: leeks: key-left":        `calm: no check is called "leeks"; the nearest: leaks`,
+		"calm: leaks: key-lft":         `calm: no problem is called "key-lft"; the nearest: key-left`,
+		"clam: leaks: key-left":        `no scenario is called "clam"`,
 		"hung-leadr: honesty":          `no scenario is called "hung-leadr"; the nearest: hung-leader`,
 		"stale-watch: it stays behind": "want only the problem's name, stale-watch",
 	} {
 		require.ErrorContains(t, Parse([]string{line})[0].Validate([]string{"calm", "hung-leader"}), want, line)
 	}
-	require.NoError(t, Entry{"last-night", "honesty"}.Validate(nil), "a schedule may have any name")
+	require.NoError(t, Entry{Scope: "last-night", Name: "honesty"}.Validate(nil), "a schedule may have any name")
+}
+
+func TestRuleAcceptsOnlyItsUndiagnosedFailures(t *testing.T) {
+	failure := func(check, broken, diagnosis string) Failure {
+		return Failure{Verdict: record.Verdict{Oracle: check, Rule: broken, Finding: broken, Diagnosis: diagnosis}, Scenario: "calm"}
+	}
+	failures := map[string]Failure{
+		"foreign":   failure("own keys", rule.ForeignKeyGone, ""),
+		"late":      failure("own keys", rule.OwnKeyLate, ""),
+		"diagnosed": failure("own keys", rule.OwnKeyLate, "no-retry"),
+		"finding":   failure("end state", rule.Unfinished, "unfinished-object"),
+		"start":     failure("start", rule.StartFailed, ""),
+	}
+	for line, want := range map[string][]string{
+		"own keys: foreign-key-gone":   {"foreign"},
+		"own-key-late":                 {"late"},
+		"calm: own-key-late":           {"late"},
+		"calm: own keys: own-key-late": {"late"},
+		"calm: leaks: own-key-late":    nil,
+		"leaks: own-key-late":          nil,
+		"own keys: undiagnosed":        {"foreign", "late"},
+		"unfinished":                   nil,
+		"start: start-failed":          {"start"},
+	} {
+		list, err := Read("\ufeff# accepted\r\n  "+line+"\r\n", []string{"calm"})
+		require.NoError(t, err, line)
+
+		var got []string
+		for name, f := range failures {
+			if list.Accepts(f) {
+				got = append(got, name)
+			}
+		}
+		require.ElementsMatch(t, want, got, line)
+	}
+}
+
+func TestRareProblemsGetTheirScenarios(t *testing.T) {
+	var failures []Failure
+	add := func(v record.Verdict, scenarios ...string) {
+		for _, s := range scenarios {
+			failures = append(failures, Failure{Verdict: v, Scenario: s})
+		}
+	}
+	add(record.Verdict{Oracle: "leaks", Rule: rule.GoroutineLeft}, "a", "b", "c", "d")
+	add(record.Verdict{Oracle: "own keys", Rule: rule.OwnKeyLate}, "a", "a", "b", "c")
+	add(record.Verdict{Oracle: "freshness", Diagnosis: "stale-watch", Known: true}, "a", "b", "c")
+	add(record.Verdict{Oracle: "freshness", Diagnosis: "stale-watch"}, "d")
+	add(record.Verdict{Oracle: "freshness", Diagnosis: "no-retry", Known: true}, "a")
+
+	require.Equal(t, "[leaks: goroutine-left a: own keys: own-key-late b: own keys: own-key-late c: own keys: own-key-late stale-watch]",
+		fmt.Sprint(Propose(failures)))
+	require.Equal(t, []string{"stale-watch"}, Elsewhere(failures))
 }

@@ -1,11 +1,14 @@
 package rank
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -57,7 +60,7 @@ func TestRunsAreGroupedByRuleAndTrigger(t *testing.T) {
 		ended(record.NotJudged, "load", "gap in writes", "", "from 2s"),
 	}
 	got := ByCause([]int{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13}, func(i int) Run { return runs[i] })
-	require.Equal(t, [][]int{{5, 6}, {4}, {9, 10}, {3}, {11}, {2, 7}, {12, 13}, {1, 8}, {0}}, got)
+	require.Equal(t, [][]int{{9, 10}, {11}, {5, 6}, {4}, {3}, {2, 7}, {12, 13}, {1, 8}, {0}}, got)
 }
 
 func TestCheckThatFailsWithoutAFaultIsOneProblem(t *testing.T) {
@@ -69,18 +72,50 @@ func TestCheckThatFailsWithoutAFaultIsOneProblem(t *testing.T) {
 	require.Equal(t, "your check fails even without a fault", Describe(problems[0].Verdict).Title)
 }
 
-func TestNamedProblemsComeFirst(t *testing.T) {
-	verdicts := []record.Verdict{
-		{Oracle: "one owner", Outcome: record.Failed},
-		{Oracle: "freshness", Outcome: record.Failed, Diagnosis: "no-keepalive"},
-		{Oracle: "leaks", Outcome: record.Failed, Diagnosis: "watch-leak"},
+// problemsOf returns the problems of one run, each as its name and those of its effects.
+func problemsOf(failures ...record.Verdict) (all []string) {
+	for i := range failures {
+		failures[i].Outcome = record.Failed
 	}
+	for _, p := range Problems([]int{0}, func(int) []record.Verdict { return failures }) {
+		all = append(all, strings.Join(FullNames(append([]record.Verdict{p.Verdict}, p.Effects...)), " > "))
+	}
+	return all
+}
 
-	var names []string
-	for _, p := range Problems([]int{0}, func(int) []record.Verdict { return verdicts }) {
-		names = append(names, p.Verdict.Diagnosis)
+func TestProblemsAreOrderedByHarm(t *testing.T) {
+	require.Equal(t, []string{
+		"leaks: hung-close", "nothing lost: vanished", "one owner: two-owners", "own keys: foreign-key-gone",
+		"compacted-revision", "stale-watch", "freshness: stale-view", "close-leak", "too-many-pings",
+	}, problemsOf(
+		record.Verdict{Oracle: "gentleness", Rule: rule.TooManyPings, Diagnosis: "too-many-pings"},
+		record.Verdict{Oracle: "leaks", Rule: rule.LeaseLeft, Diagnosis: "close-leak"},
+		record.Verdict{Oracle: "freshness", Rule: rule.StaleView, Trigger: "no watch"},
+		record.Verdict{Oracle: "freshness", Rule: rule.StaleView, Trigger: "no leader"},
+		record.Verdict{Oracle: "freshness", Rule: rule.StaleView, Diagnosis: "stale-watch"},
+		record.Verdict{Oracle: "freshness", Rule: rule.StaleView, Diagnosis: "compacted-revision"},
+		record.Verdict{Oracle: "own keys", Rule: rule.ForeignKeyGone},
+		record.Verdict{Oracle: "one owner", Rule: rule.TwoOwners},
+		record.Verdict{Oracle: "nothing lost", Rule: rule.Vanished},
+		record.Verdict{Oracle: "leaks", Rule: rule.HungClose},
+	))
+}
+
+func TestConsequenceIsFoldedUnderItsCause(t *testing.T) {
+	vanished := record.Verdict{Oracle: "nothing lost", Rule: rule.Vanished}
+	wentBack := record.Verdict{Oracle: "no way back", Rule: rule.WentBack}
+	require.Equal(t, []string{"nothing lost: vanished > no way back: went-back"}, problemsOf(wentBack, vanished))
+	require.Equal(t, []string{"no way back: went-back"}, problemsOf(wentBack))
+
+	wentBack.Diagnosis = "replayed-events"
+	require.Equal(t, []string{"replayed-events", "nothing lost: vanished"}, problemsOf(wentBack, vanished))
+}
+
+func TestEachCheckHasItsHarm(t *testing.T) {
+	for _, o := range oracle.All() {
+		isOfClient := o != oracle.Load{} && o != oracle.Promises{}
+		require.Equal(t, isOfClient, slices.Contains(bySeverity, o.Name()), o.Name())
 	}
-	require.Equal(t, []string{"watch-leak", "no-keepalive", ""}, names)
 }
 
 func TestSymptomIsTheTitleWithoutADiagnosis(t *testing.T) {

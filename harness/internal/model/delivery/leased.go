@@ -18,8 +18,6 @@ import (
 
 // The marks about leases.
 const (
-	// LongLease is the grant of a lease that no run can wait for.
-	LongLease = "long lease"
 	// TTLInMilliseconds is a renewal that came as soon as if the lease's TTL were a number of milliseconds.
 	TTLInMilliseconds = "TTL in milliseconds"
 	// putWithoutLease, followed by a key, is a put without a lease of a key that had one, or that is a lock's.
@@ -28,6 +26,9 @@ const (
 
 // MaxLease is the longest TTL that a run waits for.
 const MaxLease = 5 * time.Minute
+
+// LongLease returns the mark for the grant of a lease that no run can wait for.
+func LongLease(id int64) string { return fmt.Sprintf("long lease %x", id) }
 
 // LeaseName names a lease among a client's leftovers.
 func LeaseName(id int64, cluster string) string { return fmt.Sprintf("lease %x in %s", id, cluster) }
@@ -89,7 +90,7 @@ func (l *Log) recordGrant(id, ttl int64) {
 	// A client may choose the ID of a lease that it has lost.
 	*l.lease(id) = lease{ttl: time.Duration(ttl) * time.Second, last: l.now, granted: l.now}
 	if ttl > int64(MaxLease/time.Second) {
-		l.mark(LongLease)
+		l.mark(LongLease(id))
 	}
 }
 

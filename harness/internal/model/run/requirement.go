@@ -2,6 +2,7 @@ package run
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -37,10 +38,21 @@ var ErrorRequirements = []string{Start.String(), Apply.String(), NoCrash.String(
 
 func (r Requirement) String() string { return Requirements[r] }
 
+// defaultRules are the rules by which the requirements fail, unless the caller sets another. A wait for a view needs none, since a check
+// reports that failure.
+var defaultRules = map[Requirement]string{Start: rule.StartFailed, Apply: rule.ApplyFailed, NoCrash: rule.Crash, Owner: rule.Unclaimed}
+
 // Expectation is a requirement with its outcome. cluster is empty if it is not about one.
 func Expectation(of Requirement, cluster string, outcome record.Outcome, format string, args ...any) record.Expectation {
-	return record.Expectation{
-		Cluster: cluster,
-		Verdict: record.Verdict{Oracle: of.String(), Outcome: outcome, Evidence: fmt.Sprintf(format, args...)},
+	v := record.Verdict{Oracle: of.String(), Outcome: outcome, Evidence: fmt.Sprintf(format, args...)}
+	if outcome == record.Failed {
+		v.Rule = defaultRules[of]
 	}
+	return record.Expectation{Cluster: cluster, Verdict: v}
+}
+
+// QuotesError reports whether a failure is known only by an error of the client. Older records have no rule for it.
+func QuotesError(v record.Verdict) bool {
+	isGeneral := slices.Contains([]string{"", rule.StartFailed, rule.ApplyFailed, rule.Crash}, v.Rule)
+	return isGeneral && slices.Contains(ErrorRequirements, v.Oracle)
 }

@@ -1,0 +1,88 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file has what a symptom says beyond the diagnosis.
+
+// neverConnected says so if a client that lacked data or keys had no contact with the cluster in the whole run. Otherwise it is empty.
+func (f *failure) neverConnected() string {
+	hadData := slices.ContainsFunc(f.Views, func(v record.View) bool { return v.Cluster == f.v.Cluster && len(v.Changes) > 0 })
+	contacts := len(f.connections()) + len(f.watches()) + len(f.leases()) + len(f.log.Updates)
+	hadContact := hadData || contacts > 0
+	if hadContact || f.Replica || !wasLate(f) {
+		return ""
+	}
+
+	text := fmt.Sprintf("It has not connected to any member of %s.", f.v.Cluster)
+	if !f.Outlives && f.countSent(record.Dials, "", 0, f.End) == 0 {
+		text += " If it has a dialer of its own, it must append Target.DialOptions after that."
+	}
+	return text
+}
+
+// nameLimit adds to a verdict how the user can accept a view that was only slow.
+func (f *failure) nameLimit(v *record.Verdict) {
+	faults := f.slowRecoveries()
+	if len(faults) == 0 {
+		return
+	}
+
+	sentence := fmt.Sprintf("It recovered by itself during the fault; to accept that, set Within or --within, for %s or for all faults.",
+		strings.Join(faults, " and "))
+	addSentence(v, sentence)
+}
+
+// slowRecoveries returns the kinds of the faults whose default limit the view missed. It returns none unless the view recovered from each
+// while that was in force, and was too stale at no other time.
+func (f *failure) slowRecoveries() (faults []string) {
+	if !viewWasStale(f) {
+		return nil
+	}
+
+	recoveries := f.AllRecoveries("")
+	for _, stale := range f.v.Wrong {
+		i := slices.IndexFunc(recoveries, func(r trouble.Recovery) bool {
+			return r.Cluster == stale.Cluster && r.From <= stale.From && stale.To < r.End()
+		})
+		if i < 0 {
+			return nil
+		}
+
+		r := recoveries[i]
+		missedDefault := r.Late && r.Bound != record.Promised
+		recoveredAlone := !r.Healed && r.Lasting() >= 0 && f.hadFault(r)
+		if !missedDefault || !recoveredAlone {
+			return nil
+		}
+		if !slices.Contains(faults, r.Fault) {
+			faults = append(faults, r.Fault)
+		}
+	}
+	return faults
+}
+
+// hadFault reports whether the fault that a recovery is from was still in force when the view had recovered.
+func (f *failure) hadFault(r trouble.Recovery) bool {
+	return slices.ContainsFunc(f.FaultsOn(r.Cluster), func(fault record.Fault) bool {
+		return fault.Name == r.Fault && fault.From <= r.From && fault.InForce(r.From+r.Took)
+	})
+}
+
+// addSentence adds a sentence to the first line of a verdict's symptom, since summaries show only that. Without a diagnosis, a test prints
+// only the evidence, so that gets it too.
+func addSentence(v *record.Verdict, sentence string) {
+	if v.Symptom != "" {
+		first, rest, _ := strings.Cut(v.Symptom, "\n")
+		v.Symptom = joinLines(first+" "+sentence, rest)
+	}
+	if v.Diagnosis == "" {
+		v.Evidence = joinLines(v.Evidence, sentence)
+	}
+}
