@@ -85,8 +85,12 @@ var noRetry = rules{
 var couldRetry = when(usedBadMember, hadHealthyMember)
 
 func stillWaitedForLease(f *failure) bool { return f.stillWaits("leasegrant") }
+
+// onlyPolled holds if the client read the key that its view lacked, and did not watch it. It may watch others, as for an election.
 func onlyPolled(f *failure) bool {
-	return !hadWatch(f) && len(f.log.Follows) > 0 && len(f.log.Starts) == 0
+	c, known := f.missingUpdate()
+	watches := slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool { return !known || s.Has(c.Key) })
+	return !hadWatch(f) && len(f.log.Follows) > 0 && !watches
 }
 
 func grantWasStuck(f *failure) bool {
