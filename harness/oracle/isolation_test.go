@@ -3,6 +3,8 @@ package oracle
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -79,8 +81,8 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 		},
 		{
 			name:     "and not forever",
-			history:  run(hang("beta", 9, 10), hang("alpha", 15, 25), seen("beta", 15, 3.1, "t", "1")),
-			evidence: []string{`beta was 3\.1s old, .* allowed from 18\.000s on`},
+			history:  run(hang("beta", 9, 10), hang("alpha", 15, 25), seen("beta", 18.1, 2.1, "t", "1")),
+			evidence: []string{`beta was 2\.1s old, .* allowed from 20\.100s on`},
 		},
 		{
 			name: "a fault without a cluster affects none",
@@ -90,4 +92,12 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 			want: record.NotAsked,
 		},
 	})
+}
+
+func TestStallFromOwnFaultIsLeftToFreshness(t *testing.T) {
+	stall := all(hang("beta", 9, 10), seen("beta", 11, 20, "t", "1"))
+	for _, history := range []*record.Record{run(stall), run(stall, hang("alpha", 15, 25))} {
+		require.Equal(t, record.Failed, judge(Freshness{}, history).Outcome)
+		require.NotEqual(t, record.Failed, judge(Isolation{}, history).Outcome)
+	}
 }

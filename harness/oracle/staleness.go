@@ -7,7 +7,9 @@ import (
 )
 
 // judgeStaleness compares the staleness in every tenure with what is allowed: if isolation is set, only while other clusters have a fault
-// and this one has none; else only at all other times. An update that is not shown in time is one violation, however long it lasts. It is
+// and this one has none; else only at all other times. A stall that began while its own cluster was in trouble is no matter of isolation.
+//
+// An update that is not shown in time is one violation, however long it lasts. It is
 // counted at the instant at which it first exceeds the limit.
 //
 // Between the points of the series staleness rises with time, so it is compared at the points and wherever the limit changes.
@@ -21,7 +23,11 @@ func judgeStaleness(m *manager, isolation bool) (all limitCheck) {
 				if one.violations > 0 {
 					at = one.longest.until
 				}
-				return l, bounded && (t.otherFaults.Contains(at) && !t.faults.Contains(at)) == isolation
+				isForeign := t.otherFaults.Contains(at) && !t.faults.Contains(at)
+				if one.violations > 0 {
+					isForeign = isForeign && !t.disrupted.Contains(wait[0].origin)
+				}
+				return l, bounded && isForeign == isolation
 			})
 		}
 	}

@@ -21,8 +21,6 @@ type failure struct {
 	log *delivery.Log    // of the verdict's cluster; never nil
 	// faultStart is when a fault last began before the failure, and lastChange when one last began or ended.
 	faultStart, lastChange time.Duration
-	// unrecovered means that the client had not recovered by the end of the run.
-	unrecovered bool
 	// violation is the period in which the check was violated; zero if it has none.
 	violation record.Wrong
 }
@@ -67,9 +65,9 @@ func (f *failure) fromCheck(checks ...oracle.Oracle) bool {
 	return slices.ContainsFunc(checks, func(o oracle.Oracle) bool { return o.Name() == f.v.Oracle })
 }
 
-// viewWasStale holds if the client's data was too old, and no other cluster was to blame.
+// viewWasStale holds if the client's data was too old, whether or not another cluster had a fault.
 func viewWasStale(f *failure) bool {
-	return f.fromCheck(oracle.Freshness{}) && f.hasRule(rule.StaleView, rule.NotShown)
+	return f.fromCheck(oracle.Freshness{}, oracle.Isolation{}) && f.hasRule(rule.StaleView, rule.NotShown)
 }
 
 // viewWentBack holds if the client showed older data than before, although etcd had not gone back itself.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -122,7 +123,12 @@ func (f *failure) caughtUp() (u unshown, after time.Duration, ok bool) {
 	return u, at - u.At, alone || queued
 }
 
-var lateUpdate = rules{when(viewWasStale, updateWasDelivered).unless(couldNotShowUpdate).say(findUnpromptedCatchUp)}
+var lateUpdate = rules{
+	when(viewWasStale, updateWasDelivered).unless(couldNotShowUpdate, otherClusterHadFault).say(findUnpromptedCatchUp),
+}
+
+// otherClusterHadFault holds if the client may have been late only because of that fault, which would need another fix.
+func otherClusterHadFault(f *failure) bool { return f.fromCheck(oracle.Isolation{}) }
 
 // findUnpromptedCatchUp looks for a time when the view caught up by itself, about as late as at the failure.
 func findUnpromptedCatchUp(f *failure) string {
