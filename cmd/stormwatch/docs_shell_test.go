@@ -98,14 +98,14 @@ func (s *shell) setUpGuideModule(t *testing.T) {
 	}
 }
 
-// runShortTests runs the test files of the current folder, and returns the exit status. It compiles them within this module, whose packages
-// are in the build cache.
-func (s *shell) runShortTests(t *testing.T) (code int) {
+// runShortTests runs the tests of the files in a folder that match a pattern, and returns the exit status. It compiles them within this
+// module, whose packages are in the build cache.
+func (s *shell) runShortTests(t *testing.T, dir, pattern string) (code int) {
 	t.Helper()
-	code = s.execute(t, s.dir, "go", "list", "-deps", "-test")
+	code = s.execute(t, dir, "go", "list", "-deps", "-test")
 	require.Zero(t, code, s.output)
 
-	files, err := filepath.Glob(filepath.Join(s.dir, "*_test.go"))
+	files, err := filepath.Glob(filepath.Join(dir, pattern))
 	require.NoError(t, err)
 	return s.execute(t, root, "go", append([]string{"test", "-short", "-vet=off"}, files...)...)
 }
@@ -223,7 +223,9 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
 	case short == shortGoTest:
-		code = s.runShortTests(t)
+		code = s.runShortTests(t, s.dir, "*_test.go")
+	case short == "go test ./mine" && !testutil.IsNightly():
+		code = s.runShortTests(t, filepath.Join(s.dir, "mine"), "*.go")
 	default:
 		code = s.runOther(t, environment, program+short)
 	}
