@@ -17,9 +17,9 @@ import (
 func EndWait(q *scenario.Requirement, r *record.Record) {
 	q.At = r.End
 	q.Timing = r.Timing
-	q.Lengths = map[string]int{}
+	q.Lengths = nil
 	for name, list := range lists(r) {
-		q.Lengths[name] = list.Len()
+		q.Lengths = append(q.Lengths, scenario.Length{List: name, N: list.Len()})
 	}
 }
 
@@ -43,7 +43,9 @@ func recordAt(whole *record.Record, q scenario.Requirement) *record.Record {
 	r.End = q.At
 	r.Timing = q.Timing
 	for name, list := range lists(r) {
-		list.SetLen(min(list.Len(), q.Lengths[name]))
+		if i := slices.IndexFunc(q.Lengths, func(l scenario.Length) bool { return l.List == name }); i >= 0 {
+			list.SetLen(min(list.Len(), q.Lengths[i].N))
+		}
 	}
 
 	reopen := func(end *time.Duration) {

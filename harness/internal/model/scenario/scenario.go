@@ -26,10 +26,10 @@ type Requirement struct {
 	Cluster string
 	Fault   Fault
 
-	// At is when the wait ended. Timing was in force then, and Lengths has the length of each list of the record, by its name.
+	// At is when the wait ended. Timing was in force then, and Lengths has the length of each list of the record.
 	At      time.Duration
 	Timing  bound.Timing
-	Lengths map[string]int
+	Lengths []Length
 	// Check is the index of the verdict that the timeline shows, among the record's Checks. It is negative if there is none.
 	Check int
 
@@ -38,6 +38,12 @@ type Requirement struct {
 	// Since is the instant from which an idle timeout counts. Repeated means that the fault has already caused one.
 	Since    time.Duration
 	Repeated bool
+}
+
+// Length is the length of one of a record's lists. A map of them would draw from the seeded randomness of a replay build.
+type Length struct {
+	List string
+	N    int
 }
 
 // Fault is the fault that a requirement is about.
