@@ -151,6 +151,7 @@ func (m *Manager) observerHooks(c *cluster.Cluster) observe.Manager {
 	}
 	if s.View == Reported {
 		o.Ledger = func(shown, previous cluster.Facts) cluster.Facts { return cluster.LedgerFacts(c, shown, previous) }
+		o.HasDefaults = cluster.HasDefaults(c)
 	}
 	return o
 }

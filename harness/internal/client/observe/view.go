@@ -37,6 +37,8 @@ type Manager struct {
 	Own func() cluster.Facts
 	// Ledger exchanges the values that it has written itself for those of the ledger.
 	Ledger func(shown, previous cluster.Facts) cluster.Facts
+	// HasDefaults means that the result of Ledger may change while the view does not.
+	HasDefaults bool
 }
 
 // Sample is one observation of what a manager shows of a cluster: a harness.View, a line of a program, or the deliveries so far.
@@ -158,7 +160,7 @@ func (o *Observer) handleView(v Sample, ok bool) {
 	case o.manager.Push == nil || !ok:
 		o.recordView(v, ok)
 		return
-	case o.absent: // otherwise the pushed view was recorded when it came
+	case o.absent || o.manager.HasDefaults: // otherwise the pushed view was recorded when it came
 		o.recordView(o.pushed, true)
 	}
 	o.compare(v)

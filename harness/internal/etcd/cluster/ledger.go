@@ -26,6 +26,7 @@ import (
 type Ledger struct {
 	cluster  *Cluster
 	workload *Workload
+	defaults Facts        // of absent keys
 	timing   bound.Timing // the engine's own, which the programs follow
 
 	mu      sync.Mutex
@@ -44,7 +45,7 @@ type Ledger struct {
 
 func newLedger(c *Cluster, w *Workload, t bound.Timing) *Ledger {
 	return &Ledger{
-		cluster: c, workload: w, timing: t,
+		cluster: c, workload: w, defaults: defaultFacts(w), timing: t,
 		leases: map[clientv3.LeaseID]bool{}, traces: map[string]int64{}, inFlight: map[int][]record.Commit{},
 	}
 }

@@ -88,7 +88,7 @@ func commitsOf(r *record.Record, cluster string, t Template) []record.Commit {
 }
 
 // LedgerFacts returns the facts of a view, with each value that a manager has written itself exchanged for the one that it replaced.
-// previous is its result for the view before.
+// It leaves out the defaults of absent keys. previous is its result for the view before.
 func LedgerFacts(c *Cluster, facts, previous Facts) Facts {
 	for _, t := range c.ledger.workload.templates {
 		c.run.Recorder.Look(func(r *record.Record) {
@@ -103,7 +103,7 @@ func LedgerFacts(c *Cluster, facts, previous Facts) Facts {
 			}
 		})
 	}
-	return facts
+	return c.ledger.withoutDefaults(facts)
 }
 
 // sharedFacts returns what the ledger had committed up to a backup, for the keys of its templates that managers have written too.
