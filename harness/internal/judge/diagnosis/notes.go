@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -25,6 +26,25 @@ func (f *failure) neverConnected() string {
 		text += " If it has a dialer of its own, it must append Target.DialOptions after that."
 	}
 	return text
+}
+
+// nameRefusedLogin adds to a verdict that etcd has refused the client's login, if the client has got no data since.
+func (f *failure) nameRefusedLogin(v *record.Verdict) {
+	wasRefused := func(mark string) bool {
+		refusals := f.markTimes(mark, 0)
+		return len(refusals) > 0 && !f.received(slices.Max(refusals))
+	}
+
+	switch {
+	case !mayLackDataOrKey(f):
+	case wasRefused(delivery.WrongPassword):
+		addSentence(v, "etcd refused its login for a wrong user name or password.")
+	case !wasRefused(delivery.NoLogin):
+	case f.Outlives || f.countSent(record.Requests, "authenticate", 0, f.v.At) > 0:
+		addSentence(v, "etcd refused its requests, which had no login.")
+	default:
+		addSentence(v, "etcd refused its requests, since it never logged in; if it takes no password, set NoPasswords in its Candidate.")
+	}
 }
 
 // nameLimit adds to a verdict how the user can accept a view that was only slow.

@@ -18,6 +18,8 @@ const (
 	TokenRefused  = "invalid auth token"
 	Compacted     = "required revision has been compacted"
 	LeaseNotFound = "requested lease not found"
+	NoLogin       = "user name is empty"
+	WrongPassword = "authentication failed"
 )
 
 // BusyLoop returns the mark for sending one kind of traffic without a pause.
@@ -36,7 +38,7 @@ func (l *Log) mark(what string) {
 
 // markError marks an error, if it is of a kind.
 func (l *Log) markError(text string) {
-	for _, what := range []string{TokenRefused, Compacted, LeaseNotFound} {
+	for _, what := range []string{TokenRefused, Compacted, LeaseNotFound, NoLogin, WrongPassword} {
 		if strings.Contains(text, what) {
 			l.mark(what)
 		}
