@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -103,7 +104,9 @@ func allMembersReplaced(w *harness.World) {
 	for _, old := range alpha.Members() {
 		w.Inject(fault.AddMember(alpha))
 		if w.Timing().Sync == 0 {
-			w.Manage(w.Clusters()...) // a manager that never reads the member list must be told
+			if err := w.Reload(w.Clusters()...); err != nil {
+				w.Abort(fmt.Errorf("its Timing has no Sync, so it cannot find new members: %w", err))
+			}
 		}
 		w.Sleep(max(reconfigDelay, w.Bounds().Discovered()))
 		last = w.Inject(fault.RemoveMember(old))
