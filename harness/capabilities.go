@@ -16,6 +16,7 @@ import (
 // newManager creates a manager and describes it to the run. This is the only place that detects the optional interfaces of a [Manager].
 func (c Candidate) newManager(s Setup) (caps managers.Capabilities, err error) {
 	s.defaultClient = new(bool)
+	s.keepsRunning = c.StartsOnce && s.Timing.Virtual()
 	m, err := c.New(s)
 	if err == nil && m == nil {
 		err = errors.New("it returned neither a manager nor an error")

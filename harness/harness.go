@@ -229,6 +229,8 @@ type Setup struct {
 
 	// defaultClient is set to true by a [Mirror] that gives the code a client with clientv3's defaults. It may be nil.
 	defaultClient *bool
+	// keepsRunning means that a [Mirror] must not stop the code at Close. Code that has no way to stop may spin or panic then.
+	keepsRunning bool
 }
 
 // NewManager creates a manager for one run. An error, a nil manager or a panic is a failure of the manager.

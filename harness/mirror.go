@@ -53,6 +53,7 @@ func (m Mirror) New(s Setup) (Manager, error) {
 	}
 
 	all := &mirrorManager{mirror: m, clusters: map[string]*clusterMirror{}, requestTimeout: max(time.Second, s.Timing.RequestTimeout)}
+	all.keepsRunning = s.keepsRunning
 	if m.Own == nil {
 		return all, nil
 	}
@@ -67,6 +68,7 @@ type mirrorManager struct {
 	contend func(cluster string, follow followFunc) followFunc // nil if the code owns nothing
 
 	requestTimeout time.Duration // how long a request may take
+	keepsRunning   bool          // see Setup
 	lastReturned   atomic.Pointer[error]
 
 	mu       sync.Mutex
@@ -271,4 +273,9 @@ func (m *mirrorManager) Push(f func(cluster string, v View)) {
 func (m *mirrorManager) OwnKeys(string) []string { return m.mirror.OwnKeys }
 
 // Close stops following all clusters.
-func (m *mirrorManager) Close() error { return m.Apply(context.Background(), nil) }
+func (m *mirrorManager) Close() error {
+	if m.keepsRunning {
+		return nil
+	}
+	return m.Apply(context.Background(), nil)
+}

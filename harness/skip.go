@@ -21,6 +21,9 @@ func (w *World) skipIfNoView(oracle run.Requirement, c *Cluster) bool {
 	if named := w.candidate.Told(); len(named) > 0 && !slices.Contains(named, c.Name()) {
 		why = fmt.Sprintf("the program only knows about %s", strings.Join(named, ", "))
 	}
+	if w.managers.Kind.StartsOnce && c != w.clusters[0] {
+		why = fmt.Sprintf("with StartsOnce, the client only knows about %s", w.clusters[0])
+	}
 
 	switch {
 	case why != "": // the requirement does not apply

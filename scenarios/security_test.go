@@ -130,3 +130,30 @@ func TestUnreachableClusterNeedsNoCredentials(t *testing.T) {
 
 	requireCaught(t, execute(t, scenarioByName(t, "cluster-added-unreachable"), c), c)
 }
+
+func TestEachHalfOfCredentialsIsDeclaredAlone(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := watcherAfter(func(_ context.Context, config *clientv3.Config) error {
+		config.Username = ""
+		return nil
+	})
+	on := func(spec harness.Spec) *harness.Result {
+		spec.Name = "alpha"
+		spec.Members = 1
+		return execute(t, harness.Scenario{Name: "own", Clusters: []harness.Spec{spec}, Body: func(w *harness.World) { w.StartManager() }}, c)
+	}
+
+	c.NoTLS = true
+	require.Equal(t, record.NotAsked, on(harness.Spec{TLS: true}).Outcome)
+	refused := on(harness.Spec{Auth: true})
+	require.Equal(t, record.Failed, refused.Outcome, refused)
+	require.Contains(t, refused.Failed()[0].Symptom, "it never logged in")
+
+	c.NoTLS = false
+	c.NoPasswords = true
+	require.Equal(t, record.Passed, on(harness.Spec{TLS: true}).Outcome)
+	require.Equal(t, record.NotAsked, on(harness.Spec{Auth: true}).Outcome)
+}

@@ -147,6 +147,7 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 
 	found := p.problems(results)
 	p.printProblems(out, found)
+	problems.PrintStartsOnceHint(out, results)
 	for _, group := range byCause(results) {
 		group = slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed })
 		switch {

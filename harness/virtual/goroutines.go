@@ -33,7 +33,15 @@ func (b *bubble) stallError() error {
 			"unless the holder is outside the run, use stormwatch test in place of go test, or a replay build of this command; "+
 			"or run in real time with the embedded engine (--engine embedded, or embedded.Engine{} in a Go test)", err)
 	}
+	if slices.ContainsFunc(busy, waitsForChannel) {
+		return fmt.Errorf("%w\n    a channel from outside the run stops virtual time: "+
+			"if it is in a package variable, the candidate's New must make it again", err)
+	}
 	return err
+}
+
+func waitsForChannel(g goroutine.Info) bool {
+	return strings.HasPrefix(g.State, "chan ") || strings.HasPrefix(g.State, "select")
 }
 
 // bodyStackError returns an error with the stack of the goroutine that runs the body.

@@ -44,6 +44,8 @@ type Space struct {
 	// Told lists the clusters of a program whose configuration is fixed; see [harness.Candidate.Told]. Schedules then use these clusters,
 	// without reloads, TLS or authentication. Empty: the manager can be reconfigured freely.
 	Told []string
+	// StartsOnce means that schedules have one fixed cluster, no rival and no Close; see [harness.Candidate.StartsOnce].
+	StartsOnce bool
 }
 
 // timing returns production's timing, which step lengths are derived from. On an engine with shorter timeouts, the same schedules are
@@ -65,8 +67,17 @@ func (s Space) needsReconfig(a schedule.Action) bool {
 	}))
 }
 
+// needsLifecycle reports whether an action starts or stops a manager that starts only once.
+func (s Space) needsLifecycle(a schedule.Action) bool {
+	return s.StartsOnce && (a == schedule.Rival{} || a == schedule.Close{})
+}
+
 // Schedule draws a schedule. The same seed and space give the same schedule.
 func Schedule(seed uint64, space Space) schedule.Schedule {
+	if space.StartsOnce {
+		space.Told = clusterNames[:1]
+	}
+
 	d := newDrawer(seed, space)
 	if isTrial(seed) && d.drawTrial() {
 		return d.s

@@ -227,3 +227,11 @@ func TestFixedClustersExcludeReconfiguration(t *testing.T) {
 		}
 	}
 }
+
+func TestStartsOnceDrawsOneClusterAndInstance(t *testing.T) {
+	for seed := range uint64(200) {
+		s := Schedule(seed, Space{StartsOnce: true})
+		require.Len(t, s.Clusters, 1)
+		require.NotRegexp(t, `\b(Apply|Rival|Close)\(`, s.String())
+	}
+}

@@ -133,7 +133,7 @@ func (d *drawer) hasRival() bool {
 
 // add adds a step if the constraints allow it, and reports whether it did.
 func (d *drawer) add(at, length time.Duration, action schedule.Action) bool {
-	if d.space.needsReconfig(action) {
+	if d.space.needsReconfig(action) || d.space.needsLifecycle(action) {
 		return false
 	}
 	if inject, ok := action.(schedule.Inject); ok {

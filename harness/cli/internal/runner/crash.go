@@ -29,6 +29,8 @@ func tracebackEnv() []string {
 
 var (
 	crashPattern = regexp.MustCompile(`(panic|fatal error): .*`)
+	// otherBubble matches the runtime's errors for a value that two virtual worlds share.
+	otherBubble = regexp.MustCompile(`synctest .*(outside bubble|bubbles)|inside and outside synctest bubble`)
 	// runtimeFunc matches a Go runtime function.
 	runtimeFunc = regexp.MustCompile(`^(panic|runtime|internal)\b`)
 	// delegateFunc matches a function that panics on behalf of its caller.
@@ -63,7 +65,13 @@ func parseCrash(process *os.ProcessState, output string) error {
 	if crashed < 0 || !crashedInManager(all[crashed]) {
 		return nil
 	}
-	return &crashError{fmt.Sprintf("%s, in %s", format.Value(output[message[0]:message[1]]), crashSite(all[crashed]))}
+
+	text := output[message[0]:message[1]]
+	if otherBubble.MatchString(text) {
+		return fmt.Errorf("the client uses a channel, timer or WaitGroup of an earlier run, which virtual time does not allow: "+
+			"the candidate's New must reset such state\nin %s", crashSite(all[crashed]))
+	}
+	return &crashError{fmt.Sprintf("%s, in %s", format.Value(text), crashSite(all[crashed]))}
 }
 
 // findCrashMessage returns where the last message of a crash starts and ends, or nil. Earlier ones are logs of recovered panics.

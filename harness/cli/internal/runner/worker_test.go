@@ -75,6 +75,15 @@ func TestCrashIsReadFromEachGo(t *testing.T) {
 	}
 }
 
+func TestChannelOfAnEarlierRunIsNoCrash(t *testing.T) {
+	const script = `printf 'fatal error: receive on synctest channel from outside bubble\n\n` +
+		`goroutine 9 [running] {stormwatch: "manager 2"}:\nexample.com/shop.Open()\n\t/src/shop.go:7 +0x1d\n'; exit 2`
+
+	r := scriptedWorker(t, script).Run(t.Context(), Spec{Engine: Engine{Kind: Embedded}, Client: Client{Name: "shop"}})
+	require.Equal(t, record.NotJudged, r.Outcome, r)
+	require.Contains(t, r.Cause, "New must reset such state\nin shop.Open (shop.go:7)")
+}
+
 func TestKilledChildKeepsFailuresButNoPass(t *testing.T) {
 	for soFar, want := range map[record.Outcome]record.Outcome{record.Failed: record.Failed, record.Passed: record.NotJudged} {
 		checkpoint := &harness.Result{

@@ -25,7 +25,10 @@ func (g *goClient) capabilities() Capabilities { return g.goCaps }
 
 func (g *goClient) start() ([]*cluster.Cluster, error) {
 	clusters := g.group.Clusters
-	if g.Number == 1 {
+	switch {
+	case g.group.Kind.StartsOnce:
+		clusters = clusters[:1]
+	case g.Number == 1:
 		clusters = g.group.InitialClusters()
 	}
 	return clusters, g.firstApply(clusters)

@@ -42,6 +42,8 @@ type Kind struct {
 	OnWire bool
 	// NoReload says why its clusters cannot be changed; empty if they can.
 	NoReload string
+	// StartsOnce means that it is Go code that gets only the first cluster, has one instance, and need not stop.
+	StartsOnce bool
 
 	sources Sources // before the workload and the client's behaviour are known
 	create  func(*Manager) (client, error)

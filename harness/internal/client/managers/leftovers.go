@@ -23,7 +23,8 @@ func (g *Group) Close() error {
 	for _, m := range slices.Backward(g.Running()) {
 		m.Close()
 	}
-	if len(g.list) == 0 || run.FromRecord(g.Run.Recorder, func(r *record.Record) bool { return r.Trial != nil }) { // no trial judges leaks
+	isTrial := run.FromRecord(g.Run.Recorder, func(r *record.Record) bool { return r.Trial != nil }) // no trial judges leaks
+	if len(g.list) == 0 || isTrial || g.Kind.StartsOnce {
 		return nil
 	}
 	limit := g.Run.Bounds().Calm()

@@ -309,7 +309,7 @@ func (m *Manager) Close() {
 		m.endTenure(c)
 	}
 	hung, err := m.call(m.run.Bounds().Close()+m.group.Kind.Exec.End, m.caps.Close)
-	if _, p := errors.AsType[run.PanicError](err); p {
+	if _, p := errors.AsType[run.PanicError](err); p && !m.group.Kind.StartsOnce {
 		m.Recorder.Answer(record.Answer{Rule: rule.CallPanicked, Problem: fmt.Sprintf("Close %v", err)})
 	}
 	if hung == nil {

@@ -14,6 +14,8 @@ type Record struct {
 	Skips []string
 	// SkipUntested means that the run is skipped, and does not pass, if it has tested nothing.
 	SkipUntested bool
+	// IgnoresClose means that the manager need not stop, so neither its Close nor its leftovers are judged.
+	IgnoresClose bool
 }
 
 // IsZero reports whether nothing is on record.

@@ -1,0 +1,37 @@
+package problems
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// PrintStartsOnceHint suggests StartsOnce if nine in ten of several judged runs have a new failure for what is left after Close.
+func PrintStartsOnceHint(out io.Writer, results []*harness.Result) {
+	var judged, left int
+	for _, r := range results {
+		hasVerdict := r.Outcome == record.Passed || r.Outcome == record.Failed
+		if !hasVerdict || len(r.Trials) > 0 { // trials look for no leftovers
+			continue
+		}
+
+		judged++
+		if slices.ContainsFunc(r.Failed(), isNewLeftover) {
+			left++
+		}
+	}
+
+	if left > 1 && 10*left >= 9*judged {
+		fmt.Fprintf(out, "\n%d of %d runs left something behind at Close. If the code is meant to run until its process exits, "+
+			"set StartsOnce in its Candidate.\n", left, judged)
+	}
+}
+
+func isNewLeftover(v record.Verdict) bool {
+	rules := []string{rule.HungClose, rule.GoroutineLeft, rule.ConnectionLeft, rule.WatchLeft, rule.LeaseLeft, rule.KeyLeft}
+	return !v.Known && slices.Contains(rules, v.Rule)
+}
