@@ -34,9 +34,12 @@ func bypassProxy(env, hosts []string) []string {
 	upper := cmp.Or(values["NO_PROXY"], lower)
 	grpc := cmp.Or(values["no_grpc_proxy"], lower)
 
-	if lower == "*" && upper == "*" { // the user wants no proxy, but wget does not know the wildcard
-		for _, name := range proxyVariables {
-			env = append(env, name+"=", strings.ToUpper(name)+"=")
+	for _, name := range proxyVariables { // a wildcard asks for no proxy, but wget does not know it
+		if lower == "*" {
+			env = append(env, name+"=")
+		}
+		if lower == "*" && upper == "*" {
+			env = append(env, strings.ToUpper(name)+"=")
 		}
 	}
 

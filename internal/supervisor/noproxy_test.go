@@ -50,6 +50,7 @@ func TestProxyExceptionsKeepTheUsersEntries(t *testing.T) {
 
 func TestWildcardTurnsTheProxyOff(t *testing.T) {
 	require.Empty(t, outputWith(t, "http_proxy=p HTTPS_PROXY=p no_proxy=*", `printf %s "$http_proxy$HTTPS_PROXY"`))
+	require.Equal(t, "q", outputWith(t, "http_proxy=p HTTPS_PROXY=q no_proxy=* NO_PROXY=a", `printf %s "$http_proxy$HTTPS_PROXY"`))
 }
 
 func TestCommandMaySetItsOwnProxy(t *testing.T) {
