@@ -20,7 +20,8 @@
 // reopens its watches one by one. etcd checks their permissions again, and replays what they have missed. So a compaction, a changed
 // password, a revoked permission or an expired Config.Token can end a watch that would have stayed open. A repeated read can miss a
 // deadline that it would have met. A revoked permission can also hold up all the client's watches. With a password, a move can make each
-// later Lock or Watch on an old stream fail, for as long as that stream lives. So give each lasting watch its own clientv3.NewWatcher.
+// later Lock or Watch on an old stream fail, for as long as that stream lives. So give each lasting watch its own clientv3.NewWatcher,
+// and a Lock or Campaign that waits for long its own client.
 //
 // A moved watch resumes just before its last progress. To skip there it first gets one progress notification, which has no events. If its
 // member has not reported progress up to the last compaction, its stream waits for that member. After 30 intervals it moves anyway, and

@@ -9,10 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
@@ -196,6 +198,42 @@ func TestRenewalLeavesMemberWhileAwaitingLogin(t *testing.T) {
 					etcd.Inject(fault.Kill(bad))
 				}
 				require.NoError(t, <-renewed)
+			}, etcdtest.Options{Auth: true})
+		})
+	}
+}
+
+// The manual states this limit, and advises NewWatcher.
+func TestOwnWatcherSparesLaterWatchesAfterAMove(t *testing.T) {
+	testutil.Long(t)
+	for name, ownWatcher := range map[string]bool{"shared": false, "own": true} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				follower := etcd.Cluster().Followers()[0]
+				config := etcd.Config()
+				config.Endpoints = []string{follower.Endpoint()}
+				c := newClient(t, failover.Protect(config))
+				session, err := concurrency.NewSession(c, concurrency.WithTTL(21))
+				require.NoError(t, err)
+				defer session.Orphan()
+				time.Sleep(time.Second)
+
+				watcher := c.Watcher
+				if ownWatcher {
+					watcher = clientv3.NewWatcher(c)
+					defer watcher.Close()
+				}
+				watcher.Watch(t.Context(), key)
+				c.SetEndpoints(etcd.Config().Endpoints...)
+				time.Sleep(5 * time.Second)
+
+				heal := etcd.Inject(fault.Blackhole(follower)) // just before a renewal, which then logs in again
+				time.Sleep(6 * time.Second)
+				heal()
+				time.Sleep(6 * time.Minute) // an unused token expires
+
+				later := <-c.Watch(t.Context(), "/later", clientv3.WithCreatedNotify())
+				require.Equal(t, ownWatcher, later.Err() == nil, later.Err())
 			}, etcdtest.Options{Auth: true})
 		})
 	}
