@@ -19,6 +19,9 @@ const maxRuns = 8
 // Run calls run with seed. If that run is in virtual time, and passes although one fault stalled its view several times, Run calls it with
 // the next seeds too, until a run has a new failure or is not judged. It returns that run, or else the first with a known failure, or else
 // the first. The result of several runs has their number, and their total time on the wall clock.
+//
+// If the first run has a new failure of another check, the next seeds are searched for a stale view beside it. Otherwise, accepting that
+// failure could bring up another.
 func Run(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
 	result := run(seed)
 	if !isDoubtfulPass(result) {
@@ -28,7 +31,7 @@ func Run(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
 	runs := 1
 	wall := result.Wall
 	chosen := 1 // the number of the result's run
-	for runs < maxRuns && isAccepted(result) {
+	for runs < maxRuns && (chosen == 1 || isAccepted(result)) {
 		next := run(seed + uint64(runs))
 		runs++
 		wall += next.Wall
@@ -40,7 +43,7 @@ func Run(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
 
 	result.Runs = runs
 	result.Wall = wall
-	if result.Known {
+	if result.Outcome == record.Failed {
 		result.LaterRuns = runs - chosen
 	}
 	return result
@@ -49,16 +52,31 @@ func Run(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
 func isAccepted(r *harness.Result) bool { return r.Outcome == record.Passed || r.Known }
 
 func isWorse(r, than *harness.Result) bool {
+	if !isAccepted(than) {
+		return addsStaleView(r, than)
+	}
 	if r.Known {
 		return !than.Known
 	}
 	return r.Outcome == record.Failed || r.Outcome == record.NotJudged
 }
 
-// isDoubtfulPass reports whether a view may have met its limits by luck. A known failure of another check does not change that.
+// addsStaleView reports whether a run has all failures of another, and a stale view too.
+func addsStaleView(r, to *harness.Result) bool {
+	isMissing := func(v record.Verdict) bool {
+		return !slices.ContainsFunc(r.Failed(), func(w record.Verdict) bool { return w.Rule == v.Rule && w.Diagnosis == v.Diagnosis })
+	}
+	return wasStale(r) && !slices.ContainsFunc(to.Failed(), isMissing)
+}
+
+func wasStale(r *harness.Result) bool {
+	return slices.Contains(r.FailedOracles(), oracle.Freshness{}.Name())
+}
+
+// isDoubtfulPass reports whether a view may have met its limits by luck. A failure of another check does not change that.
 func isDoubtfulPass(r *harness.Result) bool {
-	wasStale := slices.Contains(r.FailedOracles(), oracle.Freshness{}.Name())
-	if !isAccepted(r) || wasStale {
+	judged := r.Outcome == record.Passed || r.Outcome == record.Failed
+	if !judged || wasStale(r) {
 		return false
 	}
 	if r.Record == nil || len(r.Trials) > 0 {
@@ -96,7 +114,7 @@ func (s Summary) Note() string {
 	case s.Outcome == record.Passed:
 		return fmt.Sprintf("%s None of the %d runs failed.", reason, s.Runs)
 	case s.LaterRuns > 0:
-		return fmt.Sprintf("%s None of the %d runs had a new failure.", reason, s.Runs)
+		return fmt.Sprintf("%s This is the worst of the %d runs.", reason, s.Runs)
 	case s.Outcome == record.Failed:
 		return fmt.Sprintf("%s Seed %d failed, the last of %d runs.", reason, s.Seed, s.Runs)
 	}

@@ -51,6 +51,7 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 		first    *record.Record
 		outcomes map[uint64]record.Outcome // by seed; the others pass
 		known    []uint64                  // the seeds that fail as known
+		stale    uint64                    // the seed that fails freshness
 		calls    int
 		seed     uint64
 		note     string
@@ -59,7 +60,11 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 		{name: "one stall, whose watches end together", first: left, calls: 1, seed: 5},
 		{name: "one stall with two failures", first: retried, calls: 8, seed: 5, note: "None of the 8 runs failed."},
 		{name: "real time", first: realTime, calls: 1, seed: 5},
-		{name: "failed at once", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{5: record.Failed}, calls: 1, seed: 5},
+		{name: "stale at once", first: stalledRecord(2), stale: 5, calls: 1, seed: 5},
+		{
+			name: "stale after another failure", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{5: record.Failed}, stale: 7,
+			calls: 3, seed: 7, note: "Seed 7 failed",
+		},
 		{name: "always passes", first: stalledRecord(2), calls: 8, seed: 5, note: "None of the 8 runs failed."},
 		{
 			name: "skipped later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{12: record.NotAsked},
@@ -69,8 +74,8 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 			name: "fails later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{7: record.Failed},
 			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
 		},
-		{name: "known at once", first: stalledRecord(2), known: []uint64{5, 6}, calls: 8, seed: 5, note: "had a new failure."},
-		{name: "known later", first: stalledRecord(2), known: []uint64{7, 8}, calls: 8, seed: 7, note: "had a new failure."},
+		{name: "known at once", first: stalledRecord(2), known: []uint64{5, 6}, calls: 8, seed: 5, note: "worst of the 8 runs."},
+		{name: "known later", first: stalledRecord(2), known: []uint64{7, 8}, calls: 8, seed: 7, note: "worst of the 8 runs."},
 		{
 			name: "new after known", first: stalledRecord(2), known: []uint64{5, 6}, outcomes: map[uint64]record.Outcome{7: record.Failed},
 			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
@@ -96,6 +101,10 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 				if slices.Contains(c.known, seed) {
 					result.Outcome = record.Failed
 					result.Known = true
+				}
+				if seed == c.stale {
+					result.Outcome = record.Failed
+					result.Verdicts = []record.Verdict{{Oracle: "freshness", Outcome: record.Failed}}
 				}
 				return result
 			})
