@@ -249,6 +249,40 @@ func TestIgnoredDeletionIsOneProblem(t *testing.T) {
 	require.Contains(t, report.Problems([]*harness.Result{r}), "has 1 problem:\n\n1. ignored-update")
 }
 
+func TestOtherKeysChangeNoDiagnosis(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	for name, call := range map[string]func(context.Context, *clientv3.Client){
+		"read":  func(ctx context.Context, client *clientv3.Client) { _, _ = client.Get(ctx, "/other") },
+		"write": func(ctx context.Context, client *clientv3.Client) { _, _ = client.Put(ctx, "/other", "1") },
+		"watch": func(ctx context.Context, client *clientv3.Client) { <-client.Watch(ctx, "/other") },
+	} {
+		follow := func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
+			go func() { _ = watcher{neverReopens: true}.follow(ctx, client, publish) }()
+			for ; ctx.Err() == nil; pause(ctx, 2*time.Second) {
+				once, cancel := context.WithTimeout(ctx, time.Second)
+				call(once, client)
+				cancel()
+			}
+			return nil
+		}
+
+		c := harness.NewCandidate(name, harness.Mirror{Follow: follow}.New, services.Workload())
+		for scenario, want := range map[string]string{"leader-isolated": "watch-not-reopened", "compacted-while-away": "compacted-revision"} {
+			require.Contains(t, execute(t, scenarioByName(t, scenario), c).String(), want)
+		}
+	}
+}
+
+func TestSerializableReadIsOneProblem(t *testing.T) {
+	testutil.Long(t)
+	r := execute(t, scenarioByName(t, "leader-isolated"), watcher{polls: true, serializable: true}.candidate())
+	require.Contains(t, report.Problems([]*harness.Result{r}), "has 1 problem:\n\n1. serializable-read")
+}
+
 // ownFault has the plan of a built-in fault under another name.
 type ownFault struct{ harness.Fault }
 

@@ -27,7 +27,7 @@ func formatCommit(c record.Commit) string {
 // error that started it, the missing update, and the limit.
 func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	l := lc.longest
-	u := (*record.Commit)(l.what.(*missingUpdate))
+	u := m.withKey(record.Commit(*l.what.(*missingUpdate)))
 	since := m.lastChange(l.cluster, u.Subject, l.at)
 	when, delivered := m.ToldAt(*u)
 	seen := delivered && when <= l.at
@@ -83,6 +83,19 @@ func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 		m.formatTime(l.to), missing, m.describeHeal(l), brief(l.worst.Max), record.Stamp(l.worst.From), l.worst.Why, lc.countLine())
 	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.over, lc.periods
 	return v
+}
+
+// withKey returns a commit with the key of its subject's earlier writes, if it is a deletion, for which the ledger records none.
+func (m *manager) withKey(c record.Commit) *record.Commit {
+	if c.Value != "" || c.Restored || c.Revision == 0 {
+		return &c
+	}
+	for _, put := range m.Commits {
+		if put.Cluster == c.Cluster && put.Subject == c.Subject && put.At <= c.At {
+			c.Key = cmp.Or(put.Key, c.Key)
+		}
+	}
+	return &c
 }
 
 // shownKinds returns the kinds of the facts that Go code has had in any view, sorted.

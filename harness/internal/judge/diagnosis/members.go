@@ -7,6 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -136,13 +137,15 @@ func findOldSerializableRead(f *failure) string {
 	member, fault := f.lastBadMember()
 	c, missing := f.missingUpdate()
 	pollerMissed := viewWasStale(f) && missing && !hadWatch(f)
+	lostUpdates := f.hasRule(rule.Vanished, rule.SplitTransaction) && len(f.Restores) == 0
+	showedOlderState := viewWentBack(f) || lostUpdates
 	for _, u := range slices.Backward(f.log.Updates) {
 		isRecent := between(u.At, f.v.At-f.Bounds().Usual()-prompt, f.v.At)
 		if !u.Serializable || u.Source != delivery.Read || !isRecent {
 			continue
 		}
 
-		wentBack := viewWentBack(f) && u.Revision < f.newestRevision(u.Range, u.At, u.At)
+		wentBack := showedOlderState && u.Revision < f.newestRevision(u.Range, u.At, u.At)
 		lackedUpdate := u.Has(c.Key) && u.Revision < c.Revision && c.At+prompt+fault.Scope.Slow < u.At
 		if wentBack || pollerMissed && lackedUpdate {
 			return fmt.Sprintf("A serializable read returned old data at %s, while %s was %s.", record.Stamp(u.At), member, fault.Word)

@@ -54,8 +54,7 @@ func (f *failure) nameLimit(v *record.Verdict) {
 		return
 	}
 
-	sentence := fmt.Sprintf("It recovered by itself during the fault; to accept that, set Within or --within, for %s or for all faults.",
-		strings.Join(faults, " and "))
+	sentence := fmt.Sprintf("It recovered by itself during %s; to accept that, set Within or --within.", strings.Join(faults, " and "))
 	addSentence(v, sentence)
 }
 

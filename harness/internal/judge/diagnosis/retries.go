@@ -42,7 +42,12 @@ func askedForWatch(f *failure) bool {
 	later := slices.ContainsFunc(f.log.Starts, func(s delivery.Start) bool {
 		return s.Range == w.Range && f.v.At < s.At && s.At <= f.Until(f.tenure())
 	})
-	return later || f.countSent(record.Watches, "", f.reopenDue(), f.v.At) > 0
+
+	due := f.reopenDue()
+	ofOtherKeys := filter(f.log.Starts, func(s delivery.Start) bool { // traffic is counted in whole seconds
+		return !overlap(s.Range, w.Range) && between(s.At.Truncate(time.Second), due.Truncate(time.Second), f.v.At)
+	})
+	return later || f.countSent(record.Watches, "", due, f.v.At) > len(ofOtherKeys)
 }
 
 // readAfterRestore holds for a client that may have the loop, and rejects the older data that it reads.
@@ -55,7 +60,8 @@ func readAfterRestore(f *failure) bool {
 func mayHaveTriedToReopen(f *failure) bool {
 	w, _ := f.lastWatch()
 	due := f.reopenDue()
-	answered := f.received(due) || slices.ContainsFunc(f.leases(), func(l record.Lease) bool { return l.Renewed > due })
+	renewed := slices.ContainsFunc(f.leases(), func(l record.Lease) bool { return l.Renewed > due })
+	answered := renewed || f.received(due) || f.log.Heard > due
 	nameLost := slices.ContainsFunc(f.Faults, func(fault record.Fault) bool { return fault.Scope.Harm.Has(harm.BreaksName) })
 	moved := len(f.TargetChanges) > 0 || nameLost
 	tried := moved || f.countSent(record.Requests, "", due, f.v.At) > 0 || f.redials(w.To)

@@ -43,16 +43,27 @@ func (f *failure) mishandled(errors []time.Duration) bool {
 	return len(errors) > 1 || first+prompt < f.v.At && !f.hindered(first)
 }
 
-// readAgain reports whether the client read keys between an instant and the end of the violation.
+// lackedKeys returns a test of whether a call may have been for the keys that the client lacked. Calls for other keys say nothing about
+// how it handles those. A zero range stands for unknown keys.
+func (f *failure) lackedKeys() func(delivery.Range) bool {
+	w, known := f.lastWatch()
+	return func(keys delivery.Range) bool { return !known || keys == delivery.Range{} || overlap(keys, w.Range) }
+}
+
+// readAgain reports whether the client read its keys between an instant and the end of the violation.
 func (f *failure) readAgain(since time.Duration) bool {
+	isLacked := f.lackedKeys()
 	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
-		return u.Source == delivery.Read && since <= u.At && u.At <= max(f.v.At, f.violation.To)
+		return u.Source == delivery.Read && between(u.At, since, max(f.v.At, f.violation.To)) && isLacked(u.Range)
 	})
 }
 
-// triedToRead reports whether a read of the client failed or had to wait, between an instant and the failure.
+// triedToRead reports whether a read of the client's keys failed or had to wait, between an instant and the failure.
 func (f *failure) triedToRead(since time.Duration) bool {
-	return slices.ContainsFunc(f.waits(since, "range"), func(w delivery.Wait) bool { return w.Failed || f.lasted(w) > prompt })
+	isLacked := f.lackedKeys()
+	return slices.ContainsFunc(f.waits(since, "range"), func(w delivery.Wait) bool {
+		return isLacked(w.Keys) && (w.Failed || f.lasted(w) > prompt)
+	})
 }
 
 var expiredToken = rules{

@@ -44,7 +44,7 @@ func followsFrom(effect, cause record.Verdict) bool {
 	if effect.Trigger == rule.AfterHungCall {
 		return rule.IsHungCall(cause.Rule) && cause.Trigger != rule.AfterHungCall
 	}
-	if effect.Diagnosis != "" {
+	if effect.Diagnosis != "" || effect.Trigger == rule.UnleasedKey {
 		return false
 	}
 

@@ -127,6 +127,7 @@ func (l *Log) recordPut(key string, id int64, value []byte) {
 		delete(l.keys, key)
 		return
 	}
+	l.UsesLeasedKeys = true
 	if Contains(l.Locks, key) {
 		l.LockPuts = append(l.LockPuts, Put{key, l.now, l.lease(id).ttl})
 	}

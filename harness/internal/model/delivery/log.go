@@ -32,6 +32,8 @@ type Log struct {
 	// successful writes there.
 	Locks    []Range
 	LockPuts []Put
+	// UsesLeasedKeys means that it has put some key under a lease.
+	UsesLeasedKeys bool
 	// HolderOnly are the ranges that a program follows only while it holds its lock.
 	HolderOnly []Range
 	// Upkeep is what the run found when it last asked etcd; nil until then.
