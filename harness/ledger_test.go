@@ -16,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // A grant whose response is late is tried again, so etcd may carry it out more than once. The resulting leases must not be mistaken for
@@ -99,4 +100,42 @@ func TestLedgerGetRetriesWhileLeaderHangs(t *testing.T) {
 	for i, value := range read {
 		require.Equal(t, strconv.Itoa(i), value)
 	}
+}
+
+func TestKeyUndoneByRestoreHasLostNoLease(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const key, step = "/else/key", 5 * time.Second
+	subject := harness.Subject{Kind: "else", Name: "key"}
+	var undone, expired error
+	c := withWriter(func(ctx context.Context, l *harness.Ledger) error {
+		time.Sleep(step) // until after the backup
+		if err := l.Write(ctx, subject, "v", clientv3.OpPut(key, "v")); err != nil {
+			return err
+		}
+		time.Sleep(2 * step) // until after the restore
+		undone = l.Write(ctx, subject, "", clientv3.OpDelete(key))
+
+		lease, err := l.Grant(ctx)
+		if err != nil {
+			return err
+		}
+		if err := l.Write(ctx, subject, "v", clientv3.OpPut(key, "v", clientv3.WithLease(lease))); err != nil {
+			return err
+		}
+		time.Sleep(l.LeaseTTL() + step)
+		expired = l.Write(ctx, subject, "", clientv3.OpDelete(key))
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	c.Workloads[0].Facts = func(map[string]string) harness.Facts { return nil }
+
+	execute(t, oneMember, c, func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.Inject(fault.Backup(alpha))
+		w.Sleep(2 * step)
+		w.Inject(fault.Restore(alpha))
+		w.Sleep(bound.Production().LeaseTTL + 3*step)
+	})
+	require.NoError(t, undone)
+	require.ErrorIs(t, expired, harness.ErrLeaseLost)
 }

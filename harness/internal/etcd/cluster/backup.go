@@ -178,11 +178,26 @@ func (l *Ledger) rewind(to *backup) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.restores++
+	l.sinceRestore = map[string]bool{}
+	for key := range to.keys {
+		l.sinceRestore[key] = true
+	}
 	for trace := range l.traces {
 		l.traces[trace] = to.keys[trace].GetModRevision()
 	}
 	l.cluster.run.Recorder.Restored(l.cluster.name, to.revision, to.facts(l.cluster), l.unresolved()...)
 	l.cluster.restoreOwnWrites(to)
+}
+
+// notePuts notes the keys that operations may bring back after a restore.
+func (l *Ledger) notePuts(ops []clientv3.Op) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, op := range ops {
+		if op.IsPut() && l.restores > 0 {
+			l.sinceRestore[string(op.KeyBytes())] = true
+		}
+	}
 }
 
 // Restores returns how often the cluster was restored from a backup. A program that has deleted its key may then find it again.

@@ -38,6 +38,8 @@ type Ledger struct {
 	// restores counts how often the cluster was restored. inFlight are the writes that have begun and not ended, by their numbers.
 	restores int
 	inFlight map[int][]record.Commit
+	// sinceRestore has the keys that were in the last restored backup, or were put after it; nil before the first restore.
+	sinceRestore map[string]bool
 	// unreadable are subjects whose last value cannot be parsed; they are recorded with the next write.
 	unreadable []record.Commit
 	rewritten  []string // the keys that Rewrite last wrote
@@ -101,6 +103,7 @@ func (l *Ledger) commits(begun time.Duration, changes ...record.Change) []record
 // Put commits operations on keys that are not facts of the workload. They may be carried out more than once.
 func (l *Ledger) Put(ctx context.Context, then ...clientv3.Op) error {
 	return l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+		l.notePuts(then)
 		return errOnly(d.Txn(ctx).Then(then...).Commit())
 	})
 }
@@ -184,11 +187,13 @@ func (l *Ledger) commit(
 		then = append(slices.Clone(then), clientv3.OpPut(trace, number))
 	}
 	err = l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+		l.notePuts(then)
 		l.mu.Lock()
 		known, restores := l.traces[trace], l.restores
+		isUndone := restores > 0 && !l.sinceRestore[key] // its absence then says nothing about a lease
 		l.mu.Unlock()
 		conditions := []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(trace), "=", known)}
-		if then[0].IsDelete() {
+		if then[0].IsDelete() && !isUndone {
 			conditions = append(conditions, clientv3.Compare(clientv3.CreateRevision(key), ">", 0))
 		}
 		resp, err := d.Txn(ctx).
