@@ -332,7 +332,7 @@ func TestOwnFaultIsDiagnosedByItsEffect(t *testing.T) {
 var wantDiagnoses = map[string]string{
 	"close-leak":         "leaks-runtime keeps-last-cluster swap-keeps-old grants-again",
 	"closed-client":      "reads-closed-client",
-	"compacted-revision": "ignores-compaction",
+	"compacted-revision": "ignores-compaction resume-from-read",
 	"error-not-retried":  "stops-when-refused",
 	"false-health":       "always-well open-is-well",
 	"false-idle-timeout": "no-progress progress-elsewhere resume-past-end",
@@ -349,7 +349,7 @@ var wantDiagnoses = map[string]string{
 	"no-keepalive":       "dead-connection",
 	"no-retry":           "poller waits-for-lease registers-at-one registers-at-first",
 	"replayed-events":    "resume-from-zero revision-back",
-	"revision-went-back": "ignores-restore",
+	"revision-went-back": "ignores-restore resume-after-outage",
 	"serializable-read":  "serializable-reads",
 	"stale-watch": "naive guarded br topology-only no-require-leader no-keepalive probe-same-member one-for-all " +
 		"trusts-followers probes-first-cluster reload-ends-probe probes-initial-clusters protected",

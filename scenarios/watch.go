@@ -103,6 +103,14 @@ func watch() []harness.Scenario {
 			Body:    compactedThenReset,
 		},
 		{
+			Name: "compacted-then-isolated",
+			Summary: "The watched member is cut off from its peers after a compaction. " +
+				"A watch ends while its connection stays up, and its first revision is gone.",
+			Incident: "etcd cancels a watch that requires a leader, and a retry loop reopens it at the revision of its first read",
+			Watches:  true,
+			Body:     compactedThenIsolated,
+		},
+		{
 			Name: "revision-goes-back",
 			Summary: "The cluster is restored from a backup, which undoes later commits and reuses their revisions. " +
 				"Then it is restored again with writes paused.",
@@ -119,6 +127,14 @@ func watch() []harness.Scenario {
 				"--bump-revision and --mark-compacted",
 			Watches: true,
 			Body:    restoredFromBackup,
+		},
+		{
+			Name: "restored-after-outage",
+			Summary: "All members are down for a while, and come back from a backup with a lower revision. " +
+				"A client that reads again after an outage recovers.",
+			Incident: "etcd's disaster recovery guide: a cluster is restored after it has lost its quorum for good",
+			Watches:  true,
+			Body:     restoredAfterOutage,
 		},
 		{
 			Name:     "late-events",
@@ -275,6 +291,20 @@ func compactedThenReset(w *harness.World) {
 	}
 }
 
+func compactedThenIsolated(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	follower := alpha.Followers()[0]
+	w.StartManager(harness.WatchOn(follower))
+	w.Sleep(4 * w.Timing().Load) // updates for the compaction to remove
+	w.Inject(fault.Compact(alpha))
+
+	isolate := w.Inject(fault.Isolate(follower))
+	w.Sleep(7 * w.Timing().Election) // etcd ends the watches that require a leader
+	isolate.Heal()
+	isolate.RequireRecovery(alpha)
+	isolate.RequireCalm("beta")
+}
+
 func revisionGoesBack(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.Sleep(w.Timing().Election)  // the workload has begun
@@ -303,6 +333,20 @@ func restoredFromBackup(w *harness.World) {
 	release := w.HoldValues(alpha)
 	restore := w.Inject(fault.RestoreBumped(alpha))
 	release()
+	restore.RequireRecovery(alpha)
+	restore.RequireCalm("beta")
+}
+
+func restoredAfterOutage(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+	w.Inject(fault.Backup(alpha))
+	w.Sleep(4 * waitBounds(w).Failover()) // so many updates that the revision does not soon catch up
+
+	_, heal := onAll(w, alpha, fault.Kill) // a blackhole would test the client's keepalive too
+	w.Sleep(20 * w.Timing().Election)      // even a rare health check fails
+	restore := w.Inject(fault.Restore(alpha))
+	heal()
 	restore.RequireRecovery(alpha)
 	restore.RequireCalm("beta")
 }

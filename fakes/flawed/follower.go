@@ -21,6 +21,8 @@ type follower struct {
 	state   *state
 	// mustRead means that the prefix must be reread: the revision to resume at was compacted, or may not exist after a restore.
 	mustRead bool
+	// readRevision is the revision of the last read.
+	readRevision int64
 	// confirmed means that the last attempt worked for a while, so the next pause is short.
 	confirmed bool
 	// settleTime is how long the leader must be stable before a manager with the settles trait opens a new watch.
@@ -139,6 +141,8 @@ func (f *follower) resumeAt(reached int64) int64 {
 		return 1
 	case f.traits.resumesFromNow:
 		return 0
+	case f.traits.resumesFromRead:
+		return f.readRevision
 	}
 	return reached
 }
@@ -171,6 +175,7 @@ func (f *follower) readNow(ctx context.Context, m *member) error {
 		return errors.New("the member is behind the view")
 	}
 	f.state.replace(f.prefix, resp)
+	f.readRevision = resp.Header.Revision
 	return nil
 }
 

@@ -224,6 +224,11 @@ func table() []row {
 			mutate:  func(t *traits) { t.ignoresCompaction = true },
 		},
 		{
+			name: "resume-from-read", caught: oracle.Freshness{}, proof: "compacted-then-isolated",
+			summary: "Reopens each watch at the revision of its read, even if that has been compacted.",
+			mutate:  func(t *traits) { t.resumesFromRead, t.ignoresCompaction = true, true },
+		},
+		{
 			name: "trusts-version", caught: oracle.Freshness{}, proof: "written-again-while-away",
 			summary: "Keeps its cached value if a read returns the same version, " +
 				"although a recreated key restarts at version 1 (m3cluster #51).",
@@ -241,6 +246,11 @@ func table() []row {
 			name: "ignores-restore", caught: oracle.Freshness{}, proof: "revision-goes-back",
 			summary: "Does not notice a restore: it silently waits at its old revision, and keeps data that was rolled back.",
 			mutate:  func(t *traits) { t.ignoresRestore = true },
+		},
+		{
+			name: "resume-after-outage", design: guarded, caught: oracle.Freshness{}, proof: "restored-after-outage",
+			summary: "Like guarded, but resumes after an outage without reading again, so it misses a restore.",
+			mutate:  func(t *traits) { t.resume, t.ignoresRestore = true, true },
 		},
 		{
 			name: "keeps-undone", caught: oracle.Freshness{}, proof: "revision-goes-back",

@@ -84,6 +84,8 @@ type mistakes struct {
 
 	// resumesFromZero opens the next watch at the first revision and shows each event again. resumesFromNow opens it without a revision.
 	resumesFromZero, resumesFromNow bool
+	// resumesFromRead opens the next watch at the revision of the last read.
+	resumesFromRead bool
 	// watchesFromNow opens the watch after a read without a revision.
 	watchesFromNow bool
 	// ignoresCompaction resumes at the same revision again after it was compacted.

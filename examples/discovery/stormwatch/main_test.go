@@ -36,7 +36,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 		"quiet-then-frozen", "quiet-then-hung", "both-clusters-hurt", "revision-goes-back", "advertised-address-unreachable",
 		"one-watch-silent", "member-falls-silent", "hung-leader-is-all-it-reaches", "client-cut-off-with-minority", "repeated-failovers",
 		"refused-write-comes-true", "slow-leader-deposed", "last-cluster-hung", "changed-cluster-hung", "added-cluster-hung",
-		"hung-while-other-cluster-down", "last-cluster-restored", hungAndBlackholed().Name,
+		"hung-while-other-cluster-down", "last-cluster-restored", "restored-after-outage", hungAndBlackholed().Name,
 	} {
 		mistakes[stale] = "freshness"
 	}
