@@ -330,7 +330,7 @@ func TestOwnFaultIsDiagnosedByItsEffect(t *testing.T) {
 
 // wantDiagnoses lists the flawed managers by the diagnosis that their proof gets. No known bug fits the others.
 var wantDiagnoses = map[string]string{
-	"close-leak":         "leaks-runtime keeps-last-cluster swap-keeps-old grants-again",
+	"close-leak":         "keeps-last-cluster swap-keeps-old grants-again",
 	"closed-client":      "reads-closed-client",
 	"compacted-revision": "ignores-compaction resume-from-read",
 	"error-not-retried":  "stops-when-refused",
@@ -354,7 +354,7 @@ var wantDiagnoses = map[string]string{
 	"stale-watch": "naive guarded br topology-only no-require-leader no-keepalive probe-same-member one-for-all " +
 		"trusts-followers probes-first-cluster reload-ends-probe probes-initial-clusters protected",
 	"too-many-pings":     "pinger",
-	"watch-leak":         "forgotten-watch hoards-watches",
+	"watch-leak":         "forgotten-watch hoards-watches leaks-runtime",
 	"watch-not-reopened": "quarantine-for-ever unbounded-backoff three-strikes gives-up trusts-new-token",
 }
 

@@ -223,7 +223,7 @@ func TestLeaksWaitsWhileWatchesPileUp(t *testing.T) {
 	checkNeeds(t, Leaks{}, map[string]needCase{
 		"one more":            {history: ongoing(21, asProgram, first, open(12, never)), wait: ending, what: "extra", until: 24},
 		"it was closed":       {history: ongoing(21, asProgram, first, open(12, 20.5)), wait: ending},
-		"Go code with a view": {history: ongoing(21, first, open(12, never)), wait: ending},
+		"Go code with a view": {history: ongoing(21, first, open(12, never)), wait: ending, what: "extra", until: 24},
 		"they grew before": {
 			history: ongoing(21, asProgram, first, open(5, 11), open(8, 11)), wait: ending, what: "level off", until: 28,
 		},

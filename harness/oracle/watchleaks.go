@@ -150,10 +150,10 @@ func (t *tenure) checkExtraWatches(key string, most int, s span) []violation {
 	return nil
 }
 
-// watchNeeds waits while a manager on the wire has more watches than before the first fault. If they grew before that fault, which may
-// have closed them, it waits for a calm period whose thirds can be compared.
+// watchNeeds waits while a manager has more watches than before the first fault. If they grew before that fault, which may have closed
+// them, it waits for a calm period whose thirds can be compared.
 func (m *manager) watchNeeds(w evidence.Wait) (needs []evidence.Need) {
-	if w.Stage != evidence.End || !m.isOnWire() {
+	if w.Stage != evidence.End {
 		return nil
 	}
 	b := m.Bounds()
