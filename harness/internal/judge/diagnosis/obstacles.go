@@ -42,7 +42,9 @@ func (f *failure) hindered(since time.Duration) bool {
 	}
 	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
 		return fault.From <= f.v.At && slices.ContainsFunc(fault.Hurt(), func(member string) bool {
-			return f.hidesCalls(fault, member) && f.exposed(fault, member, since)
+			// gRPC keeps dialing a member that is down, but sends its calls over the connections that it has.
+			isBypassed := f.wentDown(member, fault) && f.connected(since)
+			return !isBypassed && f.hidesCalls(fault, member) && f.exposed(fault, member, since)
 		})
 	})
 }
