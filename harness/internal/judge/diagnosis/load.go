@@ -30,10 +30,14 @@ var noBackoff = rules{
 	broke(rule.TooManyObjectWatches).when(isController),
 	// Many attempts alone are no proof: a new client dials every member, and each of many watches may have its own backoff.
 	broke(rule.TooManyDials, rule.TooManyWatches, rule.TooManyRequests).when(retriedAtOnce, exceededAnyBackoff).unless(isController).
-		say(func(f *failure) string {
-			return fmt.Sprintf("It made up to %d %s a second without a pause, from %s on.",
-				f.peakRate(), budgets[f.v.Rule].noun, record.Stamp(f.v.At))
-		}),
+		say(describePeakRate),
+	// Refusals may end too soon for the log to mark a busy loop.
+	broke(rule.TooManyWatches).when(retriedRefusedWatch, exceededBackoffOfEachWatch).unless(isController).say(describePeakRate),
+}
+
+func describePeakRate(f *failure) string {
+	return fmt.Sprintf("It made up to %d %s a second without a pause, from %s on.",
+		f.peakRate(), budgets[f.v.Rule].noun, record.Stamp(f.v.At))
 }
 
 func isController(f *failure) bool { return f.Replica }
@@ -61,6 +65,19 @@ func exceededAnyBackoff(f *failure) bool {
 		}
 	}
 	return f.peakRate() >= busyLoopRate*max(1, len(keys)-f.Prefixes)
+}
+
+func retriedRefusedWatch(f *failure) bool {
+	return slices.ContainsFunc(f.log.Waits, func(w delivery.Wait) bool {
+		inWindow := between(w.To, f.v.At, f.v.At+f.Bounds().Window())
+		return inWindow && w.Method == "watch" && w.Retried
+	})
+}
+
+// exceededBackoffOfEachWatch allows a backoff for each watch that the client had before the first fault, also if they share a key.
+func exceededBackoffOfEachWatch(f *failure) bool {
+	usual := len(f.WatchesAt(f.v.Cluster, f.Disturbed()-1))
+	return usual > 0 && f.peakRate() >= busyLoopRate*usual
 }
 
 // hadErrors reports whether the client may have been getting errors in the second before an instant.

@@ -1,14 +1,17 @@
 package diagnosis
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -31,6 +34,36 @@ func TestExitIsBlamedOnAnErrorOnlyNearAFault(t *testing.T) {
 				Manager: 1, Outlives: true, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
 			}
 			verdicts := []record.Verdict{{Oracle: run.NoCrash.String(), Outcome: record.Failed, Trigger: c.trigger, At: c.at}}
+			Apply(r, verdicts)
+			require.Equal(t, c.want, verdicts[0].Diagnosis)
+		})
+	}
+}
+
+func TestBriefFloodOfRefusedWatchesLacksBackoff(t *testing.T) {
+	const at = 5 * time.Second
+	for name, c := range map[string]struct {
+		open    int
+		refused bool
+		want    string
+	}{
+		"few watches, each retried often": {open: 4, refused: true, want: "no-backoff"},
+		"many watches, each with a pause": {open: 20, refused: true},
+		"an unknown number of watches":    {refused: true},
+		"no watch was refused":            {open: 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			reset := record.Fault{Name: "Reset", Scope: record.ScopeOf("alpha", record.Unreachable, "m1"), From: at, To: at}
+			r := &record.Record{
+				Run:     &record.Run{Timing: bound.Production(), End: time.Minute, Faults: []record.Fault{reset}},
+				Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
+				Watches: slices.Repeat([]record.Watch{{Cluster: "alpha", Member: "m1", Key: "/a", Closed: at}}, c.open),
+				Traffic: []record.Traffic{{Cluster: "alpha", Second: 5, Watches: 200}},
+				Told:    map[string]*told.Log{"alpha": {}},
+			}
+			r.DeliveryLog("alpha").Waits = []delivery.Wait{{Method: "watch", From: at, To: at, Failed: c.refused, Retried: c.refused}}
+
+			verdicts := []record.Verdict{{Oracle: "gentleness", Outcome: record.Failed, Rule: rule.TooManyWatches, At: at}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
 		})
