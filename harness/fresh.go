@@ -144,7 +144,12 @@ func (w *World) awaitFresh(m *managers.Manager, c *Cluster, since, by time.Durat
 	if committed, ok := w.awaitRareCommit(c, since); ok { // the view had no update to show
 		return w.awaitFresh(m, c, since, max(by, committed+allowedStaleness(m.Recorder, c)))
 	}
-	return extended(), false
+
+	deadline = extended()
+	if deadline <= w.Elapsed() {
+		w.holdMissedUpdate(m, c)
+	}
+	return deadline, false
 }
 
 // isStandby reports whether a manager shows no view because its probe fails, while another instance answers.
