@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -11,6 +12,11 @@ import (
 
 // scopeOf adds what the switches affect to a scope. So a fault that consists of switches need not say what it affects.
 func scopeOf(b bound.Bounds, switches []Switch, s record.Scope) record.Scope {
+	hasOnlySwitches := len(switches) > 0 && len(s.Members) == 0
+	if hasOnlySwitches && !slices.ContainsFunc(switches, doesMoreThanDisconnect) {
+		s.Harm |= harm.OnlyDisconnects
+	}
+
 	for _, one := range switches {
 		m := one.Member
 		s.Cluster = m.Cluster().Name()
@@ -32,6 +38,12 @@ func scopeOf(b bound.Bounds, switches []Switch, s record.Scope) record.Scope {
 		}
 	}
 	return s
+}
+
+func doesMoreThanDisconnect(s Switch) bool {
+	hitsClients := slices.Contains([]point.Name{point.ClientAccept, point.ClientRead, point.ClientWrite}, s.Point)
+	disconnects := s.Decision.Kind == point.Reset || s.Decision.Kind == point.Refuse
+	return !hitsClients || !disconnects
 }
 
 // effect returns what a decision at a fault point does to its member.

@@ -342,7 +342,7 @@ var wantDiagnoses = map[string]string{
 	"lease-not-replaced": "keeps-lost-lease waits-without-lease",
 	"lock-held-too-long": "concurrency ignores-session-done claims-from-answer claims-until-told keeps-claim-after-session",
 	"lock-not-checked":   "claims-without-waiting",
-	"long-backoff":       "grpc-default-backoff",
+	"long-backoff":       "grpc-default-backoff br-default-backoff",
 	"merged-snapshot":    "trusts-version keeps-undone",
 	"missed-updates":     "resume-from-now",
 	"no-backoff":         "retry-storm",

@@ -181,6 +181,12 @@ func table() []row {
 			mutate:  func(t *traits) { t.client = withDefaultBackoff(t.client) },
 		},
 		{
+			name: "br-default-backoff", design: guarded, caught: oracle.Freshness{}, proof: "long-outages",
+			summary: "Like br, but does not cap gRPC's backoff. Its long idle timeout is no excuse for a late return.",
+			timing:  brTiming,
+			mutate:  func(t *traits) { t.client = withDefaultBackoff(t.client) },
+		},
+		{
 			name: "goroutine-per-failover", caught: oracle.Leaks{}, proof: "repeated-failovers",
 			summary: "Starts a goroutine with each watch, and stops them only when the cluster is closed.",
 			mutate:  func(t *traits) { t.leaksPerWatch = true },

@@ -46,7 +46,7 @@ func countFromOutageEnd(r *harness.Result) {
 		}
 	}
 
-	r.Bound = cmp.Or(outage.Allowance.Recovery, r.Record.Bounds().Regain(1))
+	r.Bound = cmp.Or(outage.Allowance.Recovery, r.Record.Trouble("alpha").LimitAtEnd(outage.To), r.Record.Bounds().Regain(1))
 	if log := r.Record.DeliveryLog("alpha"); log != nil && log.UnknownBackoff {
 		r.Bound += defaultRedialDelay()
 	}

@@ -50,6 +50,8 @@ type explainedFault struct {
 	Recovery milliseconds    `json:"recovery_ms"`
 	Lasting  milliseconds    `json:"lasting_ms,omitempty"`
 	Terms    []explainedTerm `json:"terms,omitempty"`
+	// Reconnect, if not zero, replaces Recovery after the fault's end.
+	Reconnect milliseconds `json:"reconnect_ms,omitempty"`
 }
 
 type explainedTerm struct {
@@ -98,8 +100,9 @@ func explanationOf(s harness.Scenario, runs []*harness.Result) explanation {
 		}
 		one := explainedFault{
 			name: f.Name, Fault: faultTextByRole(r, f), About: faultDescription(f.Name), Times: 1, Bound: a.Name,
-			Recovery: milliseconds(a.Recovery),
-			Lasting:  milliseconds(a.Lasting),
+			Recovery:  milliseconds(a.Recovery),
+			Lasting:   milliseconds(a.Lasting),
+			Reconnect: milliseconds(r.Trouble(f.Scope.Cluster).LimitAtEnd(f.To)),
 		}
 		for _, t := range b.Terms(a.Name) {
 			one.Terms = append(one.Terms, explainedTerm{t.What, milliseconds(t.Long)})
@@ -237,8 +240,14 @@ func (e explanation) describeClusters() string {
 
 // printAllowance describes what a fault allows. The first mention of an allowance gets a table of its terms.
 func (f explainedFault) printAllowance(out io.Writer, seen map[string]bool) {
-	fmt.Fprintf(out, "When `%s` begins, and again when it ends, the view of its cluster must be fresh within **%s** (%s)",
-		f.name, f.Recovery, f.Bound)
+	event := "begins, and again when it ends"
+	if f.Reconnect > 0 {
+		event = "begins"
+		defer fmt.Fprintf(out, "When it ends, the limit is **%s**. No watch is silent then, so the backoff counts, "+
+			"and the idle timeout does not.\n\n", f.Reconnect)
+	}
+
+	fmt.Fprintf(out, "When `%s` %s, the view of its cluster must be fresh within **%s** (%s)", f.name, event, f.Recovery, f.Bound)
 	if f.Lasting > 0 {
 		fmt.Fprintf(out, ", and may lag behind by %s more for as long as it lasts", f.Lasting)
 	}

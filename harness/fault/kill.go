@@ -8,13 +8,16 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
 var kill = define("Kill", "the member's process dies; healing restarts it with its data",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		scope := downScope(on.member)
+		scope.Harm = harm.OnlyDisconnects
 		return harness.Plan{
-			Scope: downScope(on.member),
+			Scope: scope,
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				before := on.member.Starts()
 				restart := func(ctx context.Context) error {

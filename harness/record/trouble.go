@@ -54,7 +54,11 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 			input.Cut = append(input.Cut, cut)
 		}
 		changed(f.From, r.allowanceAt(f, f.From).Recovery, f.Text+" began")
-		changed(f.To, r.allowanceAt(f, f.To).Recovery, f.Text+" ended")
+		atEnd := r.allowanceAt(f, f.To)
+		changed(f.To, atEnd.Recovery, f.Text+" ended")
+		if atEnd.Name == trouble.Reconnect {
+			input.Reconnects = append(input.Reconnects, during)
+		}
 	}
 	for _, rest := range r.Rests {
 		if rest.Cluster == cluster && !r.pauseIsHarmless(rest) {
@@ -89,6 +93,9 @@ func (r *Record) Trouble(cluster string) trouble.Times {
 // allowanceAt returns the allowance for the start or the end of a fault. A client waits for its keepalive only while the fault lasts.
 func (r *Record) allowanceAt(f Fault, at time.Duration) Allowance {
 	a, b := f.Allowance, r.Bounds()
+	if at > f.From && a.Recovery == 0 && r.needsOnlyReconnect(f) {
+		return Allowance{Name: trouble.Reconnect, Recovery: trouble.ReconnectLimit(b)}
+	}
 	if a.Name != trouble.Keepalive || f.To < 0 {
 		return a
 	}
@@ -96,6 +103,24 @@ func (r *Record) allowanceAt(f Fault, at time.Duration) Allowance {
 		return Allowance{}
 	}
 	return a
+}
+
+// needsOnlyReconnect reports whether a fault's end leaves nothing for an idle timeout to notice, and that shortens the limit. Its start may
+// leave something: clientv3 hides a broken connection, so a client that uses one member at a time sees only silence.
+func (r *Record) needsOnlyReconnect(f Fault) bool {
+	limit := trouble.ReconnectLimit(r.Bounds())
+	log := r.DeliveryLog(f.Scope.Cluster)
+	unknownBackoff := log != nil && log.UnknownBackoff
+	if unknownBackoff || limit == r.Bounds().Regain(1) {
+		return false
+	}
+
+	// Any other fault, however old, may have left a member silent.
+	return !slices.ContainsFunc(r.FaultsOn(f.Scope.Cluster), func(other Fault) bool {
+		hasEnded := 0 <= other.To && other.To <= f.To+r.Timing.RequestTimeout // several members take a moment to restart
+		isHarmless := hasEnded && other.Scope.Harm.Has(harm.OnlyDisconnects)
+		return other.From <= f.To+limit && !isHarmless
+	})
 }
 
 // observations returns what a cluster's control client observed through its reads, watches and leases.

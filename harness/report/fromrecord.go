@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -79,6 +80,11 @@ func newRecord(r *record.Record) *Record {
 }
 
 func faults(r *record.Record) []Fault {
+	times := map[string]trouble.Times{}
+	for _, c := range r.Clusters {
+		times[c.Name] = r.Trouble(c.Name)
+	}
+
 	out := []Fault{}
 	for _, f := range r.Faults {
 		members, on := affectedMembers(r, f.Scope), f.Hurt()
@@ -93,7 +99,7 @@ func faults(r *record.Record) []Fault {
 			f.Text, f.Scope.Cluster, members, format.Ms(f.From), format.Ms(f.To), f.Scope.Manager, allowed.Name,
 			format.Ms(allowed.Recovery),
 			format.Ms(allowed.Lasting),
-			f.Name, on, f.Word,
+			f.Name, on, f.Word, format.Ms(times[f.Scope.Cluster].LimitAtEnd(f.To)),
 		})
 	}
 	return out

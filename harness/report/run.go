@@ -136,6 +136,9 @@ type Fault struct {
 	Kind string   `json:"kind"`
 	On   []string `json:"on"`
 	Word string   `json:"word"`
+
+	// Reconnect, if not zero, replaces Recovery after the fault's end.
+	Reconnect float64 `json:"reconnect_ms,omitempty"`
 }
 
 // Commit is an update that was committed.

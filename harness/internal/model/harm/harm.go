@@ -27,6 +27,8 @@ const (
 	SuspendsClient
 	// EndsClient means that the client's process is gone.
 	EndsClient
+	// OnlyDisconnects means that connections are closed or refused at once, so that none is left silent when the fault ends.
+	OnlyDisconnects
 )
 
 // Has reports whether the set has any of some harms.

@@ -19,6 +19,17 @@ import (
 // Keepalive names the allowance for a fault that the client can detect only by an unanswered ping.
 const Keepalive = "keepalive"
 
+// Reconnect names the allowance for the end of a fault that has only closed or refused connections.
+const Reconnect = "reconnect"
+
+// ReconnectLimit returns that allowance. No watch is silent then, so it is T without an idle timeout, plus gRPC's last pause with its
+// jitter. It is never above T.
+func ReconnectLimit(b bound.Bounds) time.Duration {
+	withoutIdle := b
+	withoutIdle.Timing.IdleTimeout = 0
+	return min(b.Regain(1), withoutIdle.Regain(1)+b.Timing.BackoffCap*6/5)
+}
+
 // ControlTimeout returns how long a control client waits for an answer: longer than the manager does, to tell late answers from lost ones.
 func ControlTimeout(t bound.Timing) time.Duration { return 2 * t.RequestTimeout }
 
@@ -38,6 +49,8 @@ type Observations struct {
 	Reads, Updates, Leases         []Answer
 	// Promises has the manager's own limit for each of the Faults that it has one for.
 	Promises map[Span]time.Duration
+	// Reconnects are the Faults whose end has the allowance Reconnect.
+	Reconnects []Span
 	// Restored are the instants after which everything must be read again, and Unknown the times in which the true state is unknown.
 	Restored []time.Duration
 	Unknown  []Span
@@ -100,6 +113,14 @@ type Late struct {
 // Recovering returns when a manager may be recovering, and Wrong when anything was wrong.
 func (t Times) Recovering() Spans { return Union(t.Changed, t.Unreadable, t.Recovery, t.NoLease) }
 func (t Times) Wrong() Spans      { return Union(t.Faults, t.Recovering()) }
+
+// LimitAtEnd returns the allowance Reconnect if the fault that ended at an instant has it, and otherwise zero.
+func (t Times) LimitAtEnd(ended time.Duration) time.Duration {
+	if !slices.ContainsFunc(t.observed.Reconnects, func(s Span) bool { return s.To == ended }) {
+		return 0
+	}
+	return ReconnectLimit(t.observed.Bounds)
+}
 
 // Calm returns how stale a view may be at an instant once it has recovered.
 func (t Times) Calm(at time.Duration) time.Duration {
@@ -224,7 +245,12 @@ func Of(s Observations) (t Times) {
 // limitAfter returns how long a view may take to recover from an outage: the longest limit of the faults during it, or zero without one.
 func (o Observations) limitAfter(outage Span) (limit time.Duration) {
 	for _, f := range o.Faults {
-		if f.From <= outage.To && outage.From <= f.To {
+		endedWithOutage := f.To <= outage.To+o.Timing.RequestTimeout
+		switch {
+		case outage.To < f.From || f.To < outage.From:
+		case endedWithOutage && slices.Contains(o.Reconnects, f):
+			limit = max(limit, ReconnectLimit(o.Bounds))
+		default:
 			limit = max(limit, cmp.Or(o.Promises[f], o.Regain(1)))
 		}
 	}
