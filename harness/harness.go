@@ -236,7 +236,7 @@ type Setup struct {
 // NewManager creates a manager for one run. An error, a nil manager or a panic is a failure of the manager.
 type NewManager func(Setup) (Manager, error)
 
-// ManagerTiming holds a manager's own intervals, from which its bounds are derived. [Candidate.Timing] returns it. Each field is a
+// ManagerTiming holds a manager's own intervals, from which its bounds are derived. [Candidate.Timing] returns it. Each interval is a
 // [time.Duration]. Zero means that the manager has no such interval, unless a default is noted:
 //
 //	RequestTimeout    // the timeout of one attempt; zero: the engine's default
@@ -244,6 +244,7 @@ type NewManager func(Setup) (Manager, error)
 //	KeepAlive         // gRPC's keepalive time plus timeout; zero: the default
 //	ProgressInterval  // how often it requests progress on a watch
 //	IdleTimeout       // how long it keeps a watch that delivers nothing
+//	IdleUnreported    // true if it ends such a watch without reporting that
 //	ProbeInterval     // how often it reads through another member
 //	ProbeTimeout      // the timeout of such a read
 //	ProbeGrace        // how long a watch may lag behind such a read

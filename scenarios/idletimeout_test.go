@@ -27,6 +27,15 @@ func topologyClient() *timedClient {
 	}
 }
 
+// unreported makes a client end its silent watch after some time without a report, and declare that.
+func unreported(after time.Duration) func(*timedClient) {
+	return func(c *timedClient) {
+		c.hidesError = true
+		c.declared.IdleUnreported = true
+		c.idleTimer = after
+	}
+}
+
 func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
@@ -43,6 +52,11 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 		{"frequent writes", func(c *timedClient) { c.writeEvery = 4 * second }, record.NotAsked, "own writes to /topology/tidb/heartbeat"},
 		{"rare writes", func(c *timedClient) { c.writeEvery = 14 * second }, record.Passed, "passed$"},
 		{"plain error", func(c *timedClient) { c.plainError = true }, record.NotJudged, `the method IdleTimeout\(\)`},
+		{"hidden", func(c *timedClient) { c.hidesError = true }, record.Failed, "set IdleUnreported"},
+		{"unreported", unreported(10 * second), record.Passed, "passed$"},
+		{"unreported and coarse", unreported(7 * second), record.Passed, "passed$"},
+		{"unreported and late", unreported(11 * second), record.Failed, "too slow to end .* upper bound"},
+		{"unreported and missing", unreported(0), record.Failed, "too slow to end"},
 		{"no timing", func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.NotAsked, "IdleTimeout .* Timing"},
 		{"no kinds", func(c *timedClient) { c.kinds = nil }, record.Failed, `Kinds to \[\]string{"backend"}`},
 	} {

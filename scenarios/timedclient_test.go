@@ -24,6 +24,7 @@ type timedClient struct {
 	declared   harness.ManagerTiming
 	idleTimer  time.Duration // when its idle timeout really fires; zero: never
 	plainError bool          // its idle error lacks the method IdleTimeout
+	hidesError bool          // its view never has an error
 	sameError  bool          // each idle error equals the one before
 	laterTimer time.Duration // replaces idleTimer once that has fired; zero: it does not
 	writeEvery time.Duration // how often it writes to a key that it watches; zero: never
@@ -75,7 +76,9 @@ func (c *timedClient) follow(ctx context.Context, target harness.Target, publish
 					if errors.Is(err, errNoProgress) {
 						timer = cmp.Or(c.laterTimer, timer)
 					}
-					cache.update(func() { cache.err = err })
+					if !c.hidesError {
+						cache.update(func() { cache.err = err })
+					}
 				}
 			})
 		}

@@ -59,7 +59,9 @@ func intervals(t *Timing) map[string]*time.Duration {
 				all[v.Type().Field(i).Name] = d
 				continue
 			}
-			add(v.Field(i))
+			if v.Field(i).Kind() == reflect.Struct {
+				add(v.Field(i))
+			}
 		}
 	}
 	add(reflect.ValueOf(t).Elem())

@@ -7,13 +7,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // idleTimeout requires that the manager has reported an idle timeout, if a watch was silent for long enough.
 func idleTimeout(r *record.Record, q scenario.Requirement) record.Expectation {
-	const addMethod = "if that is its idle timeout, give the error the method IdleTimeout() time.Duration"
+	const addMethod = "if that is its idle timeout, give the error the method IdleTimeout() time.Duration, or set IdleUnreported"
 	verdict := func(outcome record.Outcome, text string, args ...any) record.Expectation {
 		return run.Expectation(run.IdleTimeoutReported, q.Cluster, outcome, text, args...)
 	}
@@ -25,13 +26,15 @@ func idleTimeout(r *record.Record, q scenario.Requirement) record.Expectation {
 	switch {
 	case s.report != nil && !overdue:
 		return verdict(record.Passed, "said on %s after %s", q.Cluster, record.Stamp(s.report.At-q.Fault.From))
+	case s.endedWatch:
+		return verdict(record.Passed, "ended its silent watch on %s in time", q.Cluster)
 	case q.Repeated:
 		return verdict(record.NotAsked, "its idle timeout fired, but no later report was seen in time: either its timer is not set to "+
 			"the same timeout again, or it repeats an equal error, which does not change its view")
-	case s.otherError != nil && reached:
+	case s.otherError != nil && reached && !r.Timing.IdleUnreported:
 		return verdict(record.Failed, "after %s of silence the view of %s had the error %q; %s",
 			record.Stamp(s.longest), q.Cluster, s.otherError.Text, addMethod)
-	case s.otherError != nil:
+	case s.otherError != nil && !r.Timing.IdleUnreported:
 		return verdict(record.NotAsked, "the manager gave up its watch before its idle timeout of %v, with the error %q; %s",
 			timeout, s.otherError.Text, addMethod)
 	case s.moved && !reached:
@@ -49,7 +52,27 @@ func idleTimeout(r *record.Record, q scenario.Requirement) record.Expectation {
 // Reaction returns whether the manager has so far reported an idle timeout, and whether it has moved a watch to another member.
 func Reaction(r *record.Record, q scenario.Requirement) (reported, moved bool) {
 	s := silenceSince(r, q.Cluster, q.Since)
-	return s.report != nil, s.moved
+	return s.report != nil || s.endedWatch, s.moved
+}
+
+// EndedSilentWatch reports whether a watch of a key ended during a period, after a silence of at most the idle timeout. A coarse timer may
+// fire after half of that. An empty key means any.
+func EndedSilentWatch(r *record.Record, cluster, key string, during trouble.Span) bool {
+	late := r.Bounds().IdleLate()
+	timedOut := func(of string, lastResponse, closed time.Duration) bool {
+		isOfKey := (key == "" || key == of) && !r.OfThing(record.Watch{Key: of})
+		silence := closed - lastResponse
+		inTime := r.Timing.IdleTimeout/2-late <= silence && silence <= r.Timing.IdleTimeout+late
+		return isOfKey && inTime && trouble.Spans{during}.Contains(closed)
+	}
+	if slices.ContainsFunc(r.Watches, func(w record.Watch) bool { return w.Cluster == cluster && timedOut(w.Key, w.Last, w.Closed) }) {
+		return true
+	}
+
+	log := r.DeliveryLog(cluster) // a member does not see a watch end over a dead connection
+	return log != nil && slices.ContainsFunc(log.Watches, func(w delivery.Watch) bool {
+		return timedOut(w.Key, w.SilentSince(w.Closed), w.Closed)
+	})
 }
 
 // silence is what the manager's watches on a cluster have received since a fault began, and how the manager has reacted.
@@ -60,11 +83,14 @@ type silence struct {
 	report     *record.ViewError // the first error that names an idle timeout
 	otherError *record.ViewError // the last other error
 	moved      bool              // a watch went to another member
+	endedWatch bool              // it cannot report a timeout, and has ended a silent watch in time
 	overdue    bool              // the report came more than a timeout after the one before, in the same silence of one watch
 }
 
 func silenceSince(r *record.Record, cluster string, since time.Duration) silence {
 	s := silence{moved: len(r.Moved(cluster, since, r.End)) > 0}
+	s.endedWatch = r.Timing.IdleUnreported && EndedSilentWatch(r, cluster, "", trouble.Span{From: since, To: r.End})
+
 	var previous time.Duration // of the last report before since
 	for _, e := range r.Errors {
 		switch {
