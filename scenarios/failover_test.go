@@ -1,12 +1,15 @@
 package scenarios_test
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -109,4 +112,25 @@ func TestBenchDistinguishesStallingFromStuck(t *testing.T) {
 	require.Negative(t, stalling.Took)
 	require.InDelta(t, 0.3, share(stalling), 0.1)
 	require.Less(t, stalling.Stale, stalling.Bound)
+}
+
+func TestViewWithoutAnOldFactNeverRecovers(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	follow := func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
+		began := time.Now()
+		return watcher{}.follow(ctx, client, func(v harness.View) {
+			if time.Since(began) > 5*time.Second {
+				delete(v.Facts, harness.Subject{Kind: services.Instance, Name: "orders/2"}) // it is never written again
+			}
+			publish(v)
+		})
+	}
+	c := harness.NewCandidate("forgetful", harness.Mirror{Follow: follow}.New, services.Workload())
+
+	m := bench.Measure(t.Context(), virtual.New(t, 2), bench.Case{Name: "own", Fault: "Reset(alpha/leader)"}, c, bench.Options{Seed: 2})
+	require.Negative(t, m.Took, "%+v", m)
+	require.Greater(t, m.Stale, time.Minute)
 }

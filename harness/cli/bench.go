@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -166,7 +167,8 @@ func (b *benchmark) run(cmd *cobra.Command) error {
 		if r.Usage {
 			unusable = append(unusable, r)
 		}
-		if s.Measured = append(s.Measured, bench.Of(r)); len(s.Measured) == s.runs {
+		s.add(r)
+		if len(s.Measured) == s.runs {
 			finished++
 			since := all.progress.Elapsed().Seconds()
 			all.progress.Show(finished, fmt.Sprintf("%s: %d runs, %.0fs since the start", one.name, s.runs, since), true)
@@ -217,6 +219,12 @@ func (b *benchmark) runForSeed(row int, s *series, seed uint64) run {
 
 // reportFailures prints and returns the first failure of each kind in a series, with the command to reproduce it.
 func (b *benchmark) reportFailures(out io.Writer, row int, s *series) error {
+	for _, w := range s.wrongViews {
+		one := b.runForSeed(row, s, w.seed)
+		fmt.Fprintf(out, "%s, seed %d: its view was wrong: %s\n  again: %s\n",
+			one.name, w.seed, rank.FullName(w.verdict)+": "+rank.Headline(w.verdict.Evidence), rerunCommand(one.Spec, one.words...))
+	}
+
 	var errs []error
 	reported := map[error]bool{}
 	for _, m := range s.Measured {

@@ -13,6 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -22,6 +24,24 @@ type series struct {
 	engine runner.Engine
 	client runner.Client
 	runs   int // how many seeds are to be measured
+	// wrongViews has the first failure of each check that found wrong data, which the times do not show.
+	wrongViews []wrongView
+}
+
+type wrongView struct {
+	seed    uint64
+	verdict record.Verdict
+}
+
+// add adds the measurement of a run.
+func (s *series) add(r *harness.Result) {
+	s.Measured = append(s.Measured, bench.Of(r))
+	for _, v := range r.Failed() {
+		isWrong := v.Oracle == oracle.NothingLost{}.Name() || v.Oracle == oracle.NoWayBack{}.Name()
+		if isWrong && !slices.ContainsFunc(s.wrongViews, func(w wrongView) bool { return w.verdict.Oracle == v.Oracle }) {
+			s.wrongViews = append(s.wrongViews, wrongView{r.Seed, v})
+		}
+	}
 }
 
 // hasRuns reports whether the series has a run that did not end in a usage error.

@@ -21,6 +21,8 @@ import (
 //	    └─┴───────┴───────────► time
 //	     since   took
 //
+// A view also stalls while it lacks a fact that it has shown, and that etcd has not deleted.
+//
 // Staleness up to calm does not count: every commit causes some until it is shown. Because of (1), a view is not called fresh merely
 // because nothing could be committed. Lasting allowances are added to calm while they apply. ok is false if the view was not fresh at the
 // end of the record or the tenure, meaning the last tenure, whether or not it had begun at since.
@@ -38,9 +40,10 @@ func (r *Record) Recovery(cluster string, since time.Duration) (took time.Durati
 // viewHistory is how stale a manager's view of one cluster was during a tenure.
 type viewHistory struct {
 	*Record
-	tenure Tenure
-	times  trouble.Times
-	points []Point
+	tenure  Tenure
+	times   trouble.Times
+	points  []Point
+	dropped []trouble.Stall
 	// stalls do not depend on a user's limit, unless that is tighter than a calm cluster's.
 	stalls []trouble.Stall
 	// lenient means that the user allows a staler view than that.
@@ -48,7 +51,7 @@ type viewHistory struct {
 }
 
 func (r *Record) viewHistory(t Tenure) viewHistory {
-	v := viewHistory{Record: r, tenure: t, times: r.Trouble(t.Cluster), points: r.Staleness(t)}
+	v := viewHistory{Record: r, tenure: t, times: r.Trouble(t.Cluster), points: r.Staleness(t), dropped: r.droppedFacts(t)}
 
 	run := *r.Run
 	run.Timing.Within = 0
@@ -64,7 +67,7 @@ func (r *Record) viewHistory(t Tenure) viewHistory {
 	return v
 }
 
-// stallsAbove returns the periods in which the view was staler than a threshold. One that has not ended lasts forever.
+// stallsAbove returns the periods in which the view was staler than a threshold, or had dropped a fact. An open one lasts forever.
 func (v viewHistory) stallsAbove(threshold func(at time.Duration) time.Duration) (stalls []trouble.Stall) {
 	var open *trouble.Stall
 	for i, p := range v.points {
@@ -80,6 +83,10 @@ func (v viewHistory) stallsAbove(threshold func(at time.Duration) time.Duration)
 			open.To = p.At
 			open = nil
 		}
+	}
+
+	if len(v.dropped) > 0 {
+		return joinStalls(append(stalls, v.dropped...))
 	}
 	return stalls
 }

@@ -8,12 +8,19 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Judge returns the verdict on a requirement. If that is [record.NotAsked] for an idle timeout, its evidence is a reason to skip the run.
+// It ignores facts that the view has dropped, which only [All] can tell.
 func Judge(whole *record.Record, q scenario.Requirement) record.Expectation {
+	return judge(whole, q, false)
+}
+
+func judge(whole *record.Record, q scenario.Requirement, dropsFacts bool) record.Expectation {
 	r := recordAt(whole, q)
+	r.Scenario.IgnoresDroppedFacts = !dropsFacts
 
 	var e record.Expectation
 	switch q.Name {
@@ -35,8 +42,9 @@ func Judge(whole *record.Record, q scenario.Requirement) record.Expectation {
 // All returns the record's Checks, with a new verdict on each of its requirements, and the reasons for which those skip the run.
 func All(r *record.Record) (checks []record.Expectation, skips []string) {
 	checks = slices.Clone(r.Checks)
+	dropsFacts := len(r.Scenario.Requirements) > 0 && DropsFacts(r)
 	for _, q := range r.Scenario.Requirements {
-		e := Judge(r, q)
+		e := judge(r, q, dropsFacts)
 		if IsSkip(e) {
 			skips = append(skips, e.Evidence)
 		}
@@ -49,6 +57,13 @@ func All(r *record.Record) (checks []record.Expectation, skips []string) {
 		}
 	}
 	return checks, skips
+}
+
+// DropsFacts reports whether, in a finished run, a view has dropped a fact after a fault.
+func DropsFacts(r *record.Record) bool {
+	return slices.ContainsFunc(r.AllRecoveries(""), func(one trouble.Recovery) bool {
+		return slices.ContainsFunc(one.Stalls, func(s trouble.Stall) bool { return s.Dropped })
+	})
 }
 
 // IsSkip reports whether a verdict of [Judge] means that the scenario does not apply to the manager.

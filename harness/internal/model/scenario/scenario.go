@@ -16,6 +16,9 @@ type Record struct {
 	SkipUntested bool
 	// IgnoresClose means that the manager need not stop, so neither its Close nor its leftovers are judged.
 	IgnoresClose bool
+	// IgnoresDroppedFacts is set in the part of a record that a requirement is judged by, unless the whole shows that a fact was dropped.
+	// A part cannot show that, since the ledger learns late that a lease has expired.
+	IgnoresDroppedFacts bool
 }
 
 // IsZero reports whether nothing is on record.

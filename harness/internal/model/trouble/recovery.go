@@ -3,7 +3,11 @@ package trouble
 import "time"
 
 // Stall is a period in which a view was staler than a calm cluster allows. Age is how stale it got.
-type Stall struct{ From, To, Age time.Duration }
+type Stall struct {
+	From, To, Age time.Duration
+	// Dropped means that the view lacked a fact which it had shown, and which etcd had not deleted. That is a stall at any age.
+	Dropped bool
+}
 
 // Recovery is how a view fared from the start or the end of a fault until the next such change.
 type Recovery struct {

@@ -1,0 +1,89 @@
+package record
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+)
+
+// shownValue is what a view showed of a subject from an instant on.
+type shownValue struct {
+	at    time.Duration
+	value string
+}
+
+// droppedFacts returns a stall for each time that a tenure's view lacked a fact which it had shown, and which etcd had not deleted. Such a
+// view may have no staleness, since it has shown every update.
+func (r *Record) droppedFacts(t Tenure) (stalls []trouble.Stall) {
+	if r.Viewless || r.Beside > 0 || r.Scenario.IgnoresDroppedFacts {
+		return nil
+	}
+
+	until := r.Until(t)
+	shown := map[Subject][]shownValue{}
+	for _, v := range r.Views {
+		if v.Cluster == t.Cluster && t.From <= v.At && v.At <= until {
+			for _, ch := range v.Changes {
+				shown[ch.Subject] = append(shown[ch.Subject], shownValue{v.At, ch.Value})
+			}
+		}
+	}
+
+	updates := map[Subject][]*Commit{}
+	for i, c := range r.Commits {
+		if c.Cluster == t.Cluster {
+			updates[c.Subject] = append(updates[c.Subject], &r.Commits[i])
+		}
+	}
+
+	for subject, values := range shown {
+		stalls = append(stalls, missingPeriods(values, updates[subject], until)...)
+	}
+	return stalls
+}
+
+// missingPeriods returns when a view lacked a subject that existed. Each stall ends when the subject is back, or is deleted after all.
+func missingPeriods(shown []shownValue, updates []*Commit, until time.Duration) (stalls []trouble.Stall) {
+	for i, now := range shown {
+		next := slices.IndexFunc(updates, func(c *Commit) bool { return c.Value == now.value })
+		if next >= 0 && updates[next].Begun <= now.at {
+			updates = updates[next:] // the view has reached this update
+			continue
+		}
+		existed := len(updates) > 0 && updates[0].Begun <= now.at
+		if now.value != "" || !existed {
+			continue
+		}
+
+		s := trouble.Stall{From: now.at, To: math.MaxInt64, Dropped: true}
+		if i+1 < len(shown) {
+			s.To = shown[i+1].at
+		}
+		if next >= 0 {
+			s.To = min(s.To, updates[next].Begun)
+		}
+		s.Age = min(s.To, until) - s.From
+		stalls = append(stalls, s)
+	}
+	return stalls
+}
+
+// joinStalls sorts stalls, and joins those that overlap or touch.
+func joinStalls(all []trouble.Stall) (joined []trouble.Stall) {
+	slices.SortFunc(all, func(a, b trouble.Stall) int { return cmp.Compare(a.From, b.From) })
+	for _, s := range all {
+		if len(joined) == 0 || joined[len(joined)-1].To < s.From {
+			joined = append(joined, s)
+			continue
+		}
+
+		last := &joined[len(joined)-1]
+		last.To = max(last.To, s.To)
+		last.Age = max(last.Age, s.Age)
+		last.Dropped = last.Dropped || s.Dropped
+	}
+	return joined
+}
