@@ -18,7 +18,7 @@ import (
 )
 
 // BenchmarkFailover matches the bench command, with the same code and seeds, starting at 1. -benchtime 100x runs each case a hundred times.
-// The figures are seconds of virtual time; ns/op is the real cost of a run.
+// All figures are recoveries in virtual time, and ns/op is their mean. A run that never recovers fails the benchmark.
 func BenchmarkFailover(b *testing.B) {
 	for _, c := range bench.Cases() {
 		for _, name := range []string{"reference", "hedged"} {
@@ -29,12 +29,26 @@ func BenchmarkFailover(b *testing.B) {
 				}
 				sum := s.Summary()
 				require.Zero(b, sum.Broken+sum.Never, "%+v", s.Measured)
-				for unit, share := range map[string]float64{"min-s": 0, "median-s": 0.5, "p99-s": 0.99, "max-s": 1} {
-					took, _ := sum.Took.Quantile(share)
-					b.ReportMetric(took.Seconds(), unit)
-				}
+				reportRecoveries(b, sum.Took)
 			})
 		}
+	}
+}
+
+func reportRecoveries(b *testing.B, all bench.Durations) {
+	var total time.Duration
+	for _, took := range all {
+		total += took
+	}
+	b.ReportMetric(float64(total)/float64(len(all)), "ns/op")
+
+	quantiles := map[string]float64{"min-s": 0, "median-s": 0.5, "max-s": 1}
+	if len(all) >= 100 {
+		quantiles["p99-s"] = 0.99
+	}
+	for unit, share := range quantiles {
+		took, _ := all.Quantile(share)
+		b.ReportMetric(took.Seconds(), unit)
 	}
 }
 

@@ -40,6 +40,6 @@ func Example() {
 
 	median, _ := summary.Took.Quantile(0.5)
 	slowest, _ := summary.Took.Quantile(1)
-	b.ReportMetric(median.Seconds(), "median-s")
+	b.ReportMetric(float64(median), "ns/op") // otherwise that is the time to simulate
 	b.ReportMetric(slowest.Seconds(), "max-s")
 }

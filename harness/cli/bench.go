@@ -87,7 +87,8 @@ func newBench(c Catalogue) *cobra.Command {
 	f.Func("sweep", "measure each value of an `interval`, such as election=500ms,1s,2s; in virtual time, so not for programs",
 		b.sweep.Set)
 	f.BoolVar(&b.strict, "strict", false, "fail if a run is over its bound or never recovers")
-	f.BoolVar(&b.goBench, "gobench", false, "print Go benchmark lines for benchstat: each run's time, and the counts OVER and NEVER")
+	f.BoolVar(&b.goBench, "gobench", false,
+		"print Go benchmark lines for benchstat: each run's recovery, or else how long it waited, and the counts OVER and NEVER")
 	f.StringVar(&b.json, "json", "", jsonLinesUsage)
 	f.StringVar(&b.plot, "plot", "", "plot the recovery times to this `file`; "+plotFormatsHelp())
 	return cmd

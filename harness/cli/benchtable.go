@@ -80,7 +80,8 @@ func quantile(d bench.Durations, share float64) string {
 	return record.Stamp(took)
 }
 
-// printBenchmarkLines prints a line for each run that recovered, and one with the counts of each series.
+// printBenchmarkLines prints a line for each run, and one with the counts of each series. A run that never recovered has the time for
+// which it was measured: without it, only the lucky runs would be compared.
 func printBenchmarkLines(out io.Writer, list []*series) {
 	fmt.Fprintf(out, "goos: %s\ngoarch: %s\npkg: %s\n", runtime.GOOS, runtime.GOARCH, module)
 	fmt.Fprint(out, "Unit over assume=exact\nUnit never assume=exact\n") // benchstat then compares single values
@@ -94,8 +95,12 @@ func printBenchmarkLines(out io.Writer, list []*series) {
 		}
 		name = strings.ReplaceAll(name, " ", "_") // benchstat splits lines at spaces
 		for _, m := range s.Measured {
-			if m.Failure == "" && m.Took >= 0 {
-				fmt.Fprintf(out, "BenchmarkRecovery/%s\t1\t%d ns/op\n", name, m.Took.Nanoseconds())
+			took := m.Took
+			if took < 0 {
+				took = m.Length
+			}
+			if m.Failure == "" {
+				fmt.Fprintf(out, "BenchmarkRecovery/%s\t1\t%d ns/op\n", name, took.Nanoseconds())
 			}
 		}
 		sum := s.Summary()
