@@ -18,6 +18,7 @@ type tally struct {
 	failures   map[uint64]failure // by seed
 	unjudged   map[string]*Unjudged
 	situations map[string]bool
+	outlasted  map[string]bool        // see Line
 	recoveries map[string]*recoveries // by fault, begun or healed
 	margins    map[string][]float64   // by bound
 	outcomes   Outcomes
@@ -45,7 +46,7 @@ type recoveries struct {
 func newTally() *tally {
 	return &tally{
 		digests: map[uint64]source{}, failures: map[uint64]failure{}, unjudged: map[string]*Unjudged{}, situations: map[string]bool{},
-		recoveries: map[string]*recoveries{}, margins: map[string][]float64{},
+		recoveries: map[string]*recoveries{}, margins: map[string][]float64{}, outlasted: map[string]bool{},
 	}
 }
 
@@ -67,6 +68,9 @@ func (t *tally) add(dir string, l Line) error {
 	t.count(l)
 	for _, s := range l.Fresh {
 		t.situations[s] = true
+	}
+	for kind, outlasted := range l.Outlasted {
+		t.outlasted[kind] = t.outlasted[kind] || outlasted
 	}
 	for _, one := range l.Recoveries {
 		t.addRecovery(one)
@@ -141,6 +145,7 @@ func (t *tally) summary() *Summary {
 		Outcomes: t.outcomes,
 		Unjudged: []Unjudged{}, Recoveries: []FaultRecovery{}, Bounds: []BoundUse{},
 	}
+	s.untested = describeTooShort(t.outlasted)
 	s.cases = t.cases()
 	s.Failures, s.Unexplained = groups(s.cases)
 	s.Diagnoses = diagnoses(s.cases)

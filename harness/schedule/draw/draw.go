@@ -29,6 +29,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -46,6 +47,8 @@ type Space struct {
 	Told []string
 	// StartsOnce means that schedules have one fixed cluster, no rival and no Close; see [harness.Candidate.StartsOnce].
 	StartsOnce bool
+	// Limit is how long the manager may take to recover. If the long faults would end too soon to test that, they are stretched.
+	Limit time.Duration
 }
 
 // timing returns production's timing, which step lengths are derived from. On an engine with shorter timeouts, the same schedules are
@@ -92,6 +95,7 @@ func Schedule(seed uint64, space Space) schedule.Schedule {
 	}
 	d.drawIncidents()
 	d.drawRequestFault()
+	d.stretch()
 	return d.finish()
 }
 

@@ -1,0 +1,66 @@
+package soak
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// outlastedKinds returns [Line.Outlasted] for a run. A long fault on a member that the client was not watching proves nothing.
+func outlastedKinds(rec *record.Record) map[string]bool {
+	outlasted := map[string]bool{}
+	recoveries := rec.AllRecoveries("")
+	for _, f := range rec.Faults {
+		if kinds.Of(f.Name).Is(kinds.Once) {
+			continue
+		}
+
+		for _, r := range recoveries {
+			if r.Cluster != f.Scope.Cluster || r.From < f.From || r.From >= rec.Ended(f.To) {
+				continue
+			}
+
+			beganStall := r.From == f.From && len(r.Stalls) > 0 && r.Stalls[0].From >= r.From
+			if beganStall || hitWatch(rec, f) {
+				noteLength(outlasted, f.Name, r)
+			}
+		}
+	}
+	return outlasted
+}
+
+// noteLength notes what a period of a fault has shown, if anything.
+func noteLength(outlasted map[string]bool, kind string, r trouble.Recovery) {
+	stalled := len(r.Stalls) > 0
+	recovered := r.Lasting() >= 0
+	switch {
+	case r.Late, r.Waited > r.Limit, stalled && recovered && !r.Healed:
+		outlasted[kind] = true
+	case stalled && !recovered && !outlasted[kind]:
+		outlasted[kind] = false
+	}
+}
+
+// hitWatch reports whether the client had a watch on a fault's member when that began.
+func hitWatch(rec *record.Record, f record.Fault) bool {
+	return slices.ContainsFunc(rec.WatchedAt(f.Scope.Cluster, f.From-1), func(m string) bool { return slices.Contains(f.Hurt(), m) })
+}
+
+// describeTooShort names the kinds of faults that were never long enough; empty if there are none.
+func describeTooShort(outlasted map[string]bool) string {
+	var names []string
+	for kind, longEnough := range outlasted {
+		if !longEnough {
+			names = append(names, kind)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+
+	slices.Sort(names)
+	return "whether it recovers during " + strings.Join(names, ", ") + ": its view stalled, but no such fault outlasted its limit"
+}
