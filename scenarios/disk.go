@@ -18,6 +18,13 @@ func disk() []harness.Scenario {
 			Body:     hungLeaderDisk,
 		},
 		{
+			Name:     "hung-leader-falls-silent",
+			Summary:  "The watched leader's disk hangs, and it answers no progress request either. An idle timeout can notice that.",
+			Incident: "tidb #69047: its idle timeout fires only if the hung leader sends no progress",
+			Watches:  true,
+			Body:     hungLeaderFallsSilent,
+		},
+		{
 			Name:     "hung-leader-is-all-it-reaches",
 			Summary:  "The client can reach only the leader, whose disk hangs. It cannot get updates, and must report that.",
 			Incident: "kubernetes #97294: an apiserver that knows only its local etcd cannot tell whether it is quiet or broken",
@@ -108,6 +115,21 @@ func hungLeaderDisk(w *harness.World) {
 	hang.RequireRecovery(alpha)
 	hang.RequireCalm("beta")
 
+	hang.Heal()
+	w.RequireFresh(alpha)
+}
+
+func hungLeaderFallsSilent(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	leader := alpha.Leader()
+	w.StartManager(harness.WatchOn(leader))
+
+	hang := w.Inject(fault.HangDisk(leader))
+	drop := w.Inject(fault.DropProgress(leader))
+	hang.RequireRecovery(alpha)
+	hang.RequireCalm("beta")
+
+	drop.Heal()
 	hang.Heal()
 	w.RequireFresh(alpha)
 }

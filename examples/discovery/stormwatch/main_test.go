@@ -30,7 +30,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 	}
 	for _, stale := range []string{
 		"leader-isolated", "leader-deaf", "leader-unheard", "hung-leader-disk", "hung-then-moved-to-another-hung", "hung-follower-disk",
-		"hung-apply",
+		"hung-apply", "hung-leader-falls-silent",
 		"hung-disk-and-restart-of-the-other", "member-frozen", "client-blackholed", "half-open-connection", "two-members-blackholed",
 		"back-one-by-one", "progress-answered-events-withheld", "watch-create-unanswered",
 		"quiet-then-frozen", "quiet-then-hung", "both-clusters-hurt", "revision-goes-back", "advertised-address-unreachable",
