@@ -13,5 +13,6 @@ var freeze = define("Freeze", "all of the member's peer and client traffic stops
 	})
 
 // Freeze stops everything that a member sends and receives, from peers and clients, and closes nothing. A process after SIGSTOP behaves
-// like this, or a virtual machine during a migration.
+// like this, or a virtual machine during a migration. Unlike those, the member keeps its timers: it loses its leader, and after some
+// seconds ends the streams that require one. Their clients learn of that when the fault ends.
 func Freeze(m harness.Referrer) Fault { return freeze.onMember(m) }
