@@ -331,7 +331,7 @@ func TestOwnFaultIsDiagnosedByItsEffect(t *testing.T) {
 
 // wantDiagnoses lists the flawed managers by the diagnosis that their proof gets. No known bug fits the others.
 var wantDiagnoses = map[string]string{
-	"close-leak":         "keeps-last-cluster swap-keeps-old grants-again",
+	"close-leak":         "keeps-last-cluster swap-keeps-old",
 	"closed-client":      "reads-closed-client",
 	"compacted-revision": "ignores-compaction resume-from-read",
 	"error-not-retried":  "stops-when-refused",
@@ -339,6 +339,7 @@ var wantDiagnoses = map[string]string{
 	"false-idle-timeout": "no-progress progress-elsewhere resume-past-end",
 	"ignored-update":     "drops-while-busy",
 	"key-not-rewritten":  "writes-once",
+	"lease-leak":         "grants-again",
 	"lease-not-replaced": "keeps-lost-lease waits-without-lease",
 	"lock-held-too-long": "concurrency ignores-session-done claims-from-answer claims-until-told keeps-claim-after-session",
 	"lock-not-checked":   "claims-without-waiting",
