@@ -204,6 +204,7 @@ func TestEachFixRemovesItsDiagnosis(t *testing.T) {
 		{"stale-watch", "hung-leader-disk", managerByName(t, "probe-same-member"), sound},
 		{"watch-not-reopened", "leader-isolated", watcher{neverReopens: true}.candidate(), plain},
 		{"watch-not-reopened", "auth-token-expired", watcher{neverReopens: true}.candidate(), plain},
+		{"watch-not-reopened", "no-leader", watcher{neverReopens: true}.candidate(), plain},
 		{"serializable-read", "leader-isolated", watcher{polls: true, serializable: true}.candidate(), poller},
 		{"no-retry", "member-frozen", watcher{polls: true, noTimeout: true, noKeepalive: true}.candidate(), poller},
 		{"ttl-unit", "leader-moved", registrar{nanoseconds: true}.candidate(), registrar{}.candidate()},

@@ -238,7 +238,7 @@ func noSpaceAlarm(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	alarm := w.Inject(fault.Alarm(alpha))
-	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
+	sleepOutage(w, w.Timing().LeaseTTL+w.Timing().Refresh)
 	alarm.RequireCalm("beta")
 
 	alarm.Heal()

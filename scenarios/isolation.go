@@ -93,7 +93,7 @@ func oneOfManyClustersDies(w *harness.World) {
 	w.StartManager()
 
 	kill := w.Inject(fault.Kill(alpha.Leader()))
-	w.Sleep(4 * w.Timing().LeaseTTL) // long enough for an uncapped backoff to grow
+	sleepOutage(w, 4*w.Timing().LeaseTTL) // long enough for an uncapped backoff to grow
 	kill.RequireCalm(otherClusters(w, alpha)...)
 
 	kill.Heal()

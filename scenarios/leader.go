@@ -130,7 +130,7 @@ func noLeader(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 
 	lost := w.Inject(fault.LoseQuorum(alpha))
-	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
+	sleepOutage(w, w.Timing().LeaseTTL+w.Timing().Refresh)
 	lost.RequireCalm("beta")
 
 	lost.Heal()

@@ -150,7 +150,7 @@ func backOneByOne(w *harness.World) {
 	for _, m := range alpha.Members() {
 		holes = append(holes, w.Inject(fault.Blackhole(m)))
 	}
-	w.Sleep(2 * (w.Timing().LeaseTTL + w.Timing().Refresh))
+	sleepOutage(w, 2*(w.Timing().LeaseTTL+w.Timing().Refresh))
 	holes[0].RequireCalm("beta")
 
 	for _, hole := range holes {

@@ -7,7 +7,9 @@
 package scenarios
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -70,6 +72,12 @@ func waitBounds(w *harness.World) bound.Bounds {
 		return derived
 	}
 	return w.Bounds()
+}
+
+// sleepOutage waits for a time that follows from the manager's lease. Without a lease that is zero, so it then waits until etcd has ended
+// the watches that need a leader, and requests have timed out.
+func sleepOutage(w *harness.World, byLease time.Duration) {
+	w.Sleep(cmp.Or(byLease, 10*w.Timing().Election))
 }
 
 // attachedOrLeader returns the first member that the manager is attached to, or the leader if there is none.
