@@ -55,7 +55,8 @@ func (w *World) startOn(members []*Member) *managers.Manager {
 	open := w.blockOtherMembers(members)
 	wasOpened := w.openForVersionCheck(members, open)
 	defer func() {
-		if !wasOpened() && w.placing != placed && w.managers.Started() > 0 {
+		wasOpened() // they may have been opened too late
+		if w.placing == notPlaced && w.managers.Started() > 0 {
 			w.noteBlockedStart(members)
 		}
 	}()
@@ -76,21 +77,18 @@ func (w *World) startOn(members []*Member) *managers.Manager {
 	return first
 }
 
-// noteBlockedStart records that the scenario is ending while links are closed, since its failure would not mention them.
+// noteBlockedStart records that the closed links may have kept the manager from following a cluster. Its failure would not say so.
 func (w *World) noteBlockedStart(members []*Member) {
 	rec := w.Snapshot()
-	if len(rec.Traffic) == 0 { // it has not met the closed links
-		return
-	}
-
 	for _, m := range members {
 		log := rec.DeliveryLog(m.Cluster().Name())
 		followed := log != nil && len(log.Follows) > 0
 		if !followed && len(m.Cluster().Members()) > 1 {
 			w.placing = blockedStart
+			w.noteGap(run.Start, "any fault: to place it on %s, the other members refused connections, and it did not start", m)
+			return
 		}
 	}
-	w.noteGap(run.Start, "any fault: to place it on %s, the other members refused connections, and it did not start", members[0])
 }
 
 // openForVersionCheck calls open if the starting manager waits for the status of the other members, as RejectOldCluster does. Such code
@@ -122,12 +120,12 @@ func (w *World) openForVersionCheck(members []*Member, open func()) (wasOpened f
 	})
 }
 
-// sentOnlyStatus reports whether the manager has requested a status in a member's cluster, and nothing else but logins.
+// sentOnlyStatus reports whether the manager has requested a status in a member's cluster, and nothing else but logins and member lists.
 func (w *World) sentOnlyStatus(m *Member) bool {
 	return run.FromRecord(w.run.Recorder, func(r *record.Record) (sent bool) {
 		for _, t := range r.Traffic {
 			switch {
-			case t.Cluster != m.Cluster().Name(), t.Requests+t.Watches == 0, t.Method == "Authenticate":
+			case t.Cluster != m.Cluster().Name(), t.Requests+t.Watches == 0, t.Method == "Authenticate", t.Method == "MemberList":
 			case t.Method == "Status":
 				sent = true
 			default:

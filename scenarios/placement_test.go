@@ -84,6 +84,20 @@ func TestClientThatNeedsEveryEndpointIsPlaced(t *testing.T) {
 	}
 }
 
+func TestImpatientVersionCheckGetsASecondRun(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := watcherAfter(func(_ context.Context, config *clientv3.Config) error {
+		config.RejectOldCluster = true
+		config.DialTimeout = 900 * time.Millisecond
+		return nil
+	})
+	r, _, _ := placeOn(t, "m2", c)
+	require.Equal(t, record.Passed, r.Outcome, r)
+}
+
 func TestClientOfTheFirstEndpointFailsItsStart(t *testing.T) {
 	if testutil.Delegated(t) {
 		return
