@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,15 +18,15 @@ import (
 
 var quota = harness.Subject{Kind: "setting", Name: "quota"}
 
-// quotaWorkload sets and deletes a key whose default is "none". deleted is the value that it gives the ledger for a deletion.
-func quotaWorkload(deleted string) *harness.Workload {
+// quotaWorkload sets and deletes a key whose default is "none". It gives the ledger the values of deleted in turn.
+func quotaWorkload(deleted ...string) *harness.Workload {
 	write := func(ctx context.Context, l *harness.Ledger) (err error) {
 		pace := l.Pace()
 		defer pace.End()
 
 		for n := 1; err == nil && pace.Next(ctx); n++ {
 			if n%3 == 0 {
-				err = l.Write(ctx, quota, deleted, clientv3.OpDelete("/quota"))
+				err = l.Write(ctx, quota, deleted[n%len(deleted)], clientv3.OpDelete("/quota"))
 			} else {
 				err = l.Write(ctx, quota, strconv.Itoa(n), clientv3.OpPut("/quota", strconv.Itoa(n)))
 			}
@@ -52,6 +54,8 @@ func TestViewMayShowTheWorkloadsDefault(t *testing.T) {
 	}{
 		{"", "none", record.Passed},
 		{"none", "none", record.Passed},
+		{"none,", "none", record.Passed},
+		{",none", "none", record.Passed},
 		{"", "", record.Passed},
 		{"", "unlimited", record.Failed},
 	} {
@@ -59,6 +63,9 @@ func TestViewMayShowTheWorkloadsDefault(t *testing.T) {
 			show := func(value string) { publish(harness.View{Facts: harness.Facts{quota: cmp.Or(value, test.shown)}}) }
 			show("")
 			for response := range client.Watch(ctx, "/quota", clientv3.WithRev(1)) {
+				if response.Header.Revision%10 == 0 { // it falls behind by several updates
+					pause(ctx, 1700*time.Millisecond)
+				}
 				for _, e := range response.Events {
 					show(string(e.Kv.Value))
 				}
@@ -66,7 +73,7 @@ func TestViewMayShowTheWorkloadsDefault(t *testing.T) {
 			return nil
 		}
 
-		c := harness.NewCandidate("quota", harness.Mirror{Follow: follow}.New, quotaWorkload(test.deleted))
+		c := harness.NewCandidate("quota", harness.Mirror{Follow: follow}.New, quotaWorkload(strings.Split(test.deleted, ",")...))
 		r := execute(t, scenarioByName(t, "leader-moved"), c)
 		require.Equal(t, test.want, r.Outcome, "%+v: %s", test, r)
 	}

@@ -100,7 +100,7 @@ func (b *backup) facts(c *Cluster) Facts {
 	}
 	facts := c.sharedFacts(b)
 	maps.Copy(facts, c.ledger.workload.deriveFacts(keys))
-	return facts
+	return c.ledger.defaults.restoredFacts(facts)
 }
 
 // Restorable returns an error if Restore is not possible: there is no backup, or the workload has no Facts function.

@@ -26,7 +26,7 @@ import (
 type Ledger struct {
 	cluster  *Cluster
 	workload *Workload
-	defaults Facts        // of absent keys
+	defaults *defaults
 	timing   bound.Timing // the engine's own, which the programs follow
 
 	mu      sync.Mutex
@@ -47,7 +47,7 @@ type Ledger struct {
 
 func newLedger(c *Cluster, w *Workload, t bound.Timing) *Ledger {
 	return &Ledger{
-		cluster: c, workload: w, defaults: defaultFacts(w), timing: t,
+		cluster: c, workload: w, defaults: newDefaults(w), timing: t,
 		leases: map[clientv3.LeaseID]bool{}, traces: map[string]int64{}, inFlight: map[int][]record.Commit{},
 	}
 }
@@ -95,7 +95,7 @@ func (l *Ledger) WriteUnreadable(ctx context.Context, s record.Subject, then ...
 func (l *Ledger) commits(begun time.Duration, changes ...record.Change) []record.Commit {
 	commits := make([]record.Commit, len(changes))
 	for i, c := range changes {
-		commits[i] = record.Commit{Begun: begun, Cluster: l.cluster.name, Subject: c.Subject, Value: c.Value}
+		commits[i] = record.Commit{Begun: begun, Cluster: l.cluster.name, Subject: c.Subject, Value: l.defaults.recordedValue(c)}
 	}
 	return commits
 }

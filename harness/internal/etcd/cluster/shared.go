@@ -103,7 +103,7 @@ func LedgerFacts(c *Cluster, facts, previous Facts) Facts {
 			}
 		})
 	}
-	return c.ledger.withoutDefaults(facts)
+	return c.ledger.defaults.recordedFacts(facts)
 }
 
 // sharedFacts returns what the ledger had committed up to a backup, for the keys of its templates that managers have written too.

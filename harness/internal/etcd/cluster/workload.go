@@ -26,7 +26,7 @@ type Workload struct {
 	// Things are the locks or leaderships that managers can own. Each has at most one owner. Set them with [Workload.SetLocks].
 	Things []Thing
 	// Facts returns the facts derived from the values of all keys under the prefixes, by key. Managers of this repository use it.
-	// What it returns for no keys at all are defaults, which a view may show for subjects that do not exist.
+	// What it returns for no keys, or only for Keys, are defaults, which a view may show for subjects that do not exist.
 	Facts func(values map[string]string) Facts
 	// Keys are put into each cluster before anything else runs, with their values. They are not facts.
 	Keys map[string]string
@@ -99,7 +99,7 @@ func (w *Workload) deriveFacts(keys map[string]string) Facts {
 // OwnFacts returns the facts derived from the managers' own writes to a cluster. They are not in the ledger, so they are not checked.
 func OwnFacts(c *Cluster) Facts {
 	own := maps.Clone(c.ledger.workload.deriveFacts(c.ownValues()))
-	maps.DeleteFunc(own, func(s record.Subject, value string) bool { return c.ledger.defaults[s] == value })
+	maps.DeleteFunc(own, func(s record.Subject, value string) bool { return c.ledger.defaults.facts[s] == value })
 	return own
 }
 
