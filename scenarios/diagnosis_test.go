@@ -279,6 +279,13 @@ func TestOtherKeysChangeNoDiagnosis(t *testing.T) {
 	}
 }
 
+func TestIgnoredLateDeletionIsNoStaleWatch(t *testing.T) {
+	testutil.Long(t)
+	r := execute(t, scenarioByName(t, "late-events"), watcher{ignoresDeletes: true}.candidate())
+	require.Equal(t, record.Failed, r.Outcome, r)
+	require.NotContains(t, r.String(), "stale-watch")
+}
+
 func TestSerializableReadIsOneProblem(t *testing.T) {
 	testutil.Long(t)
 	r := execute(t, scenarioByName(t, "leader-isolated"), watcher{polls: true, serializable: true}.candidate())

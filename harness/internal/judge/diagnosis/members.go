@@ -79,8 +79,14 @@ func watchedMemberWasUnreachable(f *failure) bool {
 }
 
 var staleWatch = rules{
-	when(watchWasOnBadMember, hadHealthyMember, faultHeldUpdatesBack).unless(watchedMemberWasUnreachable, watchHadJustMoved).
+	when(watchWasOnBadMember, hadHealthyMember, faultHeldUpdatesBack).
+		unless(watchedMemberWasUnreachable, watchHadJustMoved, keptLackingDeliveredUpdate).
 		say(describeStaleWatch),
+}
+
+// keptLackingDeliveredUpdate holds if a slow watch had only just delivered the update, and the view did not show it soon either.
+func keptLackingDeliveredUpdate(f *failure) bool {
+	return f.hasRule(rule.NotShown) && updateCameOnWatch(f.at(f.v.At+prompt))
 }
 
 func faultHeldUpdatesBack(f *failure) bool {
