@@ -45,3 +45,12 @@ func TestEndOfResetAllowsNoIdleTimeout(t *testing.T) {
 		require.Equal(t, c.want, r.Deadline("alpha", reset.To)-reset.To, name)
 	}
 }
+
+func TestNextResetLeavesTheLimitOfTheLast(t *testing.T) {
+	r := Empty()
+	r.Timing = bound.Production().With(bound.Manager{IdleTimeout: 90 * time.Second})
+	scope := Scope{Cluster: "alpha", Harm: harm.OnlyDisconnects}
+	r.Faults = []Fault{{To: time.Minute, Scope: scope}, {From: 61 * time.Second, To: time.Hour, Scope: scope}}
+
+	require.Equal(t, 15550*time.Millisecond, r.Trouble("alpha").LimitAtEnd(time.Minute))
+}

@@ -118,7 +118,8 @@ func (r *Record) needsOnlyReconnect(f Fault) bool {
 	// Any other fault, however old, may have left a member silent.
 	return !slices.ContainsFunc(r.FaultsOn(f.Scope.Cluster), func(other Fault) bool {
 		hasEnded := 0 <= other.To && other.To <= f.To+r.Timing.RequestTimeout // several members take a moment to restart
-		isHarmless := hasEnded && other.Scope.Harm.Has(harm.OnlyDisconnects)
+		cameLater := other.From >= f.To                                       // it has its own limit
+		isHarmless := (hasEnded || cameLater) && other.Scope.Harm.Has(harm.OnlyDisconnects)
 		return other.From <= f.To+limit && !isHarmless
 	})
 }
