@@ -88,7 +88,7 @@ func newBench(c Catalogue) *cobra.Command {
 		b.sweep.Set)
 	f.BoolVar(&b.strict, "strict", false, "fail if a run is over its bound or never recovers")
 	f.BoolVar(&b.goBench, "gobench", false,
-		"print Go benchmark lines for benchstat: each run's recovery, or else how long it waited, and the counts OVER and NEVER")
+		"print Go benchmark lines for benchstat: each run's recovery, with 24 h for never, and the counts OVER and NEVER")
 	f.StringVar(&b.json, "json", "", jsonLinesUsage)
 	f.StringVar(&b.plot, "plot", "", "plot the recovery times to this `file`; "+plotFormatsHelp())
 	return cmd

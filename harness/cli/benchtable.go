@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
@@ -80,8 +81,10 @@ func quantile(d bench.Durations, share float64) string {
 	return record.Stamp(took)
 }
 
-// printBenchmarkLines prints a line for each run, and one with the counts of each series. A run that never recovered has the time for
-// which it was measured: without it, only the lucky runs would be compared.
+// neverRecovered stands for the time of a run that never recovered. Without such runs, benchstat would compare only the lucky ones.
+const neverRecovered = 24 * time.Hour
+
+// printBenchmarkLines prints a line for each run, and one with the counts of each series.
 func printBenchmarkLines(out io.Writer, list []*series) {
 	fmt.Fprintf(out, "goos: %s\ngoarch: %s\npkg: %s\n", runtime.GOOS, runtime.GOARCH, module)
 	fmt.Fprint(out, "Unit over assume=exact\nUnit never assume=exact\n") // benchstat then compares single values
@@ -97,7 +100,7 @@ func printBenchmarkLines(out io.Writer, list []*series) {
 		for _, m := range s.Measured {
 			took := m.Took
 			if took < 0 {
-				took = m.Length
+				took = neverRecovered
 			}
 			if m.Failure == "" {
 				fmt.Fprintf(out, "BenchmarkRecovery/%s\t1\t%d ns/op\n", name, took.Nanoseconds())

@@ -60,6 +60,8 @@ func (t *tenure) provenAt(r trouble.Recovery, w evidence.Wait) time.Duration {
 
 	active := slices.ContainsFunc(t.FaultsOn(t.cluster), func(f record.Fault) bool { return f.To < 0 })
 	switch n := len(r.Stalls); {
+	case n == 1 && r.Stalls[0].Dropped && !active: // a fresh update does not show that the other facts are back
+		return r.Stalls[0].To + wait
 	case n > 1, n == 1 && active && t.Timing.Virtual():
 		return max(r.Stalls[n-1].To, t.derivedDeadline(r)) + wait
 	case n == 1 && active:
