@@ -84,6 +84,7 @@ func TestSoakNamesFaultsThatWereTooShort(t *testing.T) {
 	}
 
 	const line = "not tested: whether it recovers during HangDisk:"
+	require.NotContains(t, summaryWith("5s for 8s Reset(alpha/m1); 5s for 8s Reset(alpha/m2); 5s for 8s Reset(alpha/m3)"), "not tested")
 	require.Contains(t, summaryWith("5s for 8s HangDisk(alpha/leader)"), line)
 	require.Contains(t, summaryWith("5s for 30s HangDisk(alpha/follower)"), line)
 	require.NotContains(t, summaryWith("5s for 30s HangDisk(alpha/leader)"), line)

@@ -145,7 +145,7 @@ func (t *tally) summary() *Summary {
 		Outcomes: t.outcomes,
 		Unjudged: []Unjudged{}, Recoveries: []FaultRecovery{}, Bounds: []BoundUse{},
 	}
-	s.untested = describeTooShort(t.outlasted)
+	s.NotTested = describeTooShort(t.outlasted)
 	s.cases = t.cases()
 	s.Failures, s.Unexplained = groups(s.cases)
 	s.Diagnoses = diagnoses(s.cases)

@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// outlastedKinds returns [Line.Outlasted] for a run. A long fault on a member that the client was not watching proves nothing.
+// outlastedKinds returns [Line.Outlasted] for a run. A fault proves nothing on a member that the client was not watching, or while no
+// client could read.
 func outlastedKinds(rec *record.Record) map[string]bool {
 	outlasted := map[string]bool{}
 	recoveries := rec.AllRecoveries("")
@@ -18,8 +19,10 @@ func outlastedKinds(rec *record.Record) map[string]bool {
 			continue
 		}
 
+		outages := trouble.Union(rec.Trouble(f.Scope.Cluster).Unreadable)
 		for _, r := range recoveries {
-			if r.Cluster != f.Scope.Cluster || r.From < f.From || r.From >= rec.Ended(f.To) {
+			isOfFault := r.Cluster == f.Scope.Cluster && f.From <= r.From && r.From < rec.Ended(f.To)
+			if !isOfFault || outages.Contains(r.From+r.Waited/2) {
 				continue
 			}
 
