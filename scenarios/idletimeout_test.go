@@ -53,8 +53,8 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 		{"rare writes", func(c *timedClient) { c.writeEvery = 14 * second }, record.Passed, "passed$"},
 		{"plain error", func(c *timedClient) { c.plainError = true }, record.NotJudged, `the method IdleTimeout\(\)`},
 		{"hidden", func(c *timedClient) { c.hidesError = true }, record.Failed, "set IdleUnreported"},
-		{"unreported", unreported(10 * second), record.Passed, "passed$"},
-		{"unreported and coarse", unreported(7 * second), record.Passed, "passed$"},
+		{"unreported", unreported(10 * second), record.Passed, "not tested: whether .* fires early"},
+		{"unreported and coarse", unreported(7 * second), record.Passed, "passed"},
 		{"unreported and late", unreported(11 * second), record.Failed, "too slow to end .* upper bound"},
 		{"unreported and missing", unreported(0), record.Failed, "too slow to end"},
 		{"no timing", func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.NotAsked, "IdleTimeout .* Timing"},
@@ -72,6 +72,20 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 			assert.Regexp(t, c.text, r.String())
 		})
 	}
+}
+
+func TestUnreportedTimeoutMustSpareAQuietCluster(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	client := topologyClient()
+	unreported(client.idleTimer)(client)
+	client.declared.ProgressInterval = 0
+
+	r := executeBriefly(t, 1, scenarioByName(t, "reset-while-quiet"), client.candidate())
+	assert.Contains(t, r.String(), "of silence, but no fault was in force")
 }
 
 // Lost requests cut nothing between the member and the client, so only the scenario knows that the watch must fall silent.
