@@ -156,9 +156,11 @@ func (m *manager) watchNeeds(w evidence.Wait) (needs []evidence.Need) {
 	if w.Stage != evidence.End {
 		return nil
 	}
-	b := m.Bounds()
+	b := trouble.Derived(m.Timing) // the user's limit is about staleness, and may be an hour
 	for _, t := range m.current("") {
-		calm, start, routine := t.due(w)+b.Usual(), t.ManagerStart, min(t.Disturbed()-1, t.End)
+		calm := min(t.due(w), w.From+b.Regain(1)+b.Overtime()) + b.Usual()
+		start := t.ManagerStart
+		routine := min(t.Disturbed()-1, t.End)
 		if t.watchesIncrease(routine, t.End) {
 			needs = append(needs, evidence.Need{What: "extra watches to be closed", Until: calm + b.Attach()})
 		}
