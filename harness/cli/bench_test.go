@@ -9,7 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -76,6 +78,19 @@ func TestStrictBenchFailsWithoutRecovery(t *testing.T) {
 	require.NotContains(t, c.stderr, "polling manager, seed 1")
 	require.Contains(t, c.stdout, "BenchmarkBound/case=member-frozen/manager=polling\t1\t0 over\t0 never\n")
 	require.Contains(t, c.stdout, "BenchmarkBound/case=member-frozen/manager=watching\t1\t1 over\t1 never\n")
+	require.Contains(t, c.stdout, "BenchmarkRecovery/case=member-frozen/manager=watching\t1\t86400000000000 ns/op\n")
+}
+
+func TestBenchPrintsAWrongViewOnce(t *testing.T) {
+	var s series
+	for _, check := range []string{"freshness", "nothing lost", "nothing lost"} {
+		s.add(&harness.Result{Verdicts: []record.Verdict{{Oracle: check, Outcome: record.Failed, Evidence: "a key vanished"}}})
+	}
+	s.Measured = nil
+
+	var out strings.Builder
+	require.NoError(t, new(benchmark).reportFailures(&out, 0, &s))
+	require.Regexp(t, `^.*its view was wrong: nothing lost: a key vanished\n  again: .*\n$`, out.String())
 }
 
 func TestOnlyLateRecoveryMissesItsBound(t *testing.T) {

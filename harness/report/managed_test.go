@@ -71,7 +71,7 @@ func TestStoredFaultNamesTargetManager(t *testing.T) {
 		[]string{"m1"},
 		3000, 6000, 2, "T", 11950, 0, "BlackholeManager",
 		[]string{"m1"},
-		"unreachable",
+		"unreachable", 0,
 	}}, NewRun(twoManagers(), "").Record.Faults)
 }
 

@@ -60,8 +60,8 @@ func TestNewRunConvertsRecord(t *testing.T) {
 	rec := r.Record
 	require.Equal(t, 10000.0, rec.End)
 	require.Equal(t, []Fault{
-		{"HangDisk(alpha/m1)", "alpha", []string{"m1"}, 1500, -1, 0, "HungMember", 6000, 200, "HangDisk", []string{"m1"}, "hung"},
-		{"Alarm(alpha)", "alpha", []string{"m1"}, 3000, 4000, 0, "T", 11950, 0, "Alarm", []string{"m1"}, "Alarm"},
+		{"HangDisk(alpha/m1)", "alpha", []string{"m1"}, 1500, -1, 0, "HungMember", 6000, 200, "HangDisk", []string{"m1"}, "hung", 0},
+		{"Alarm(alpha)", "alpha", []string{"m1"}, 3000, 4000, 0, "T", 11950, 0, "Alarm", []string{"m1"}, "Alarm", 0},
 	}, rec.Faults, "a fault of a whole cluster touches all members that are in it")
 	require.Equal(t, []Watch{{"alpha", "m1", "/k", 500, 4000, ""}, {"alpha", "m2", "/k", 4500, -1, "watch is stale"}}, rec.Watches)
 	require.Equal(t, []Violation{{4200, "alpha", "freshness"}}, rec.Violations)

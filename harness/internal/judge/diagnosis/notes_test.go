@@ -43,7 +43,7 @@ func freshnessFailure(t *testing.T, r *record.Record) record.Verdict {
 }
 
 func TestWithinIsNamedOnlyForUnaidedRecovery(t *testing.T) {
-	require.Contains(t, freshnessFailure(t, stalledUntil(second(45))).Symptom, "set Within or --within, for HangDisk")
+	require.Contains(t, freshnessFailure(t, stalledUntil(second(45))).Symptom, "during HangDisk; to accept that, set Within")
 
 	promised := stalledUntil(second(45))
 	promised.Faults[0].Allowance = record.Allowance{Name: record.Promised, Recovery: second(20)}
