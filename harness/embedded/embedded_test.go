@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -38,11 +39,16 @@ type testCluster struct {
 
 func start(t testing.TB, members int) *testCluster {
 	t.Helper()
+	return startIntercepted(t, members, nil)
+}
+
+func startIntercepted(t testing.TB, members int, interceptor grpc.UnaryServerInterceptor) *testCluster {
+	t.Helper()
 	timing := bound.Compressed()
 	s := &testCluster{t: t, board: point.NewBoard(timing.Heartbeat, nil), timing: timing}
 	var err error
 	s.Members, err = embedded.Engine{}.Start(t.Context(), harness.Spec{Name: cluster, Members: members}, harness.Env{
-		Timing: timing, Board: s.board, Recorder: record.NewRecorder(timing), Dir: t.TempDir(), Log: zap.NewNop(),
+		Timing: timing, Board: s.board, Recorder: record.NewRecorder(timing), Dir: t.TempDir(), Log: zap.NewNop(), Interceptor: interceptor,
 	})
 	require.NoError(t, err)
 	for i := range members {
@@ -374,5 +380,32 @@ func BenchmarkStart(b *testing.B) {
 		b.StopTimer()
 		s.close()
 		b.StartTimer()
+	}
+}
+
+// etcd would panic at its closed database.
+func TestKilledMemberRefusesALateRead(t *testing.T) {
+	testutil.SkipIfShort(t)
+	arrived := make(chan struct{})
+	result := make(chan error, 1)
+	tc := startIntercepted(t, 1, func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		close(arrived)
+		<-ctx.Done()
+		time.Sleep(300 * time.Millisecond) // it waits for a processor
+		response, err := handle(context.WithoutCancel(ctx), request)
+		result <- err
+		return response, err
+	})
+	defer tc.close()
+	_, err := tc.direct("m1").Put(t.Context(), "/key", "1")
+	require.NoError(t, err)
+
+	client := tc.client("m1")
+	go func() { _, _ = client.Get(t.Context(), "/key", clientv3.WithSerializable()) }()
+	<-arrived
+	require.NoError(t, tc.Kill(t.Context(), "m1"))
+
+	if err := <-result; err != nil { // on a busy machine, the read may still come first
+		require.ErrorContains(t, err, "the member is down")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	serverstorage "go.etcd.io/etcd/server/v3/storage"
 	"go.etcd.io/raft/v3"
+	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/inprocess"
@@ -42,6 +43,7 @@ type member struct {
 type incarnation struct {
 	etcd          *embed.Etcd
 	server        *inprocess.Server
+	calls         *members.Calls // of clients
 	node          raft.Node
 	death         *inprocess.Death
 	peerTransport *callerTransport
@@ -145,12 +147,13 @@ func (m *member) awaitServing(ctx context.Context, r *incarnation) error {
 
 // startServer starts the server.
 func (m *member) startServer() (*incarnation, error) {
-	r := &incarnation{ready: make(chan struct{})}
+	r := &incarnation{ready: make(chan struct{}), calls: members.NewCalls()}
 	r.death = inprocess.NewDeath(func(cause error) { m.onExit(r, cause) })
 	config, err := m.config(r.death)
 	if err != nil {
 		return nil, err
 	}
+	config.GRPCAdditionalServerOptions = append(config.GRPCAdditionalServerOptions, grpc.ChainUnaryInterceptor(r.calls.Intercept))
 	err = r.death.Start(func() (err error) {
 		r.etcd, err = embed.StartEtcd(config)
 		return err
@@ -297,6 +300,7 @@ func (m *member) stop() error {
 	}
 	r.server.CloseDirect()
 	err := r.death.AwaitStop(func() {
+		r.calls.Close() // etcd would stop its gRPC server first, but that is no sudden death
 		r.etcd.Server.HardStop()
 		r.etcd.Close()
 	}, r.etcd.Server.StoppingNotify(), r.storage)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"reflect"
 	"slices"
-	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,21 +15,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
 
-var errDown = status.Error(codes.Unavailable, "the member is down")
-
-// directConn is a client connection to a server without a network, and knows which calls are under way. They must end before a server that
-// is stopped closes its database, since etcd panics if a call uses a closed database. For calls over a network, the gRPC server takes care
-// of that.
+// directConn is a client connection to a server without a network.
 type directConn struct {
 	server  *members.Server
 	auth    auth.AuthStore
 	methods []method
-	ctx     context.Context // ends when the server is about to stop
-	cancel  context.CancelFunc
-
-	mu     sync.Mutex // guards closed, and every Add to active
-	closed bool
-	active sync.WaitGroup
+	calls   *members.Calls
 }
 
 // method is a unary method of one of the server's services.
@@ -41,22 +31,11 @@ type method struct {
 }
 
 func newDirectConn(s *members.Server, a auth.AuthStore) *directConn {
-	c := &directConn{server: s, auth: a}
-	c.ctx, c.cancel = context.WithCancel(context.Background())
-	return c
+	return &directConn{server: s, auth: a, calls: members.NewCalls()}
 }
 
 // asRoot returns ctx for a call as the user root, if authentication is on. The server itself makes a token for it, as for its own requests.
 func (c *directConn) asRoot(ctx context.Context) context.Context { return c.auth.WithRoot(ctx) }
-
-// close refuses further calls, interrupts those under way and blocks until they have ended.
-func (c *directConn) close() {
-	c.mu.Lock()
-	c.closed = true
-	c.mu.Unlock()
-	c.cancel()
-	c.active.Wait()
-}
 
 // RegisterService makes the unary methods of a service callable by [directConn.Invoke].
 func (c *directConn) RegisterService(d *grpc.ServiceDesc, service any) {
@@ -67,29 +46,18 @@ func (c *directConn) RegisterService(d *grpc.ServiceDesc, service any) {
 
 // Invoke makes one call and counts it as under way until it returns. The call is interrupted when the server is about to stop.
 func (c *directConn) Invoke(ctx context.Context, name string, request, response any, _ ...grpc.CallOption) error {
-	ctx = c.asRoot(ctx) // without the lock, since a server that hangs may keep it waiting
-	c.mu.Lock()
-	if c.closed {
-		c.mu.Unlock()
-		return errDown
-	}
-	c.active.Add(1)
-	c.mu.Unlock()
-	defer c.active.Done()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.ctx, cancel)()
+	ctx = c.asRoot(ctx) // before the call counts, since a server that hangs may keep it waiting
 	m := c.methods[slices.IndexFunc(c.methods, func(m method) bool { return m.name == name })]
 	reply, err := m.handle(m.service, ctx, func(received any) error {
 		shallowCopy(request, received)
 		return nil
-	}, nil)
+	}, c.calls.Intercept)
 	if err != nil {
 		return err
 	}
 	// A kill releases what faults hold, so a call may finish before it is interrupted. A dead member does not answer it.
 	if members.Stopped(c.server) {
-		return errDown
+		return members.ErrStopped
 	}
 	shallowCopy(reply, response)
 	return nil

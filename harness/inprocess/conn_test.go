@@ -31,10 +31,10 @@ func TestKilledMemberDoesNotAcknowledgeDirectWrite(t *testing.T) {
 	var server members.Server
 	member.Serving.Store(&server)
 	conn := newDirectConn(&server, noAuth{})
-	defer conn.close()
+	defer conn.calls.Close()
 	pb.RegisterKVServer(conn, dyingKV{member: &member})
 
 	_, err := pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{})
 
-	require.ErrorIs(t, err, errDown)
+	require.ErrorIs(t, err, members.ErrStopped)
 }

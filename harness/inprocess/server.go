@@ -58,7 +58,7 @@ func (s *Server) status() engine.Status {
 // CloseDirect closes the direct client: it interrupts the calls under way and blocks until they have ended. It must be called before the
 // server is stopped, and after everything that holds the server, such as a fault, has been released.
 func (s *Server) CloseDirect() {
-	s.conn.close()
+	s.conn.calls.Close()
 	_ = s.Direct.Close() // the error only means that its context has ended
 }
 
