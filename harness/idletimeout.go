@@ -31,6 +31,9 @@ func (i *Injection) RequireIdleTimeout(c *Cluster) {
 
 	e := w.evaluate(&q)
 	if e.Outcome == record.Passed {
+		if w.Timing().IdleUnreported && len(i.idleClusters) == 0 {
+			w.noteGap(run.IdleTimeoutReported, "whether its idle timeout fires early: with IdleUnreported, that looks like a reload")
+		}
 		i.idleClusters = append(i.idleClusters, c)
 	}
 	w.require(q, e)
