@@ -273,9 +273,8 @@ func TestOtherKeysChangeNoDiagnosis(t *testing.T) {
 		}
 
 		c := harness.NewCandidate(name, harness.Mirror{Follow: follow}.New, services.Workload())
-		for scenario, want := range map[string]string{"leader-isolated": "watch-not-reopened", "compacted-while-away": "compacted-revision"} {
-			require.Contains(t, execute(t, scenarioByName(t, scenario), c).String(), want)
-		}
+		require.Contains(t, runFollower(t, c, "leader-isolated").String(), "watch-not-reopened")
+		require.Contains(t, runFollower(t, c, "compacted-while-away").String(), "compacted-revision")
 	}
 }
 

@@ -143,7 +143,8 @@ func TestEachHalfOfCredentialsIsDeclaredAlone(t *testing.T) {
 	on := func(spec harness.Spec) *harness.Result {
 		spec.Name = "alpha"
 		spec.Members = 1
-		return execute(t, harness.Scenario{Name: "own", Clusters: []harness.Spec{spec}, Body: func(w *harness.World) { w.StartManager() }}, c)
+		start := func(w *harness.World) { w.StartManager() }
+		return execute(t, harness.Scenario{Name: "own", Clusters: []harness.Spec{spec}, Body: start}, c)
 	}
 
 	c.NoTLS = true
