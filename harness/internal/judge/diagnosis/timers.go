@@ -15,11 +15,24 @@ import (
 const advisedBackoffCap = 3 * time.Second
 
 var longBackoff = rules{
-	when(wasLate, hadHealthyMember, pausedLongBetweenDials).unless(dialedSinceLastChange, dialMayHaveHung).say(func(f *failure) string {
-		_, longest := f.dialPauses()
-		return fmt.Sprintf("Its pauses between dials had grown to %s, so it still had no connection %s after etcd was back.",
-			rounded(longest), rounded(f.v.At-f.lastChange))
-	}),
+	when(wasLate, hadHealthyMember, pausedLongBetweenDials).among(startOfStall).unless(dialedSinceLastChange, dialMayHaveHung).
+		say(func(f *failure) string {
+			_, longest := f.dialPauses()
+			return fmt.Sprintf("Its pauses between dials had grown to %s, so it still had no connection %s after etcd was back.",
+				rounded(longest), rounded(f.v.At-f.lastChange))
+		}),
+}
+
+// startOfStall returns the failure as of when the view first missed its limit. If one of several watches catches up, another violation
+// begins at once, and that may be the worst.
+func startOfStall(f *failure) []*failure {
+	start := f.v.At
+	for _, w := range slices.Backward(f.v.Wrong) {
+		if w.Cluster == f.v.Cluster && w.To == start && w.From > f.lastChange {
+			start = w.From
+		}
+	}
+	return []*failure{f.at(start)}
 }
 
 // disconnectedAt returns when the client lost its last connection. A very brief one is a failed attempt, and does not count.
