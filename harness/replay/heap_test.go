@@ -1,0 +1,65 @@
+package replay
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"testing"
+	"time"
+	_ "unsafe" // for go:linkname
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+//go:linkname cheaprand runtime.cheaprand
+func cheaprand() uint32
+
+// asserted is a variable, so that the compiler does not know its type.
+var asserted any = time.Second
+
+// A thread draws from cheaprand whenever it finds one of the runtime's locks taken, which depends on the machine's load.
+func TestLockContentionMovesNoAllocation(t *testing.T) {
+	const child = "STORMWATCH_DRAWS"
+	if draws, err := strconv.Atoi(os.Getenv(child)); err == nil {
+		Prepare(1)
+		for range draws {
+			cheaprand()
+		}
+		fmt.Println(sumAllocations())
+		return
+	}
+	if !Built() {
+		testutil.Unavailable(t, "it needs a replay build: make test-replay")
+	}
+
+	self, err := os.Executable()
+	require.NoError(t, err)
+	after := func(draws string) string {
+		run := exec.CommandContext(t.Context(), self, "-test.run", "^"+t.Name()+"$")
+		run.Env = append(Environment(os.Environ()), child+"="+draws)
+		out, err := run.Output()
+		require.NoError(t, err, "%s", out)
+		return string(out)
+	}
+	require.Equal(t, after("100"), after("900"))
+}
+
+// sumAllocations makes many type assertions and type switches, and returns a number that depends on which of them have allocated.
+func sumAllocations() (sum uint64) {
+	var stats runtime.MemStats
+	for range 10_000 {
+		if _, ok := asserted.(fmt.Stringer); ok {
+			sum++
+		}
+		switch asserted.(type) {
+		case error, fmt.Stringer:
+			runtime.ReadMemStats(&stats)
+			sum += stats.Mallocs
+		}
+	}
+	return sum
+}
