@@ -34,7 +34,7 @@ func Margins(r *record.Record) []Margin {
 	if keys := judgeOwnKeys(m); keys.checked {
 		note("own keys", keys.closest.ratio())
 	}
-	if r.ManagerClose >= 0 && r.ManagerClosed >= 0 && !r.Scenario.IgnoresClose {
+	if r.ManagerClose >= 0 && !r.Scenario.IgnoresClose {
 		note("Close", float64(m.closeTime())/float64(m.Bounds().Close()))
 	}
 	for _, t := range m.tenures {

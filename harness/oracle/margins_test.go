@@ -41,3 +41,10 @@ func TestMissedRecoveryExceedsItsBound(t *testing.T) {
 		require.Contains(t, Margins(r), Margin{"recovery, hung leader", 2}, "%s: 16 of 8 s", name)
 	}
 }
+
+func TestHungCloseIsOverItsBound(t *testing.T) {
+	r := run(steady("alpha", 1, 20, 0.1))
+	r.ManagerClose = r.End - 2*r.Bounds().Close()
+	r.ManagerClosed = -1
+	require.Contains(t, Margins(r), Margin{"Close", 2})
+}
