@@ -19,13 +19,16 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/process"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
@@ -117,10 +120,21 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 	}
 	scenario := harness.Scenario{Name: "lab", Summary: "a manual session", Clusters: o.Clusters, Body: s.body}
 	// Cancelling ctx ends only the scenario's body. The run then heals, settles and judges.
-	r := harness.Execute(context.WithoutCancel(ctx), e, scenario, s.candidate, harness.Options{
+	runCtx := context.WithoutCancel(ctx)
+	var others run.OtherClients
+	if o.View == "" && o.Candidate.New != nil { // a client that the user starts cannot be told from others
+		runCtx = run.WithOtherClients(runCtx, &others)
+	}
+	r := harness.Execute(runCtx, e, scenario, s.candidate, harness.Options{
 		Seed: o.Seed, Workload: o.Workload, Timing: &timing, Dir: o.Dir, Log: o.Log,
 	})
 	_ = s.listener.Close() // it is closed already if the clusters have started
+	if keys := others.Changed.Load(); keys != nil && r.Outcome == record.Failed {
+		r.Cause = fmt.Sprintf("another client has changed %s, so the lab does not know what the manager should have shown; "+
+			"that may be why it failed %s", *keys, strings.Join(r.FailedOracles(), ", "))
+		r.Outcome = record.NotJudged
+		r.Verdicts = nil
+	}
 	out := Outcome{Result: r, Done: s.schedule(r)}
 	if r.Usage {
 		return out, errors.New(r.Cause)

@@ -17,12 +17,12 @@ func (w *Wire) WitnessOptions() []grpc.DialOption {
 		ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 		options ...grpc.CallOption,
 	) error {
-		return invoke(withManager(ctx, -w.Manager), method, request, response, cc, options...)
+		return invoke(w.withManager(ctx, -w.Manager), method, request, response, cc, options...)
 	}
 	stream := func(
 		ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 	) (grpc.ClientStream, error) {
-		return open(withManager(ctx, -w.Manager), desc, cc, method, options...)
+		return open(w.withManager(ctx, -w.Manager), desc, cc, method, options...)
 	}
 	dial := func(ctx context.Context, address string) (net.Conn, error) {
 		own := w.linkTo(w.At(address))

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -33,8 +34,8 @@ func (w *Wire) Request(r *http.Request) {
 		what = record.Watches
 	}
 	w.recordSend(what, r.URL.Path)
-	if w.Manager > 1 {
-		r.Header.Set("Grpc-Metadata-"+managerKey, strconv.Itoa(w.Manager))
+	if w.Manager > 0 {
+		r.Header.Set("Grpc-Metadata-"+request.ManagerKey, strconv.Itoa(w.Manager))
 	}
 }
 

@@ -134,7 +134,7 @@ func (g *Group) leftovers(c *cluster.Cluster) (left []record.Leftover) {
 		return left // connections and leases cannot be attributed to one manager
 	}
 	for _, m := range c.Members() {
-		switch n := cluster.Servers(c).Connections(m.Name()); n {
+		switch n := g.connections(m); n {
 		case 0:
 		case 1:
 			left = addLeftovers(left, rule.ConnectionLeft, fmt.Sprintf("a client connection to %s", m))
@@ -143,6 +143,27 @@ func (g *Group) leftovers(c *cluster.Cluster) (left []record.Leftover) {
 		}
 	}
 	return addLeftovers(left, rule.LeaseLeft, cluster.RemainingLeases(c)...)
+}
+
+// connections counts the managers' connections to a member. If there are other clients, only those that were recorded count.
+func (g *Group) connections(member *cluster.Member) int {
+	c := member.Cluster()
+	open := cluster.Servers(c).Connections(member.Name())
+	if g.Run.OtherClients == nil {
+		return open
+	}
+
+	recorded := 0
+	for _, m := range g.list {
+		m.Recorder.Look(func(r *record.Record) {
+			for _, conn := range r.Connections {
+				if conn.Cluster == c.Name() && conn.Member == member.Name() && conn.Closed < 0 {
+					recorded++
+				}
+			}
+		})
+	}
+	return min(open, recorded)
 }
 
 // closedDuringFault reports whether something was wrong with a cluster when a manager ended there, or replaced a part of itself because it

@@ -98,7 +98,7 @@ func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec 
 	}
 	c.servers, err = e.Start(ctx, spec, engine.Env{
 		Timing: c.run.Timing(), Board: c.run.Board, Recorder: c.run.Recorder, Dir: dir, Log: c.run.Logs.Members(c.run.Log, c.name),
-		Certificates: c.certificates, Interceptor: c.savedLocksInterceptor(), ServerOptions: c.requests.ServerOptions,
+		Certificates: c.certificates, Interceptor: c.savedLocksInterceptor(), ServerOptions: c.serverOptions,
 		Died: func(member string, cause error) {
 			if started := ctx.Err() != nil; !started || !errors.Is(cause, point.ErrFailed) {
 				c.run.Invalidate(fmt.Errorf("member %s/%s died: %w", c.name, member, cause))

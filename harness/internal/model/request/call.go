@@ -44,3 +44,7 @@ func AllMethods() []string {
 	slices.Sort(all)
 	return all
 }
+
+// ManagerKey is the key of gRPC metadata that tells a member which manager calls, so that it can record whose watches it serves. A call
+// without it is the first manager's. A control client sends its manager's number, negated.
+const ManagerKey = "stormwatch-manager"

@@ -1,0 +1,19 @@
+package run
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+// OtherClients are the clients that a user connects to a run's clusters, as in the lab.
+type OtherClients struct {
+	// Changed names the first keys of the workload or of a manager that they have changed; nil if there are none.
+	Changed atomic.Pointer[string]
+}
+
+type otherClientsKey struct{}
+
+// WithOtherClients returns the context for a run that has other clients. Its managers must use the connections that it gives them.
+func WithOtherClients(ctx context.Context, others *OtherClients) context.Context {
+	return context.WithValue(ctx, otherClientsKey{}, others)
+}
