@@ -87,8 +87,8 @@ func inOtherNamespace(rest string) bool {
 }
 
 // CheckOutside returns an error for each switch of [Board.Outside] that has no effect in a world of these clusters, because there is no
-// such cluster, member or point, or because the point does not support the terms. clusters maps each cluster to its members' names. The
-// error suggests the nearest names.
+// such cluster, member or point, or because the point does not support the terms. So it does for a misspelt first part of a path. clusters
+// maps each cluster to its members' names. The error suggests the nearest names.
 func (b *Board) CheckOutside(clusters map[string][]string) error {
 	var errs []error
 	for _, s := range b.Outside() {
@@ -96,7 +96,30 @@ func (b *Board) CheckOutside(clusters map[string][]string) error {
 			errs = append(errs, fmt.Errorf("fault point %s, enabled externally: %w", s, err))
 		}
 	}
+	for _, path := range failpoint.List() {
+		_, off := failpoint.Status(path)
+		if meant := intendedPath(path, clusters); meant != "" && off == nil {
+			errs = append(errs, fmt.Errorf("fault point %s, enabled externally, has no effect: want %s", path, meant))
+		}
+	}
 	return errors.Join(errs...)
+}
+
+// intendedPath corrects the path of a member's point whose first part is wrong or missing. It is empty for any other path, since the client
+// may have failpoints of its own.
+func intendedPath(path string, clusters map[string][]string) string {
+	prefix := namespace(1).prefix()
+	if strings.HasPrefix(path, prefix) {
+		return ""
+	}
+
+	for rest := path; rest != ""; _, rest, _ = strings.Cut(rest, "/") {
+		s := parseSwitch(Path(path), rest, "")
+		if slices.Contains(clusters[s.Cluster], s.Member) && s.Name.Kinds() != nil {
+			return prefix + rest
+		}
+	}
+	return ""
 }
 
 func (s Switch) check(clusters map[string][]string) error {

@@ -173,3 +173,18 @@ func TestOpenBoardsShareNoSwitch(t *testing.T) {
 		t.Errorf("the plain path was not given back: %s", paths(third))
 	}
 }
+
+func TestMisspeltFirstPartIsCorrected(t *testing.T) {
+	const meant = "stormwatch/alpha/m1/wal-save"
+	for path, want := range map[string]string{
+		"stormwach/alpha/m1/wal-save": meant,
+		"alpha/m1/wal-save":           meant,
+		"/" + meant:                   meant,
+		meant:                         "",
+		"example.com/shop/wal-save":   "",
+	} {
+		if got := intendedPath(path, map[string][]string{"alpha": {"m1"}}); got != want {
+			t.Errorf("%s: got %q, want %q", path, got, want)
+		}
+	}
+}
