@@ -239,6 +239,9 @@ func (b *batch) runSpecs(ctx context.Context, worker runner.Worker, specs []runn
 
 func (b *batch) markKnown(r *harness.Result) {
 	r.Known = b.known.Mark(r.Scenario, r.Outcome, r.Verdicts)
+	for _, trial := range r.Trials {
+		trial.Known = b.known.Mark(r.Scenario, trial.Outcome, trial.Verdicts)
+	}
 }
 
 // announceFailure prints the first failure of a run, if it has failed. Trials announce their own.

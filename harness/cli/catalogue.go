@@ -111,8 +111,17 @@ func (c Catalogue) scenario(name string) (harness.Scenario, error) {
 	if len(all) == 0 {
 		return harness.Scenario{}, errNoScenarios
 	}
+	if name == staleLeader {
+		return harness.Scenario{}, fmt.Errorf("no scenario is called %q: %s", name, staleLeaderHint)
+	}
 	return harness.Scenario{}, names.Unknown("scenario", name, all)
 }
+
+// The manual's name for what several scenarios do, and where to go from there.
+const (
+	staleLeader     = "stale-leader"
+	staleLeaderHint = "run hung-leader-disk to test a client with one, or make one by hand: docs/stale-leader.md"
+)
 
 var errNoScenarios = errors.New("this command's catalogue has no scenario: use try, which runs a schedule")
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/exec"
 	"path/filepath"
 
@@ -112,8 +113,13 @@ func (f *engineFlags) engines(client runner.Client) ([]runner.Engine, error) {
 
 var virtualEngine = runner.Engine{Kind: runner.Virtual}
 
-// prepareEngines builds the engines' versions of etcd before their first run.
+// prepareEngines builds the engines' versions of etcd before their first run. It rejects an environment in which no run could start.
 func prepareEngines(cmd *cobra.Command, engines []runner.Engine) error {
+	if os.Getenv("GO_FAILPOINTS_HTTP") != "" && cmd.Name() != "lab" {
+		return errors.New("GO_FAILPOINTS_HTTP cannot reach a run, since each has its own process: unset it, and use GO_FAILPOINTS " +
+			"or the lab's /failpoints/; to set it for your program, use --env")
+	}
+
 	for _, e := range engines {
 		if e.Version == "" {
 			continue

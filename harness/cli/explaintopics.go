@@ -30,6 +30,7 @@ func allTopics() []topic {
 	remedies := mapSlice(diagnosis.RemedyOrder, remedyTopic)
 	checks := mapSlice(checkNames(), checkTopic)
 	topics := slices.Concat(problems, remedies, checks, mapSlice(fault.All(), faultTopic), chaosTopics())
+	topics = append(topics, staleLeaderTopic())
 	for _, t := range ruleTopics() {
 		topics = addTopic(topics, t) // a diagnosis of the same name says more
 	}
@@ -39,6 +40,15 @@ func allTopics() []topic {
 		}
 	}
 	return topics
+}
+
+func staleLeaderTopic() topic {
+	const summary = "a member that calls itself leader, although the others have elected another"
+	return topic{staleLeader, "term", summary, func(out io.Writer) {
+		fmt.Fprintf(out, "# %s: %s\n\n", staleLeader, summary)
+		fmt.Fprint(out, "Its watches deliver neither updates nor an error. A client that stays there has the problem stale-watch.\n\n")
+		fmt.Fprintf(out, "You can %s\n\n", staleLeaderHint)
+	}}
 }
 
 func promiseTopic(p promise.Promise) topic {

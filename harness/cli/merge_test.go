@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -46,9 +47,9 @@ func TestMergeFailsOnlyForNewFailures(t *testing.T) {
 	c := call(t.Context(), "merge", first, second)
 	require.Equal(t, exitFailed, c.code, c.stderr)
 	require.Equal(t, verdictLink+"\n", c.stderr)
-	require.Contains(t, c.stdout, "4 schedules in 0.0 virtual hours: 1 passed, 3 failed, 0 not judged\n")
+	require.Contains(t, c.stdout, "4 schedules in 0.0 virtual hours: 1 passed, 3 failed, 0 not judged; 1 new problem, 0 known\n")
 	require.Contains(t, c.stdout,
-		"FAILED freshness: Kill: 2 runs, first with seed 1\n  evidence: stale\n  cause: because\n  again: try it\n")
+		"new: freshness\n  Seen in 3 runs. With seed 1:\n  Evidence: stale\n  Cause: because\n  again: try it\n")
 
 	known := filepath.Join(t.TempDir(), "known.txt")
 	for text, want := range map[string]int{
@@ -109,4 +110,30 @@ func TestMergePlotsSummary(t *testing.T) {
 	c := call(t.Context(), "merge", dir, "--plot", filepath.Join(plots, "soak.txt"))
 	require.Equal(t, exitUsage, c.code)
 	require.Contains(t, c.stderr, "--plot: "+filepath.Join(plots, "soak.txt")+": want a name that ends in .svg or .png or .pdf")
+}
+
+func TestIncompleteMergeIsNoPass(t *testing.T) {
+	pass := func(seed uint64, of int) string {
+		return writeShard(t, soak.Shard{Index: int(seed) % of, Of: of}, soak.Line{Seed: seed, Outcome: record.Passed})
+	}
+	for name, tc := range map[string]struct {
+		dirs []string
+		want int
+	}{
+		"no runs":                 {[]string{writeShard(t, soak.Shard{})}, exitNotJudged},
+		"a missing shard":         {[]string{pass(1, 2)}, exitNotJudged},
+		"a missing quarter":       {[]string{pass(1, 2), pass(2, 4)}, exitNotJudged},
+		"a half and two quarters": {[]string{pass(1, 2), pass(2, 4), pass(4, 4)}, exitPassed},
+		"a new failure":           {[]string{writeShard(t, soak.Shard{Index: 1, Of: 2}, failedRun(1, "Kill"))}, exitFailed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "night.xml")
+			c := call(t.Context(), append([]string{"merge", "--junit", file}, tc.dirs...)...)
+			require.Equal(t, tc.want, c.code, c.stderr)
+
+			xml, err := os.ReadFile(file)
+			require.NoError(t, err)
+			require.Equal(t, tc.want != exitPassed, bytes.Contains(xml, []byte("<error ")), "%s", xml)
+		})
+	}
 }

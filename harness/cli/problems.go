@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/problems"
 )
 
@@ -27,4 +29,20 @@ func (p printer) printProblems(out io.Writer, list []*problem) {
 
 func (p printer) problemPrinter() problems.Printer {
 	return problems.Printer{Verbose: p.verbose, Program: p.program, HAProxy: p.haproxy, Controller: p.controller}
+}
+
+// problems returns the problems to list.
+func (p printer) problems(results []*harness.Result) []*problem {
+	if p.external {
+		return nil
+	}
+	return problems.Of(results)
+}
+
+// counts counts the runs by outcome, and their problems.
+func (p printer) counts(results []*harness.Result) string {
+	if p.external {
+		return outcomeCounts(results)
+	}
+	return outcomeCounts(results) + rank.Count(problems.All(results))
 }

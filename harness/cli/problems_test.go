@@ -99,7 +99,7 @@ It does not leave a bad member in time:
 
 Details: add --verbose, or --report page.html. Again: run d
 
-0 passed, 4 failed, 0 not judged
+0 passed, 4 failed, 0 not judged; 3 new problems, 0 known
 `, got)
 }
 
@@ -280,7 +280,7 @@ func TestJobSummaryBeginsWithTheProblems(t *testing.T) {
 	printer{}.markdown(&out, []*harness.Result{resultOf("a", compacted, leak)})
 	title, fix := describe(t, "compacted-revision")
 	head, _, _ := strings.Cut(out.String(), "| scenario |")
-	require.Equal(t, "## Stormwatch: 0 passed, 1 failed, 0 not judged\n\n### 1. "+title+"\n\n"+
+	require.Equal(t, "## Stormwatch: 0 passed, 1 failed, 0 not judged; 2 new problems, 0 known\n\n### 1. "+title+"\n\n"+
 		`Symptom: &lt;img src=x&gt; \[a\](b) 100% ::error::forged # heading`+"\n\nSeen in: a\n\nFix: "+fix+"\n\n    run a\n\n"+
 		`### 2. leaks: &lt;img src=x&gt; \[a\](b) 100%`+"\n\n    ::error::forged\n    # heading\n\n"+
 		"Seen in: a\n\n    run a\n\n", head)
@@ -302,11 +302,11 @@ func TestSoakAnnotationNamesTheDiagnoses(t *testing.T) {
 	first, second := failedRun(1, "Kill"), failedRun(2, "Kill")
 	first.Failed[0].Diagnosis, second.Failed[0].Diagnosis, second.Failed[0].Symptom = "no-keepalive", "stale-watch", "It stayed."
 	c := call(t.Context(), "merge", writeShard(t, soak.Shard{}, first, second))
-	title, fix := describe(t, "stale-watch")
+	_, fix := describe(t, "stale-watch")
 	annotations := regexp.MustCompile(`(?m)^::.*`).FindAllString(c.stderr, -1)
-	require.Len(t, annotations, 1)
-	require.Contains(t, annotations[0], "::error title=no-keepalive%2C stale-watch in soak%3A freshness%3A Kill::no-keepalive: ")
-	require.Contains(t, annotations[0], title+"%0A  It stayed.%0A  Fix: "+fix)
+	require.Len(t, annotations, 2)
+	require.Contains(t, annotations[0], "::error title=no-keepalive%3A ")
+	require.Contains(t, annotations[1], "With seed 2:%0A  It stayed.%0A  Evidence: stale%0A  Cause: because%0A  Fix: "+fix)
 }
 
 func TestLabPrintsTheDiagnosis(t *testing.T) {

@@ -158,7 +158,7 @@ func TestSearchStopsAtFirstFailingSeed(t *testing.T) {
 	c := call(t.Context(), "run", "by-luck", "--manager", "watching", "--seeds", "20-60")
 	require.Equal(t, exitFailed, c.code, c.stdout)
 	require.Contains(t, c.stdout, fmt.Sprintf("seed %d is the first of 20-60 that did not pass, with by-luck on virtual\n", first))
-	require.Contains(t, c.stdout, fmt.Sprintf("%d passed, 1 failed, 0 not judged\n", first-20))
+	require.Contains(t, c.stdout, fmt.Sprintf("%d passed, 1 failed, 0 not judged; 1 new problem, 0 known\n", first-20))
 	require.Regexp(t, fmt.Sprintf(`(?m)^by-luck +virtual +watching +counters +%d +>14\.450s +\S+ +FAILED: `, first-19), c.stdout)
 	require.Regexp(t, fmt.Sprintf(`(?m)Again: .* --seed %d$`, first), c.stdout)
 	require.Equal(t, 1, strings.Count(c.stdout, "Again:"))
@@ -208,13 +208,13 @@ func TestFirstStopsAtANewFailure(t *testing.T) {
 	args := []string{"run", "two-members", "hung-leader", "calm", "--manager", "watching", "--first"}
 	c := call(t.Context(), args...)
 	require.Equal(t, exitFailed, c.code, c.stderr)
-	require.Contains(t, c.stdout, "0 passed, 1 failed, 1 not judged\n")
+	require.Contains(t, c.stdout, "0 passed, 1 failed, 1 not judged; 1 new problem, 0 known\n")
 	require.Contains(t, c.stdout, "stopped at the first new failure, after 2 of 3 runs\n")
 
 	known := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(known, []byte("hung-leader: stale-watch\n"), 0o600))
 	c = call(t.Context(), append(args, "--known", known)...)
-	require.Contains(t, c.stdout, "1 passed, 0 failed, 1 not judged, 1 failed as known\n")
+	require.Contains(t, c.stdout, "1 passed, 0 failed, 1 not judged, 1 failed as known; ")
 	require.NotContains(t, c.stdout, "stopped")
 }
 
@@ -233,7 +233,7 @@ func TestKnownFailuresDoNotFailRun(t *testing.T) {
 	c = run("hung-leader: " + found[1])
 	require.Equal(t, exitPassed, c.code)
 	require.Contains(t, c.stdout, "known: freshness\n")
-	require.Contains(t, c.stdout, "0 passed, 0 failed, 0 not judged, 1 failed as known\n")
+	require.Contains(t, c.stdout, "0 passed, 0 failed, 0 not judged, 1 failed as known; ")
 	require.NotContains(t, strings.ToLower(c.stdout), "again: ")
 	require.Equal(t, exitPassed, run("hung-leader: stale-watch").code)
 	c = run("\x1b[31mhung-leader:\u00a0" + found[1] + "\x1b[0m")
@@ -257,7 +257,7 @@ func TestKnownFailuresOfASchedule(t *testing.T) {
 	for _, command := range []string{"try", "replay"} {
 		c := call(t.Context(), command, file, "--known", known)
 		require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
-		require.Contains(t, c.stdout, "1 failed as known\n")
+		require.Contains(t, c.stdout, "\nknown: stale-watch (")
 	}
 }
 
@@ -332,6 +332,6 @@ a on virtual with the m manager: FAILED
 b on virtual with the m manager: skipped: it owns nothing
   again: run b
 
-1 passed, 4 failed, 0 not judged, 1 skipped
+1 passed, 4 failed, 0 not judged, 1 skipped; 2 new problems, 0 known
 `, out.String())
 }

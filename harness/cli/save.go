@@ -29,11 +29,15 @@ func (s *saveFlags) add(f *pflag.FlagSet) {
 	f.StringVar(&s.page, "report", "", "write an HTML report to this `file`")
 	f.StringVar(&s.title, "title", "", titleUsage)
 	f.StringVar(&s.runs, "record", "", "save the full record of each run to this `file`; the report command reads it")
+	s.addJUnit(f)
+}
+
+func (s *saveFlags) addJUnit(f *pflag.FlagSet) {
 	f.StringVar(&s.junit, "junit", "", "write the outcomes to this `file` as JUnit XML, for CI")
 }
 
 // maxFullRecords is how many runs a page can show in full. The saver holds full records for that many runs, and for as many later ones
-// that failed or were not judged. For the rest it holds only the outcome, a few megabytes per thousand runs.
+// with a new failure or no verdict. For the rest it holds only the outcome, a few megabytes per thousand runs.
 const maxFullRecords = 200
 
 // saver saves the runs of a command. A nil saver saves nothing. Its methods are safe for concurrent use.
@@ -45,6 +49,7 @@ type saver struct {
 
 	mu           sync.Mutex // guards what follows
 	cases        junit.Report
+	summary      string // of the page; empty: the usual one
 	count        int
 	pageRuns     []report.Run // for the page
 	extraRecords int          // how many later runs kept their full record
@@ -127,7 +132,8 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 		return
 	}
 	if len(s.pageRuns) >= maxFullRecords {
-		if notable := run.Outcome == record.Failed || run.Outcome == record.NotJudged; notable && s.extraRecords < maxFullRecords {
+		notable := run.Outcome == record.Failed && !r.Known || run.Outcome == record.NotJudged
+		if notable && s.extraRecords < maxFullRecords {
 			s.extraRecords++
 		} else {
 			run.Record = nil
@@ -135,6 +141,22 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 		}
 	}
 	s.pageRuns = append(s.pageRuns, run)
+}
+
+// replace sets what the page and the JUnit XML will show. pageRuns gets the runs that were saved for the page.
+func (s *saver) replace(summary string, cases junit.Report, pageRuns func(saved []report.Run) []report.Run) {
+	if s == nil {
+		return
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.count = cases.Tests
+	s.cases = cases
+	s.summary = summary
+	if s.page != nil {
+		s.pageRuns = pageRuns(s.pageRuns)
+	}
 }
 
 // close writes the page and the JUnit XML, and adds any write errors to the command's error. If the command failed before it
@@ -151,7 +173,7 @@ func (s *saver) write() error {
 	defer s.mu.Unlock()
 	err := s.writeErr
 	if s.page != nil {
-		err = errors.Join(err, page.Write(s.page, s.pageRuns, page.Options{Title: s.title, Most: maxFullRecords}))
+		err = errors.Join(err, page.Write(s.page, s.pageRuns, page.Options{Title: s.title, Summary: s.summary, Most: maxFullRecords}))
 	}
 	if s.junit != nil {
 		err = errors.Join(err, s.cases.Write(s.junit))

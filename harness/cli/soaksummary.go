@@ -4,23 +4,21 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/problems"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
 // summaryFlags are the flags with which soak and merge judge and print a summary.
 type summaryFlags struct {
-	known, json string
-	markdown    bool
-	unjudged    percentage
+	known, json       string
+	markdown, verbose bool
+	unjudged          percentage
 
 	knownLines []string
 }
@@ -30,6 +28,7 @@ func (sf *summaryFlags) add(f *pflag.FlagSet) {
 	sf.unjudged.add(f)
 	f.StringVar(&sf.json, "json", "", jsonObjectUsage)
 	f.BoolVar(&sf.markdown, "markdown", false, "print the summary as Markdown")
+	f.BoolVar(&sf.verbose, "verbose", false, "also print the recovery times, and how close the runs came to each limit")
 }
 
 // readKnown reads the file of known failures, if there is one.
@@ -41,57 +40,46 @@ func (sf *summaryFlags) readKnown(cmd *cobra.Command, c Catalogue) (err error) {
 
 // report compares a summary with the known failures, prints it, and returns the error for its runs.
 func (sf *summaryFlags) report(cmd *cobra.Command, s *soak.Summary, results *jsonOutput, out io.Writer) error {
-	failed := s.Failures
 	if sf.known != "" {
 		s.Compare(sf.knownLines)
-		failed = s.NewFailures
 	}
-	if sf.markdown {
-		s.Markdown(out)
-	} else {
-		s.Print(out)
-		appendJobSummary(cmd, s.Markdown)
+	found := problems.Of(s.Results())
+	if len(found) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), verdictLink) // first, so that a terminal ends with the verdict
 	}
-	if len(failed) > 0 {
-		fmt.Fprintln(cmd.ErrOrStderr(), verdictLink) // standard output ends with the verdict
-	}
+	sf.print(cmd, s, out)
+
 	errs := []error{results.writeIndented(s)}
-	for _, g := range failed {
-		diagnoses := []soak.Group{g} // a new failure is one problem, and the others of its group may be known
-		if sf.known == "" {
-			diagnoses = slices.DeleteFunc(slices.Clone(s.Diagnoses), func(d soak.Group) bool { return d.Key != g.Key })
-		}
-		errs = append(errs, groupFinding(g, diagnoses))
+	for _, p := range found {
+		title, lines := problems.SoakEntry(p)
+		errs = append(errs, finding{errFailed, title, withRerunCommand(strings.Join(lines, "\n  "), problems.Command(p))})
 	}
-	if !sf.unjudged.allows(s.Outcomes.NotJudged, s.Schedules) {
+	if sf.hasTooManyUnjudged(s) {
 		errs = append(errs, errNotJudged)
 		for _, u := range s.Unjudged {
-			errs = append(errs, finding{errNotJudged, "soak: not judged", u.Cause + "\n  again: " + u.Again})
+			errs = append(errs, finding{errNotJudged, "soak: not judged", withRerunCommand(u.Cause, u.Again)})
 		}
-	}
-	if sf.known == "" && s.Outcomes.Failed > 0 {
-		errs = append(errs, errFailed)
 	}
 	return errors.Join(errs...)
 }
 
-// groupFinding returns the finding of a group of failures.
-func groupFinding(g soak.Group, diagnoses []soak.Group) finding {
-	title, text := "soak: "+g.Key, g.Evidence
-	if g.Cause != "" {
-		text += "\n  cause: " + g.Cause
+func (sf *summaryFlags) print(cmd *cobra.Command, s *soak.Summary, out io.Writer) {
+	if sf.markdown {
+		s.Markdown(out)
+		return
 	}
-	var names, descriptions []string
-	for _, d := range diagnoses {
-		if d.Diagnosis != "" {
-			names = append(names, d.Diagnosis)
-			descriptions = append(descriptions, rank.Describe(record.Verdict{Diagnosis: d.Diagnosis, Symptom: d.Symptom}).Text("  "))
-		}
+
+	printed := *s
+	if !sf.verbose {
+		printed.Recoveries = nil
+		printed.Bounds = nil
 	}
-	if len(names) > 0 {
-		title, text = strings.Join(names, ", ")+" in "+title, strings.Join(descriptions, "\n")+"\n"+text
-	}
-	return finding{errFailed, title, text + "\n  again: " + g.Again}
+	printed.Print(out)
+	appendJobSummary(cmd, s.Markdown)
+}
+
+func (sf *summaryFlags) hasTooManyUnjudged(s *soak.Summary) bool {
+	return !sf.unjudged.allows(s.Outcomes.NotJudged, s.Schedules)
 }
 
 // percentage is a percentage of a soak's runs.

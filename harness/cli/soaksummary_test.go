@@ -31,7 +31,7 @@ func TestRunAndMergeReadOneFile(t *testing.T) {
 	c := call(t.Context(), "merge", dir, "--known", "known.txt")
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.NotContains(t, c.stderr, "warning")
-	require.Contains(t, c.stdout, "\ngone: leaks\ngone: honesty: Kill\n")
+	require.Contains(t, c.stdout, "\nNot seen in 1 run, although known:\n  leaks\n  honesty: Kill\n")
 	require.NotContains(t, c.stdout, "hung-leader")
 
 	c = call(t.Context(), "merge", dir, "--known", "typo.txt")
@@ -46,7 +46,7 @@ func TestOnlyNewProblemsAreAnnotated(t *testing.T) {
 	c := call(t.Context(), "merge", dir, "--known", "known.txt")
 	require.Equal(t, exitFailed, c.code)
 	require.Equal(t, 1, strings.Count(c.stderr, "::error "), c.stderr)
-	require.Contains(t, c.stderr, "::error title=no-keepalive in soak%3A freshness::")
+	require.Contains(t, c.stderr, "::error title=no-keepalive%3A ")
 }
 
 func TestSoakFailsOnlyForNewProblems(t *testing.T) {
@@ -61,11 +61,22 @@ func TestSoakFailsOnlyForNewProblems(t *testing.T) {
 	c = call(t.Context(), append(args, "--json", "night/summary.json")...)
 	require.Equal(t, exitFailed, c.code, c.stdout+c.stderr)
 	require.FileExists(t, "night/summary.json")
-	_, lines, found := strings.Cut(c.stdout, "add these lines to the known failures:\n")
+	_, lines, found := strings.Cut(c.stdout, "add these lines to a file for --known:\n")
 	require.True(t, found, c.stdout)
+	lines, _, _ = strings.Cut(lines, "\n\n")
 	require.NoError(t, os.WriteFile("known.txt", []byte(lines), 0o600))
 
-	c = call(t.Context(), append(args, "--resume", "--known", "known.txt", "--json", "-", "--markdown")...)
+	args = append(args, "--resume", "--known", "known.txt", "--junit", "night.xml", "--report", "night.html")
+	c = call(t.Context(), append(args, "--json", "-", "--markdown")...)
+	require.Contains(t, c.stderr, "nothing was left to run")
+	for file, want := range map[string]string{
+		"night.xml":  `name="stale-watch" .*\s+<skipped message="known: stale-watch">`,
+		"night.html": `<h2>known: stale-watch: `,
+	} {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.Regexp(t, want, string(text))
+	}
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.Contains(t, c.stderr, "### known: ")
 	var s soak.Summary

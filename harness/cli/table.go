@@ -147,6 +147,9 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 
 	found := p.problems(results)
 	p.printProblems(out, found)
+	if lines := problems.KnownProblems(results); len(lines) > 0 {
+		fmt.Fprintf(out, "\n%s\n", strings.Join(lines, "\n"))
+	}
 	problems.PrintStartsOnceHint(out, results)
 	for _, group := range byCause(results) {
 		group = slices.DeleteFunc(group, func(r *harness.Result) bool { return r.Known || r.Outcome == record.Passed })
@@ -171,7 +174,7 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 	for _, note := range notes(results) {
 		fmt.Fprintf(out, "note: %s\n", note)
 	}
-	fmt.Fprintln(out, outcomeCounts(results))
+	fmt.Fprintln(out, p.counts(results))
 }
 
 // notes returns the remarks that follow the problems.
@@ -201,20 +204,15 @@ func conflictNotes(results []*harness.Result) (notes []string) {
 
 // markdown prints the count, the client's problems and the table, for the summary of a job.
 func (p printer) markdown(out io.Writer, results []*harness.Result) {
-	fmt.Fprintf(out, "## Stormwatch: %s\n\n", outcomeCounts(results))
+	fmt.Fprintf(out, "## Stormwatch: %s\n\n", p.counts(results))
 	p.problemPrinter().PrintMarkdown(out, p.problems(results))
+	for _, line := range problems.KnownProblems(results) {
+		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(line))
+	}
 	for _, note := range notes(results) {
 		fmt.Fprintf(out, "Note: %s\n\n", format.EscapeInline(note))
 	}
 	tableOf(results, p.search).Markdown(out)
-}
-
-// problems returns the problems to list.
-func (p printer) problems(results []*harness.Result) []*problem {
-	if p.external {
-		return nil
-	}
-	return problems.Of(results)
 }
 
 // byCause groups results as [rank.ByCause] does.

@@ -103,3 +103,17 @@ func TestPlaceholdersNameTheValue(t *testing.T) {
 		})
 	}
 }
+
+func TestFailpointServerIsRefused(t *testing.T) {
+	t.Setenv("GO_FAILPOINTS_HTTP", "127.0.0.1:0")
+	c := call(t.Context(), "run", "hung-leader")
+	require.Equal(t, exitUsage, c.code)
+	require.Contains(t, c.stderr, "GO_FAILPOINTS_HTTP cannot reach a run")
+}
+
+func TestStaleLeaderLeadsToItsPage(t *testing.T) {
+	for _, command := range []string{"run", "explain"} {
+		c := call(t.Context(), command, "stale-leader")
+		require.Contains(t, c.stdout+c.stderr, "docs/stale-leader.md")
+	}
+}

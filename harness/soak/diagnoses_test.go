@@ -1,6 +1,7 @@
 package soak
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -27,7 +28,7 @@ func diagnosedLine(seed uint64, kind string, names ...string) Line {
 	return l
 }
 
-func TestGroupsListAllDiagnoses(t *testing.T) {
+func TestEachProblemHasItsOwnEntry(t *testing.T) {
 	s := summaryOf(t, diagnosedLine(1, "Freeze", "stale-watch"), diagnosedLine(2, "Freeze", "stale-watch", "no-keepalive", "stale-watch"),
 		diagnosedLine(3, "", "no-failover"))
 	require.Len(t, s.Failures, 1)
@@ -35,27 +36,21 @@ func TestGroupsListAllDiagnoses(t *testing.T) {
 	stale, _ := diagnosis.Find("stale-watch")
 	keepalive, _ := diagnosis.Find("no-keepalive")
 	var text, markdown strings.Builder
+	s.Compare([]string{"stale-watch", "no-failover"})
 	s.Print(&text)
-	require.Contains(t, text.String(), `FAILED freshness: Freeze: 2 runs, first with seed 1
-  `+stale.String()+`
-    It stayed.
-    It printed: <b>
-    Fix: `+stale.Advice()+`
-  `+keepalive.String()+`
-    It stayed.
-    It printed: <b>
-    Seen in: 1 run, first with seed 2
-    Again: try 2
-    Fix: `+keepalive.Advice()+`
-  evidence: stale
-  again: try 1
+	require.True(t, strings.HasPrefix(text.String(), `new: `+keepalive.String()+`
+  Seen in 1 run. With seed 2:
+  It stayed.
+  It printed: <b>
+  Evidence: stale
+  Fix: `+keepalive.Advice()+`
+  again: try 2
 
-1 further failure of freshness, not analysed
-  no-failover: `)
+known: `+stale.String()+`
+  Seen in 2 runs. With seed 1:
+`), text.String())
 	s.Markdown(&markdown)
-	require.Contains(t, markdown.String(), "### freshness: Freeze\n\n- **"+stale.String()+
-		"** (2 runs, first with seed 1). It stayed. It printed: &lt;b&gt; Fix: "+stale.Advice()+"\n- **no-keepalive: ")
-	require.Contains(t, markdown.String(), "- freshness: 1\n  - **no-failover: ")
+	require.Regexp(t, `(?s)1 new problem, 2 known.*### new: no-keepalive.*&lt;b&gt;.*try 2.*### known: stale-watch.*try 1`, markdown.String())
 }
 
 func TestDiagnosesDoNotChangeGroupKeys(t *testing.T) {
@@ -66,4 +61,15 @@ func TestDiagnosesDoNotChangeGroupKeys(t *testing.T) {
 	require.Len(t, s.Failures, 1)
 	require.Equal(t, 3, s.Failures[0].Count)
 	require.Len(t, s.Diagnoses, 2)
+}
+
+func TestSummaryFromJSONKeepsItsProblems(t *testing.T) {
+	s := summaryOf(t, diagnosedLine(1, "Freeze", "stale-watch"), diagnosedLine(2, "Freeze", "stale-watch", "no-keepalive"))
+	saved, err := json.Marshal(s)
+	require.NoError(t, err)
+	var read Summary
+	require.NoError(t, json.Unmarshal(saved, &read))
+
+	read.Compare([]string{"stale-watch"})
+	require.Contains(t, read.Head(), "; 1 new problem, 1 known")
 }

@@ -50,7 +50,8 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	s = t.summary()
 	s.Manager, s.Engine = cmp.Or(all[0].Program, all[0].Manager), all[0].Engine
 	s.Speed.Elapsed, s.Speed.PerSecond = speed.Elapsed, speed.PerSecond
-	return s, append(notes, missingNotes(all, s.Schedules)...), nil
+	s.MissingShards = missingShards(all)
+	return s, append(notes, s.missingNotes(all[0].withoutShard())...), nil
 }
 
 // readDir adds the lines of the soak in a directory. elapsed is how long it has been running, in milliseconds.
@@ -71,19 +72,32 @@ func (t *tally) readDir(dir string) (elapsed float64, torn bool, err error) {
 	return elapsed, torn, err
 }
 
-// missingNotes says which shards and how many seeds are not among the results.
-func missingNotes(all []Params, runs int) (notes []string) {
-	whole := all[0].withoutShard()
-	shards := all[0].Shard.Of
-	if !slices.ContainsFunc(all, func(p Params) bool { return p.Shard.Of != shards }) {
-		for i := range shards {
-			if !slices.ContainsFunc(all, func(p Params) bool { return p.Shard.Index == i }) {
-				notes = append(notes, fmt.Sprintf("shard %s is missing", Shard{i, shards}))
-			}
+// missingShards returns the first shards that none of the given ones covers. Those may split the soak in several ways, as 0/2 and 1/4 do.
+func missingShards(all []Params) (missing []Shard) {
+	const most = 16
+	of := uint64(1) // the least common multiple
+	for _, p := range all {
+		for step := of; of%p.Shard.count() != 0; {
+			of += step
 		}
 	}
-	if total := whole.Seeds(); whole.For == 0 && runs < total && len(notes) == 0 {
-		notes = append(notes, fmt.Sprintf("%d of %d seeds were run", runs, total))
+
+	for i := uint64(0); i < of && len(missing) < most; i++ {
+		covers := func(p Params) bool { return i%p.Shard.count() == uint64(p.Shard.Index) }
+		if !slices.ContainsFunc(all, covers) {
+			missing = append(missing, Shard{int(i), int(of)})
+		}
+	}
+	return missing
+}
+
+// missingNotes says which shards, or else how many seeds, of a soak are not among the results.
+func (s *Summary) missingNotes(whole Params) (notes []string) {
+	for _, shard := range s.MissingShards {
+		notes = append(notes, fmt.Sprintf("shard %s is missing", shard))
+	}
+	if total := whole.Seeds(); whole.For == 0 && s.Schedules < total && len(notes) == 0 {
+		notes = append(notes, fmt.Sprintf("%d of %d seeds were run", s.Schedules, total))
 	}
 	return notes
 }

@@ -124,13 +124,12 @@ func TestFailuresAreNewKnownOrGone(t *testing.T) {
 	require.Equal(t, []string{"honesty: Kill"}, s.Gone)
 	var text, markdown bytes.Buffer
 	s.Print(&text)
-	require.Contains(t, text.String(), "new: FAILED leaks: Kill: 1 run, first with seed 2\n  evidence: evidence 2\n  again: try 2\n")
-	require.Contains(t, text.String(), "known: FAILED freshness: Freeze: 1 run, first with seed 1\n")
-	require.Contains(t, text.String(), "1 further failure of leaks, not analysed\n")
-	require.Contains(t, text.String(), "gone: honesty: Kill\n")
+	require.Contains(t, text.String(), "new: leaks\n  Seen in 2 runs. With seed 2:\n  Evidence: evidence 2\n  again: try 2\n")
+	require.Contains(t, text.String(), "known: freshness\n  Seen in 1 run. With seed 1:\n")
+	require.Contains(t, text.String(), "Not seen in 3 runs, although known:\n  honesty: Kill\n")
 	s.Markdown(&markdown)
-	require.Contains(t, markdown.String(), "### new: leaks: Kill\n\n1 run, first with seed 2: evidence 2\n\n    try 2\n")
-	require.Contains(t, markdown.String(), "### Gone\n\n- honesty: Kill\n")
+	require.Contains(t, markdown.String(), "Evidence: evidence 2\n\n    try 2\n")
+	require.Contains(t, markdown.String(), "Not seen in 3 runs, although known:\n\n    honesty: Kill\n")
 }
 
 func TestSummaryMarkdownEscapesEvidence(t *testing.T) {
@@ -153,7 +152,7 @@ func TestVerdictComesLast(t *testing.T) {
 	s.Print(&text)
 	s.Markdown(&markdown)
 
-	const order = `(?s)never approached.*evidence 1.*2 schedules in 0.5 virtual hours: 1 passed, 1 failed, 0 not judged\.?\n$`
+	const order = `(?s)evidence 1.*never approached.*1 passed, 1 failed, 0 not judged; 1 new problem, 0 known\.?\n$`
 	require.Regexp(t, order, text.String())
 	require.Regexp(t, order, markdown.String())
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -21,6 +22,7 @@ type tally struct {
 	outlasted  map[string]bool        // see Line
 	recoveries map[string]*recoveries // by fault, begun or healed
 	margins    map[string][]float64   // by bound
+	results    []harness.Result
 	outcomes   Outcomes
 	virtual    int64 // in microseconds, since the sum of whole numbers does not depend on their order
 	busy       float64
@@ -65,6 +67,7 @@ func (t *tally) add(dir string, l Line) error {
 	t.digests[l.Seed] = source{l.Digest, dir}
 	t.virtual += int64(math.Round(l.Virtual * 1000))
 	t.busy += l.Wall
+	t.results = append(t.results, resultOf(l))
 	t.count(l)
 	for _, s := range l.Fresh {
 		t.situations[s] = true
@@ -146,6 +149,7 @@ func (t *tally) summary() *Summary {
 		Unjudged: []Unjudged{}, Recoveries: []FaultRecovery{}, Bounds: []BoundUse{},
 	}
 	s.NotTested = describeTooShort(t.outlasted)
+	s.results = slices.SortedFunc(slices.Values(t.results), bySeed)
 	s.cases = t.cases()
 	s.Failures, s.Unexplained = groups(s.cases)
 	s.Diagnoses = diagnoses(s.cases)

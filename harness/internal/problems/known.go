@@ -8,29 +8,35 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 )
+
+// KnownProblems returns a line for each known problem of some scenarios.
+func KnownProblems(results []*harness.Result) (lines []string) {
+	for _, p := range All(results) {
+		if p.IsKnown() {
+			lines = append(lines, fmt.Sprintf("known: %s (%s)", rank.FullName(p.Verdict), Scenarios(p.Runs)))
+		}
+	}
+	return lines
+}
 
 // PrintKnownLines prints the lines that would accept the new failures of some scenarios, if there are any. where says where they belong.
 func PrintKnownLines(out io.Writer, results []*harness.Result, where string) {
-	var failures []known.Failure
+	var all []known.Failure
 	for _, r := range results {
-		if r.Outcome != record.Failed {
-			continue
-		}
-		for _, v := range r.Failed() {
-			v.Known = v.Known || r.Known
-			failures = append(failures, known.Failure{Verdict: v, Scenario: r.Scenario})
+		for _, v := range failures(r) {
+			all = append(all, known.Failure{Verdict: v, Scenario: r.Scenario})
 		}
 	}
 
-	entries := known.Propose(failures)
+	entries := known.Propose(all)
 	if len(entries) == 0 {
 		return
 	}
 
 	fmt.Fprintln(out)
-	if names := known.Elsewhere(failures); len(names) > 0 {
+	if names := known.Elsewhere(all); len(names) > 0 {
 		fmt.Fprintf(out, "Already known in another scenario: %s\n", strings.Join(names, ", "))
 	}
 	if slices.ContainsFunc(entries, known.Entry.IsOfScenario) {

@@ -18,14 +18,25 @@ import (
 // Problem is one bug of the client.
 type Problem = rank.Problem[*harness.Result]
 
-// Of returns the problems of the failed runs that are not known, the worst first.
+// All returns the problems of the failed runs, the new ones first. Each output of a command follows from this list.
+func All(results []*harness.Result) []*Problem { return rank.Problems(results, failures) }
+
+// Of returns the new problems of the failed runs, the worst first.
 func Of(results []*harness.Result) []*Problem {
-	return rank.Problems(results, func(r *harness.Result) []record.Verdict {
-		if r.Outcome != record.Failed || r.Known {
-			return nil
-		}
-		return slices.DeleteFunc(r.Failed(), func(v record.Verdict) bool { return v.Known })
-	})
+	return slices.DeleteFunc(All(results), (*Problem).IsKnown)
+}
+
+// failures returns the failed verdicts of a failed run.
+func failures(r *harness.Result) []record.Verdict {
+	if r.Outcome != record.Failed {
+		return nil
+	}
+
+	failed := r.Failed()
+	for i := range failed {
+		failed[i].Known = failed[i].Known || r.Known
+	}
+	return failed
 }
 
 // Printer prints problems. The zero value suits a client in Go.
@@ -95,13 +106,15 @@ func printEachMarkdown(out io.Writer, first int, problems []*Problem) {
 
 func (p Printer) printFailoverMarkdown(out io.Writer, first int, failover []*Problem) {
 	fmt.Fprintf(out, "### %s\n\n", failoverTitle)
+	var commands []string
 	for i, one := range failover {
+		commands = append(commands, Command(one))
 		fmt.Fprintf(out, "%d. %s\n", first+i, format.EscapeInline(strings.Join(failoverLines(one), ". ")))
 	}
 	for _, fix := range p.failoverFixes(failover) {
 		fmt.Fprintf(out, "\n%s\n", format.EscapeInline(fix))
 	}
-	fmt.Fprintf(out, "\n%s\n\n", codeBlock(Command(failover[0])))
+	fmt.Fprintf(out, "\n%s\n\n", codeBlock(strings.Join(commands, "\n")))
 }
 
 // blockPrinter prints problems, numbered from first.

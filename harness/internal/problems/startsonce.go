@@ -10,8 +10,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// PrintStartsOnceHint suggests StartsOnce if nine in ten of several judged runs have a new failure for what is left after Close.
+// PrintStartsOnceHint prints the [StartsOnceHint], if there is one.
 func PrintStartsOnceHint(out io.Writer, results []*harness.Result) {
+	if hint := StartsOnceHint(results); hint != "" {
+		fmt.Fprintf(out, "\n%s\n", hint)
+	}
+}
+
+// StartsOnceHint suggests StartsOnce if nine in ten of several judged runs have a new failure for what is left after Close. Otherwise it is
+// empty.
+func StartsOnceHint(results []*harness.Result) string {
 	var judged, left int
 	for _, r := range results {
 		hasVerdict := r.Outcome == record.Passed || r.Outcome == record.Failed
@@ -25,10 +33,11 @@ func PrintStartsOnceHint(out io.Writer, results []*harness.Result) {
 		}
 	}
 
-	if left > 1 && 10*left >= 9*judged {
-		fmt.Fprintf(out, "\n%d of %d runs left something behind at Close. If the code is meant to run until its process exits, "+
-			"set StartsOnce in its Candidate.\n", left, judged)
+	if left <= 1 || 10*left < 9*judged {
+		return ""
 	}
+	return fmt.Sprintf("%d of %d runs left something behind at Close. If the code is meant to run until its process exits, "+
+		"set StartsOnce in its Candidate.", left, judged)
 }
 
 func isNewLeftover(v record.Verdict) bool {

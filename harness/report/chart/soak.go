@@ -4,20 +4,21 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"maps"
 	"math"
 	"slices"
 
 	"gonum.org/v1/plot/plotter"
 	"gonum.org/v1/plot/vg/draw"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/problems"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
 // maxStyle is how the largest of many figures is drawn.
 var maxStyle = style{shade: blue, shape: draw.PyramidGlyph{}}
 
-// Soak writes a picture of the summary of a soak in one of the [Formats]: the failures by check, the recoveries from each fault beside the
+// Soak writes a picture of the summary of a soak in one of the [Formats]: the problems, the recoveries from each fault beside the
 // largest allowance, and how close the runs came to each bound, the closest first. A panel without rows is left out.
 func Soak(to io.Writer, format string, s *soak.Summary) error {
 	panels := slices.DeleteFunc([]panel{failuresPanel(s), recoveriesPanel(s.Recoveries), boundsPanel(s.Bounds)},
@@ -79,42 +80,14 @@ func boundsPanel(list []soak.BoundUse) panel {
 	return p
 }
 
-// failuresPanel has a row for each check that failed, the most frequent first. A row gives the number of distinct causes, and how many
-// failures are known or unexplained.
+// failuresPanel has a row for each problem, the new ones first.
 func failuresPanel(s *soak.Summary) panel {
-	type failed struct{ kinds, count, known, remaining int }
-	all := map[string]failed{}
-	for _, g := range s.Failures {
-		f := all[g.Oracle]
-		f.kinds++
-		f.count += g.Count
-		if g.Status == soak.Known {
-			f.known += g.Count
-		}
-		all[g.Oracle] = f
-	}
-	for _, u := range s.Unexplained {
-		f := all[u.Oracle]
-		f.count += u.Count
-		f.remaining += u.Count
-		all[u.Oracle] = f
-	}
-	p := panel{title: "Failed runs, by check", x: "runs"}
+	p := panel{title: "Failed runs, by problem", x: "runs"}
 	var counts plotter.XYs
-	oracles := slices.SortedFunc(maps.Keys(all), func(a, b string) int { return cmp.Or(all[b].count-all[a].count, cmp.Compare(a, b)) })
-	for i, oracle := range oracles {
-		f := all[oracle]
-		figures := fmt.Sprint(f.count)
-		for _, part := range []struct {
-			n, least int
-			words    string
-		}{{f.kinds, 2, " of %d kinds"}, {f.known, 1, ", %d known"}, {f.remaining, 1, ", %d not explained"}} {
-			if part.n >= part.least {
-				figures += fmt.Sprintf(part.words, part.n)
-			}
-		}
-		p.rows = append(p.rows, row{oracle, figures})
-		counts = append(counts, plotter.XY{X: float64(f.count), Y: float64(i)})
+	for i, one := range problems.All(s.Results()) {
+		runs := problems.NumRuns(one)
+		p.rows = append(p.rows, row{rank.FullName(one.Verdict), fmt.Sprintf("%d, %s", runs, rank.Status(one.Verdict))})
+		counts = append(counts, plotter.XY{X: float64(runs), Y: float64(i)})
 	}
 	p.series = []series{{"runs that failed", failedStyle, counts}}
 	return p

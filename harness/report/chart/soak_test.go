@@ -36,7 +36,7 @@ func testSummary() *soak.Summary {
 		},
 		Failures: []soak.Group{
 			{Oracle: "leaks", Count: 1},
-			{Oracle: "freshness", Kind: "Kill", Count: 2, Status: soak.Known},
+			{Oracle: "freshness", Kind: "Kill", Diagnosis: "stale-watch", Count: 2, Status: soak.Known},
 			{Oracle: "freshness", Kind: "Reset", Count: 1},
 		},
 		Unexplained: []soak.Unexplained{{Oracle: "freshness", Count: 5}},
@@ -46,17 +46,17 @@ func testSummary() *soak.Summary {
 func TestSoakChartMatchesSummary(t *testing.T) {
 	svg := soakPicture(t, testSummary())
 	for _, text := range []string{
-		"soak of mine on virtual: 9 schedules in 0.0 virtual hours: 6 passed, 3 failed, 0 not judged",
+		"soak of mine on virtual: 9 schedules in 0.0 virtual hours: 6 passed, 3 failed, 0 not judged; 2 new problems, 1 known",
 		"HangDisk", "40 runs, median 1.20 s, p99 2.75 s, max 3.05 s, allowance 8.95 s", "HangDisk, healed",
 		"Reset", "12 runs, median late, p99 late, max late, allowance 0.65 s, 7 late",
 		"calm", "9 runs, median 10 %, max 30 %: never approached, it may be too generous", "9 runs, median 40 %, max 99 %",
 		"9 runs, median 50 %, max 132 %: broken",
-		"freshness", "8 of 2 kinds, 2 known, 5 not explained", "leaks",
+		"freshness", "1, new", "stale-watch", "2, known", "leaks",
 	} {
 		require.Contains(t, svg, ">"+text+"</text>")
 	}
 	require.Less(t, height(t, svg, "start"), height(t, svg, "dials"), "the bound that came nearest is first")
-	require.Less(t, height(t, svg, "freshness"), height(t, svg, "leaks"), "the oracle that failed most often is first")
+	require.Less(t, height(t, svg, "leaks"), height(t, svg, "stale-watch"), "a new problem is before a known one")
 	require.Equal(t, svg, soakPicture(t, testSummary()), "the same summary gives the same picture")
 }
 

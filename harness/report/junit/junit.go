@@ -3,12 +3,13 @@
 //	testsuites                          all runs
 //	  testsuite "mine on virtual"       one manager on one engine
 //	    testcase "hung-leader, seed 1"  one run
-//	      failure, error or skipped     why it did not pass: a verdict failed, it could not be judged, it did not apply
+//	      failure, error or skipped     why it did not pass: a verdict failed, it could not be judged, it is known or did not apply
 //
 // This package serves the harness. Programs and tests rarely import it.
 package junit
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -31,7 +32,10 @@ type Report struct {
 }
 
 // Add adds a run as a case of the suite of its manager and engine.
-func (r *Report) Add(run report.Run) {
+func (r *Report) Add(run report.Run) { r.AddAs(nameOf(run), run) }
+
+// AddAs is Add for a case that is not named after its run, such as a problem that another seed shows each night.
+func (r *Report) AddAs(caseName string, run report.Run) {
 	name := fmt.Sprintf("%s on %s", run.Manager, run.Engine)
 	i := slices.IndexFunc(r.suites, func(s *suite) bool { return s.Name == name })
 	if i < 0 {
@@ -43,12 +47,16 @@ func (r *Report) Add(run report.Run) {
 		})
 	}
 	s := r.suites[i]
-	c := testCase{Class: s.class, Name: s.unique(nameOf(run)), Time: seconds(run.Wall / 1000)}
+	c := testCase{Class: s.class, Name: s.unique(caseName), Time: seconds(run.Wall / 1000)}
 	c.Output = reruns(run).Note()
 	switch run.Outcome {
 	case record.Passed:
 	case record.Failed:
-		c.Failure = failure(run)
+		if rank.IsKnown(run.Verdicts) {
+			c.Skipped = knownFailure(run)
+		} else {
+			c.Failure = failure(run)
+		}
 	case record.NotAsked:
 		c.Skipped = &outcome{Message: firstLine(run.Cause)}
 	default:
@@ -93,27 +101,45 @@ func reruns(run report.Run) reseed.Summary {
 	return reseed.Summary{Outcome: run.Outcome, Seed: run.Seed, Runs: run.Runs, LaterRuns: run.LaterRuns}
 }
 
-// message returns a failure on one line: its diagnosis, or else the start of its evidence.
+// message returns a failure on one line: its diagnosis, or else its name and the start of its evidence.
 func message(v record.Verdict) string {
 	if v.Diagnosis == "" {
-		return v.Oracle + ": " + firstLine(v.Evidence)
+		return rank.FullName(v) + ": " + firstLine(v.Evidence)
 	}
 	d := rank.Describe(v)
 	d.Title += "."
 	return strings.ReplaceAll(d.Text(""), "\n", " ")
 }
 
-// failure has the worst problem as its message. Its text has the diagnoses, all failed verdicts, and how to reproduce them.
+func failures(run report.Run) []record.Verdict {
+	return slices.DeleteFunc(slices.Clone(run.Verdicts), func(v record.Verdict) bool { return v.Outcome != record.Failed })
+}
+
+// knownFailure has the names of a run's failures as its message.
+func knownFailure(run report.Run) *outcome {
+	return &outcome{Message: "known: " + strings.Join(rank.FullNames(failures(run)), ", "), Text: failure(run).Text}
+}
+
+// failure has the worst problem as its message. Its text has the diagnoses, the failed verdicts, and how to reproduce them. Known failures
+// beside a new one are only named.
 func failure(run report.Run) *outcome {
 	var out outcome
 	var text strings.Builder
-	failed := slices.DeleteFunc(slices.Clone(run.Verdicts), func(v record.Verdict) bool { return v.Outcome != record.Failed })
+	var failed, accepted []record.Verdict
+	for _, v := range failures(run) {
+		if v.Known && !rank.IsKnown(run.Verdicts) {
+			accepted = append(accepted, v)
+		} else {
+			failed = append(failed, v)
+		}
+	}
 	problems := rank.Problems(failed, func(v record.Verdict) []record.Verdict {
 		v.Excess = 0 // it is not saved, and a saved run must give the same document
 		return []record.Verdict{v}
 	})
 	if len(problems) > 0 {
 		out.Type, out.Message = problems[0].Verdict.Oracle, message(problems[0].Verdict)
+		run.Again = cmp.Or(problems[0].Verdict.Again, run.Again) // the run's may be that of a known trial
 	}
 	if len(problems) > 1 {
 		out.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)
@@ -125,6 +151,9 @@ func failure(run report.Run) *outcome {
 	}
 	for _, v := range failed {
 		fmt.Fprintf(&text, "%s: %s\n", v.Oracle, rank.WithStory(v.Evidence, v.Story))
+	}
+	if len(accepted) > 0 {
+		fmt.Fprintf(&text, "known: %s\n", strings.Join(rank.FullNames(accepted), ", "))
 	}
 	if run.Inevitable != nil {
 		at := time.Duration(run.Inevitable.At * float64(time.Millisecond))

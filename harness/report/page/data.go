@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
@@ -80,7 +79,7 @@ func sortedTrials(r report.Run) []report.Run {
 func detailsOf(r report.Run, id string, live bool) (details, error) {
 	d := details{
 		Title: lanes.Title(r), Sentence: lanes.Sentence(r), Words: lanes.Words(r), Verdicts: r.Verdicts,
-		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: rank.OutcomeText(r.Outcome), Job: r.Job,
+		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: outcomeText(r), Job: r.Job,
 	}
 	reruns := reseed.Summary{Outcome: r.Outcome, Seed: r.Seed, Runs: r.Runs, LaterRuns: r.LaterRuns}
 	if note := reruns.Note(); note != "" {

@@ -39,6 +39,8 @@ var layout = template.Must(template.New("page").Parse(pageHTML))
 type Options struct {
 	// Title is the heading. Empty: "Stormwatch", or the name of the run if there is only one.
 	Title string
+	// Summary follows the heading. Empty: a count of the runs and problems, or what happened in the only run.
+	Summary string
 	// Live is shown above the runs on the page of a live run, which the server renders for each request. The page reloads once a second,
 	// and posts each form in Live as JSON to the address in its data-post. Elements that may change need an id. Empty: the page is static,
 	// and loads nothing.
@@ -47,7 +49,7 @@ type Options struct {
 	Most int
 }
 
-// Write writes the page of runs, grouped by what happened in them: first the failures, worst first, then the runs that were not judged,
+// Write writes the page of runs, grouped by what happened in them: first the new failures, worst first, then the known ones, and
 // then the others. The page begins with the diagnoses and, for a single run, with what happened in it, in plain words. It opens on the run
 // of the first problem, and ends with the text of each fix. The same runs always give the same page. Write returns an error if w does, or
 // if a run cannot be written as JSON.
@@ -60,7 +62,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 	if o.Most <= 0 {
 		o.Most = 200
 	}
-	problems, groups := problemsOf(runs...), groupByCause(selectRuns(runs, o.Most))
+	problems, groups := problemsOf(withoutShrunk(runs)...), groupByCause(selectRuns(runs, o.Most))
 	if len(problems) > 0 {
 		problems[0].moveRunToTop(groups) // the page opens on its first run
 	}
@@ -87,7 +89,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 		Policy: "default-src 'none'; base-uri 'none'; form-action 'none'; connect-src " + connect +
 			"; style-src " + hash(style) + "; script-src " + hash(script),
 		Problems: problems, Fixes: fixesOf(problems),
-		Summary: summary(runs), About: about, Left: omittedNote(runs, selected), Live: o.Live,
+		Summary: cmp.Or(o.Summary, summary(runs)), About: about, Left: omittedNote(runs, selected), Live: o.Live,
 		Style:  template.HTML("<style>" + style + "</style>"),
 		Script: template.HTML("<script>" + script + "</script>"),
 		Data:   template.HTML(`<script type="application/json" id="data">` + data + "</script>"),

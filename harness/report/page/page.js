@@ -169,6 +169,7 @@
     for (const v of checks) {
       const item = element("li");
       item.append(element("span", "verdict " + v.outcome.replace(" ", "-"), mark(v.outcome) + " " + v.oracle), " ", word(v.outcome));
+      if (v.known) item.append(" (known)");
       if (v.evidence) item.append(...evidenceOf(v));
       (v.outcome === "failed" || v.outcome === "not judged" ? at("verdicts") : at("others")).append(item);
     }
@@ -181,9 +182,9 @@
   }
 
   // problem is an item of a list of problems, like those in the header.
-  function problem({title, symptom, fix, name, story, details, remedies = []}) {
-    const item = element("li");
-    item.append(element("h2", "", title), element("p", "", symptom));
+  function problem({title, symptom, fix, name, story, details, status, remedies = []}) {
+    const item = element("li", status);
+    item.append(element("h2", "", status ? `${status}: ${title}` : title), element("p", "", symptom));
     if (story) item.append(storyTable(story), element("p", "", details));
     if (fix) item.append(fixLine({label: remedies.length ? "Fix in the client" : "Fix", fix, name}));
     item.append(...remedies.map(fixLine));
@@ -231,7 +232,7 @@
   }
 
   const word = outcome => outcome === "not asked" ? "skipped" : outcome;
-  const mark = outcome => ({passed: "✓", failed: "✗", skipped: "–"}[word(outcome)] || "?");
+  const mark = outcome => ({passed: "✓", failed: "✗", known: "✗", skipped: "–"}[word(outcome)] || "?");
 
   // evidenceOf returns what follows a verdict: its one fact, or a list of its facts. An indented line continues the fact before it.
   function evidenceOf(verdict) {

@@ -49,7 +49,7 @@ func TestPageEscapesRunData(t *testing.T) {
 func TestTruncatedPagePrefersFailures(t *testing.T) {
 	testutil.SkipIfShort(t)
 	text := render(t, sample.Many(1000), page.Options{Most: 250})
-	require.Contains(t, text, "1000 runs: 200 failed, 800 passed.")
+	require.Contains(t, text, "1000 runs: 200 failed, 800 passed; 1 new problem, 0 known.")
 	require.Contains(t, text, "This page shows 250 of the 1000 runs: every run that failed or was not judged (200), and 50 of the others.")
 	require.Equal(t, 200, strings.Count(text, `data-verdict="failed"`))
 	require.Equal(t, 50, strings.Count(text, `data-verdict="passed"`))

@@ -1,6 +1,8 @@
 package page
 
 import (
+	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -17,6 +19,9 @@ type problem struct {
 	Name  string `json:"name,omitempty"` // of its diagnosis; empty if it has none
 	Seen  string `json:"-"`              // its runs, if there are several to choose from
 	Trial string `json:"-"`              // the schedule of the trial that has shown it, if any
+	Again string `json:"-"`              // the command that repeats it, if there are several runs
+	// Status is "new" or "known". It is empty if no problem is known.
+	Status string `json:"status,omitempty"`
 	// Remedies follow the fix.
 	Remedies []remedy `json:"remedies,omitempty"`
 	// Story follows the symptom of a job, and Details follow the story.
@@ -26,17 +31,33 @@ type problem struct {
 	worst report.Run
 }
 
-// problemsOf returns the problems of some runs, the worst first. It returns none if no failure has a diagnosis or a story.
+// withoutShrunk leaves out the runs that only repeat another with a shorter schedule.
+func withoutShrunk(runs []report.Run) []report.Run {
+	originals := slices.DeleteFunc(slices.Clone(runs), func(r report.Run) bool { return r.Inevitable != nil })
+	if !slices.ContainsFunc(originals, needsAttention) {
+		return runs
+	}
+	return originals
+}
+
+// problemsOf returns the problems of some runs, the new ones first. It returns none if they would only repeat the verdicts of a single run.
 func problemsOf(runs ...report.Run) []problem {
 	list := []problem{}
 	all := rank.Problems(runs, failures)
-	if !slices.ContainsFunc(all, func(p *rank.Problem[report.Run]) bool { return p.Verdict.Diagnosis != "" || p.Worst.Job }) {
+	someKnown := slices.ContainsFunc(all, (*rank.Problem[report.Run]).IsKnown)
+	someDescribed := slices.ContainsFunc(all, func(p *rank.Problem[report.Run]) bool { return p.Verdict.Diagnosis != "" || p.Worst.Job })
+	if len(runs) == 1 && !someKnown && !someDescribed {
 		return list
 	}
 	severalManagers := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Manager != runs[0].Manager })
+	differInSeeds := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Seed != runs[0].Seed })
+	severalScenarios := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Scenario != runs[0].Scenario })
 	runName := func(r report.Run) string {
-		if severalManagers {
+		switch {
+		case severalManagers:
 			return r.Scenario + " with " + r.Manager
+		case differInSeeds && !severalScenarios:
+			return fmt.Sprint("seed ", r.Seed)
 		}
 		return r.Scenario
 	}
@@ -55,6 +76,10 @@ func problemsOf(runs ...report.Run) []problem {
 		}
 		if len(runs) > 1 {
 			one.Seen = rank.Names(append([]report.Run{p.Worst}, p.Runs...), runName)
+			one.Again = cmp.Or(p.Verdict.Again, p.Worst.Again)
+		}
+		if someKnown {
+			one.Status = rank.Status(p.Verdict)
 		}
 		list = append(list, one)
 	}

@@ -43,7 +43,7 @@ func TestIndexListsEachProblemOnce(t *testing.T) {
 	leaky := diagnosedRun("b", "stale-watch")
 	leaky.Verdicts = append(leaky.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "a goroutine\nits stack"})
 	runs := []report.Run{diagnosedRun("a", "stale-watch"), leaky, diagnosedRun("c", "from-a-later-release")}
-	require.Regexp(t, `(?s)<h2>from-a-later-release</h2>[^\n]*Seen in: c</p></li>\n`+
+	require.Regexp(t, `(?s)<h2>from-a-later-release</h2>[^\n]*Seen in: c</p>[^\n]*</li>\n`+
 		`<li><h2>stale-watch: [^\n]*Seen in: a, b</p>[^\n]*\n`+
 		`<li><h2>leaks: a goroutine</h2><p></p>[^\n]*\n</ol>`, header(t, runs...))
 	require.Contains(t, render(t, runs, page.Options{}), "<strong>2 runs</strong> stale-watch: ")
@@ -106,8 +106,19 @@ func TestTableShowsHowLongRunWaited(t *testing.T) {
 	require.Contains(t, text, ">&gt;12.000s<", "without a record of the wait, the bound is the least that is known")
 }
 
-func TestRunsWithoutDiagnosesListNoProblems(t *testing.T) {
-	require.NotContains(t, header(t, sample.HungLeader(), sample.Recovers()), "problems")
+func TestKnownProblemsFollowTheNewOne(t *testing.T) {
+	accepted := diagnosedRun("a", "stale-watch")
+	accepted.Verdicts[0].Known = true
+	leak := record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "a goroutine"}
+	leaky := report.Run{Scenario: "b", Outcome: record.Failed, Again: "run b", Verdicts: []record.Verdict{leak}}
+
+	require.Regexp(t, `(?s)1 new problem, 1 known.*<h2>new: leaks.*>run b<.*<h2>known: stale-watch`, header(t, accepted, leaky))
+	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{}), `data-verdict="known"`)
+	require.Contains(t, render(t, []report.Run{accepted, leaky}, page.Options{Most: 1}), `data-scenario="b"`)
+}
+
+func TestOneRunWithoutDiagnosisListsNoProblems(t *testing.T) {
+	require.NotContains(t, header(t, sample.HungLeader()), "problems")
 }
 
 func TestPageLabelsSkippedRuns(t *testing.T) {

@@ -12,19 +12,21 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// selectRuns returns up to most runs for a page. It prefers runs that failed or were not judged, then runs that have a record.
+// selectRuns returns up to most runs for a page. It prefers new failures, then others that need attention, then runs with a record.
 func selectRuns(runs []report.Run, limit int) []report.Run {
 	if len(runs) <= limit {
 		return runs
 	}
 	priority := func(r report.Run) int {
 		switch {
-		case needsAttention(r):
+		case r.Outcome == record.Failed && !isKnown(r):
 			return 0
-		case r.Record != nil:
+		case needsAttention(r):
 			return 1
+		case r.Record != nil:
+			return 2
 		}
-		return 2
+		return 3
 	}
 	return slices.SortedStableFunc(slices.Values(runs), func(a, b report.Run) int { return priority(a) - priority(b) })[:limit]
 }
@@ -32,6 +34,16 @@ func selectRuns(runs []report.Run, limit int) []report.Run {
 // needsAttention reports whether a run needs attention: it failed, or could not be judged.
 func needsAttention(r report.Run) bool {
 	return r.Outcome == record.Failed || r.Outcome == record.NotJudged
+}
+
+func isKnown(r report.Run) bool { return r.Outcome == record.Failed && rank.IsKnown(r.Verdicts) }
+
+// outcomeText returns a run's outcome, or "known" if it has only known failures.
+func outcomeText(r report.Run) string {
+	if isKnown(r) {
+		return "known"
+	}
+	return rank.OutcomeText(r.Outcome)
 }
 
 // groupByCause groups runs by what happened in them, the worst first.
@@ -60,7 +72,8 @@ func summary(runs []report.Run) string {
 	if len(parts) == 0 {
 		return "No runs."
 	}
-	return fmt.Sprintf("%s: %s.", format.Plural(len(runs), "run", "runs"), strings.Join(parts, ", "))
+	problems := rank.Count(rank.Problems(withoutShrunk(runs), failures))
+	return fmt.Sprintf("%s: %s%s.", format.Plural(len(runs), "run", "runs"), strings.Join(parts, ", "), problems)
 }
 
 // leadingComment returns the leading comment of a schedule.
@@ -108,7 +121,7 @@ func filters(runs []report.Run) []filter {
 		{Name: "verdict", Label: "Verdict"},
 	}
 	for _, r := range runs {
-		for i, value := range []string{r.Scenario, r.Manager, r.Engine, rank.OutcomeText(r.Outcome)} {
+		for i, value := range []string{r.Scenario, r.Manager, r.Engine, outcomeText(r)} {
 			list[i].Values = append(list[i].Values, value)
 		}
 	}

@@ -42,13 +42,19 @@ func table(groups [][]report.Run) []causeGroup {
 		for _, r := range runs {
 			one := row{
 				ID: id(n), Scenario: r.Scenario, Manager: r.Manager, Engine: r.Engine, Workload: r.Workload, Seed: r.Seed,
-				Verdict: rank.OutcomeText(r.Outcome), Class: strings.ReplaceAll(string(r.Outcome), " ", "-"),
+				Verdict: outcomeText(r), Class: strings.ReplaceAll(string(r.Outcome), " ", "-"),
 				Failed: strings.Join(failedOracles(r), ", "), Runs: r.Runs,
 			}
 			for _, o := range outcomes {
 				if o.outcome == r.Outcome {
 					one.Mark = o.mark
 				}
+			}
+			if isKnown(r) {
+				one.Class = "known"
+			}
+			if r.Inevitable != nil {
+				one.Failed += " (shrunk)"
 			}
 			one.setRecovery(r)
 			list[i].Rows = append(list[i].Rows, one)
@@ -60,15 +66,20 @@ func table(groups [][]report.Run) []causeGroup {
 
 // heading says what happened in the first of the runs of one cause.
 func heading(r report.Run) string {
-	for _, v := range r.Verdicts {
-		switch {
-		case v.Diagnosis != "":
-			return rank.Describe(v).Title
-		case v.Outcome == record.Failed:
-			return rank.CheckName(v) + ": " + rank.Headline(v.Evidence)
-		}
+	i := rank.FirstFailure(r.Verdicts)
+	if i < 0 {
+		return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Headline(r.Cause), ": ")
 	}
-	return strings.TrimSuffix(rank.OutcomeText(r.Outcome)+": "+rank.Headline(r.Cause), ": ")
+
+	v := r.Verdicts[i]
+	text := rank.CheckName(v) + ": " + rank.Headline(v.Evidence)
+	if v.Diagnosis != "" {
+		text = rank.Describe(v).Title
+	}
+	if v.Known {
+		return "known: " + text
+	}
+	return text
 }
 
 // setRecovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that did not

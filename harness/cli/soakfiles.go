@@ -1,0 +1,91 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/problems"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/harness/report/junit"
+	"github.com/stormwatch/stormwatch/harness/soak"
+)
+
+// save makes the page and the JUnit XML cover the whole summary. incomplete, if not nil, says why the soak is not complete.
+func (sf *summaryFlags) save(to *saver, s *soak.Summary, incomplete error) {
+	heading := s.Head() + "."
+	if s.NotTested != "" {
+		heading += " Not tested: " + s.NotTested + "."
+	}
+	to.replace(heading, sf.testCases(s, incomplete), func(saved []report.Run) []report.Run { return pageRuns(s, saved) })
+}
+
+// testCases returns a case for each problem, and one that passes if enough runs were judged. No name contains a seed, so CI can follow a
+// case from night to night.
+func (sf *summaryFlags) testCases(s *soak.Summary, incomplete error) (cases junit.Report) {
+	for _, p := range problems.All(s.Results()) {
+		run := report.NewRun(p.Worst, "")
+		run.Manager = s.Manager
+		run.Engine = s.Engine
+		run.Verdicts = []record.Verdict{p.Verdict}
+		cases.AddAs(rank.FullName(p.Verdict), run)
+	}
+
+	whole := report.Run{Manager: s.Manager, Engine: s.Engine, Outcome: record.NotJudged, Wall: s.Speed.Elapsed}
+	switch {
+	case incomplete != nil:
+		whole.Cause = incomplete.Error()
+	case sf.hasTooManyUnjudged(s):
+		whole.Cause = fmt.Sprintf("%d of %d runs were not judged: %s", s.Outcomes.NotJudged, s.Schedules, s.Unjudged[0].Cause)
+		whole.Again = s.Unjudged[0].Again
+	case s.Outcomes.Passed+s.Outcomes.Failed == 0:
+		whole.Outcome = record.NotAsked
+		whole.Cause = "no run has a verdict"
+	default:
+		whole.Outcome = record.Passed
+	}
+	cases.AddAs("the runs were judged", whole)
+
+	if s.NotTested != "" {
+		cases.AddAs("not tested", report.Run{Manager: s.Manager, Engine: s.Engine, Outcome: record.NotAsked, Cause: s.NotTested})
+	}
+	return cases
+}
+
+// pageRuns returns all runs of a summary. The saved ones, from this start of the soak, add their pictures and their shrunk schedules.
+func pageRuns(s *soak.Summary, saved []report.Run) (runs []report.Run) {
+	bySeed := map[uint64][]report.Run{}
+	for _, run := range saved {
+		bySeed[run.Seed] = append(bySeed[run.Seed], run)
+	}
+
+	for _, r := range s.Results() {
+		ofSeed := bySeed[r.Seed]
+		if !slices.ContainsFunc(ofSeed, func(run report.Run) bool { return run.Inevitable == nil }) {
+			runs = append(runs, report.NewRun(r, ""))
+		}
+		for _, run := range ofSeed {
+			run.Scenario = r.Scenario
+			run.Verdicts = markedLike(run.Verdicts, r.Verdicts)
+			runs = append(runs, run)
+		}
+	}
+	return runs
+}
+
+// markedLike marks the verdicts of a saved run as the summary has marked its seed's failures. It drops a failure that only came up during
+// shrinking, since no other output has that.
+func markedLike(verdicts, failures []record.Verdict) (marked []record.Verdict) {
+	for _, v := range verdicts {
+		i := slices.IndexFunc(failures, func(f record.Verdict) bool { return f.Oracle == v.Oracle && rank.Name(f) == rank.Name(v) })
+		switch {
+		case v.Outcome != record.Failed:
+			marked = append(marked, v)
+		case i >= 0:
+			v.Known = failures[i].Known
+			marked = append(marked, v)
+		}
+	}
+	return marked
+}

@@ -1,0 +1,56 @@
+package problems
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// The runs of a soak have no names, so each problem comes with the evidence and the command of one seed.
+
+// PrintSoak prints an entry for each problem of a soak.
+func PrintSoak(out io.Writer, problems []*Problem) {
+	for _, p := range problems {
+		title, lines := SoakEntry(p)
+		fmt.Fprintf(out, "%s: %s\n  %s\n  again: %s\n\n", rank.Status(p.Verdict), title, strings.Join(lines, "\n  "), Command(p))
+	}
+}
+
+// PrintSoakMarkdown is like PrintSoak, for the summary of a job.
+func PrintSoakMarkdown(out io.Writer, problems []*Problem) {
+	for _, p := range problems {
+		title, lines := SoakEntry(p)
+		fmt.Fprintf(out, "\n### %s: %s\n\n", rank.Status(p.Verdict), format.EscapeInline(title))
+		for _, line := range lines {
+			fmt.Fprintf(out, "%s\n\n", format.EscapeInline(line))
+		}
+		fmt.Fprintln(out, codeBlock(Command(p)))
+	}
+}
+
+// SoakEntry describes a problem of a soak, without its command.
+func SoakEntry(p *Problem) (title string, lines []string) {
+	d := rank.Describe(p.Verdict)
+	title = d.Title
+	if p.Verdict.Diagnosis == "" {
+		title = rank.FullName(p.Verdict)
+		d.Symptom = p.Verdict.Symptom
+	}
+
+	d.Title = fmt.Sprintf("Seen in %s. With seed %d:", format.Plural(NumRuns(p), "run", "runs"), p.Worst.Seed)
+	text := d.Text("", "Evidence: "+p.Verdict.Evidence, effects(p))
+	return title, strings.Split(text, "\n")
+}
+
+// NumRuns returns how many runs have a problem.
+func NumRuns(p *Problem) int {
+	runs := map[*harness.Result]bool{}
+	for _, r := range p.Runs {
+		runs[r] = true
+	}
+	return len(runs)
+}

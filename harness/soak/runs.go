@@ -1,0 +1,74 @@
+package soak
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Results returns the runs by seed, as far as their lines describe them: with their failed verdicts, and without records. After
+// [Summary.Compare], the known failures are marked. A summary that was read from JSON has only copies of each group's first failure.
+func (s *Summary) Results() []*harness.Result {
+	if s.results == nil {
+		return s.resultsOfGroups()
+	}
+
+	results := make([]*harness.Result, len(s.results))
+	cases := s.cases // in the same order
+	for i, r := range s.results {
+		for ; len(cases) > 0 && cases[0].group.Seed == r.Seed; cases = cases[1:] {
+			r.Verdicts = append(r.Verdicts, cases[0].verdict())
+		}
+		results[i] = &r
+	}
+	return results
+}
+
+func (s *Summary) resultsOfGroups() (results []*harness.Result) {
+	var groups []Group
+	for _, g := range slices.Concat(s.NewFailures, s.Diagnoses, s.Failures) { // the narrowest first
+		if !slices.ContainsFunc(groups, func(other Group) bool { return keyAndProblem(other) == keyAndProblem(g) }) {
+			groups = append(groups, g)
+		}
+	}
+
+	for _, g := range groups {
+		c := g.firstCase()
+		c.known = g.Status == Known || s.NewFailures != nil && !slices.Contains(s.NewFailures, g)
+		verdicts := []record.Verdict{c.verdict()}
+		for range g.Count {
+			results = append(results, &harness.Result{Seed: g.Seed, Outcome: record.Failed, Again: g.Again, Verdicts: verdicts})
+		}
+	}
+	return results
+}
+
+// resultOf returns a line's run, without verdicts. A pass keeps no command, since a night has very many.
+func resultOf(l Line) harness.Result {
+	r := harness.Result{
+		Scenario: "schedule", Engine: l.Engine, Manager: l.Manager, Workload: l.Workload, Seed: l.Seed, Outcome: l.Outcome, Cause: l.Cause,
+		Wall: time.Duration(l.Wall * float64(time.Millisecond)),
+	}
+	if l.Outcome != record.Passed {
+		r.Again = l.Again
+	}
+	return r
+}
+
+func bySeed(a, b harness.Result) int { return cmp.Compare(a.Seed, b.Seed) }
+
+// verdict returns the failure. Its evidence ends with what shrinking has found.
+func (c failureCase) verdict() record.Verdict {
+	v := c.failure.verdict()
+	v.Known = c.known
+	if c.group.Cause != "" {
+		v.Evidence += "\nCause: " + c.group.Cause
+	}
+	if c.group.File != "" {
+		v.Evidence += "\nShrunk: " + c.group.File + ", in the soak's directory"
+	}
+	return v
+}
