@@ -1,4 +1,4 @@
-# A soak in four shards on a Kubernetes cluster, each night. How to run it: docs/nightly.md.
+# A soak in four shards on a Kubernetes cluster, each night. Set image and CLIENT: see docs/ci.md.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -24,10 +24,12 @@ spec:
       completionMode: Indexed
       completions: 4
       parallelism: 4
-      # A pod that dies is restarted and resumes. Status 1 is a verdict, which a retry would only repeat.
+      # A pod that dies is restarted and resumes. An eviction uses up no retry. Status 1 is a verdict, which a retry would only repeat.
       backoffLimitPerIndex: 3
       podFailurePolicy:
         rules:
+          - action: Ignore
+            onPodConditions: [{type: DisruptionTarget, status: "True"}]
           - action: FailIndex
             onExitCodes: {operator: In, values: [1]}
       template:
@@ -53,16 +55,23 @@ spec:
               args:
                 - |
                   if ! mkdir -p "$RESULTS/$JOB"; then
-                    echo "user $(id -u) cannot write to the volume, which belongs to $(stat -c 'user %u and group %g, with mode %a' "$RESULTS"): see docs/nightly.md"
+                    echo "user $(id -u) cannot write to the volume, which belongs to $(stat -c 'user %u and group %g, with mode %a' "$RESULTS"): see docs/ci.md"
                     exit 1
                   fi
                   find "$RESULTS" -maxdepth 1 -name 'stormwatch-soak-*' -mtime +14 -exec rm -rf {} + || true
                   night=${JOB##*-}
                   status=0
-                  stormwatch soak --for 4h --workers 2 --seeds "${night}000000-${night}999999" --shard "$JOB_COMPLETION_INDEX/4" --out "$RESULTS/$JOB/shard-$JOB_COMPLETION_INDEX" --resume --known /known-failures.txt --unjudged 1% || status=$?
+                  # Kubernetes sends SIGTERM only to this shell.
+                  trap 'kill -TERM $!; wait $!; exit $?' TERM
+                  stormwatch soak $CLIENT --for 4h --workers 2 --seeds "${night}000000-${night}999999" --shard "$JOB_COMPLETION_INDEX/4" --out "$RESULTS/$JOB/shard-$JOB_COMPLETION_INDEX" --resume --known /known-failures.txt --unjudged 1% &
+                  wait $! || status=$?
+                  trap - TERM
                   stormwatch merge "$RESULTS/$JOB"/shard-* --known /known-failures.txt --unjudged 1% || true
                   exit $status
               env:
+                # The flags that choose the client. As it stands, this soaks Stormwatch's own manager, and none of your code.
+                - name: CLIENT
+                  value: --manager reference
                 - name: RESULTS
                   value: /results
                 - name: JOB

@@ -34,14 +34,6 @@ func TestReadmeStaysShort(t *testing.T) {
 	require.Less(t, len(readRepoFile(t, "README.md")), 8500)
 }
 
-func TestReadmeHasTheTestOfTheQuickstart(t *testing.T) {
-	firstGoFile := func(page string) string {
-		all := blocks(t, page)
-		return all[slices.IndexFunc(all, func(b block) bool { return b.language == "go" && b.file() != "" })].text
-	}
-	require.Equal(t, firstGoFile(goTestGuide), firstGoFile("README.md"))
-}
-
 func TestDocumentedTargetsAreDescribed(t *testing.T) {
 	testutil.NeedTool(t, "make")
 	testutil.NeedTool(t, "awk")

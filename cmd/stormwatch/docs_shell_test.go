@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,6 +52,11 @@ func (s *shell) runPage(t *testing.T) {
 	s.dir = s.clone
 	if s.document != managerGuide { // other documents use the program of the guide
 		for _, b := range blocks(t, managerGuide) {
+			s.write(t, b)
+		}
+	}
+	if s.document == goTestGuide {
+		for _, b := range blocks(t, "README.md") {
 			s.write(t, b)
 		}
 	}
@@ -143,6 +149,13 @@ func (s *shell) write(t *testing.T, b block) {
 
 // run runs a command in the current folder.
 func (s *shell) run(t *testing.T, b block, c documentedCommand) {
+	if rest, ok := strings.CutPrefix(c.text, "n=$(date +%s); "); ok {
+		c.text = strings.ReplaceAll(rest, "${n}", fmt.Sprint(time.Now().Unix()))
+	}
+	if command, file, ok := strings.Cut(c.text, " > "); ok {
+		c.text = command
+		defer func() { require.NoError(t, os.WriteFile(filepath.Join(s.dir, file), []byte(s.output), 0o600)) }()
+	}
 	for _, e := range testedElsewhere {
 		if e.match.MatchString(c.text) {
 			t.Logf("%s: not run here: %s (%s)", b, c.text, e.why)

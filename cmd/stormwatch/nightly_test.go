@@ -92,6 +92,36 @@ func TestNightlyScriptPreservesExitStatus(t *testing.T) {
 	}
 }
 
+// runPod runs the command of a manifest's CronJob, with a script in place of stormwatch.
+func runPod(t *testing.T, manifest, script string) (output string, code int) {
+	t.Helper()
+	var c cronJob
+	_, document, _ := strings.Cut(readRepoFile(t, manifest), "\n---\n")
+	require.NoError(t, yaml.Unmarshal([]byte(document), &c))
+	pod := c.Spec.JobTemplate.Spec.Template.Spec.Containers[0]
+
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "stormwatch"), []byte("#!/bin/sh\n"+script), 0o755))
+	environment := []string{"RESULTS=" + dir, "JOB=stormwatch-soak-1", "JOB_COMPLETION_INDEX=0"}
+	return runNightlyScript(t, dir, environment, append(pod.Command, pod.Args...)...)
+}
+
+func TestSIGTERMReachesTheSoakOfAPod(t *testing.T) {
+	const soak = "trap 'echo stopped; exit 3' TERM; kill -TERM $PPID; while kill -0 $PPID; do :; done"
+	output, code := runPod(t, "deploy/soak-job.yaml", soak)
+	require.Equal(t, 3, code, output)
+	require.Contains(t, output, "stopped")
+}
+
+func TestGameDayNeedsAFaultOnEachMember(t *testing.T) {
+	testutil.NeedTool(t, "grep")
+	for extent, want := range map[string]int{"each member": 0, "some members": 3, "no member": 3} {
+		require.Contains(t, readRepoFile(t, "harness/internal/model/rule/rule.go"), `"`+extent+`"`)
+		output, code := runPod(t, "deploy/game-day.yaml", `echo '{"rule":"`+extent+`"}' > day.jsonl`)
+		require.Equal(t, want, code, output)
+	}
+}
+
 func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -155,44 +185,27 @@ func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
 		append(container.Command, script)...)
 	require.Equal(t, 1, code)
 	require.Regexp(t, `(?m)^user \d+ cannot write to the volume, which belongs to user \d+ and group \d+, with `+
-		`mode 640: see docs/nightly.md$`, output)
+		`mode 640: see docs/ci.md$`, output)
 }
 
-// This tests the script and workflows in docs/nightly.md. They use real time, so without -all the commands are only parsed.
+// This tests the script in docs/nightly.md and the workflow in docs/ci.md. They use real time, so without -all the commands are only parsed.
 func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	require.NoError(t, os.WriteFile("client.py", []byte(readRepoFile(t, "examples/programs/client.py")), 0o600))
 
 	files := map[string]string{}
-	for _, b := range blocks(t, "docs/nightly.md") {
+	for _, b := range append(blocks(t, "docs/nightly.md"), blocks(t, "docs/ci.md")...) {
 		if b.file() != "" {
 			files[b.file()] = b.text
 			require.NoError(t, os.MkdirAll(filepath.Dir(b.file()), 0o755))
 			require.NoError(t, os.WriteFile(b.file(), []byte(b.text), 0o600))
 		}
 	}
-	var w workflow
-	require.NoError(t, yaml.Unmarshal([]byte(files[".github/workflows/stormwatch.yaml"]), &w))
-	require.Contains(t, fmt.Sprint(w.Jobs.Soak.Steps), "sh night.sh")
-	var judge struct {
-		Jobs struct {
-			Judge struct {
-				Steps []struct {
-					Uses string
-					With struct{ Command, Args string }
-				}
-			}
-		}
-	}
-	require.NoError(t, yaml.Unmarshal([]byte(files[".github/workflows/judge.yaml"]), &judge))
-	step := judge.Jobs.Judge.Steps[2]
-	action := "./" + captures(t, `git archive --prefix (\S+)/ `, readRepoFile(t, "docs/nightly.md"))[0]
-	require.Equal(t, action, step.Uses, "the action is in the copy that the page makes")
-	for _, name := range []string{"stormwatch.yaml", "judge.yaml"} {
-		require.Regexp(t, `(?s)uses: actions/setup-go@.*uses: `+action+`\n`, files[".github/workflows/"+name], "the action builds with Go")
-	}
-	requireValidArgs(t, append([]string{step.With.Command}, shellWords(step.With.Args)...))
+	job := files[".github/workflows/stormwatch.yaml"]
+	require.NoError(t, yaml.Unmarshal([]byte(job), new(workflow)))
+	action := "./" + captures(t, `git archive --prefix (\S+)/ `, readRepoFile(t, "docs/ci.md"))[0]
+	require.Regexp(t, `(?s)uses: actions/setup-go@.*uses: `+action+`\n.*sh night.sh`, job, "the page's copy of the action builds with Go")
 	if testutil.IsNightly() {
 		output, code := runNightlyScript(t, dir, nil, "sh", "-c", files["night.sh"])
 		require.Contains(t, []int{0, 1}, code, output)
@@ -207,7 +220,7 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	require.NoError(t, err)
 	commands := strings.Split(strings.TrimSpace(string(logged)), "\n\n")
 	require.Len(t, commands, 1)
-	require.Contains(t, commands[0], "--file\nstormwatch.yaml\n", "with --resume, the soak would otherwise test a built-in client")
+	require.Contains(t, commands[0], "--file\nstormwatch.yaml\n", "without that file, the soak would otherwise test a built-in client")
 	for _, c := range commands {
 		requireValidArgs(t, strings.Split(c, "\n"))
 	}
