@@ -172,7 +172,7 @@ RACE += ./internal/supervisor ./manager/...
 race: ## the tests that benefit from the race detector; it needs a C compiler
 	STORMWATCH_TIER=long go test -race -timeout 30m $(RACE)
 	go test -race -timeout 30m ./harness/process -processes
-	go test -race -timeout 30m ./harness -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
+	go test -race -timeout 30m ./harness ./harness/internal/trials/... -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
 	go test -race -timeout 30m ./scenarios -run 'TestEachRequestFaultFindsItsBug|TestCheckRunsAfterEachTrial'
 
 # The remaining targets are no steps of make night.

@@ -15,7 +15,6 @@ import (
 // copies have to be there before that.
 func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) *Result {
 	size := s.KeysPerPrefix
-	s.KeysPerPrefix = 0
 
 	var prefixes []string
 	learning := s
@@ -29,7 +28,7 @@ func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o
 		prefixes = w.managers.ReadPrefixes()
 	}
 
-	first := Execute(ctx, e, learning, c, o)
+	first := executeOne(ctx, e, learning, c, o)
 	first.Scenario = s.Name
 	if first.Outcome != record.Passed {
 		return first
@@ -44,7 +43,7 @@ func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o
 	}
 
 	c.Workloads = []*Workload{large}
-	r := Execute(ctx, e, s, c, o)
+	r := executeOne(ctx, e, s, c, o)
 	r.Wall += first.Wall
 
 	added := fmt.Sprintf("%s of the given keys, such as %s", format.Plural(len(copies), "copy", "copies"), format.Value(slices.Min(copies)))

@@ -60,7 +60,11 @@ func (s Schedule) Check() error {
 			has(step, name)
 		}
 	}
-	return errors.Join(append(errs, s.checkManagers(), s.checkTrial())...)
+	errs = append(errs, s.checkManagers())
+	if s.Trial != "" {
+		errs = append(errs, s.checkTrial())
+	}
+	return errors.Join(errs...)
 }
 
 // checkManagers returns an error if there are two rivals, or a step uses the manager after its Close.

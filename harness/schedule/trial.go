@@ -29,11 +29,9 @@ func (s *Schedule) setTrialDefaults() {
 	}
 }
 
-// checkTrial returns an error unless the schedule is no trial, or has one or two faults that end by themselves.
+// checkTrial returns an error unless a trial has one or two faults that end by themselves.
 func (s Schedule) checkTrial() error {
 	switch {
-	case s.Trial == "":
-		return nil
 	case s.Trial != atStartup && s.Trial != whileRunning:
 		return fmt.Errorf("trial %s: want trial %s, or trial %s", s.Trial, atStartup, whileRunning)
 	case len(s.Watch) > 0 || s.Until > 0:

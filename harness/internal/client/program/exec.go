@@ -83,7 +83,12 @@ func (e Exec) Validate() error {
 	if err := checkFiles(e.Files); err != nil {
 		return err
 	}
-	return cmp.Or(e.validateJob(), e.validateCheck(), e.checkWork(), e.checkCredentials(), e.checkHAProxy())
+	if e.Job {
+		if err := e.validateJob(); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(e.validateCheck(), e.checkWork(), e.checkCredentials(), e.checkHAProxy())
 }
 
 // checkHAProxy returns an error if the program is to run behind HAProxy, and cannot.

@@ -11,9 +11,6 @@ import (
 
 // validateJob returns an error if a job has a setting that only a service can have.
 func (e Exec) validateJob() error {
-	if !e.Job {
-		return nil
-	}
 	if e.Command == "" {
 		return errors.New("--job needs the command that starts the program")
 	}

@@ -56,3 +56,8 @@ func QuotesError(v record.Verdict) bool {
 	isGeneral := slices.Contains([]string{"", rule.StartFailed, rule.ApplyFailed, rule.Crash}, v.Rule)
 	return isGeneral && slices.Contains(ErrorRequirements, v.Oracle)
 }
+
+// NewNote returns a line about what a run or its trials have covered.
+func NewNote(text string) record.Verdict {
+	return record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: text}
+}

@@ -1,4 +1,4 @@
-package harness
+package series
 
 import (
 	"cmp"
@@ -69,7 +69,7 @@ func (p *pace) estimate(rounds int, healthy, limit time.Duration) (passing, extr
 
 // showProgress announces the progress of a job's trials until stop is called.
 func (s *series) showProgress() (stop func()) {
-	if !s.candidate.isJob() || s.isSingle() {
+	if !s.Kind.Exec.Job || s.isSingle() {
 		return func() {}
 	}
 
@@ -101,8 +101,8 @@ func (s *series) announceProgress(atOnce int) {
 	s.mu.Unlock()
 
 	rounds := (left + atOnce - 1) / atOnce
-	limit := cmp.Or(s.candidate.Within.Any, trials.RecoveryLimit)
-	for _, ofFault := range s.candidate.Within.Of {
+	limit := cmp.Or(s.Limit, trials.RecoveryLimit)
+	for _, ofFault := range s.LimitsByFault {
 		limit = max(limit, ofFault)
 	}
 	passing, extra := s.pace.estimate(rounds, s.baseline.profile.Length, limit)

@@ -1,9 +1,10 @@
-package harness
+package series
 
 import (
 	"fmt"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
@@ -14,7 +15,7 @@ import (
 const confirmMembers = 3
 
 // enlarge returns the clusters with at least confirmMembers each.
-func enlarge(clusters []Spec) []Spec {
+func enlarge(clusters []engine.Spec) []engine.Spec {
 	clusters = slices.Clone(clusters)
 	for i := range clusters {
 		clusters[i].Members = max(clusters[i].Members, confirmMembers)
@@ -125,7 +126,7 @@ func reasonOf(r *Result) string {
 // needsOneMember reports whether the client is a job that does not work with three members, like a script that takes {alpha} for one URL.
 // It cannot recover through another member either.
 func (s *series) needsOneMember() bool {
-	if !s.candidate.isJob() {
+	if !s.Kind.Exec.Job {
 		return false
 	}
 

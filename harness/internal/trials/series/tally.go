@@ -1,4 +1,4 @@
-package harness
+package series
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -76,8 +77,9 @@ func (t *tally) misses() []*Result {
 	return slices.DeleteFunc(slices.Clone(t.trials), func(r *Result) bool { return !isMiss(r) })
 }
 
-// result completes r as the result of the series. It has the outcome and the record of the worst trial.
-func (t *tally) result(r Result) *Result {
+// result returns the result of the series. It has the outcome and the record of the worst trial.
+func (t *tally) result() *Result {
+	var r Result
 	worst := t.judge(&r)
 	r.Record = worst.Record
 	r.Virtual = worst.Virtual
@@ -89,7 +91,7 @@ func (t *tally) result(r Result) *Result {
 		r.addNote(note)
 	}
 	for _, text := range t.missNotes() {
-		note := newNote(text)
+		note := run.NewNote(text)
 		note.Trigger = rule.Missed
 		r.Verdicts = append(r.Verdicts, note)
 	}

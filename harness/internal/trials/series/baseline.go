@@ -1,10 +1,10 @@
-package harness
+package series
 
 import (
 	"fmt"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
@@ -14,7 +14,7 @@ import (
 
 // baseline is what a client does on some clusters without a fault. Trials on such clusters are judged against it.
 type baseline struct {
-	clusters []Spec
+	clusters []engine.Spec
 	// aborted is the result of a run that ended early. If it is not nil, the fields below are incomplete.
 	aborted *Result
 
@@ -29,16 +29,16 @@ type baseline struct {
 }
 
 // measureBaseline makes two healthy runs, and a trial without a fault. The names of their logs begin with prefix.
-func (s *series) measureBaseline(clusters []Spec, prefix string) *baseline {
+func (s *series) measureBaseline(clusters []engine.Spec, prefix string) *baseline {
 	b := &baseline{clusters: clusters}
-	noFault := withoutFault(clusters)
+	noFault := Scenario{Clusters: clusters, Run: s.RunWithoutFault}
 
 	var profiles [2]trials.Profile
 	var results [2]*Result
 	s.forEach(len(profiles), func(i int) {
 		results[i] = s.run(noFault, fmt.Sprintf("%shealthy-%d", prefix, i+1), &trials.Run{Healthy: true, Profile: &profiles[i]})
 	})
-	if s.candidate.isJob() {
+	if s.Kind.Exec.Job {
 		b.learnJob(profiles, results)
 		return b
 	}
@@ -58,18 +58,14 @@ func (s *series) measureBaseline(clusters []Spec, prefix string) *baseline {
 	}
 	b.dropUnreached()
 
-	if len(b.profile.Baseline.Least) == 0 && !s.candidate.hasCheck() {
+	if len(b.profile.Baseline.Least) == 0 && !s.HasCheck {
 		const why = "the client has nothing that a trial could require, such as a watch, a leased key or a probe"
-		b.aborted = s.notJudged(run.SkipError(why))
+		b.aborted = s.NotJudged(run.SkipError(why))
 		return b
 	}
 	b.aborted = s.runQuietControl(clusters, prefix+"quiet", b.profile)
 
 	return b
-}
-
-func withoutFault(clusters []Spec) Scenario {
-	return Scenario{Clusters: clusters, Body: func(w *World) { w.StartManager() }}
 }
 
 // endedEarly reports whether a trial without a fault has not shown what the client reaches.
@@ -78,7 +74,7 @@ func endedEarly(control *Result) bool {
 		return true
 	}
 
-	return slices.Contains(control.FailedOracles(), run.NoCrash.String())
+	return control.hasFailed(run.NoCrash)
 }
 
 // keepCommon keeps what both healthy runs have shown.
@@ -149,7 +145,7 @@ func stepsOf(plan []trial.Trial) (steps []string) {
 
 // runQuietControl is a control experiment: does the user's --probe pass with no writes and no faults? It returns the result of that run if
 // it was not judged, and otherwise nil.
-func (s *series) runQuietControl(clusters []Spec, part string, profile *trials.Profile) *Result {
+func (s *series) runQuietControl(clusters []engine.Spec, part string, profile *trials.Profile) *Result {
 	probes := profile.Baseline.Least[trials.ProbeItem]
 	if probes == 0 {
 		return nil
@@ -157,12 +153,7 @@ func (s *series) runQuietControl(clusters []Spec, part string, profile *trials.P
 
 	onlyProbes := *profile
 	onlyProbes.Baseline = trial.Baseline{Least: trial.State{trials.ProbeItem: probes}}
-	quiet := Scenario{Clusters: clusters}
-	quiet.Body = func(w *World) {
-		w.scenario.trial.QuietAllKeys()
-		w.StartManager()
-		w.Sleep(cluster.Requests(w.clusters[0]).Timeout()) // as long as a read may stall
-	}
+	quiet := Scenario{Clusters: clusters, Run: s.RunQuiet}
 
 	r := s.run(quiet, part, &trials.Run{Profile: &onlyProbes, SkipCheck: true})
 	if r.Outcome == record.NotJudged {

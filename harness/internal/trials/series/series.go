@@ -1,4 +1,11 @@
-package harness
+// Package series makes the runs of a scenario with trials, see Trial and Trials in harness.Scenario.
+//
+//	baseline ──► plan ──► each trial ──► confirmation, if it failed ──► tally
+//	                          ▲                                           │
+//	                          └──────── not judged: fewer at once ────────┘
+//
+// The follow-ups of the trials that have passed then take the same path, as a second batch.
+package series
 
 import (
 	"context"
@@ -9,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
@@ -16,22 +24,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// series makes the runs of a scenario with trials, see [Scenario.Trial] and [Scenario.Trials].
-//
-//	baseline ──► plan ──► each trial ──► confirmation, if it failed ──► tally
-//	                          ▲                                           │
-//	                          └──────── not judged: fewer at once ────────┘
-//
-// The follow-ups of the trials that have passed then take the same path, as a second batch.
 type series struct {
-	ctx       context.Context
-	scenario  Scenario
-	candidate Candidate
-	options   Options
-	engine    string
-	host      trials.Host[*Result]
-	// executeOne makes an ordinary run.
-	executeOne func(Scenario) *Result
+	Config
+	ctx context.Context
 
 	atOnce   int
 	baseline *baseline
@@ -59,26 +54,25 @@ const (
 // errUnfinished is the cause of a trial that has no result yet.
 var errUnfinished = errors.New("the run ended before this trial had a result")
 
-func newSeries(ctx context.Context, e Engine, scenario Scenario, c Candidate, o Options) *series {
-	s := &series{ctx: ctx, scenario: scenario, candidate: c, options: o, engine: e.Name(), host: hostOf(ctx), atOnce: 1}
-	s.executeOne = func(one Scenario) *Result { return Execute(ctx, e, one, c, o) }
-
-	if !e.Timing().Virtual() && !c.kind().StartsOnce { // a process can run only one virtual world, or one such client, at a time
-		s.atOnce = s.host.Workers
+// Execute makes all runs of a series, and returns their joint result.
+func Execute(ctx context.Context, c Config) *Result {
+	s := &series{Config: c, ctx: ctx, atOnce: 1}
+	if !c.Virtual && !c.Kind.StartsOnce { // a process can run only one virtual world, or one such client, at a time
+		s.atOnce = c.Host.Workers
 	}
 
-	return s
+	return s.execute()
 }
 
 // isSingle reports whether the scenario is itself a trial.
-func (s *series) isSingle() bool { return s.scenario.Trials == nil }
+func (s *series) isSingle() bool { return s.Trials == nil }
 
 // execute makes all runs, and returns their joint result.
 func (s *series) execute() *Result {
-	kind := s.candidate.kind()
+	kind := s.Kind
 	observable := kind.Supervised && kind.OnWire
 	if kind.Separate && !observable {
-		return s.notJudged(run.SkipError("trials need a program that Stormwatch starts, and that talks to etcd itself"))
+		return s.NotJudged(run.SkipError("trials need a program that Stormwatch starts, and that talks to etcd itself"))
 	}
 
 	s.tally.checkPassesAlone = s.checkWithoutJob()
@@ -100,7 +94,7 @@ func (s *series) execute() *Result {
 		s.runTrials()
 	}
 
-	r := s.tally.result(s.emptyResult())
+	r := s.tally.result()
 	if err := s.interruption(); err != nil && r.Outcome == record.NotJudged {
 		r.Cause = err.Error()
 	}
@@ -109,14 +103,14 @@ func (s *series) execute() *Result {
 }
 
 // clusters returns the clusters of the trials. A program gets those that it names, and one is enough for any other client.
-func (s *series) clusters() []Spec {
+func (s *series) clusters() []engine.Spec {
 	if s.isSingle() {
-		return s.scenario.Clusters
+		return s.Scenario.Clusters
 	}
 
-	var clusters []Spec
-	for i, c := range s.scenario.Clusters {
-		if i == 0 || slices.Contains(s.candidate.Told(), c.Name) {
+	var clusters []engine.Spec
+	for i, c := range s.Scenario.Clusters {
+		if i == 0 || slices.Contains(s.NamedClusters, c.Name) {
 			clusters = append(clusters, c)
 		}
 	}
@@ -140,8 +134,8 @@ func (s *series) addBatch(steps []string) {
 	s.batchStart = len(s.steps)
 	s.steps = append(s.steps, steps...)
 
-	limit := s.options.Trials
-	if limit == 0 && s.candidate.kind().Separate {
+	limit := s.MaxTrials
+	if limit == 0 && s.Kind.Separate {
 		limit = defaultTrials
 	}
 	if limit > 0 && limit < len(s.steps) {
@@ -150,7 +144,7 @@ func (s *series) addBatch(steps []string) {
 	}
 
 	for _, step := range s.steps[s.batchStart:] {
-		r := s.notJudged(errUnfinished)
+		r := s.NotJudged(errUnfinished)
 		r.Schedule = trialSchedule(s.baseline.clusters, step)
 		s.tally.trials = append(s.tally.trials, r)
 		s.firstAttempts = append(s.firstAttempts, nil)
@@ -159,8 +153,8 @@ func (s *series) addBatch(steps []string) {
 }
 
 // trialSchedule returns the schedule of a step on some clusters; empty if the step is.
-func trialSchedule(clusters []Spec, step string) string {
-	isDefault := slices.Equal(clusters, []Spec{{Name: "alpha", Members: 1}})
+func trialSchedule(clusters []engine.Spec, step string) string {
+	isDefault := slices.Equal(clusters, []engine.Spec{{Name: "alpha", Members: 1}})
 	if step == "" || isDefault {
 		return step
 	}
@@ -223,14 +217,14 @@ func (s *series) runRound(maxUnjudged int) {
 
 // runTrial runs trial i, and confirms its failure.
 func (s *series) runTrial(i int) *Result {
-	a := attempt{scenario: s.scenario, step: s.steps[i], name: "trial", baseline: s.baseline}
+	a := attempt{scenario: s.Scenario, step: s.steps[i], name: "trial", baseline: s.baseline}
 	if !s.isSingle() {
 		a.name = fmt.Sprintf("trial-%d", i+1)
 
 		var err error
-		a.scenario, err = s.scenario.Trials(a.schedule())
+		a.scenario, err = s.Trials(a.schedule())
 		if err != nil {
-			r := s.notJudged(err)
+			r := s.NotJudged(err)
 			r.Schedule = a.schedule()
 			return r
 		}
@@ -303,19 +297,11 @@ func isMiss(r *Result) bool {
 // run makes one run, whose logs are named after the scenario and part.
 func (s *series) run(one Scenario, part string, t *trials.Run) *Result {
 	if err := s.interruption(); err != nil {
-		return s.notJudged(err)
+		return s.NotJudged(err)
 	}
 
-	one.Name = s.scenario.Name + "-" + part
-	one.Trial = false
-	one.Trials = nil
-	one.SkipUntested = false
-	one.trial = t
-
-	r := s.executeOne(one)
-	r.Scenario = s.scenario.Name
-	r.Job = s.candidate.isJob()
-	s.host.RunEnded()
+	r := one.Run(part, one.Clusters, t)
+	s.Host.RunEnded()
 
 	return r
 }
@@ -335,7 +321,7 @@ func (s *series) setResult(i int, r *Result) {
 
 func (s *series) checkpoint() {
 	if !s.isSingle() {
-		s.host.Checkpoint(s.tally.result(s.emptyResult()))
+		s.Host.Checkpoint(s.tally.result())
 	}
 }
 
@@ -351,8 +337,8 @@ func (s *series) announceRepeat() {
 
 // announce logs a line for a user who is waiting.
 func (s *series) announce(format string, args ...any) {
-	if s.options.Log != nil {
-		s.options.Log.Named(run.ProgressLogger).Info(fmt.Sprintf(format, args...))
+	if s.Log != nil {
+		s.Log.Named(run.ProgressLogger).Info(fmt.Sprintf(format, args...))
 	}
 }
 
@@ -364,19 +350,6 @@ func (s *series) interruption() error {
 
 	return nil
 }
-
-// emptyResult returns a result that only says what is run.
-func (s *series) emptyResult() Result {
-	r := Result{Scenario: s.scenario.Name, Engine: s.engine, Manager: s.candidate.Name, Seed: s.options.Seed, Again: s.options.Again}
-	r.Job = s.candidate.isJob()
-	if w, err := s.candidate.workload(s.options.Workload); err == nil {
-		r.Workload = w.Name
-	}
-
-	return r
-}
-
-func (s *series) notJudged(cause error) *Result { return NotJudged(s.emptyResult(), cause) }
 
 // followUpSteps returns the steps of the trials that build on those that have passed. A pass that took three members does not count, since
 // its follow-ups would start with one.

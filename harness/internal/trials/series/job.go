@@ -1,4 +1,4 @@
-package harness
+package series
 
 import (
 	"fmt"
@@ -14,12 +14,13 @@ import (
 // checkWithoutJob reports whether the check of a job passes although the job has not run. It comes before all other runs, which may leave
 // files outside their folders. Any failure is ignored: the healthy runs report what is wrong.
 func (s *series) checkWithoutJob() (passes bool) {
-	if !s.candidate.isJob() || !s.candidate.hasCheck() {
+	if !s.Kind.Exec.Job || !s.HasCheck {
 		return false
 	}
 
 	var profile trials.Profile
-	s.run(withoutFault(s.clusters()), "without-job", &trials.Run{Healthy: true, WithoutJob: true, Profile: &profile})
+	noFault := Scenario{Clusters: s.clusters(), Run: s.RunWithoutFault}
+	s.run(noFault, "without-job", &trials.Run{Healthy: true, WithoutJob: true, Profile: &profile})
 	return profile.CheckPassesAlone
 }
 
@@ -65,7 +66,7 @@ func (s *series) byPosition(a attempt) (_ attempt, ok bool) {
 	var err error
 	a.name += "-by-position"
 	a.step = strings.Replace(a.step, planned.Fault, planned.ByPosition, 1)
-	a.scenario, err = s.scenario.Trials(a.schedule())
+	a.scenario, err = s.Trials(a.schedule())
 	return a, err == nil
 }
 
@@ -75,7 +76,7 @@ func (s *series) hasSecondRunFailure() bool {
 	defer s.mu.Unlock()
 
 	return slices.ContainsFunc(s.tally.with(record.Failed), func(r *Result) bool {
-		return slices.Contains(r.FailedOracles(), run.SecondRun.String())
+		return r.hasFailed(run.SecondRun)
 	})
 }
 

@@ -1,4 +1,4 @@
-package harness
+package series
 
 import (
 	"context"
@@ -10,12 +10,8 @@ import (
 // trialsAtOnce is how many trials a Go test runs at once in real time.
 const trialsAtOnce = 4
 
-// hostOf returns the command that runs a series. In a Go test there is none, and the series has workers of its own.
-func hostOf(ctx context.Context) trials.Host[*Result] {
-	if host, ok := trials.HostOf[*Result](ctx); ok {
-		return host
-	}
-
+// OwnHost returns the host of a series in a Go test. No command runs that, so it has workers of its own.
+func OwnHost() trials.Host[*Result] {
 	borrowed := make(chan struct{}, trialsAtOnce-1)
 	borrow := func(ctx context.Context) (func(), error) {
 		select {
@@ -51,7 +47,7 @@ func (s *series) forEach(n int, f func(i int)) {
 
 	for range min(n, s.atOnce) - 1 {
 		others.Go(func() {
-			if release, err := s.host.Borrow(ctx); err == nil {
+			if release, err := s.Host.Borrow(ctx); err == nil {
 				defer release()
 				work()
 			}

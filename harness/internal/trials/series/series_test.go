@@ -1,4 +1,4 @@
-package harness
+package series
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
@@ -24,9 +25,15 @@ import (
 
 var needsLeader = trial.Baseline{Least: trial.State{{Fact: trial.Leaders}: 1}}
 
+func notJudged(cause error) *Result {
+	return &Result{Outcome: record.NotJudged, Cause: cause.Error(), Record: record.Empty()}
+}
+
+var errStalled = errors.New("the machine stalled")
+
 // scriptedResult returns the result of a run that ends as a word of a script says.
 func scriptedResult(word string) *Result {
-	r := NotJudged(Result{}, errors.New(word))
+	r := notJudged(errors.New(word))
 	r.Record.Trial = &trial.Record{Baseline: needsLeader, From: time.Second, Limit: time.Minute}
 
 	switch word {
@@ -46,7 +53,7 @@ func scriptedResult(word string) *Result {
 		r.Outcome = record.NotAsked
 	case "stalled-miss":
 		r.Outcome = record.NotAsked
-		r.Stalled = &StalledError{}
+		r.Stalled = errStalled
 	}
 
 	return r
@@ -54,9 +61,7 @@ func scriptedResult(word string) *Result {
 
 // scriptedSeries returns a series with n trials. outcome gives the word for each run with a fault.
 func scriptedSeries(ctx context.Context, n int, outcome func(Scenario) string) *series {
-	clusters := []Spec{{Name: "alpha", Members: 1}}
-	scenario := Scenario{Name: "requests", Clusters: clusters}
-	scenario.Trials = func(string) (Scenario, error) { return Scenario{Clusters: clusters}, nil }
+	clusters := []engine.Spec{{Name: "alpha", Members: 1}}
 
 	healthy := trials.Profile{Setup: &managers.Setup{}, Baseline: needsLeader}
 	for i := range n {
@@ -64,18 +69,19 @@ func scriptedSeries(ctx context.Context, n int, outcome func(Scenario) string) *
 		healthy.Sites = append(healthy.Sites, trial.Site{Cluster: "alpha", Manager: 1, Kind: kind, Startup: true})
 	}
 
-	s := &series{ctx: ctx, scenario: scenario, options: Options{Trials: n}, host: hostOf(ctx), atOnce: 1}
-	s.executeOne = func(one Scenario) *Result {
-		if one.trial.Healthy {
-			*one.trial.Profile = healthy
+	c := Config{MaxTrials: n, Host: OwnHost(), NotJudged: notJudged}
+	c.Scenario = Scenario{Clusters: clusters, Run: func(_ string, clusters []engine.Spec, _ *trials.Run) *Result {
+		return scriptedResult(outcome(Scenario{Clusters: clusters}))
+	}}
+	c.Trials = func(string) (Scenario, error) { return c.Scenario, nil }
+	c.RunWithoutFault = func(_ string, _ []engine.Spec, t *trials.Run) *Result {
+		if t.Healthy {
+			*t.Profile = healthy
 		}
-		if one.Body != nil {
-			return scriptedResult("pass")
-		}
-		return scriptedResult(outcome(one))
+		return scriptedResult("pass")
 	}
 
-	return s
+	return &series{Config: c, ctx: ctx, atOnce: 1}
 }
 
 func TestOutcomesOfTrials(t *testing.T) {
@@ -130,13 +136,17 @@ func TestOutcomesOfTrials(t *testing.T) {
 				return word
 			})
 			if c.trials == nil {
-				s.scenario.Trials = nil
+				s.Trials = nil
 			}
 
 			r := s.execute()
 			require.Empty(t, script)
 			require.Equal(t, c.want, r.Outcome, r)
-			require.Contains(t, r.String(), c.text)
+			text := r.Cause
+			for _, v := range r.Verdicts {
+				text += v.Evidence + "\nschedule: " + v.Trial + "\n"
+			}
+			require.Contains(t, text, c.text)
 
 			var got outcomes
 			for _, one := range r.Trials {
@@ -175,7 +185,7 @@ func TestFailureIsAnnouncedOnceConfirmed(t *testing.T) {
 		linesBeforeRun = append(linesBeforeRun, logs.Len())
 		return "fail"
 	})
-	s.options.Log = zap.New(core)
+	s.Log = zap.New(core)
 
 	s.execute()
 	require.Equal(t, []int{0, 0, 1, 1}, linesBeforeRun)
@@ -208,7 +218,7 @@ func TestTimeLeftCountsLateTrials(t *testing.T) {
 }
 
 func TestStalledHealthyJobIsNoUsageError(t *testing.T) {
-	stalled := &Result{Outcome: record.NotJudged, Usage: true, Cause: "the job fails", Stalled: &StalledError{}}
+	stalled := &Result{Outcome: record.NotJudged, Usage: true, Cause: "the job fails", Stalled: errStalled}
 
 	var b baseline
 	b.learnJob([2]trials.Profile{}, [2]*Result{{Outcome: record.Passed}, stalled})

@@ -1,0 +1,48 @@
+package series
+
+import (
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Result is the result of a run or of the whole series. Its fields are those of a harness.Result that differ between them.
+type Result struct {
+	Outcome  record.Outcome
+	Cause    string
+	Usage    bool
+	Stalled  error
+	Verdicts []record.Verdict
+
+	Recovery, Bound, Waited     time.Duration
+	MaxStaleness, Wall, Virtual time.Duration
+
+	Record   *record.Record
+	Digest   string
+	Trials   []*Result
+	Schedule string
+}
+
+// Failed returns the verdicts that failed.
+func (r *Result) Failed() []record.Verdict { return r.verdictsWith(record.Failed) }
+
+func (r *Result) verdictsWith(outcome record.Outcome) []record.Verdict {
+	return slices.DeleteFunc(slices.Clone(r.Verdicts), func(v record.Verdict) bool { return v.Outcome != outcome })
+}
+
+func (r *Result) hasFailed(requirement run.Requirement) bool {
+	return slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Oracle == requirement.String() })
+}
+
+// withdraw replaces the verdicts with an outcome that says nothing about the client.
+func (r *Result) withdraw(outcome record.Outcome, cause string) {
+	r.Outcome = outcome
+	r.Cause = cause
+	r.Verdicts = nil
+	r.Recovery = 0
+	r.Bound = 0
+}
+
+func (r *Result) addNote(text string) { r.Verdicts = append(r.Verdicts, run.NewNote(text)) }
