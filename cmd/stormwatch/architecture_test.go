@@ -144,6 +144,17 @@ func TestNoForbiddenImports(t *testing.T) {
 	}
 }
 
+// A reader of an ordinary run should not need Kubernetes. Package controller is the way there.
+func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
+	all := imports(t)
+	for _, name := range []string{"harness", "harness/internal/client/managers"} {
+		require.NotEmpty(t, all[name], name)
+		for _, other := range all[name] {
+			require.NotContains(t, other, "/kube", "imported by %s", name)
+		}
+	}
+}
+
 // Every Go file that the page names must exist.
 func TestArchitecturePageFilesExist(t *testing.T) {
 	named := regexp.MustCompile("`([a-z_/]+\\.go)`").FindAllStringSubmatch(readRepoFile(t, architecturePage), -1)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/controller"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -31,7 +31,7 @@ var halfOpenAPIServer = define("HalfOpenAPIServer",
 		if err != nil {
 			return harness.Plan{}, err
 		}
-		link, err := managers.APILink(process)
+		link, err := controller.APILink(process)
 		return harness.Plan{
 			Scope: record.Scope{Manager: on.manager, Strands: true},
 			// client-go needs 45 s: it pings after 30 s of silence, and waits 15 s for the answer.

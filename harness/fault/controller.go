@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/controller"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -18,17 +18,17 @@ var (
 		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 			process, err := w.Process(defaultManager)
 			return harness.Plan{Do: func(ctx context.Context) (func(context.Context) error, error) {
-				return nil, managers.DeleteParent(ctx, process)
+				return nil, controller.DeleteParent(ctx, process)
 			}}, err
 		})
 	deleteAfterWrite = define("DeleteAfterWrite", "an object is deleted right after a Kubernetes controller has made a write for it",
 		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-			return writePlan(w, on, managers.DeleteAfterWrite)
+			return writePlan(w, on, controller.DeleteAfterWrite)
 		})
 	delayCache = define("DelayCache", "the watch events of one resource reach a Kubernetes controller late, while its writes go through",
 		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 			return controllerPlan(w, on, func(ctx context.Context, p *harness.ManagerProcess) (func(context.Context) error, error) {
-				return managers.DelayCache(ctx, p, on.target, on.delay)
+				return controller.DelayCache(ctx, p, on.target, on.delay)
 			})
 		})
 )
@@ -76,7 +76,7 @@ func resolveTarget(w *harness.World, fault string, on *resolvedArgs) error {
 		if err != nil {
 			return err
 		}
-		if on.target, err = managers.UntriedTarget(process, fault); err != nil {
+		if on.target, err = controller.UntriedTarget(process, fault); err != nil {
 			return err
 		}
 	}

@@ -162,8 +162,10 @@ func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
 			return harness.Plan{}, err
 		}
 	}
-	if err := resolveTarget(w, k.Name, &on); err != nil {
-		return harness.Plan{}, err
+	if on.target != "" {
+		if err := resolveTarget(w, k.Name, &on); err != nil {
+			return harness.Plan{}, err
+		}
 	}
 	plan, err := k.plan(w, on)
 	plan.Text, plan.Once = k.print(on.arguments()), k.Is(kinds.Once)

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/controller"
 	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 )
 
@@ -13,7 +13,7 @@ var killAfterWrite = define("KillAfterWrite",
 	"a Kubernetes controller is killed between two writes of a reconcile; healing restarts it",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		plan, err := controllerPlan(w, on, func(ctx context.Context, p *harness.ManagerProcess) (func(context.Context) error, error) {
-			return managers.KillAfterWrite(ctx, p, on.write)
+			return controller.KillAfterWrite(ctx, p, on.write)
 		})
 		plan.Scope.Harm = harm.EndsClient
 		return plan, err

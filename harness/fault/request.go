@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/controller"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/traps"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
@@ -132,7 +132,7 @@ func (k *kind) atRequest(c *harness.Cluster, manager int, text string) Fault {
 }
 
 // writeFaults are those that can also hit a write of a Kubernetes controller, such as create:pods.
-var writeFaults = map[string]writeFault{"RefuseRequest": managers.RefuseWrite, "LoseResponse": managers.LoseWriteResponse}
+var writeFaults = map[string]writeFault{"RefuseRequest": controller.RefuseWrite, "LoseResponse": controller.LoseWriteResponse}
 
 // countingFaults are those that can hit a later request than the next, such as Put@2.
 var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "KillJob", "KillJobBefore", "RefuseFrom"}

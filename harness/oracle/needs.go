@@ -23,7 +23,8 @@ func Needs(r *record.Record, w evidence.Wait) (needs []evidence.Need, failed boo
 	all := newManagers(r)
 	var waiters []Oracle
 	for _, o := range All() {
-		if o, ok := o.(waiter); ok && (w.Stage == evidence.Recovery) == (o == Recovery{}) {
+		fitsStage := (w.Stage == evidence.Recovery) == (o == Recovery{})
+		if o, ok := o.(waiter); ok && fitsStage && all[0].hasEvidenceFor(o) {
 			waiters = append(waiters, o)
 			for _, n := range o.needs(all[0], w) {
 				n.Check = o.Name()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/impact"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/requirement"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -46,7 +47,20 @@ func Record(r *record.Record) Judgement {
 	if r.Scenario.SkipUntested {
 		j.skipUntested(r)
 	}
+	if r.Scenario.Hits != nil {
+		j.traceHits(r)
+	}
 	return j
+}
+
+// traceHits adds what the faults on a Kubernetes controller have hit.
+func (j *Judgement) traceHits(r *record.Record) {
+	var untested string
+	j.Verdicts, untested = kube.TraceHits(r, j.Outcome, j.Verdicts)
+	if untested != "" {
+		j.Outcome = record.NotAsked
+		j.Cause = untested
+	}
 }
 
 // requirementVerdicts returns the verdicts on the scenario's requirements. A wait that timed out is omitted if a check explains it.
@@ -61,7 +75,8 @@ func requirementVerdicts(checks []record.Expectation, judged []record.Verdict) [
 		v := e.Verdict
 		if v.Outcome == record.Failed {
 			v.Cluster, v.At = e.Cluster, e.At
-			if waited := e.Fresh || v.Oracle == run.IdleTimeoutReported.String() || v.Oracle == run.Steady.String(); waited && found {
+			waited := e.Fresh || v.Oracle == run.IdleTimeoutReported.String() || v.Oracle == run.Steady.String()
+			if waited && found {
 				continue
 			} else if waited {
 				v.Outcome = record.NotJudged

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -14,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -140,4 +142,20 @@ func (c *Check) Close() {
 	for _, command := range c.commands {
 		command.Close()
 	}
+}
+
+// CatchUpPeriod returns when the last fault ended, and until when a manager may be catching up with its work. That takes longer than a
+// fresh view: a lock may have to change hands, and a retry that doubles its pause may wait for as long as the fault has lasted.
+func CatchUpPeriod(r *record.Record) (from, to time.Duration) {
+	from, length := r.ManagerStart, max(r.Bounds().Overtime(), r.Bounds().Takeover())
+	for _, f := range r.Faults {
+		from, length = max(from, r.Ended(f.To)), max(length, r.Ended(f.To)-f.From)
+	}
+	to = from + length
+	for _, m := range append(slices.Clip(r.Others), r) {
+		for _, c := range r.Clusters {
+			to = max(to, m.Deadline(c.Name, r.End))
+		}
+	}
+	return from, to
 }

@@ -15,13 +15,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// controlInterval returns the time between two requests of a control client.
-func controlInterval(t bound.Timing) time.Duration { return t.RequestTimeout / 2 }
+// ControlInterval returns the time between two requests of a control client.
+func ControlInterval(t bound.Timing) time.Duration { return t.RequestTimeout / 2 }
 
-// startControl starts a control client that reaches the cluster's members directly, and runs until ctx ends.
-func (m *Manager) startControl(ctx context.Context, c *cluster.Cluster) {
+// StartControl starts a control client that reaches the cluster's members directly, and runs until ctx ends.
+func (m *Manager) StartControl(ctx context.Context, c *cluster.Cluster) {
 	t := m.run.Timing()
-	every, epoch := controlInterval(t), func() int { return m.Recorder.Doubtful(c.Name()) }
+	every, epoch := ControlInterval(t), func() int { return m.Recorder.Doubtful(c.Name()) }
 	options := cluster.Servers(c).DialOptions(-m.Number)
 	listed := map[string]time.Duration{}  // how long each member has been in a readable member list
 	known := map[string]clientv3.Config{} // the members that the manager could know, including those that have left since

@@ -34,10 +34,10 @@ func (g *goClient) start() ([]*cluster.Cluster, error) {
 	return clusters, g.firstApply(clusters)
 }
 
-// firstMember rotates the endpoints with each Apply, like DNS answers.
-func (g *goClient) firstMember(c *cluster.Cluster) int {
+// FirstMember rotates the endpoints with each Apply, like DNS answers.
+func (g *goClient) FirstMember(c *cluster.Cluster) int {
 	if g.group.OneEndpoint {
-		return g.group.placedIndex(c)
+		return g.group.PlacedIndex(c)
 	}
 	return g.applies
 }

@@ -19,7 +19,9 @@ import (
 
 // Close closes the managers that the scenario has not closed, the last first, and records what they leave behind. All faults have healed.
 func (g *Group) Close() error {
-	g.history.Close() // this shutdown is not part of the scenario
+	if reconciler := g.Reconciler(); reconciler != nil {
+		reconciler.EndScenario() // this shutdown is not part of it
+	}
 	for _, m := range slices.Backward(g.Running()) {
 		m.Close()
 	}

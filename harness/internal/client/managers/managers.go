@@ -21,7 +21,6 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
@@ -68,8 +67,6 @@ type Group struct {
 	sources atomic.Pointer[Sources]
 	// holderHasMoreKeys means that the holder of the lock keeps more keys than a standby.
 	holderHasMoreKeys atomic.Bool
-	history           kube.History // of the replicas of a controller
-	hits              hitList
 
 	// prepared is the first program, whose folder and ports the setup command has used; nil without that command.
 	prepared *program.Program
@@ -161,7 +158,7 @@ func claimedSince(managers []*Manager, c *cluster.Cluster, t cluster.Thing, sinc
 	return slices.ContainsFunc(managers, func(m *Manager) bool {
 		return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 			return slices.ContainsFunc(r.Owned, func(o record.Ownership) bool {
-				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == kube.LeaseKey("")) &&
+				return o.Cluster == c.Name() && (o.Thing == t.Subject || o.Granted && t.Prefix == m.group.Kind.anyLock) &&
 					r.OwnedUntil(o) >= since
 			})
 		})
@@ -192,7 +189,7 @@ type Manager struct {
 	Recorder *record.Recorder // its own
 
 	caps        Capabilities
-	client      client
+	client      Client
 	run         *run.Run
 	group       *Group
 	log         *zap.Logger

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
-	"github.com/stormwatch/stormwatch/harness/link"
 )
 
 // Process is a manager's process, as a target for faults. Each method returns a function that undoes it.
@@ -59,19 +57,17 @@ func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, e
 	return func(context.Context) error { return disk.HangDisk(false) }, disk.HangDisk(true)
 }
 
-// apiServer returns a controller's API server.
-func (p *Process) apiServer() (*kube.Server, error) {
-	if p.client.program.Server == nil {
-		return nil, run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
-	}
-	return p.client.program.Server, nil
-}
+// ClientOf returns the client whose process this is.
+func ClientOf(p *Process) Client { return p.client.Client() }
+
+// ErrNoAPIServer is the error of a fault that needs a controller.
+const ErrNoAPIServer = run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
 
 // HangAPIServer stops the controller's API server.
 func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) error, err error) {
-	server, err := p.apiServer()
-	if err != nil {
-		return nil, err
+	server := p.client.program.Server
+	if server == nil {
+		return nil, ErrNoAPIServer
 	}
 	p.client.program.SetPaused(true)
 	server.Hang(true)
@@ -84,21 +80,12 @@ func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) err
 
 // KillAPIServer kills the controller's API server. undo restarts it and waits until it serves.
 func (p *Process) KillAPIServer(context.Context) (undo func(context.Context) error, err error) {
-	server, err := p.apiServer()
-	if err != nil {
-		return nil, err
+	server := p.client.program.Server
+	if server == nil {
+		return nil, ErrNoAPIServer
 	}
 	server.Kill()
 	return server.Restart, nil
-}
-
-// APILink returns the link between a controller and its API server.
-func APILink(p *Process) (*link.Link, error) {
-	server, err := p.apiServer()
-	if err != nil {
-		return nil, err
-	}
-	return server.Link, nil
 }
 
 // pauseObserving stops recording the manager's clusters and returns them; resumeObserving undoes that. A manager is not checked while its

@@ -62,7 +62,7 @@ func (g *Group) programOf(manager int) *program.Program {
 	}
 
 	g.valuesOnce.Do(func() { g.values = redact.SecretsIn(g.Workload.Keys) })
-	return &program.Program{Exec: g.Kind.Exec, Run: g.Run, Number: manager, Workload: g.Workload, History: &g.history, Values: g.values}
+	return &program.Program{Exec: g.Kind.Exec, Run: g.Run, Number: manager, Workload: g.Workload, Values: g.values}
 }
 
 func (p *programClient) capabilities() Capabilities {
@@ -108,9 +108,9 @@ func (p *programClient) start() ([]*cluster.Cluster, error) {
 	return p.clusters, p.firstApply(p.clusters)
 }
 
-// firstMember keeps the order fixed: a program may key its state by its arguments, and must find it after a restart. The member that it is
+// FirstMember keeps the order fixed: a program may key its state by its arguments, and must find it after a restart. The member that it is
 // placed on comes first, since some programs cannot start without their first endpoint.
-func (p *programClient) firstMember(c *cluster.Cluster) int { return p.group.placedIndex(c) }
+func (p *programClient) FirstMember(c *cluster.Cluster) int { return p.group.PlacedIndex(c) }
 
 // endpoint gives the program dedicated addresses, where its traffic is recorded transparently.
 func (p *programClient) endpoint(member *cluster.Member) (string, error) {

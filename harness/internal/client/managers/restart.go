@@ -96,7 +96,7 @@ func (p *programClient) restart(ctx context.Context) (ended bool, err error) {
 		return false, err
 	}
 	for _, c := range clusters { // it shows when the program could have started
-		p.client.startControl(ctx, c)
+		p.client.StartControl(ctx, c)
 	}
 	p.run.Note("program %d is started again", p.Number)
 	err = p.startDuringFaults(ctx, targets)

@@ -15,7 +15,7 @@ import (
 func TestSourcesFollowKindAndWorkload(t *testing.T) {
 	a, b := record.Kind{Name: "a"}, record.Kind{Name: "b"}
 	facts, locks := &cluster.Workload{Kinds: []record.Kind{a, b}}, &cluster.Workload{Name: "locks"}
-	started, controller := Program(program.Exec{Command: "x"}), Program(program.Exec{Command: "x", Kubernetes: true})
+	started, controller := Program(program.Exec{Command: "x"}), Replicas(program.Exec{Command: "x", Kubernetes: true}, "", nil)
 	for name, c := range map[string]struct {
 		kind     Kind
 		workload *cluster.Workload

@@ -123,9 +123,7 @@ func (p *programClient) explainStart(err error, took time.Duration) error {
 	if exited && p.mayBeJob() {
 		err = fmt.Errorf("%w%s", err, jobHint)
 	}
-	if p.program.Exec.Kubernetes {
-		err = explainNamespace(err)
-	}
+	err = p.client.ExplainStart(err)
 	noKeys := p.missingKeysAdvice(p.run.Context)
 	if late, ok := errors.AsType[*notReadyError](err); ok && late.advice != "" && !strings.HasSuffix(noKeys, late.advice) {
 		err = fmt.Errorf("%w\n%s", err, late.advice)

@@ -26,7 +26,7 @@ func (m *Manager) beginTenure(c *cluster.Cluster) {
 	m.observers[c].Store(observe.Begin(m.run, m.Recorder, c.Name(), m.observerHooks(c)))
 	ctx, stop := context.WithCancel(m.run.Context)
 	m.stopControl[c] = stop
-	m.client.startControl(ctx, c)
+	m.client.StartControl(ctx, c)
 }
 
 // endTenure stops observing the cluster, if it is being observed.
@@ -121,8 +121,8 @@ func (m *Manager) changesSince(before map[*cluster.Cluster]cluster.Target) (chan
 	return changes
 }
 
-// placedIndex returns the index of the member that the manager is placed on, or else 0.
-func (g *Group) placedIndex(c *cluster.Cluster) int {
+// PlacedIndex returns the index of the member that the manager is placed on, or else 0.
+func (g *Group) PlacedIndex(c *cluster.Cluster) int {
 	return max(slices.Index(c.Members(), g.Placement[c]), 0)
 }
 
@@ -136,7 +136,7 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 		t := cluster.Target{Cluster: c.Name(), LookupHost: cluster.Servers(c).LookupHost, Config: clientv3.Config{
 			DialOptions: slices.Clone(m.dialOptions[c]), Logger: m.log.Named(c.Name()),
 		}}
-		members, first := c.Members(), m.client.firstMember(c)
+		members, first := c.Members(), m.client.FirstMember(c)
 		count := len(members)
 		if m.group.OneEndpoint && !m.group.Kind.Exec.HAProxy {
 			count = 1

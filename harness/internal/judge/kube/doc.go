@@ -1,2 +1,2 @@
-// Package kube groups the parts of the judge that serve only Kubernetes controllers.
+// Package kube and its subpackages are the parts of the judge that serve only Kubernetes controllers.
 package kube

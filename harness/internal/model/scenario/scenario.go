@@ -19,6 +19,8 @@ type Record struct {
 	// IgnoresDroppedFacts is set in the part of a record that a requirement is judged by, unless the whole shows that a fact was dropped.
 	// A part cannot show that, since the ledger learns late that a lease has expired.
 	IgnoresDroppedFacts bool
+	// Hits is nil unless the manager is a Kubernetes controller.
+	Hits *Hits
 }
 
 // IsZero reports whether nothing is on record.

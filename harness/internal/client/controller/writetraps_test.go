@@ -1,4 +1,4 @@
-package managers
+package controller
 
 import (
 	"testing"
@@ -8,6 +8,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -15,22 +17,22 @@ import (
 
 // trapTest is a run of one replica, whose writes the test records.
 type trapTest struct {
-	*Group
+	*group
 	t *testing.T
 }
 
 func newTrapTest(t *testing.T) trapTest {
 	r := run.New(t.Context(), "", bound.Outside(), 0)
 	t.Cleanup(r.End)
-	return trapTest{&Group{Run: r}, t}
+	return trapTest{&group{Group: &managers.Group{Run: r}}, t}
 }
 
 func (tt trapTest) trap(text string) *writeTrap {
 	kind, err := writes.Parse(text)
 	require.NoError(tt.t, err)
-	client := &programClient{Manager: &Manager{Number: 1, group: tt.Group, run: tt.Run}}
+	r := &replica{group: tt.group, program: &program.Program{Number: 1}}
 	return &writeTrap{
-		Process: &Process{client}, fault: refuseRequest, kind: kind, steps: "%s", done: make(chan error, 1),
+		replica: r, fault: refuseRequest, kind: kind, steps: "%s", done: make(chan error, 1),
 		act: func(_ *writes.Write, phrase string) (string, error) { return phrase, nil },
 	}
 }

@@ -1,4 +1,4 @@
-package harness
+package kube
 
 import (
 	"slices"
@@ -12,9 +12,6 @@ import (
 // cleanupSkips says why a run cannot show a finalizer that goes although its cleanup has failed. Each reason has its own finding, since a
 // command prints it only if it holds in all runs. A doubt is always printed.
 func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
-	if r == nil || !r.Replica {
-		return nil
-	}
 	history := writes.Of(r)
 	if !history.ParentsHaveFinalizers() {
 		return nil
@@ -26,21 +23,21 @@ func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
 		skips = append(skips, v)
 	}
 	refused := h.refusedCleanups()
-	others := slices.DeleteFunc(history.CleanupKinds(), func(k writes.Kind) bool { return slices.Contains(refused, k) })
+	others := slices.DeleteFunc(history.CleanupKinds(), func(k writes.Kind) bool { return slices.Contains(refused, k.String()) })
 	if len(refused) == 0 {
 		skip("cleanup", "", "failed cleanups, since parents have finalizers, but no fault has refused a write known to be a cleanup")
-	} else if len(others) > 0 && h.inScenario {
+	} else if len(others) > 0 && h.InScenario {
 		skip("part of a cleanup", rule.Doubt, "a cleanup that fails at "+others[0].String()+", since no fault has refused that write")
 	}
-	if !h.hasCheck {
+	if !h.HasCheck {
 		skip("leftovers", "", "what a finalizer leaves behind, since that takes your own check")
 	}
 	return skips
 }
 
-func (h hitReport) refusedCleanups() (kinds []writes.Kind) {
-	for _, hit := range h.hits {
-		if hit.RefusedCleanup != (writes.Kind{}) {
+func (h hitReport) refusedCleanups() (kinds []string) {
+	for _, hit := range h.List {
+		if hit.RefusedCleanup != "" {
 			kinds = append(kinds, hit.RefusedCleanup)
 		}
 	}

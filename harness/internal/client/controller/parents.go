@@ -1,4 +1,4 @@
-package managers
+package controller
 
 import (
 	"context"
@@ -8,18 +8,21 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // DeleteParent deletes the oldest parent of the controller that a process is a replica of.
-func DeleteParent(ctx context.Context, p *Process) error {
+func DeleteParent(ctx context.Context, p *managers.Process) error {
 	const fault = "DeleteParent"
-	if _, err := p.apiServer(); err != nil {
+	replica, err := replicaOf(p)
+	if err != nil {
 		return err
 	}
-	g := p.client.group
+	g := replica.group
 	r := g.snapshot()
 	parent := writes.Of(r).Oldest()
 	if parent == nil {
@@ -28,19 +31,19 @@ func DeleteParent(ctx context.Context, p *Process) error {
 	if err := g.deleteParent(ctx, parent); err != nil {
 		return g.addMiss(fault, "", "%v", err)
 	}
-	hit := Hit{Fault: fault, At: r.End, Parents: []*writes.Object{parent}}
+	hit := scenario.Hit{Fault: fault, At: r.End, Parents: []string{parent.UID}}
 	hit.Event, hit.Steps = parent.Object+" was deleted", "0s DeleteParent(alpha)"
 	if slices.ContainsFunc(r.FaultsAt(r.End), func(f record.Fault) bool { return f.Name == "KillManager" }) && g.Started() == 1 {
 		hit.Event, hit.Steps = hit.Event+" while no replica ran", "0s for 3s KillManager(1); 2s DeleteParent(alpha)"
 	}
-	g.addHit(hit)
+	g.addHit(Hit{Hit: hit})
 	return nil
 }
 
 // deleteParent deletes a parent through the first API server that can. Its descendants follow once it is gone.
-func (g *Group) deleteParent(ctx context.Context, parent *writes.Object) (err error) {
-	for _, m := range g.Running() {
-		server := m.client.(controllerClient).program.Server
+func (g *group) deleteParent(ctx context.Context, parent *writes.Object) (err error) {
+	for _, r := range g.replicas() {
+		server := r.program.Server
 		request, cancel := context.WithTimeout(ctx, 2*g.Run.Timing().RequestTimeout)
 		err = server.Delete(request, parent.Deed)
 		if cancel(); err == nil {
@@ -53,7 +56,7 @@ func (g *Group) deleteParent(ctx context.Context, parent *writes.Object) (err er
 
 // collectGarbage deletes the descendants of a deleted parent until ctx ends, as a cluster's garbage collector would. Otherwise they would
 // be in the way of a new parent with the same name.
-func (g *Group) collectGarbage(ctx context.Context, server *kube.Server, parent *writes.Object) {
+func (g *group) collectGarbage(ctx context.Context, server *kube.Server, parent *writes.Object) {
 	deleted := map[string]record.Deed{parent.UID: parent.Deed}
 	run.Poll(ctx, g.Run.Timing().Election/2, func() {
 		for _, o := range writes.Of(g.snapshot()).Objects {
@@ -72,14 +75,14 @@ func (g *Group) collectGarbage(ctx context.Context, server *kube.Server, parent 
 }
 
 // DelayCache delays the events of a resource on their way to a controller. It blocks until the first one is held up.
-func DelayCache(ctx context.Context, p *Process, resource string, delay time.Duration) (undo func(context.Context) error, err error) {
-	server, err := p.apiServer()
+func DelayCache(ctx context.Context, p *managers.Process, resource string, delay time.Duration) (undo func(context.Context) error, err error) {
+	replica, err := replicaOf(p)
 	if err != nil {
 		return nil, err
 	}
-	g := p.client.group
+	g := replica.group
 	from := g.Run.Elapsed()
-	hit, remove := server.Proxy.DelayWatches(resource, delay)
+	hit, remove := replica.program.Server.Proxy.DelayWatches(resource, delay)
 	select {
 	case <-hit:
 	case <-ctx.Done():
@@ -88,24 +91,24 @@ func DelayCache(ctx context.Context, p *Process, resource string, delay time.Dur
 	case <-time.After(reconcileTimeout):
 		remove()
 		return nil, g.addMiss(delayCache, resource, "within %v, no watch of replica %d got an event of %s", reconcileTimeout,
-			p.client.Number, resource)
+			replica.program.Number, resource)
 	}
 	return func(context.Context) error {
 		remove()
 		length := (g.Run.Elapsed() - from).Truncate(time.Second) + time.Second
 		_ = g.Run.Sleep(delay) // the last events are still on their way; a run that is over needs none
 		history := writes.Of(g.snapshot())
-		hit := Hit{
+		hit := scenario.Hit{
 			Fault: delayCache, Target: resource, At: from,
 			Event: fmt.Sprintf("the watch events of %s came %v late", history.KindName(resource), delay),
 			Steps: fmt.Sprintf("0s for %v DelayCache(1, %s, %v)", length, resource, delay),
 		}
 		for _, w := range history.Writes {
-			if w.At >= from && w.Reconcile != nil && !slices.Contains(hit.Parents, w.Reconcile.Parent) {
-				hit.Parents = append(hit.Parents, w.Reconcile.Parent)
+			if w.At >= from && w.Reconcile != nil && !slices.Contains(hit.Parents, w.Reconcile.Parent.UID) {
+				hit.Parents = append(hit.Parents, w.Reconcile.Parent.UID)
 			}
 		}
-		g.addHit(hit)
+		g.addHit(Hit{Hit: hit})
 		return nil
 	}, nil
 }

@@ -1,4 +1,4 @@
-package managers
+package controller
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 
 func TestMissingElectionNamespaceNamesTheLine(t *testing.T) {
 	missing := errors.New(`unable to start manager {"error": "unable to find leader election namespace: not running in-cluster"}`)
-	require.ErrorContains(t, explainNamespace(missing), `LeaderElectionNamespace: os.Getenv("POD_NAMESPACE"),`)
+	require.ErrorContains(t, new(replica).ExplainStart(missing), `LeaderElectionNamespace: os.Getenv("POD_NAMESPACE"),`)
 
 	other := errors.New("address already in use")
-	require.Equal(t, other, explainNamespace(other))
+	require.Equal(t, other, new(replica).ExplainStart(other))
 }

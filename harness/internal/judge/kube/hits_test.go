@@ -1,4 +1,4 @@
-package harness
+package kube
 
 import (
 	"testing"
@@ -6,19 +6,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func hitOn(name string) managers.Hit {
-	parent := &writes.Object{Deed: record.Deed{Name: "shop/" + name, UID: "uid-of-" + name}}
-	return managers.Hit{Event: "a fault hit " + name, Steps: "0s Fault(" + name + ")", Parents: []*writes.Object{parent}}
+func hitOn(name string) scenario.Hit {
+	return scenario.Hit{Event: "a fault hit " + name, Steps: "0s Fault(" + name + ")", Parents: []string{"uid-of-" + name}}
 }
 
 func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
-	rec := &record.Record{Deeds: []record.Deed{
+	rec := &record.Record{Run: &record.Run{}, Deeds: []record.Deed{
 		{Done: 1, Did: record.Created, Foreign: true, Name: "shop/job-2", UID: "uid-of-job-2"},
 		{Done: 2, Did: record.Created, Foreign: true, Name: "shop/job-3", UID: "uid-of-job-3"},
 		{Done: 3, Did: record.Created, Name: "shop/pod", UID: "pod", Owner: "uid-of-job-2"},
@@ -43,27 +43,31 @@ func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 		if c.checkOutput != "" {
 			v.Rule = rule.Check
 		}
-		r := &Result{Outcome: record.Failed, Verdicts: []record.Verdict{v}, Record: rec}
-		hits := []managers.Hit{hitOn("job-1"), hitOn("job-12"), hitOn("job-2")}
-		hitReport{hits: hits, inScenario: true, checkOutput: c.checkOutput}.apply(r)
+		hits := []scenario.Hit{hitOn("job-1"), hitOn("job-12"), hitOn("job-2")}
+		rec.Scenario.Hits = &scenario.Hits{List: hits, InScenario: true, CheckOutput: c.checkOutput}
+		traced, _ := TraceHits(rec, record.Failed, []record.Verdict{v})
 		if c.parent != "" {
 			v.Evidence, v.Symptom = "after a fault hit "+c.parent+", ", "After a fault hit "+c.parent+":\nHarm."
 			v.Trial = "cluster alpha 1; 0s Fault(" + c.parent + ")"
 		}
-		require.Equal(t, v, r.Verdicts[0])
+		require.Equal(t, v, traced[0])
 	}
 }
 
 func TestFaultsThatHitNothingAreNoPass(t *testing.T) {
-	passed := func(hits ...managers.Hit) *Result {
-		r := &Result{Outcome: record.Passed, Verdicts: []record.Verdict{{Oracle: "one owner", Outcome: record.Passed}}}
-		hitReport{hits: hits, inScenario: true}.apply(r)
-		return r
+	passed := func(hits ...scenario.Hit) ([]record.Verdict, string) {
+		r := record.Empty()
+		r.Scenario.Hits = &scenario.Hits{List: hits, InScenario: true}
+		return TraceHits(r, record.Passed, nil)
 	}
-	miss := managers.Hit{Fault: "DelayCache", Untested: "no event came"}
-	require.Equal(t, record.NotAsked, passed(miss).Outcome)
-	require.Contains(t, passed(miss, hitOn("a")).String(),
-		"passed\n  1 fault hit the controller\n  tested nothing: DelayCache: no event came")
+	miss := scenario.Hit{Fault: "DelayCache", Untested: "no event came"}
+	_, untested := passed(miss)
+	require.Equal(t, miss.Untested, untested)
+
+	notes, untested := passed(miss, hitOn("a"))
+	require.Empty(t, untested)
+	want := []record.Verdict{run.NewNote("1 fault hit the controller"), run.NewNote("tested nothing: DelayCache: no event came")}
+	require.Equal(t, want, notes)
 }
 
 func TestUntestedCleanupIsNotChecked(t *testing.T) {
@@ -74,12 +78,11 @@ func TestUntestedCleanupIsNotChecked(t *testing.T) {
 			{At: 3, Did: record.Deleted, Resource: "roles", Name: "reader"},
 			{At: 4, Did: record.Deleted, Resource: "roles", Name: "writer"},
 		}}
-		rec.Replica = true
 
-		h := hitReport{hits: []managers.Hit{hitOn("a")}, inScenario: true, hasCheck: hasCheck}
+		h := hitReport{&scenario.Hits{List: []scenario.Hit{hitOn("a")}, InScenario: true, HasCheck: hasCheck}}
 		for _, nth := range refused {
 			kind := writes.Kind{Verb: writes.Delete, Resource: "roles", After: writes.Deleted, Nth: nth}
-			h.hits = append(h.hits, managers.Hit{RefusedCleanup: kind})
+			h.List = append(h.List, scenario.Hit{RefusedCleanup: kind.String()})
 		}
 		for _, v := range h.cleanupSkips(rec) {
 			findings = append(findings, v.Finding)

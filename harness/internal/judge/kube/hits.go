@@ -1,4 +1,4 @@
-package harness
+package kube
 
 import (
 	"fmt"
@@ -6,9 +6,10 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -17,70 +18,49 @@ import (
 // A controller starts too slowly for trials. So the faults on its writes, parents and cache share a run, and each hits another parent.
 
 // hitReport is what those faults have done in a run.
-type hitReport struct {
-	hits []managers.Hit
-	// omitted counts the targets that the faults had no time for.
-	omitted int
-	// inScenario means that the run is a built-in scenario, and no schedule.
-	inScenario bool
-	// checkOutput is how the user's check has last failed.
-	checkOutput string
-	hasCheck    bool
-}
+type hitReport struct{ *scenario.Hits }
 
-// noteHits keeps what the faults have done once the scenario's body is over.
-func (w *World) noteHits() {
-	w.hits = hitReport{hits: w.managers.Hits(), inScenario: w.scenario.SkipUntested, hasCheck: w.candidate.hasCheck()}
-	counted := map[string]bool{}
-	for _, h := range w.hits.hits {
-		if !counted[h.Fault] && w.hits.inScenario {
-			counted[h.Fault], w.hits.omitted = true, w.hits.omitted+len(w.managers.UntriedTargets(h.Fault))
-		}
+// TraceHits traces each harm among the verdicts on a controller to its fault, and adds what the faults of a scenario have covered. If the
+// run has passed although they hit nothing, untested says why.
+func TraceHits(r *record.Record, outcome record.Outcome, verdicts []record.Verdict) (traced []record.Verdict, untested string) {
+	h := hitReport{r.Scenario.Hits}
+	verdicts = slices.Concat(verdicts, h.cleanupSkips(r))
+	if len(h.List) == 0 {
+		return verdicts, ""
 	}
-}
-
-// apply traces each harm in a result to its fault, and says what the faults of a scenario have covered.
-func (h hitReport) apply(r *Result) {
-	if len(r.Verdicts) == 0 {
-		return
-	}
-	r.Verdicts = append(r.Verdicts, h.cleanupSkips(r.Record)...)
-	if len(h.hits) == 0 {
-		return
-	}
-	hits := slices.DeleteFunc(slices.Clone(h.hits), func(hit managers.Hit) bool { return hit.Untested != "" })
-	for i := range r.Verdicts {
-		v := &r.Verdicts[i]
+	hits := slices.DeleteFunc(slices.Clone(h.List), func(hit scenario.Hit) bool { return hit.Untested != "" })
+	for i := range verdicts {
+		v := &verdicts[i]
 		if v.Outcome != record.Failed || v.Oracle != (oracle.EndState{}).Name() || v.Trigger == rule.NoFault {
 			continue
 		}
-		if hit, ok := h.causeOf(*v, r.Record); ok {
+		if hit, ok := h.causeOf(*v, r); ok {
 			if v.Evidence = fmt.Sprintf("after %s, %s", hit.Event, v.Evidence); v.Symptom != "" {
 				v.Symptom = "After " + hit.Event + ":\n" + v.Symptom
 			}
-			if h.inScenario {
+			if h.InScenario {
 				v.Trial = "cluster alpha 1; " + hit.Steps
 			}
 		}
 	}
-	if !h.inScenario {
-		return
+	if !h.InScenario {
+		return verdicts, ""
 	}
-	if len(hits) == 0 && r.Outcome == record.Passed {
-		r.Outcome, r.Cause = record.NotAsked, h.hits[0].Untested
-		return
+	if len(hits) == 0 && outcome == record.Passed {
+		return verdicts, h.List[0].Untested
 	}
 	for _, note := range h.notes(len(hits)) {
-		r.addNote(note)
+		verdicts = append(verdicts, run.NewNote(note))
 	}
+	return verdicts, ""
 }
 
 func (h hitReport) notes(hits int) []string {
 	notes := []string{format.Plural(hits, "fault", "faults") + " hit the controller"}
-	if h.omitted > 0 {
-		notes[0] += fmt.Sprintf(", and there was no time for %d more; another --seed may choose others", h.omitted)
+	if h.Omitted > 0 {
+		notes[0] += fmt.Sprintf(", and there was no time for %d more; another --seed may choose others", h.Omitted)
 	}
-	for _, hit := range h.hits {
+	for _, hit := range h.List {
 		if hit.Untested != "" {
 			notes = append(notes, fmt.Sprintf("tested nothing: %s: %s", hit.Fault, hit.Untested))
 		}
@@ -89,7 +69,7 @@ func (h hitReport) notes(hits int) []string {
 }
 
 // causeOf returns the hit on the parent that a failure is about. Of several on that parent, it returns the last one before the failure.
-func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause managers.Hit, ok bool) {
+func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause scenario.Hit, ok bool) {
 	history := writes.Of(r)
 	parent := history.RootAt(v.At) // harm is dated by a write to its object
 	if v.Rule == rule.Check {
@@ -104,18 +84,18 @@ func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause managers.H
 }
 
 // hitsOn returns the hits that may have harmed a parent, which may be nil.
-func (h hitReport) hitsOn(parent *writes.Object) []managers.Hit {
-	isParent := func(o *writes.Object) bool { return parent != nil && o.UID == parent.UID }
-	return slices.DeleteFunc(slices.Clone(h.hits), func(hit managers.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
+func (h hitReport) hitsOn(parent *writes.Object) []scenario.Hit {
+	isParent := func(uid string) bool { return parent != nil && uid == parent.UID }
+	return slices.DeleteFunc(slices.Clone(h.List), func(hit scenario.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
 }
 
 // firstNamedParent returns the first of some parents whose name or UID the user's check has printed. It returns nil if the check has also
 // printed one that no fault has hit, since it then seems to list healthy parents too.
 func (h hitReport) firstNamedParent(parents []*writes.Object) (parent *writes.Object) {
-	first := len(h.checkOutput)
+	first := len(h.CheckOutput)
 	for _, o := range parents {
 		names := regexp.QuoteMeta(path.Base(o.Name)) + "|" + regexp.QuoteMeta(o.UID)
-		at := regexp.MustCompile(`\b(` + names + `)\b`).FindStringIndex(h.checkOutput)
+		at := regexp.MustCompile(`\b(` + names + `)\b`).FindStringIndex(h.CheckOutput)
 		switch {
 		case at == nil || o.UID == "":
 		case len(h.hitsOn(o)) == 0:

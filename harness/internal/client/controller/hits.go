@@ -1,4 +1,4 @@
-package managers
+package controller
 
 import (
 	"fmt"
@@ -6,31 +6,23 @@ import (
 	"sync"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Hit is what a fault on a controller's writes, parents or cache has done. Many share a run, so a failure is traced to one by its parent.
+// Hit is what a fault has done, with what later faults need to choose their targets.
 type Hit struct {
-	// Fault is the fault's name, and Target the kind of write or the resource that it was for.
-	Fault, Target string
-	// Untested says why it hit nothing. The fields below are zero then.
-	Untested string
-
-	At time.Duration
-	// Event completes "after ...", and Steps are those of a schedule that has only this fault.
-	Event, Steps string
-	// Parents are those that it may have harmed.
-	Parents []*writes.Object
-	// RefusedCleanup is the kind of the write that it has refused, if a finalizer waited for that; otherwise zero.
-	RefusedCleanup writes.Kind
-
-	reconcile int // the number of the parent's reconcile; zero if it hit no single one
+	scenario.Hit
+	// parent and reconcile, its number, are zero unless it has hit a single reconcile.
+	parent    *writes.Object
+	reconcile int
 }
 
 func (h Hit) isInReconcileOf(w *writes.Write) bool {
-	return w.Reconcile != nil && h.reconcile == w.Reconcile.Number && h.Parents[0].UID == w.Reconcile.Parent.UID
+	return w.Reconcile != nil && h.reconcile == w.Reconcile.Number && h.parent.UID == w.Reconcile.Parent.UID
 }
 
 // hitList has the hits of a run.
@@ -40,13 +32,26 @@ type hitList struct {
 }
 
 // Hits returns what the faults on a controller's writes, parents and cache have done so far.
-func (g *Group) Hits() []Hit {
+func (g *group) Hits() []Hit {
 	g.hits.mu.Lock()
 	defer g.hits.mu.Unlock()
 	return slices.Clone(g.hits.list)
 }
 
-func (g *Group) addHit(h Hit) {
+func (g *group) EndFaults(inScenario, hasCheck bool) *scenario.Hits {
+	hits := &scenario.Hits{InScenario: inScenario, HasCheck: hasCheck}
+	counted := map[string]bool{}
+	for _, h := range g.Hits() {
+		hits.List = append(hits.List, h.Hit)
+		if inScenario && !counted[h.Fault] {
+			counted[h.Fault] = true
+			hits.Omitted += len(g.UntriedTargets(h.Fault))
+		}
+	}
+	return hits
+}
+
+func (g *group) addHit(h Hit) {
 	if h.Untested == "" {
 		g.Run.Note("%s", h.Event)
 	}
@@ -56,13 +61,13 @@ func (g *Group) addHit(h Hit) {
 }
 
 // addMiss records that a fault has hit nothing, and returns the error with which it is left out.
-func (g *Group) addMiss(fault, target, format string, args ...any) error {
+func (g *group) addMiss(fault, target, format string, args ...any) error {
 	why := fmt.Sprintf(format, args...)
-	g.addHit(Hit{Fault: fault, Target: target, Untested: why})
+	g.addHit(Hit{Hit: scenario.Hit{Fault: fault, Target: target, Untested: why}})
 	return run.SkipError(why)
 }
 
-func (g *Group) snapshot() *record.Record { return g.Run.Recorder.Until(g.Run.Elapsed()) }
+func (g *group) snapshot() *record.Record { return g.Run.Recorder.Until(g.Run.Elapsed()) }
 
 // reconcileTimeout is how long a fault waits for its write or event. It is also how recent a write must be to be expected again.
 const reconcileTimeout = 30 * time.Second
@@ -87,7 +92,7 @@ var needs = map[string]string{
 }
 
 // UntriedTargets returns the kinds of write, or the resources, that a fault could still try in this run, the most promising first.
-func (g *Group) UntriedTargets(fault string) (targets []string) {
+func (g *group) UntriedTargets(fault string) (targets []string) {
 	r := g.snapshot()
 	history, since, hits := writes.Of(r), r.End-reconcileTimeout, g.Hits()
 	if rank := rankings[fault]; rank != nil {
@@ -115,15 +120,16 @@ func (g *Group) UntriedTargets(fault string) (targets []string) {
 
 // isWasted reports whether the user's work has deleted the parent of a hit, and with it any harm. Such a hit gets one more try.
 func (h Hit) isWasted(now *writes.History) bool {
-	return h.reconcile > 0 && h.Fault != deleteAfterWrite && now.WasDeletedSince(h.Parents[0])
+	return h.reconcile > 0 && h.Fault != deleteAfterWrite && now.WasDeletedSince(h.parent)
 }
 
-// UntriedTarget returns the first of [Group.UntriedTargets] for a fault on a controller.
-func UntriedTarget(p *Process, fault string) (string, error) {
-	if _, err := p.apiServer(); err != nil {
+// UntriedTarget returns the first of UntriedTargets for a fault on a controller.
+func UntriedTarget(p *managers.Process, fault string) (string, error) {
+	replica, err := replicaOf(p)
+	if err != nil {
 		return "", err
 	}
-	g := p.client.group
+	g := replica.group
 	if targets := g.UntriedTargets(fault); len(targets) > 0 {
 		return targets[0], nil
 	}
@@ -134,12 +140,12 @@ func UntriedTarget(p *Process, fault string) (string, error) {
 }
 
 // isSpent reports whether a write is for a parent that a fault has hit already. A new reconcile of it will do if no other parents come.
-func (g *Group) isSpent(history *writes.History, w *writes.Write) bool {
+func (g *group) isSpent(history *writes.History, w *writes.Write) bool {
 	parent := w.Reconcile.Parent
 	othersCome := slices.ContainsFunc(history.Objects, func(o *writes.Object) bool {
 		return o != parent && o.Resource == parent.Resource && o.Foreign && o.At > g.Run.Elapsed()-reconcileTimeout/3
 	})
 	return slices.ContainsFunc(g.Hits(), func(h Hit) bool {
-		return h.isInReconcileOf(w) || othersCome && h.reconcile > 0 && h.Parents[0].UID == parent.UID
+		return h.isInReconcileOf(w) || othersCome && h.reconcile > 0 && h.parent.UID == parent.UID
 	})
 }
