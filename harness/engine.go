@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/workdir"
 )
 
 // Spec describes a cluster that a [Scenario] starts. Its fields are:
@@ -49,4 +50,10 @@ const Next = engine.Next
 // AwaitLeader blocks until all members of a cluster that has just been started follow one leader, see [engine.AwaitLeader].
 func AwaitLeader(ctx context.Context, m Members, spec Spec, every time.Duration) error {
 	return engine.AwaitLeader(ctx, m, spec, every)
+}
+
+// MakeDir creates a directory for one run in parent, or in the directory for temporary files if parent is empty. It also removes the
+// directories that killed processes left there. release removes the new directory with all its content.
+func MakeDir(parent string) (dir string, release func() error, err error) {
+	return workdir.Make(parent)
 }

@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/scope"
 	"github.com/stormwatch/stormwatch/harness/internal/model/clientpoint"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
@@ -56,6 +58,15 @@ type Switch struct {
 	Member   *Member
 	Point    point.Name
 	Decision point.Decision
+}
+
+// scopeOf adds what the switches affect to a scope.
+func scopeOf(b bound.Bounds, switches []Switch, s record.Scope) record.Scope {
+	converted := make([]scope.Switch, len(switches))
+	for i, one := range switches {
+		converted[i] = scope.Switch(one)
+	}
+	return scope.Of(b, converted, s)
 }
 
 // Injection is a fault that was injected.

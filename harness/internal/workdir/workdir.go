@@ -1,4 +1,5 @@
-package harness
+// Package workdir makes the directories of runs, and removes those that killed processes have left.
+package workdir
 
 import (
 	"errors"
@@ -33,9 +34,8 @@ var (
 	deadName = regexp.MustCompile(`^` + deadPrefix + `[0-9a-f]{16}$`)
 )
 
-// MakeDir creates a directory for one run in parent, or in the directory for temporary files if parent is empty. It also removes the
-// directories that killed processes left there. release removes the new directory with all its content.
-func MakeDir(parent string) (dir string, release func() error, err error) {
+// Make is harness.MakeDir.
+func Make(parent string) (dir string, release func() error, err error) {
 	where := parent
 	if parent == "" {
 		parent = os.TempDir()

@@ -1,4 +1,4 @@
-package harness_test
+package workdir_test
 
 import (
 	"bufio"
@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/workdir"
 )
 
 func entries(t *testing.T, dir string) []string {
@@ -27,9 +27,9 @@ func entries(t *testing.T, dir string) []string {
 
 func TestRunDirsAreUniqueAndReleased(t *testing.T) {
 	parent := t.TempDir()
-	first, release, err := harness.MakeDir(parent)
+	first, release, err := workdir.Make(parent)
 	require.NoError(t, err)
-	second, releaseSecond, err := harness.MakeDir(parent)
+	second, releaseSecond, err := workdir.Make(parent)
 	require.NoError(t, err)
 	require.NotEqual(t, first, second)
 	require.Len(t, second, len(first), "names have one length")
@@ -46,7 +46,7 @@ const workdirParentEnv = "STORMWATCH_TEST_WORKDIR_PARENT"
 
 func TestMakeDirSweepsAbandonedDirs(t *testing.T) {
 	if parent := os.Getenv(workdirParentEnv); parent != "" {
-		dir, _, err := harness.MakeDir(parent)
+		dir, _, err := workdir.Make(parent)
 		require.NoError(t, err)
 		require.NoError(t, os.Mkdir(filepath.Join(dir, "alpha"), 0o700))
 		fmt.Println(dir)
@@ -62,7 +62,7 @@ func TestMakeDirSweepsAbandonedDirs(t *testing.T) {
 	require.True(t, scanner.Scan())
 	left := scanner.Text()
 
-	other, release, err := harness.MakeDir(parent)
+	other, release, err := workdir.Make(parent)
 	require.NoError(t, err)
 	require.DirExists(t, left, "it belongs to a living process")
 	require.NoError(t, release())
@@ -75,7 +75,7 @@ func TestMakeDirSweepsAbandonedDirs(t *testing.T) {
 	// A directory that is not ours, and must stay.
 	require.NoError(t, os.Mkdir(filepath.Join(parent, "stormwatch-run-mine"), 0o700))
 
-	next, release, err := harness.MakeDir(parent)
+	next, release, err := workdir.Make(parent)
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{filepath.Base(next), "stormwatch-run-mine"}, entries(t, parent))
 	require.NotEqual(t, other, left)
@@ -88,7 +88,7 @@ func TestConcurrentMakeDirKeepsLiveDirs(t *testing.T) {
 	for i := range 8 {
 		making.Go(func() {
 			for range 50 {
-				dir, release, err := harness.MakeDir(parent)
+				dir, release, err := workdir.Make(parent)
 				if err != nil {
 					t.Error(err)
 					return
@@ -112,11 +112,11 @@ func TestConcurrentMakeDirKeepsLiveDirs(t *testing.T) {
 
 func TestMakeDirReportsUnusableParent(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
-	_, _, err := harness.MakeDir(missing)
+	_, _, err := workdir.Make(missing)
 	require.ErrorContains(t, err, "a directory for the run's data in "+missing+":")
 	require.ErrorIs(t, err, os.ErrNotExist)
 	t.Setenv("TMPDIR", missing)
-	_, _, err = harness.MakeDir("")
+	_, _, err = workdir.Make("")
 	require.ErrorContains(t, err, missing+" (TMPDIR)")
 
 	if os.Geteuid() == 0 {
@@ -124,6 +124,6 @@ func TestMakeDirReportsUnusableParent(t *testing.T) {
 	}
 	readOnly := t.TempDir()
 	require.NoError(t, os.Chmod(readOnly, 0o500))
-	_, _, err = harness.MakeDir(readOnly)
+	_, _, err = workdir.Make(readOnly)
 	require.ErrorIs(t, err, os.ErrPermission)
 }

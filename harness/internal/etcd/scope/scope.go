@@ -1,17 +1,26 @@
-package harness
+// Package scope works out what the switches of a fault do to a cluster.
+package scope
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// scopeOf adds what the switches affect to a scope. So a fault that consists of switches need not say what it affects.
-func scopeOf(b bound.Bounds, switches []Switch, s record.Scope) record.Scope {
+// Switch is a harness.Switch.
+type Switch struct {
+	Member   *cluster.Member
+	Point    point.Name
+	Decision point.Decision
+}
+
+// Of adds what the switches affect to a scope. So a fault that consists of switches need not say what it affects.
+func Of(b bound.Bounds, switches []Switch, s record.Scope) record.Scope {
 	hasOnlySwitches := len(switches) > 0 && len(s.Members) == 0
 	if hasOnlySwitches && !slices.ContainsFunc(switches, doesMoreThanDisconnect) {
 		s.Harm |= harm.OnlyDisconnects
