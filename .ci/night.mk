@@ -64,7 +64,7 @@ matrix-flawed: ## the flawed managers through every seventh scenario; SEED choos
 		--scenario $$($(MATRIX) list --json - | awk 'NR % 7 == $(SEED) % 7' | $(NAMES))
 
 test-real-time: ## the tests in real time, with the slow ones that make test skips
-	go test -count 1 -timeout 1h -p 1 ./harness ./harness/cli ./harness/etcdtest ./manager/internal/guardtest -all
+	go test -count 1 -timeout 1h -p 1 ./harness ./harness/internal/programtest ./harness/cli ./harness/etcdtest ./manager/internal/guardtest -all
 	go test -count 1 -timeout 30m -p 1 ./scenarios ./harness/fault -run 'InRealTime$$' -all
 	go -C examples test -count 1 ./lab -all
 	go test -count 1 -timeout 30m ./internal/gotest -run TestSpin -patched
@@ -172,7 +172,7 @@ RACE += ./harness/internal/client/controller ./internal/supervisor ./manager/...
 race: ## the tests that benefit from the race detector; it needs a C compiler
 	STORMWATCH_TIER=long go test -race -timeout 30m $(RACE)
 	go test -race -timeout 30m ./harness/process -processes
-	go test -race -timeout 30m ./harness ./harness/internal/trials/... -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
+	go test -race -timeout 30m ./harness/internal/programtest ./harness/internal/trials/... -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
 	go test -race -timeout 30m ./scenarios -run 'TestEachRequestFaultFindsItsBug|TestCheckRunsAfterEachTrial'
 
 # The remaining targets are no steps of make night.
@@ -196,7 +196,7 @@ records: ## records for testing a change to the checks, see CONTRIBUTING.md
 	for m in $$(echo $(GOOD),$(HURT) | tr , ' '); do \
 		STORMWATCH_KEEP=$(RECORDS)/drawn $(BUILD)/stormwatch soak --plain --explain=false --manager $$m --seeds 1-30 --out $(RECORDS)/soak/$$m || true; done
 	STORMWATCH_KEEP=$(RECORDS)/corpus go test ./scenarios -run 'TestCorpusSchedules|TestCorpusCatches|RandomSchedules' -count 1
-	STORMWATCH_KEEP=$(RECORDS)/real STORMWATCH_TIER=long go test ./harness ./harness/cli/internal/attend -count 1
+	STORMWATCH_KEEP=$(RECORDS)/real STORMWATCH_TIER=long go test ./harness ./harness/internal/programtest ./harness/cli/internal/attend -count 1
 
 # Replay builds are identical on every machine: with these flags they contain neither the path of the checkout nor code of a C compiler.
 replay-build: ## a command in which a seed replays exactly, down to each goroutine switch

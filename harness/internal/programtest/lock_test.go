@@ -1,6 +1,6 @@
 //go:build linux
 
-package harness_test
+package programtest
 
 import (
 	"context"
@@ -71,7 +71,7 @@ func TestLockProgram(t *testing.T) {
 	}
 	require.NoError(t, err)
 	leading, stop := context.WithCancel(ctx)
-	go func() { _ = watching("/shop/", time.Hour)(leading, c) }()
+	go func() { _ = watchShop(leading, c) }()
 	require.NoError(t, os.WriteFile("leads", nil, 0o600))
 	for ; mode != "careful" || lives(); time.Sleep(100 * time.Millisecond) {
 		fmt.Fprintln(os.Stderr, "working")

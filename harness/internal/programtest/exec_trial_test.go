@@ -1,6 +1,6 @@
 //go:build linux
 
-package harness_test
+package programtest
 
 import (
 	"fmt"

@@ -1,6 +1,6 @@
 //go:build unix
 
-package harness_test
+package programtest
 
 import (
 	"flag"
@@ -43,7 +43,7 @@ func TestPlainProgram(t *testing.T) {
 	if mode == "sync" {
 		require.NoError(t, c.Sync(t.Context()))
 	}
-	require.NoError(t, watching("/shop/", time.Hour)(t.Context(), c))
+	require.NoError(t, watchShop(t.Context(), c))
 }
 
 func plainCommand(mode, args string) string {

@@ -1,6 +1,6 @@
 //go:build linux
 
-package harness_test
+package programtest
 
 import (
 	"fmt"
@@ -48,7 +48,7 @@ func TestSilentProgram(t *testing.T) {
 		}
 		c, err := clientv3.New(clientv3.Config{Endpoints: urls})
 		require.NoError(t, err)
-		require.NoError(t, watching("/shop/", time.Hour)(t.Context(), c))
+		require.NoError(t, watchShop(t.Context(), c))
 	case "watch-json":
 		post(urls[0]+"/v3/watch", `{"create_request": `+shop+`}`, 0)
 	case "watch-services":
