@@ -1,9 +1,7 @@
 package fault
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -83,45 +81,3 @@ func resolveTarget(w *harness.World, fault string, on *resolvedArgs) error {
 	on.write, _ = writes.Parse(on.target) // a resource is none
 	return nil
 }
-
-type (
-	// positionParameter is a kind of write of a controller, or its number in a reconcile.
-	positionParameter struct{}
-	resourceParameter struct{}
-)
-
-func (positionParameter) usage() string {
-	return "a kind of write or its position in a reconcile, such as create:pods or 1"
-}
-
-func (positionParameter) print(a arguments) string { return cmp.Or(a.target, "1") }
-
-func (positionParameter) parse(text string, into *arguments) error {
-	kind, err := writes.Parse(text)
-	into.target = kind.String()
-	return err
-}
-
-func (p positionParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
-	into.target = a.target
-	return p.parse(a.target, &a)
-}
-
-func (positionParameter) clusters(arguments) []string { return nil }
-
-func (resourceParameter) usage() string            { return "a Kubernetes resource, such as pods" }
-func (resourceParameter) print(a arguments) string { return cmp.Or(a.target, "pods") }
-
-func (resourceParameter) parse(text string, into *arguments) error {
-	if into.target = text; !writes.IsResource(text) {
-		return fmt.Errorf("%q is not a resource, which is plural and in lower case", text)
-	}
-	return nil
-}
-
-func (p resourceParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
-	into.target = a.target
-	return p.parse(a.target, &a)
-}
-
-func (resourceParameter) clusters(arguments) []string { return nil }

@@ -1,6 +1,7 @@
 package fault
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -127,6 +129,7 @@ func TestRecordedScopeOfEachFault(t *testing.T) {
 	}
 	const ms = time.Millisecond
 	down := on(crippled | unreachable | silent)
+	tested := []string{"LoseName", "MisadvertiseMember", "MoveLeader", "RestoreMember"} // by their effects
 	for text, want := range map[string]record.Scope{
 		"AddMember(alpha)":                        {Cluster: "alpha"},
 		"Defragment(alpha/m1, 1ms)":               on(crippled | unreachable | withheld),
@@ -173,6 +176,13 @@ func TestRecordedScopeOfEachFault(t *testing.T) {
 		require.Equal(t, want, r.Faults[0].Scope, text)
 		require.Equal(t, text, r.Faults[0].Text)
 		require.GreaterOrEqual(t, r.Faults[0].To, r.Faults[0].From, "%s was healed", text)
+		tested = append(tested, f.Name())
+	}
+
+	for _, k := range kinds.All {
+		if strings.HasPrefix(k.Arguments, "MEMBER") {
+			require.Contains(t, tested, k.Name, "add a row: the checks excuse a client only for what package scope derives")
+		}
 	}
 }
 

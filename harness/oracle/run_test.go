@@ -264,6 +264,7 @@ func judge(o Oracle, r *record.Record) record.Verdict { return o.judge(newManage
 // check judges each history twice. It requires the same verdict both times, with the check's name and the evidence.
 func check(t *testing.T, o Oracle, judgements []verdictCase) {
 	t.Helper()
+	require.Contains(t, All(), o, "no run is judged by this check")
 	for _, j := range judgements {
 		t.Run(j.name, func(t *testing.T) {
 			t.Helper()

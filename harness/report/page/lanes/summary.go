@@ -55,10 +55,8 @@ func impact(run report.Run) (sentence string, passed bool) {
 	if run.Job && run.Outcome == record.Passed {
 		return "the job has passed.", true
 	}
-	for _, v := range run.Verdicts {
-		if v.Outcome != record.Failed {
-			continue
-		}
+	if i := rank.FirstFailure(run.Verdicts); i >= 0 {
+		v := run.Verdicts[i]
 		if run.Job {
 			return capitalize(rank.Describe(v).Title) + ".", false
 		}
