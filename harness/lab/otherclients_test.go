@@ -43,7 +43,8 @@ func TestAnotherClientsWatchIsNoLeak(t *testing.T) {
 
 func TestAnotherClientsWriteIsNoFailure(t *testing.T) {
 	session, client := startWithOtherClient(t)
-	_, err := client.Put(t.Context(), counters.Workload().Prefixes[0]+"mine", "1")
+	watched := clientv3.OpPut(counters.Workload().Prefixes[0]+"mine", "1")
+	_, err := client.Txn(t.Context()).Then(clientv3.OpPut("/demo", "1"), watched).Commit()
 	require.NoError(t, err)
 
 	r := session.finish().Result

@@ -7,7 +7,7 @@ import (
 
 // OtherClients are the clients that a user connects to a run's clusters, as in the lab.
 type OtherClients struct {
-	// Changed names the first keys of the workload or of a manager that they have changed; nil if there are none.
+	// Changed names the first key or lease of the workload or of a manager that they have changed; nil if there is none.
 	Changed atomic.Pointer[string]
 }
 
