@@ -247,6 +247,8 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	switch {
 	case why != nil && strings.HasPrefix(short, "soak "): // the short form uses different seeds
 		want = []int{0, 1}
+	case strings.Contains(b.text, c.text+"    # refused if "):
+		want = []int{0, 2}
 	case c.fails:
 		want = []int{1}
 	}

@@ -88,7 +88,7 @@ func checkComplete(s *soak.Summary) error {
 	case s.Schedules == 0:
 		return incompleteError{errors.New("the soak has no runs, so nothing was tested")}
 	case len(s.MissingShards) > 0:
-		return incompleteError{fmt.Errorf("the results lack shard %s: name the directory of each shard", s.MissingShards[0])}
+		return incompleteError{fmt.Errorf("shard %s has no runs here: name its directory, or resume it", s.MissingShards[0])}
 	}
 	return nil
 }

@@ -122,6 +122,7 @@ func TestIncompleteMergeIsNoPass(t *testing.T) {
 	}{
 		"no runs":                 {[]string{writeShard(t, soak.Shard{})}, exitNotJudged},
 		"a missing shard":         {[]string{pass(1, 2)}, exitNotJudged},
+		"an empty shard":          {[]string{pass(1, 2), writeShard(t, soak.Shard{Of: 2})}, exitNotJudged},
 		"a missing quarter":       {[]string{pass(1, 2), pass(2, 4)}, exitNotJudged},
 		"a half and two quarters": {[]string{pass(1, 2), pass(2, 4), pass(4, 4)}, exitPassed},
 		"a new failure":           {[]string{writeShard(t, soak.Shard{Index: 1, Of: 2}, failedRun(1, "Kill"))}, exitFailed},

@@ -115,7 +115,7 @@ func intendedPath(path string, clusters map[string][]string) string {
 
 	for rest := path; rest != ""; _, rest, _ = strings.Cut(rest, "/") {
 		s := parseSwitch(Path(path), rest, "")
-		if slices.Contains(clusters[s.Cluster], s.Member) && s.Name.Kinds() != nil {
+		if slices.Contains(clusters[s.Cluster], s.Member) && s.Name != "" {
 			return prefix + rest
 		}
 	}

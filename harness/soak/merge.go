@@ -17,7 +17,7 @@ import (
 // differ.
 func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	t := newTally()
-	var all []Params
+	var all, present []Params // a shard that was stopped before its first run is as good as missing
 	var speed Speed
 	for _, dir := range dirs {
 		p, err := ReadParams(dir)
@@ -38,6 +38,9 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
+		if t.dirs[dir] || p.Seeds() == 0 || p.Shard.Whole() {
+			present = append(present, p)
+		}
 		if torn {
 			notes = append(notes,
 				fmt.Sprintf("ignoring an incomplete last line in %s: the soak is still running, or was killed", dir))
@@ -50,7 +53,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	s = t.summary()
 	s.Manager, s.Engine = cmp.Or(all[0].Program, all[0].Manager), all[0].Engine
 	s.Speed.Elapsed, s.Speed.PerSecond = speed.Elapsed, speed.PerSecond
-	s.MissingShards = missingShards(all)
+	s.MissingShards = missingShards(all, present)
 	return s, append(notes, s.missingNotes(all[0].withoutShard())...), nil
 }
 
@@ -72,8 +75,8 @@ func (t *tally) readDir(dir string) (elapsed float64, torn bool, err error) {
 	return elapsed, torn, err
 }
 
-// missingShards returns the first shards that none of the given ones covers. Those may split the soak in several ways, as 0/2 and 1/4 do.
-func missingShards(all []Params) (missing []Shard) {
+// missingShards returns the first shards that no present one covers. The given ones may split a soak in several ways, as 0/2 and 1/4 do.
+func missingShards(all, present []Params) (missing []Shard) {
 	const most = 16
 	of := uint64(1) // the least common multiple
 	for _, p := range all {
@@ -84,7 +87,7 @@ func missingShards(all []Params) (missing []Shard) {
 
 	for i := uint64(0); i < of && len(missing) < most; i++ {
 		covers := func(p Params) bool { return i%p.Shard.count() == uint64(p.Shard.Index) }
-		if !slices.ContainsFunc(all, covers) {
+		if !slices.ContainsFunc(present, covers) {
 			missing = append(missing, Shard{int(i), int(of)})
 		}
 	}

@@ -18,6 +18,7 @@ type tally struct {
 	digests    map[uint64]source  // by seed
 	failures   map[uint64]failure // by seed
 	unjudged   map[string]*Unjudged
+	dirs       map[string]bool // those that have a line
 	situations map[string]bool
 	outlasted  map[string]bool        // see Line
 	recoveries map[string]*recoveries // by fault, begun or healed
@@ -48,12 +49,13 @@ type recoveries struct {
 func newTally() *tally {
 	return &tally{
 		digests: map[uint64]source{}, failures: map[uint64]failure{}, unjudged: map[string]*Unjudged{}, situations: map[string]bool{},
-		recoveries: map[string]*recoveries{}, margins: map[string][]float64{}, outlasted: map[string]bool{},
+		recoveries: map[string]*recoveries{}, margins: map[string][]float64{}, outlasted: map[string]bool{}, dirs: map[string]bool{},
 	}
 }
 
 // add adds a line of the soak in a directory. A seed that comes twice counts once; it is an error if its runs differ.
 func (t *tally) add(dir string, l Line) error {
+	t.dirs[dir] = true
 	if before, twice := t.digests[l.Seed]; twice {
 		if before.digest != l.Digest {
 			return fmt.Errorf("seed %d has two runs that differ: digest %s in %s, %s in %s; only a replay build is fully repeatable",

@@ -127,16 +127,14 @@ func failure(run report.Run) *outcome {
 	var text strings.Builder
 	var failed, accepted []record.Verdict
 	for _, v := range failures(run) {
+		v.Excess = 0 // it is not saved, and a saved run must give the same document
 		if v.Known && !rank.IsKnown(run.Verdicts) {
 			accepted = append(accepted, v)
 		} else {
 			failed = append(failed, v)
 		}
 	}
-	problems := rank.Problems(failed, func(v record.Verdict) []record.Verdict {
-		v.Excess = 0 // it is not saved, and a saved run must give the same document
-		return []record.Verdict{v}
-	})
+	problems := rank.Problems([]report.Run{run}, func(report.Run) []record.Verdict { return failed })
 	if len(problems) > 0 {
 		out.Type, out.Message = problems[0].Verdict.Oracle, message(problems[0].Verdict)
 		run.Again = cmp.Or(problems[0].Verdict.Again, run.Again) // the run's may be that of a known trial

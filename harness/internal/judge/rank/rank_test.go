@@ -127,3 +127,10 @@ func TestSymptomIsTheTitleWithoutADiagnosis(t *testing.T) {
 		require.Equal(t, want, Describe(record.Verdict{Oracle: "own keys", Evidence: "the evidence", Symptom: symptom}))
 	}
 }
+
+func TestNumbersDoNotSplitACrash(t *testing.T) {
+	crash := func(text string) record.Verdict {
+		return record.Verdict{Oracle: "no crash", Outcome: record.Failed, Evidence: text}
+	}
+	require.Len(t, problemsOf(crash("no revision 24"), crash("no revision 7"), crash("nil map")), 2)
+}
