@@ -188,7 +188,7 @@ func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
 		`mode 640: see docs/ci.md$`, output)
 }
 
-// This tests the script in docs/nightly.md and the workflow in docs/ci.md. They use real time, so without -all the commands are only parsed.
+// This tests the recipes in docs/nightly.md and docs/ci.md. They use real time, so without -all the commands are only parsed.
 func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)

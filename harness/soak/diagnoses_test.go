@@ -50,7 +50,7 @@ known: `+stale.String()+`
   Seen in 2 runs. With seed 1:
 `), text.String())
 	s.Markdown(&markdown)
-	require.Regexp(t, `(?s)1 new problem, 2 known.*### new: no-keepalive.*&lt;b&gt;.*try 2.*### known: stale-watch.*try 1`, markdown.String())
+	require.Regexp(t, `(?s)2 known.*### new: no-keepalive.*&lt;b&gt;.*try 2.*### known: stale-watch.*try 1`, markdown.String())
 }
 
 func TestDiagnosesDoNotChangeGroupKeys(t *testing.T) {

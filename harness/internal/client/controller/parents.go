@@ -75,7 +75,9 @@ func (g *group) collectGarbage(ctx context.Context, server *kube.Server, parent 
 }
 
 // DelayCache delays the events of a resource on their way to a controller. It blocks until the first one is held up.
-func DelayCache(ctx context.Context, p *managers.Process, resource string, delay time.Duration) (undo func(context.Context) error, err error) {
+func DelayCache(
+	ctx context.Context, p *managers.Process, resource string, delay time.Duration,
+) (undo func(context.Context) error, err error) {
 	replica, err := replicaOf(p)
 	if err != nil {
 		return nil, err
