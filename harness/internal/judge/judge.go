@@ -47,14 +47,16 @@ func Record(r *record.Record) Judgement {
 	if r.Scenario.SkipUntested {
 		j.skipUntested(r)
 	}
-	if r.Scenario.Hits != nil {
-		j.traceHits(r)
-	}
+	j.TraceHits(r)
 	return j
 }
 
-// traceHits adds what the faults on a Kubernetes controller have hit.
-func (j *Judgement) traceHits(r *record.Record) {
+// TraceHits adds what the faults on a Kubernetes controller have hit. [Record] does that too.
+func (j *Judgement) TraceHits(r *record.Record) {
+	if r.Scenario.Hits == nil {
+		return
+	}
+
 	var untested string
 	j.Verdicts, untested = kube.TraceHits(r, j.Outcome, j.Verdicts)
 	if untested != "" {
