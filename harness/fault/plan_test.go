@@ -180,7 +180,9 @@ func TestRecordedScopeOfEachFault(t *testing.T) {
 	}
 
 	for _, k := range kinds.All {
-		if strings.HasPrefix(k.Arguments, "MEMBER") {
+		namesMembers := strings.HasPrefix(k.Arguments, "MEMBER") || k.Arguments == "GROUPS"
+		hitsLinks := strings.HasPrefix(k.Arguments, "CLUSTER MANAGER") && !k.Is(kinds.Once|kinds.Trial|kinds.Job)
+		if namesMembers || hitsLinks {
 			require.Contains(t, tested, k.Name, "add a row: the checks excuse a client only for what package scope derives")
 		}
 	}
