@@ -39,7 +39,7 @@ func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
 					`%0A  again: \S+ .*run hung-leader `,
 			},
 			[]string{
-				"## Stormwatch: 1 passed, 1 failed, 0 not judged\n\n### " + failoverTitle + "\n\n1. stale-watch: ",
+				"## Stormwatch: 1 passed, 1 failed, 0 not judged; 1 new problem, 0 known\n\n### " + failoverTitle + "\n\n1. stale-watch: ",
 				"| scenario | engine | manager | workload | recovery | bound | verdict |\n",
 				"| hung-leader | virtual | watching |", "| calm | virtual | watching | counters | - | - | passed |\n",
 			},
@@ -59,17 +59,16 @@ func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
 		},
 		"merge " + merged: {
 			[]string{
-				`^::error title=soak%3A freshness%3A Freeze::stale%0A  cause: because%0A  again: try it$`,
-				`^::error title=soak%3A freshness%3A Kill::`,
+				`^::error title=freshness::Seen in 2 runs.*stale%0A  Cause: because%0A  again: try it$`,
 				`^::warning title=soak%3A not judged::it died`,
 			},
-			[]string{"### freshness: Kill\n"},
+			[]string{"### new: freshness\n"},
 		},
 		"merge --known " + known + " " + merged: {
-			[]string{`^::error title=soak%3A freshness%3A Freeze::stale`, `^::warning title=soak%3A not judged::it died`},
-			[]string{"### known: freshness: Kill\n"},
+			[]string{`^::error title=freshness::Seen in 1 run. With seed 2:`, `^::warning title=soak%3A not judged::it died`},
+			[]string{"1 new problem, 0 known"},
 		},
-		"merge --markdown " + merged: {[]string{`Freeze::`, `Kill::`, `it died`}, nil}, // it may be printed to the summary
+		"merge --markdown " + merged: {[]string{`freshness::`, `it died`}, nil}, // it may be printed to the summary
 		"run clam":                   {[]string{`^::error title=cli.test::no scenario is called "clam"`}, nil},
 	} {
 		t.Run(words, func(t *testing.T) {
