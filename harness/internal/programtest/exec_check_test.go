@@ -30,3 +30,16 @@ func TestCheckCommandGetsTheControlEndpoints(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, endpoint+"\n", string(given))
 }
+
+func TestCheckCommandRunsForAController(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) { w.StartManager() }}
+	file := filepath.Join(t.TempDir(), "checked")
+	controller := fakeController(t, modeExit, "")
+	controller.Check = `touch "$FILE"`
+	controller.Env = map[string]string{"FILE": file}
+
+	r := runCompressed(t, s, controller)
+	require.FileExists(t, file, r)
+}

@@ -46,8 +46,8 @@ func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
 		check.targets = append(check.targets, t)
 	}
 	for _, m := range running {
-		if p, ok := m.client.(commandChecker); ok && g.Kind.Exec.Check != "" {
-			command, err := p.newChecker(check.targets)
+		if g.Kind.Exec.Check != "" {
+			command, err := m.client.newChecker(check.targets)
 			if err != nil {
 				return nil, err // the others have not started a process yet
 			}
@@ -55,11 +55,6 @@ func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
 		}
 	}
 	return check, nil
-}
-
-// commandChecker is a client that is a program.
-type commandChecker interface {
-	newChecker(control []cluster.Target) (*program.Checker, error)
 }
 
 func (p *programClient) newChecker(control []cluster.Target) (*program.Checker, error) {

@@ -1,6 +1,7 @@
 package managers
 
 import (
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
@@ -47,6 +48,8 @@ func (g *goClient) endpoint(member *cluster.Member) (string, error) { return mem
 func (g *goClient) adapt(_ *cluster.Cluster, t cluster.Target) (cluster.Target, error) { return t, nil }
 
 func (g *goClient) process() (*Process, error) { return nil, errNoProcess }
+
+func (g *goClient) newChecker([]cluster.Target) (*program.Checker, error) { return nil, errNoProcess }
 
 // viewlessClient is Go code that is judged by its traffic.
 type viewlessClient struct{ *goClient }

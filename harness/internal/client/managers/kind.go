@@ -31,6 +31,8 @@ type Client interface {
 	StartControl(ctx context.Context, c *cluster.Cluster)
 	// process returns its process as a target for faults.
 	process() (*Process, error)
+	// newChecker prepares the command of the user's check, which only a program has.
+	newChecker(control []cluster.Target) (*program.Checker, error)
 	// goroutines returns the stacks of its goroutines in this process.
 	goroutines() []string
 	// ExplainStart adds what only this kind of client knows to the error of its start.
