@@ -1,6 +1,7 @@
 package lab_test
 
 import (
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,7 +24,10 @@ func startWithOtherClient(t *testing.T) (*testSession, *clientv3.Client) {
 	select {
 	case <-joined:
 	case <-session.ended:
-		t.Skipf("the machine was too slow for a start: %s", session.out.Result)
+		r := session.out.Result
+		require.NotNil(t, r.Stalled, "the session ended before the manager joined: %s", r)
+		require.Empty(t, os.Getenv("CI"), "no skip in CI: %s", r)
+		t.Skipf("the machine stalled during the start: %s", r)
 	}
 
 	client, err := clientv3.New(clientv3.Config{Endpoints: session.ready.Endpoints[0].URLs, Logger: zap.NewNop()})
