@@ -37,6 +37,8 @@ type runtime struct {
 	values prefixValues
 	// inherited has the predecessor's last snapshot of each prefix whose watch has not reached it yet. The view shows its keys.
 	inherited map[string]guard.Snapshot
+	// proofs has the last status of each watch that the view was found to have reached. Readers change it, under mu alone.
+	proofs []guard.Snapshot
 }
 
 // startRuntime starts watching a cluster. It registers nothing yet; see [Manager.serve]. The caller holds the manager's lock.
@@ -75,6 +77,7 @@ func startRuntime(m *Manager, state *clusterState, target Target) *runtime {
 		done:         make(chan struct{}),
 		latest:       newView(cfg.Prefixes, state.tenure),
 		inherited:    make(map[string]guard.Snapshot),
+		proofs:       make([]guard.Snapshot, len(cfg.Prefixes)),
 	}
 	r.values = newPrefixValues(r.latest)
 	for _, prefix := range cfg.Prefixes {
@@ -107,11 +110,14 @@ func (r *runtime) status() View {
 func (r *runtime) withProofs() View {
 	v := r.latest
 	v.Prefixes = maps.Clone(v.Prefixes)
-	for _, w := range r.watches {
+	for i, w := range r.watches {
 		seen, now := v.Prefixes[w.Prefix()], w.Status()
 		// A snapshot that has not reached the view yet must not contribute its proof either.
 		if seen.Revision >= now.Revision && seen.History == now.History {
-			seen.Proven = now.Proven
+			r.proofs[i] = now
+		}
+		if proof := r.proofs[i]; proof.History == seen.History && proof.Proven.After(seen.Proven) {
+			seen.Proven = proof.Proven
 			v.Prefixes[w.Prefix()] = seen
 		}
 	}

@@ -67,6 +67,7 @@ func TestHealthyBalancerKeepsConnectionAndProofs(t *testing.T) {
 		time.Sleep(time.Minute)
 		for range 60 {
 			time.Sleep(time.Second)
+			synctest.Wait() // a probe is due at this instant
 			require.LessOrEqual(t, time.Since(s.view().Proven()), time.Second)
 		}
 		require.Zero(t, alpha.Members[1].Dials.Load())
