@@ -44,11 +44,8 @@ night-steps: ## the steps of make night
 test-good-managers: ## every good manager through every scenario, with all workloads and full-length runs
 	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$' -all -seed $(SEED)
 
-# test-scenarios leaves these to test-real-time: at its low priority, their clusters would stall.
-REAL_TIME := InRealTime$$|OnEmbeddedClusters$$
-
 test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
-	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|Property$$|$(REAL_TIME)' -all -seed $(SEED)
+	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|Property$$|InRealTime$$' -all -seed $(SEED)
 	go test -count 1 -timeout 3h ./harness/virtual ./harness/cli/internal/attend -all
 
 DRAWS ?= 200
@@ -68,7 +65,7 @@ matrix-flawed: ## the flawed managers through every seventh scenario; SEED choos
 
 test-real-time: ## the tests in real time, with the slow ones that make test skips
 	go test -count 1 -timeout 1h -p 1 ./harness ./harness/internal/programtest ./harness/cli ./harness/etcdtest ./manager/internal/guardtest -all
-	go test -count 1 -timeout 30m -p 1 ./scenarios ./harness/fault -run '$(REAL_TIME)' -all
+	go test -count 1 -timeout 30m -p 1 ./scenarios ./harness/fault -run 'InRealTime$$' -all
 	go -C examples test -count 1 ./lab -all
 	go test -count 1 -timeout 30m ./internal/gotest -run TestSpin -patched
 

@@ -16,7 +16,7 @@ import (
 
 // Each run starts two clusters of embed.Etcd, and switches on a failpoint in one of them. The reference manager passes, and a flawed one
 // fails. With -v, the test prints the times, their bounds and the diagnosis.
-func TestFailpointsOnEmbeddedClusters(t *testing.T) {
+func TestFailpointsInRealTime(t *testing.T) {
 	testutil.SkipIfShort(t)
 	besideWorkers(t)
 
