@@ -66,8 +66,10 @@ func TestHealthyBalancerKeepsConnectionAndProofs(t *testing.T) {
 		s := start(t, behindBalancer(alpha))
 		time.Sleep(time.Minute)
 		for range 60 {
-			time.Sleep(time.Second)
-			synctest.Wait() // a probe is due at this instant
+			synctest.Wait()
+			require.Zero(t, time.Since(s.view().Proven()))
+
+			time.Sleep(time.Second) // the next read races with a probe, and must keep the last read's proof
 			require.LessOrEqual(t, time.Since(s.view().Proven()), time.Second)
 		}
 		require.Zero(t, alpha.Members[1].Dials.Load())
