@@ -49,9 +49,8 @@ func extraScenarios() []harness.Scenario {
 	return list
 }
 
-// strike adapts a catalogue scenario for libraries that cannot start while a member refuses connections. The catalogue closes the links of
-// the other members while the manager starts, so that its watch is on the leader. Here all links are open, and the leadership moves to
-// where the watch is.
+// strike adapts a catalogue scenario so that nothing disturbs the library before the fault. The catalogue closes the links of the other
+// members to put the watch on the leader. Here all links are open, and the leadership moves to where the watch is.
 func strike(name, what string, f func(harness.Referrer) harness.Fault) harness.Scenario {
 	return harness.Scenario{
 		Name:     name + "-where-it-watches",
