@@ -3,6 +3,7 @@ package etcdtest_test
 import (
 	"context"
 	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,6 +42,18 @@ func openWatch(ctx context.Context, client *clientv3.Client) error {
 func renewNewLease(ctx context.Context, client *clientv3.Client) error {
 	_, err := client.KeepAliveOnce(ctx, must(client.Grant(ctx, 60)).ID)
 	return err
+}
+
+// renewAmidWrites logs in while the members still have earlier entries to apply.
+func renewAmidWrites(ctx context.Context, client *clientv3.Client) error {
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writer.Go(func() {
+		for i := range 10 {
+			must(client.Put(ctx, fmt.Sprint("/k", i), "v"))
+		}
+	})
+	return renewNewLease(ctx, client)
 }
 
 func probeNewWatch(ctx context.Context, etcd *etcdtest.Cluster) string {
@@ -82,6 +95,7 @@ func TestLateLoginFailsOnlyUnprotectedCalls(t *testing.T) {
 	}{
 		{"watch", plain, openWatch, refusedWatch},
 		{"renewal", plain, renewNewLease, rpctypes.ErrInvalidAuthToken.Error()},
+		{"renewal amid writes", plain, renewAmidWrites, rpctypes.ErrInvalidAuthToken.Error()},
 		{"write", plain, writeAfterLogin, ""},
 		{"retried watch", plain, retryWatch, ""},
 		{"protected watch", protected, openWatch, ""},

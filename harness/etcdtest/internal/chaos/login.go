@@ -54,6 +54,9 @@ func (r *Run) passLogin(
 
 // applyLoginLate slows down all members but the one that gets a login. It forges no error, so etcd itself decides what it refuses.
 func applyLoginLate(r *Run, m *message) error {
+	// The members apply all earlier entries first. If one of those were late too, etcd would wait for it, and then know the token.
+	time.Sleep(time.Microsecond)
+
 	var once sync.Once // gRPC may route a call again
 	m.onRouted = func(member string) {
 		once.Do(func() { r.slowOthers(m.cluster, member) })
