@@ -56,6 +56,19 @@ func renewAmidWrites(ctx context.Context, client *clientv3.Client) error {
 	return renewNewLease(ctx, client)
 }
 
+// openWatchOnce logs in while another goroutine waits for a mutex, which stops the clock.
+func openWatchOnce(ctx context.Context, client *clientv3.Client) (err error) {
+	var once sync.Once
+	var callers sync.WaitGroup
+	for range 2 {
+		callers.Go(func() {
+			once.Do(func() { err = openWatch(ctx, client) })
+		})
+	}
+	callers.Wait()
+	return err
+}
+
 func probeNewWatch(ctx context.Context, etcd *etcdtest.Cluster) string {
 	return fmt.Sprint(openWatch(ctx, connected(etcd.Client())))
 }
@@ -94,6 +107,7 @@ func TestLateLoginFailsOnlyUnprotectedCalls(t *testing.T) {
 		want   string
 	}{
 		{"watch", plain, openWatch, refusedWatch},
+		{"watch under a mutex", plain, openWatchOnce, refusedWatch},
 		{"renewal", plain, renewNewLease, rpctypes.ErrInvalidAuthToken.Error()},
 		{"renewal amid writes", plain, renewAmidWrites, rpctypes.ErrInvalidAuthToken.Error()},
 		{"write", plain, writeAfterLogin, ""},

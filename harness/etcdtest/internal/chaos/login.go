@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 const (
@@ -55,7 +56,7 @@ func (r *Run) passLogin(
 // applyLoginLate slows down all members but the one that gets a login. It forges no error, so etcd itself decides what it refuses.
 func applyLoginLate(r *Run, m *message) error {
 	// The members apply all earlier entries first. If one of those were late too, etcd would wait for it, and then know the token.
-	time.Sleep(time.Microsecond)
+	r.awaitIdle(goroutine.CurrentBubble())
 
 	var once sync.Once // gRPC may route a call again
 	m.onRouted = func(member string) {

@@ -29,7 +29,7 @@ func (o *Observer) Interleave() (end func()) {
 		for {
 			select {
 			case turn := <-t.queue:
-				bubble.Settle() // the previous request has its response, and its sender has queued again
+				o.run.awaitIdle(bubble) // the previous request has its response, and its sender has queued again
 				close(turn)
 			case <-t.ended:
 				return
@@ -37,6 +37,13 @@ func (o *Observer) Interleave() (end func()) {
 		}
 	})
 	return cancel
+}
+
+// awaitIdle blocks until no other goroutine can run. Its callers take turns, since each would wait for the other for ever.
+func (r *Run) awaitIdle(bubble goroutine.Bubble) {
+	r.settling <- struct{}{}
+	defer func() { <-r.settling }()
+	bubble.Settle()
 }
 
 func (o *Observer) awaitTurn() {
