@@ -9,7 +9,7 @@ import (
 )
 
 // Slack is justified only while all members are late, and a reader that stays on one member cannot see the others recover. Moving to find
-// out would cost a snapshot, and might end on a worse member. So for each grace with slack, a scout watches each other member briefly.
+// out might end on a worse member. So for each grace with slack, a scout watches each other member briefly.
 
 // sighting is how far a member's events got within a grace without slack.
 type sighting struct {
