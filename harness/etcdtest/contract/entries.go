@@ -1,6 +1,7 @@
 package contract
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -13,6 +14,16 @@ import (
 )
 
 type entryFunc = func(name, addr string) (key, value string)
+
+func checkEntry(entry entryFunc) error {
+	if entry == nil {
+		return errors.New(`entry is nil: want a function that returns a key and its value, such as "/services/" + name and addr`)
+	}
+	if key, _ := entry("a", "10.0.9.9:1"); key == "" {
+		return errors.New(`entry returns an empty key: want one that the cache follows, such as "/services/" + name`)
+	}
+	return nil
+}
 
 // cache is the workload and the model of a cache. It writes the entries that the cache follows, and knows what that should have.
 type cache struct {

@@ -53,10 +53,6 @@ func (p *programClient) suspendChecks() (resume func()) {
 	}
 }
 
-func (p *programClient) isClosing() bool {
-	return run.FromRecord(p.Recorder, func(r *record.Record) bool { return r.ManagerClose >= 0 })
-}
-
 // kill kills the program, and ends a restart that is under way.
 func (p *programClient) kill() {
 	p.down.mu.Lock()
