@@ -11,44 +11,51 @@ import (
 )
 
 func TestRereadsCountReadsOfAllKeys(t *testing.T) {
-	type ranges = []delivery.Range
-	a := delivery.Range{Key: "a/", End: "a0"}
-	b := delivery.Range{Key: "b/", End: "b0"}
-	firstPage := delivery.Range{Key: "a/", End: "a/5\x00"}
-	lastPage := delivery.Range{Key: firstPage.End, End: a.End}
-	single := delivery.Range{Key: "config"}
+	type reads = []delivery.Update
+	read := func(key, end string, values int) delivery.Update {
+		return delivery.Update{Range: delivery.Range{Key: key, End: end}, Values: values}
+	}
+	a := read("a/", "a0", 30)
+	b := read("b/", "b0", 10)
+	firstPage := read("a/", "a/5\x00", 15)
+	lastPage := read("a/5\x00", "a0", 15)
+	single := read("config", "", 1)
 	during := trouble.Span{From: time.Second, To: time.Minute}
 
 	for _, c := range []struct {
-		name          string
-		watched, read ranges
-		source        delivery.Source
-		at            time.Duration
-		want          float64
+		name           string
+		watched, again reads
+		delay          time.Duration
+		want           float64
 	}{
-		{name: "all prefixes", watched: ranges{a, b}, read: ranges{a, b}, want: 1},
-		{name: "one of two prefixes", watched: ranges{a, b}, read: ranges{b}, want: 0.5},
-		{name: "pages", watched: ranges{a}, read: ranges{firstPage, lastPage}, want: 1},
-		{name: "probes", watched: ranges{a}, read: ranges{firstPage, {Key: "a/1"}}},
-		{name: "no values", watched: ranges{a}, read: ranges{a}, source: delivery.KeysOnly},
-		{name: "keys that it does not follow", watched: ranges{a}, read: ranges{a, b}, want: 1},
-		{name: "its own key", watched: ranges{a, single}, read: ranges{single}},
-		{name: "its only key", watched: ranges{single}, read: ranges{single}, want: 1},
-		{name: "after the measurement", watched: ranges{a}, read: ranges{a}, at: time.Minute},
+		{name: "all prefixes", watched: reads{a, b}, again: reads{a, b}, want: 1},
+		{name: "the smaller prefix", watched: reads{a, b}, again: reads{b}, want: 0.25},
+		{name: "pages", watched: reads{a}, again: reads{firstPage, lastPage}, want: 1},
+		{name: "probes", watched: reads{a}, again: reads{firstPage, read("a/1", "", 1)}},
+		{name: "no values, or only the newest", watched: reads{a}, again: reads{read("a/", "a0", 0)}},
+		{name: "keys that it does not follow", watched: reads{a}, again: reads{a, b}, want: 1},
+		{name: "its own key", watched: reads{a, single}, again: reads{single}},
+		{name: "its only key", watched: reads{single}, again: reads{single}, want: 1},
+		{name: "after the measurement", watched: reads{a}, again: reads{a}, delay: time.Minute},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			log := delivery.New()
-			for _, keys := range c.watched {
-				log.RecordDelivery(1, keys, 1, delivery.Read)
-				log.RecordWatch(1, delivery.Start{Range: keys})
+			for _, u := range c.watched {
+				log.Updates = append(log.Updates, u)
+				log.RecordWatch(1, delivery.Start{Range: u.Range})
 			}
-
-			log.Advance(during.From+c.at, 1, false)
-			for _, keys := range c.read {
-				log.RecordDelivery(1, keys, 2, c.source)
+			for _, u := range c.again {
+				u.At = during.From + c.delay
+				log.Updates = append(log.Updates, u)
 			}
 			require.Equal(t, c.want, rereads(log, during))
 		})
 	}
 	require.Negative(t, rereads(nil, during), "no traffic was seen")
+}
+
+// Most seeds end as soon as the view is fresh, so a mean would hide a reread that comes a little later.
+func TestSummaryHasTheMostRereads(t *testing.T) {
+	s := Series{Measured: []Measurement{{Rereads: 1}, {}, {}}}
+	require.Equal(t, 1.0, s.Summary().Rereads)
 }
