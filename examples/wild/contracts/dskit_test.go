@@ -12,26 +12,29 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 )
 
-// It reads the key and then watches it, as dskit's own ring does.
+func ringEntry(_, addr string) (key, value string) { return "/ring", addr }
+
 func TestDskitWatchKey(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	entry := func(_, addr string) (key, value string) { return "/ring", addr }
-	contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
-		config := dskitetcd.Config{Endpoints: p.Endpoints, DialTimeout: 10 * time.Second, MaxRetries: 10} // the flags' defaults
-		store, err := dskitetcd.New(config, codec.String{}, log.NewNopLogger())
-		if err != nil {
-			return nil, nil, err
-		}
-		var view contract.View
-		publish := func(value any) bool {
-			view.Replace(fmt.Sprint(value))
-			return true
-		}
-		first, err := store.Get(p.Context, "/ring")
-		publish(first)
-		go store.WatchKey(p.Context, "/ring", publish)
-		return view.Values, nil, err
-	}, contract.Options{Known: "no-leaks start compaction recovers hung-leader"})
+	contract.TestCache(t, ringEntry, dskitWatchKey, contract.Options{Known: "no-leaks start compaction recovers hung-leader"})
+}
+
+// dskitWatchKey reads the key and then watches it, as dskit's own ring does.
+func dskitWatchKey(p contract.Process) (values func() []string, stop func() error, err error) {
+	config := dskitetcd.Config{Endpoints: p.Endpoints, DialTimeout: 10 * time.Second, MaxRetries: 10} // the flags' defaults
+	store, err := dskitetcd.New(config, codec.String{}, log.NewNopLogger())
+	if err != nil {
+		return nil, nil, err
+	}
+	var view contract.View
+	publish := func(value any) bool {
+		view.Replace(fmt.Sprint(value))
+		return true
+	}
+	first, err := store.Get(p.Context, "/ring")
+	publish(first)
+	go store.WatchKey(p.Context, "/ring", publish)
+	return view.Values, nil, err
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/zeromicro/go-zero/core/discov"
-	"github.com/zeromicro/go-zero/core/logx"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
@@ -17,20 +16,23 @@ func TestGoZeroSubscriber(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	logx.Disable()
-	contract.TestCache(t, plainEntry, func(p contract.Process) (func() []string, func() error, error) {
-		subscriber, err := discov.NewSubscriber(p.Endpoints, "/service")
-		return subscriber.Values, noError(subscriber.Close), err
-	}, contract.Options{Known: "stops start compaction long-outage bursts hung-leader", Chaos: isolated})
+	contract.TestCache(t, plainEntry, goZeroSubscriber,
+		contract.Options{Known: "stops start compaction long-outage bursts hung-leader", Chaos: isolated})
+}
+
+func goZeroSubscriber(p contract.Process) (values func() []string, stop func() error, err error) {
+	subscriber, err := discov.NewSubscriber(p.Endpoints, "/service")
+	return subscriber.Values, noError(subscriber.Close), err
 }
 
 func TestGoZeroPublisher(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	logx.Disable()
-	contract.TestRegistration(t, func(p contract.Process) (stop func() error, err error) {
-		publisher := discov.NewPublisher(p.Endpoints, "/service", p.Addr)
-		return noError(publisher.Stop), publisher.KeepAlive()
-	}, contract.Options{Known: "stops no-leaks half-open hung-leader", Chaos: isolated})
+	contract.TestRegistration(t, goZeroPublisher, contract.Options{Known: "stops no-leaks half-open hung-leader", Chaos: isolated})
+}
+
+func goZeroPublisher(p contract.Process) (stop func() error, err error) {
+	publisher := discov.NewPublisher(p.Endpoints, "/service", p.Addr)
+	return noError(publisher.Stop), publisher.KeepAlive()
 }

@@ -16,11 +16,12 @@ import (
 type entryFunc = func(name, addr string) (key, value string)
 
 func checkEntry(entry entryFunc) error {
-	if entry == nil {
-		return errors.New(`entry is nil: want a function that returns a key and its value, such as "/services/" + name and addr`)
+	var key string
+	if entry != nil {
+		key, _ = entry("a", "10.0.9.9:1")
 	}
-	if key, _ := entry("a", "10.0.9.9:1"); key == "" {
-		return errors.New(`entry returns an empty key: want one that the cache follows, such as "/services/" + name`)
+	if key == "" {
+		return errors.New(`entry is nil, or entry returns no key: want a key that the cache follows, such as "/services/" + name, and addr`)
 	}
 	return nil
 }
