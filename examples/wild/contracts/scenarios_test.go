@@ -1,9 +1,14 @@
 package contracts
 
 import (
+	"bytes"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/zeromicro/go-zero/core/logx"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -30,9 +35,62 @@ func catalogue() cli.Catalogue {
 // Each scenario runs in a child process of the test binary, since go-zero has global state.
 func TestMain(m *testing.M) {
 	logx.Disable()
-	if os.Getenv("AS_CLI") != "" {
-		cli.Main(catalogue())
-	}
 	cli.Child(catalogue())
 	os.Exit(m.Run())
+}
+
+// pullRequest are the scenarios of docs/virtual-time.md, without request-faults.
+var pullRequest = strings.Fields(`leader-moved compacted-while-away registration-lease-revoked leader-isolated close-while-everything-hangs
+	auth-token-expired registration-lease-lost compacted-then-isolated hung-leader-disk`)
+
+// The adapters of the ready-made tests run the scenarios unchanged. The problems are model-labelled as true.
+func TestAdaptersRunTheScenarios(t *testing.T) {
+	noClose := []string{"close-leak", "leaks: goroutine-left"}
+	for _, c := range []struct {
+		name            string
+		always, atTimes []string
+		hasNoTrials     bool
+	}{
+		{name: "naming", always: []string{"no-require-leader", "stale-watch"}},
+		{
+			name:    "dskit",
+			always:  []string{"compacted-revision", "watch-gap", "no-require-leader", "stale-watch", "too-many-pings"},
+			atTimes: noClose,
+		},
+		{name: "go-kit-instancer", always: []string{"compacted-revision", "no-require-leader", "stale-watch"}, atTimes: noClose},
+		{
+			name:    "go-zero-subscriber",
+			always:  []string{"nothing lost: vanished", "stale-watch"},
+			atTimes: append([]string{"freshness", "no way back"}, noClose...), // the instance that has vanished stays away
+		},
+		{
+			name:    "go-kit-register",
+			always:  []string{"lease-not-replaced", "leaks: hung-close"},
+			atTimes: append([]string{"leaks: connection-left", "leaks: lease-left"}, noClose...),
+		},
+		{
+			name:        "go-zero-publisher",
+			always:      []string{"no-retry"},
+			atTimes:     append([]string{"own keys", "leaks: watch-left", "leaks: lease-left"}, noClose...),
+			hasNoTrials: true, // trials share a process, and its package proc has a global WaitGroup
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			known := filepath.Join(t.TempDir(), "known.txt")
+			require.NoError(t, os.WriteFile(known, []byte(strings.Join(slices.Concat(c.always, c.atTimes), "\n")), 0o600))
+			args := append([]string{"run", "--manager", c.name, "--known", known}, pullRequest...)
+			if !c.hasNoTrials {
+				args = append(args, "request-faults")
+			}
+
+			var out bytes.Buffer
+			require.Zero(t, cli.Execute(t.Context(), catalogue(), args, &out, &out), out.String())
+			for _, problem := range c.always {
+				require.Contains(t, out.String(), problem)
+			}
+			if c.name == "go-zero-subscriber" {
+				require.NotContains(t, out.String(), "compacted-revision", "it does read its keys again")
+			}
+		})
+	}
 }

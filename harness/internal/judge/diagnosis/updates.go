@@ -84,10 +84,11 @@ func loggedInAgain(f *failure) bool {
 }
 
 var compactedRevision = rules{
-	when(mayLackData, mishandledCompaction).unless(updateWasDueOnLaterWatch, triedToReadAfterCompaction).say(func(f *failure) string {
-		return fmt.Sprintf("etcd refused its revision as compacted at %s, and it did not read its keys again.",
-			record.Stamp(f.compactions()[0]))
-	}),
+	when(mayLackData, mishandledCompaction).unless(updateWasDueOnLaterWatch, triedToReadAfterCompaction, updateCameInRead).say(
+		func(f *failure) string {
+			return fmt.Sprintf("etcd refused its revision as compacted at %s, and it did not read its keys again.",
+				record.Stamp(f.compactions()[0]))
+		}),
 }
 
 // compactions returns the instants at which etcd refused a compacted revision, and after which the client did not read again.

@@ -1,0 +1,210 @@
+package contract_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+type cacheAdapter = func(contract.Process) (values func() []string, stop func() error, err error)
+
+func nameInKey(name, addr string) (key, value string) { return "/peers/" + name, addr }
+
+// crashOnly follows /peers/, and gives up at any error. It takes pause to load each key.
+func crashOnly(pause time.Duration) cacheAdapter {
+	return func(p contract.Process) (func() []string, func() error, error) {
+		list, err := p.Client.Get(p.Context, "/peers/", clientv3.WithPrefix())
+		if err != nil {
+			return nil, nil, err
+		}
+
+		var view contract.View
+		go func() {
+			for _, kv := range list.Kvs {
+				view.Put(string(kv.Key), string(kv.Value))
+				time.Sleep(pause)
+			}
+			for change := range p.Client.Watch(p.Context, "/peers/", clientv3.WithPrefix(), clientv3.WithRev(list.Header.Revision+1)) {
+				for _, e := range change.Events {
+					view.Put(string(e.Kv.Key), string(e.Kv.Value))
+				}
+			}
+			p.Fail(errors.New("the watch has ended"))
+		}()
+		return view.Values, nil, nil
+	}
+}
+
+// leaseKeeper keeps a key, and gives up with its lease. Only its stop ends its renewals, so each exit leaves goroutines behind.
+func leaseKeeper(p contract.Process) (stop func() error, err error) {
+	lease, err := p.Client.Grant(p.Context, int64(p.TTL.Seconds()))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := p.Client.Put(p.Context, "/own/"+p.Addr, p.Addr, clientv3.WithLease(lease.ID)); err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	renewals, err := p.Client.KeepAlive(ctx, lease.ID)
+	go func() {
+		for range renewals {
+		}
+		p.Fail(errors.New("the lease is gone"))
+		<-ctx.Done()
+	}()
+	return func() error {
+		cancel()
+		_, err := p.Client.Revoke(p.Context, lease.ID)
+		return err
+	}, err
+}
+
+// before calls f with each process's number, from 1, before it starts the adapter.
+func before(start cacheAdapter, f func(p contract.Process, number int64)) cacheAdapter {
+	var started atomic.Int64
+	return func(p contract.Process) (func() []string, func() error, error) {
+		f(p, started.Add(1))
+		return start(p)
+	}
+}
+
+func runCandidate(t *testing.T, c harness.Candidate, body func(w *harness.World, alpha *harness.Cluster)) *harness.Result {
+	t.Helper()
+	testutil.SkipIfShort(t)
+	s := harness.Scenario{Name: "test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
+		w.StartManager()
+		body(w, w.Cluster("alpha"))
+	}}
+	return harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1})
+}
+
+func stayCalm(w *harness.World, _ *harness.Cluster) { w.Sleep(20 * time.Second) }
+
+func missCompaction(w *harness.World, alpha *harness.Cluster) {
+	away := w.Inject(fault.Reset(alpha.Leader()))
+	w.Sleep(3 * time.Second)
+	w.Inject(fault.Compact(alpha))
+	away.Heal()
+	w.Sleep(20 * time.Second)
+}
+
+func requireRestart(t *testing.T, r *harness.Result) {
+	t.Helper()
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "has exited, and is restarted after 1s")
+}
+
+func requireFailure(t *testing.T, r *harness.Result, texts ...string) {
+	t.Helper()
+	require.Equal(t, record.Failed, r.Outcome, r.String())
+	for _, text := range texts {
+		require.Contains(t, r.String(), text)
+	}
+}
+
+func TestCandidatePassesWithAnyEncoding(t *testing.T) {
+	for name, entry := range map[string]func(name, addr string) (key, value string){
+		"name in key":    nameInKey,
+		"address in key": func(_, addr string) (key, value string) { return "/peers/" + addr, `{"url": "grpc://` + addr + `"}` },
+		"one key":        func(_, addr string) (key, value string) { return "/peers/leader", addr },
+	} {
+		t.Run(name, func(t *testing.T) {
+			requireRestart(t, runCandidate(t, contract.NewCache("c", entry, crashOnly(0)), missCompaction))
+		})
+	}
+}
+
+func TestSuccessorNeedNotContinueTheView(t *testing.T) {
+	slowToLoad := crashOnly(200 * time.Millisecond)
+	requireRestart(t, runCandidate(t, contract.NewCache("c", nameInKey, slowToLoad), missCompaction))
+}
+
+func TestExitedProcessLeavesNoLeak(t *testing.T) {
+	r := runCandidate(t, contract.NewRegistration("c", leaseKeeper), func(w *harness.World, alpha *harness.Cluster) {
+		w.Inject(fault.LoseLease(alpha))
+		w.Sleep(20 * time.Second)
+	})
+	requireRestart(t, r)
+}
+
+func TestBlockedStartIsNoIgnoredUpdate(t *testing.T) {
+	blocks := before(crashOnly(0), func(p contract.Process, number int64) {
+		if number > 1 {
+			_, _ = p.Client.Get(p.Context, "/peers/", clientv3.WithPrefix())
+			<-p.Context.Done()
+		}
+	})
+	r := runCandidate(t, contract.NewCache("c", nameInKey, blocks), missCompaction)
+	requireFailure(t, r, "its process had exited, or was still starting")
+	require.NotContains(t, r.String(), "was not shown")
+}
+
+func TestGivingUpWithoutFaultIsACrash(t *testing.T) {
+	givesUp := before(crashOnly(0), func(p contract.Process, _ int64) {
+		time.AfterFunc(10*time.Second, func() { p.Fail(errors.New("bored")) })
+	})
+	requireFailure(t, runCandidate(t, contract.NewCache("c", nameInKey, givesUp), stayCalm), "no crash", "no fault explains it: bored")
+}
+
+func TestStopThatBlocksIsAHungClose(t *testing.T) {
+	blocks := contract.NewCache("c", nameInKey, func(p contract.Process) (func() []string, func() error, error) {
+		values, _, err := crashOnly(0)(p)
+		return values, func() error { <-p.Client.Ctx().Done(); return nil }, err
+	})
+	for name, body := range map[string]func(*harness.World, *harness.Cluster){
+		"close":  stayCalm,
+		"reload": func(w *harness.World, _ *harness.Cluster) { w.Manage() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := runCandidate(t, blocks, body)
+			requireFailure(t, r, "candidate_test.go")
+			require.Equal(t, "hung close", r.Failed()[0].Rule)
+		})
+	}
+}
+
+func TestLeaseTTLRequiresAKey(t *testing.T) {
+	c := contract.NewCache("c", nameInKey, crashOnly(0))
+	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
+		return harness.ManagerTiming{LeaseTTL: 5 * time.Second}
+	}
+	requireFailure(t, runCandidate(t, c, stayCalm), "<any key with a lease>")
+}
+
+// The events come exactly as late as a view may be.
+func TestSamplingAddsNoStaleness(t *testing.T) {
+	r := runCandidate(t, contract.NewCache("c", nameInKey, crashOnly(0)), func(w *harness.World, alpha *harness.Cluster) {
+		w.Inject(fault.DelayWatch(alpha.Leader(), w.Bounds().Usual()))
+		w.Sleep(30 * time.Second)
+	})
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+}
+
+func TestCandidateRejectsMissingArguments(t *testing.T) {
+	requireFailure(t, runCandidate(t, contract.NewCache("c", nil, crashOnly(0)), stayCalm), "entry is nil")
+	requireFailure(t, runCandidate(t, contract.NewCache("c", nameInKey, nil), stayCalm), "start is nil")
+	requireFailure(t, runCandidate(t, contract.NewRegistration("c", nil), stayCalm), "start is nil")
+}
+
+func TestBenchHasNoViewOfARegistration(t *testing.T) {
+	testutil.SkipIfShort(t)
+	all := bench.Cases()
+	for _, c := range []bench.Case{all[0], all[len(all)-1]} { // the last has a scenario of its own
+		m := bench.Measure(t.Context(), virtual.New(t, 2), c, contract.NewRegistration("c", leaseKeeper), bench.Options{Seed: 2})
+		require.Contains(t, m.Failure, "no view to measure", c.Name)
+	}
+}
