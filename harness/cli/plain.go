@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 
 	"github.com/spf13/pflag"
@@ -13,34 +14,39 @@ import (
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
 
-// plainFlag is the value of --plain, for commands whose runs should replay exactly.
+// plainFlag is the value of --plain, for commands that may make a replay build.
 type plainFlag struct{ plain bool }
 
 func (p *plainFlag) add(f *pflag.FlagSet) {
 	f.BoolVar(&p.plain, "plain", false,
-		"in virtual time, skip compiling a replay build; a seed may then not replay exactly")
+		"in virtual time, skip compiling a replay build; a seed may then not replay exactly, and a mutex may stop the clock")
+}
+
+// allowsBuild reports whether this program may make a replay build of itself, and needs one.
+func (p *plainFlag) allowsBuild() bool {
+	return !p.plain && os.Getenv(runner.PlainEnv) == "" && !replay.Built()
 }
 
 // worker returns a command's worker. It uses a replay build if possible, unless --plain is set or no engine is virtual. It blocks during
 // the build; cancelling ctx stops the build.
 func (p *plainFlag) worker(ctx context.Context, c Catalogue, engines []runner.Engine, stderr io.Writer) runner.Worker {
 	w := runner.Worker{Keys: c.keys}
-	if p.plain || !slices.ContainsFunc(engines, func(e runner.Engine) bool { return e.Kind == runner.Virtual }) {
+	if !p.allowsBuild() || !slices.ContainsFunc(engines, func(e runner.Engine) bool { return e.Kind == runner.Virtual }) {
 		return w
 	}
-	w.Binary = replayBinary(ctx, stderr)
+	w.Binary = replayBinary(ctx, stderr, "a seed replays exactly")
 	return w
 }
 
-// replayBinary returns the path of a replay build of this program. It returns "" if this process already is one, or if the build fails. A
-// failure prints a warning, unless ctx has ended, which the command reports itself. The build takes seconds, or minutes the first time,
-// when the Go runtime and everything above it is compiled.
-func replayBinary(ctx context.Context, stderr io.Writer) string {
-	if replay.Built() || ctx.Err() != nil {
+// replayBinary returns the path of a replay build of this program. It returns "" if the build fails. A failure prints a warning, unless
+// ctx has ended, which the command reports itself. The build takes seconds, or minutes the first time, when the Go runtime and everything
+// above it is compiled. purpose completes the announcement.
+func replayBinary(ctx context.Context, stderr io.Writer, purpose string) string {
+	if ctx.Err() != nil {
 		return ""
 	}
-	fmt.Fprintln(stderr, "recompiling this program so that a seed replays exactly, from this folder's Go module: minutes the first "+
-		"time, then seconds; --plain skips this")
+	fmt.Fprintf(stderr, "recompiling this program so that %s, from this folder's Go module: minutes the first "+
+		"time, then seconds; --plain skips this\n", purpose)
 	p := progress.NewBuild(stderr)
 	path, err := runner.BuildReplay(ctx, p.Skip)
 	p.Close()

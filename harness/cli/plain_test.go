@@ -16,7 +16,7 @@ func TestFailedReplayBuildWarnsWithCause(t *testing.T) {
 		t.Skip("this is a replay build, which needs no other")
 	}
 	var out bytes.Buffer
-	path := replayBinary(t.Context(), &out)
+	path := replayBinary(t.Context(), &out, "")
 	require.Empty(t, path)
 	require.Contains(t, out.String(), "warning: no replay build, so a seed may not replay exactly: a test binary cannot rebuild itself")
 }
@@ -28,7 +28,7 @@ func TestInterruptedReplayBuildIsSilent(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var out bytes.Buffer
-	require.Empty(t, replayBinary(ctx, &out))
+	require.Empty(t, replayBinary(ctx, &out, ""))
 	require.Empty(t, out.String())
 }
 

@@ -15,7 +15,6 @@ import (
 
 func newReplay(c Catalogue) *cobra.Command {
 	var a runFlags
-	var plain plainFlag
 	replay := &cobra.Command{
 		Use:   "replay FILE|SCHEDULE",
 		Short: "Rerun a schedule that failed, and report whether it fails again",
@@ -33,12 +32,11 @@ func newReplay(c Catalogue) *cobra.Command {
 				return err
 			}
 			p.failingCheck = s.Run.Fails
-			p.worker = plain.worker(cmd.Context(), c, p.engines, cmd.ErrOrStderr())
+			p.replays = true
 			return p.run(cmd)
 		},
 	}
 	a.add(replay, c)
-	plain.add(replay.Flags())
 	return replay
 }
 

@@ -34,6 +34,9 @@ type Params struct {
 	Digest string `json:"digest,omitempty"`
 	// Within has the values of --within, separated by spaces. Empty: the manager's own limits.
 	Within string `json:"within,omitempty"`
+	// Against and Known are the paths of the old build and of the known failures; empty if there is none. They may change on resume.
+	Against string `json:"against,omitempty"`
+	Known   string `json:"known,omitempty"`
 }
 
 // Length is a duration whose text is like 1h30m.

@@ -18,7 +18,8 @@ const maxRuns = 8
 
 // Run calls run with seed. If that run is in virtual time, and passes although one fault stalled its view several times, Run calls it with
 // the next seeds too, until a run has a new failure or is not judged. It returns that run, or else the first with a known failure, or else
-// the first. The result of several runs has their number, and their total time on the wall clock.
+// the first. A run that is not judged never replaces a failure. The result of several runs has their number, and their total time on the
+// wall clock.
 //
 // If the first run has a new failure of another check, the next seeds are searched for a stale view beside it. Otherwise, accepting that
 // failure could bring up another.
@@ -55,10 +56,10 @@ func isWorse(r, than *harness.Result) bool {
 	if !isAccepted(than) {
 		return addsStaleView(r, than)
 	}
-	if r.Known {
+	if r.Known || r.Outcome == record.NotJudged { // a failure that was seen stands
 		return !than.Known
 	}
-	return r.Outcome == record.Failed || r.Outcome == record.NotJudged
+	return r.Outcome == record.Failed
 }
 
 // addsStaleView reports whether a run has all failures of another, and a stale view too.

@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -85,8 +86,8 @@ func before(start cacheAdapter, f func(p contract.Process, number int64)) cacheA
 func runCandidate(t *testing.T, c harness.Candidate, body func(w *harness.World, alpha *harness.Cluster)) *harness.Result {
 	t.Helper()
 	testutil.SkipIfShort(t)
-	s := harness.Scenario{Name: "test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
-		w.StartManager()
+	s := harness.Scenario{Name: "test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+		w.StartManager(harness.WatchOn(w.Cluster("alpha").Leader()))
 		body(w, w.Cluster("alpha"))
 	}}
 	return harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1})
@@ -95,10 +96,15 @@ func runCandidate(t *testing.T, c harness.Candidate, body func(w *harness.World,
 func stayCalm(w *harness.World, _ *harness.Cluster) { w.Sleep(20 * time.Second) }
 
 func missCompaction(w *harness.World, alpha *harness.Cluster) {
-	away := w.Inject(fault.Reset(alpha.Leader()))
+	var away []*harness.Injection
+	for _, m := range alpha.Members() {
+		away = append(away, w.Inject(fault.Reset(m)))
+	}
 	w.Sleep(3 * time.Second)
 	w.Inject(fault.Compact(alpha))
-	away.Heal()
+	for _, reset := range away {
+		reset.Heal()
+	}
 	w.Sleep(20 * time.Second)
 }
 
@@ -192,6 +198,71 @@ func TestSamplingAddsNoStaleness(t *testing.T) {
 		w.Sleep(30 * time.Second)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
+}
+
+func TestLongLeaseIsNoMissingKey(t *testing.T) {
+	neverRenews := contract.NewRegistration("c", func(p contract.Process) (func() error, error) {
+		lease, err := p.Client.Grant(p.Context, 3600)
+		if err != nil {
+			return nil, err
+		}
+		_, err = p.Client.Put(p.Context, "/own/"+p.Addr, p.Addr, clientv3.WithLease(lease.ID))
+		return func() error { _, err := p.Client.Revoke(p.Context, lease.ID); return err }, err
+	})
+	r := runCandidate(t, neverRenews, stayCalm)
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+}
+
+func TestSymptomNamesAMistakeOfTheAdapter(t *testing.T) {
+	withoutPorts := func(p contract.Process) (func() []string, func() error, error) {
+		_, stop, err := crashOnly(0)(p)
+		return func() []string { return []string{"10.0.9.1"} }, stop, err
+	}
+	neverStarts := func(contract.Process) (func() []string, func() error, error) {
+		return nil, nil, errors.New("bad config")
+	}
+	otherPrefix := func(name, addr string) (key, value string) { return "/other/" + name, addr }
+
+	for symptom, c := range map[string]harness.Candidate{
+		"must have the whole host:port":             contract.NewCache("c", nameInKey, withoutPorts),
+		"Its start has never succeeded: bad config": contract.NewCache("c", nameInKey, neverStarts),
+		"It follows /peers/*, but entry gives":      contract.NewCache("c", otherPrefix, crashOnly(0)),
+	} {
+		r := runCandidate(t, c, stayCalm)
+		requireFailure(t, r)
+		require.Contains(t, r.Failed()[0].Symptom, symptom)
+	}
+}
+
+// The cache reads again after a pause, and keeps the keys that were deleted meanwhile.
+func TestTrialFindsADeletionThatWasMissed(t *testing.T) {
+	merges := func(p contract.Process) (func() []string, func() error, error) {
+		var view contract.View
+		go func() {
+			for ; p.Context.Err() == nil; time.Sleep(time.Second) {
+				list, err := p.Client.Get(p.Context, "/peers/", clientv3.WithPrefix())
+				if err != nil {
+					continue
+				}
+				for _, kv := range list.Kvs {
+					view.Put(string(kv.Key), string(kv.Value))
+				}
+				for change := range p.Client.Watch(p.Context, "/peers/", clientv3.WithPrefix(), clientv3.WithRev(list.Header.Revision+1)) {
+					for _, e := range change.Events {
+						view.Put(string(e.Kv.Key), string(e.Kv.Value))
+					}
+				}
+			}
+		}()
+		return view.Values, nil, nil
+	}
+	addrInKey := func(_, addr string) (key, value string) { return "/peers/" + addr, addr }
+	trial, err := schedule.Parse("cluster alpha 3; trial running; CompactWatch(alpha, 1, Watch:/peers/*)")
+	require.NoError(t, err)
+
+	testutil.SkipIfShort(t)
+	c := contract.NewCache("c", addrInKey, merges)
+	requireFailure(t, harness.Execute(t.Context(), virtual.New(t, 1), trial.Scenario("t"), c, harness.Options{Seed: 1}))
 }
 
 func TestCandidateRejectsMissingArguments(t *testing.T) {

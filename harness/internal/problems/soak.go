@@ -15,6 +15,10 @@ import (
 // PrintSoak prints an entry for each problem of a soak.
 func PrintSoak(out io.Writer, problems []*Problem) {
 	for _, p := range problems {
+		if rank.Status(p.Verdict) == rank.Old {
+			fmt.Fprintf(out, "%s\n\n", oldSoakLine(p))
+			continue
+		}
 		title, lines := SoakEntry(p)
 		fmt.Fprintf(out, "%s: %s\n  %s\n  again: %s\n\n", rank.Status(p.Verdict), title, strings.Join(lines, "\n  "), Command(p))
 	}
@@ -23,6 +27,10 @@ func PrintSoak(out io.Writer, problems []*Problem) {
 // PrintSoakMarkdown is like PrintSoak, for the summary of a job.
 func PrintSoakMarkdown(out io.Writer, problems []*Problem) {
 	for _, p := range problems {
+		if rank.Status(p.Verdict) == rank.Old {
+			fmt.Fprintf(out, "\n%s\n", format.EscapeInline(oldSoakLine(p)))
+			continue
+		}
 		title, lines := SoakEntry(p)
 		fmt.Fprintf(out, "\n### %s: %s\n\n", rank.Status(p.Verdict), format.EscapeInline(title))
 		for _, line := range lines {
@@ -30,6 +38,10 @@ func PrintSoakMarkdown(out io.Writer, problems []*Problem) {
 		}
 		fmt.Fprintln(out, codeBlock(Command(p)))
 	}
+}
+
+func oldSoakLine(p *Problem) string {
+	return statusLine(p, fmt.Sprintf("%s, such as seed %d", format.Plural(NumRuns(p), "run", "runs"), p.Worst.Seed))
 }
 
 // SoakEntry describes a problem of a soak, without its command.

@@ -104,7 +104,7 @@ func reruns(run report.Run) reseed.Summary {
 // message returns a failure on one line: its diagnosis, or else its name and the start of its evidence.
 func message(v record.Verdict) string {
 	if v.Diagnosis == "" {
-		return rank.FullName(v) + ": " + firstLine(v.Evidence)
+		return strings.TrimSuffix(rank.FullName(v)+": "+firstLine(v.Evidence)+". "+firstLine(v.BaselineNote), ". ")
 	}
 	d := rank.Describe(v)
 	d.Title += "."
@@ -117,7 +117,11 @@ func failures(run report.Run) []record.Verdict {
 
 // knownFailure has the names of a run's failures as its message.
 func knownFailure(run report.Run) *outcome {
-	return &outcome{Message: "known: " + strings.Join(rank.FullNames(failures(run)), ", "), Text: failure(run).Text}
+	message := rank.ByStatus(failures(run))
+	if why := rank.Untested(run.Verdicts); why != "" {
+		message += "; not tested: " + why
+	}
+	return &outcome{Message: message, Text: failure(run).Text}
 }
 
 // failure has the worst problem as its message. Its text has the diagnoses, the failed verdicts, and how to reproduce them. Known failures
@@ -151,7 +155,7 @@ func failure(run report.Run) *outcome {
 		fmt.Fprintf(&text, "%s: %s\n", v.Oracle, rank.WithStory(v.Evidence, v.Story))
 	}
 	if len(accepted) > 0 {
-		fmt.Fprintf(&text, "known: %s\n", strings.Join(rank.FullNames(accepted), ", "))
+		fmt.Fprintln(&text, rank.ByStatus(accepted))
 	}
 	if run.Inevitable != nil {
 		at := time.Duration(run.Inevitable.At * float64(time.Millisecond))

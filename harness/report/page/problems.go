@@ -20,7 +20,7 @@ type problem struct {
 	Seen  string `json:"-"`              // its runs, if there are several to choose from
 	Trial string `json:"-"`              // the schedule of the trial that has shown it, if any
 	Again string `json:"-"`              // the command that repeats it, if there are several runs
-	// Status is "new" or "known". It is empty if no problem is known.
+	// Status is one of [rank.Statuses]. It is empty if all problems are new, and there is no old build.
 	Status string `json:"status,omitempty"`
 	// Remedies follow the fix.
 	Remedies []remedy `json:"remedies,omitempty"`
@@ -44,9 +44,9 @@ func withoutShrunk(runs []report.Run) []report.Run {
 func problemsOf(runs ...report.Run) []problem {
 	list := []problem{}
 	all := rank.Problems(runs, failures)
-	someKnown := slices.ContainsFunc(all, (*rank.Problem[report.Run]).IsKnown)
+	hasStatuses := slices.ContainsFunc(all, func(p *rank.Problem[report.Run]) bool { return p.IsKnown() || p.Verdict.Baseline != "" })
 	someDescribed := slices.ContainsFunc(all, func(p *rank.Problem[report.Run]) bool { return p.Verdict.Diagnosis != "" || p.Worst.Job })
-	if len(runs) == 1 && !someKnown && !someDescribed {
+	if len(runs) == 1 && !hasStatuses && !someDescribed {
 		return list
 	}
 	severalManagers := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Manager != runs[0].Manager })
@@ -78,7 +78,7 @@ func problemsOf(runs ...report.Run) []problem {
 			one.Seen = rank.Names(append([]report.Run{p.Worst}, p.Runs...), runName)
 			one.Again = cmp.Or(p.Verdict.Again, p.Worst.Again)
 		}
-		if someKnown {
+		if hasStatuses {
 			one.Status = rank.Status(p.Verdict)
 		}
 		list = append(list, one)

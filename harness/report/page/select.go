@@ -38,10 +38,10 @@ func needsAttention(r report.Run) bool {
 
 func isKnown(r report.Run) bool { return r.Outcome == record.Failed && rank.IsKnown(r.Verdicts) }
 
-// outcomeText returns a run's outcome, or "known" if it has only known failures.
+// outcomeText returns a run's outcome, or the status of its failures if none is new.
 func outcomeText(r report.Run) string {
 	if isKnown(r) {
-		return "known"
+		return rank.RunStatus(r.Verdicts)
 	}
 	return rank.OutcomeText(r.Outcome)
 }

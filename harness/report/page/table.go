@@ -77,7 +77,7 @@ func heading(r report.Run) string {
 		text = rank.Describe(v).Title
 	}
 	if v.Known {
-		return "known: " + text
+		return rank.Status(v) + ": " + text
 	}
 	return text
 }

@@ -151,6 +151,12 @@ func (p *Display) Report(text string) {
 	fmt.Fprintln(p.out, format.Text(text))
 }
 
+// Write prints lines as Report does, so that another display can write through this one.
+func (p *Display) Write(lines []byte) (int, error) {
+	p.Report(strings.TrimSuffix(string(lines), "\n"))
+	return len(lines), nil
+}
+
 // Notify prints news of a run. Every run of a program has the same warnings, so it prints only the first of each kind.
 func (p *Display) Notify(name, what string) {
 	warning, isWarning := strings.CutPrefix(what, runner.Warns)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
@@ -63,6 +64,12 @@ func (s *Soak) Done(l soak.Line) {
 	}
 	if len(oracles) > 0 {
 		outcome += " " + strings.Join(oracles, ", ")
+	}
+	for _, status := range rank.Statuses {
+		if slices.ContainsFunc(l.Failed, func(f soak.Failure) bool { return f.Baseline == status }) {
+			outcome += " (" + status + ")"
+			break
+		}
 	}
 	took := time.Duration(l.Wall * float64(time.Millisecond))
 	passed := l.Outcome == record.Passed || l.Outcome == record.NotAsked

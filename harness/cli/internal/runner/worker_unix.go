@@ -2,7 +2,10 @@
 
 package runner
 
-import "syscall"
+import (
+	"os"
+	"syscall"
+)
 
 // group makes a child the leader of a new process group.
 var group = syscall.SysProcAttr{Setpgid: true}
@@ -18,3 +21,6 @@ func keepPipe() {
 	syscall.CloseOnExec(childPipeFD)
 	syscall.CloseOnExec(childGrantsFD)
 }
+
+// stopGroup asks a child, and whatever it has started in its group, to end.
+func stopGroup(p *os.Process) error { return syscall.Kill(-p.Pid, syscall.SIGTERM) }

@@ -1,6 +1,9 @@
 package runner
 
-import "syscall"
+import (
+	"os"
+	"syscall"
+)
 
 // ownGroup makes a child the leader of a new process group.
 func ownGroup() *syscall.SysProcAttr {
@@ -9,3 +12,6 @@ func ownGroup() *syscall.SysProcAttr {
 
 // keepPipe has nothing to do: on Windows a process inherits only the handles that it is given.
 func keepPipe() {}
+
+// stopGroup ends a child.
+func stopGroup(p *os.Process) error { return p.Kill() }

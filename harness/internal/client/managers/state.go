@@ -124,9 +124,30 @@ func (m *Manager) countUpdates(c *cluster.Cluster, ranges []delivery.Range, sinc
 			}
 		}
 	})
-	if from := m.group.Sources().View; (from == Reported || from == Probe) && m.Recorder.Fresh(c.Name(), since, m.run.Elapsed()-due-1) {
+
+	from := m.group.Sources().View
+	hasView := from == Reported || from == Probe
+	if hasView && m.Recorder.Fresh(c.Name(), since, m.run.Elapsed()-due-1) && !m.hasGap(c, since) {
 		add(trial.Views, "")
 	}
+}
+
+// hasGap reports whether the view has resumed after an instant, but still lacks an update from before that.
+func (m *Manager) hasGap(c *cluster.Cluster, since time.Duration) bool {
+	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
+		t, ok := r.TenureAt(c.Name(), r.End)
+		if !ok {
+			return false
+		}
+
+		points := r.Staleness(t)
+		resumed := slices.IndexFunc(points, func(p record.Point) bool { return p.Newest > since })
+		if resumed < 0 {
+			return false
+		}
+		now := points[len(points)-1]
+		return now.Staleness > 0 && now.Oldest.Begun <= points[resumed].Newest
+	})
 }
 
 // hasUpdate reports whether one of a range's commits has been delivered. A poll delivers the first, and a new watch one of the last.

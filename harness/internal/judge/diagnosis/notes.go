@@ -7,7 +7,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // This file has what a symptom says beyond the diagnosis.
@@ -22,10 +24,40 @@ func (f *failure) neverConnected() string {
 	}
 
 	text := fmt.Sprintf("It has not connected to any member of %s.", f.v.Cluster)
-	if !f.Outlives && f.countSent(record.Dials, "", 0, f.End) == 0 {
+	if !f.Outlives && len(f.log.Lives) == 0 && f.countSent(record.Dials, "", 0, f.End) == 0 {
 		text += " If it has a dialer of its own, it must append Target.DialOptions after that."
 	}
 	return text
+}
+
+// adapterMistake says how the adapter of a supervised client and its code do not fit together; empty if the record shows no such thing.
+func (f *failure) adapterMistake() string {
+	if len(f.log.Lives) == 0 || !wasLate(f) {
+		return ""
+	}
+	hasStarted := slices.ContainsFunc(f.log.Lives, func(l delivery.Life) bool { return l.Ready != delivery.Never })
+	errors := filter(f.Errors, func(e record.ViewError) bool { return e.Cluster == f.v.Cluster })
+	if !hasStarted && len(errors) > 0 {
+		return fmt.Sprintf("Its start has never succeeded: %s.", format.Error(errors[len(errors)-1].Text))
+	}
+	if f.fromCheck(oracle.OwnKeys{}) && !f.log.UsesLeasedKeys {
+		return "It never put a key under a lease, as a registration must, and a cache whose Timing has a LeaseTTL."
+	}
+
+	missing, ok := f.missingUpdate()
+	hasShownData := slices.ContainsFunc(f.Views, func(v record.View) bool { return v.Cluster == f.v.Cluster && len(v.Changes) > 0 })
+	followed := f.log.Followed()
+	switch {
+	case !ok || len(followed) == 0:
+		return ""
+	case !delivery.Contains(followed, missing.Key):
+		return fmt.Sprintf("It follows %s, but entry gives the key %s.", delivery.List(followed), format.Value(missing.Key))
+	case !hasShownData && updateWasDelivered(f):
+		return "Its values never contained an address. Each must have the whole host:port that entry was given."
+	case f.log.Poll(missing.Key) > f.Timing.Poll:
+		return fmt.Sprintf("It polls every %s. If that is intended, declare it as Poll in its Timing.", rounded(f.log.Poll(missing.Key)))
+	}
+	return ""
 }
 
 // nameRefusedLogin adds to a verdict that etcd has refused the client's login, if the client has got no data since.
