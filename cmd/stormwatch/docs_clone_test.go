@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The repository is not published, so only the README's last section may refer to a published one.
+// The repository is not published, so only the changelog's last section may refer to a published one.
 func TestDocumentsNeedOnlyAClone(t *testing.T) {
 	published := regexp.MustCompile(`stormwatch/stormwatch[\w/]*@|https://github.com/stormwatch|go get \S*stormwatch|git clone `)
 	for _, pattern := range []string{

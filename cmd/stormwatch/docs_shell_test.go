@@ -235,6 +235,10 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		binary, err := s.buildExample()
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
+	case short == buildOldExample && !testutil.IsNightly():
+		binary, err := s.buildExample()
+		require.NoError(t, err)
+		code = s.execute(t, s.dir, "cp", binary, "old")
 	case short == shortGoTest:
 		code = s.runShortTests(t, s.dir, "*_test.go")
 	case short == "go test ./mine" && !testutil.IsNightly():
@@ -299,6 +303,7 @@ func (s *shell) parse(t *testing.T, program string, list []string) {
 	for i, word := range list[1:] {
 		top, _, _ := strings.Cut(word, "/")
 		needs = needs || slices.Contains(s.written, top) || list[i] == "--keys"
+		needs = needs || list[i] == "--against"
 		if list[i] == "--out" || list[i] == "--record" {
 			s.written = append(s.written, top)
 		}

@@ -81,6 +81,10 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
 		},
 		{
+			name: "not judged after known", first: stalledRecord(2), known: []uint64{5},
+			outcomes: map[uint64]record.Outcome{6: record.NotJudged}, calls: 8, seed: 5, note: "worst of the 8 runs.",
+		},
+		{
 			name: "not judged later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{6: record.NotJudged},
 			calls: 2, seed: 6, note: "Seed 6 was not judged, the last of 2 runs.",
 		},
