@@ -75,6 +75,16 @@ func TestCrashIsReadFromEachGo(t *testing.T) {
 	}
 }
 
+// WaitGroup.Go recovers from a panic, and repeats it.
+func TestPanicIsNamedAfterTheUsersFunction(t *testing.T) {
+	script := `printf 'panic: boom\n\ngoroutine 9 [running] {stormwatch: "manager 1"}:\n`
+	for _, function := range []string{"sync.(*WaitGroup).Go.func1.1", "panic", "example.com/shop.(*Cache).run.func2"} {
+		script += function + `()\n\t/src/file.go:7 +0x1d\n`
+	}
+	r := scriptedWorker(t, script+`'; exit 2`).Run(t.Context(), Spec{Engine: Engine{Kind: Embedded}, Client: Client{Name: "shop"}})
+	require.Equal(t, "crash in shop.(*Cache).run", r.Verdicts[0].Finding)
+}
+
 func TestChannelOfAnEarlierRunIsNoCrash(t *testing.T) {
 	const script = `printf 'fatal error: receive on synctest channel from outside bubble\n\n` +
 		`goroutine 9 [running] {stormwatch: "manager 2"}:\nexample.com/shop.Open()\n\t/src/shop.go:7 +0x1d\n'; exit 2`

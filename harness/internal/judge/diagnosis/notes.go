@@ -41,7 +41,7 @@ func (f *failure) adapterMistake() string {
 		return fmt.Sprintf("Its start has never succeeded: %s.", format.Error(errors[len(errors)-1].Text))
 	}
 	if f.fromCheck(oracle.OwnKeys{}) && !f.log.UsesLeasedKeys {
-		return "It never put a key under a lease, as a registration must, and a cache whose Timing has a LeaseTTL."
+		return "It never put a key under a lease. NewRegistration requires that, and so does NewCache if Timing has a LeaseTTL."
 	}
 
 	missing, ok := f.missingUpdate()
