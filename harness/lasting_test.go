@@ -2,6 +2,7 @@ package harness_test
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -139,7 +141,7 @@ func TestLimitAllowsShorterStalls(t *testing.T) {
 func TestShortFaultDuringStallsIsNoted(t *testing.T) {
 	sleep := func(w *harness.World, _ *harness.Injection) { w.Sleep(19 * time.Second) }
 	r := stallCase{stalls: limpsUntil(time.Hour), body: sleep}.run(t)
-	require.Contains(t, r.String(), "not tested: whether it recovers from a longer DropProgress")
+	require.Contains(t, r.String(), "not tested: failover, since DropProgress ended after 19s, before the limit of ")
 
 	r = stallCase{stalls: limpsUntil(6 * time.Second), body: sleep}.run(t)
 	require.NotContains(t, r.String(), "not tested")
@@ -162,4 +164,19 @@ func TestBenchFindsLateRelapseInFirstSeed(t *testing.T) {
 	m := bench.Measure(t.Context(), virtual.New(t, 1), harmless, candidate, bench.Options{Seed: 1})
 	require.Empty(t, m.Failure)
 	require.Greater(t, m.Took, m.Bound)
+}
+
+func TestSlowPassNamesTheLimitThatFailsIt(t *testing.T) {
+	stallsFor := func(length time.Duration) func(time.Duration) bool {
+		return func(since time.Duration) bool { return since < length }
+	}
+
+	slow := stallCase{stalls: stallsFor(time.Minute)}.run(t)
+	require.Equal(t, record.Passed, slow.Outcome, slow.String())
+	note := report.Problems([]*harness.Result{slow, slow})
+	require.Equal(t, 1, strings.Count(note, `Within.Of["DropProgress"]=30s`), note)
+
+	advised := harness.Limits{Of: map[string]time.Duration{"DropProgress": 30 * time.Second}}
+	require.Equal(t, record.Failed, stallCase{stalls: stallsFor(time.Minute), within: advised}.run(t).Outcome)
+	require.Empty(t, report.Problems([]*harness.Result{stallCase{stalls: stallsFor(20 * time.Second)}.run(t)}))
 }

@@ -22,6 +22,8 @@ func TestRunWaitsOnlyForExpiringLeases(t *testing.T) {
 	timing := bound.Production().With(counters.Watching().Timing(bound.Manager{}))
 	round := bound.Bounds{Timing: timing}.Round()
 	require.Less(t, round, timing.Stay/2)
+	b := bound.Bounds{Timing: timing}
+	untilGivenUp := timing.LeaseTTL + b.Registered() - timing.Refresh + b.Overtime() // that tells a late key from one that is not back
 	for name, c := range map[string]struct {
 		brief      bool
 		key, renew bool
@@ -29,7 +31,7 @@ func TestRunWaitsOnlyForExpiringLeases(t *testing.T) {
 	}{
 		"no key of its own":        {want: round},
 		"a key that is renewed":    {key: true, renew: true, want: round},
-		"a key that is lost":       {key: true, want: timing.Stay},
+		"a key that is lost":       {key: true, want: untilGivenUp},
 		"a brief run, a lost key":  {key: true, brief: true, want: timing.Brief().Stay},
 		"a brief run without keys": {brief: true, want: timing.Brief().Stay},
 	} {

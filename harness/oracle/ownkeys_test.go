@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -212,5 +213,16 @@ func TestLostKeyEvidenceNamesClosingManager(t *testing.T) {
 		v := judge(OwnKeys{}, run(missing("alpha", 1), closing, missing("alpha", found, "/own"), missing("alpha", found+1)))
 		require.Equal(t, record.Failed, v.Outcome)
 		require.Regexp(t, want, v.Evidence)
+	}
+}
+
+func TestMissingKeyHasThreeNames(t *testing.T) {
+	lost := all(missing("alpha", 1), hang("alpha", 9, 11), missing("alpha", 10, "/own"))
+	for want, history := range map[string]*record.Record{
+		rule.OwnKeyNotWritten: run(missing("alpha", 0.1, "/own")),
+		rule.OwnKeyNotBack:    run(lost),
+		rule.OwnKeyLate:       run(lost, missing("alpha", 40)),
+	} {
+		require.Equal(t, []string{want}, brokenRules(OwnKeys{}, history))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -85,4 +86,26 @@ func TestProgramMayNoticeRestoreLate(t *testing.T) {
 	require.Empty(t, s.failed(), "%v", s.results)
 	require.Equal(t, record.Passed, s.results[0].Outcome, s.results[0].String())
 	require.Len(t, s.results[0].Record.Restores, 1, s.reports)
+}
+
+func TestShortHangDoesNotTestFailover(t *testing.T) {
+	testutil.SkipIfShort(t)
+	summary := func(program func(context.Context, harness.Target, func(map[string]any))) string {
+		s := runSession(t, program, nil, func(w *harness.World) {
+			leader := w.Cluster("alpha").Leader()
+			w.StartManager(harness.WatchOn(leader))
+			w.Sleep(10 * time.Second)
+			hang := w.Inject(fault.HangDisk(leader))
+			w.Sleep(10 * time.Second)
+			hang.Heal()
+			w.Sleep(20 * time.Second)
+		})
+		require.Equal(t, record.Passed, s.results[0].Outcome, s.results[0].String())
+
+		text, _ := rank.FaultSummary(rank.Run{Outcome: record.Passed, Verdicts: s.results[0].Verdicts})
+		return text
+	}
+
+	require.Regexp(t, `Not tested: failover, since .* before the limit of .*; keep the fault for \d+s\.$`, summary(watchingProgram))
+	require.NotContains(t, summary(pollingProgram), "Not tested")
 }

@@ -35,8 +35,19 @@ func FaultSummary(r Run) (text string, faulty bool) {
 		return text + ".", faulty
 	case !faulty:
 		return text + ", so this does not show how the programs cope with a fault. " + advice, faulty
+	case ShortFault(r.Verdicts) != "":
+		return text + ". Not tested: " + ShortFault(r.Verdicts) + ".", faulty
 	case each:
 		return text + ". The programs coped with that.", faulty
 	}
 	return text + ". The programs passed: either they cope with that, or they were connected to other members. " + advice, faulty
+}
+
+// ShortFault returns what was not tested because a fault ended before its limit; empty if none did.
+func ShortFault(verdicts []record.Verdict) string {
+	i := slices.IndexFunc(verdicts, func(v record.Verdict) bool { return v.Finding == rule.ShortFault })
+	if i < 0 {
+		return ""
+	}
+	return verdicts[i].Evidence
 }

@@ -1,0 +1,33 @@
+package problems
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+)
+
+// SlowNote names the runs that passed only because the client's own timers allow a slow recovery; empty if there are none. setLimit returns
+// the text that sets the limit of a fault to [trouble.Slow]. A limit for all faults would also raise that of a calm cluster.
+func SlowNote(results []*harness.Result, setLimit func(fault string) string) string {
+	var slow []*harness.Result
+	var limits []string
+	for _, r := range results {
+		for _, v := range r.Verdicts {
+			if v.Rule == rule.SlowRecovery {
+				slow = append(slow, r)
+				limits = append(limits, setLimit(v.Trigger))
+			}
+		}
+	}
+	if len(slow) == 0 {
+		return ""
+	}
+
+	slices.Sort(limits)
+	return fmt.Sprintf("recovery took over %v in %s, which the client's own timing allows. To fail that, set %s",
+		trouble.Slow, Scenarios(slow), strings.Join(slices.Compact(limits), " "))
+}
