@@ -23,7 +23,8 @@ func TestRunWaitsOnlyForExpiringLeases(t *testing.T) {
 	round := bound.Bounds{Timing: timing}.Round()
 	require.Less(t, round, timing.Stay/2)
 	b := bound.Bounds{Timing: timing}
-	untilGivenUp := timing.LeaseTTL + b.Registered() - timing.Refresh + b.Overtime() // that tells a late key from one that is not back
+	// The overtime tells a late key from one that is not back.
+	untilGivenUp := bound.Production().LeaseTTL + b.Registered() - timing.Refresh + b.Overtime()
 	for name, c := range map[string]struct {
 		brief      bool
 		key, renew bool

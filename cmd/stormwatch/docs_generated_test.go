@@ -106,7 +106,7 @@ A run names each known bug that it finds in your client. ` + "`stormwatch explai
 each library. The names below link to the same texts.
 
 If the client stays on a member that hangs or is cut off while another is healthy, the run also names
-[HAProxy](../failover.md#haproxy), and then the experimental [Protect](../failover.md#protect-experimental).
+[HAProxy](../failover.md#haproxy), and then the experimental [Protect](../reference/protect.md).
 It names neither for a silent watch on a healthy member.
 
 The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's

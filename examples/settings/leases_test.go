@@ -42,7 +42,7 @@ func TestOnlyAGuardedPutSparesTheSuccessor(t *testing.T) {
 	})
 }
 
-// This is the advice of close-leak.
+// This is the advice of lease-left.
 func TestOnlyRevokeEndsACanceledSession(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()

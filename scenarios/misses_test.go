@@ -1,0 +1,166 @@
+package scenarios_test
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/fakes/services"
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// idleWatcher is an ordinary client that reads and watches again after 3 s of silence. It does so on a watcher that newWatcher returns.
+func idleWatcher(newWatcher func(*clientv3.Client) (_ clientv3.Watcher, release func())) harness.Candidate {
+	prefix := services.Workload().Prefixes[0]
+	follow := func(ctx context.Context, client *clientv3.Client) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		idle := time.AfterFunc(3*time.Second, cancel)
+		defer idle.Stop()
+		watcher, release := newWatcher(client)
+		defer release()
+
+		list, err := client.Get(ctx, prefix, clientv3.WithPrefix())
+		if err != nil {
+			return
+		}
+		for range watcher.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(list.Header.Revision+1)) {
+			idle.Reset(3 * time.Second)
+		}
+	}
+	return harness.NewClient("idle-watcher", func(ctx context.Context, client *clientv3.Client) error {
+		for ; ctx.Err() == nil; pause(ctx, 250*time.Millisecond) {
+			follow(ctx, client)
+		}
+		return nil
+	}, services.Workload())
+}
+
+func TestUnansweredWatchNeedsANewWatcher(t *testing.T) {
+	testutil.Long(t)
+	plain := harness.NewClient("plain", func(ctx context.Context, client *clientv3.Client) error {
+		for range client.Watch(ctx, services.Workload().Prefixes[0], clientv3.WithPrefix()) {
+		}
+		return nil
+	}, services.Workload())
+	fresh := idleWatcher(func(c *clientv3.Client) (clientv3.Watcher, func()) {
+		watcher := clientv3.NewWatcher(c)
+		return watcher, func() { _ = watcher.Close() }
+	})
+
+	seeds := uint64(4)
+	if testutil.IsNightly() {
+		seeds = 32
+	}
+	s := scenarioByName(t, "watch-create-unanswered")
+	for seed := uint64(1); seed <= seeds; seed++ {
+		outcome := func(c harness.Candidate) record.Outcome {
+			return harness.Execute(t.Context(), virtual.New(t, seed), s, c, options(seed, s, c, "")).Outcome
+		}
+		require.Equal(t, record.Failed, outcome(plain), "seed %d", seed)
+		require.Equal(t, record.Passed, outcome(fresh), "seed %d", seed)
+	}
+}
+
+func TestHarmlessFaultGetsNoBlame(t *testing.T) {
+	testutil.SkipIfShort(t)
+	r := runFollower(t, managerByName(t, "naive"), "advertised-address-unreachable")
+	require.Contains(t, r.Failed()[0].Evidence, "frozen since", r)
+}
+
+func TestLeftLeaseHasOneName(t *testing.T) {
+	testutil.SkipIfShort(t)
+	afterFault := outage(fault.Reset, time.Second, time.Second)
+	for _, line := range []string{"lease-left", "close-leak", "leaks: lease-left"} {
+		o := harness.Options{Seed: 1, Known: line}
+		r := harness.Execute(t.Context(), virtual.New(t, 1), afterFault, announcer{keepsLease: true}.candidate(), o)
+		require.Equal(t, "lease-left", r.Failed()[0].Diagnosis, r)
+		require.True(t, r.Known, line)
+	}
+}
+
+func TestElectionsLeaseIsNotThatOfTheKey(t *testing.T) {
+	testutil.SkipIfShort(t)
+	hold := func(ctx context.Context, client *clientv3.Client, key string) {
+		session, err := concurrency.NewSession(client, concurrency.WithTTL(int(shortTTL.Seconds())), concurrency.WithContext(ctx))
+		if err == nil {
+			_, _ = client.Put(ctx, key, "", clientv3.WithLease(session.Lease())) // no fault fails it
+			<-session.Done()
+		}
+	}
+	c := harness.NewClient("two-leases", func(ctx context.Context, client *clientv3.Client) error {
+		go hold(ctx, client, "/announced")
+		for ; ctx.Err() == nil; pause(ctx, time.Second) {
+			hold(ctx, client, "/election/me")
+		}
+		return nil
+	}, harness.Keys(nil))
+
+	r := execute(t, loses(fault.LoseLease), c)
+	require.Equal(t, "own keys", r.Failed()[0].Oracle, r)
+	require.Empty(t, r.Failed()[0].Diagnosis, r)
+}
+
+func TestGoroutineThatWindsDownIsNoLeak(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for lingers, want := range map[time.Duration][]string{250 * time.Millisecond: nil, 3 * time.Second: {"leaks"}} {
+		c := harness.NewClient("lingering", func(ctx context.Context, client *clientv3.Client) error {
+			defer func() { go time.Sleep(lingers) }()
+			return announcer{}.announce(ctx, client)
+		}, harness.Keys(nil))
+		r := execute(t, afterStart(func(*harness.World, *harness.Cluster) {}), c)
+		require.Equal(t, want, r.FailedOracles(), r)
+	}
+}
+
+func TestStopThatTheMirrorUnblocksIsNotTested(t *testing.T) {
+	testutil.SkipIfShort(t)
+	closesInOutage := afterStart(func(w *harness.World, alpha *harness.Cluster) {
+		w.Inject(fault.Blackhole(alpha.Leader()))
+		w.CloseManager()
+	})
+	for deadline, isNoted := range map[time.Duration]bool{time.Hour: true, 100 * time.Millisecond: false} {
+		c := harness.NewClient("farewell", func(ctx context.Context, client *clientv3.Client) error {
+			_ = announcer{keepsLease: true}.announce(ctx, client)
+			ctx, cancel := context.WithTimeout(context.Background(), deadline)
+			defer cancel()
+			_, _ = client.Delete(ctx, "/announced") // only the wait matters
+			return nil
+		}, harness.Keys(nil))
+
+		r := execute(t, closesInOutage, c)
+		require.Equal(t, record.Passed, r.Outcome, r)
+		require.Equal(t, isNoted, strings.Contains(r.String(), "contract.NewCache"), r)
+	}
+}
+
+func TestSkippedRunHasAnEmptyListOfVerdicts(t *testing.T) {
+	text, err := json.Marshal(runFollower(t, follower{}.candidate(), "progress-dropped"))
+	require.NoError(t, err)
+	require.Contains(t, string(text), `"verdicts":[]`)
+}
+
+func TestBusyRetryOfACompactedRevisionIsNamedInATrial(t *testing.T) {
+	testutil.SkipIfShort(t)
+	busy := harness.NewClient("busy", func(ctx context.Context, client *clientv3.Client) error {
+		for ; ctx.Err() == nil; pause(ctx, time.Millisecond) {
+			for range client.Watch(ctx, "/services/", clientv3.WithPrefix(), clientv3.WithRev(1)) {
+			}
+		}
+		return nil
+	}, services.Workload())
+
+	r := runFollower(t, busy, "trial running; CompactWatch(alpha, 1, Watch:/services/*)")
+	require.NotEmpty(t, r.Failed(), r)
+	require.Equal(t, "compacted-revision", r.Failed()[0].Diagnosis, r)
+}
