@@ -174,9 +174,21 @@ func TestSlowPassNamesTheLimitThatFailsIt(t *testing.T) {
 	slow := stallCase{stalls: stallsFor(time.Minute)}.run(t)
 	require.Equal(t, record.Passed, slow.Outcome, slow.String())
 	note := report.Problems([]*harness.Result{slow, slow})
-	require.Equal(t, 1, strings.Count(note, `Within.Of["DropProgress"]=30s`), note)
+	require.Equal(t, 1, strings.Count(note, `{"DropProgress": 30 * time.Second}`), note)
 
 	advised := harness.Limits{Of: map[string]time.Duration{"DropProgress": 30 * time.Second}}
 	require.Equal(t, record.Failed, stallCase{stalls: stallsFor(time.Minute), within: advised}.run(t).Outcome)
 	require.Empty(t, report.Problems([]*harness.Result{stallCase{stalls: stallsFor(20 * time.Second)}.run(t)}))
+}
+
+func TestShortFaultIsTheOneThatBeganTheStall(t *testing.T) {
+	overlap := func(w *harness.World, _ *harness.Injection) {
+		w.Sleep(5 * time.Second)
+		slow := w.Inject(fault.SlowDisk(w.Cluster("alpha").Leader(), time.Millisecond))
+		w.Sleep(5 * time.Second)
+		slow.Heal()
+		w.Sleep(5 * time.Second)
+	}
+	r := stallCase{stalls: func(time.Duration) bool { return true }, body: overlap}.run(t)
+	require.Contains(t, r.String(), "failover, since DropProgress ended after 15s")
 }

@@ -138,6 +138,10 @@ func TestStopThatTheMirrorUnblocksIsNotTested(t *testing.T) {
 			return nil
 		}, harness.Keys(nil))
 
+		c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
+			return harness.ManagerTiming{RequestTimeout: 5 * time.Second}
+		}
+
 		r := execute(t, closesInOutage, c)
 		require.Equal(t, record.Passed, r.Outcome, r)
 		require.Equal(t, isNoted, strings.Contains(r.String(), "contract.NewCache"), r)

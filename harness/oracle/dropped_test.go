@@ -36,6 +36,7 @@ func TestDroppedFactAgesFromItsDrop(t *testing.T) {
 		"until etcd deletes it": {
 			run(seen("alpha", 1, 0.1, "b", "up"), show("alpha", 20, "b", ""), commit("alpha", 21, "b", "")), nil, 1,
 		},
+		"behind an update":       {run(dropped(20, 40), seen("alpha", 19, 21, "t", "1")), []string{rule.StaleView, rule.StayedAway}, 21},
 		"around a shorter stall": {run(dropped(20, 40), seen("alpha", 25, 5, "t", "1")), []string{rule.StaleView, rule.StayedAway}, 20},
 	} {
 		require.Equal(t, c.want, brokenRules(Freshness{}, c.history), name)

@@ -10,16 +10,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
-// SlowNote names the runs that passed only because the client's own timers allow a slow recovery; empty if there are none. setLimit returns
-// the text that sets the limit of a fault to [trouble.Slow]. A limit for all faults would also raise that of a calm cluster.
-func SlowNote(results []*harness.Result, setLimit func(fault string) string) string {
+// SlowNote names the runs that passed only because the client's own timers allow a slow recovery; empty if there are none. setLimits
+// returns the text that sets the limit of some faults to [trouble.Slow]. A limit for all faults would also raise that of a calm cluster.
+func SlowNote(results []*harness.Result, setLimits func(faults []string) string) string {
 	var slow []*harness.Result
-	var limits []string
+	var faults []string
 	for _, r := range results {
 		for _, v := range r.Verdicts {
 			if v.Rule == rule.SlowRecovery {
 				slow = append(slow, r)
-				limits = append(limits, setLimit(v.Trigger))
+				faults = append(faults, strings.Fields(v.Trigger)...)
 			}
 		}
 	}
@@ -27,7 +27,7 @@ func SlowNote(results []*harness.Result, setLimit func(fault string) string) str
 		return ""
 	}
 
-	slices.Sort(limits)
-	return fmt.Sprintf("recovery took over %v in %s, which the client's own timing allows. To fail that, set %s",
-		trouble.Slow, Scenarios(slow), strings.Join(slices.Compact(limits), " "))
+	slices.Sort(faults)
+	return fmt.Sprintf("a recovery took over %v in %s, which the client's own timing allows. To fail that, add %s",
+		trouble.Slow, Scenarios(slow), setLimits(slices.Compact(faults)))
 }

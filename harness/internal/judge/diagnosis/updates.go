@@ -7,6 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -205,7 +206,7 @@ func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 	if !ok || !viewWasStale(f) && !f.hasRule(rule.FalseClaim) {
 		return c, false
 	}
-	points := f.Staleness(t)
+	points := run.WithoutDrops(f.Record).Staleness(t)
 	i := slices.IndexFunc(points, func(p record.Point) bool { return p.At >= f.v.At && p.Staleness > 0 })
 	if i < 0 {
 		return c, false
