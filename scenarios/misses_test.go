@@ -76,6 +76,9 @@ func TestHarmlessFaultGetsNoBlame(t *testing.T) {
 	testutil.SkipIfShort(t)
 	r := runFollower(t, managerByName(t, "naive"), "advertised-address-unreachable")
 	require.Contains(t, r.Failed()[0].Evidence, "frozen since", r)
+
+	r = runFollower(t, managerByName(t, "naive"), "watch alpha/m1; 2s for 40s DropKeepAlives(alpha/m1); 10s for 30s Isolate(alpha/m1)")
+	require.Equal(t, "no-require-leader", r.Failed()[0].Diagnosis, r)
 }
 
 func TestLeftLeaseHasOneName(t *testing.T) {

@@ -62,6 +62,8 @@ var effects = map[string]effect{
 	"hung-member":  {3, probeStaleRead, "0 keys"},
 	"no-progress":  {3, probeProgressRequest, "nothing"},
 	"late-login":   {3, probeNewWatch, refusedWatch},
+
+	"isolated-member": {3, probeWatchWithLeader, "etcdserver: no leader"},
 }
 
 const (

@@ -251,6 +251,14 @@ func probeSilentWatch(ctx context.Context, etcd *etcdtest.Cluster) string {
 	return fmt.Sprintf("new term: %t, the watch gets %s", after > before, nextResponse(watch))
 }
 
+// A hung member would keep this watch open.
+func probeWatchWithLeader(ctx context.Context, etcd *etcdtest.Cluster) string {
+	watch := etcd.Client(etcd.Leader()).Watch(clientv3.WithRequireLeader(ctx), "/k")
+	etcd.Put("/k", "v")
+	time.Sleep(10 * time.Second)
+	return nextResponse(watch)
+}
+
 func probeStaleRead(ctx context.Context, etcd *etcdtest.Cluster) string {
 	client := etcd.Client(etcd.Leader())
 	_ = shortRead(ctx, client)

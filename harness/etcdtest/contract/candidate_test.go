@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
@@ -181,6 +182,34 @@ func TestStopThatBlocksIsAHungClose(t *testing.T) {
 			require.Equal(t, "hung close", r.Failed()[0].Rule)
 		})
 	}
+}
+
+// It revokes its lost lease, which otherwise gives a key up.
+func TestElectionDoesNotReplaceARegistration(t *testing.T) {
+	hold := func(p contract.Process, key string) {
+		if session, err := concurrency.NewSession(p.Client, concurrency.WithTTL(5), concurrency.WithContext(p.Context)); err == nil {
+			_, _ = p.Client.Put(p.Context, key, "", clientv3.WithLease(session.Lease())) // no fault fails it
+			<-session.Done()
+			_, _ = p.Client.Revoke(p.Context, session.Lease()) // it has expired
+		}
+	}
+	c := contract.NewRegistration("c", func(p contract.Process) (func() error, error) {
+		go hold(p, "/own/"+p.Addr)
+		go func() {
+			for ; p.Context.Err() == nil; time.Sleep(100 * time.Millisecond) {
+				hold(p, "/election")
+			}
+		}()
+		return nil, nil
+	})
+
+	requireFailure(t, runCandidate(t, c, func(w *harness.World, alpha *harness.Cluster) {
+		w.Sleep(5 * time.Second)
+		away := w.Inject(fault.BlackholeManager(alpha, 1))
+		w.Sleep(15 * time.Second)
+		away.Heal()
+		w.Sleep(time.Minute)
+	}), "own key /own/")
 }
 
 func TestLeaseTTLRequiresAKey(t *testing.T) {

@@ -90,6 +90,14 @@ var compactedRevision = rules{
 			return fmt.Sprintf("etcd refused its revision as compacted at %s, and it did not read its keys again.",
 				record.Stamp(f.compactions()[0]))
 		}),
+	when(wasStaleOrIncomplete, newWatchSkippedUpdate).unless(triedToReadAfterNewWatch).say(func(f *failure) string {
+		start, _, _ := f.skippingWatch()
+		if refused := f.compactions(); len(refused) > 0 && refused[0] <= start.At {
+			return fmt.Sprintf("etcd refused its revision as compacted at %s. It watched again, although no read had succeeded.",
+				record.Stamp(refused[0]))
+		}
+		return ""
+	}),
 }
 
 // compactions returns the instants at which etcd refused a compacted revision, and after which the client did not read again.

@@ -6,20 +6,19 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// HarmlessLast returns some faults in the order in which to blame them: those that do nothing to a member's traffic or work come last.
+// HarmlessLast returns some faults in the order in which to blame them: first those that stop a member's traffic or work, then those that
+// only slow it or lose one kind of message, and last those without any effect.
 func HarmlessLast(faults []record.Fault) []record.Fault {
-	var harmful, harmless []record.Fault
-	for _, f := range faults {
-		if hasEffect(f.Scope) {
-			harmful = append(harmful, f)
-		} else {
-			harmless = append(harmless, f)
-		}
-	}
-	return slices.Concat(harmful, harmless)
+	return slices.SortedStableFunc(slices.Values(faults), func(a, b record.Fault) int { return gravity(b.Scope) - gravity(a.Scope) })
 }
 
-func hasEffect(s record.Scope) bool {
+func gravity(s record.Scope) int {
 	const anything = ^record.Effect(0)
-	return s.Does(anything) || len(s.Cut) > 0 || s.Slow > 0 || s.Strands || s.Harm != 0
+	switch {
+	case s.Does(anything) || len(s.Cut) > 0 || s.Strands:
+		return 2
+	case s.Slow > 0 || s.Harm != 0:
+		return 1
+	}
+	return 0
 }
