@@ -171,3 +171,11 @@ func TestBusyRetryOfACompactedRevisionIsNamedInATrial(t *testing.T) {
 	require.NotEmpty(t, r.Failed(), r)
 	require.Equal(t, "compacted-revision", r.Failed()[0].Diagnosis, r)
 }
+
+// It cannot resume, as missed-updates would advise.
+func TestFailedReadAfterACompactionIsNamed(t *testing.T) {
+	testutil.SkipIfShort(t)
+	r := runFollower(t, follower{ignoresRead: true}.candidate(), "compacted-then-reads-fail")
+	require.NotEmpty(t, r.Failed(), r)
+	require.Equal(t, "compacted-revision", r.Failed()[0].Diagnosis, r)
+}

@@ -18,7 +18,8 @@ func TestDskitWatchKey(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestCache(t, ringEntry, dskitWatchKey, contract.Options{Known: "no-leaks start compaction recovers hung-leader"})
+	contract.TestCache(t, ringEntry, dskitWatchKey,
+		contract.Options{Known: "no-leaks start compaction recovers isolated-member hung-leader"})
 }
 
 // dskitWatchKey reads the key and then watches it, as dskit's own ring does.

@@ -21,7 +21,7 @@ func TestNamingEndpoints(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestCache(t, namingEntry, namingEndpoints, contract.Options{Known: "hung-leader"})
+	contract.TestCache(t, namingEntry, namingEndpoints, contract.Options{Known: "isolated-member hung-leader"})
 }
 
 func namingEndpoints(p contract.Process) (values func() []string, stop func() error, err error) {

@@ -14,7 +14,7 @@ func TestGoKitInstancer(t *testing.T) {
 	if matchesRecord(t) {
 		return
 	}
-	contract.TestCache(t, plainEntry, goKitInstancer, contract.Options{Known: "stops compaction hung-leader"})
+	contract.TestCache(t, plainEntry, goKitInstancer, contract.Options{Known: "stops compaction isolated-member hung-leader"})
 }
 
 func goKitInstancer(p contract.Process) (values func() []string, stop func() error, err error) {

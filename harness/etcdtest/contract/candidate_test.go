@@ -217,7 +217,7 @@ func TestLeaseTTLRequiresAKey(t *testing.T) {
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
 		return harness.ManagerTiming{LeaseTTL: 5 * time.Second}
 	}
-	requireFailure(t, runCandidate(t, c, stayCalm), "(any under a lease)")
+	requireFailure(t, runCandidate(t, c, stayCalm), "<any key with a lease>")
 }
 
 // The events come exactly as late as a view may be.
