@@ -255,7 +255,7 @@ func probeSilentWatch(ctx context.Context, etcd *etcdtest.Cluster) string {
 func probeWatchWithLeader(ctx context.Context, etcd *etcdtest.Cluster) string {
 	watch := etcd.Client(etcd.Leader()).Watch(clientv3.WithRequireLeader(ctx), "/k")
 	etcd.Put("/k", "v")
-	time.Sleep(10 * time.Second)
+	time.Sleep(10 * time.Second) // in virtual time: etcd ends the watch after three election timeouts without a leader
 	return nextResponse(watch)
 }
 
