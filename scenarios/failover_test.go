@@ -107,6 +107,9 @@ func TestBenchAllowsDefaultClientItsBackoff(t *testing.T) {
 	outage := bench.Case{Name: "long-outage", Fault: "Reset(alpha/leader)"}
 	r := bench.Run(t.Context(), virtual.New(t, 1), outage, defaultClient(), bench.Options{Seed: 1})
 	require.Greater(t, r.Bound, 2*time.Minute, r.String())
+
+	f := r.Record.Faults[0]
+	require.Equal(t, r.Bound, r.Record.LimitFor(f, f.To).Recovery, "the checks have the same limit")
 }
 
 func TestBenchDistinguishesStallingFromStuck(t *testing.T) {
