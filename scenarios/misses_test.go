@@ -49,10 +49,11 @@ func idleWatcher(newWatcher func(*clientv3.Client) (_ clientv3.Watcher, release 
 func TestUnansweredWatchNeedsANewWatcher(t *testing.T) {
 	testutil.Long(t)
 	plain := harness.NewClient("plain", func(ctx context.Context, client *clientv3.Client) error {
-		for range client.Watch(ctx, services.Workload().Prefixes[0], clientv3.WithPrefix()) {
+		pause(ctx, 3*time.Second) // by the fault, it is then connected to the other members too
+		for range client.Watch(ctx, "/plain/", clientv3.WithPrefix()) {
 		}
 		return nil
-	}, services.Workload())
+	}, harness.Keys(map[string]string{"/plain/a": "1"}))
 	fresh := idleWatcher(func(c *clientv3.Client) (clientv3.Watcher, func()) {
 		watcher := clientv3.NewWatcher(c)
 		return watcher, func() { _ = watcher.Close() }
