@@ -177,6 +177,7 @@ func printCause(out io.Writer, group []*harness.Result, found []*problem) {
 func (p printer) printUntested(out io.Writer, results []*harness.Result) {
 	var lines []string
 	hidden := map[string]bool{}
+	showsNotes := p.verbose || p.schedule
 	for _, r := range results {
 		for _, v := range r.Verdicts {
 			line := r.Scenario + ": " + v.Evidence
@@ -184,7 +185,7 @@ func (p printer) printUntested(out io.Writer, results []*harness.Result) {
 			isCoverage := v.Rule == rule.Trials && (r.Job || v.Trigger != rule.Missed)
 			switch {
 			case slices.Contains(lines, line):
-			case isNote && !isCoverage && !p.verbose && !p.schedule:
+			case isNote && !isCoverage && !showsNotes:
 				hidden[line] = true
 			case isNote, v.Rule == rule.Trials:
 				lines = append(lines, line)
@@ -209,6 +210,7 @@ func (p printer) printSkipped(out io.Writer, results []*harness.Result) {
 	type check struct{ name, finding string }
 	var first []record.Verdict
 	runs, doubted := map[check]int{}, map[check]bool{}
+	showsAll := p.verbose && !p.controller
 	for _, r := range results {
 		seen := map[check]bool{}
 		for _, v := range slices.DeleteFunc(r.NotAsked(), isImpactVerdict) {
@@ -224,7 +226,8 @@ func (p printer) printSkipped(out io.Writer, results []*harness.Result) {
 			passed := slices.ContainsFunc(r.Verdicts, func(other record.Verdict) bool {
 				return other.Outcome != record.NotAsked && c == check{other.Oracle, other.Finding}
 			})
-			if seen[c] || passed || !requested && (!p.verbose || p.controller) {
+			isShown := requested || showsAll
+			if seen[c] || passed || !isShown {
 				continue
 			}
 			if seen[c], runs[c] = true, runs[c]+1; runs[c] == 1 {
