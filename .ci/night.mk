@@ -30,7 +30,7 @@ WAITING += test-programs        # a row of the track record that no longer holds
 WAITING += test-patroni         # the same for a database that people trust with their data
 WAITING += test-settings        # advice that does not work with the library that it names
 WAITING += test-haproxy         # a configuration that we advise, and that is unsafe in production; a failover that only real sockets break
-WAITING += test-maintenance     # a watch, session or lock that manager/failover loses on real etcd, or a move that stalls other clients
+WAITING += test-maintenance     # a watch, session or lock that manager/failover loses on real etcd, or a move that burdens etcd
 WAITING += test-old-etcd        # a bug of etcd that a test no longer shows on the version that has it
 WAITING += test-fidelity        # a fault that does not look to a client like the real operation
 WAITING += test-docs            # a document that says what no longer happens
@@ -108,7 +108,7 @@ test-haproxy: ## deploy/haproxy.cfg and manager/failover with an old and the bui
 	PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m -parallel 4 ./manager/internal/failoversockets -skip 'TestMaintenance|TestMove' -all -etcd 3.5.21
 	PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m -parallel 4 ./manager/internal/failoversockets -skip 'TestMaintenance|TestMove' -all
 
-test-maintenance: ## manager/failover beside a plain client while etcd is defragmented, restarted or frozen; it needs Linux and strace
+test-maintenance: ## manager/failover and manager/guard beside a plain client while etcd is defragmented, restarted or frozen; it needs Linux and strace
 	go test -count 1 -timeout 20m -parallel 2 -v ./manager/internal/failoversockets -run 'TestMaintenance|TestMove' -all -etcd 3.5.21
 	go test -count 1 -timeout 20m -parallel 2 -v ./manager/internal/failoversockets -run 'TestMaintenance|TestMove' -all
 

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -21,8 +22,8 @@ import (
 // minutes may not try it again until minutes after the member, or another one at the same address, is back. TiDB BR had an incident of this
 // kind with an old leader.
 //
-// While gRPC backs off, requests fail immediately, and then the reader backs off too. MaxDelay is therefore shorter than the request
-// timeout: the two pauses together cost no more than an unresponsive member.
+// While gRPC backs off, requests fail immediately, and then the reader backs off too. Before a large read, the two pauses add up, so
+// MaxDelay is shorter than the request timeout.
 //
 // MinConnectTimeout is the minimum time allowed for a connection attempt, including TLS. Below 3 s, a slow but working link may never
 // connect. Above it, an address that drops packets delays the next attempt too long.
@@ -78,8 +79,31 @@ func newMemberClient(p *pool, m *member) *memberClient {
 	c.tasks.Go(func() {
 		defer close(c.created)
 		c.client, c.err = clientv3.New(config)
+		if c.err == nil {
+			c.tasks.Go(func() { c.notifyReconnections(p) })
+		}
 	})
 	return c
+}
+
+// notifyReconnections notifies the pool of each dial that succeeds after a failed one. gRPC's backoff limits how often that happens.
+func (c *memberClient) notifyReconnections(p *pool) {
+	conn := c.client.ActiveConnection()
+	hasFailed := false
+	for {
+		state := conn.GetState()
+		switch {
+		case state == connectivity.TransientFailure:
+			hasFailed = true
+		case state == connectivity.Ready && hasFailed:
+			hasFailed = false
+			p.markReconnected()
+		}
+
+		if !conn.WaitForStateChange(c.ctx, state) {
+			return
+		}
+	}
 }
 
 // broken reports whether the client could not be created.

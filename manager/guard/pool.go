@@ -90,12 +90,14 @@ type pool struct {
 	closed   bool
 	// changed is closed when a member is quarantined, refused or redialed, or the history changes.
 	changed chan struct{}
+	// reconnected is closed when a member that could not be reached has a connection again.
+	reconnected chan struct{}
 }
 
 // newPool creates a pool with the configured endpoints.
 func newPool(cfg Config, h *history) *pool {
 	p := &pool{
-		cfg: cfg, changed: make(chan struct{}),
+		cfg: cfg, changed: make(chan struct{}), reconnected: make(chan struct{}),
 		resync: make(chan struct{}, 1), recheck: make(chan struct{}, 1), stuck: make(chan struct{}),
 	}
 	p.history.Store(h)
@@ -288,6 +290,20 @@ func (p *pool) changes() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.changed
+}
+
+// reconnections returns a channel that is closed when a member that could not be reached has a connection again.
+func (p *pool) reconnections() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.reconnected
+}
+
+func (p *pool) markReconnected() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	close(p.reconnected)
+	p.reconnected = make(chan struct{})
 }
 
 // status returns the end of a member's quarantine, and why it is refused, if it is.

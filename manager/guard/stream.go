@@ -12,8 +12,8 @@ import (
 // stream is one watch on one gRPC stream.
 //
 // It does not use clientv3.Watcher, for three reasons. First, Watcher hides that a stream broke and resumes by itself, on an
-// endpoint that it chooses. Second, after a progress response it resumes from the revision of that response; if the
-// response overtook withheld events, it skips these events. Third, it finds the stream for a progress request by the
+// endpoint that it chooses. Second, after a progress response it resumes from the revision of that response at once; if the
+// response overtook events, it skips them for good. Third, it finds the stream for a progress request by the
 // metadata of the request's context, so a request may go to a stream without a watch. stream need not handle auth tokens:
 // they are credentials of the connection.
 type stream struct {

@@ -1,0 +1,56 @@
+package guard
+
+import (
+	"context"
+	"errors"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// Operators compact at the current revision and then defragment, which stops a member for seconds. Only the open stream can then go on
+// without a reread, so a large watch stays on its late member for as long as it may go without a proof.
+
+// costlyRead is the number of bytes from which a reader is late rather than reread them.
+const costlyRead = 1_000_000
+
+// shouldStay reports whether the reader should stay although it has a reason to leave, since only that avoids a costly read.
+func (a *attachment) shouldStay(ctx context.Context, reason error) bool {
+	isLate := errors.Is(reason, errQuarantined) || errors.As(reason, new(*StaleError))
+	if !isLate || a.position.size < costlyRead {
+		return false
+	}
+
+	if a.noProgress || a.healthyFor() <= 0 {
+		return false
+	}
+
+	rereadsAnyway := a.mustRead || !a.canResumeAfter(reason)
+	return !rereadsAnyway && a.isCompactedElsewhere(ctx)
+}
+
+// isCompactedElsewhere reports whether another member has compacted the revision from which the reader would resume.
+func (a *attachment) isCompactedElsewhere(ctx context.Context) bool {
+	pool := a.watch.client.pool
+	timeout := a.watch.cfg.Options.ProbeTimeout
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	c, _, err := pool.client(ctx, pool.witness(false, a.member), timeout)
+	if err != nil {
+		return false
+	}
+
+	request := singleKey(a.watch.prefix)
+	request.Revision = a.position.resumeRevision()
+	_, err = c.readRanges(ctx, timeout, serializable, request)
+	return errors.Is(err, rpctypes.ErrCompacted)
+}
+
+// stay overlooks the member's quarantine, which another watch may have begun, and extends a running grace.
+func (a *attachment) stay() {
+	a.quarantineEnd, _ = a.watch.client.pool.status(a.member)
+	if a.pending != nil {
+		a.markUnproven()
+		a.grace.Reset(a.healthyFor())
+	}
+}
