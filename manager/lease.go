@@ -3,7 +3,6 @@ package manager
 import (
 	"context"
 	"errors"
-	"io"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -56,7 +55,9 @@ func (l *lease) grant(ctx context.Context, client *clientv3.Client) (*pb.Respons
 	seconds := int64((l.ttl + time.Second - 1) / time.Second)
 	resp, err := pb.NewLeaseClient(client.ActiveConnection()).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: l.id, TTL: seconds})
 	if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseExist) {
-		return nil, l.keepAlive(ctx, client) // it has been running out since an unanswered attempt
+		awaitEnd, err := l.keepAlive(ctx, client) // it has been running out since an unanswered attempt
+		awaitEnd()
+		return nil, err
 	}
 	return resp.GetHeader(), err
 }
@@ -64,7 +65,9 @@ func (l *lease) grant(ctx context.Context, client *clientv3.Client) (*pb.Respons
 // renew extends the lease. A leader that is cut off or hung still confirms keepalives, so a linearizable read of a key must prove that the
 // member is connected to the cluster.
 func (l *lease) renew(ctx context.Context, client *clientv3.Client, key string) (*pb.ResponseHeader, error) {
-	if err := l.keepAlive(ctx, client); err != nil {
+	awaitEnd, err := l.keepAlive(ctx, client)
+	defer awaitEnd()
+	if err != nil {
 		return nil, err
 	}
 
@@ -90,22 +93,22 @@ func (l *lease) remember(key string) {
 	}
 }
 
-func (l *lease) keepAlive(ctx context.Context, client *clientv3.Client) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+// keepAlive sends one renewal, and closes its stream. The caller must call awaitEnd before it cancels ctx: before 3.7, etcd counts a
+// cancelled stream as a failed request. That takes a round trip, which can overlap with another request.
+func (l *lease) keepAlive(ctx context.Context, client *clientv3.Client) (awaitEnd func(), err error) {
 	rpc, err := pb.NewLeaseClient(client.ActiveConnection()).LeaseKeepAlive(ctx)
 	if err != nil {
-		return err
+		return func() {}, err
 	}
-	// If the stream has broken, Send returns io.EOF and Recv the reason.
-	if err := rpc.Send(&pb.LeaseKeepAliveRequest{ID: l.id}); err != nil && !errors.Is(err, io.EOF) {
-		return err
-	}
+
+	_ = rpc.Send(&pb.LeaseKeepAliveRequest{ID: l.id}) // Recv returns the error
 	resp, err := rpc.Recv()
 	if err == nil && resp.TTL <= 0 {
 		err = rpctypes.ErrLeaseNotFound
 	}
-	return err
+
+	_ = rpc.CloseSend() // not earlier, or etcd's gRPC proxy would drop the response
+	return func() { _, _ = rpc.Recv() }, err
 }
 
 // revoke revokes the lease and so deletes the keys under it. A key that another instance has written since is under that

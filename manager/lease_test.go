@@ -1,0 +1,42 @@
+package manager_test
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
+)
+
+// Before 3.7, etcd counts a keepalive stream as Unavailable if the client cancels it before it has ended.
+func TestRenewalIsNotCancelled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ended, cancelled atomic.Int64
+		count := func(server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, serve grpc.StreamHandler) error {
+			err := serve(server, stream)
+			if !strings.HasSuffix(info.FullMethod, "/LeaseKeepAlive") {
+				return err
+			}
+
+			select {
+			case <-time.After(time.Millisecond): // the server is busy
+				ended.Add(1)
+			case <-stream.Context().Done():
+				cancelled.Add(1)
+			}
+			return err
+		}
+
+		alpha := testcluster.StartFake(t, 3, grpc.StreamInterceptor(count))
+		startManager(t, configWithInstance("a"), fakeTarget(alpha, "alpha"))
+		time.Sleep(time.Minute)
+
+		require.NotZero(t, ended.Load())
+		require.Zero(t, cancelled.Load())
+	})
+}
