@@ -22,7 +22,7 @@
 //
 // The manager has no built-in keys: the prefixes that it watches and the keys that it registers are configuration. Package manager/tidb
 // derives TiDB's topology and checkpoints from the views. Package manager/tiproxy has TiProxy's registration, configuration file and
-// metrics queries. Package manager/guard has the guarded watch, which notices a stale member; use it alone to watch one cluster.
+// metrics queries. Package manager/guard has the guarded watch, which notices a stale member. It is experimental.
 //
 // Name servers, TLS files and the shared HTTP client are in this package rather than manager/tiproxy, since they are needed to reach a
 // cluster: they belong to its [Target], changing them changes the target, etcd's connections use them too, and they end with the cluster's
