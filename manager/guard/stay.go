@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -28,22 +29,36 @@ func (a *attachment) shouldStay(ctx context.Context, reason error) bool {
 	return !rereadsAnyway && a.isCompactedElsewhere(ctx)
 }
 
-// isCompactedElsewhere reports whether another member has compacted the revision from which the reader would resume.
+// isCompactedElsewhere reports whether the other members have compacted the revision from which the reader would resume. The first
+// answer counts, since another member may be stalled too.
 func (a *attachment) isCompactedElsewhere(ctx context.Context) bool {
 	pool := a.watch.client.pool
 	timeout := a.watch.cfg.Options.ProbeTimeout
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	c, _, err := pool.client(ctx, pool.witness(false, a.member), timeout)
-	if err != nil {
-		return false
+	var isCompacted atomic.Bool
+	var reads tasks
+	for _, m := range pool.others(a.member) {
+		request := singleKey(a.watch.prefix)
+		request.Revision = a.position.resumeRevision()
+		reads.Go(func() {
+			c, _, err := pool.client(ctx, m, timeout)
+			if err == nil {
+				_, err = c.readRanges(ctx, timeout, serializable, request)
+			}
+
+			if errors.Is(err, rpctypes.ErrCompacted) {
+				isCompacted.Store(true)
+			}
+			if err == nil || isCompacted.Load() {
+				cancel()
+			}
+		})
 	}
 
-	request := singleKey(a.watch.prefix)
-	request.Revision = a.position.resumeRevision()
-	_, err = c.readRanges(ctx, timeout, serializable, request)
-	return errors.Is(err, rpctypes.ErrCompacted)
+	reads.Wait()
+	return isCompacted.Load()
 }
 
 // stay overlooks the member's quarantine, which another watch may have begun, and extends a running grace.

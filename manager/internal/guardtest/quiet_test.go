@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
@@ -119,6 +120,60 @@ func TestDefragmentationAfterCompactionCausesNoReread(t *testing.T) {
 				require.Zero(t, c.tap.Take().Values)
 				require.True(t, c.view().Healthy)
 			})
+		})
+	}
+}
+
+// The watch is behind all the time, and so its own progress revision is seconds old.
+func TestScoutOfQuietPrefixFindsRecoveredMember(t *testing.T) {
+	runQuietClient(t, func(t *testing.T, c *quietClient) {
+		heals := map[string]func(){}
+		for _, m := range c.etcd.Cluster().Members() {
+			heals[c.etcd.Endpoints(m)[0]] = c.etcd.Inject(delayProgress{m})
+		}
+		time.Sleep(20 * time.Second)
+
+		c.tap.Take()
+		before := c.revision(t)
+		time.Sleep(3 * time.Second)
+		require.GreaterOrEqual(t, slices.Min(c.tap.Take().Starts), before-1, "where the scouts began")
+
+		late := c.services.Status().Endpoint
+		delete(heals, late)
+		for _, heal := range heals {
+			heal()
+		}
+		time.Sleep(5 * time.Second)
+		require.NotEqual(t, late, c.services.Status().Endpoint)
+	})
+}
+
+// delayProgress delays a member's progress responses for longer than a grace.
+type delayProgress struct{ member *harness.Member }
+
+func (delayProgress) Name() string   { return "DelayProgress" }
+func (delayProgress) String() string { return "DelayProgress" }
+
+func (d delayProgress) Resolve(*harness.World) (harness.Plan, error) {
+	delay := point.Decision{Kind: point.Delay, Delay: 900 * time.Millisecond}
+	return harness.Plan{Switches: []harness.Switch{{Member: d.member, Point: point.ProgressResponse, Decision: delay}}}, nil
+}
+
+// Whichever member would be the next witness, it is stalled in one of the runs.
+func TestStalledWitnessCausesNoReread(t *testing.T) {
+	for i := range 2 {
+		runQuietClient(t, func(t *testing.T, c *quietClient) {
+			others := []*harness.Member{c.etcd.Leader(), c.etcd.Cluster().Followers()[1]}
+			c.compact(t)
+			healMember := c.etcd.Inject(fault.DropProgress(c.member))
+			time.Sleep(600 * time.Millisecond) // the probe has been answered, and its grace is running
+			healOther := c.etcd.Inject(fault.Blackhole(others[i]))
+			time.Sleep(4 * time.Second)
+			healMember()
+			healOther()
+
+			time.Sleep(15 * time.Second)
+			require.Zero(t, c.tap.Take().Values)
 		})
 	}
 }
