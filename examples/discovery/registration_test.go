@@ -36,6 +36,25 @@ func TestSuccessorKeepsItsKey(t *testing.T) {
 	})
 }
 
+func TestSuccessorTakesItsKeyBack(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		cluster := guard.Config{Endpoints: etcd.Endpoints()}
+		old, err := Start(cluster, testPrefix, "a", testTTL)
+		require.NoError(t, err)
+		time.Sleep(time.Second)
+
+		successor, err := Start(cluster, testPrefix, "a", testTTL)
+		require.NoError(t, err)
+		defer successor.Close()
+		time.Sleep(500 * time.Millisecond)
+
+		etcd.Delete(testPrefix + "a") // the old instance is the first to notice
+		time.Sleep(testTTL)
+		require.NoError(t, old.Close())
+		require.Equal(t, "a", etcd.Get(testPrefix+"a"))
+	})
+}
+
 func TestRenewalClosesItsStream(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		var opened, closed atomic.Int64
