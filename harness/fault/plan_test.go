@@ -138,7 +138,7 @@ func TestRecordedScopeOfEachFault(t *testing.T) {
 		"DelayManager(alpha, 1, 399ms)":           slow(ofManager(0), 399*ms),
 		"DelayWatch(alpha/m1, 1s)":                does(harm.DelaysEvents, on(withheld|record.Behind)),
 		"DropProgress(alpha/m1)":                  does(harm.DropsProgress, on(silent)),
-		"DropProgressRequests(alpha/m1)":          on(0),
+		"DropProgressRequests(alpha/m1)":          does(harm.DropsProgress, on(silent)),
 		"DropAnswer(alpha/m1, Range)":             does(harm.DropsResponses, on(unreachable)),
 		"DropKeepAlives(alpha/m1)":                does(harm.DropsRenewals, on(0)),
 		"DropWatchCreate(alpha/m1)":               does(harm.DropsNewWatches, on(withheld)),

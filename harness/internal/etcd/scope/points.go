@@ -1,0 +1,83 @@
+package scope
+
+import (
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
+	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// row says what the decisions at one fault point do to its member.
+type row struct {
+	// effects are what the checks excuse a client for, or require it to notice.
+	effects effects
+	harms   harms
+	// slows means that a delay here holds up requests.
+	slows bool
+}
+
+type (
+	effects   = map[record.Effect]condition
+	harms     = map[point.Kind]harm.Set
+	condition = func(bound.Timing, point.Decision) bool
+)
+
+// rows has a row for each fault point, without the manager, watch, peer or method that narrows it.
+var rows = map[point.Name]row{
+	point.WALSave: {effects: effects{record.Crippled: outlastsElection}, slows: true}, // a member must write its vote before it sends it
+	point.Apply:   {effects: effects{record.Crippled: stops}},
+	point.Resolve: {
+		effects: effects{record.Unreachable: outlastsRequest},
+		harms:   harms{point.Refuse: harm.BreaksName, point.Hang: harm.BreaksName},
+	},
+	point.ClientAccept: {effects: effects{record.Unreachable: outlastsRequest}},
+	point.ClientRead:   {effects: effects{record.Unreachable: outlastsRequest, record.Silent: stopsSilently}, slows: true},
+	point.ClientWrite:  {effects: effects{record.Unreachable: outlastsRequest, record.Silent: stopsSilently}, slows: true},
+	point.ProgressRequest: {
+		effects: effects{record.Silent: drops}, // Defragment holds these and is Unreachable, which with Silent would be a dead connection
+		harms:   harms{point.Drop: harm.DropsProgress},
+	},
+	point.ProgressResponse: {effects: effects{record.Silent: always}, harms: harms{point.Drop: harm.DropsProgress}},
+	point.WatchEvent: {
+		effects: effects{record.Withheld | record.Behind: always}, // code outside the harness may test either flag
+		harms:   harms{point.Delay: harm.DelaysEvents},
+	},
+	point.WatchCreate:    {effects: effects{record.Withheld: outlastsRequest}, harms: harms{point.Drop: harm.DropsNewWatches}},
+	point.LeaseKeepAlive: {harms: harms{point.Drop: harm.DropsRenewals}},
+	"peer-send":          {harms: cutsPeers, slows: true},
+	"peer-recv":          {harms: cutsPeers, slows: true},
+	"unary":              {effects: effects{record.Unreachable: outlastsRequest}, harms: harms{point.Drop: harm.DropsResponses}},
+	"request":            {}, // its faults set their own scope
+}
+
+var cutsPeers = harms{point.Drop: harm.CutsPeers, point.Hang: harm.CutsPeers, point.Reset: harm.CutsPeers}
+
+func rowOf(n point.Name) row {
+	base, _, _ := strings.Cut(string(n), "/")
+	return rows[point.Name(base)]
+}
+
+// effect returns what a decision does to the member.
+func (r row) effect(t bound.Timing, d point.Decision) (all record.Effect) {
+	for effect, applies := range r.effects {
+		if applies(t, d) {
+			all |= effect
+		}
+	}
+	return all
+}
+
+func always(bound.Timing, point.Decision) bool            { return true }
+func stops(_ bound.Timing, d point.Decision) bool         { return d.Stops() }
+func drops(_ bound.Timing, d point.Decision) bool         { return d.Kind == point.Drop }
+func stopsSilently(_ bound.Timing, d point.Decision) bool { return d.Stops() && d.Kind != point.Reset }
+
+func outlastsElection(t bound.Timing, d point.Decision) bool {
+	return d.Stops() || d.Longest() >= t.Election
+}
+
+func outlastsRequest(t bound.Timing, d point.Decision) bool {
+	return d.Stops() || d.Longest() >= t.RequestTimeout
+}
