@@ -11,7 +11,8 @@ import (
 
 // RequireIdleTimeout blocks until the manager reports, after the fault began, that a watch on the cluster reached its idle timeout. If it
 // does not, the scenario ends; the "idle timeout" check judges that, and whether a report was early or late. If no watch falls silent for
-// that long, the run is skipped unless it fails. For a manager without an idle timeout it requires nothing and does not block.
+// that long, the run is skipped unless it fails, so call [Cluster.PauseLoad] first. For a manager without an idle timeout it requires
+// nothing and does not block. Either way the result says that this was not tested.
 //
 // Each further call for the same cluster waits for another report.
 func (i *Injection) RequireIdleTimeout(c *Cluster) {

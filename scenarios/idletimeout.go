@@ -60,7 +60,7 @@ func requireIdleTimeouts(w *harness.World) {
 	for _, c := range w.Clusters() {
 		wake[c] = c.PauseLoad()
 	}
-	w.Sleep(3 * w.Timing().IdleTimeout) // time for a false alarm; also, no timeout is due just after another fault
+	w.Sleep(3 * w.Timing().IdleTimeout) // time for a false alarm
 
 	for _, c := range w.Clusters() {
 		drop, heal := onAll(w, c, fault.DropProgress)

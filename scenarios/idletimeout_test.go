@@ -2,6 +2,7 @@ package scenarios_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -16,8 +17,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
+
+// firedInTime is the end of a pass with a correct timer.
+const firedInTime = `passed\n  idle timeout fired after 10(\.0\d+)?s of silence, with 10s declared.*$`
 
 // topologyClient follows TiDB's servers, with a correct idle timeout of 10 s.
 func topologyClient() *timedClient {
@@ -50,7 +55,7 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 		{"late", func(c *timedClient) { c.idleTimer = 15 * second }, record.Failed, "after 15s of silence: its idle timeout of 10s"},
 		{"never", func(c *timedClient) { c.idleTimer = 0 }, record.Failed, "did not report"},
 		{"frequent writes", func(c *timedClient) { c.writeEvery = 4 * second }, record.NotAsked, "own writes to /topology/tidb/heartbeat"},
-		{"rare writes", func(c *timedClient) { c.writeEvery = 14 * second }, record.Passed, "passed$"},
+		{"rare writes", func(c *timedClient) { c.writeEvery = 14 * second }, record.Passed, firedInTime},
 		{"plain error", func(c *timedClient) { c.plainError = true }, record.NotJudged, `the method IdleTimeout\(\)`},
 		{"hidden", func(c *timedClient) { c.hidesError = true }, record.Failed, "set IdleUnreported"},
 		{"unreported", unreported(10 * second), record.Passed, "not tested: whether .* fires early"},
@@ -88,8 +93,37 @@ func TestUnreportedTimeoutMustSpareAQuietCluster(t *testing.T) {
 	assert.Contains(t, r.String(), "of silence, but no fault was in force")
 }
 
-// Lost requests cut nothing between the member and the client, so only the scenario knows that the watch must fall silent.
-func TestLateTimeoutFailsUnderAnyFault(t *testing.T) {
+func TestDroppedProgressRequestsMakeTimeoutDue(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	client := topologyClient()
+	client.idleTimer = 12 * time.Second
+
+	r := runFollower(t, client.candidate(), "watch alpha/m1; 1s for 30s Rest(alpha); 5s for 25s DropProgressRequests(alpha/m1)")
+	require.Contains(t, r.String(), "fired late")
+}
+
+// The member does not see the client end its watch.
+func TestCutOffMemberAccusesNoUnreportedTimeout(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	client := topologyClient()
+	unreported(client.idleTimer)(client)
+
+	r := runFollower(t, client.candidate(), "watch alpha/m1; 1s for 40s Rest(alpha); 5s for 30s BlackholeManager(alpha, 1)")
+	require.Equal(t, record.Passed, r.Outcome, r.String())
+
+	r.Record.Told = nil // as for a client with a resolver of its own
+	unseen := harness.Judged(*r, r.Record)
+	require.Equal(t, record.Passed, unseen.Outcome, unseen.String())
+	require.Contains(t, unseen.String(), "not tested: whether it ends the watch")
+}
+
+func TestRunLogsWhatIdleRequirementLeftUntested(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
@@ -97,15 +131,28 @@ func TestLateTimeoutFailsUnderAnyFault(t *testing.T) {
 	body := func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
-		defer alpha.PauseLoad()()
-		w.Inject(fault.DropProgressRequests(alpha.Leader())).RequireIdleTimeout(alpha)
+		w.Inject(fault.DropProgress(alpha.Leader())).RequireIdleTimeout(alpha)
 	}
-	client := topologyClient()
-	client.idleTimer = 12 * time.Second
+	s := harness.Scenario{Name: "idle", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: body}
 
-	s := harness.Scenario{Name: "requests", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: body}
-	require.Contains(t, executeBriefly(t, 1, s, client.candidate()).String(), "fired late")
+	for manager, want := range map[string]string{
+		"reference": "is skipped\n  not tested: the workload's updates kept .* call PauseLoad",
+		"naive":     "passed\n  not tested: the manager declares no idle timeout",
+	} {
+		log := &testLog{TB: t}
+		harness.Run(log, virtual.New(t, 1), s, managerByName(t, manager), harness.Options{Seed: 1})
+		assert.Regexp(t, want, log.text)
+	}
 }
+
+// testLog keeps what a test logs.
+type testLog struct {
+	testing.TB
+	text string
+}
+
+func (l *testLog) Log(args ...any)                 { l.text += fmt.Sprintln(args...) }
+func (l *testLog) Logf(format string, args ...any) { l.Log(fmt.Sprintf(format, args...)) }
 
 func TestHiddenReconnectDoesNotEndSilence(t *testing.T) {
 	testutil.Long(t)
@@ -127,7 +174,7 @@ func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
 		outcome    record.Outcome
 		text       string
 	}{
-		"equal errors":        {true, 0, record.Passed, "passed$"},
+		"equal errors":        {true, 0, record.Passed, firedInTime},
 		"late":                {false, 12 * time.Second, record.Failed, "fired late"},
 		"late, equal errors":  {true, 12 * time.Second, record.Failed, "had fired before"},
 		"early":               {false, 8 * time.Second, record.Failed, "fired early"},

@@ -63,7 +63,8 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 	fmt.Fprintln(out)
 	if len(results) == 1 && results[0].Outcome == record.Passed {
 		for _, v := range results[0].Verdicts {
-			if v.Outcome == record.Passed && (v.Oracle == (oracle.Freshness{}).Name() || v.Rule == rule.NoRevision) {
+			isShown := v.Oracle == (oracle.Freshness{}).Name() || v.Rule == rule.NoRevision || v.Rule == rule.TimeoutFired
+			if v.Outcome == record.Passed && isShown {
 				fmt.Fprintln(out, v) // how close it was, what was excused, and what was skipped
 			}
 		}

@@ -44,7 +44,7 @@ func TestIdleTimeoutReports(t *testing.T) {
 		},
 		{
 			name: "at its time", history: run(muted, silent, idleError("alpha", 28.1, 10)), want: record.Passed,
-			evidence: []string{`^1 reported, each during a fault$`},
+			evidence: []string{`^fired after 10.1s of silence, with 10s declared$`},
 		},
 		{
 			name:     "early on a watch that answers all the time",
@@ -98,7 +98,6 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 			name:    "of another cluster",
 			history: run(muted, mute("beta", 20, 45), silent, watch("beta", "/k", 0, 18, 29), idleError("beta", 28, 10)), evidence: ignored,
 		},
-		{name: "it has noticed it before", history: run(muted, silent, otherError("alpha", 21)), want: record.Passed},
 		{name: "that was something else", history: run(muted, silent, otherError("alpha", 17)), evidence: ignored},
 		{name: "it has opened another watch", history: run(muted, silent, watch("alpha", "/k", 24, 49, 50), on("m3")), want: record.Passed},
 		{name: "on another key", history: run(muted, silent, watch("alpha", "/l", 24, 49, 50), on("m3")), evidence: ignored},
@@ -143,7 +142,7 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 		{name: "only its stream broke", history: run(muted, silent, clientWatch("/k", 0, 23)), evidence: ignored},
 		{name: "the fault is on another member", history: run(muted, silent, on("m1")), want: record.Passed},
 		{name: "silence without a fault is allowed", history: run(silent), want: record.Passed},
-		{name: "another fault delays what arrives", history: run(muted, silent, slowApply("alpha", 10, 45, 0.5)), want: record.Passed},
+		{name: "another member is slow", history: run(muted, silent, slowApply("alpha", 10, 45, 0.5)), evidence: ignored},
 		{name: "it is healed in time", history: run(mute("alpha", 20, 27.9), silent), want: record.Passed},
 		{name: "the watch is closed before", history: run(muted, watch("alpha", "/k", 0, 18, 27.9)), want: record.Passed},
 		{
@@ -156,6 +155,55 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 			want: record.Passed,
 		},
 		{name: "the cluster is taken away in time", history: run(muted, silent, tenures("alpha", 0, 28.2)), want: record.Passed},
+	})
+}
+
+// As above, the member last answers at 18 s. Without an excuse, a report is due at 28.2 s.
+func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
+	muted, silent := mute("alpha", 20, 45), watch("alpha", "/k", 0, 18, 45)
+	dueAt := func(stamp string) []string { return []string{`did not report the watch of /k on alpha/m2, .*at ` + stamp} }
+	slow := func(r *record.Record) {
+		scope := record.ScopeOf("alpha", 0, "m2")
+		scope.Slow = at(0.25)
+		r.Faults = append(r.Faults, record.Fault{Name: "DelayClients", From: at(10), To: at(45), Scope: scope})
+	}
+	cutOff := func(r *record.Record) { r.Faults[0].Scope = record.ScopeOf("alpha", record.Unreachable|record.Silent, "m2") }
+	unreported := func(r *record.Record) { r.Timing.IdleUnreported = true }
+
+	check(t, IdleTimeout{}, []verdictCase{
+		{name: "a fault has just ended", history: run(muted, silent, mute("alpha", 15, 17)), evidence: dueAt("28.200s")},
+		{name: "a fault releases a response", history: run(muted, silent, mute("alpha", 15, 22)), evidence: dueAt("32.200s")},
+		{name: "a late response", history: run(muted, silent, clientWatch("/k", 0, 45, 22)), evidence: dueAt("32.200s")},
+		{name: "a delay", history: run(muted, silent, slow), evidence: dueAt("28.700s")},
+		{name: "a delayed report", history: run(muted, silent, slow, idleError("alpha", 28.6, 10)), want: record.Passed},
+		{
+			name: "a delay, and the watch ends in doubt", history: run(muted, watch("alpha", "/k", 0, 18, 28.3), slow),
+			want: record.NotAsked, evidence: []string{`a delay leaves open`},
+		},
+		{name: "an error", history: run(muted, silent, otherError("alpha", 21)), evidence: dueAt("31.200s")},
+		{
+			name:    "errors in a row",
+			history: run(muted, silent, otherError("alpha", 21), otherError("alpha", 27), otherError("alpha", 33)), evidence: dueAt("37.200s"),
+		},
+		{name: "an error, and it leaves", history: run(muted, watch("alpha", "/k", 0, 18, 22), otherError("alpha", 21)), want: record.Passed},
+		{
+			name:    "an error, and its stream breaks",
+			history: run(muted, silent, clientWatch("/k", 0, 23), otherError("alpha", 23)), want: record.Passed,
+		},
+		{name: "an abandoned watch", history: run(muted, silent, watch("alpha", "/k", 0, 5, 50), on("m3")), evidence: dueAt("28.200s")},
+		{
+			name:    "another watch that falls silent too",
+			history: run(muted, silent, watch("alpha", "/k", 0, 24, 50), on("m3")), evidence: dueAt("34.200s"),
+		},
+		{name: "unreported, and kept", history: run(muted, silent, unreported), evidence: []string{`too slow to end`}},
+		{
+			name: "unreported, and its member cannot see it leave", history: run(muted, silent, unreported, cutOff),
+			want: record.NotAsked, evidence: []string{`that member was cut off`},
+		},
+		{
+			name:    "unreported, and its traffic shows that it stays",
+			history: run(muted, silent, unreported, cutOff, clientWatch("/k", 0, 45, 18)), evidence: []string{`too slow to end`},
+		},
 	})
 }
 

@@ -12,10 +12,15 @@ func HarmlessLast(faults []record.Fault) []record.Fault {
 	return slices.SortedStableFunc(slices.Values(faults), func(a, b record.Fault) int { return gravity(b.Scope) - gravity(a.Scope) })
 }
 
-func gravity(s record.Scope) int {
+// CanStall reports whether a fault stops some of a member's traffic or work.
+func CanStall(s record.Scope) bool {
 	const anything = ^record.Effect(0)
+	return s.Does(anything) || len(s.Cut) > 0 || s.Strands
+}
+
+func gravity(s record.Scope) int {
 	switch {
-	case s.Does(anything) || len(s.Cut) > 0 || s.Strands:
+	case CanStall(s):
 		return 2
 	case s.Slow > 0 || s.Harm != 0:
 		return 1

@@ -1,0 +1,158 @@
+package scenarios_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/scenarios"
+)
+
+// A check that was proved under one fault says little about two. So a flawed client gets a long fault that it fails, and one more.
+
+// longFault is a fault from 20 s to 80 s, which some flawed clients fail. Each client starts on m1.
+type longFault struct {
+	check, steps string
+	clients      func(*testing.T) []harness.Candidate
+	// isCured reports whether the extra fault has given the client what it lacked; nil if none can.
+	isCured func(*record.Record) bool
+}
+
+var longFaults = []longFault{
+	{
+		check: "idle timeout", steps: "1s for 80s Rest(alpha); " + onAllMembers("20s for 60s DropProgress($)"),
+		clients: func(t *testing.T) []harness.Candidate {
+			late := topologyClient()
+			late.idleTimer = 15 * time.Second
+			return []harness.Candidate{managerByName(t, "no-idle-timeout"), late.candidate()}
+		},
+	},
+	{
+		check: "freshness", steps: "20s for 60s WithholdEvents(alpha/m1); ",
+		clients: func(t *testing.T) []harness.Candidate { return []harness.Candidate{managerByName(t, "naive")} },
+		isCured: hasLeftFirstMember,
+	},
+	{
+		check: "own keys", steps: "20s LoseLease(alpha); until 80s; ",
+		clients: func(t *testing.T) []harness.Candidate { return []harness.Candidate{managerByName(t, "keeps-lost-lease")} },
+		isCured: hasNewLease,
+	},
+}
+
+func hasLeftFirstMember(r *record.Record) bool {
+	return slices.ContainsFunc(r.Watches, func(w record.Watch) bool { return w.Member != "m1" && w.Opened < 60*time.Second })
+}
+
+func hasNewLease(r *record.Record) bool {
+	return slices.ContainsFunc(r.Leases, func(l record.Lease) bool { return l.At > 20*time.Second })
+}
+
+// extraFaults have a step for each kind. $T is its time, and $M a member. A delay lasts to the end, since it might excuse anything.
+var extraFaults = []string{
+	"$T for 6s AddLearner(alpha)", "$T AddMember(alpha)", "$T for 6s Alarm(alpha)", "$T for 70s Alarm(alpha)", "$T Backup(alpha)",
+	"$T for 6s Blackhole($M)", "$T for 6s BlackholeManager(alpha, 1)", "$T ChangePassword(alpha); $T Apply(alpha)", "$T Compact(alpha)",
+	"$T CompactWatch(alpha, 1, Watch)", "$T Defragment($M, 3s)", "$T for 70s DelayClients($M, 250ms)",
+	"$T for 70s DelayManager(alpha, 1, 150ms)", "$T for 70s DelayWatch($M, 200ms)", "$T DeleteKeys(alpha)", "$T for 6s DisableAuth(alpha)",
+	"$T for 6s DropAnswer($M, Range)", "$T for 6s DropKeepAlives($M)", "$T for 6s DropProgress($M)", "$T for 6s DropProgressRequests($M)",
+	"$T for 6s DropWatchCreate($M)", "$T EndWatch(alpha, 1, Watch)", "$T for 6s ExpireCertificates(alpha)", "$T ExpireTokens(alpha)",
+	"$T for 6s FailDisk($M)", "$T for 6s FailRequest($M, Range)", "$T for 6s Freeze($M)", "$T HalfOpen($M)", "$T for 6s HangApply($M)",
+	"$T for 6s HangDisk($M)", "$T for 6s Isolate($M)", "$T for 6s Kill($M)", "$T LoseLease(alpha)", "$T for 6s LoseName($M)",
+	"$T for 6s LoseQuorum(alpha)", "$T LoseResponse(alpha, 1, Put)", "$T for 6s MisadvertiseMember($M)", "$T MoveLeader(alpha/follower)",
+	"$T for 6s Partition([$M], [alpha/m3])", "$T for 6s PartitionOneWay([$M], [alpha/m3])", "$T for 6s Refuse($M)",
+	"$T RefuseRequest(alpha, 1, LeaseKeepAlive)", "$T RemoveMember(alpha/m2)", "$T for 6s Reset($M)", "$T Restart($M)",
+	"2s Backup(alpha); $T Restore(alpha)", "2s Backup(alpha); $T RestoreBumped(alpha)", "$T RestoreMember($M)", "$T RollingRestart(alpha)",
+	"$T RotateCertificates(alpha); $T Apply(alpha)", "$T for 6s SilenceWatch($M)", "$T for 70s SlowApply($M, 50ms)",
+	"$T for 70s SlowDisk($M, 250ms)", "$T for 70s SlowLink($M, 100ms, 50ms)", "$T StallRead(alpha, 1, Range)",
+	"$T WipeAndRejoin(alpha/m2)", "$T for 6s WithholdEvents($M)",
+}
+
+// fewExtraFaults are those of the long tier.
+var fewExtraFaults = []string{"$T Compact(alpha)", "$T for 70s DelayClients($M, 250ms)", "$T for 70s Alarm(alpha)"}
+
+// noExtraFaults need a trial, a program, a controller, a failpoint in the client, or real etcd processes.
+const noExtraFaults = `ChangeAfterRead ChangeAfterReadBusy DelayCache DeleteAfterWrite DeleteParent Failpoint HalfOpenAPIServer
+	HangAPIServer HangManagerDisk HoldWrite KillAPIServer KillAfterWrite KillJob KillJobBefore KillManager LoseLeaseBeforeWrite Pause
+	RefuseConnections RefuseFrom Upgrade`
+
+func TestEachKindOfFaultIsPaired(t *testing.T) {
+	for _, kind := range fault.All() {
+		isPaired := slices.ContainsFunc(extraFaults, func(step string) bool { return strings.Contains(step, " "+kind.Name+"(") })
+		assert.NotEqual(t, isPaired, slices.Contains(strings.Fields(noExtraFaults), kind.Name), kind.Name)
+	}
+}
+
+func TestSecondFaultExcusesNothing(t *testing.T) {
+	testutil.Long(t)
+	testutil.Parallel(t)
+	for _, long := range longFaults {
+		for _, extra := range extraSteps() {
+			t.Run(long.check+"/"+extra, func(t *testing.T) {
+				if testutil.Delegated(t) {
+					return
+				}
+				long.test(t, extra)
+			})
+		}
+	}
+}
+
+// extraSteps places each extra fault before the long one and during it, on the watched member and on another.
+func extraSteps() (all []string) {
+	templates := fewExtraFaults
+	members := []string{"alpha/m1"}
+	if testutil.IsNightly() {
+		templates = extraFaults
+		members = append(members, "alpha/m2")
+	}
+
+	for _, template := range templates {
+		for _, at := range []string{"12s", "24s"} {
+			for _, member := range members {
+				all = append(all, strings.NewReplacer("$T", at, "$M", member).Replace(template))
+			}
+		}
+	}
+	return slices.Compact(all)
+}
+
+func (l longFault) test(t *testing.T, extra string) {
+	text := fmt.Sprintf("cluster alpha 3%s; watch alpha/m1; %s%s", securityFor(extra), l.steps, extra)
+	steps, err := schedule.Parse(text)
+	require.NoError(t, err)
+
+	for _, client := range l.clients(t) {
+		r := executeBriefly(t, 1, steps.Scenario("pair"), client)
+		isCured := l.isCured != nil && l.isCured(r.Record)
+		isUntested := r.Outcome == record.Passed && strings.Contains(r.String(), "not tested: failover")
+		assert.True(t, slices.Contains(r.FailedOracles(), l.check) || isUntested || isCured, "%s\n%s", text, r)
+	}
+
+	r := executeBriefly(t, 1, steps.Scenario("pair"), scenarios.Reference())
+	assert.Equal(t, record.Passed, r.Outcome, "%s\n%s", text, r)
+}
+
+// securityFor returns what the cluster of a schedule needs for some steps.
+func securityFor(steps string) (words string) {
+	for _, kind := range fault.All() {
+		if !strings.Contains(steps, " "+kind.Name+"(") {
+			continue
+		}
+		if kind.TLS {
+			words += " tls"
+		}
+		if kind.Auth {
+			words += " auth"
+		}
+	}
+	return words
+}
