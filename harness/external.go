@@ -1,23 +1,14 @@
 package harness
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
-
-// recordExternalFaults checks the fault points that were switched on from outside, for example by GO_FAILPOINTS, and records each as a
-// fault that is active from the start. It is called before the clusters start. It returns an error for a switch that has no effect in this
-// world.
-func (w *World) recordExternalFaults() error {
-	if err := w.run.Board.CheckOutside(w.memberNames()); err != nil {
-		return run.Usage(err)
-	}
-	return w.FollowOutside()
-}
 
 // memberNames returns the names of the members by cluster.
 func (w *World) memberNames() map[string][]string {
@@ -38,20 +29,21 @@ func (w *World) CheckSwitch(p point.Path, terms string) error {
 
 // FollowOutside records, as faults, the fault points that were switched on or off externally since the last call. The world calls it at
 // startup. A scenario that allows external switching, for example through failpoint's HTTP handler, must call it repeatedly. The error
-// lists switches for members that do not exist.
+// lists the switches that have no effect in this world, such as a misspelt point. They are not recorded.
 func (w *World) FollowOutside() error {
-	var errs []error
+	invalid := w.run.Board.CheckOutside(w.knownMemberNames())
+
 	on := map[point.Switch]func(){}
 	for _, s := range w.run.Board.Outside() {
 		if recordEnd, known := w.externalFaults[s]; known {
 			on[s] = recordEnd
 			continue
 		}
-		member, err := w.Resolve(Ref{Cluster: s.Cluster, Member: s.Member})
-		if err != nil {
-			errs = append(errs, run.Usage(err))
+		if err := w.CheckSwitch(s.Path, s.Terms); err != nil {
+			invalid = cmp.Or(invalid, err) // only a switch for a removed member is not listed yet
 			continue
 		}
+		member := w.Cluster(s.Cluster).Member(s.Member)
 		on[s] = w.run.Recorder.Fault(w.externalFault(member, s))
 	}
 	for s, recordEnd := range w.externalFaults {
@@ -60,7 +52,25 @@ func (w *World) FollowOutside() error {
 		}
 	}
 	w.externalFaults = on
-	return errors.Join(errs...)
+
+	if invalid != nil {
+		return run.Usage(invalid)
+	}
+	return nil
+}
+
+// knownMemberNames returns memberNames, plus the members in recorded switches. Those were valid, but may have been removed since.
+func (w *World) knownMemberNames() map[string][]string {
+	names := w.memberNames()
+	for s := range w.externalFaults {
+		from, to, _ := s.Name.Peers(s.Member)
+		for _, name := range []string{s.Member, from, to} {
+			if name != "" && !slices.Contains(names[s.Cluster], name) {
+				names[s.Cluster] = append(names[s.Cluster], name)
+			}
+		}
+	}
+	return names
 }
 
 // externalFaultsSuffix names the fault points that were switched on from outside, for the error of a cluster that did not start, since they

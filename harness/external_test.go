@@ -6,9 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pingcap/failpoint"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -93,4 +96,39 @@ func TestStartErrorNamesExternalFailpoint(t *testing.T) {
 	}
 	require.Contains(t, requireNotJudged(t, execute(t, oneMember, plain(), startManager)),
 		"start cluster alpha with ["+failpoints+"] enabled externally: ")
+}
+
+func TestFollowOutsideRejectsSwitchWithoutEffect(t *testing.T) {
+	r := execute(t, oneMember, plain(), func(w *harness.World) {
+		w.StartManager()
+		for _, wrong := range []struct{ path, terms, want string }{
+			{"stormwatch/alpha/m1/wal-sync", `return("hang")`, `enabled externally: member alpha/m1 has no point "wal-sync"`},
+			{"stormwatch/alpha/leader/wal-save", `return("hang")`, `cluster alpha has no member "leader"`},
+			{"stormwatch/alpha/m1/resolve", `return("drop")`, "drop means nothing at resolve"},
+			{"stormwach/alpha/m1/wal-save", `return("hang")`, "want stormwatch/alpha/m1/wal-save"},
+		} {
+			assert.NoError(t, failpoint.Enable(wrong.path, wrong.terms))
+			assert.ErrorContains(t, w.FollowOutside(), wrong.want)
+			assert.NoError(t, failpoint.Disable(wrong.path))
+		}
+		assert.NoError(t, w.FollowOutside())
+	})
+	require.Empty(t, r.Record.Faults, "a switch without effect must excuse nothing")
+}
+
+func TestRecordedSwitchMayOutliveItsMember(t *testing.T) {
+	execute(t, threeMembers, plain(), func(w *harness.World) {
+		w.StartManager()
+		alpha := w.Cluster("alpha")
+		follower := alpha.Followers()[0]
+		for _, end := range []string{follower.Name() + "/watch-event", alpha.Leader().Name() + "/peer-send/" + follower.Name()} {
+			assert.NoError(t, failpoint.Enable("stormwatch/alpha/"+end, "return(1)"))
+			defer func() { assert.NoError(t, failpoint.Disable("stormwatch/alpha/"+end)) }()
+		}
+		assert.NoError(t, w.FollowOutside())
+
+		w.Inject(fault.RemoveMember(follower))
+		assert.NotContains(t, alpha.Members(), follower)
+		assert.NoError(t, w.FollowOutside())
+	})
 }
