@@ -96,6 +96,17 @@ func TestStricterTermsWin(t *testing.T) {
 	})
 }
 
+func TestConditionalTermsYieldToAHang(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *Board, p Path) {
+		hang := enable(t, b, p, `return("hang")`)
+		enable(t, b, p, `1*return("drop")`)
+		expectDecision(t, b, p, Hang)
+		hang.Heal()
+		expectDecision(t, b, p, Drop)
+		expectDecision(t, b, p, Pass)
+	})
+}
+
 // A simulated disk or link asks at each step, and nearly all switches are off.
 func TestDisabledSwitchAllocatesNoStack(t *testing.T) {
 	b := NewBoard(poll, nil)

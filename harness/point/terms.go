@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -83,12 +84,19 @@ func parseDecision(value string) (Decision, error) {
 	return Decision{Kind: Delay, Delay: delay, Jitter: more}, nil
 }
 
-// strictness returns the longest time that the decisions can hold a message back. Stopping a message ranks above any delay.
+// strictness returns the longest time that the decisions can hold a message back. Stopping a message ranks above any delay, and
+// stopping all messages above stopping some.
 func strictness(all []Decision) (most time.Duration) {
+	stopsSome := slices.ContainsFunc(all, Decision.Stops)
+	passesSome := slices.ContainsFunc(all, func(d Decision) bool { return !d.Stops() })
+	switch {
+	case stopsSome && passesSome:
+		return math.MaxInt64 - 1
+	case stopsSome:
+		return math.MaxInt64
+	}
+
 	for _, d := range all {
-		if d.Stops() {
-			return math.MaxInt64
-		}
 		most = max(most, d.Longest())
 	}
 	return most
