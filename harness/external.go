@@ -10,6 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
+// failpointWord describes a member whose fault point has terms that the user wrote.
+const failpointWord = "under a failpoint"
+
 // memberNames returns the names of the members by cluster.
 func (w *World) memberNames() map[string][]string {
 	names := map[string][]string{}
@@ -90,7 +93,7 @@ func (w *World) externalFault(m *Member, s point.Switch) record.Fault {
 	}
 	return record.Fault{
 		Name:  "GO_FAILPOINTS",
-		Word:  "under a failpoint",
+		Word:  failpointWord,
 		Text:  fmt.Sprintf("GO_FAILPOINTS(%s)", s),
 		Scope: scopeOf(w.Bounds(), switches, record.Scope{Cluster: s.Cluster}),
 	}

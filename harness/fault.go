@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -51,6 +53,12 @@ type Plan struct {
 	// Lingers reports whether the fault still has effects after it is healed. The record shows it as active until Lingers returns false.
 	// Nil: it never lingers.
 	Lingers func() bool
+
+	terms string // see [unexported.SetTerms]; empty: each switch has the terms of its decision
+}
+
+func init() {
+	unexported.SetTerms = func(plan any, terms string) { plan.(*Plan).terms = terms }
 }
 
 // Switch is a fault point of a member and the decision that it is switched to.
@@ -95,14 +103,15 @@ func (w *World) Inject(f Fault) *Injection {
 
 // Begin is Inject for a caller that can continue without the fault: it returns an error if the fault cannot be injected.
 func (w *World) Begin(f Fault) (*Injection, error) {
-	if kinds.Of(f.Name()).Is(kinds.InProcess) && w.candidate.kind().Separate {
-		return nil, run.SkipError("the fault only reaches Go code in this process, and the client is a separate program")
-	}
-
 	plan, err := f.Resolve(w)
 	if err != nil {
 		return nil, err
 	}
+	hitsClientCode := kinds.Of(f.Name()).Is(kinds.InProcess) && len(plan.On) == 0
+	if hitsClientCode && w.candidate.kind().Separate {
+		return nil, run.SkipError("the fault only reaches Go code in this process, and the client is a separate program")
+	}
+
 	if w.run.Bare {
 		if err := w.checkBareFault(f, plan); err != nil {
 			return nil, err
@@ -118,10 +127,15 @@ func (w *World) Begin(f Fault) (*Injection, error) {
 			return nil, e
 		}
 	}
+	word := kinds.WordOf(f.Name())
+	if plan.terms != "" {
+		word = failpointWord
+	}
+
 	i := &Injection{world: w, name: f.Name(), plan: plan}
 	// The fault is recorded before it begins: killing a member takes a while, and has effects before it is done.
 	i.recordEnd = w.run.Recorder.Fault(record.Fault{
-		Name: f.Name(), Text: plan.Text, Word: kinds.WordOf(f.Name()), On: plan.On, Against: plan.Against,
+		Name: f.Name(), Text: plan.Text, Word: word, On: plan.On, Against: plan.Against,
 		Scope: scopeOf(w.Bounds(), plan.Switches, plan.Scope), Allowance: plan.Allowance,
 	})
 	// Bounds count from the time in the record: a clock that is read a second time has moved on.
@@ -157,11 +171,14 @@ func (i *Injection) String() string { return i.plan.Text }
 // begin switches the fault points on, blocks until each is active, and then calls the plan's Do.
 func (i *Injection) begin(ctx context.Context) error {
 	for _, s := range i.plan.Switches {
-		t, err := i.world.run.Board.Throw(cluster.Path(s.Member, s.Point), s.Decision.Terms())
+		t, err := i.world.run.Board.Throw(cluster.Path(s.Member, s.Point), cmp.Or(i.plan.terms, s.Decision.Terms()))
 		if err != nil {
 			return err
 		}
 		i.enabled = append(i.enabled, t)
+		if i.plan.terms != "" {
+			break // they cover the other switches
+		}
 	}
 	for _, s := range i.plan.Switches {
 		if err := cluster.Servers(s.Member.Cluster()).InForce(ctx, s.Member.Name(), s.Point); err != nil {

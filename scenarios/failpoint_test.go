@@ -26,9 +26,7 @@ func TestFailpointDeposesTheLeader(t *testing.T) {
 		w.StartManager(harness.WatchOn(leader))
 
 		path := "stormwatch/alpha/" + leader.Name() + "/wal-save"
-		assert.NoError(t, failpoint.Enable(path, `return("hang")`))
-		defer failpoint.Disable(path)
-		assert.NoError(t, w.FollowOutside()) // records the fault
+		w.Inject(fault.Failpoint(alpha, path, `return("hang")`))
 
 		w.Sleep(w.Bounds().Failover())
 		assert.NotEqual(t, leader.Name(), alpha.Leader().Name())

@@ -10,8 +10,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/clientpoint"
 )
 
-var clientFailpoint = define("Failpoint", "a failpoint in the client's own Go code is switched on",
-	func(_ *harness.World, on resolvedArgs) (harness.Plan, error) {
+var anyFailpoint = define("Failpoint", "a failpoint of a member, or in the client's own Go code, is switched on",
+	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
+		if on.member != nil {
+			return planMemberPoint(w, on)
+		}
 		return harness.Plan{Do: func(context.Context) (func(context.Context) error, error) {
 			restore, err := clientpoint.Enable(on.path, on.terms)
 			if err != nil {
@@ -21,13 +24,18 @@ var clientFailpoint = define("Failpoint", "a failpoint in the client's own Go co
 		}}, nil
 	})
 
-// Failpoint switches on a failpoint of github.com/pingcap/failpoint in the manager's own code, with terms such as "return(true)". Healing
-// restores the terms that it had before. The manager must run in this process. If no code evaluates the failpoint while it is on, the run
-// is not judged, unless it fails.
+// Failpoint switches on a failpoint of github.com/pingcap/failpoint, with terms such as "return(true)". Healing restores the terms that it
+// had before.
 //
-// The checks count it as a fault on c, but a failpoint is on for the whole process: inject it once for each cluster that it affects.
+// The path stormwatch/CLUSTER/MEMBER/POINT names a point of a member of c, in the run that injects the fault. MEMBER may be a role. Package
+// point describes the points and their terms. If the terms can fail a write at wal-save, the fault blocks and heals as [FailDisk] does.
+//
+// Any other path is in the manager's own code, which must run in this process. If no code evaluates the failpoint while it is on, the run
+// is not judged, unless it fails. The checks count it as a fault on c, but such a failpoint is on for the whole process: inject it once for
+// each cluster that it affects.
 func Failpoint(c *harness.Cluster, path, terms string) Fault {
-	return Fault{clientFailpoint, arguments{cluster: c.Name(), path: path, terms: terms}}
+	member, _ := splitMemberPath(path)
+	return Fault{anyFailpoint, arguments{cluster: c.Name(), member: member, path: path, terms: terms}}
 }
 
 type (
@@ -52,15 +60,13 @@ func (pathParameter) print(a arguments) string { return escaper.Replace(a.path) 
 
 func (p pathParameter) parse(text string, into *arguments) error {
 	into.path = unescaper.Replace(text)
+	into.member, _ = splitMemberPath(into.path)
 	return p.check(into.path)
 }
 
 func (pathParameter) check(path string) error {
 	if !pathPattern.MatchString(path) {
 		return fmt.Errorf("%q is not the path of a failpoint, which is its package's import path, a slash and its name", path)
-	}
-	if strings.HasPrefix(path, "stormwatch/") {
-		return fmt.Errorf("%s is a point of a member, not of the client: switch it with failpoint.Enable or GO_FAILPOINTS", path)
 	}
 	return nil
 }
@@ -77,6 +83,9 @@ func (termsParameter) print(a arguments) string { return escaper.Replace(a.terms
 
 func (p termsParameter) parse(text string, into *arguments) error {
 	into.terms = unescaper.Replace(text)
+	if isMemberPath(into.path) {
+		return nil // Parse checks them together with the path
+	}
 	return p.check(into.terms)
 }
 
@@ -88,8 +97,11 @@ func (termsParameter) check(terms string) error {
 	return nil
 }
 
-func (p termsParameter) resolve(_ *harness.World, a arguments, into *resolvedArgs) error {
+func (p termsParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) error {
 	into.terms = a.terms
+	if isMemberPath(a.path) {
+		return resolveMemberPath(w, a, into)
+	}
 	return p.check(a.terms)
 }
 

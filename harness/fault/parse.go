@@ -31,6 +31,11 @@ func Parse(text string) (Fault, error) {
 			return Fault{}, fmt.Errorf("fault %q: %w; want %s", text, err, p.usage())
 		}
 	}
+	if isMemberPath(f.args.path) {
+		if err := checkMemberPath(f.args); err != nil {
+			return Fault{}, fmt.Errorf("fault %q: %w", text, err)
+		}
+	}
 	return f, nil
 }
 

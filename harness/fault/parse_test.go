@@ -51,7 +51,7 @@ func sampleFaults() map[string]Fault {
 		"DelayCache(1, pods, 3s)": {registry["DelayCache"], arguments{manager: 1, target: "pods", delay: 3 * time.Second}},
 		"DeleteParent(alpha)":     {registry["DeleteParent"], arguments{cluster: "alpha"}},
 
-		"Failpoint(alpha, a/b, return(1))": {clientFailpoint, arguments{cluster: "alpha", path: "a/b", terms: "return(1)"}},
+		"Failpoint(alpha, a/b, return(1))": {anyFailpoint, arguments{cluster: "alpha", path: "a/b", terms: "return(1)"}},
 
 		"AddLearner(alpha)":          {addLearner, arguments{cluster: "alpha"}},
 		"AddMember(alpha)":           {addMember, arguments{cluster: "alpha"}},

@@ -39,7 +39,7 @@ func (n namespace) release() {
 
 // prefix returns what the namespace's paths begin with.
 func (n namespace) prefix() string {
-	if n == 1 {
+	if n <= 1 {
 		return root
 	}
 	return root + strconv.Itoa(int(n)) + "/"

@@ -29,13 +29,16 @@ func Roles() []string { return []string{RoleLeader, RoleFollower, RoleWatched} }
 
 var memberName = regexp.MustCompile(`^m[1-9][0-9]*$`)
 
+// IsMemberName reports whether text has the form of a member's name, such as m1.
+func IsMemberName(text string) bool { return memberName.MatchString(text) }
+
 // ParseRef parses the output of Ref.String. The error describes the expected format.
 func ParseRef(text string) (Ref, error) {
 	cluster, member, found := strings.Cut(text, "/")
 	switch {
 	case !found || engine.Spec{Name: cluster, Members: 1}.Check() != nil:
 		return Ref{}, fmt.Errorf("member %q: want a cluster and a member in it, such as alpha/m1 or alpha/%s", text, RoleLeader)
-	case !memberName.MatchString(member) && !slices.Contains(Roles(), member):
+	case !IsMemberName(member) && !slices.Contains(Roles(), member):
 		return Ref{}, fmt.Errorf("member %q: %q is neither a member's name, such as m1, nor one of the roles %s", text, member,
 			strings.Join(Roles(), ", "))
 	}

@@ -26,8 +26,8 @@ type Trait uint16
 
 // Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and
 // Leases mean that it affects only those, and Wide that it affects the whole cluster although it names a member. Trial means that only a
-// trial can judge it, InProcess that the client must run in this process, and Job that it must be a job. Rebuilds means that it changes
-// a cluster's members or their data, and Restarts that it only stops and starts members.
+// trial can judge it, InProcess that the client must run in this process unless the fault is on a member, and Job that it must be a job.
+// Rebuilds means that it changes a cluster's members or their data, and Restarts that it only stops and starts members.
 const (
 	Once Trait = 1 << iota
 	TLS

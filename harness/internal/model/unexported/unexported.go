@@ -1,0 +1,7 @@
+// Package unexported lets the packages above package harness set fields of its types that users should not see. Package harness assigns
+// the functions when it is initialized.
+package unexported
+
+// SetTerms makes a *harness.Plan enable its fault point with failpoint's terms. The plan's switches must list the decisions that the terms
+// can yield, all at that point.
+var SetTerms func(plan any, terms string)
