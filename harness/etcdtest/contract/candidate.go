@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 )
 
 var errNoAdapter = errors.New("start is nil: want the adapter that starts your component")
@@ -30,10 +31,12 @@ func NewCache(
 	}
 
 	instances := newRegistry(entry)
-	return harness.NewCandidate(name, func(setup harness.Setup) (harness.Manager, error) {
+	c := harness.NewCandidate(name, func(setup harness.Setup) (harness.Manager, error) {
 		s := &supervisor{starter: cacheStarter(start), factsIn: instances.factsIn, registers: setup.Timing.LeaseTTL > 0}
 		return s.open(setup)
 	}, instances.workload())
+	unexported.FixIntervals(&c)
+	return c
 }
 
 // NewRegistration makes the adapter of [TestRegistration] a candidate, as [NewCache] does. The component must keep a key under a lease. Any

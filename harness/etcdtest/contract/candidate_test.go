@@ -13,6 +13,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -306,5 +308,33 @@ func TestBenchHasNoViewOfARegistration(t *testing.T) {
 	for _, c := range []bench.Case{all[0], all[len(all)-1]} { // the last has a scenario of its own
 		m := bench.Measure(t.Context(), virtual.New(t, 2), c, contract.NewRegistration("c", leaseKeeper), bench.Options{Seed: 2})
 		require.Contains(t, m.Failure, "no view to measure", c.Name)
+	}
+}
+
+func TestFixedIntervalsGetProductionTiming(t *testing.T) {
+	for _, c := range []harness.Candidate{
+		contract.NewCache("cache", nameInKey, crashOnly(0)),
+		contract.NewRegistration("registration", leaseKeeper),
+		harness.NewClient("client", nil),
+	} {
+		require.Equal(t, bound.Outside(), c.TimingOn(embedded.Engine{}), c.Name)
+		require.Equal(t, bound.Production(), c.TimingOn(virtual.New(t, 1)), c.Name)
+	}
+	require.Equal(t, bound.Compressed(), harness.NewCandidate("other", nil).TimingOn(embedded.Engine{}))
+}
+
+func TestRunMayReplaceProductionTiming(t *testing.T) {
+	testutil.Long(t)
+	c := contract.NewCache("c", nameInKey, crashOnly(0))
+	c.Timing = func(suggested harness.ManagerTiming) harness.ManagerTiming {
+		return harness.ManagerTiming{Poll: 2 * suggested.BackoffCap}
+	}
+	s := harness.Scenario{Name: "test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(*harness.World) {}}
+
+	compressed := bound.Compressed()
+	for want, set := range map[bound.Timing]*bound.Timing{bound.Outside(): nil, compressed: &compressed} {
+		r := harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Timing: set})
+		require.Equal(t, want.Election, r.Record.Timing.Election)
+		require.Equal(t, 2*want.BackoffCap, r.Record.Timing.Poll)
 	}
 }
