@@ -107,7 +107,7 @@ var All = []Kind{
 	{"ExpireTokens", "CLUSTER", Once | Auth, "", 2, NoMember},
 	{"FailDisk", "MEMBER", Restarts, "dead", 3, OneMember},
 	{"FailRequest", "MEMBER METHOD", 0, "", 3, NoMember},
-	{"Failpoint", "CLUSTER PATH TERMS", InProcess, "", 0, NoMember},
+	{"Failpoint", "CLUSTER PATH TERMS", InProcess, "", 0, OneMember},
 	{"Freeze", "MEMBER", 0, "frozen", 7, OneMember},
 	{"HalfOpen", "MEMBER", Once, "half open", 4, NoMember},
 	{"HalfOpenAPIServer", "MANAGER", Once, "half open", 0, NoMember},
