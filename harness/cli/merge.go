@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +28,7 @@ func newMerge(c Catalogue) *cobra.Command {
 			"it, the new ones first.\n\n" +
 			knownHelp +
 			"Exit status: 0 if no failure is new; 1 if one is; 2 on a usage error; 3 if more runs were not judged than --unjudged " +
-			"allows, there are no runs, a shard is missing, or the results cannot be read.",
+			"allows, there are no runs, a shard is missing or unfinished, or the results cannot be read.",
 		Example: "  merge night\n" +
 			"  merge night --plot night.svg\n" +
 			"  merge shard-0 shard-1 --known known-failures.txt",
@@ -89,6 +90,8 @@ func checkComplete(s *soak.Summary) error {
 		return incompleteError{errors.New("the soak has no runs, so nothing was tested")}
 	case len(s.MissingShards) > 0:
 		return incompleteError{fmt.Errorf("shard %s has no runs here: name its directory, or resume it", s.MissingShards[0])}
+	case len(s.Unfinished) > 0:
+		return incompleteError{fmt.Errorf("the soak is unfinished in %s: wait for it, or resume it", strings.Join(s.Unfinished, ", "))}
 	}
 	return nil
 }

@@ -2,16 +2,20 @@ package cli
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
@@ -30,6 +34,22 @@ func writeShard(t *testing.T, shard soak.Shard, lines ...soak.Line) (dir string)
 		text = append(append(text, line...), '\n')
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "runs.jsonl"), text, 0o644))
+	return dir
+}
+
+// interruptedSoak runs a soak of four hours that is interrupted after its first run.
+func interruptedSoak(t *testing.T, result harness.Result) (dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	require.NoError(t, soak.Run(ctx, soak.Config{
+		Params: soak.Params{Version: soak.Version, First: 1, Last: 4, For: soak.Length(4 * time.Hour), Engine: virtualName, Manager: "mine"},
+		Dir:    dir,
+		Draw:   func(uint64) schedule.Schedule { return schedule.Schedule{} },
+		Run:    func(context.Context, uint64, schedule.Schedule) *harness.Result { return &result },
+		Done:   func(soak.Line) { interrupt() },
+	}))
 	return dir
 }
 
@@ -116,6 +136,7 @@ func TestIncompleteMergeIsNoPass(t *testing.T) {
 	pass := func(seed uint64, of int) string {
 		return writeShard(t, soak.Shard{Index: int(seed) % of, Of: of}, soak.Line{Seed: seed, Outcome: record.Passed})
 	}
+	failure := harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{{Oracle: "freshness", Outcome: record.Failed}}}
 	for name, tc := range map[string]struct {
 		dirs []string
 		want int
@@ -126,6 +147,8 @@ func TestIncompleteMergeIsNoPass(t *testing.T) {
 		"a missing quarter":       {[]string{pass(1, 2), pass(2, 4)}, exitNotJudged},
 		"a half and two quarters": {[]string{pass(1, 2), pass(2, 4), pass(4, 4)}, exitPassed},
 		"a new failure":           {[]string{writeShard(t, soak.Shard{Index: 1, Of: 2}, failedRun(1, "Kill"))}, exitFailed},
+		"unfinished":              {[]string{interruptedSoak(t, harness.Result{Outcome: record.Passed})}, exitNotJudged},
+		"unfinished and failed":   {[]string{interruptedSoak(t, failure)}, exitFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "night.xml")

@@ -18,15 +18,21 @@ import (
 func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	t := newTally()
 	var all, present []Params // a shard that was stopped before its first run is as good as missing
+	var unfinished []string
 	var speed Speed
 	for _, dir := range dirs {
-		p, err := ReadParams(dir)
+		saved, err := readSaved(dir)
 		if errors.Is(err, os.ErrNotExist) {
 			return nil, nil, fmt.Errorf("%s is not a soak directory: %w", dir, err)
 		}
 		if err != nil {
 			return nil, nil, err
 		}
+		if saved.Unfinished {
+			unfinished = append(unfinished, dir)
+		}
+
+		p := saved.Params
 		if len(all) > 0 {
 			if differ := all[0].withoutShard().differences(p.withoutShard()); len(differ) > 0 {
 				return nil, nil, fmt.Errorf("%s and %s are not from the same soak: %s", dirs[0], dir, strings.Join(differ, "; "))
@@ -54,6 +60,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	s.Manager, s.Engine = cmp.Or(all[0].Program, all[0].Manager), all[0].Engine
 	s.Speed.Elapsed, s.Speed.PerSecond = speed.Elapsed, speed.PerSecond
 	s.MissingShards = missingShards(all, present)
+	s.Unfinished = unfinished
 	return s, append(notes, s.missingNotes(all[0].withoutShard())...), nil
 }
 

@@ -39,6 +39,13 @@ type Params struct {
 	Known   string `json:"known,omitempty"`
 }
 
+// savedParams are the contents of the parameters' file.
+type savedParams struct {
+	Params
+	// Unfinished is set from each start of the soak until it ends by itself, so that even a kill leaves it set.
+	Unfinished bool `json:"unfinished,omitempty"`
+}
+
 // Length is a duration whose text is like 1h30m.
 type Length time.Duration
 
@@ -141,17 +148,22 @@ func Files(dir string) []string {
 
 // ReadParams reads the parameters of the soak in a directory. The error is os.ErrNotExist if there is none.
 func ReadParams(dir string) (Params, error) {
+	saved, err := readSaved(dir)
+	return saved.Params, err
+}
+
+func readSaved(dir string) (savedParams, error) {
 	name := filepath.Join(dir, paramsFile)
 	text, err := os.ReadFile(name)
 	if err != nil {
-		return Params{}, err
+		return savedParams{}, err
 	}
-	var p Params
+	var p savedParams
 	if err := json.Unmarshal(text, &p); err != nil {
-		return Params{}, &FileError{File: name, Err: err}
+		return savedParams{}, &FileError{File: name, Err: err}
 	}
 	if p.Version != Version {
-		return Params{}, &FileError{File: name, Err: versionError(p.Version)}
+		return savedParams{}, &FileError{File: name, Err: versionError(p.Version)}
 	}
 	p.Manager = redact.HideFlags(p.Manager) // the file may contain a password
 	return p, nil
@@ -161,8 +173,14 @@ func versionError(version int) error {
 	return fmt.Errorf("it has version %d, but this program reads %d", version, Version)
 }
 
-// write keeps the parameters in a directory.
+// write keeps the parameters in a directory. It does not change whether the soak is unfinished.
 func (p Params) write(dir string) error {
+	saved, _ := readSaved(dir) // a new soak has none
+	saved.Params = p
+	return saved.save(dir)
+}
+
+func (p savedParams) save(dir string) error {
 	text, err := json.MarshalIndent(p, "", "  ")
 	if err != nil {
 		return err
@@ -172,4 +190,15 @@ func (p Params) write(dir string) error {
 		return &FileError{File: name, Err: err}
 	}
 	return nil
+}
+
+// setUnfinished records whether the soak in a directory has yet to end by itself.
+func setUnfinished(dir string, unfinished bool) error {
+	saved, err := readSaved(dir)
+	if err != nil {
+		return &FileError{File: filepath.Join(dir, paramsFile), Err: err}
+	}
+
+	saved.Unfinished = unfinished
+	return saved.save(dir)
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -256,4 +257,72 @@ func TestSoakAbortsAfterConsecutiveUnjudgedRuns(t *testing.T) {
 	require.ErrorIs(t, err, ErrHopeless)
 	require.ErrorContains(t, err, "no space left on device")
 	require.LessOrEqual(t, len(linesOf(t, dir)), 150)
+}
+
+func TestSoakRecordsWhetherItEndedByItself(t *testing.T) {
+	isUnfinished := func(t *testing.T, dir string) bool {
+		s, _, err := Merge(dir)
+		require.NoError(t, err)
+		return len(s.Unfinished) > 0
+	}
+
+	for name, test := range map[string]struct {
+		length              time.Duration
+		interruptAt, enough uint64 // seeds
+		wantUnfinished      bool
+	}{
+		"all seeds":                       {},
+		"time is up":                      {length: 5 * time.Second},
+		"a line is enough":                {enough: 3},
+		"interrupted":                     {interruptAt: 3, wantUnfinished: true},
+		"interrupted with time left":      {length: 5 * time.Second, interruptAt: 3, wantUnfinished: true},
+		"interrupted after the last seed": {interruptAt: 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, interrupt := context.WithCancel(t.Context())
+				defer interrupt()
+				c := testConfig(t.TempDir())
+				c.Last = 10
+				c.Workers = 1
+				c.For = Length(test.length)
+				c.Enough = func(l Line) bool { return l.Seed == test.enough }
+				c.Run = func(ctx context.Context, seed uint64, s schedule.Schedule) *harness.Result {
+					time.Sleep(time.Second)
+					return fakeRun(ctx, seed, s)
+				}
+				c.Done = func(l Line) {
+					assert.True(t, isUnfinished(t, c.Dir), "a kill would leave this")
+					if l.Seed == test.interruptAt {
+						interrupt()
+					}
+				}
+				require.NoError(t, Run(ctx, c))
+				require.Equal(t, test.wantUnfinished, isUnfinished(t, c.Dir))
+
+				c.Resume = true
+				c.For *= 2
+				require.NoError(t, Run(t.Context(), c))
+				require.False(t, isUnfinished(t, c.Dir))
+			})
+		})
+	}
+}
+
+func TestRefusedResumeKeepsUnfinishedState(t *testing.T) {
+	for _, unfinished := range []bool{false, true} {
+		c := testConfig(t.TempDir())
+		c.Last = 3
+		require.NoError(t, Run(t.Context(), c))
+		require.NoError(t, setUnfinished(c.Dir, unfinished))
+
+		c.Resume = true
+		c.For = Length(time.Hour)
+		c.Draw = func(seed uint64) schedule.Schedule { return fakeDraw(seed + 1) }
+		require.ErrorContains(t, Run(t.Context(), c), "another version")
+
+		saved, err := readSaved(c.Dir)
+		require.NoError(t, err)
+		require.Equal(t, unfinished, saved.Unfinished)
+	}
 }
