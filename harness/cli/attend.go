@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -153,18 +154,22 @@ func (a *attendFlags) run(cmd *cobra.Command) (err error) {
 		}
 	})
 	appendJobSummary(cmd, func(markdown io.Writer) { external.markdown(markdown, parts.results) })
-	return errors.Join(err, cause, resultsError(partsWithWrites(parts.results)))
+	return errors.Join(err, cause, resultsError(decisiveParts(parts.results)))
 }
 
-// partsWithWrites returns the parts that had writes, or all parts if none did. A quiet hour must not affect the outcome of the others.
-func partsWithWrites(parts []*harness.Result) []*harness.Result {
+// decisiveParts returns the parts that decide the exit status. An hour that was only quiet, or that ended during a restart, must not
+// affect the outcome of the others.
+func decisiveParts(parts []*harness.Result) []*harness.Result {
+	last := parts[len(parts)-1]
 	active := slices.DeleteFunc(slices.Clone(parts), func(r *harness.Result) bool {
-		unjudged := func(o oracle.Oracle) bool {
-			return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool {
-				return v.Oracle == o.Name() && v.Outcome == record.NotJudged
-			})
+		reasons := slices.DeleteFunc(slices.Clone(r.Verdicts), func(v record.Verdict) bool { return v.Outcome != record.NotJudged })
+		isSerious := func(v record.Verdict) bool {
+			if v.Rule == rule.NotReturned {
+				return r == last
+			}
+			return v.Oracle != oracle.Load{}.Name()
 		}
-		return r.Outcome == record.NotJudged && unjudged(oracle.Load{}) && !unjudged(oracle.Promises{})
+		return r.Outcome == record.NotJudged && len(reasons) > 0 && !slices.ContainsFunc(reasons, isSerious)
 	})
 	if len(active) == 0 {
 		return parts

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -148,6 +149,10 @@ func TestAttendWarnsAboutSuspiciousFlags(t *testing.T) {
 
 func TestQuietHourDoesNotAffectOutcome(t *testing.T) {
 	quiet := &harness.Result{Outcome: record.NotJudged, Verdicts: []record.Verdict{{Oracle: "load", Outcome: record.NotJudged}}}
+	unjudged := func(check, why string) *harness.Result {
+		return &harness.Result{Outcome: record.NotJudged, Verdicts: []record.Verdict{{Oracle: check, Outcome: record.NotJudged, Rule: why}}}
+	}
+	away := unjudged("availability", rule.NotReturned)
 	broken := &harness.Result{Outcome: record.NotJudged, Cause: "the disk is full"}
 	passed, failed := &harness.Result{Outcome: record.Passed}, &harness.Result{Outcome: record.Failed}
 	for _, test := range []struct {
@@ -158,8 +163,11 @@ func TestQuietHourDoesNotAffectOutcome(t *testing.T) {
 		{[]*harness.Result{quiet, failed}, errFailed},
 		{[]*harness.Result{quiet, quiet}, errNotJudged},
 		{[]*harness.Result{broken, passed}, errNotJudged},
+		{[]*harness.Result{away, passed}, nil},
+		{[]*harness.Result{passed, away}, errNotJudged},
+		{[]*harness.Result{failed, away}, errFailed},
 	} {
-		require.ErrorIs(t, resultsError(partsWithWrites(test.hours)), test.want)
+		require.ErrorIs(t, resultsError(decisiveParts(test.hours)), test.want)
 	}
 }
 

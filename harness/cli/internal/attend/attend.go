@@ -49,6 +49,8 @@ type Options struct {
 	// Programs are the programs to check. Each is running already, and has a View, Ask, Probe or Leads, or else reports its state on In.
 	Programs []program.Exec
 	In       io.Reader
+	// Timed means that the session has a length, so the end of In means that the program has exited early.
+	Timed bool
 	// Values puts the values of keys in records. Otherwise records contain only hashes.
 	Values bool
 	// Timing is the programs' timing, and Within how old a view may be at any time. Zero: as old as after a change.
@@ -83,6 +85,7 @@ type Session struct {
 	programs []*program.Program
 	workload *cluster.Workload
 	writes   atomic.Int64            // how often the key of Write has been tried
+	exited   atomic.Bool             // see Options.Timed
 	fail     context.CancelCauseFunc // aborts the session; the first cause wins
 	tasks    sync.WaitGroup
 
@@ -168,6 +171,7 @@ func (sess *Session) Run(ctx context.Context, onStart func()) error {
 	cause := context.Cause(runCtx)
 	if errors.Is(cause, errInputEnded) {
 		sess.Report(errInputEnded.Error())
+		sess.exited.Store(sess.Timed)
 	}
 	sess.close()
 	_ = run.PollUntil(work, time.Second, step) // earlier writes may still be in flight

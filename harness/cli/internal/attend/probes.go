@@ -18,10 +18,14 @@ type monitor struct {
 	index          int
 	probes, failed int
 	last           record.Probe
+	lastSuccess    time.Duration
 }
 
 // hasSucceeded reports whether a probe has ever succeeded.
 func (m *monitor) hasSucceeded() bool { return m.probes > m.failed }
+
+// failingFor returns for how long no probe has succeeded; zero without a probe.
+func (m *monitor) failingFor() time.Duration { return m.last.To - m.lastSuccess }
 
 // Probe forwards a probe to each window in which it began.
 func (m *monitor) Probe(p record.Probe) {
@@ -30,6 +34,8 @@ func (m *monitor) Probe(p record.Probe) {
 	defer a.mu.Unlock()
 	if m.probes, m.last = m.probes+1, p; p.Error != "" {
 		m.failed++
+	} else {
+		m.lastSuccess = p.To
 	}
 	a.eachWindow(func(w *window) {
 		one, shift := p, a.Now()-w.run.Elapsed()

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
@@ -70,6 +71,29 @@ func TestProbesMayFailBrieflyAfterUnseenFault(t *testing.T) {
 		_, all := runProbedSession(t, 2*time.Minute, c.fails, c.unread)
 		v := oracle.JudgeBy(all[0], oracle.Availability{})[0]
 		require.Equal(t, c.want, v.Outcome, "%s: %v", name, v)
+	}
+}
+
+func TestProbesCountWhileViewIsAway(t *testing.T) {
+	for fails, want := range map[time.Duration]record.Outcome{40: record.Passed, 120: record.Failed} {
+		_, all := runProbedSession(t, 2*time.Minute, between(30, fails), between(0, 0))
+		all[0].Others[0].Tenures[0].To = 35 * time.Second
+		v := oracle.JudgeBy(all[0], oracle.Availability{})[0]
+		require.Equal(t, want, v.Outcome, v)
+	}
+}
+
+func TestProbeMustSucceedAgainByTheEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		fails func(time.Duration) bool
+		want  record.Outcome
+	}{
+		"it returns":              {between(110, 118), record.Passed},
+		"it is excused, but away": {between(110, 200), record.NotJudged},
+		"a failure outranks that": {between(30, 200), record.Failed},
+	} {
+		_, all := runProbedSession(t, 2*time.Minute, c.fails, between(0, 0))
+		require.Equal(t, c.want, harness.Judged(harness.Result{}, all[0]).Outcome, name)
 	}
 }
 

@@ -10,7 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -26,6 +28,7 @@ type window struct {
 	members    []string // the members in the record
 	events     int
 	ends       time.Time // when it is to end; zero: not yet
+	ended      bool
 }
 
 const (
@@ -264,9 +267,12 @@ func (sess *Session) tick() (over []*window, growing *window) {
 		if w.ends.IsZero() && (now.Sub(w.began) > sess.Window || w.events > maxEvents) {
 			w.ends = now.Add(overlap)
 		}
-		if w.observe(w.ends.IsZero() || now.Before(w.ends)); w.ends.IsZero() {
+		if w.ends.IsZero() {
 			growing = w
+		} else if !now.Before(w.ends) {
+			w.end()
 		}
+		w.observe(!w.ended)
 	}
 	select {
 	case <-sess.state.loaded:
@@ -292,8 +298,39 @@ func (sess *Session) close() {
 	sess.closed = true
 	sess.eachWindow(func(w *window) {
 		w.ends = time.Now()
-		w.observe(false)
+		w.end()
 	})
+}
+
+// end stops observing. A program that is away then has not shown that it copes, so the window is not judged, unless a check fails.
+func (w *window) end() {
+	if w.ended {
+		return
+	}
+	w.ended = true
+	w.observe(false)
+
+	for i := range w.session.programs {
+		if why := w.session.absence(i); why != "" {
+			w.run.Recorder.Check(record.Expectation{Verdict: record.Verdict{
+				Oracle: oracle.Availability{}.Name(), Outcome: record.NotJudged, Rule: rule.NotReturned,
+				Evidence: fmt.Sprintf("program %d had not returned at the end: %s", i+1, why),
+			}})
+		}
+	}
+}
+
+// absence says why a program counts as away; empty if it does not. The caller holds sess.mu.
+func (sess *Session) absence(i int) string {
+	switch {
+	case sess.exited.Load():
+		return errInputEnded.Error()
+	case sess.unresponsive[i]:
+		return "its view does not answer"
+	case len(sess.Locks) == 0 && sess.monitors[i].failingFor() > maxSilence: // the probe of a standby may always fail
+		return "its probe fails"
+	}
+	return ""
 }
 
 // finished reports whether the last window has ended.

@@ -27,7 +27,7 @@ func TestHarnessStallIsNotChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var judged *record.Record
 		a := New(Options{
-			Timing: bound.Outside(), Report: func(string) {},
+			Programs: []program.Exec{{}}, Timing: bound.Outside(), Report: func(string) {},
 			Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r },
 		})
 		a.programs, a.unresponsive = []*program.Program{{}}, make([]bool, 1)

@@ -35,9 +35,17 @@ func Counted(r *record.Record, all []*record.Record) []record.Probe {
 	}
 	excused := trouble.Union(exemptSpans(r), standbySpans(r, all))
 	return slices.DeleteFunc(slices.Clone(r.Probes[first:]), func(p record.Probe) bool {
-		running := slices.ContainsFunc(r.Tenures, func(t record.Tenure) bool { return t.From <= p.From && p.To <= r.Until(t) })
-		return !running || p.From < r.ManagerReady || excused.Overlaps(span(p))
+		return !shouldRun(r, p) || p.From < r.ManagerReady || excused.Overlaps(span(p))
 	})
+}
+
+// shouldRun reports whether an instance was meant to run during a probe. On an external cluster the harness never stops it, and a tenure
+// ends when its view does not answer.
+func shouldRun(r *record.Record, p record.Probe) bool {
+	if r.Beside > 0 {
+		return len(r.Tenures) > 0
+	}
+	return slices.ContainsFunc(r.Tenures, func(t record.Tenure) bool { return t.From <= p.From && p.To <= r.Until(t) })
 }
 
 // Outage returns the probes from the first window with too many failures to the last failure; none if there is no such window.

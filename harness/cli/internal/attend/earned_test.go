@@ -1,0 +1,61 @@
+package attend_test
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// editedProgram is a polling program whose views pass through edit, which also gets the time since the program's start.
+func editedProgram(
+	edit func(since time.Duration, view map[string]any) map[string]any,
+) func(context.Context, harness.Target, func(map[string]any)) {
+	return func(ctx context.Context, target harness.Target, report func(map[string]any)) {
+		began := time.Now()
+		pollingProgram(ctx, target, func(view map[string]any) { report(edit(time.Since(began), view)) })
+	}
+}
+
+func TestProgramMustReturnByTheEnd(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for returns, want := range map[time.Duration]record.Outcome{35 * time.Second: record.Passed, time.Hour: record.NotJudged} {
+		dies := editedProgram(func(since time.Duration, view map[string]any) map[string]any {
+			if since > 15*time.Second && since < returns {
+				view["revision"] = "invalid, which counts as no answer"
+			}
+			return view
+		})
+		s := runSession(t, dies, nil, func(w *harness.World) {
+			w.StartManager()
+			w.Sleep(10 * time.Second)
+			hang := w.Inject(fault.HangDisk(w.Cluster("alpha").Followers()[0]))
+			w.Sleep(30 * time.Second)
+			hang.Heal()
+			w.Sleep(10 * time.Second)
+		})
+		require.NoError(t, s.err)
+		require.Equal(t, want, s.results[0].Outcome, s.results[0].String())
+	}
+}
+
+func TestInputMustLastAsLongAsTimedSession(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for timed, want := range map[bool]record.Outcome{false: record.Passed, true: record.NotJudged} {
+		endsEarly := func(o *attend.Options) {
+			o.Timed = timed
+			input := o.In.(io.Closer)
+			time.AfterFunc(20*time.Second, func() { _ = input.Close() })
+		}
+		s := runSession(t, pollingProgram, endsEarly, runOneMinute)
+		require.Equal(t, want, s.results[0].Outcome, s.results[0].String())
+	}
+}
