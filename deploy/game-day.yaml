@@ -1,5 +1,5 @@
 # A nightly game day: Chaos Mesh slows down each member's disk in turn, while attend monitors a service. See docs/reference/game-days.md.
-# Fill in your own names and image. Both schedules are in UTC, unless you have given Chaos Mesh another time zone.
+# Fill in your own names, the image and --write. Both schedules are in UTC, unless you have given Chaos Mesh another time zone.
 apiVersion: chaos-mesh.org/v1alpha1
 kind: Schedule
 metadata: {name: etcd-disks, namespace: staging}
@@ -42,11 +42,13 @@ spec:
             - name: stormwatch
               image: registry.example.com/stormwatch:TAG
               # attend also passes if Chaos Mesh has done nothing, so the last command requires that it has seen a fault on each member.
+              # A stuck view shows only if something is written. Replace KEY=VALUE with a key and value that your service shows, and that
+              # attract no traffic, such as a disabled instance. The value needs {n}, which counts up.
               command: [sh, -ec]
               args:
                 - |
                   trap 'kill -TERM $!; wait $!; exit 3' TERM
                   stormwatch attend --endpoints http://etcd-0.etcd:2379,http://etcd-1.etcd:2379,http://etcd-2.etcd:2379 \
-                    --watches /services/ --view http://my-service:8080/view --for 30m --json day.jsonl &
+                    --watches /services/ --view http://my-service:8080/view --write 'KEY=VALUE' --for 30m --json day.jsonl &
                   wait $!
                   grep -q '"rule":"each member"' day.jsonl || { echo "not tested: some member had no fault"; exit 3; }

@@ -122,6 +122,17 @@ func TestGameDayNeedsAFaultOnEachMember(t *testing.T) {
 	}
 }
 
+// No key is safe to write in everybody's cluster, so attend must refuse the manifest as it stands.
+func TestGameDayNeedsAKeyToWrite(t *testing.T) {
+	write := captures(t, `--write ('.*')`, readRepoFile(t, "deploy/game-day.yaml"))
+	require.Len(t, write, 1)
+
+	script := "stormwatch attend --endpoints http://localhost:0 --watches /services/ --write " + write[0]
+	output, code := runNightlyScript(t, t.TempDir(), nil, "sh", "-c", script)
+	require.Equal(t, 2, code, output)
+	require.Contains(t, output, "want a key and a value")
+}
+
 func TestNightlyWorkflowFailsOnNewFailures(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

@@ -167,7 +167,7 @@ func decisiveParts(parts []*harness.Result) []*harness.Result {
 			if v.Rule == rule.NotReturned {
 				return r == last
 			}
-			return v.Oracle != oracle.Load{}.Name()
+			return v.Rule == rule.QuietTrouble || v.Oracle != oracle.Load{}.Name()
 		}
 		return r.Outcome == record.NotJudged && len(reasons) > 0 && !slices.ContainsFunc(reasons, isSerious)
 	})

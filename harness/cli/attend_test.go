@@ -166,6 +166,7 @@ func TestQuietHourDoesNotAffectOutcome(t *testing.T) {
 		{[]*harness.Result{away, passed}, nil},
 		{[]*harness.Result{passed, away}, errNotJudged},
 		{[]*harness.Result{failed, away}, errFailed},
+		{[]*harness.Result{unjudged("load", rule.QuietTrouble), passed}, errNotJudged},
 	} {
 		require.ErrorIs(t, resultsError(decisiveParts(test.hours)), test.want)
 	}

@@ -59,3 +59,43 @@ func TestInputMustLastAsLongAsTimedSession(t *testing.T) {
 		require.Equal(t, want, s.results[0].Outcome, s.results[0].String())
 	}
 }
+
+func TestLongTroubleNeedsAWrite(t *testing.T) {
+	testutil.SkipIfShort(t)
+	hang := func(c *harness.Cluster) fault.Fault { return fault.HangDisk(c.Followers()[0]) }
+	outage := func(c *harness.Cluster) fault.Fault { return fault.LoseQuorum(c) }
+	for name, test := range map[string]struct {
+		fault       func(*harness.Cluster) fault.Fault
+		length      time.Duration
+		writesAfter bool
+		want        record.Outcome
+	}{
+		"a long hang":                    {hang, 30 * time.Second, true, record.NotJudged},
+		"a short hang":                   {hang, 8 * time.Second, true, record.Passed},
+		"an outage":                      {outage, 30 * time.Second, false, record.NotJudged},
+		"an outage with writes after it": {outage, 30 * time.Second, true, record.Passed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := runSession(t, pollingProgram, nil, func(w *harness.World) {
+				alpha := w.Cluster("alpha")
+				w.StartManager()
+				w.Sleep(10 * time.Second)
+				resume := alpha.PauseLoad()
+				w.Sleep(3 * time.Second)
+				trouble := w.Inject(test.fault(alpha))
+				w.Sleep(test.length)
+				trouble.Heal()
+				w.Sleep(10 * time.Second)
+				if test.writesAfter {
+					resume()
+				}
+				w.Sleep(20 * time.Second)
+			})
+			require.NoError(t, s.err)
+			require.Equal(t, test.want, s.results[0].Outcome, s.results[0].String())
+			if test.want == record.NotJudged {
+				require.Contains(t, s.results[0].Cause, "was written during")
+			}
+		})
+	}
+}
