@@ -246,6 +246,9 @@ func (r *Record) CalmAt(cluster string, at time.Duration) time.Duration {
 // began after the view was first complete, or at the start bound. Without a view there may be no updates, and a view from probes may
 // always be one behind, so then it ends when the manager is ready.
 func (r *Record) startupSpan(t Tenure) trouble.Span {
+	if r.WasRunning && t.From == r.Tenures[0].From {
+		return trouble.Span{From: t.From, To: t.From}
+	}
 	start := trouble.Span{From: t.From, To: t.From + r.StartBound(t.Cluster), Why: "the manager has just been given the cluster"}
 	if (r.Viewless || r.viewIsSampled()) && r.ManagerReady > t.From {
 		start.To = min(start.To, r.ManagerReady)

@@ -14,6 +14,11 @@ func (r *Recorder) ManagerStarted() {
 	r.update(func(at time.Duration, rec *Record) { rec.ManagerStart = at })
 }
 
+// ManagerWasRunning records that the manager showed data before the record began.
+func (r *Recorder) ManagerWasRunning() {
+	r.update(func(_ time.Duration, rec *Record) { rec.WasRunning = true })
+}
+
 // ManagerReady records that the manager's views are fresh, and that it is attached as the scenario wanted.
 func (r *Recorder) ManagerReady() {
 	r.update(func(at time.Duration, rec *Record) { rec.ManagerReady = at })

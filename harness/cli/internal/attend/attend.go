@@ -99,6 +99,7 @@ type Session struct {
 	pendingRevision int64         // after an outage, the watches may still owe writes up to this revision
 	unreachable     bool          // no member answers any more
 	lastTick        time.Time     // when the programs were last sampled
+	opened          bool          // a window has opened
 	closed          bool          // no more windows will open
 	unresponsive    []bool        // which programs do not answer
 }

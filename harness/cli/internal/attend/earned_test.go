@@ -99,3 +99,40 @@ func TestLongTroubleNeedsAWrite(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyStartingProgramGetsTimeToStart(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const second = time.Second
+	for name, test := range map[string]struct {
+		emptyUntil, awayUntil time.Duration
+		want                  record.Outcome
+	}{
+		"it runs already": {want: record.Failed},
+		"it starts":       {emptyUntil: 3 * second, want: record.Passed},
+		"it restarts":     {awayUntil: 12 * second, want: record.Passed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var first map[string]any
+			frozen := editedProgram(func(since time.Duration, view map[string]any) map[string]any {
+				if keys, _ := view["keys"].(map[string]string); first == nil && len(keys) > 0 {
+					first = view
+				}
+				switch {
+				case since < test.emptyUntil:
+					return map[string]any{}
+				case since > 2*second && since < test.awayUntil:
+					return map[string]any{"revision": "invalid, which counts as no answer"}
+				case first != nil && since < test.awayUntil+22*second:
+					return first
+				}
+				return view
+			})
+			s := runSession(t, frozen, nil, func(w *harness.World) {
+				w.Sleep(2 * second) // for the first keys
+				runOneMinute(w)
+			})
+			require.NoError(t, s.err)
+			require.Equal(t, test.want, s.results[0].Outcome, s.results[0].String())
+		})
+	}
+}

@@ -80,15 +80,21 @@ func (sess *Session) openWindow() {
 	}
 	w.commit(time.Time{}, initial)
 	w.events = 0 // the initial keys do not count
-	for i := range sess.programs {
+
+	isFirst := !sess.opened // a later one may begin during a restart, and the previous one covers its start
+	for i, p := range sess.programs {
 		if i > 0 {
 			r = w.run.Recorder.Fork()
 		}
 		r.ManagerStarted()
 		r.ManagerReady()
+		if isFirst && p.WasRunning() && !sess.unresponsive[i] {
+			r.ManagerWasRunning()
+		}
 		w.managers = append(w.managers, r)
 	}
 	sess.windows = append(sess.windows, w)
+	sess.opened = true
 }
 
 // staleValues returns the values that the programs show and the cluster no longer has. They count as earlier writes.

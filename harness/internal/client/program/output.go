@@ -87,7 +87,12 @@ func (p *Program) storeReport(all views.Views, err error) {
 			now[cluster] = r
 		}
 	}
-	if p.reports, p.reportErr = now, err; err == nil {
+	p.reports = now
+	p.reportErr = err
+	if !p.everReported && !p.hasData(p.ClusterName) {
+		p.startedLate = true
+	}
+	if err == nil {
 		p.lastValid, p.everReported = time.Now(), true
 	}
 	p.hasOwned = p.hasOwned || p.holdsLock()

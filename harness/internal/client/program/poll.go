@@ -40,6 +40,9 @@ func (p *Program) pollCommand(ctx context.Context, e Exec) {
 		select {
 		case <-process.Ended():
 			answered(0)
+			p.mu.Lock()
+			p.startedLate = p.startedLate || !p.everReported
+			p.mu.Unlock()
 			<-time.After(p.Run.Timing().Observe)
 		case <-ctx.Done():
 			answered(0)

@@ -77,6 +77,7 @@ type Program struct {
 	lines        int    // how many lines its log has
 	printsViews  bool   // it has printed a view
 	everReported bool   // it has shown a view, possibly before a restart
+	startedLate  bool   // its first answer had no data
 	stopPolling  func() // stops querying the program
 	stop         func() // ends the program too; nil while it does not run
 

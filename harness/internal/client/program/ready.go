@@ -27,6 +27,17 @@ func (p *Program) HasReported() bool {
 	return p.everReported
 }
 
+// WasRunning reports whether a program that others have started showed data from ClusterName in its first answer. A probe that is the view
+// has only one value to show, so it is enough that it has succeeded.
+func (p *Program) WasRunning() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ProbeView {
+		return p.probes.everSucceeded
+	}
+	return p.everReported && !p.startedLate
+}
+
 // missing returns the clusters from which the program has shown no data. The caller holds the program's mu.
 func (l *Launch) missing() []cluster.Target {
 	return slices.DeleteFunc(slices.Clone(l.targets), func(t cluster.Target) bool { return l.program.hasData(t.Cluster) })
