@@ -114,6 +114,22 @@ func TestAttendJudgesOnlyWithWrites(t *testing.T) {
 	<-s.done
 }
 
+func TestAttendNeedsAnAnswerAtTheEnd(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	ctx, end := context.WithCancel(t.Context())
+	defer end()
+	s := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--write", "/app/limit={n}")
+	endpoint := regexp.MustCompile(`(?m)^alpha (http://\S+)$`).FindStringSubmatch(s.stdout.String())[1]
+	answersOnce := "mkdir " + filepath.Join(t.TempDir(), "asked") + ` && echo '{"clusters":[{"cluster":"etcd","keys":{"/app/limit":"1"}}]}'`
+
+	got := call(ctx, "attend", "--endpoints", endpoint, "--watches", "/app/", "--ask", answersOnce, "--within", "1m", "--for", "10s")
+	require.Equal(t, exitNotJudged, got.code, "%s%s", got.stdout, got.stderr)
+	require.Contains(t, got.stdout, "program 1 had not returned at the end")
+	end()
+	<-s.done
+}
+
 func TestAttendReportsEachFailureOnce(t *testing.T) {
 	p := attendResults{flags: &attendFlags{views: []string{"http://one/view", "http://two/view"}}, reportedUntil: map[string]time.Time{}}
 	began, second := time.Date(2026, 12, 22, 3, 0, 0, 0, time.UTC), time.Second

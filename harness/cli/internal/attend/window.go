@@ -333,6 +333,8 @@ func (sess *Session) absence(i int) string {
 		return errInputEnded.Error()
 	case sess.unresponsive[i]:
 		return "its view does not answer"
+	case sess.programs[i].AskFailingFor() > maxSilence:
+		return "its --ask prints no view"
 	case len(sess.Locks) == 0 && sess.monitors[i].failingFor() > maxSilence: // the probe of a standby may always fail
 		return "its probe fails"
 	}

@@ -40,13 +40,27 @@ func (p *Program) pollCommand(ctx context.Context, e Exec) {
 		select {
 		case <-process.Ended():
 			answered(0)
-			p.mu.Lock()
-			p.startedLate = p.startedLate || !p.everReported
-			p.mu.Unlock()
+			p.recordAskExit()
 			<-time.After(p.Run.Timing().Observe)
 		case <-ctx.Done():
 			answered(0)
 		}
 		process.Kill()
 	}
+}
+
+func (p *Program) recordAskExit() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lastAsk = time.Now()
+	if !p.everReported {
+		p.startedLate = true
+	}
+}
+
+// AskFailingFor returns for how long Exec.Ask has exited without printing a view.
+func (p *Program) AskFailingFor() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(0, p.lastAsk.Sub(p.lastValid))
 }

@@ -70,6 +70,7 @@ type Program struct {
 	changed      chan struct{}     // gets a signal when reports changes
 	reportErr    error             // what was wrong with the latest view
 	lastValid    time.Time         // when the last valid view arrived
+	lastAsk      time.Time         // when Exec.Ask last exited
 	hasFacts     bool              // it has shown facts
 	hasOwned     bool              // it has owned something
 	process      *supervisor.Program
