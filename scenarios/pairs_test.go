@@ -23,14 +23,17 @@ import (
 // longFault is a fault from 20 s to 80 s, which some flawed clients fail. Each client starts on m1.
 type longFault struct {
 	check, steps string
-	clients      func(*testing.T) []harness.Candidate
+	// doubt begins the line with which a run says that it has not tested the check.
+	doubt   string
+	clients func(*testing.T) []harness.Candidate
 	// isCured reports whether the extra fault has given the client what it lacked; nil if none can.
 	isCured func(*record.Record) bool
 }
 
 var longFaults = []longFault{
 	{
-		check: "idle timeout", steps: "1s for 80s Rest(alpha); " + onAllMembers("20s for 60s DropProgress($)"),
+		check: "idle timeout", doubt: "whether its",
+		steps: "1s for 80s Rest(alpha); " + onAllMembers("20s for 60s DropProgress($)"),
 		clients: func(t *testing.T) []harness.Candidate {
 			late := topologyClient()
 			late.idleTimer = 15 * time.Second
@@ -38,13 +41,15 @@ var longFaults = []longFault{
 		},
 	},
 	{
-		check: "freshness", steps: "20s for 60s WithholdEvents(alpha/m1); ",
+		check: "freshness", doubt: "failover", steps: "20s for 60s WithholdEvents(alpha/m1); ",
 		clients: func(t *testing.T) []harness.Candidate { return []harness.Candidate{managerByName(t, "naive")} },
 		isCured: hasLeftFirstMember,
 	},
 	{
-		check: "own keys", steps: "20s LoseLease(alpha); until 80s; ",
-		clients: func(t *testing.T) []harness.Candidate { return []harness.Candidate{managerByName(t, "keeps-lost-lease")} },
+		check: "own keys", doubt: "whether a key returns", steps: "20s LoseLease(alpha); until 80s; ",
+		clients: func(t *testing.T) []harness.Candidate {
+			return []harness.Candidate{managerByName(t, "keeps-lost-lease")}
+		},
 		isCured: hasNewLease,
 	},
 }
@@ -106,6 +111,61 @@ func TestSecondFaultExcusesNothing(t *testing.T) {
 	}
 }
 
+func TestExcusedWaitIsNotTested(t *testing.T) {
+	testutil.Long(t)
+	testutil.Parallel(t)
+	withTimer := func(timer time.Duration) *timedClient {
+		c := topologyClient()
+		c.idleTimer = timer
+		return c
+	}
+	oneTimer := withTimer(10 * time.Second)
+	oneTimer.untimedPrefix = "/untimed/"
+	oneTimer.prefixes = append(oneTimer.prefixes, oneTimer.untimedPrefix)
+
+	for name, c := range map[string]struct {
+		client      harness.Candidate
+		steps, want string
+	}{
+		"hidden reconnect": {
+			withTimer(0).candidate(),
+			"1s for 30s Rest(alpha); " + onAllMembers("5s for 16s DropProgress($)") + "12s for 100ms Reset(alpha/m1)",
+			"whether its watch of /topology/tidb/* has an idle timer",
+		},
+		"report of another watch": {
+			oneTimer.candidate(), "1s for 50s Rest(alpha); " + onAllMembers("5s for 45s DropProgress($)") + "until 50s",
+			"whether its watch of /untimed/* has an idle timer",
+		},
+		"slow reads": {
+			topologyClient().candidate(), "5s for 60s WithholdEvents(alpha/m1); 5s for 60s DelayManager(alpha, 1, 1500ms)",
+			"failover, since no client could read",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			r := runFollower(t, c.client, "watch alpha/m1; "+c.steps)
+			require.Contains(t, r.String(), "not tested: "+c.want)
+		})
+	}
+}
+
+// Its timer goes on while gRPC waits to dial again.
+func TestTimeoutDuringBackoffIsNoFalseAlarm(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	client := topologyClient()
+	client.keepsWatch = true
+	client.idleTimer = time.Second
+	client.declared = harness.ManagerTiming{IdleTimeout: time.Second, ProgressInterval: 300 * time.Millisecond}
+
+	r := runFollower(t, client.candidate(), onAllMembers("5s for 11s Reset($)")+"until 40s")
+	require.NotContains(t, r.FailedOracles(), "idle timeout", r.String())
+}
+
 // extraSteps places each extra fault before the long one and during it, on the watched member and on another.
 func extraSteps() (all []string) {
 	templates := fewExtraFaults
@@ -133,7 +193,7 @@ func (l longFault) test(t *testing.T, extra string) {
 	for _, client := range l.clients(t) {
 		r := executeBriefly(t, 1, steps.Scenario("pair"), client)
 		isCured := l.isCured != nil && l.isCured(r.Record)
-		isUntested := r.Outcome == record.Passed && strings.Contains(r.String(), "not tested: failover")
+		isUntested := r.Outcome == record.Passed && strings.Contains(r.String(), "not tested: "+l.doubt)
 		assert.True(t, slices.Contains(r.FailedOracles(), l.check) || isUntested || isCured, "%s\n%s", text, r)
 	}
 

@@ -28,6 +28,8 @@ type timedClient struct {
 	sameError  bool          // each idle error equals the one before
 	laterTimer time.Duration // replaces idleTimer once that has fired; zero: it does not
 	writeEvery time.Duration // how often it writes to a key that it watches; zero: never
+	// untimedPrefix is one of prefixes whose watch has no timer.
+	untimedPrefix string
 
 	keepsWatch  bool // it reports a timeout without ending its watch
 	firesOnce   bool // with keepsWatch, it never sets its timer again
@@ -124,6 +126,9 @@ func (c *timedClient) watch(client *clientv3.Client, prefix string, cache *keyCa
 	responses := watcher.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(all.Header.Revision))
 	progress := time.Tick(c.declared.ProgressInterval)
 	idle := time.Tick(timer)
+	if prefix == c.untimedPrefix {
+		idle = nil
+	}
 	for {
 		select {
 		case response, open := <-responses:

@@ -161,21 +161,39 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 // As above, the member last answers at 18 s. Without an excuse, a report is due at 28.2 s.
 func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 	muted, silent := mute("alpha", 20, 45), watch("alpha", "/k", 0, 18, 45)
-	dueAt := func(stamp string) []string { return []string{`did not report the watch of /k on alpha/m2, .*at ` + stamp} }
+	dueAt := func(stamp string) []string {
+		return []string{`did not report the watch of /k on alpha/m2, .*at ` + stamp}
+	}
 	slow := func(r *record.Record) {
 		scope := record.ScopeOf("alpha", 0, "m2")
 		scope.Slow = at(0.25)
 		r.Faults = append(r.Faults, record.Fault{Name: "DelayClients", From: at(10), To: at(45), Scope: scope})
 	}
-	cutOff := func(r *record.Record) { r.Faults[0].Scope = record.ScopeOf("alpha", record.Unreachable|record.Silent, "m2") }
+	cutOff := func(r *record.Record) {
+		r.Faults[0].Scope = record.ScopeOf("alpha", record.Unreachable|record.Silent, "m2")
+	}
 	unreported := func(r *record.Record) { r.Timing.IdleUnreported = true }
 
 	check(t, IdleTimeout{}, []verdictCase{
 		{name: "a fault has just ended", history: run(muted, silent, mute("alpha", 15, 17)), evidence: dueAt("28.200s")},
 		{name: "a fault releases a response", history: run(muted, silent, mute("alpha", 15, 22)), evidence: dueAt("32.200s")},
 		{name: "a late response", history: run(muted, silent, clientWatch("/k", 0, 45, 22)), evidence: dueAt("32.200s")},
+		{
+			name:    "its traffic shows that nothing was released or delayed",
+			history: run(muted, silent, mute("alpha", 15, 22), slow, clientWatch("/k", 0, 45, 18)), evidence: dueAt("28.200s"),
+		},
+		{
+			name: "a watch of other keys with the same start",
+			history: run(muted, silent, clientWatch("/k", 0, 45, 18), watch("alpha", "/k", 25, 25, 26), clientWatch("/k", 25, 26),
+				func(r *record.Record) { r.Told["alpha"].Watches[1].End = "/l" }),
+			evidence: dueAt("28.200s"),
+		},
+		{
+			name: "an error, and a late report", history: run(muted, silent, otherError("alpha", 24), idleError("alpha", 33, 10)),
+			want: record.NotAsked, evidence: []string{`fired after 15s of silence, with 10s declared, but an error`},
+		},
 		{name: "a delay", history: run(muted, silent, slow), evidence: dueAt("28.700s")},
-		{name: "a delayed report", history: run(muted, silent, slow, idleError("alpha", 28.6, 10)), want: record.Passed},
+		{name: "a delayed report", history: run(muted, silent, slow, idleError("alpha", 28.6, 10)), want: record.NotAsked},
 		{
 			name: "a delay, and the watch ends in doubt", history: run(muted, watch("alpha", "/k", 0, 18, 28.3), slow),
 			want: record.NotAsked, evidence: []string{`a delay leaves open`},

@@ -75,7 +75,7 @@ func (s silentWatch) judge() (wrong []violation, doubt string) {
 
 // lastHeard returns the latest instant at which the client's idle timer may have started. These move it, if they come before the timeout:
 //
-//   - a response that arrives late, also when the fault that has held it ends
+//   - a response that arrives late, or may have
 //   - the end of a fault of the client itself
 //   - a new watch of the same key, and its responses
 //   - an error of the view. But errors do not prolong each other, so they add one timeout at most.
@@ -84,8 +84,13 @@ func (s silentWatch) judge() (wrong []violation, doubt string) {
 func (s silentWatch) lastHeard() (heard time.Duration, mayHaveLeft bool) {
 	timeout := s.Timing.IdleTimeout
 	heard = s.period.From
-	activity := s.twinActivity()
-	restarts := slices.Concat(activity, s.lateResponses())
+	responses, activity := s.clientActivity()
+	if !s.isExact() {
+		responses = append(responses, s.releases()...)
+		activity = append(activity, s.twinActivity()...)
+	}
+
+	restarts := slices.Concat(responses, activity, s.troubleOf(s.watch.Cluster).ClientFaults)
 	slices.SortFunc(restarts, func(a, b span) int { return cmp.Compare(a.From, b.From) })
 
 	lastError := s.lastError(heard)
@@ -120,7 +125,41 @@ func (s silentWatch) reactionsFrom() time.Duration {
 	return max(s.period.From, s.watch.Opened+min(s.Bounds().IdleLate(), s.Timing.IdleTimeout/2))
 }
 
-// twinActivity returns the periods in which other watches of the same key were opened or got responses.
+// isExact reports whether the record says when each response reached the client. In real time, a proxy may have seen it before a delay.
+func (s silentWatch) isExact() bool { return s.Timing.Virtual() && s.isTrafficSeen() }
+
+func (s silentWatch) isTrafficSeen() bool {
+	log := s.DeliveryLog(s.watch.Cluster)
+	return log != nil && slices.ContainsFunc(log.Watches, func(w delivery.Watch) bool { return w.Key == s.watch.Key })
+}
+
+// clientActivity returns when responses on this watch reached the client, and when it requested later watches of the same keys or got
+// their responses.
+func (s silentWatch) clientActivity() (own, later []span) {
+	candidates := s.clientWatches()
+	if len(candidates) == 0 {
+		return nil, nil
+	}
+
+	for _, w := range s.DeliveryLog(s.watch.Cluster).Watches {
+		if !slices.ContainsFunc(candidates, func(c delivery.Watch) bool { return c.Range == w.Range }) {
+			continue
+		}
+
+		for _, at := range slices.Concat([]time.Duration{w.Requested, w.Confirmed}, w.Responses) {
+			switch {
+			case at <= s.period.From:
+			case w.Requested <= s.watch.Opened:
+				own = append(own, span{From: at, To: at})
+			default:
+				later = append(later, span{From: at, To: at})
+			}
+		}
+	}
+	return own, later
+}
+
+// twinActivity returns the periods in which members opened other watches of the same key, or sent responses on them.
 func (s silentWatch) twinActivity() (active []span) {
 	for _, twin := range s.Watches {
 		if twin.ID == s.watch.ID || twin.Cluster != s.watch.Cluster || twin.Key != s.watch.Key {
@@ -136,30 +175,23 @@ func (s silentWatch) twinActivity() (active []span) {
 	return active
 }
 
-// lateResponses returns when a response that was sent before this silence may have reached the client.
-func (s silentWatch) lateResponses() (arrivals []span) {
+// releases returns when faults ended that may have held back a response.
+func (s silentWatch) releases() (ends []span) {
 	for _, f := range s.FaultsOn(s.watch.Cluster) {
-		switch {
-		case f.Scope.Itself():
-			arrivals = append(arrivals, span{From: f.From, To: s.Ended(f.To)})
-		case f.To >= 0 && f.Touches(s.watch.Cluster, s.watch.Member, record.Silent):
-			arrivals = append(arrivals, span{From: f.To, To: f.To})
+		if f.To >= 0 && f.Touches(s.watch.Cluster, s.watch.Member, record.Silent) {
+			ends = append(ends, span{From: f.To, To: f.To})
 		}
 	}
-
-	for _, own := range s.clientWatches() {
-		for _, at := range own.Responses {
-			if at > s.period.From {
-				arrivals = append(arrivals, span{From: at, To: at})
-			}
-		}
-	}
-	return arrivals
+	return ends
 }
 
 // delay returns how much later a slow link or member may start the timer. A response may queue behind another. IdleLate allows for a
 // heartbeat.
 func (s silentWatch) delay() (total time.Duration) {
+	if s.isExact() {
+		return 0
+	}
+
 	for _, f := range s.FaultsOn(s.watch.Cluster) {
 		queued := 2 * f.Scope.Slow
 		overlaps := f.From <= s.period.To && s.period.From <= s.Ended(f.To)+queued
@@ -174,7 +206,7 @@ func (s silentWatch) delay() (total time.Duration) {
 	return total
 }
 
-// clientWatches returns the client's watches that can be this one, or none if its traffic was not seen.
+// clientWatches returns the client's watches that can be this one.
 func (s silentWatch) clientWatches() (all []delivery.Watch) {
 	log := s.DeliveryLog(s.watch.Cluster)
 	if log == nil {
@@ -182,7 +214,7 @@ func (s silentWatch) clientWatches() (all []delivery.Watch) {
 	}
 
 	for _, own := range log.Watches {
-		if own.Key == s.watch.Key && own.Requested <= s.watch.Opened {
+		if own.Key == s.watch.Key && between(s.watch.Opened, own.Requested, own.Closed) {
 			all = append(all, own)
 		}
 	}
@@ -231,10 +263,10 @@ func (s silentWatch) wasGivenUp(timeout time.Duration, mayHaveLeft bool) bool {
 
 	waits := func(own delivery.Watch) bool {
 		isHiddenBreak := !own.Cancelled && own.Closed > s.watch.Opened+late
-		return own.Closed > by || isHiddenBreak && !mayHaveLeft && !s.Timing.IdleUnreported
+		mayHaveNoticed := mayHaveLeft || s.Timing.IdleUnreported
+		return own.Closed > by || isHiddenBreak && !mayHaveNoticed
 	}
-	all := s.clientWatches()
-	return len(all) > 0 && !slices.ContainsFunc(all, waits)
+	return s.isTrafficSeen() && !slices.ContainsFunc(s.clientWatches(), waits)
 }
 
 // hidesCancellation reports whether nothing would show that the client has ended the watch by an instant.
@@ -244,7 +276,7 @@ func (s silentWatch) hidesCancellation(by time.Duration) bool {
 		isDeaf := f.Scope.Strands || f.Touches(s.watch.Cluster, s.watch.Member, record.Unreachable|record.Silent)
 		return overlaps && isDeaf
 	}
-	return len(s.clientWatches()) == 0 && slices.ContainsFunc(s.FaultsOn(s.watch.Cluster), cutsOff)
+	return !s.isTrafficSeen() && slices.ContainsFunc(s.FaultsOn(s.watch.Cluster), cutsOff)
 }
 
 // hasIdleReport reports whether the manager reported an idle timeout during a period.

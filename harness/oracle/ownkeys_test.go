@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -26,6 +27,11 @@ func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 	check(t, OwnKeys{}, []verdictCase{
 		{name: "no keys", history: run(), want: record.NotAsked, evidence: []string{`^the manager keeps no keys`}},
 		{name: "all exist", history: run(missing("alpha", 1)), want: record.Passed, evidence: []string{`^no key was missing$`}},
+		{
+			name:     "a service that was running gets no time to start",
+			history:  run(missing("alpha", 0.1, "/own"), func(r *record.Record) { r.WasRunning = true }),
+			evidence: []string{`to be written again`},
+		},
 		{
 			name:    "one that never appears",
 			history: run(missing("alpha", 0.1, "/own")),
@@ -225,4 +231,14 @@ func TestMissingKeyHasThreeNames(t *testing.T) {
 	} {
 		require.Equal(t, []string{want}, brokenRules(OwnKeys{}, history))
 	}
+}
+
+func TestFaultsThatRestartTheLimitLeaveKeyUntested(t *testing.T) {
+	brief := func(from float64) event { return fault("alpha", "DropProgress", from, from+0.001, record.Allowance{}) }
+	taken := func(r *record.Record) { r.Taken = []record.Taken{{Cluster: "alpha", Key: "/own", At: at(2)}} }
+	r := run(missing("alpha", 1), taken, missing("alpha", 2, "/own"), brief(10), brief(20), brief(30), brief(40), missing("alpha", 48))
+
+	v := judge(OwnKeys{}, r)
+	require.Equal(t, record.Passed, v.Outcome, v.Evidence)
+	require.Contains(t, fmt.Sprint(Judge(r)), "whether a key returns in time: own key /own was missing for")
 }

@@ -170,6 +170,7 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 		w := s.caller.newWatch(create, r, s.caller.Recorder.Now())
 		w.index = s.pending[0].index
 		s.open[r.GetWatchId()], s.pending = w, s.pending[1:]
+		s.logConfirmation(w, create)
 		if !r.GetCanceled() && !slices.Contains(create.GetFilters(), pb.WatchCreateRequest_NOPUT) {
 			w.keyRange = &delivery.Range{Key: w.key, End: string(create.GetRangeEnd())}
 			start := delivery.Start{
@@ -198,6 +199,16 @@ func (s *watchStream) onRecv(r *pb.WatchResponse) {
 	} else if r.GetWatchId() == -1 { // the answer to a progress request, for all watches of the stream
 		for _, w := range s.open {
 			s.deliver(w, r)
+		}
+	}
+}
+
+// logConfirmation records the response to a create request. One for an empty range only tests the stream, and so concerns all its watches.
+// The caller holds s.mu.
+func (s *watchStream) logConfirmation(created *watch, create *pb.WatchCreateRequest) {
+	for _, w := range s.open {
+		if w == created || OfNothing(create) {
+			s.logWatch(w.index, (*delivery.Log).ConfirmWatch)
 		}
 	}
 }

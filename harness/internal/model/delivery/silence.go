@@ -11,6 +11,8 @@ type Watch struct {
 	Requested, Closed time.Duration
 	// Cancelled means that the client has ended it.
 	Cancelled bool
+	// Confirmed is when its confirmation arrived, or a later refusal of an empty range on its stream; zero until then.
+	Confirmed time.Duration
 	// Responses are the instants at which events or progress arrived.
 	Responses []time.Duration
 }
@@ -25,6 +27,9 @@ func (l *Log) BeginWatch(keys Range) int {
 func (l *Log) RecordWatchResponse(index int) {
 	l.Watches[index].Responses = append(l.Watches[index].Responses, l.now)
 }
+
+// ConfirmWatch records that a confirmation arrived on a watch's stream.
+func (l *Log) ConfirmWatch(index int) { l.Watches[index].Confirmed = l.now }
 
 // EndWatch records that a watch has ended, or will not be created. The first call counts.
 func (l *Log) EndWatch(index int) { l.Watches[index].Closed = min(l.Watches[index].Closed, l.now) }
@@ -54,4 +59,37 @@ func (l *Log) IsReplaced(w Watch, at time.Duration) bool {
 		next, _ := slices.BinarySearch(other.Responses, min(w.Closed, at)+1)
 		return next < len(other.Responses) && other.Responses[next] < at
 	})
+}
+
+// Silence is a period in which a watch, and those that resumed it, got no response and were not given up by the client.
+type Silence struct {
+	Range
+	From, To time.Duration
+}
+
+// Silences returns those periods, up to an instant. A broken stream does not end one, since clientv3 hides that.
+func (l *Log) Silences(end time.Duration) (all []Silence) {
+	last := map[Range]int{} // the index of the silence that a broken stream has left open
+	for _, w := range l.Watches {
+		i, isResumed := last[w.Range]
+		if !isResumed {
+			i = len(all)
+			all = append(all, Silence{Range: w.Range, From: w.Requested, To: end})
+		}
+
+		for _, at := range w.Responses {
+			all[i].To = min(at, end)
+			i = len(all)
+			all = append(all, Silence{Range: w.Range, From: at, To: end})
+		}
+
+		delete(last, w.Range)
+		switch {
+		case w.Cancelled:
+			all[i].To = min(w.Closed, end)
+		case w.Closed != Never:
+			last[w.Range] = i
+		}
+	}
+	return all
 }
