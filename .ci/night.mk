@@ -5,6 +5,7 @@
 
 # These steps only compute, and run at the lowest priority. None may depend on real time.
 COMPUTING += test-scenarios     # a mistake that shows late or with another seed
+COMPUTING += test-pairs         # a second fault that excuses the first
 COMPUTING += test-properties    # a wrong verdict on a client whose timing is not ours
 COMPUTING += test-good-managers # a wrong verdict on a good manager, with another workload or seed
 COMPUTING += matrix-flawed      # a scenario that catches no manager any more
@@ -45,8 +46,11 @@ test-good-managers: ## every good manager through every scenario, with all workl
 	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$' -all -seed $(SEED)
 
 test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
-	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|Property$$|InRealTime$$' -all -seed $(SEED)
+	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|TestSecondFault|Property$$|InRealTime$$' -all -seed $(SEED)
 	go test -count 1 -timeout 3h ./harness/virtual ./harness/cli/internal/attend -all
+
+test-pairs: ## flawed clients under a long fault that they fail, with each kind of fault beside it
+	go test -count 1 -timeout 3h ./scenarios -run TestSecondFault -all
 
 DRAWS ?= 200
 
@@ -177,7 +181,7 @@ race: ## the tests that benefit from the race detector; it needs a C compiler
 
 # The remaining targets are no steps of make night.
 
-test-all: test-good-managers test-scenarios test-properties test-discovery test-memory test-docs ## these six steps, one after the other
+test-all: test-good-managers test-scenarios test-pairs test-properties test-discovery test-memory test-docs ## these seven steps, one after the other
 
 matrix: ## every scenario with every manager: whether each flawed manager is caught by the expected check, and each scenario catches one
 	go run ./cmd/stormwatch matrix --strict
