@@ -22,8 +22,8 @@
 //
 // In virtual time, a client may have its own dialer. When that cannot resolve a member's name and returns a *net.DNSError, the simulated
 // network takes over, with its faults. The dialer never gets that connection, so its wrappers and socket options have no effect. Any other
-// error stands. No DNS query leaves the process, unless the dialer has a net.Resolver of its own, and either drops its context or calls a
-// method such as LookupHost or LookupSRV.
+// error stands. No lookup of a member's name leaves the process, except through a net.Resolver of the client's own. Even that sends none
+// for a dialer that passes its context on to DialContext, LookupIPAddr or LookupNetIP.
 //
 // # Signals
 //
