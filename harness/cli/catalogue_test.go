@@ -21,10 +21,13 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
 // envAsCommand is an environment variable. If it is set, the test binary behaves as the command, so that a test can start it as users do.
@@ -58,7 +61,7 @@ func catalogue() Catalogue {
 	dying.Name, dying.Summary, dying.New = "dying", "A manager that panics in a goroutine of its own.", newDying
 	watching := counters.Watching()
 	watching.Caught = oracle.Freshness{}.Name()
-	return Catalogue{
+	c := Catalogue{
 		Candidates: []harness.Candidate{counters.Polling(), watching, dying},
 		Scenarios: []harness.Scenario{
 			{
@@ -85,6 +88,35 @@ func catalogue() Catalogue {
 			},
 		},
 	}
+	if os.Getenv(envCrashMode) == "watch" {
+		c.Scenarios = append(c.Scenarios, harness.Scenario{Name: "trials", Clusters: oneCluster(1), Trials: parseTrial})
+	}
+	return c
+}
+
+func parseTrial(text string) (harness.Scenario, error) {
+	s, err := schedule.Parse(text)
+	return s.Scenario("trial"), err
+}
+
+// watchOrPanic panics if it has to read its keys again.
+func watchOrPanic(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
+	client.KV = &oneRead{KV: client.KV}
+	return counters.Watch(ctx, client, publish)
+}
+
+type oneRead struct {
+	clientv3.KV
+	isDone bool
+}
+
+func (o *oneRead) Get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	if o.isDone {
+		_ = strings.Repeat("a panic outside the harness", -1)
+	}
+	response, err := o.KV.Get(ctx, key, options...)
+	o.isDone = err == nil
+	return response, err
 }
 
 func oneCluster(members int) []harness.Spec { return []harness.Spec{{Name: "alpha", Members: members}} }
@@ -124,6 +156,8 @@ const envCrashMode = "STORMWATCH_TEST_HOW_TO_DIE"
 
 func newDying(s harness.Setup) (harness.Manager, error) {
 	switch os.Getenv(envCrashMode) {
+	case "watch":
+		return harness.Mirror{Follow: watchOrPanic}.New(s)
 	case "hang":
 		var never atomic.Bool
 		for !never.Load() { // it waits for nothing, so virtual time stops

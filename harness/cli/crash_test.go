@@ -8,7 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -71,4 +73,51 @@ func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
 	o.Client.Name = "watching"
 	r = runner.Worker{Binary: stuck}.Run(t.Context(), o)
 	require.Equal(t, record.NotJudged, r.Outcome, "what a run does that is made again says nothing of the seed")
+}
+
+func TestCountsAgreeWithExitStatus(t *testing.T) {
+	unjudged := &harness.Result{Outcome: record.NotJudged}
+	results := []*harness.Result{{Outcome: record.Failed, Known: true, Trials: []*harness.Result{unjudged}}}
+	require.NotEmpty(t, unjudgedRuns(results))
+	require.Equal(t, "0 passed, 0 failed, 1 not judged", outcomeCounts(results))
+}
+
+func TestCrashEndsOnlyItsTrial(t *testing.T) {
+	testutil.Long(t)
+	t.Setenv(envCrashMode, "watch")
+	results := filepath.Join(t.TempDir(), "results.json")
+	c := call(t.Context(), "run", "trials", "--manager", "dying", "--json", results)
+	require.Equal(t, exitFailed, c.code, c.stdout+c.stderr)
+	require.Contains(t, c.stdout, "negative Repeat count")
+	require.Regexp(t, `trials: [1-9]\d* trials? passed, [1-9]`, c.stdout)
+
+	text, err := os.ReadFile(results)
+	require.NoError(t, err)
+	require.Contains(t, string(text), `"ended_run":true`)
+	require.NotContains(t, string(text), `"outcome":"not judged"`)
+}
+
+// Scripts stand for both builds.
+func TestBusyLoopIsRepeatedInReplayBuild(t *testing.T) {
+	script := func(text string) string {
+		file := filepath.Join(t.TempDir(), "child")
+		require.NoError(t, os.WriteFile(file, []byte("#!/bin/sh\nrm spec.json\n"+text), 0o700))
+		return file
+	}
+	plain := script(`printf 'fatal error: endless loop\n\ngoroutine 9 [running] {stormwatch: "manager 1"}:\n` +
+		`example.com/shop.follow()\n\t/src/shop.go:7 +0x1d\n'; exit 2`)
+	replayed := script(`echo "replayed, inexact: $STORMWATCH_INEXACT"; exit 1`)
+	spec := runner.Spec{Scenario: runner.ScenarioRef{Name: "calm"}, Engine: virtualEngine, Client: runner.Client{Name: "dying"}}
+
+	for line, want := range map[string]string{
+		"":                    "replayed, inexact: 1",
+		"no crash: busy-loop": "replayed, inexact: 1",
+		"no crash: crash":     "endless loop",
+	} {
+		list, err := known.Read(line, nil)
+		require.NoError(t, err)
+		b := &batch{known: list, unsticks: true, replayBuild: func() string { return replayed }}
+		r := b.runSpec(t.Context(), runner.Worker{Binary: plain}, spec, func(string) {})
+		require.Contains(t, r.String(), want, line)
+	}
 }

@@ -19,7 +19,7 @@ type plainFlag struct{ plain bool }
 
 func (p *plainFlag) add(f *pflag.FlagSet) {
 	f.BoolVar(&p.plain, "plain", false,
-		"in virtual time, skip compiling a replay build; a seed may then not replay exactly, and a mutex may stop the clock")
+		"in virtual time, skip compiling a replay build; a seed may then not replay exactly, and a mutex or a busy loop may stop the clock")
 }
 
 // allowsBuild reports whether this program may make a replay build of itself, and needs one.

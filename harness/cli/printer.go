@@ -131,9 +131,12 @@ func byCause(results []*harness.Result) [][]*harness.Result {
 func outcomeCounts(results []*harness.Result) string {
 	counts, known := map[record.Outcome]int{}, 0
 	for _, r := range results {
-		if r.Known {
+		switch {
+		case len(unjudgedRuns([]*harness.Result{r})) > 0: // also with known failures, as for the exit status
+			counts[record.NotJudged]++
+		case r.Known:
 			known++
-		} else {
+		default:
 			counts[r.Outcome]++
 		}
 	}

@@ -51,6 +51,14 @@ func TestLoopsOnClosedChannelsArePaced(t *testing.T) {
 		})
 	}
 
+	t.Run("scenario", func(t *testing.T) {
+		r := execute(t, "^TestScenario$")
+		require.Equal(t, 1, r.status, r.output)
+		require.Contains(t, r.output, "no crash: busy-loop in loops.spinsForEver")
+		require.Contains(t, r.output, "may not replay exactly")
+		require.Contains(t, r.output, "own keys: ", "the other checks judge the run")
+	})
+
 	t.Run("known", func(t *testing.T) {
 		r := execute(t, untilTick, "KNOWN=no-flood")
 		require.Zero(t, r.status, r.output)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
+	"github.com/stormwatch/stormwatch/scenarios"
 )
 
 type renewals = <-chan *clientv3.LeaseKeepAliveResponse
@@ -147,4 +148,22 @@ func processorTime() time.Duration {
 	var used syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used)
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
+}
+
+// spinsForEver never registers again.
+func spinsForEver(p contract.Process) (stop func() error, err error) {
+	renewed, err := register(p)
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		for p.Context.Err() == nil {
+			<-renewed
+		}
+	}()
+	return nil, nil
+}
+
+func TestScenario(t *testing.T) {
+	scenarios.Test(t, contract.NewRegistration("spins", spinsForEver), scenarios.Options{Scenarios: []string{"registration-lease-revoked"}})
 }
