@@ -54,6 +54,7 @@ func (s *shell) runPage(t *testing.T) {
 		for _, b := range blocks(t, managerGuide) {
 			s.write(t, b)
 		}
+		writeFiles(t, s.dir, movedExample(t))
 	}
 	if s.document == goTestGuide {
 		for _, b := range blocks(t, "README.md") {
@@ -106,14 +107,14 @@ func (s *shell) setUpGuideModule(t *testing.T) {
 
 // runShortTests runs the tests of the files in a folder that match a pattern, and returns the exit status. It compiles them within this
 // module, whose packages are in the build cache.
-func (s *shell) runShortTests(t *testing.T, dir, pattern string) (code int) {
+func (s *shell) runShortTests(t *testing.T, dir, pattern string, flags ...string) (code int) {
 	t.Helper()
 	code = s.execute(t, dir, "go", "list", "-deps", "-test")
 	require.Zero(t, code, s.output)
 
 	files, err := filepath.Glob(filepath.Join(dir, pattern))
 	require.NoError(t, err)
-	return s.execute(t, root, "go", append([]string{"test", "-short", "-vet=off"}, files...)...)
+	return s.execute(t, root, "go", slices.Concat([]string{"test", "-short", "-vet=off"}, flags, files)...)
 }
 
 // checkIllustration checks the flags of the Stormwatch commands in a block that is not run.
@@ -242,7 +243,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	case short == shortGoTest:
 		code = s.runShortTests(t, s.dir, "*_test.go")
 	case short == "go test ./mine" && !testutil.IsNightly():
-		code = s.runShortTests(t, filepath.Join(s.dir, "mine"), "*.go")
+		code = s.runShortTests(t, filepath.Join(s.dir, "mine"), "*.go", exampleOverlay(t, filepath.Join(s.dir, exampleFile)))
 	default:
 		code = s.runOther(t, environment, program+short)
 	}

@@ -306,17 +306,18 @@ func TestDocumentedGatesCompareWithTheOldCode(t *testing.T) {
 
 	_, requirements, _ := strings.Cut(readRepoFile(t, "go.mod"), "\n")
 	const module = "github.com/stormwatch/stormwatch"
-	own := filepath.Join(t.TempDir(), "own")
-	require.NoError(t, os.MkdirAll(filepath.Join(own, "mine"), 0o755))
-	for name, text := range map[string]string{
-		"go.mod":     fmt.Sprintf("module example.com/own\n%s\nrequire %s v0.0.0\nreplace %[2]s => %q\n", requirements, module, root),
+	const nested = "module example.com/gateway/own\n%s\nrequire %s v0.0.0\nreplace %[2]s => %q\n" +
+		"require example.com/gateway v0.0.0\nreplace example.com/gateway => ..\n"
+	top := t.TempDir()
+	own := filepath.Join(top, "gateway", "own")
+	writeFiles(t, top, map[string]string{"gateway/go.mod": "module example.com/gateway\ngo 1.23.0\n", serviceFile: files[serviceFile]})
+	writeFiles(t, own, map[string]string{
+		"go.mod":     fmt.Sprintf(nested, requirements, module, root),
 		"go.sum":     readRepoFile(t, "go.sum"),
 		exampleFile:  files[exampleFile],
 		"old.sh":     files["old.sh"],
 		"against.sh": strings.NewReplacer("${n}000000", "7", "${n}999999", "7", "night-$n", "$1").Replace(files["against.sh"]),
-	} {
-		require.NoError(t, os.WriteFile(filepath.Join(own, name), []byte(text), 0o600))
-	}
+	})
 	shell := func(want int, script string) string {
 		output, code := execute(t, own, []string{"STORMWATCH_PLAIN=1"}, "sh", "-ec", script)
 		require.Equal(t, want, code, output)
@@ -324,12 +325,12 @@ func TestDocumentedGatesCompareWithTheOldCode(t *testing.T) {
 	}
 
 	const commit = "git -c user.name=test -c user.email=test@example.com commit -qam change"
-	shell(0, "git init -q .. && git add . && "+commit+" && git tag v1 && echo '// harmless' >> mine/main.go && "+commit)
+	shell(0, "git init -q .. && git add .. && "+commit+" && git tag v1 && echo '// harmless' >> mine/main.go && "+commit)
 	require.Contains(t, shell(0, pullRequest), "0 new problems, 1 old")
 	require.Contains(t, shell(0, "sh against.sh 5m"), "1 schedule in ")
 
-	broken := strings.Replace(files[exampleFile], "view.Put(string(e.Kv.Key)", "panic(string(e.Kv.Key))\nview.Put(string(e.Kv.Key)", 1)
-	require.NoError(t, os.WriteFile(filepath.Join(own, exampleFile), []byte(broken), 0o600))
+	broken := strings.Replace(files[serviceFile], "values.Store(string(e.Kv.Key)", "panic(e.Type)\nvalues.Store(string(e.Kv.Key)", 1)
+	writeFiles(t, top, map[string]string{serviceFile: broken})
 	shell(0, commit)
-	require.Contains(t, shell(1, strings.TrimSuffix(pullRequest, " hung-leader-disk")), "no crash: crash in main.start")
+	require.Contains(t, shell(1, strings.TrimSuffix(pullRequest, " hung-leader-disk")), "no crash: crash in cache.Follow")
 }
