@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -82,13 +83,22 @@ func TestHarmlessFaultGetsNoBlame(t *testing.T) {
 	require.Equal(t, "no-require-leader", r.Failed()[0].Diagnosis, r)
 }
 
-func TestLeftLeaseHasOneName(t *testing.T) {
+func TestLeftKeyIsAProblemOfItsOwn(t *testing.T) {
+	testutil.SkipIfShort(t)
+	r := execute(t, outage(fault.Reset, time.Second, time.Second), announcer{keepsLease: true}.candidate())
+
+	problems := report.Problems([]*harness.Result{r})
+	require.Contains(t, problems, "1. lease-left: ")
+	require.Contains(t, problems, "2. leaks: key-left: Key /announced in alpha")
+}
+
+func TestReleasedLinesAcceptALeftLeaseAndItsKey(t *testing.T) {
 	testutil.SkipIfShort(t)
 	afterFault := outage(fault.Reset, time.Second, time.Second)
-	for _, line := range []string{"lease-left", "close-leak", "leaks: lease-left"} {
+	for _, line := range []string{"lease-left", "close-leak", "leaks: lease-left", "leaks: undiagnosed"} {
 		o := harness.Options{Seed: 1, Known: line}
 		r := harness.Execute(t.Context(), virtual.New(t, 1), afterFault, announcer{keepsLease: true}.candidate(), o)
-		require.Equal(t, "lease-left", r.Failed()[0].Diagnosis, r)
+		require.Len(t, r.Failed(), 2, r)
 		require.True(t, r.Known, line)
 	}
 }

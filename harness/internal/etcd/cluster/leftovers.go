@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // RemainingLeases describes the managers' leases that still exist in the cluster.
@@ -37,7 +38,7 @@ func RemainingKeys(c *Cluster, keys []string) (left []string) {
 	}
 	for _, key := range keys {
 		if !slices.Contains(missing, key) {
-			left = append(left, fmt.Sprintf("key %s in %s", key, c.name))
+			left = append(left, fmt.Sprintf("key %s in %s", format.Value(key), c.name))
 		}
 	}
 	return left
