@@ -14,7 +14,8 @@ import (
 //
 //   - deletes it, or revokes its lease;
 //   - stops renewing it while nothing is wrong, and still renews another lease; or
-//   - stops renewing it after a fault, and puts a new key in its place. Each new key replaces one old key.
+//   - stops renewing it after a fault, and puts a new key in its place. Each new key replaces one old key, and either both are keys of
+//     locks or neither is.
 
 // The marks about leases.
 const (
@@ -205,7 +206,8 @@ func (l *Log) RequiredKeys(wrong trouble.Spans) (required []string) {
 			continue
 		}
 		i := slices.IndexFunc(keys, func(other string) bool {
-			return l.replaces(l.keys[other], k) && !slices.Contains(replacements, other)
+			isAlike := Contains(l.Locks, other) == Contains(l.Locks, key)
+			return isAlike && l.replaces(l.keys[other], k) && !slices.Contains(replacements, other)
 		})
 		switch {
 		case i < 0:
