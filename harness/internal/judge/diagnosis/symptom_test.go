@@ -115,3 +115,26 @@ func TestStaleViewQuotesItsError(t *testing.T) {
 	require.Equal(t, "Old.\nIts view had the error: sync: the etcd client is closed", symptom(0))
 	require.Equal(t, "Old.", symptom(second(15)))
 }
+
+// /b is late, /c and then /a go for good, and /d returns in time.
+func TestSymptomNamesTheKeyOfItsFinding(t *testing.T) {
+	r := record.Empty()
+	r.End = time.Minute
+	r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+	r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
+	r.Faults = []record.Fault{{From: second(5), To: -1, Scope: record.Scope{Cluster: "alpha"}}}
+	r.Keys = []record.Keys{
+		{Cluster: "alpha", At: second(6), Missing: []string{"/b\n", "/c"}},
+		{Cluster: "alpha", At: second(19), Missing: []string{"/a", "/b\n", "/c", "/d"}},
+		{Cluster: "alpha", At: second(21), Missing: []string{"/a", "/c"}},
+	}
+
+	for finding, want := range map[string]string{"": `Its key "/b\n" was gone`, rule.OwnKeyNotBack: "Its key /c was gone"} {
+		verdicts := []record.Verdict{{
+			Oracle: "own keys", Outcome: record.Failed, Rule: rule.OwnKeyLate, Finding: finding, Evidence: "details",
+			Cluster: "alpha", At: second(20), Wrong: []record.Wrong{{From: second(20), To: second(21)}},
+		}}
+		Apply(r, verdicts)
+		require.Contains(t, verdicts[0].Symptom, want)
+	}
+}
