@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -36,11 +37,15 @@ const (
 	rankCommit
 	rankView
 	rankStall
+	rankGrant
+	rankPut
 	rankOwner
 	rankError
 	rankKeys
 	rankCheck
 	rankClosing
+	rankDelete
+	rankRevoke
 	rankClosed
 	rankLeftover
 	rankEnd
@@ -120,6 +125,7 @@ func (r *Record) managerLines(o TranscriptOptions) (l lines) {
 	if o.Updates {
 		r.viewLines(&l)
 	}
+	r.leaseLines(&l)
 	r.keyLines(&l)
 	r.ownerLines(&l)
 	r.errorLines(&l)
@@ -280,6 +286,33 @@ func (r *Record) viewLines(l *lines) {
 		}
 		l.add(v.At, rankView, v.Cluster, "", fmt.Sprintf("%s (revision %d)", text, v.Revision))
 	}
+}
+
+// leaseLines describe what the manager did to its leases and their keys.
+func (r *Record) leaseLines(l *lines) {
+	var events lines
+	for cluster, log := range r.Told {
+		for _, e := range log.LeaseEvents {
+			rank, text := describeLeaseEvent(e)
+			events.addFoldable(e.At, rank, cluster, "", text)
+		}
+	}
+	events.markFrequent()
+	*l = append(*l, events...)
+}
+
+func describeLeaseEvent(e delivery.LeaseEvent) (rank, string) {
+	switch e.Action {
+	case delivery.GrantLease:
+		return rankGrant, fmt.Sprintf("was granted lease %x (TTL %v)", e.Lease, e.TTL)
+	case delivery.PutKey:
+		return rankPut, fmt.Sprintf("put %s%s", e.Keys, leaseSuffix(e.Lease))
+	case delivery.DetachKey:
+		return rankPut, fmt.Sprintf("put %s without a lease", e.Keys)
+	case delivery.DeleteKeys:
+		return rankDelete, fmt.Sprintf("deleted %s", e.Keys)
+	}
+	return rankRevoke, fmt.Sprintf("revoked lease %x", e.Lease)
 }
 
 // keyLines adds a line for each change of the missing keys, including when none is missing any more.

@@ -24,7 +24,7 @@ type Launch struct {
 
 // Launch starts the program with its clusters, and begins to query it. It does not wait for an answer.
 func (p *Program) Launch(ctx context.Context, targets []cluster.Target) (*Launch, error) {
-	p.secrets = p.Secrets()
+	p.hideSecrets(targets)
 	if p.Exec.Kubernetes && p.Server == nil {
 		if err := p.startAPIServer(ctx, targets); err != nil {
 			return nil, err

@@ -17,6 +17,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -242,3 +243,14 @@ func (p *Program) clearReports() {
 
 // Secrets finds the secrets in the program's description and in the workload's keys.
 func (p *Program) Secrets() redact.Secrets { return p.Exec.Secrets().Union(p.Values) }
+
+// hideSecrets keeps the program's secrets out of what is recorded of its output and of its leased keys.
+func (p *Program) hideSecrets(targets []cluster.Target) {
+	p.secrets = p.Secrets()
+	if p.Recorder == nil || p.Exec.Command == "" { // its traffic is not seen
+		return
+	}
+	for _, t := range targets {
+		p.Recorder.UpdateDeliveryLog(t.Cluster, func(l *delivery.Log) { l.HideSecrets(p.secrets) })
+	}
+}

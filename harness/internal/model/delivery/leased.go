@@ -90,6 +90,7 @@ func (l *Log) lease(id int64) *lease {
 func (l *Log) recordGrant(id, ttl int64) {
 	// A client may choose the ID of a lease that it has lost.
 	*l.lease(id) = lease{ttl: time.Duration(ttl) * time.Second, last: l.now, granted: l.now}
+	l.addLeaseEvent(LeaseEvent{Action: GrantLease, Lease: id, TTL: l.lease(id).ttl})
 	if ttl > int64(MaxLease/time.Second) {
 		l.mark(LongLease(id))
 	}
@@ -129,6 +130,7 @@ func (l *Log) recordPut(key string, id int64, value []byte) {
 		return
 	}
 	l.UsesLeasedKeys = true
+	l.addLeaseEvent(LeaseEvent{Action: PutKey, Keys: Range{Key: key}, Lease: id})
 	if Contains(l.Locks, key) {
 		l.LockPuts = append(l.LockPuts, Put{key, l.now, l.lease(id).ttl})
 	}

@@ -1,0 +1,66 @@
+package delivery
+
+import (
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+
+	"github.com/stormwatch/stormwatch/internal/redact"
+)
+
+// LeaseEvent is a change of a lease or of a leased key, which the client has requested and etcd has confirmed.
+type LeaseEvent struct {
+	At     time.Duration
+	Action LeaseAction
+	Keys   Range         // zero for a grant or a revocation
+	Lease  int64         // zero if the request names none
+	TTL    time.Duration // of a grant
+}
+
+// LeaseAction is the kind of a [LeaseEvent].
+type LeaseAction int
+
+// The actions. Records store their numbers.
+const (
+	GrantLease LeaseAction = iota
+	PutKey
+	DetachKey // a put without a lease
+	DeleteKeys
+	RevokeLease
+)
+
+// HideSecrets keeps secrets out of the keys of later lease events.
+func (l *Log) HideSecrets(secrets redact.Secrets) { l.secrets = secrets }
+
+func (l *Log) addLeaseEvent(e LeaseEvent) {
+	e.At = l.now
+	e.Keys = Range{l.secrets.Hide(e.Keys.Key), l.secrets.Hide(e.Keys.End)}
+	l.LeaseEvents = append(l.LeaseEvents, e)
+}
+
+// recordLeaseEvent notes a confirmed write if it concerns a lease. A put that names a lease is left to recordPut.
+func (l *Log) recordLeaseEvent(request any) {
+	switch r := request.(type) {
+	case *pb.PutRequest:
+		key := Range{Key: string(r.GetKey())}
+		switch {
+		case r.GetLease() != 0 || !l.contender.hasKey(key):
+		case r.GetIgnoreLease():
+			l.addLeaseEvent(LeaseEvent{Action: PutKey, Keys: key})
+		default:
+			l.addLeaseEvent(LeaseEvent{Action: DetachKey, Keys: key})
+		}
+	case *pb.DeleteRangeRequest:
+		if keys := (Range{string(r.GetKey()), string(r.GetRangeEnd())}); l.contender.hasKey(keys) {
+			l.addLeaseEvent(LeaseEvent{Action: DeleteKeys, Keys: keys})
+		}
+	case *v3lockpb.UnlockRequest:
+		l.addLeaseEvent(LeaseEvent{Action: DeleteKeys, Keys: Range{Key: string(r.GetKey())}})
+	case *v3electionpb.ResignRequest:
+		l.addLeaseEvent(LeaseEvent{Action: DeleteKeys, Keys: Range{Key: string(r.GetLeader().GetKey())}})
+	case *pb.LeaseRevokeRequest:
+		l.addLeaseEvent(LeaseEvent{Action: RevokeLease, Lease: r.GetID()})
+	}
+}

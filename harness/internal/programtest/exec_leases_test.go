@@ -1,0 +1,49 @@
+package programtest
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// TestSessionProgram is a program in a child process that keeps a key with its token in the name.
+func TestSessionProgram(t *testing.T) {
+	if os.Getenv(programVariable) == "" {
+		t.Skip("this process was not started as a program")
+	}
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{flag.Arg(0)}})
+	require.NoError(t, err)
+	session, err := concurrency.NewSession(c, concurrency.WithTTL(3))
+	require.NoError(t, err)
+	_, err = c.Put(t.Context(), "/sessions/"+os.Getenv("API_TOKEN"), "", clientv3.WithLease(session.Lease()))
+	require.NoError(t, err)
+	<-session.Done()
+}
+
+func TestTranscriptHidesSecretInLeasedKey(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	command := fmt.Sprintf("%s=1 API_TOKEN=made-up-4711 exec %s -test.run '^TestSessionProgram$' {alpha}", programVariable, testBinary)
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+		w.StartManager()
+		w.Skip("only the start matters")
+	}}
+	timing := bound.Compressed()
+
+	c := harness.Exec{Command: command, Workloads: []*harness.Workload{harness.Keys(nil)}}.Candidate()
+	r := harness.Repeat(t, func() *harness.Result {
+		return harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Timing: &timing})
+	})
+	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "put /sessions/*** (lease ")
+}
