@@ -70,7 +70,7 @@ func problemsOf(runs ...report.Run) []problem {
 			one.Symptom, one.Details, _ = strings.Cut(p.Verdict.Symptom, "\n")
 			one.Story = p.Verdict.Story
 		}
-		if d, ok := diagnosis.Find(one.Name); ok {
+		if d, ok := diagnosis.For(p.Verdict); ok {
 			one.Fix = d.Fix // without the command that explains it
 			one.Remedies = remediesOf(p, runName)
 		}

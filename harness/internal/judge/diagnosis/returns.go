@@ -15,7 +15,7 @@ var returnedToBadMember = when(lackedUpdate, hadWatch, hadHealthyMember).unless(
 
 // settingWouldHelp holds if keepalive or a required leader would cure the failure too. Either is the cheaper fix.
 func settingWouldHelp(f *failure) bool {
-	sentence, _ := slices.Concat(noKeepalive, noRequireLeader).try(f)
+	sentence, _, _ := slices.Concat(noKeepalive, noRequireLeader).try(f)
 	return sentence != ""
 }
 

@@ -21,6 +21,7 @@ type Rule struct {
 	subjects       func(*failure) []*failure
 	facts, excuses []fact
 	sentence       func(*failure) string
+	trigger        string
 }
 
 // rules are the alternatives of one diagnosis. The first that fits wins.
@@ -54,6 +55,12 @@ func (r Rule) unless(excuses ...fact) Rule {
 // record for the connection, watch or key that shows the bug. If there is none, it returns nothing, and the rule does not fit.
 func (r Rule) say(sentence func(*failure) string) Rule {
 	r.sentence = sentence
+	return r
+}
+
+// withTrigger sets the trigger of the verdicts that the rule fits.
+func (r Rule) withTrigger(trigger string) Rule {
+	r.trigger = trigger
 	return r
 }
 
@@ -96,16 +103,16 @@ func (r Rule) tryFacts(f *failure) (sentence, lacking string) {
 	return sentence, ""
 }
 
-// try returns the sentence of the first rule that fits, and what each rule before it lacked.
-func (all rules) try(f *failure) (sentence string, lacking []string) {
+// try returns the sentence and the trigger of the first rule that fits, and what each rule before it lacked.
+func (all rules) try(f *failure) (sentence, trigger string, lacking []string) {
 	for _, r := range all {
 		sentence, lack := r.try(f)
 		if sentence != "" {
-			return sentence, lacking
+			return sentence, r.trigger, lacking
 		}
 		lacking = append(lacking, lack)
 	}
-	return "", lacking
+	return "", "", lacking
 }
 
 // nameOf returns the name of a function without its package.
