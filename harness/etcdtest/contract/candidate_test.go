@@ -338,3 +338,29 @@ func TestRunMayReplaceProductionTiming(t *testing.T) {
 		require.Equal(t, 2*want.BackoffCap, r.Record.Timing.Poll)
 	}
 }
+
+func TestOldValuesAreToldFromIgnoredUpdates(t *testing.T) {
+	for want, apply := range map[string]func(*contract.View, *clientv3.Event){
+		"old-values-kept": func(view *contract.View, e *clientv3.Event) { view.Put(string(e.Kv.Value), string(e.Kv.Value)) },
+		"ignored-update": func(view *contract.View, e *clientv3.Event) {
+			if e.IsCreate() {
+				view.Put(string(e.Kv.Key), string(e.Kv.Value))
+			}
+		},
+	} {
+		start := func(p contract.Process) (func() []string, func() error, error) {
+			var view contract.View
+			go func() {
+				for change := range p.Client.Watch(p.Context, "/peers/", clientv3.WithPrefix(), clientv3.WithRev(1)) {
+					for _, e := range change.Events {
+						apply(&view, e)
+					}
+				}
+			}()
+			return view.Values, nil, nil
+		}
+
+		r := runCandidate(t, contract.NewCache("mine", nameInKey, start), stayCalm)
+		requireFailure(t, r, want+": ")
+	}
+}

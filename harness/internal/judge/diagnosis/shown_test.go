@@ -176,3 +176,34 @@ func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 	require.Empty(t, diagnose(readAgainAt(1)), "a member that lags still has the key")
 	require.Empty(t, diagnose(readAgainAt(5)), "the key may have been written again")
 }
+
+// The key changes at 2 s, and the view keeps its first value.
+func TestOldValuesAreNotCalledIgnored(t *testing.T) {
+	diagnose := func(overlaps ...delivery.Overlap) string {
+		subject := record.Subject{Name: "/k"}
+		log := delivery.New()
+		log.Overlaps = overlaps
+		log.Advance(second(2), 0, false)
+		log.RecordDelivery(0, delivery.Range{Key: "/k"}, 2, delivery.Event)
+
+		r := record.Empty()
+		r.Timing = bound.Production()
+		r.End = time.Minute
+		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+		r.Told = map[string]*told.Log{"alpha": (*told.Log)(log.Copy())}
+		r.Views = []record.View{{At: second(1), Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: "1"}}}}
+		r.Commits = []record.Commit{
+			{Begun: second(1), At: second(1), Cluster: "alpha", Subject: subject, Key: "/k", Value: "1", Revision: 1},
+			{Begun: second(2), At: second(2), Cluster: "alpha", Subject: subject, Key: "/k", Value: "2", Revision: 2},
+		}
+
+		verdicts := []record.Verdict{{Oracle: "freshness", Rule: rule.NotShown, Outcome: record.Failed, At: second(5)}}
+		Apply(r, verdicts)
+		return verdicts[0].Diagnosis
+	}
+
+	both := delivery.Overlap{At: second(2), Subjects: []string{"/k"}}
+	require.Equal(t, "old-values-kept", diagnose(both))
+	require.Equal(t, "ignored-update", diagnose(both, delivery.Overlap{At: second(3)}), "it had one value again at the failure")
+	require.Equal(t, "ignored-update", diagnose(delivery.Overlap{At: second(2), Subjects: []string{"/other"}}))
+}
