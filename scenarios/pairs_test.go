@@ -50,7 +50,7 @@ var longFaults = []longFault{
 		clients: func(t *testing.T) []harness.Candidate {
 			return []harness.Candidate{managerByName(t, "keeps-lost-lease")}
 		},
-		isCured: hasNewLease,
+		isCured: hasLeaseAgain,
 	},
 }
 
@@ -58,8 +58,11 @@ func hasLeftFirstMember(r *record.Record) bool {
 	return slices.ContainsFunc(r.Watches, func(w record.Watch) bool { return w.Member != "m1" && w.Opened < 60*time.Second })
 }
 
-func hasNewLease(r *record.Record) bool {
-	return slices.ContainsFunc(r.Leases, func(l record.Lease) bool { return l.At > 20*time.Second })
+// hasLeaseAgain reports whether the client got a new lease after its loss, or a restore brought the old one back.
+func hasLeaseAgain(r *record.Record) bool {
+	isNew := slices.ContainsFunc(r.Leases, func(l record.Lease) bool { return l.At > 20*time.Second })
+	isRestored := slices.ContainsFunc(r.Restores, func(s record.Restore) bool { return s.At > 20*time.Second })
+	return isNew || isRestored
 }
 
 // extraFaults have a step for each kind. $T is its time, and $M a member. A delay lasts to the end, since it might excuse anything.
