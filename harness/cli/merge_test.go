@@ -43,8 +43,9 @@ func interruptedSoak(t *testing.T, result harness.Result) (dir string) {
 	dir = t.TempDir()
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
+	length := soak.Length(4 * time.Hour)
 	require.NoError(t, soak.Run(ctx, soak.Config{
-		Params: soak.Params{Version: soak.Version, First: 1, Last: 4, For: soak.Length(4 * time.Hour), Engine: virtualName, Manager: "mine"},
+		Params: soak.Params{Version: soak.Version, First: 1, Last: 4, For: length, Engine: virtualName, Manager: "mine"},
 		Dir:    dir,
 		Draw:   func(uint64) schedule.Schedule { return schedule.Schedule{} },
 		Run:    func(context.Context, uint64, schedule.Schedule) *harness.Result { return &result },

@@ -200,10 +200,14 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 		},
 		{name: "an error", history: run(muted, silent, otherError("alpha", 21)), evidence: dueAt("31.200s")},
 		{
-			name:    "errors in a row",
-			history: run(muted, silent, otherError("alpha", 21), otherError("alpha", 27), otherError("alpha", 33)), evidence: dueAt("37.200s"),
+			name:     "errors in a row",
+			history:  run(muted, silent, otherError("alpha", 21), otherError("alpha", 27), otherError("alpha", 33)),
+			evidence: dueAt("37.200s"),
 		},
-		{name: "an error, and it leaves", history: run(muted, watch("alpha", "/k", 0, 18, 22), otherError("alpha", 21)), want: record.Passed},
+		{
+			name:    "an error, and it leaves",
+			history: run(muted, watch("alpha", "/k", 0, 18, 22), otherError("alpha", 21)), want: record.Passed,
+		},
 		{
 			name:    "an error, and its stream breaks",
 			history: run(muted, silent, clientWatch("/k", 0, 23), otherError("alpha", 23)), want: record.Passed,

@@ -55,7 +55,8 @@ func (s silentWatch) judge() (wrong []violation, doubt string) {
 
 	if !s.lastsUntil(timeout) {
 		if s.delay() > 0 && s.lastsUntil(timeout-s.delay()) {
-			return nil, fmt.Sprintf("whether its idle timeout fires in time: a delay leaves open when %s last responded", describeWatch(s.watch))
+			watch := describeWatch(s.watch)
+			return nil, fmt.Sprintf("whether its idle timeout fires in time: a delay leaves open when %s last responded", watch)
 		}
 		return nil, ""
 	}
