@@ -168,14 +168,8 @@ func (b *Build) has(list, name string) bool {
 // ask runs a command of the build, and returns the objects that it prints, of which there is at least one. The exit status does not matter,
 // since a run that fails has a result too.
 func ask[T any](ctx context.Context, b *Build, input string, args ...string) (objects []T, err error) {
-	var out, log bytes.Buffer
-	cmd := runner.OtherBuild(ctx, b.Path, append(args, "--json", "-")...)
-	cmd.Stdin = strings.NewReader(input)
-	cmd.Stdout = &out
-	cmd.Stderr = &log
-	exit := cmd.Run()
-
-	for decoder := json.NewDecoder(&out); ; {
+	out, log, exit := runner.RunOtherBuild(ctx, b.Path, input, append(args, "--json", "-")...)
+	for decoder := json.NewDecoder(strings.NewReader(out)); ; {
 		var object T
 		if decoder.Decode(&object) != nil {
 			break
@@ -190,6 +184,6 @@ func ask[T any](ctx context.Context, b *Build, input string, args ...string) (ob
 	case exit == nil:
 		return nil, fmt.Errorf("its command %s printed no JSON", args[0])
 	}
-	firstLine, _, _ := strings.Cut(strings.TrimSpace(log.String()), "\n")
+	firstLine, _, _ := strings.Cut(strings.TrimSpace(log), "\n")
 	return nil, fmt.Errorf("its command %s gave no result (%v): %s", args[0], exit, format.Error(firstLine))
 }
