@@ -54,7 +54,7 @@ func TestLoopsOnClosedChannelsArePaced(t *testing.T) {
 	t.Run("scenario", func(t *testing.T) {
 		r := execute(t, "^TestScenario$")
 		require.Equal(t, 1, r.status, r.output)
-		require.Contains(t, r.output, "no crash: busy-loop in loops.spinsForEver")
+		require.Contains(t, r.output, "no crash: busy-loop in shop.spinsForEver")
 		require.Contains(t, r.output, "may not replay exactly")
 		require.Contains(t, r.output, "own keys: ", "the other checks judge the run")
 	})
