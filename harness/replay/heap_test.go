@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"runtime"
+	"runtime/pprof"
 	"strconv"
 	"testing"
 	"time"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -46,6 +49,28 @@ func TestLockContentionMovesNoAllocation(t *testing.T) {
 		return string(out)
 	}
 	require.Equal(t, after("100"), after("900"))
+}
+
+// The record of a thread is on the heap, and how many threads a signal handler needs depends on the machine's load.
+func TestSignalHandlersStartNoThreadInARun(t *testing.T) {
+	if os.Getenv(ChildOrder) != "" {
+		threads := pprof.Lookup("threadcreate")
+		before := threads.Count()
+		goroutine.PrepareSignals()
+		signal.Reset(os.Interrupt)
+		require.Equal(t, before, threads.Count())
+		return
+	}
+	if !Built() {
+		testutil.Unavailable(t, "it needs a replay build: make test-replay")
+	}
+
+	self, err := os.Executable()
+	require.NoError(t, err)
+	run := exec.CommandContext(t.Context(), self, "-test.run", "^"+t.Name()+"$")
+	run.Env = append(Environment(os.Environ()), ChildOrder+"=none")
+	out, err := run.CombinedOutput()
+	require.NoError(t, err, "%s", out)
 }
 
 // sumAllocations makes many type assertions and type switches, and returns a number that depends on which of them have allocated.
