@@ -222,7 +222,11 @@ func (w *World) blockOtherMembers(on []*Member) (open func()) {
 // requireAttached fails the run if the manager is not attached to this member, the only one of its cluster that it could reach.
 func (w *World) requireAttached(m *Member) {
 	if !w.await(w.Bounds().Calm(), func() bool { return isOnlyAttached(m) }) {
+		where := "no member"
+		if attached := m.Cluster().AttachedMembers(); len(attached) > 0 {
+			where = fmt.Sprint(attached)
+		}
 		w.expect(run.Expectation(run.Start, m.Cluster().Name(), record.Failed,
-			"the manager should be attached to %s alone, and has its watches, or its connections, on %v", m, m.Cluster().AttachedMembers()))
+			"the manager should be attached to %s alone, and has its watches, or its connections, on %s", m, where))
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -29,6 +31,14 @@ func (n nameServer) Write(query []byte) (int, error) {
 	return 0, net.ErrClosed
 }
 
+// resolverOf returns a resolver whose queries go to record, and no further.
+func resolverOf(record func(query string)) *net.Resolver {
+	return &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		conn, _ := net.Pipe()
+		return nameServer{conn, record}, nil
+	}}
+}
+
 // The second run would crash if the first had made the channels of package net or signal.
 func TestClientMayDialLookUpAndHandleSignals(t *testing.T) {
 	testutil.SkipIfShort(t)
@@ -39,14 +49,11 @@ func TestClientMayDialLookUpAndHandleSignals(t *testing.T) {
 	var mu sync.Mutex
 	var queries string
 	defer func(before *net.Resolver) { net.DefaultResolver = before }(net.DefaultResolver)
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		conn, _ := net.Pipe()
-		return nameServer{conn, func(query string) {
-			mu.Lock()
-			defer mu.Unlock()
-			queries += query
-		}}, nil
-	}}
+	net.DefaultResolver = resolverOf(func(query string) {
+		mu.Lock()
+		defer mu.Unlock()
+		queries += query
+	})
 
 	client := topologyClient()
 	candidate := client.candidate()
@@ -71,4 +78,47 @@ func TestClientMayDialLookUpAndHandleSignals(t *testing.T) {
 
 	require.True(t, strings.Contains(queries, "metrics"), "other names are looked up as before")
 	require.False(t, strings.Contains(queries, "alpha"), "a query for a member was sent")
+}
+
+func TestClientThatNeedsALookupIsNotJudged(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	defer func(before *net.Resolver) { net.DefaultResolver = before }(net.DefaultResolver)
+	net.DefaultResolver = resolverOf(func(string) {})
+	candidate := topologyClient().candidate()
+	candidate.New = harness.Mirror{FollowTarget: func(ctx context.Context, _ harness.Target, _ func(harness.View)) error {
+		_, err := net.DefaultResolver.LookupHost(ctx, "m1.alpha")
+		return err
+	}}.New
+
+	r := runFollower(t, candidate, "leader-moved")
+	require.Equal(t, record.NotJudged, r.Outcome, r.String())
+	require.Contains(t, r.Cause, "use the embedded engine")
+}
+
+// Session.Close revokes with the session's context, so the request never leaves once that has ended.
+func TestRevocationWithAnEndedContextLeavesTheLease(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	candidate := harness.NewClient("session", func(ctx context.Context, client *clientv3.Client) error {
+		session, err := concurrency.NewSession(client, concurrency.WithContext(ctx))
+		if err != nil {
+			return err
+		}
+		_, _ = client.Put(ctx, "/session", "", clientv3.WithLease(session.Lease()))
+		<-ctx.Done()
+		_, err = client.Delete(context.WithoutCancel(ctx), "/session")
+		_ = session.Close()
+		return err
+	}, harness.Keys(nil))
+
+	r := runFollower(t, candidate, "until 5s")
+	require.Len(t, r.Failed(), 1, r.String())
+	require.Equal(t, "lease-left", r.Failed()[0].Diagnosis)
 }

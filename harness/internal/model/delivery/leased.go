@@ -5,6 +5,8 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
@@ -42,6 +44,8 @@ type leasedKey struct {
 	spare    bool          // it was added after a fault, and has replaced no key yet
 	put      time.Duration // when it was last put
 	value    uint32        // a checksum
+	// namesLease means that it ends with the ID of its lease, as a place in the queue of a mutex does.
+	namesLease bool
 }
 
 // lease is a lease of the client. ttl is zero until a response has named it.
@@ -136,7 +140,7 @@ func (l *Log) recordPut(key string, id int64, value []byte) {
 	}
 	k, sum := l.keys[key], crc32.ChecksumIEEE(value)
 	if k == nil {
-		k = &leasedKey{added: l.now, spare: !l.learning}
+		k = &leasedKey{added: l.now, spare: !l.learning, namesLease: strings.HasSuffix(key, strconv.FormatInt(id, 16))}
 		l.keys[key], l.changed = k, l.now
 	} else if k.value == sum {
 		l.recordMove(key, k, l.lease(id))
@@ -208,8 +212,7 @@ func (l *Log) RequiredKeys(wrong trouble.Spans) (required []string) {
 			continue
 		}
 		i := slices.IndexFunc(keys, func(other string) bool {
-			isAlike := Contains(l.Locks, other) == Contains(l.Locks, key)
-			return isAlike && l.replaces(l.keys[other], k) && !slices.Contains(replacements, other)
+			return l.replaces(l.keys[other], k) && l.areAlike(other, key) && !slices.Contains(replacements, other)
 		})
 		switch {
 		case i < 0:
@@ -222,6 +225,14 @@ func (l *Log) RequiredKeys(wrong trouble.Spans) (required []string) {
 		}
 	}
 	return append(required, replacements...)
+}
+
+// areAlike reports whether both keys are a lock's, or neither is. A registration may share its folder with the queue of a mutex.
+func (l *Log) areAlike(a, b string) bool {
+	if Contains(l.Locks, a) && Contains(l.Locks, b) {
+		return l.keys[a].namesLease == l.keys[b].namesLease
+	}
+	return Contains(l.Locks, a) == Contains(l.Locks, b)
 }
 
 // renewsAnother reports whether the client has renewed another lease since this one became overdue, or keeps a key whose lease is not.

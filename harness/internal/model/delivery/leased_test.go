@@ -17,6 +17,7 @@ func TestKeyReplacesOnlyOneOfItsKind(t *testing.T) {
 		{"/nodes/7", "/nodes/8", []string{"/nodes/8"}},
 		{"/lock/7", "/lock/8", []string{"/lock/8"}},
 		{"/nodes/7", "/lock/8", []string{"/lock/8", "/nodes/7"}},
+		{"/lock/node", "/lock/8", []string{"/lock/8", "/lock/node"}},
 		{"/lock/7", "/nodes/8", []string{"/lock/7", "/nodes/8"}},
 	} {
 		l := New()
