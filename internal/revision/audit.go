@@ -1,0 +1,88 @@
+package revision
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// audit checks where each file and each version of the old build comes from. It returns notes on those that are today's.
+func (c *checkout) audit(old []pkg) (notes []string, err error) {
+	var outside, raised []string
+	hasOldCode := false
+	for _, p := range old {
+		m := p.Module
+		wanted := c.required[m.Path]
+		if isDownloaded := m.Replace == nil && !m.Main; isDownloaded && wanted != nil && !slices.Contains(wanted, m.Version) {
+			raised = append(raised, fmt.Sprintf("%s %s instead of %s", m.Path, m.Version, wanted[0]))
+		}
+
+		for _, file := range p.localFiles() {
+			if file, err = filepath.EvalSymlinks(file); err != nil {
+				return nil, err
+			}
+			if rel, isInCopy := strings.CutPrefix(file, c.tree+string(filepath.Separator)); isInCopy {
+				hasOldCode = hasOldCode || !slices.Contains(c.borrowed, rel)
+				continue
+			}
+			if rel, isInRepo := within(c.repo, file); isInRepo {
+				return nil, fmt.Errorf("the old build would contain today's %s, through a symbolic link; make that link relative", rel)
+			}
+			if !slices.Contains(outside, m.Path) && c.hasModule(m.Path) {
+				return nil, fmt.Errorf("%s comes from another checkout, %s; replace it with a relative path", m.Path, m.Dir)
+			}
+			outside = append(outside, m.Path)
+		}
+	}
+	if !hasOldCode {
+		return nil, errors.New("the commit has none of this program's code")
+	}
+
+	notes = appendNote(notes, "these modules have code outside the repository, so the old build has today's", outside)
+	notes = appendNote(notes, "today's Stormwatch or adapter upgrades dependencies of the old build", raised)
+	if slices.ContainsFunc(c.today, pkg.isVendored) {
+		notes = append(notes, "the old build does not use the folder vendor, so it lacks any edits there")
+	}
+	if maps.Equal(inputs(c.today), inputs(old)) {
+		notes = append(notes, "the old code is identical to today's, so no problem can be new")
+	}
+	return notes, nil
+}
+
+var moduleLine = regexp.MustCompile(`(?m)^module\s+"?([^\s"]+)`)
+
+// hasModule reports whether the commit contains a module.
+func (c *checkout) hasModule(path string) bool {
+	return slices.ContainsFunc(c.goMods, func(goMod string) bool {
+		content, _ := os.ReadFile(goMod) // it may be a broken link
+		match := moduleLine.FindSubmatch(content)
+		return match != nil && string(match[1]) == path
+	})
+}
+
+// inputs returns the version of each module, and the content of each local file.
+func inputs(packages []pkg) map[string]string {
+	all := map[string]string{}
+	for _, p := range packages {
+		all[p.Module.Path] = p.Module.source().Version + " " + p.Module.GoVersion
+		for _, file := range p.localFiles() {
+			content, _ := os.ReadFile(file) // the build reports the error
+			all[p.ImportPath+strings.TrimPrefix(file, p.Dir)] = string(content)
+		}
+	}
+	return all
+}
+
+// appendNote adds a note that lists some names, if there are any. It leaves out none, since any of them may hide a regression.
+func appendNote(notes []string, text string, names []string) []string {
+	if len(names) == 0 {
+		return notes
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	return append(notes, text+": "+strings.Join(names, ", "))
+}

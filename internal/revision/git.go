@@ -1,0 +1,110 @@
+package revision
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// gitSettings keep git from running hooks, from writing to the repository, and from leaving out files.
+var gitSettings = []string{
+	"-c", "core.hooksPath=" + os.DevNull, "-c", "core.fsmonitor=", "-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false",
+	"-c", "submodule.recurse=false",
+}
+
+// git runs git in a folder, and returns what it prints. If index is not empty, that file takes the place of the user's index.
+func git(ctx context.Context, dir, index string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, "git", slices.Concat(gitSettings, args)...)
+	cmd.Dir = dir
+	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(variable string) bool { // a hook gets these, and they fit only its folder
+		name, _, _ := strings.Cut(variable, "=")
+		return name == "GIT_DIR" || name == "GIT_WORK_TREE" || name == "GIT_INDEX_FILE"
+	})
+	if index != "" {
+		cmd.Env = append(cmd.Env, "GIT_INDEX_FILE="+index)
+	}
+
+	out, err := cmd.Output()
+	if errors.Is(err, exec.ErrNotFound) {
+		return "", errors.New("git is not on the PATH; install it")
+	}
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return "", fmt.Errorf("git %s: %s", args[0], bytes.TrimSpace(exit.Stderr))
+	}
+	return strings.TrimSuffix(string(out), "\n"), err
+}
+
+// Resolve returns the hash of the commit that a revision names, in the repository of the current folder.
+func Resolve(ctx context.Context, name string) (string, error) {
+	if strings.HasPrefix(name, "-") {
+		return "", errors.New("a revision cannot begin with a dash")
+	}
+	shallow, err := git(ctx, "", "", "rev-parse", "--is-shallow-repository")
+	if err != nil {
+		return "", err
+	}
+
+	hash, err := git(ctx, "", "", "rev-parse", "--verify", name) // alone, since a suffix would change the meaning of :/text
+	if err == nil {
+		hash, err = git(ctx, "", "", "rev-parse", "--verify", hash+"^{commit}")
+	}
+	switch {
+	case err == nil && !strings.HasPrefix(hash, "^"): // git accepts ^HEAD, which excludes a commit
+		return hash, nil
+	case shallow == "true":
+		return "", errors.New("this shallow clone lacks that commit; run git fetch --unshallow --tags, or check out with fetch-depth: 0")
+	}
+	return "", errors.New("git has no such commit; want one such as HEAD^, a tag or origin/main")
+}
+
+// submoduleMode is the file mode of a submodule in git's index.
+const submoduleMode = "160000"
+
+// export copies a commit of the repository, or of its submodule in a folder. Unlike git archive, it disregards export-ignore.
+func (c *checkout) export(ctx context.Context, folder, commit string) error {
+	dir, index := filepath.Join(c.repo, folder), filepath.Join(c.dir, "index")
+	if _, err := git(ctx, dir, index, "read-tree", commit); err != nil {
+		return err
+	}
+	if _, err := git(ctx, dir, index, "checkout-index", "--all", "--prefix="+filepath.Join(c.tree, folder)+"/"); err != nil {
+		return err
+	}
+
+	entries, err := git(ctx, dir, index, "ls-files", "--stage", "-z")
+	for entry := range strings.SplitSeq(entries, "\x00") { // MODE HASH STAGE, a tab, and the name
+		about, name, _ := strings.Cut(entry, "\t")
+		name = filepath.Join(folder, name)
+		if filepath.Base(name) == "go.mod" {
+			c.goMods = append(c.goMods, filepath.Join(c.tree, name))
+		}
+		if !strings.HasPrefix(about, submoduleMode) {
+			continue
+		}
+
+		isCloned := exists(filepath.Join(c.repo, name, ".git"))
+		if !isCloned || c.export(ctx, name, strings.Fields(about)[1]) != nil {
+			c.unfetched = append(c.unfetched, name) // the program may not need it
+		}
+	}
+	return err
+}
+
+// ignoredFiles returns a function that reports whether git ignores a file of the working tree.
+func (c *checkout) ignoredFiles(ctx context.Context) (isIgnored func(file string) bool, err error) {
+	out, err := git(ctx, c.repo, "", "ls-files", "--others", "--ignored", "--exclude-standard", "--directory", "-z")
+	ignored := strings.Split(out, "\x00")
+	return func(file string) bool {
+		rel, _ := within(c.repo, file)
+		rel = filepath.ToSlash(rel)
+		return slices.ContainsFunc(ignored, func(name string) bool {
+			isFolder := strings.HasSuffix(name, "/")
+			return rel == name || isFolder && strings.HasPrefix(rel, name)
+		})
+	}, err
+}

@@ -1,0 +1,186 @@
+// Package revision prepares the build of a program as it was in a git commit, but with today's Stormwatch. It writes only to one folder:
+//
+//	tree/     the files of the commit
+//	go.work   uses the modules in tree/, and redirects each replacement that pointed into the working tree
+//	pin/      a module that requires today's Stormwatch
+//
+// In a workspace, the old go.mod needs no edit and need not be tidy. An overlay on the working tree would not do: it matches paths by
+// their spelling, so behind a symbolic link go would silently compile today's file.
+package revision
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/gobuild"
+)
+
+const stormwatchModule = "github.com/stormwatch/stormwatch"
+
+// Program is a main package that go knows in the current folder, with the flags and the environment of its build.
+type Program struct {
+	Main       string
+	Flags, Env []string
+}
+
+// checkout is the copy of a commit.
+type checkout struct {
+	// repo is the top of the user's working tree. dir is the folder that is written, and tree its subfolder with the commit.
+	repo, dir, tree string
+	// today has the packages of today's program. main is its main package, and stormwatch the module of its Stormwatch.
+	today      []pkg
+	main       pkg
+	stormwatch module
+	// lacksModule means that the commit has no go.mod for the main package.
+	lacksModule bool
+	// borrowed are the files in tree that are today's, and unfetched the submodules that it lacks. Both are relative to tree.
+	borrowed, unfetched []string
+	// required has the versions of each module that the commit requires.
+	required map[string][]string
+	// goMods are the commit's go.mod files.
+	goMods []string
+}
+
+// Checkout copies a commit to the empty folder dir, and returns the go command that builds the program there with -mod=readonly. The notes
+// name whatever is not from the commit, besides Stormwatch. They may explain an error too.
+func (p Program) Checkout(ctx context.Context, commit, dir string) (goCmd gobuild.Command, notes []string, err error) {
+	c, err := p.newCheckout(ctx, dir)
+	if err != nil {
+		return goCmd, nil, err
+	}
+	if err := c.export(ctx, "", commit); err != nil {
+		return goCmd, nil, err
+	}
+	if err := c.borrowMissing(ctx); err != nil {
+		return goCmd, nil, err
+	}
+
+	goCmd = gobuild.Command{Dir: c.dir, Env: append(slices.Clip(p.Env), "GOWORK="+filepath.Join(c.dir, "go.work"))}
+	var old []pkg
+	if err = c.writeWorkspace(ctx); err == nil {
+		old, err = p.list(ctx, goCmd, "-mod=readonly")
+	}
+	notes = appendNote(notes, "the commit lacks these files, so the old build has today's", c.borrowed)
+	if err != nil {
+		notes = appendNote(notes, "the old commits of these submodules have not been fetched", c.unfetched)
+		return goCmd, notes, fmt.Errorf("the old code does not compile: %w", err)
+	}
+
+	found, err := c.audit(old)
+	return goCmd, append(notes, found...), err
+}
+
+// newCheckout looks at today's program and its repository.
+func (p Program) newCheckout(ctx context.Context, dir string) (c *checkout, err error) {
+	c = &checkout{required: map[string][]string{}}
+	if c.today, err = p.list(ctx, gobuild.Command{Env: p.Env}); err != nil {
+		return nil, fmt.Errorf("the sources of %s are not available in this directory: %w", p.Main, err)
+	}
+	c.main = c.today[len(c.today)-1]
+	i := slices.IndexFunc(c.today, func(p pkg) bool { return p.Module.Path == stormwatchModule })
+	isUsersCommand := c.main.Module.Main && c.main.Module.Path != stormwatchModule
+	if i < 0 || !isUsersCommand {
+		return nil, errors.New("a revision needs your own command, run in its module")
+	}
+	c.stormwatch = c.today[i].Module
+
+	if c.repo, err = git(ctx, "", "", "rev-parse", "--show-toplevel"); err != nil {
+		return nil, err
+	}
+	if _, ok := within(c.repo, c.main.Module.Dir); !ok {
+		return nil, fmt.Errorf("%s is not in the repository %s", c.main.Module.Dir, c.repo)
+	}
+	c.dir, err = filepath.EvalSymlinks(dir)
+	c.tree = filepath.Join(c.dir, "tree")
+	return c, err
+}
+
+// oldPath returns where the copy has a path of the working tree. Other paths stay as they are.
+func (c *checkout) oldPath(path string) string {
+	if rel, ok := within(c.repo, path); ok {
+		return filepath.Join(c.tree, rel)
+	}
+	return path
+}
+
+// borrowMissing adds the program's files that git ignores to the copy, and today's adapter if the commit has none. The adapter is the
+// main package with its subfolders or, if the commit lacks its module, all of that.
+func (c *checkout) borrowMissing(ctx context.Context) error {
+	isIgnored, err := c.ignoredFiles(ctx)
+	if err != nil {
+		return err
+	}
+
+	var files []string
+	own := c.main.Module
+	adapterDir := c.main.Dir
+	if c.lacksModule = !exists(c.oldPath(own.GoMod)); c.lacksModule {
+		files = append(files, own.GoMod)
+		adapterDir = own.Dir
+	}
+	oldEntries, _ := os.ReadDir(c.oldPath(c.main.Dir)) // none if the commit lacks the folder
+	hasAdapter := slices.ContainsFunc(oldEntries, func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), ".go") })
+
+	for _, p := range slices.DeleteFunc(slices.Clone(c.today), pkg.isVendored) {
+		_, isInAdapterDir := within(adapterDir, p.Dir)
+		isNewAdapter := !hasAdapter && isInAdapterDir && p.Module.Path == own.Path
+		for _, file := range p.localFiles() {
+			if isNewAdapter || isIgnored(file) {
+				files = append(files, file)
+			}
+		}
+	}
+	return c.borrow(files...)
+}
+
+// borrow copies those of today's files that the copy lacks.
+func (c *checkout) borrow(files ...string) error {
+	root, err := os.OpenRoot(c.dir) // a link in the commit must not lead a write elsewhere
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+
+	for _, file := range files {
+		if exists(c.oldPath(file)) {
+			continue
+		}
+		content, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		rel, _ := within(c.repo, file)
+		to := filepath.Join("tree", rel)
+		if err := errors.Join(root.MkdirAll(filepath.Dir(to), 0o755), root.WriteFile(to, content, 0o644)); err != nil {
+			return err
+		}
+		c.borrowed = append(c.borrowed, rel)
+	}
+	return nil
+}
+
+// within returns a path relative to a folder, if it leads there. It follows symbolic links on the way to the folder, but none inside it,
+// since the commit may have other ones.
+func within(folder, path string) (rel string, ok bool) {
+	if parent := filepath.Dir(path); parent != path {
+		if rel, ok := within(folder, parent); ok {
+			return filepath.Join(rel, filepath.Base(path)), true
+		}
+	}
+	if target, err := filepath.EvalSymlinks(path); err == nil && target != path {
+		return within(folder, target)
+	}
+	a, _ := os.Stat(folder) // a missing file is the same as no other
+	b, _ := os.Stat(path)
+	return ".", os.SameFile(a, b)
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
