@@ -88,8 +88,8 @@ func TestLeftKeyIsAProblemOfItsOwn(t *testing.T) {
 	r := execute(t, outage(fault.Reset, time.Second, time.Second), announcer{keepsLease: true}.candidate())
 
 	problems := report.Problems([]*harness.Result{r})
-	require.Contains(t, problems, "1. lease-left: ")
-	require.Contains(t, problems, "2. leaks: key-left: Key /announced in alpha")
+	require.Contains(t, problems, "1. leaks: key-left: Key /announced in alpha")
+	require.Contains(t, problems, "follows from it: lease-left")
 }
 
 func TestReleasedLinesAcceptALeftLeaseAndItsKey(t *testing.T) {

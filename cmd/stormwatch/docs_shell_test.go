@@ -236,10 +236,6 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		binary, err := s.buildExample()
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
-	case short == buildOldExample && !testutil.IsNightly():
-		binary, err := s.buildExample()
-		require.NoError(t, err)
-		code = s.execute(t, s.dir, "cp", binary, "old")
 	case short == shortGoTest:
 		code = s.runShortTests(t, s.dir, "*_test.go")
 	case short == "go test ./mine" && !testutil.IsNightly():

@@ -217,6 +217,7 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	require.NoError(t, yaml.Unmarshal([]byte(job), new(workflow)))
 	action := "./" + captures(t, `git archive --prefix (\S+)/ `, readRepoFile(t, "docs/ci.md"))[0]
 	require.Regexp(t, `(?s)uses: actions/setup-go@.*uses: `+action+`\n.*sh night.sh`, job, "the page's copy of the action builds with Go")
+	require.Contains(t, job, "stormwatch run --file stormwatch.yaml", "without that file, it would otherwise test a built-in client")
 	if testutil.IsNightly() {
 		output, code := runNightlyScript(t, dir, nil, "sh", "-c", files["night.sh"])
 		require.Contains(t, []int{0, 1}, code, output)
@@ -283,54 +284,4 @@ func TestDocumentedJobIsBriefWhenGreen(t *testing.T) {
 		require.Equal(t, status, code)
 		require.Equal(t, want, output)
 	}
-}
-
-// The module gets a tag, and then a commit that ignores all events.
-func TestDocumentedGatesCompareWithTheOldCode(t *testing.T) {
-	testutil.Long(t)
-	testutil.NeedTool(t, "git")
-	files := map[string]string{}
-	for _, page := range []string{managerGuide, "docs/baseline.md", "docs/nightly.md", "docs/ci.md"} {
-		for _, b := range blocks(t, page) {
-			files[b.file()] = b.text
-		}
-	}
-	var job struct {
-		Jobs struct {
-			Test struct{ Steps []struct{ Run string } }
-		}
-	}
-	require.NoError(t, yaml.Unmarshal([]byte(files[".github/workflows/against.yaml"]), &job))
-	steps := job.Jobs.Test.Steps
-	pullRequest := steps[len(steps)-1].Run + " leader-moved hung-leader-disk"
-
-	_, requirements, _ := strings.Cut(readRepoFile(t, "go.mod"), "\n")
-	const module = "github.com/stormwatch/stormwatch"
-	const nested = "module example.com/gateway/own\n%s\nrequire %s v0.0.0\nreplace %[2]s => %q\n" +
-		"require example.com/gateway v0.0.0\nreplace example.com/gateway => ..\n"
-	top := t.TempDir()
-	own := filepath.Join(top, "gateway", "own")
-	writeFiles(t, top, map[string]string{"gateway/go.mod": "module example.com/gateway\ngo 1.23.0\n", serviceFile: files[serviceFile]})
-	writeFiles(t, own, map[string]string{
-		"go.mod":     fmt.Sprintf(nested, requirements, module, root),
-		"go.sum":     readRepoFile(t, "go.sum"),
-		exampleFile:  files[exampleFile],
-		"old.sh":     files["old.sh"],
-		"against.sh": strings.NewReplacer("${n}000000", "7", "${n}999999", "7", "night-$n", "$1").Replace(files["against.sh"]),
-	})
-	shell := func(want int, script string) string {
-		output, code := execute(t, own, []string{"STORMWATCH_PLAIN=1"}, "sh", "-ec", script)
-		require.Equal(t, want, code, output)
-		return output
-	}
-
-	const commit = "git -c user.name=test -c user.email=test@example.com commit -qam change"
-	shell(0, "git init -q .. && git add .. && "+commit+" && git tag v1 && echo '// harmless' >> mine/main.go && "+commit)
-	require.Contains(t, shell(0, pullRequest), "0 new problems, 1 old")
-	require.Contains(t, shell(0, "sh against.sh 5m"), "1 schedule in ")
-
-	broken := strings.Replace(files[serviceFile], "values.Store(string(e.Kv.Key)", "panic(e.Type)\nvalues.Store(string(e.Kv.Key)", 1)
-	writeFiles(t, top, map[string]string{serviceFile: broken})
-	shell(0, commit)
-	require.Contains(t, shell(1, strings.TrimSuffix(pullRequest, " hung-leader-disk")), "no crash: crash in cache.Follow")
 }

@@ -33,6 +33,9 @@ import (
 // envAsCommand is an environment variable. If it is set, the test binary behaves as the command, so that a test can start it as users do.
 const envAsCommand = "STORMWATCH_TEST_AS_COMMAND"
 
+// envAlwaysHangs is an environment variable. If it is set, the disk hangs in every run of the scenario by-luck.
+const envAlwaysHangs = "STORMWATCH_TEST_ALWAYS_HANGS"
+
 // The names of the engines, as users type and read them.
 const (
 	virtualName  = "virtual"
@@ -75,7 +78,7 @@ func catalogue() Catalogue {
 			{
 				Name: "by-luck", Summary: "The leader's disk hangs, or not.", Clusters: oneCluster(3),
 				Body: func(w *harness.World) {
-					if drawsHang(w.Rand.IntN) {
+					if drawsHang(w.Rand.IntN) || os.Getenv(envAlwaysHangs) != "" {
 						hangLeader(w)
 						return
 					}

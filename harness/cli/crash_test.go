@@ -95,6 +95,12 @@ func TestCrashEndsOnlyItsTrial(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), `"ended_run":true`)
 	require.NotContains(t, string(text), `"outcome":"not judged"`)
+
+	list := filepath.Join(t.TempDir(), "known.txt")
+	require.NoError(t, os.WriteFile(list, []byte("no crash: crash\nrecovery\n"), 0o600))
+	c = call(t.Context(), "run", "trials", "--manager", "dying", "--known", list)
+	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
+	require.Regexp(t, `not tested: the rest of \d+ trials? of trials`, c.stdout)
 }
 
 // Scripts stand for both builds.

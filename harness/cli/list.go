@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/against"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 )
@@ -133,13 +134,14 @@ func (c Catalogue) listManagers() (list []listEntry) {
 		Summary   string   `json:"summary"`
 		Workloads []string `json:"workloads"`
 		// Caught is the check that must catch the manager's known bug.
-		Caught string `json:"caught,omitempty"`
+		Caught string         `json:"caught,omitempty"`
+		Timing against.Timing `json:"timing"`
 	}
 	for _, m := range c.Candidates {
 		workloads := workloadNames(m)
 		list = append(list, listEntry{
 			m.Name + "\t" + strings.Join(workloads, ", ") + "\t" + m.Summary,
-			manager{m.Name, m.Summary, workloads, m.Caught},
+			manager{m.Name, m.Summary, workloads, m.Caught, describeTiming(m)},
 		})
 	}
 	return list

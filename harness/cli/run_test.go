@@ -42,6 +42,10 @@ type resultLine struct {
 	} `json:"verdicts"`
 	Again  *string `json:"again"`
 	Digest *string `json:"digest"`
+	Harm   *struct {
+		View   *float64 `json:"view_ms"`
+		Faults *float64 `json:"faults_ms"`
+	} `json:"harm"`
 }
 
 // readLines reads the lines that --json wrote, and requires that each has the promised fields and no others.

@@ -94,7 +94,7 @@ func TestScheduleWithoutPossibleStepIsNotJudged(t *testing.T) {
 // The help prints the backquoted word of a usage text as the flag's placeholder.
 func TestPlaceholdersNameTheValue(t *testing.T) {
 	nouns := strings.Fields("URL URLs address check command directory duration engine fault file heading interval key kinds limit lock " +
-		"name names number object part path percentage port prefix regexp range variable version")
+		"name names number object part path percentage port prefix regexp range revision variable version")
 	for _, c := range catalogue().command("mine").Commands() {
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if placeholder, _ := pflag.UnquoteUsage(f); f.NoOptDefVal == "" {

@@ -34,7 +34,8 @@ type Params struct {
 	Digest string `json:"digest,omitempty"`
 	// Within has the values of --within, separated by spaces. Empty: the manager's own limits.
 	Within string `json:"within,omitempty"`
-	// Against and Known are the paths of the old build and of the known failures; empty if there is none. They may change on resume.
+	// Against is the commit or the path of the old build, and Known the path of the known failures; empty if there is none. They may change
+	// on resume.
 	Against string `json:"against,omitempty"`
 	Known   string `json:"known,omitempty"`
 }

@@ -1,6 +1,8 @@
 // Package against compares runs with those of an old build of the same program, to tell new problems from old ones.
 //
 // The old build is asked through its command line and --json. Those stay compatible between releases, unlike the messages of a child.
+//
+//	Open ──► Build ──► Compare ──► collect: runs of both builds ──► comparison: the status of each failure
 package against
 
 import (
@@ -17,31 +19,58 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/internal/format"
+	"github.com/stormwatch/stormwatch/internal/revision"
 )
 
 // Build is the old build. Its methods are safe for concurrent use.
 type Build struct {
-	// Name is as the user gave it, and Path is absolute.
-	Name, Path string
+	// Name is a program as the user gave it, or the short hash of a commit. Path is absolute. Commit is empty for a program.
+	Name, Path, Commit string
+	// Notes say what limits the comparison. Open has printed them.
+	Notes []string
 
 	lists     map[string][]entry
 	workloads []string
 	// mismatch says how its Stormwatch differs from this one; empty if nothing shows that.
 	mismatch string
 
-	mu        sync.Mutex
-	confirmed map[string]string // for each new problem, where the old build has had all its runs without it
+	// mayReplay means that Path is a plain build of a commit, and that a replay build may take its place.
+	mayReplay  bool
+	usesReplay atomic.Bool
+	replayOnce sync.Once
+	replayPath string // empty if that build has failed
+
+	proven     sync.Map // by a problem or a claim, the name of the run that has proved it
+	proofLocks sync.Map // by a claim, the *sync.Mutex of the worker that is proving it
+
+	mu   sync.Mutex
+	keys map[string]float64 // its keys are the patterns that the old build has kept; nil until a run has shown that
 }
 
 // entry is a line of the command list.
 type entry struct {
 	Name      string   `json:"name"`
 	Workloads []string `json:"workloads"`
+	Timing    Timing   `json:"timing"`
+}
+
+// Timing is what a manager declares about its intervals, and the limits that follow in virtual time.
+type Timing struct {
+	// Declared lists the fields that are set.
+	Declared string `json:"declared"`
+	// ViewLimit is how long a view may take to recover from a lost leader, and KeyLimit how long a lost key may take to return.
+	ViewLimit float64 `json:"view_limit_ms"`
+	KeyLimit  float64 `json:"key_limit_ms"`
+}
+
+func (t Timing) String() string {
+	return fmt.Sprintf("%s for a view and %s for a key (%s)", formatMs(t.ViewLimit), formatMs(t.KeyLimit), t.Declared)
 }
 
 // Self describes the running build.
@@ -50,52 +79,85 @@ type Self struct {
 	Version string
 	// Scenarios, Problems and Faults are the names in its lists.
 	Scenarios, Problems, Faults []string
+	// Manager is the name of the manager under test, and Timing is its timing.
+	Manager string
+	Timing  Timing
+	// Replays means that all its runs use a replay build, and MayReplay that a run may.
+	Replays, MayReplay bool
 }
 
 // listTimeout is how long a build may take to print its version and its lists.
 const listTimeout = 30 * time.Second
 
-// Open checks that a program is another build with a manager, and prints how it differs from this one. Its errors are usage errors.
-func Open(ctx context.Context, name, manager string, self Self, notes io.Writer) (*Build, error) {
+// Open finds or builds the old build, checks that it has the manager, and prints how it differs from this one. name is a program, or else a
+// git revision. Its errors are usage errors.
+func Open(ctx context.Context, name string, self Self, out io.Writer) (*Build, error) {
+	b, err := openProgram(ctx, name, self, out)
+	if err != nil {
+		commit, gitErr := revision.Resolve(ctx, name)
+		if gitErr != nil {
+			return nil, fmt.Errorf("%w\nNor is it a git revision: %w", err, gitErr)
+		}
+		if b, err = buildCommit(ctx, commit, self, out); err != nil {
+			return nil, err
+		}
+	}
+
+	managers := b.lists["managers"]
+	i := slices.IndexFunc(managers, func(e entry) bool { return e.Name == self.Manager })
+	if i < 0 {
+		return nil, fmt.Errorf("it has no manager %s, only %s", self.Manager, rank.Names(managers, func(e entry) string { return e.Name }))
+	}
+	b.workloads = managers[i].Workloads
+
+	if old := managers[i].Timing; old != self.Timing && old != (Timing{}) { // an older Stormwatch lists none
+		b.note(out, fmt.Sprintf("the builds declare different timings, so their limits and the lengths of their faults differ: "+
+			"the old build has %s, and this one %s", old, self.Timing))
+	}
+	return b, nil
+}
+
+// openProgram checks that a program is another build of this one.
+func openProgram(ctx context.Context, name string, self Self, out io.Writer) (*Build, error) {
 	path, err := find(name)
 	if err != nil {
 		return nil, err
 	}
-	b := &Build{Name: name, Path: path, lists: map[string][]entry{}, confirmed: map[string]string{}}
+	b := &Build{Name: name, Path: path}
 	isCopy, err := b.isCopyOfSelf()
 	if err != nil {
 		return nil, err
 	}
-
 	version, err := b.describe(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("it is not a build of Stormwatch: %w; want your own command, built from an earlier commit", err)
 	}
-	managers := b.lists["managers"]
-	i := slices.IndexFunc(managers, func(e entry) bool { return e.Name == manager })
-	if i < 0 {
-		return nil, fmt.Errorf("it has no manager %s, only %s", manager, rank.Names(managers, func(e entry) string { return e.Name }))
-	}
-	b.workloads = managers[i].Workloads
 
 	if b.mismatch = b.differences(version, self); b.mismatch != "" {
-		fmt.Fprintln(notes, "warning:", b.mismatch)
+		fmt.Fprintln(out, "warning:", b.mismatch)
 	}
 	if isCopy {
-		fmt.Fprintf(notes, "note: the old build %s is identical to this one, so no problem can be new\n", name)
+		b.note(out, fmt.Sprintf("the old build %s is identical to this one, so no problem can be new", name))
 	}
 	return b, nil
+}
+
+// note prints a note, and keeps it for the summary of a job.
+func (b *Build) note(out io.Writer, text string) {
+	b.Notes = append(b.Notes, text)
+	fmt.Fprintln(out, "note:", text)
 }
 
 // find returns the path of a program, which may be in the current folder without ./ before its name.
 func find(name string) (string, error) {
 	path := name
-	if _, err := os.Stat(name); err == nil && filepath.Base(name) == name {
+	_, err := os.Stat(name)
+	isHere := err == nil && filepath.Base(name) == name
+	if isHere || name == "HEAD" { // on the PATH, that is a program of libwww-perl, or head on a file system that ignores case
 		path = "." + string(filepath.Separator) + name
 	}
-	path, err := exec.LookPath(path)
-	if err != nil {
-		return "", fmt.Errorf("%w; want your own command, built from an earlier commit", errors.Unwrap(err))
+	if path, err = exec.LookPath(path); err != nil {
+		return "", fmt.Errorf("it is no program: %w", errors.Unwrap(err))
 	}
 	return filepath.Abs(path)
 }
@@ -123,15 +185,16 @@ func (b *Build) describe(ctx context.Context) (version string, err error) {
 	defer cancel()
 
 	type versions struct{ Version, Stormwatch, Etcd string }
-	all, err := ask[versions](ctx, b, "", "version")
+	all, err := ask[versions](ctx, b.Path, "", "version")
 	if err != nil || all[0].Etcd == "" {
 		return "", cmp.Or(err, errors.New("its command version names no etcd"))
 	}
 
+	b.lists = map[string][]entry{}
 	for list, args := range map[string][]string{
 		"scenarios": {"list"}, "problems": {"list", "--problems"}, "faults": {"list", "--faults"}, "managers": {"list", "--managers"},
 	} {
-		if b.lists[list], err = ask[entry](ctx, b, "", args...); err != nil {
+		if b.lists[list], err = ask[entry](ctx, b.Path, "", args...); err != nil {
 			return "", err
 		}
 	}
@@ -165,10 +228,10 @@ func (b *Build) has(list, name string) bool {
 	return slices.ContainsFunc(b.lists[list], func(e entry) bool { return e.Name == name })
 }
 
-// ask runs a command of the build, and returns the objects that it prints, of which there is at least one. The exit status does not matter,
+// ask runs a command of a build, and returns the objects that it prints, of which there is at least one. The exit status does not matter,
 // since a run that fails has a result too.
-func ask[T any](ctx context.Context, b *Build, input string, args ...string) (objects []T, err error) {
-	out, log, exit := runner.RunOtherBuild(ctx, b.Path, input, append(args, "--json", "-")...)
+func ask[T any](ctx context.Context, path, input string, args ...string) (objects []T, err error) {
+	out, log, exit := runner.RunOtherBuild(ctx, path, input, append(args, "--json", "-")...)
 	for decoder := json.NewDecoder(strings.NewReader(out)); ; {
 		var object T
 		if decoder.Decode(&object) != nil {

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,20 +27,21 @@ import (
 // BuildReplay makes a replay build of this program and returns its path. It calls compiled after each package.
 func BuildReplay(ctx context.Context, compiled func()) (string, error) {
 	b := selfBuild()
-	b.onCompiled = compiled
+	b.goCmd.Compiled = compiled
 	return b.build(ctx)
 }
 
 // replayBuild describes a program to compile as a replay build.
 type replayBuild struct {
-	// main is the import path of the main package. dir is the directory in which the go command knows it; empty: the current one.
-	main, dir string
+	// main is the import path of the main package.
+	main string
+	// goCmd is a go command that knows the package, with these flags.
+	goCmd gobuild.Command
+	flags []string
 	// tags are the build tags.
 	tags string
 	// cache is the directory for the builds; empty: one for this user.
 	cache string
-	// onCompiled, if not nil, is called after each package.
-	onCompiled func()
 	// err says why a program cannot be built; nil if it can.
 	err error
 }
@@ -63,13 +66,13 @@ func selfBuild() replayBuild {
 	return b
 }
 
-// build builds the program and returns the path of the file. The file's name contains a hash of its content: a process that still starts
-// children from an older build is not disturbed, nor is one that builds at the same time.
+// build builds the program and returns the path of the file.
 func (b replayBuild) build(ctx context.Context) (path string, err error) {
 	if b.err != nil {
 		return "", b.err
 	}
-	name, err := gobuild.Command{Dir: b.dir}.Run(ctx, "list", "-tags="+b.tags, "-f", "{{.Name}}", "--", b.main)
+	target := slices.Concat(b.flags, []string{"-buildvcs=false", "-tags=" + b.tags, "--", b.main})
+	name, err := b.goCmd.Run(ctx, append([]string{"list", "-f", "{{.Name}}"}, target...)...)
 	if errors.Is(err, gobuild.ErrNoGo) {
 		return "", err
 	}
@@ -79,49 +82,59 @@ func (b replayBuild) build(ctx context.Context) (path string, err error) {
 	if name != "main" {
 		return "", fmt.Errorf("%s is package %s, want main", b.main, name)
 	}
-	cache := b.cache
-	if cache == "" {
-		user, err := os.UserCacheDir()
-		if err != nil {
+	if b.cache == "" {
+		if b.cache, err = userCache("replay"); err != nil {
 			return "", err
 		}
-		cache = filepath.Join(user, "stormwatch", "replay")
+		sweepBuilds(b.cache, 0, buildTTL)
 	}
-	if err := os.MkdirAll(cache, 0o755); err != nil {
-		return "", err
-	}
-	sweepBuilds(cache)
-	work, err := os.MkdirTemp(cache, "building-")
+	work, err := os.MkdirTemp(b.cache, "building-")
 	if err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	toolchain, err := gobuild.Command{Dir: b.dir}.FindToolchain(ctx)
-	if err != nil {
+
+	compile := b.goCmd
+	if compile.Toolchain, err = b.goCmd.FindToolchain(ctx); err != nil {
 		return "", err
 	}
-	overlay, err := toolchain.WriteOverlay(filepath.Join(work, "overlay"))
+	overlay, err := compile.Toolchain.WriteOverlay(filepath.Join(work, "overlay"))
 	if err != nil {
 		return "", err
 	}
 	built := filepath.Join(work, "built")
 	// With these flags the build is the same on every machine. It contains neither a path, nor code of a C compiler, nor the state of a
 	// repository.
-	compile := gobuild.Command{Dir: b.dir, Env: []string{"GOTMPDIR=" + work}, Toolchain: toolchain, Compiled: b.onCompiled}
-	_, err = compile.Run(ctx, "build", "-v", "-trimpath", "-buildvcs=false", "-tags="+b.tags, "-overlay="+overlay, "-o="+built, "--",
-		b.main)
+	compile.Env = append([]string{"GOTMPDIR=" + work}, compile.Env...)
+	args := append([]string{"build", "-v", "-trimpath", "-overlay=" + overlay, "-o=" + built}, target...)
+	if _, err := compile.Run(ctx, args...); err != nil {
+		return "", err
+	}
+	return store(built, b.cache, b.main)
+}
+
+// userCache returns a directory in this user's cache, and creates it.
+func userCache(name string) (string, error) {
+	user, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
+	dir := filepath.Join(user, "stormwatch", name)
+	return dir, os.MkdirAll(dir, 0o755)
+}
+
+// store moves a build of the package main to a cache, and returns its path there. The file's name contains a hash of its content: a process
+// that still starts children from an older build is not disturbed, nor is one that builds at the same time.
+func store(built, cache, main string) (path string, err error) {
 	hash, err := hashOf(built)
 	if err != nil {
 		return "", err
 	}
-	path = filepath.Join(cache, pathBase(b.main)+"-"+hash)
+	path = filepath.Join(cache, pathBase(main)+"-"+hash)
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
-	if touchErr := os.Chtimes(path, time.Time{}, time.Now()); touchErr == nil {
+	if MarkUsed(path) == nil {
 		return path, nil // it was built before
 	}
 	return path, os.Rename(built, path)
@@ -147,12 +160,21 @@ func hashOf(path string) (string, error) {
 // buildTTL is how long a build is kept after its last use.
 const buildTTL = 14 * 24 * time.Hour
 
-// sweepBuilds removes long-unused builds and the leftovers of killed ones. It ignores errors, since a leftover file does no harm.
-func sweepBuilds(cache string) {
+// sweepBuilds removes the builds that have not been used for ttl, and the leftovers of killed ones, but keeps the newest few. It ignores
+// errors, since a leftover file does no harm.
+func sweepBuilds(cache string, keep int, ttl time.Duration) {
 	entries, _ := os.ReadDir(cache)
+	var files []fs.FileInfo
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > buildTTL {
-			_ = os.RemoveAll(filepath.Join(cache, e.Name()))
+		if info, err := e.Info(); err == nil {
+			files = append(files, info)
+		}
+	}
+
+	slices.SortFunc(files, func(a, b fs.FileInfo) int { return b.ModTime().Compare(a.ModTime()) })
+	for i, file := range files {
+		if i >= keep && time.Since(file.ModTime()) > ttl {
+			_ = os.RemoveAll(filepath.Join(cache, file.Name()))
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -89,10 +90,10 @@ func TestInterruptedBuildLeavesNoFiles(t *testing.T) {
 
 func TestReplayBuildNeedsGoAndSources(t *testing.T) {
 	testutil.SkipIfShort(t)
-	b := replayBuild{main: ownMain, dir: t.TempDir(), cache: t.TempDir()}
+	b := replayBuild{main: ownMain, goCmd: gobuild.Command{Dir: t.TempDir()}, cache: t.TempDir()}
 	_, err := b.build(t.Context())
 	require.ErrorContains(t, err, "the sources of "+ownMain+" are not available in this directory: go list:")
-	b.main, b.dir = module+"/harness/cli", ""
+	b.main, b.goCmd.Dir = module+"/harness/cli", ""
 	_, err = b.build(t.Context())
 	require.ErrorContains(t, err, "is package cli, want main")
 	t.Setenv("PATH", t.TempDir())
@@ -110,7 +111,9 @@ func TestSweepRemovesOnlyExpiredBuilds(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, nil, 0o600))
 		require.NoError(t, os.Chtimes(path, time.Time{}, time.Now().Add(-age)))
 	}
-	sweepBuilds(cache)
+	sweepBuilds(cache, 2, buildTTL)
+	require.FileExists(t, filepath.Join(cache, "mine-1"), "it is one of the newest two")
+	sweepBuilds(cache, 0, buildTTL)
 	require.NoFileExists(t, filepath.Join(cache, "mine-1"))
 	require.FileExists(t, filepath.Join(cache, "mine-2"))
 }

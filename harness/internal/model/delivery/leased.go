@@ -112,6 +112,9 @@ func (l *Log) recordRenewal(id, ttl int64) {
 	if ttl%1000 == 0 && one.renewals > 0 && l.now-one.last <= time.Duration(ttl)*time.Millisecond {
 		l.mark(TTLInMilliseconds)
 	}
+	if one.renewals == 0 {
+		l.RenewedLeases = append(l.RenewedLeases, id)
+	}
 	if l.learning && one.renewals > 0 {
 		one.every = max(one.every, l.now-one.last)
 	}

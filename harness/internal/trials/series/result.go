@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -19,6 +20,7 @@ type Result struct {
 	Recovery, Bound, Waited     time.Duration
 	MaxStaleness, Wall, Virtual time.Duration
 
+	Harm     *judge.Harm
 	Record   *record.Record
 	Digest   string
 	Trials   []*Result

@@ -1,0 +1,146 @@
+package main
+
+import (
+	"debug/buildinfo"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// gateway is the repository of the guide's service. Its first commit has only the service, and the folder own is not committed.
+type gateway struct {
+	*testing.T
+	top   string
+	files map[string]string // those of the documents
+	env   []string
+}
+
+const commitAll = "git add -A :/ && git -c user.name=test -c user.email=test@example.com commit -qm change"
+
+// newGateway makes the repository. edit changes the source of the service.
+func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
+	testutil.NeedTool(t, "git")
+	g := &gateway{T: t, top: t.TempDir(), files: map[string]string{}}
+	for _, page := range []string{managerGuide, "docs/nightly.md", "docs/ci.md"} {
+		for _, b := range blocks(t, page) {
+			g.files[b.file()] = b.text
+		}
+	}
+	writeFiles(t, g.top, map[string]string{
+		"gateway/go.mod": "module example.com/gateway\ngo 1.23.0\n", "gateway/own/.gitignore": "night*\n",
+	})
+	g.editService(edit)
+	g.run(0, "git init -q .. && "+commitAll)
+
+	_, requirements, _ := strings.Cut(readRepoFile(t, "go.mod"), "\n")
+	const goMod = "module example.com/gateway/own\n%s\nrequire %s v0.0.0\nreplace %[2]s => %q\n" +
+		"require example.com/gateway v0.0.0\nreplace example.com/gateway => ..\n"
+	oneSeed := strings.NewReplacer("${n}000000", "7", "${n}999999", "7")
+	writeFiles(t, filepath.Join(g.top, "gateway", "own"), map[string]string{
+		"go.mod":       fmt.Sprintf(goMod, requirements, strings.TrimSuffix(module, "/"), root),
+		"go.sum":       readRepoFile(t, "go.sum"),
+		exampleFile:    g.files[exampleFile],
+		"against.sh":   oneSeed.Replace(g.files["against.sh"]),
+		"old-build.sh": g.files["old-build.sh"],
+	})
+	return g
+}
+
+// editService changes the source of the service.
+func (g *gateway) editService(edit *strings.Replacer) {
+	g.files[serviceFile] = edit.Replace(g.files[serviceFile])
+	writeFiles(g.T, g.top, map[string]string{serviceFile: g.files[serviceFile]})
+}
+
+// run runs a script in the folder own, requires its exit status, and returns its output.
+func (g *gateway) run(want int, script string) string {
+	g.Helper()
+	output, code := execute(g.T, filepath.Join(g.top, "gateway", "own"), g.env, "sh", "-ec", script)
+	require.Equal(g, want, code, output)
+	return output
+}
+
+// steps returns the commands that the documented workflow runs for an event. This clone stands for the copy, which would have to be
+// compiled.
+func (g *gateway) steps(event string) string {
+	var workflow struct {
+		Jobs struct {
+			Test struct{ Steps []struct{ If, Run string } }
+		}
+	}
+	require.NoError(g, yaml.Unmarshal([]byte(g.files[".github/workflows/scenarios.yaml"]), &workflow))
+
+	var commands []string
+	for _, step := range workflow.Jobs.Test.Steps {
+		if step.Run != "" && (step.If == "" || step.If == "github.event_name == '"+event+"'") {
+			commands = append(commands, step.Run)
+		}
+	}
+	return strings.Replace(strings.Join(commands, "\n"), "../.github/stormwatch", root, 1)
+}
+
+func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
+	testutil.Long(t)
+	g := newGateway(t, strings.NewReplacer())
+	summary := filepath.Join(t.TempDir(), "summary.md")
+	g.env = []string{"STORMWATCH_PLAIN=1", "GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=" + summary}
+
+	g.run(0, commitAll)
+	require.Contains(t, g.run(0, g.steps("pull_request")+" leader-moved hung-leader-disk"), "0 new problems, 1 old")
+	text, err := os.ReadFile(summary)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "own/mine/main.go", "the pull request that adds the adapter")
+
+	require.Contains(t, g.run(0, g.steps("schedule")), "1 schedule in ", "a night without a tag")
+	commit := strings.TrimSpace(g.run(0, "git rev-parse HEAD"))
+	require.Contains(t, g.run(0, "cat night-*/soak.json"), `"against": "`+commit+`"`)
+
+	const dependency = "github.com/mattn/go-shellwords" // any module that Stormwatch does not require
+	version := captures(t, dependency+` (\S+)`, readRepoFile(t, ".ci/tools.mod"))[0]
+	g.editService(strings.NewReplacer(`"sync"`, `"sync"; _ "`+dependency+`"`))
+	g.editService(strings.NewReplacer("values.Store(string(e.", "panic(e.Type); values.Store(string(e."))
+	g.run(0, "go -C .. mod edit -require "+dependency+"@"+version+" && "+commitAll)
+	require.Contains(t, g.run(1, g.steps("pull_request")+" leader-moved"), "no crash: crash in cache.Follow")
+}
+
+// The old service holds a mutex across a wait, and spins once its watch has ended. A second later it reads and watches again.
+func TestReplayBuildsCompareWhatFollowsAStallAndALoop(t *testing.T) {
+	testutil.Nightly(t)
+	const stall = `var mu sync.Mutex
+	go func() {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			mu.Lock()
+			go func() { mu.Lock(); mu.Unlock() }()
+			time.Sleep(time.Millisecond)
+			mu.Unlock()
+		}
+	}()
+	go func() {`
+	const spin = `defer func() { closed := make(chan error); close(closed); for ctx.Err() == nil { <-closed } }()
+		fail = func(error) { go func() { time.Sleep(time.Second); _ = Follow(ctx, client, prefix, values, nil) }() }
+		fail(`
+	g := newGateway(t, strings.NewReplacer(`"sync"`, `"sync"; "time"`, "go func() {", stall, "fail(errors", spin+"errors"))
+	g.run(0, commitAll)
+
+	const gate = "go run ./mine run --against HEAD leader-moved compacted-while-away"
+	output := g.run(0, gate)
+	require.Contains(t, output, "as a replay build")
+	require.Contains(t, output, "old: no crash: busy-loop in cache.Follow")
+	require.NotContains(t, output, "doubtful")
+
+	g.editService(strings.NewReplacer("time.Sleep(time.Second); _ = Follow", "time.Sleep(time.Hour); _ = Follow"))
+	require.Contains(t, g.run(1, gate), "The old build ran 32 times without it")
+
+	g.run(0, "sh old-build.sh HEAD")
+	info, err := buildinfo.ReadFile(filepath.Join(g.top, "gateway", "own", "old"))
+	require.NoError(t, err)
+	require.Contains(t, info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}, "the old build for a Job is static")
+}

@@ -1,0 +1,145 @@
+package against
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// maxMisses is how many runs in a row may have no verdict before the comparison gives up.
+const maxMisses = 3
+
+// collector makes the runs of one comparison.
+type collector struct {
+	*comparison
+	build   *Build
+	subject Subject
+	// ownSeed and oldSeed are the next seeds. misses counts the runs without a verdict since the last with one.
+	ownSeed, oldSeed uint64
+	misses           int
+}
+
+// collect runs both builds with further seeds, until nothing can be new or the proof is complete.
+func (b *Build) collect(ctx context.Context, s Subject, c *comparison) {
+	runs := collector{comparison: c, build: b, subject: s, ownSeed: s.Spec.Seed + 1, oldSeed: s.Spec.Seed + uint64(len(c.old))}
+	isProving := false
+	for c.skipped+c.undecided == "" {
+		c.needs = b.proofFor(s, c)
+		suspects := c.suspects()
+		isRepeated := func(v record.Verdict) bool { return c.timesShown(v) >= quickProof.ownShown }
+		needsRerun := func(v record.Verdict) bool { return c.timesShown(v) < c.needs.ownShown }
+		switch {
+		case len(suspects) == 0:
+			return
+		case len(c.old) < quickProof.oldRuns:
+			runs.runOld(ctx)
+		case c.needs == fullProof && !isProving && slices.ContainsFunc(suspects, isRepeated):
+			defer b.lockProof(s, suspects)() // another worker's proof may settle this too
+			isProving = true
+		case slices.ContainsFunc(suspects, needsRerun):
+			runs.runOwn(suspects)
+		case len(c.old) < c.needs.oldRuns:
+			runs.runOld(ctx)
+		default:
+			b.noteProof(s, c)
+			return
+		}
+	}
+}
+
+func (c *collector) runOwn(suspects []record.Verdict) {
+	s := c.subject
+	if c.ownSeed == s.Spec.Seed+1 {
+		s.Progress.Notify(s.Name, fmt.Sprintf("has %s, unlike the old build, so both are run with further seeds", quoted(suspects)))
+	}
+	s.Spec.Seed = c.ownSeed
+	c.ownSeed++
+
+	r := s.Rerun(s.Spec)
+	if r.Outcome != record.NotJudged {
+		c.misses = 0
+		c.own = append(c.own, sampleOf(r))
+	} else if c.misses++; c.misses == maxMisses {
+		c.undecided = "Further seeds of this build were not judged: " + rank.Headline(r.Cause)
+	}
+}
+
+func (c *collector) runOld(ctx context.Context) {
+	s := c.subject
+	defer s.Progress.Begin(fmt.Sprintf("old build, run %d", len(c.old)+1))()
+	s.Spec.Seed = c.oldSeed
+	c.oldSeed++
+
+	r, err := c.build.run(ctx, s)
+	if hasVerdict(r.Outcome) {
+		c.misses = 0
+		c.old = append(c.old, r)
+	} else if c.misses++; c.misses == maxMisses || err != nil || runner.IsTimeout(r.Cause) {
+		c.giveUp(r, err)
+	}
+}
+
+// giveUp records why the old build has no verdict.
+func (c *collector) giveUp(last sample, err error) {
+	cause := rank.Headline(last.Cause)
+	switch {
+	case err != nil:
+		cause = err.Error()
+	case last.Outcome == record.NotAsked:
+		c.skipped = cause
+		return
+	case runner.IsStuck(cause):
+		cause += ". If a mutex is to blame, make it a replay build, as docs/baseline.md#replay-builds shows"
+	}
+	c.undecided = fmt.Sprintf("The old build %s was not judged: %s", c.build.Name, cause)
+}
+
+// claim returns what a full proof of a failure settles. In a gate, that is the whole result. A soak gives chance thousands of tries, so
+// there it is only that problem.
+func (s Subject) claim(failure record.Verdict) string {
+	if s.IsSoak {
+		return problemOf(failure)
+	}
+	return ""
+}
+
+// proofFor returns the proof that a comparison needs now.
+func (b *Build) proofFor(s Subject, c *comparison) proof {
+	c.needs = fullProof
+	suspects := c.suspects()
+	if len(suspects) == 0 || slices.ContainsFunc(suspects, func(v record.Verdict) bool { return b.provenIn(s.claim(v)) == "" }) {
+		return fullProof
+	}
+	return quickProof
+}
+
+// lockProof waits until no other worker is proving the first open claim of some failures.
+func (b *Build) lockProof(s Subject, failures []record.Verdict) (unlock func()) {
+	open := slices.IndexFunc(failures, func(v record.Verdict) bool { return b.provenIn(s.claim(v)) == "" })
+	lock, _ := b.proofLocks.LoadOrStore(s.claim(failures[max(open, 0)]), new(sync.Mutex))
+	lock.(*sync.Mutex).Lock()
+	return lock.(*sync.Mutex).Unlock
+}
+
+// noteProof remembers the new problems of a comparison that is complete, if they have had a full proof.
+func (b *Build) noteProof(s Subject, c *comparison) {
+	if c.needs != fullProof {
+		return
+	}
+	for _, v := range c.suspects() {
+		b.proven.LoadOrStore(problemOf(v), s.Name)
+		b.proven.LoadOrStore(s.claim(v), s.Name)
+	}
+}
+
+// provenIn returns the name of the run in which a problem or a claim has had a full proof; empty if it has had none.
+func (b *Build) provenIn(claim string) string {
+	value, _ := b.proven.Load(claim)
+	name, _ := value.(string)
+	return name
+}

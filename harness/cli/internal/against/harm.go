@@ -1,0 +1,173 @@
+package against
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+const (
+	// noiseMs is by how much two harms may differ and still be the same. The harness looks for missing keys once a second.
+	noiseMs = 1000
+	// marginMs is by how much a harm must exceed twice the old one to be a problem.
+	marginMs = 5000
+)
+
+var freshness, ownKeys = oracle.Freshness{}.Name(), oracle.OwnKeys{}.Name()
+
+// keyHarm returns for how long a pattern of keys was missing in a run; infinity if it did not come back.
+func keyHarm(s sample, pattern string) (ms float64, isKept bool) {
+	if s.Harm == nil {
+		return 0, false
+	}
+	ms, isKept = s.Harm.Keys[pattern]
+	if ms == judge.Forever {
+		ms = math.Inf(1)
+	}
+	return ms, isKept
+}
+
+// worstKeyHarm is the largest keyHarm of a run that has a Harm.
+func worstKeyHarm(s sample) (worst float64) {
+	for pattern := range s.Harm.Keys {
+		ms, _ := keyHarm(s, pattern)
+		worst = max(worst, ms)
+	}
+	return worst
+}
+
+// viewHarm returns for how long the view was stale in a run of each build. An older Stormwatch reports only the view's age.
+func viewHarm(own, old sample) (now, before float64) {
+	if own.Harm == nil || old.Harm == nil {
+		return own.MaxStaleness, old.MaxStaleness
+	}
+	return own.Harm.View, old.Harm.View
+}
+
+// faultRatio returns how many times as long the faults were for this build, if the old build has failed a check. Its harm may then have
+// ended only with the fault, whose length follows from the Timing that each build declares. Otherwise it returns 1.
+func faultRatio(own, old sample, check string) float64 {
+	if own.Harm == nil || old.Harm == nil || !old.fails(check) {
+		return 1
+	}
+	return max(own.Harm.Faults, marginMs) / max(old.Harm.Faults, marginMs)
+}
+
+// isMuchWorse reports whether a harm is over twice an old one, plus the margin. A shorter fault does not lower that limit.
+func isMuchWorse(now, before, faultRatio float64) bool {
+	return now > 2*before*max(faultRatio, 1)+marginMs
+}
+
+// isNoWorse reports whether a failure is a late view or key, and each old run has failed its check too, with as much harm.
+func (c *comparison) isNoWorse(failure record.Verdict) bool {
+	own := c.own[0]
+	isView := slices.Contains(rule.LateView, failure.Rule)
+	isKey := slices.Contains(rule.LateKey, failure.Rule) && failure.Finding != rule.OwnKeyNotWritten
+	if own.Harm == nil || own.isCutShort() || len(c.old) < quickProof.oldRuns {
+		return false
+	}
+	isMeasured := isView && own.Harm.View > noiseMs || isKey && worstKeyHarm(own) > noiseMs
+
+	return isMeasured && c.inEachOldRun(func(old sample) bool {
+		if old.Harm == nil || !old.fails(failure.Oracle) {
+			return false
+		}
+		ratio := faultRatio(own, old, failure.Oracle)
+		isStaler := isView && own.Harm.View > old.Harm.View*ratio+noiseMs
+		isMissingLonger := isKey && worstKeyHarm(own) > worstKeyHarm(old)*ratio+noiseMs
+		return !isStaler && !isMissingLonger
+	})
+}
+
+// greaterHarms returns a failure for the view, and one for the keys, if a run of this build did them much more harm than each old run.
+// Before the first old run, that is any harm which could be.
+func (c *comparison) greaterHarms(own sample) (failures []record.Verdict) {
+	if !c.comparesHarm || slices.ContainsFunc(c.old, sample.isCutShort) {
+		return nil
+	}
+
+	for _, v := range []record.Verdict{
+		{Oracle: freshness, Rule: rule.Staler, Evidence: c.describeStalerView(own)},
+		{Oracle: ownKeys, Rule: rule.MissingLonger, Evidence: strings.Join(append(c.droppedKeys(own), c.laterKeys(own)...), "; ")},
+	} {
+		v.Outcome, v.Trial = record.Failed, c.own[0].Schedule
+		if v.Evidence != "" && !c.isAccepted(v) {
+			failures = append(failures, v)
+		}
+	}
+	return failures
+}
+
+// describeStalerView compares the harm to the view with that in the old runs. It returns "" unless it is much worse.
+func (c *comparison) describeStalerView(own sample) string {
+	now, longestBefore := own.MaxStaleness, 0.0
+	for _, old := range c.old {
+		var before float64
+		now, before = viewHarm(own, old)
+		if !isMuchWorse(now, before, faultRatio(own, old, freshness)) {
+			return ""
+		}
+		longestBefore = max(longestBefore, before)
+	}
+
+	if now <= marginMs {
+		return ""
+	}
+	return fmt.Sprintf("the view was stale for %s, and in the old build for at most %s", formatMs(now), formatMs(longestBefore))
+}
+
+// laterKeys describes each pattern of keys that was missing for much longer than in the old runs.
+func (c *comparison) laterKeys(own sample) (texts []string) {
+	if own.Harm == nil {
+		return nil
+	}
+
+	for _, pattern := range slices.Sorted(maps.Keys(own.Harm.Keys)) {
+		now, _ := keyHarm(own, pattern)
+		longestBefore := 0.0
+		isLater := now > marginMs && c.inEachOldRun(func(old sample) bool {
+			before, wasKept := keyHarm(old, pattern)
+			longestBefore = max(longestBefore, before)
+			return wasKept && isMuchWorse(now, before, faultRatio(own, old, ownKeys))
+		})
+		if !isLater {
+			continue
+		}
+
+		how := "was missing for " + formatMs(now)
+		if math.IsInf(now, 1) {
+			how = "did not come back"
+		}
+		texts = append(texts, fmt.Sprintf("its key %s %s, and in the old build was missing for at most %s",
+			format.Value(pattern), how, formatMs(longestBefore)))
+	}
+	return texts
+}
+
+// droppedKeys describes each pattern of keys that only the old build keeps. A key that it first writes after a fault may only replace one
+// that it has lost, so that does not count.
+func (c *comparison) droppedKeys(own sample) (texts []string) {
+	if len(c.old) == 0 || c.old[0].Harm == nil || own.Harm == nil || own.isCutShort() {
+		return nil
+	}
+
+	for _, pattern := range c.old[0].Harm.FirstKeys {
+		_, isKept := keyHarm(own, pattern)
+		wasKept := func(old sample) bool { return old.Harm != nil && slices.Contains(old.Harm.FirstKeys, pattern) }
+		if !isKept && c.inEachOldRun(wasKept) {
+			texts = append(texts, fmt.Sprintf("it keeps no key %s under a lease, as the old build did", format.Value(pattern)))
+		}
+	}
+	return texts
+}
+
+func formatMs(ms float64) string { return record.Stamp(time.Duration(ms * float64(time.Millisecond))) }

@@ -1,0 +1,55 @@
+package against
+
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/judge"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// sample is one run of either build, as --json prints it.
+type sample struct {
+	Outcome      record.Outcome   `json:"outcome"`
+	Cause        string           `json:"cause"`
+	Schedule     string           `json:"schedule"`
+	Verdicts     []record.Verdict `json:"verdicts"`
+	MaxStaleness float64          `json:"max_staleness_ms"`
+	Harm         *judge.Harm      `json:"harm"` // nil after a crash, and in a build of an older Stormwatch
+	Trials       []sample         `json:"trials"`
+}
+
+// sampleOf returns a run of this build with its own failures, but not those of its trials.
+func sampleOf(r *harness.Result) sample {
+	isOfTrial := func(v record.Verdict) bool { return v.Trial != r.Schedule }
+	return sample{
+		Outcome: r.Outcome, Schedule: r.Schedule, Verdicts: slices.DeleteFunc(r.Failed(), isOfTrial),
+		MaxStaleness: format.Ms(r.MaxStaleness), Harm: r.Harm,
+	}
+}
+
+func hasVerdict(o record.Outcome) bool { return o == record.Passed || o == record.Failed }
+
+// fails reports whether the run has failed a check.
+func (s sample) fails(check string) bool {
+	return slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed && v.Oracle == check })
+}
+
+// isCutShort reports whether a crash or a failed start may have kept the run from reaching its faults.
+func (s sample) isCutShort() bool {
+	return slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool {
+		isPaced := v.Rule == rule.BusyLoop && !v.EndedRun
+		isError := slices.Contains(run.ErrorRequirements, v.Oracle) && !isPaced
+		return v.Outcome == record.Failed && (v.BeforeFault || isError)
+	})
+}
+
+// needsReplayBuild reports whether a mutex or a busy loop has stopped virtual time in the run, or in one of its trials.
+func (s sample) needsReplayBuild() bool {
+	hasStopped := runner.IsStuck(s.Cause) || slices.ContainsFunc(s.Verdicts, run.IsFatalLoop)
+	return hasStopped || slices.ContainsFunc(s.Trials, sample.needsReplayBuild)
+}

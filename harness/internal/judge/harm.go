@@ -1,0 +1,128 @@
+package judge
+
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// Harm is what a run has cost the users of its managers, in milliseconds. Time in which etcd was unavailable to every client is left out.
+type Harm struct {
+	// View is the longest time for which a view was stale.
+	View float64 `json:"view_ms"`
+	// Keys has the longest time for which a key was missing, or [Forever], for each pattern of keys whose leases were renewed or outlast
+	// the run. FirstKeys are the patterns with renewed leases that were written before any fault.
+	Keys      map[string]float64 `json:"keys_ms,omitempty"`
+	FirstKeys []string           `json:"first_keys,omitempty"`
+	// Faults is for how long a cluster had faults. That follows from the Timing which the manager declares.
+	Faults float64 `json:"faults_ms"`
+}
+
+// Forever is the harm of a key that was overdue when the run ended.
+const Forever = -1
+
+// HarmOf measures the harm of a judged run. It returns nil in real time, where runs are not compared.
+func HarmOf(r *record.Record, verdicts []record.Verdict) *Harm {
+	if !r.Timing.Virtual() {
+		return nil
+	}
+
+	h := &Harm{Keys: map[string]float64{}}
+	isOverdue := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
+		isLostKey := v.Finding == rule.OwnKeyNotBack || v.Finding == rule.OwnKeyNotWritten
+		return v.Outcome == record.Failed && isLostKey
+	})
+	for _, m := range append([]*record.Record{r}, r.Others...) {
+		for _, t := range m.Tenures {
+			times := m.Trouble(t.Cluster)
+			h.Faults = max(h.Faults, totalMs(trouble.Union(times.Faults)))
+			h.addView(m.Staleness(t), trouble.Union(times.Unreadable))
+			h.addKeptKeys(m, t.Cluster)
+			h.addMissingKeys(m, t, trouble.Union(times.Unreadable, times.NoLease), isOverdue)
+		}
+	}
+	return h
+}
+
+// addView adds the staleness of a view from when it was first complete.
+func (h *Harm) addView(points []record.Point, unavailable trouble.Spans) {
+	wasFresh := false
+	for _, p := range points {
+		wasFresh = wasFresh || p.Staleness == 0
+		if wasFresh && format.Ms(p.Staleness) > h.View {
+			h.View = max(h.View, totalMs(unavailable.Without(trouble.Span{From: p.At - p.Staleness, To: p.At})))
+		}
+	}
+}
+
+// addKeptKeys adds the patterns of the keys that a manager has put under leases.
+func (h *Harm) addKeptKeys(m *record.Record, cluster string) {
+	log := m.DeliveryLog(cluster)
+	if log == nil {
+		return
+	}
+
+	outlastsRun := map[int64]bool{}
+	for _, e := range log.LeaseEvents {
+		if e.Action == delivery.GrantLease {
+			outlastsRun[e.Lease] = e.TTL > m.End-e.At
+		}
+		isRenewed := slices.Contains(log.RenewedLeases, e.Lease)
+		isKept := e.Action == delivery.PutKey && (isRenewed || outlastsRun[e.Lease])
+		if !isKept {
+			continue
+		}
+
+		pattern := request.Pattern(e.Keys)
+		if _, isListed := h.Keys[pattern]; !isListed {
+			h.Keys[pattern] = 0
+		}
+		followsFault := slices.ContainsFunc(m.Faults, func(f record.Fault) bool { return f.From <= e.At })
+		if isRenewed && !followsFault && !slices.Contains(h.FirstKeys, pattern) {
+			h.FirstKeys = append(h.FirstKeys, pattern)
+		}
+	}
+}
+
+// addMissingKeys adds for how long each pattern in h.Keys was missing in a tenure. isOverdue means that the run has given up on a key.
+func (h *Harm) addMissingKeys(m *record.Record, t record.Tenure, unavailable trouble.Spans, isOverdue bool) {
+	end := m.Until(t)
+	changes := slices.DeleteFunc(slices.Clone(m.Keys), func(k record.Keys) bool {
+		return k.Cluster != t.Cluster || k.At < t.From || k.At >= end
+	})
+
+	missing := map[string][]trouble.Span{}
+	for i, k := range changes {
+		period := trouble.Span{From: k.At, To: end}
+		if i+1 < len(changes) {
+			period.To = changes[i+1].At
+		}
+		for _, key := range k.Missing {
+			pattern := request.Pattern(delivery.Range{Key: key})
+			missing[pattern] = append(missing[pattern], period)
+		}
+	}
+
+	for pattern := range h.Keys {
+		for _, period := range trouble.Union(missing[pattern]) {
+			switch {
+			case period.To == end && isOverdue:
+				h.Keys[pattern] = Forever
+			case h.Keys[pattern] != Forever:
+				h.Keys[pattern] = max(h.Keys[pattern], totalMs(unavailable.Without(period)))
+			}
+		}
+	}
+}
+
+func totalMs(spans []trouble.Span) (ms float64) {
+	for _, s := range spans {
+		ms += format.Ms(s.Length())
+	}
+	return ms
+}
