@@ -20,8 +20,8 @@ help: ## this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "%-19s %s\n", $$1, $$2 }' Makefile
 	@echo; echo 'The steps of make night, and other slow targets, are in .ci/night.mk.'
 
-docs: ## the generated parts of the docs: the commands, the scenario index, the fixes, the list of failpoints and the README's picture
-	go test ./cmd/stormwatch ./harness/cli -run TestGenerated -update -count 1
+docs: ## the generated parts of the docs: the commands, the scenario index, the checks, the fixes, the failpoints and the README's picture
+	go test ./internal/repotest ./harness/cli -run TestGenerated -update -count 1
 
 # The compiler and the linker get a lower priority, so that they do not stall the tests that already run. Vetting is left to make lint:
 # with an empty build cache, go test would spend a minute of processor time on the dependencies.
@@ -101,7 +101,7 @@ bench: ## the benchmarks: failover times, the load on a calm cluster, the speed 
 
 ETCD_MODULES := $(patsubst %,go.etcd.io/etcd/%/v3,api client/pkg client etcdutl server)
 
-upgrade-etcd: ## move to the version ETCD, such as ETCD=3.7.4; see CONTRIBUTING.md
+upgrade-etcd: ## move to the version ETCD, such as ETCD=3.7.4; see harness/virtual/SEAMS.md
 	$(if $(ETCD),,$(error name the version, such as make upgrade-etcd ETCD=3.7.4))
 	go get $(addsuffix @v$(ETCD:v%=%),$(ETCD_MODULES))
 	go mod tidy

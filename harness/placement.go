@@ -85,7 +85,8 @@ func (w *World) noteBlockedStart(members []*Member) {
 		followed := log != nil && len(log.Follows) > 0
 		if !followed && len(m.Cluster().Members()) > 1 {
 			w.placing = blockedStart
-			w.noteGap(run.Start, "any fault: to place it on %s, the other members refused connections, and it did not start", m)
+			w.noteGap(run.Start,
+				"the faults, since it did not start while only %s accepted connections, which was to put its watch there", m)
 			return
 		}
 	}

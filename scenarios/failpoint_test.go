@@ -18,7 +18,6 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// docs/reference/failpoints.md shows this test.
 func TestFailpointDeposesTheLeader(t *testing.T) {
 	body := func(w *harness.World) {
 		alpha := w.Cluster("alpha")

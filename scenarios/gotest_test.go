@@ -86,7 +86,7 @@ func TestGoTestOutput(t *testing.T) {
 			test: withKnown("false-health"),
 			want: []string{
 				`: hung-follower-disk FAILED: stale-watch \(see hung-leader-disk\)\n`, `\n +known: false-health\n`,
-				`a soak ignores it.\n.*Options.Known:\n +hung-leader-disk: stale-watch\n +hung-follower-disk: stale-watch\n--- FAIL`,
+				`the scenario out.\n.*Options.Known:\n +hung-leader-disk: stale-watch\n +hung-follower-disk: stale-watch\n--- FAIL`,
 			},
 			absent: `hung-follower-disk on virtual|\d\. false-health`,
 		},

@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"os"
+	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -16,13 +17,16 @@ func TestPublicCAsTrustedWithoutSystemRoots(t *testing.T) {
 		self, err := os.Executable()
 		require.NoError(t, err)
 		nothing := t.TempDir()
-		output, code := execute(t, "", []string{bare + "=yes", "SSL_CERT_FILE=" + nothing + "/none", "SSL_CERT_DIR=" + nothing},
-			self, "-test.run", "^"+t.Name()+"$", "-test.v")
-		require.Zero(t, code, output)
-		require.Contains(t, output, "--- PASS: "+t.Name())
+		test := exec.CommandContext(t.Context(), self, "-test.run", "^"+t.Name()+"$", "-test.v")
+		test.Env = append(os.Environ(), bare+"=yes", "SSL_CERT_FILE="+nothing+"/none", "SSL_CERT_DIR="+nothing)
+		output, err := test.CombinedOutput()
+		require.NoError(t, err, "%s", output)
+		require.Contains(t, string(output), "--- PASS: "+t.Name())
 		return
 	}
-	block, _ := pem.Decode([]byte(readRepoFile(t, "cmd/stormwatch/testdata/isrg-root-x1.pem")))
+	text, err := os.ReadFile("testdata/isrg-root-x1.pem")
+	require.NoError(t, err)
+	block, _ := pem.Decode(text)
 	authority, err := x509.ParseCertificate(block.Bytes)
 	require.NoError(t, err)
 	_, err = authority.Verify(x509.VerifyOptions{CurrentTime: authority.NotBefore.AddDate(1, 0, 0)})

@@ -23,7 +23,10 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 	if client.Program != nil || cmd.Flags().Changed("manager") {
 		return
 	}
-	why := "for your own program, use --exec, --file or " + config.DefaultFile
+	why := ""
+	if isBuiltInCommand() {
+		why = "for your own program, use --exec, --file or " + config.DefaultFile
+	}
 	switch {
 	case f.file != "":
 		why = f.file + " has no key exec"
@@ -40,7 +43,10 @@ func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client)
 	if client.Name == "" {
 		what = "the Go managers"
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "testing %s (%s)\n", what, why)
+	if why != "" {
+		what += " (" + why + ")"
+	}
+	fmt.Fprintln(cmd.ErrOrStderr(), "testing", what)
 }
 
 // announceIgnoredFile prints why a command does not read the folder's stormwatch.yaml, if there is one.

@@ -24,8 +24,7 @@ func TestGoManagerIsAnnouncedFirst(t *testing.T) {
 	for _, args := range [][]string{
 		{"run"}, {"try", "until 1s"}, {"shrink", "until 1s"}, {"replay", "until 1s"}, {"soak", "--for", "1s"}, {"bench"},
 	} {
-		require.Regexp(t, `^testing the Go manager(s| polling) \(for your own program, use --exec`,
-			announcement(t, args...), args)
+		require.Regexp(t, `^testing the Go manager(s| polling)\n`, announcement(t, args...), args)
 	}
 	require.Regexp(t, `^testing the Go manager watching, which the schedule names\n`,
 		announcement(t, "try", "manager watching; until 1s"))

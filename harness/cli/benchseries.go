@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/names"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -37,7 +37,7 @@ type wrongView struct {
 func (s *series) add(r *harness.Result) {
 	s.Measured = append(s.Measured, bench.Of(r))
 	for _, v := range r.Failed() {
-		isWrong := v.Oracle == oracle.NothingLost{}.Name() || v.Oracle == oracle.NoWayBack{}.Name()
+		isWrong := v.Oracle == check.NothingLost || v.Oracle == check.NoWayBack
 		if isWrong && !slices.ContainsFunc(s.wrongViews, func(w wrongView) bool { return w.verdict.Oracle == v.Oracle }) {
 			s.wrongViews = append(s.wrongViews, wrongView{r.Seed, v})
 		}

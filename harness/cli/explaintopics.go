@@ -27,8 +27,8 @@ const problemKind = "problem"
 
 func allTopics() []topic {
 	problems := mapSlice(diagnosis.All(), problemTopic)
-	remedies := mapSlice(diagnosis.RemedyOrder, remedyTopic)
-	checks := mapSlice(checkNames(), checkTopic)
+	remedies := mapSlice([]string{diagnosis.HAProxy, diagnosis.Protect}, remedyTopic)
+	checks := mapSlice(explainedChecks, checkTopic)
 	topics := slices.Concat(problems, remedies, checks, mapSlice(fault.All(), faultTopic), chaosTopics())
 	topics = append(topics, staleLeaderTopic())
 	for _, t := range ruleTopics() {

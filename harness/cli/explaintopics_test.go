@@ -1,10 +1,9 @@
 package cli
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/help/chaosfault"
 	"github.com/stormwatch/stormwatch/harness/internal/help/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 )
 
@@ -78,11 +78,12 @@ func TestProblemsAreListedAndCompleted(t *testing.T) {
 }
 
 func TestExplainKnowsEveryCheckAndFault(t *testing.T) {
-	require.ElementsMatch(t, checkNames(), slices.Collect(maps.Keys(checkTexts)), "update checkTexts")
 	completed := call(t.Context(), "__complete", "explain", "").stdout
-	for _, name := range checkNames() {
+	for _, c := range explainedChecks {
+		name := c.Name
+		require.NotEmpty(t, c.Text, name)
 		text, hyphenated := explainWith(t, nil, name), strings.ReplaceAll(name, " ", "-")
-		require.Contains(t, strings.Join(strings.Fields(text), " "), "# "+name+": a check "+checkTexts[name])
+		require.Contains(t, strings.Join(strings.Fields(text), " "), "# "+name+": a check "+c.Text)
 		require.Equal(t, text, explainWith(t, nil, strings.Fields(name)...))
 		require.Equal(t, text, explainWith(t, nil, hyphenated))
 		require.Contains(t, completed, "\n"+hyphenated+"\t")
@@ -167,8 +168,7 @@ func TestPromiseHidesNoNamesake(t *testing.T) {
 func TestGeneratedPageOfChaosFaults(t *testing.T) {
 	const file = "../../docs/reference/chaos-faults.md"
 	page := "# The faults of Chaos\n\nThese names appear in the runs of [`Chaos`](../chaos.md), and in its options " +
-		"[`With` and `Without`](../chaos.md#accepting-a-weakness).\n`stormwatch explain NAME` prints the same texts. " +
-		"No fault cuts off a follower from its peers; for that, use `Inject`.\n"
+		"[`With` and `Without`](../chaos.md#accepting-a-weakness).\n`stormwatch explain NAME` prints the same texts.\n"
 	for _, group := range chaosfault.Groups {
 		page += "\n## " + strings.TrimSpace(group.Title+"\n\n"+group.Condition) + "\n\n| fault | effect |\n| --- | --- |\n"
 		for _, f := range group.Faults {
@@ -181,4 +181,20 @@ func TestGeneratedPageOfChaosFaults(t *testing.T) {
 	saved, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Equal(t, page, string(saved), "run make docs to regenerate it")
+}
+
+func TestGeneratedTableOfChecks(t *testing.T) {
+	const file, head = "../../docs/reference/verdicts.md", "| check | requirement |\n| --- | --- |\n"
+	table := head
+	for _, c := range explainedChecks {
+		if c.Kind == check.Oracle || c.Name == check.NoCrash {
+			sentences := strings.SplitAfter(c.Text, ". ")
+			table += "| " + c.Name + " | " + strings.TrimSpace(strings.Join(sentences[:min(2, len(sentences))], "")) + " |\n"
+		}
+	}
+	if *update {
+		page := regexp.MustCompile(regexp.QuoteMeta(head)+`(\|.*\n)*`).ReplaceAllLiteralString(readText(t, file), table)
+		require.NoError(t, os.WriteFile(file, []byte(page), 0o644))
+	}
+	require.Contains(t, readText(t, file), table+"\n", "run make docs to regenerate it")
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// TestDocumentedPathsAndTestsExist in cmd/stormwatch checks that the manual has the sections.
+// TestDocumentedPathsAndTestsExist in internal/repotest checks that the manual has the sections.
 func TestEachLinkIsPrintedOnce(t *testing.T) {
 	failed, skipped := &harness.Result{Outcome: record.Failed}, &harness.Result{Outcome: record.NotAsked}
 	unusable := &harness.Result{Outcome: record.NotJudged, Usage: true}

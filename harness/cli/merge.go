@@ -38,7 +38,8 @@ func newMerge(c Catalogue) *cobra.Command {
 	f := cmd.Flags()
 	flags.add(f)
 	flags.saveFlags.addJUnit(f)
-	f.StringVar(&flags.plot, "plot", "", "plot the recovery times, bounds and failures to this `file`; "+plotFormatsHelp())
+	f.StringVar(&flags.plot, "plot", "", "plot the failures, the recovery times and, with --verbose, the bounds to this `file`; "+
+		plotFormatsHelp())
 	return cmd
 }
 
@@ -79,7 +80,11 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 	outcomeErr := f.report(cmd, summary, to, out)
 	incomplete := checkComplete(summary)
 	f.save(saver, summary, incomplete)
-	drawing := func(to io.Writer, format string) error { return chart.Soak(to, format, summary) }
+	drawn := *summary
+	if !f.verbose {
+		drawn.Bounds = nil
+	}
+	drawing := func(to io.Writer, format string) error { return chart.Soak(to, format, &drawn) }
 	return errors.Join(outcomeErr, incomplete, plotOut.draw(drawing))
 }
 

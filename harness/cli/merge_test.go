@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/soak"
@@ -118,12 +119,17 @@ func TestMergeWritesItsSummaryAsJSON(t *testing.T) {
 }
 
 func TestMergePlotsSummary(t *testing.T) {
-	dir, plots := writeShard(t, soak.Shard{}, failedRun(1, "Kill")), t.TempDir()
+	run := failedRun(1, "Kill")
+	run.Margins = []oracle.Margin{{Bound: "calm", Used: 0.5}}
+	dir, plots := writeShard(t, soak.Shard{}, run), t.TempDir()
 	svg, png := filepath.Join(plots, "soak.svg"), filepath.Join(plots, "soak.png")
 	require.Equal(t, exitFailed, call(t.Context(), "merge", dir, "--plot", svg).code, "a failure is one with a picture too")
 	picture, err := os.ReadFile(svg)
 	require.NoError(t, err)
 	require.Contains(t, string(picture), ">freshness</text>")
+	require.NotContains(t, string(picture), "each bound")
+	require.Equal(t, exitFailed, call(t.Context(), "merge", dir, "--plot", svg, "--verbose").code)
+	require.Contains(t, readText(t, svg), "each bound")
 	require.Equal(t, exitFailed, call(t.Context(), "merge", dir, "--plot", png).code)
 	picture, err = os.ReadFile(png)
 	require.NoError(t, err)

@@ -8,11 +8,11 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	runstate "github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/internal/problems"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 	"github.com/stormwatch/stormwatch/internal/reseed"
@@ -63,7 +63,7 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 	fmt.Fprintln(out)
 	if len(results) == 1 && results[0].Outcome == record.Passed {
 		for _, v := range results[0].Verdicts {
-			isShown := v.Oracle == (oracle.Freshness{}).Name() || v.Rule == rule.NoRevision || v.Rule == rule.TimeoutFired
+			isShown := v.Oracle == check.Freshness || v.Rule == rule.NoRevision || v.Rule == rule.TimeoutFired
 			if v.Outcome == record.Passed && isShown {
 				fmt.Fprintln(out, v) // how close it was, what was excused, and what was skipped
 			}
@@ -211,14 +211,14 @@ func isImpactVerdict(v record.Verdict) bool { return v.Oracle == runstate.Impact
 // printSkipped prints the checks that did not apply in any run that was judged. Without --verbose it prints only those that the user has
 // asked for, by giving a probe or a controller. The checks of etcd clients never apply to a controller.
 func (p printer) printSkipped(out io.Writer, results []*harness.Result) {
-	type check struct{ name, finding string }
+	type subject struct{ name, finding string }
 	var first []record.Verdict
-	runs, doubted := map[check]int{}, map[check]bool{}
+	runs, doubted := map[subject]int{}, map[subject]bool{}
 	showsAll := p.verbose && !p.controller
 	for _, r := range results {
-		seen := map[check]bool{}
+		seen := map[subject]bool{}
 		for _, v := range slices.DeleteFunc(r.NotAsked(), isImpactVerdict) {
-			c := check{v.Oracle, v.Finding}
+			c := subject{v.Oracle, v.Finding}
 			if v.Rule == rule.Doubt { // another run cannot dispel it
 				if !doubted[c] {
 					fmt.Fprintf(out, "%s not checked in %s: %s\n", v.Oracle, r.Scenario, v.Evidence)
@@ -226,9 +226,9 @@ func (p printer) printSkipped(out io.Writer, results []*harness.Result) {
 				doubted[c] = true
 				continue
 			}
-			requested := v.Oracle == (oracle.EndState{}).Name() || v.Oracle == (oracle.Availability{}).Name()
+			requested := v.Oracle == check.EndState || v.Oracle == check.Availability
 			passed := slices.ContainsFunc(r.Verdicts, func(other record.Verdict) bool {
-				return other.Outcome != record.NotAsked && c == check{other.Oracle, other.Finding}
+				return other.Outcome != record.NotAsked && c == subject{other.Oracle, other.Finding}
 			})
 			isShown := requested || showsAll
 			if seen[c] || passed || !isShown {
@@ -241,7 +241,7 @@ func (p printer) printSkipped(out io.Writer, results []*harness.Result) {
 	}
 	judged := len(slices.DeleteFunc(slices.Clone(results), func(r *harness.Result) bool { return len(r.Verdicts) == 0 }))
 	for _, v := range first {
-		if runs[check{v.Oracle, v.Finding}] == judged {
+		if runs[subject{v.Oracle, v.Finding}] == judged {
 			fmt.Fprintf(out, "%s not checked: %s\n", v.Oracle, v.Evidence)
 		}
 	}

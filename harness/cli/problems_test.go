@@ -118,7 +118,7 @@ func TestRunEndsWithLinesThatAcceptItsFailures(t *testing.T) {
 	require.Equal(t, exitFailed, failed.code, failed.stderr)
 	before, lines, _ := strings.Cut(failed.stdout, "To accept the new failures, add these lines to a file for --known:\n")
 	require.Equal(t, "  hung-leader: stale-watch\n", lines)
-	require.Contains(t, before, "a soak ignores it")
+	require.Contains(t, before, "For a soak, leave the scenario out")
 
 	chdirWithFiles(t, map[string]string{"known.txt": lines})
 	accepted := call(t.Context(), append(args, "--known", "known.txt")...)
@@ -132,9 +132,8 @@ func TestRemediesNameTheRunsThatTheyMiss(t *testing.T) {
    Fix in the client: check the watch against another member (stormwatch explain stale-watch)
    Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)
      That does not fix: silent
-   Experimental fix in Go: use clientv3.New(failover.Protect(config)), with all endpoints (stormwatch explain protect)
-     That does not fix: silent, pinned
 `)
+	require.NotContains(t, got, "Protect")
 }
 
 func TestExplainNamesProtectLast(t *testing.T) {
@@ -146,7 +145,7 @@ func TestExplainNamesProtectLast(t *testing.T) {
 
 func TestHAProxyIsOfferedOnlyWhereItApplies(t *testing.T) {
 	run := staleRun("a", "protect", "haproxy")
-	require.Regexp(t, `Add --haproxy to test that\n.*failover\.Protect`, belowTable(printer{program: true}, run))
+	require.Contains(t, belowTable(printer{program: true}, run), "Add --haproxy to test that\n")
 	require.NotContains(t, belowTable(printer{program: true}, staleRun("silent")), "HAProxy")
 	require.NotContains(t, belowTable(printer{program: true, controller: true}, run), "HAProxy")
 	require.NotContains(t, belowTable(printer{}, run), "--haproxy")

@@ -26,6 +26,8 @@ const placeholderHelp = "Placeholders in the commands, --env and --view:\n" +
 // stormwatchPackage is the command whose managers are all built in. Any other catalogue may have the user's own, under any name.
 const stormwatchPackage = "github.com/stormwatch/stormwatch/cmd/stormwatch"
 
+func isBuiltInCommand() bool { return strings.TrimSuffix(mainPackage(), ".test") == stormwatchPackage }
+
 func newRun(c Catalogue) *cobra.Command {
 	var a runFlags
 	run := &cobra.Command{
@@ -59,7 +61,7 @@ func newRun(c Catalogue) *cobra.Command {
 			}
 			p.repeats = !a.seeds.given // a range names exactly the seeds to run
 			p.wholeCatalogue = len(names) == 0 && client.Program == nil
-			p.builtIn = client.Program == nil && strings.TrimSuffix(mainPackage(), ".test") == stormwatchPackage
+			p.builtIn = client.Program == nil && isBuiltInCommand()
 			a.clientFlags.announceFallback(cmd, client)
 			warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
 			return p.run(cmd)

@@ -40,7 +40,7 @@ func viewFromProbes(r *record.Record) {
 }
 
 func TestAvailabilityCountsFailuresPerWindow(t *testing.T) {
-	check(t, Availability{}, []verdictCase{
+	checkHistories(t, Availability{}, []verdictCase{
 		{name: "two failures", history: run(runProbes(20, 21)), want: record.Passed, evidence: []string{"2 of 100 counted probes"}},
 		{name: "three in 21", history: run(runProbes(20, 25, 30)), want: record.Passed},
 		{
@@ -69,7 +69,7 @@ func TestAvailabilityExcusesProbes(t *testing.T) {
 	}
 	deleted := all(commit("alpha", 19.9, "b", ""), commit("alpha", 26, "b", "2"))
 	answers := controlReads("alpha", 0, 50, 0)
-	check(t, Availability{}, []verdictCase{
+	checkHistories(t, Availability{}, []verdictCase{
 		{name: "within T", history: run(hang("alpha", 19, 45), outage), want: record.Passed},
 		{name: "no client can read", history: run(noReads("alpha", 10, 26), outage), want: record.Passed},
 		{name: "slow answers", history: run(controlReads("alpha", 19, 26, 0.9), outage), want: record.Passed},
@@ -138,7 +138,7 @@ func TestAvailabilityOfStandbys(t *testing.T) {
 func TestFreshnessOfSampledView(t *testing.T) {
 	rest := func(r *record.Record) { r.Rests = []record.Rest{{Cluster: "alpha", From: at(15), To: at(19)}} }
 	late := func(lag float64) event { return seen("alpha", 20, lag, "b", "1") }
-	check(t, Freshness{}, []verdictCase{
+	checkHistories(t, Freshness{}, []verdictCase{
 		{name: "within a sample", history: run(late(2.7), runProbes(), viewFromProbes), want: record.Passed},
 		{name: "later", history: run(late(2.8), runProbes(), viewFromProbes)},
 		{name: "failed probes", history: run(late(8), runProbes(probeTimes(20, 28)...), viewFromProbes), want: record.Passed},

@@ -29,7 +29,7 @@ func TestCausedTrafficIsAddedToBudget(t *testing.T) {
 	outage := func(dials int) event {
 		return all(updates(0, 20, 4, dials), blackhole("alpha", 20, 40), updates(20, 40, 4, 0))
 	}
-	check(t, Gentleness{}, []verdictCase{
+	checkHistories(t, Gentleness{}, []verdictCase{
 		{name: "dials for probes", history: run(traffic("alpha", 20, 29, 0, 0), prompted(20, 20)), want: record.Passed},
 		{
 			name: "too many besides them", history: run(traffic("alpha", 20, 30, 0, 0), prompted(20, 20)),

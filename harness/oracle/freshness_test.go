@@ -9,7 +9,7 @@ import (
 
 func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 	promised := fault("alpha", "Kill", 20, 30, record.Allowance{Name: record.Promised, Recovery: time.Second})
-	check(t, Freshness{}, []verdictCase{
+	checkHistories(t, Freshness{}, []verdictCase{
 		{
 			name:    "in time throughout",
 			history: run(steady("alpha", 1, 40, 0.1), steady("beta", 1, 40, 0.15)),

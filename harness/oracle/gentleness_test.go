@@ -33,7 +33,7 @@ func retarget(cluster string, seconds float64) event {
 func TestTrafficStaysWithinItsBudget(t *testing.T) {
 	calm := `, while nothing was wrong, `
 	revokes := func(r *record.Record) { r.Traffic[0].Method = "LeaseRevoke" }
-	check(t, Gentleness{}, []verdictCase{
+	checkHistories(t, Gentleness{}, []verdictCase{
 		{
 			name: "nothing was seen", history: run(), want: record.NotAsked,
 			evidence: []string{`^no traffic from the manager was seen$`},
@@ -160,7 +160,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 func TestTrafficWindowFollowsBackoffCap(t *testing.T) {
 	long := func(r *record.Record) { r.Timing.BackoffCap = 2500 * time.Millisecond }
 	synced := func(r *record.Record) { r.Timing.Sync = 30 * time.Second }
-	check(t, Gentleness{}, []verdictCase{
+	checkHistories(t, Gentleness{}, []verdictCase{
 		{name: "spread", history: run(long, traffic("alpha", 20, 3, 0, 0), traffic("alpha", 21, 3, 0, 0), traffic("alpha", 22, 3, 0, 0),
 			traffic("alpha", 23, 3, 0, 0)), want: record.Passed},
 		{
@@ -218,7 +218,7 @@ func TestDeadConnectionsMustBeClosed(t *testing.T) {
 	waiting := func(since float64) event {
 		return func(r *record.Record) { r.Connections[len(r.Connections)-1].Since = at(since) }
 	}
-	check(t, Gentleness{}, []verdictCase{
+	checkHistories(t, Gentleness{}, []verdictCase{
 		{
 			name: "given up in time", history: run(seen, blackhole("alpha", 20, 40), silenceM1, connection("alpha", 1, 30, 15, 30)),
 			want: record.Passed,
@@ -291,7 +291,7 @@ func TestTooManyPingsFails(t *testing.T) {
 			r.Connections[len(r.Connections)-1].TooManyPings = []time.Duration{at(when)}
 		})
 	}
-	check(t, Gentleness{}, []verdictCase{
+	checkHistories(t, Gentleness{}, []verdictCase{
 		{
 			name:    "closed by etcd",
 			history: run(traffic("alpha", 20, 1, 0, 0), pinged("alpha", 31), pinged("beta", 30)),
@@ -329,7 +329,7 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 	seen, slow := traffic("alpha", 20, 1, 1, 1), slowApply("alpha", 20, 40, toleratedDelay)
 	needless := []string{`^alpha: the watch of /a moved to alpha/m3 at 30\.000s needlessly: the member that it left was ` +
 		`at worst a little slow; at 30\.000s`}
-	check(t, Gentleness{}, []verdictCase{
+	checkHistories(t, Gentleness{}, []verdictCase{
 		{name: "it was only slow", history: run(seen, slow, moveWatch("alpha", 30)), evidence: needless},
 		{name: "it moves routinely, without a fault", history: run(seen, moveWatch("alpha", 30)), want: record.Passed},
 		{
@@ -394,7 +394,7 @@ func TestUpdatesRaiseWatchBudget(t *testing.T) {
 			}
 		}
 	}
-	check(t, Gentleness{}, []verdictCase{
+	checkHistories(t, Gentleness{}, []verdictCase{
 		{name: "one for each, and for each interval", history: run(updates(20), traffic("alpha", 20, 0, 13, 0)), want: record.Passed},
 		{
 			name: "one too many", history: run(updates(20), traffic("alpha", 20, 0, 14, 0)),

@@ -34,7 +34,7 @@ func TestOldValuesFailOnlyIfAReloadClearsThem(t *testing.T) {
 	read := logged(func(l *delivery.Log) { l.Updates = append(l.Updates, delivery.Update{Range: key, At: at(20.5)}) })
 	reload := all(read, logged(func(l *delivery.Log) { l.Starts = append(l.Starts, delivery.Start{Range: key, At: at(20.6)}) }))
 	grown, cleared := lists(10, 20, 10, unbounded), lists(21, 30, 21, unbounded)
-	check(t, Leaks{}, []verdictCase{
+	checkHistories(t, Leaks{}, []verdictCase{
 		{
 			name: "a reload clears them", history: run(grown, reload, cleared),
 			evidence: []string{`^alpha: its probe listed 11 values of b side by side at 20\.100s, and dropped .*; it listed 1 at 21\.100s`},
@@ -57,7 +57,7 @@ func TestLeasesAbandonedInAFaultDoNotCount(t *testing.T) {
 			l.Abandoned = append(l.Abandoned, delivery.AbandonedLease{Key: "b", From: at(s), To: at(s + 9)})
 		}
 	})
-	check(t, Leaks{}, []verdictCase{
+	checkHistories(t, Leaks{}, []verdictCase{
 		{name: "without a fault", history: run(pile), evidence: []string{`5 of its leases were alive without a key at 24\.000s`}},
 		{name: "before it was ready", history: run(pile, tenures("beta"), tenures("alpha", 25, never))},
 		{name: "between two starts", history: run(pile, tenures("alpha", 0, 19, 25, never)), want: record.Passed},

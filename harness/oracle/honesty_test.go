@@ -13,7 +13,7 @@ func badCall(cluster string, when float64, problem string) event {
 }
 
 func TestHealthClaimsMustBeTrue(t *testing.T) {
-	check(t, Honesty{}, []verdictCase{
+	checkHistories(t, Honesty{}, []verdictCase{
 		{name: "no cluster", history: run(tenures("alpha"), tenures("beta")), want: record.NotAsked},
 		{
 			name: "every call answered", history: run(), want: record.Passed,

@@ -26,7 +26,7 @@ func otherError(cluster string, when float64) event {
 func TestIdleTimeoutReports(t *testing.T) {
 	muted, silent := mute("alpha", 20, 40), watch("alpha", "/k", 0, 18, 40)
 	quiet := fault("alpha", "Reset", 25, 26, record.Allowance{}) // touches m1
-	check(t, IdleTimeout{}, []verdictCase{
+	checkHistories(t, IdleTimeout{}, []verdictCase{
 		{
 			name:    "skipped for a manager without an idle timeout",
 			history: run(muted, silent, func(r *record.Record) { r.Timing.IdleTimeout = 0 }),
@@ -89,7 +89,7 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 	muted, silent := mute("alpha", 20, 45), watch("alpha", "/k", 0, 18, 45)
 	ignored := []string{`^alpha: the manager did not report the watch of /k on alpha/m2, silent from 18\.000s to 45\.000s with an ` +
 		`idle timeout of 10s; at 28\.200s`}
-	check(t, IdleTimeout{}, []verdictCase{
+	checkHistories(t, IdleTimeout{}, []verdictCase{
 		{name: "it says nothing", history: run(muted, silent), evidence: ignored},
 		{name: "it says it too late", history: run(muted, silent, idleError("alpha", 28.201, 10)), evidence: []string{`after 10.201s`}},
 		{name: "a response comes as the timer fires", history: run(muted, watch("alpha", "/k", 0, 49, 50, 18, 28)), want: record.Passed},
@@ -174,7 +174,7 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 	}
 	unreported := func(r *record.Record) { r.Timing.IdleUnreported = true }
 
-	check(t, IdleTimeout{}, []verdictCase{
+	checkHistories(t, IdleTimeout{}, []verdictCase{
 		{name: "a fault has just ended", history: run(muted, silent, mute("alpha", 15, 17)), evidence: dueAt("28.200s")},
 		{name: "a fault releases a response", history: run(muted, silent, mute("alpha", 15, 22)), evidence: dueAt("32.200s")},
 		{name: "a late response", history: run(muted, silent, clientWatch("/k", 0, 45, 22)), evidence: dueAt("32.200s")},
@@ -250,7 +250,7 @@ func TestEarlyTimeoutIsJudgedOnClientSide(t *testing.T) {
 	report := all(mute("alpha", 20, 45), watch("alpha", "/busy", 0, 49, 50), clientWatch("/busy", 0, 50, 26), idleError("alpha", 30, 10))
 	early := []string{`10s had passed without an answer, but no watch had been silent for more than 4s`}
 	broken := clientWatch("/k", 0, 22, 20)
-	check(t, IdleTimeout{}, []verdictCase{
+	checkHistories(t, IdleTimeout{}, []verdictCase{
 		{name: "no other watch", history: run(report), evidence: early},
 		{name: "another is silent", history: run(report, clientWatch("/k", 0, 30, 20.2)), want: record.Passed},
 		{name: "not for long enough", history: run(report, clientWatch("/k", 0, 30, 20.3)), evidence: []string{`more than 9.7s`}},

@@ -9,7 +9,7 @@ import (
 )
 
 func TestFaultMustNotAffectOtherClusters(t *testing.T) {
-	check(t, Isolation{}, []verdictCase{
+	checkHistories(t, Isolation{}, []verdictCase{
 		{
 			name:    "no cluster has a fault",
 			history: run(seen("alpha", 20, 5, "t", "1")),

@@ -26,7 +26,7 @@ func unreachable(from, to float64) event {
 }
 
 func TestCloseMustLeaveNothingBehind(t *testing.T) {
-	check(t, Leaks{}, []verdictCase{
+	checkHistories(t, Leaks{}, []verdictCase{
 		{name: "nothing left", history: run(), want: record.Passed, evidence: []string{`^nothing left, Close took 100ms of 2s allowed$`}},
 		{
 			name: "never closed", history: run(neverClosed), want: record.Passed,

@@ -24,7 +24,7 @@ func pauseLoad(cluster string, from, to float64) event {
 func external(r *record.Record) { r.Beside = at(10) }
 
 func TestWorkloadMustKeepWriting(t *testing.T) {
-	check(t, Load{}, []verdictCase{
+	checkHistories(t, Load{}, []verdictCase{
 		{name: "no cluster", history: run(requireCheckpoints, tenures("alpha"), tenures("beta")), want: record.NotAsked},
 		{name: "no kind is due", history: run(oneCluster), want: record.Passed},
 		{

@@ -16,7 +16,7 @@ func absent(cluster string, when float64, changes ...record.Change) event {
 func gone(name string) record.Change { return record.Change{Subject: subject(name)} }
 
 func TestUncommittedValueFails(t *testing.T) {
-	check(t, NothingLost{}, []verdictCase{
+	checkHistories(t, NothingLost{}, []verdictCase{
 		{name: "no view", history: run(), want: record.NotAsked, evidence: []string{`^no view was shown$`}},
 		{
 			name:     "all is shown",
@@ -69,7 +69,7 @@ func TestUncommittedValueFails(t *testing.T) {
 }
 
 func TestVanishedSubjectFails(t *testing.T) {
-	check(t, NothingLost{}, []verdictCase{
+	checkHistories(t, NothingLost{}, []verdictCase{
 		{
 			name: "a view emptied for 100 ms",
 			history: run(seen("alpha", 10, 0.1, "t", "1"), seen("alpha", 11, 0.1, "b", "up"), func(r *record.Record) {
@@ -125,7 +125,7 @@ func TestVanishedSubjectFails(t *testing.T) {
 
 func TestViewMustMatchItsRevision(t *testing.T) {
 	// Revisions are the numbers of the commits.
-	check(t, NothingLost{}, []verdictCase{
+	checkHistories(t, NothingLost{}, []verdictCase{
 		{
 			name: "all up to it",
 			history: run(commit("alpha", 10, "t", "1"), commit("alpha", 11, "u", "1"), showAt("alpha", 11.05, "u", "1", 0),
@@ -223,7 +223,7 @@ func TestTransactionMustAppearAtomically(t *testing.T) {
 			})
 		}
 	}
-	check(t, NothingLost{}, []verdictCase{
+	checkHistories(t, NothingLost{}, []verdictCase{
 		{name: "both at once", history: run(swap, both(10.1, 4)), want: record.Passed},
 		{name: "both at once, by a view that claims less", history: run(swap, both(10.1, 3)), want: record.Passed},
 		{
@@ -276,7 +276,7 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 		return all(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", when, 0.1, "b", "2"), show("alpha", when+1, "b", "1"))
 	}
 	back := backFrom(20)
-	check(t, NothingLost{}, []verdictCase{
+	checkHistories(t, NothingLost{}, []verdictCase{
 		{
 			name:    "the view ends with something else than the ledger",
 			history: run(back, watch("alpha", "/k", 0, 20, never)),

@@ -7,7 +7,7 @@ import (
 )
 
 func TestViewMustNotRollBack(t *testing.T) {
-	check(t, NoWayBack{}, []verdictCase{
+	checkHistories(t, NoWayBack{}, []verdictCase{
 		{name: "no view", history: run(), want: record.NotAsked, evidence: []string{`^no view was shown$`}},
 		{
 			name:    "forward and standing still",

@@ -100,7 +100,7 @@ func connectedUntil(cluster, member string, closed float64) event {
 func realTime(r *record.Record) { r.Timing.Slack = at(0.5) }
 
 func TestLockHasOneOwner(t *testing.T) {
-	check(t, OneOwner{}, []verdictCase{
+	checkHistories(t, OneOwner{}, []verdictCase{
 		{
 			name: "no manager claims anything", history: run(manager2()), want: record.NotAsked,
 			evidence: []string{`^no manager claims to own anything$`},
@@ -169,7 +169,7 @@ func TestLockHasOneOwner(t *testing.T) {
 }
 
 func TestClaimWithoutKeyFails(t *testing.T) {
-	check(t, OneOwner{}, []verdictCase{
+	checkHistories(t, OneOwner{}, []verdictCase{
 		{name: "to the very end of the key", history: run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20)), want: record.Passed},
 		{
 			name:    "the key is gone, and no record says whether a fault took it",
@@ -275,7 +275,7 @@ func TestRevokedClaimHasGracePeriod(t *testing.T) {
 	two := all(revoked("alpha", 20, key(1), key(2)), held("alpha", 1, 10, 20), owns("alpha", 1, 10, 26.2), held("alpha", 2, 10, 20))
 	byHand := all(deleted("alpha", 20, key(1)), func(r *record.Record) { r.Timing.LeaseTTL = at(20) })
 	keyless := []string{`without its key`}
-	check(t, OneOwner{}, []verdictCase{
+	checkHistories(t, OneOwner{}, []verdictCase{
 		{name: "in time", history: claimed(26.4, revoked("alpha", 20, key(1))), want: record.Passed},
 		{name: "too late", history: claimed(26.401, revoked("alpha", 20, key(1))), evidence: []string{`for 6\.401s without its key`}},
 		{name: "a lock deleted by hand, whose owner notices within the TTL", history: claimed(40.2, byHand), want: record.Passed},
@@ -318,7 +318,7 @@ func TestRevokedClaimHasGracePeriod(t *testing.T) {
 
 func TestClaimOnStaleViewFails(t *testing.T) {
 	stale := all(hang("alpha", 20, 45), seen("alpha", 21, 20, "t", "1")) // allowed until 28 s
-	check(t, OneOwner{}, []verdictCase{
+	checkHistories(t, OneOwner{}, []verdictCase{
 		{
 			name:    "claimed while the view is staler than allowed",
 			history: run(stale, held("alpha", 1, 10, never), owns("alpha", 1, 10, never)),

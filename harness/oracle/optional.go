@@ -1,5 +1,7 @@
 package oracle
 
+import "github.com/stormwatch/stormwatch/harness/internal/model/check"
+
 // optional is a check that only some runs have a verdict of.
 type optional interface{ applies(*manager) bool }
 
@@ -19,11 +21,11 @@ func (m *manager) hasEvidenceFor(o Oracle) bool {
 // The checks of controllers and of trials begin here, so that no other run enters their files.
 
 // Name is "end state".
-func (EndState) Name() string { return "end state" }
+func (EndState) Name() string { return check.EndState }
 
 func (EndState) applies(m *manager) bool { return m.Replica }
 
 // Name is "recovery".
-func (Recovery) Name() string { return "recovery" }
+func (Recovery) Name() string { return check.Recovery }
 
 func (Recovery) applies(m *manager) bool { return m.Trial != nil }

@@ -24,7 +24,7 @@ func foreign(cluster string, when float64, keys ...string) event {
 }
 
 func TestOwnKeysMustAppearAfterStart(t *testing.T) {
-	check(t, OwnKeys{}, []verdictCase{
+	checkHistories(t, OwnKeys{}, []verdictCase{
 		{name: "no keys", history: run(), want: record.NotAsked, evidence: []string{`^the manager keeps no keys`}},
 		{name: "all exist", history: run(missing("alpha", 1)), want: record.Passed, evidence: []string{`^no key was missing$`}},
 		{
@@ -86,7 +86,7 @@ func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 // its keys every 4 s.
 func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 	hurt, hidden := all(missing("alpha", 1), hang("alpha", 9, 9)), all(revoked("alpha", 9, "/own"), hang("alpha", 9, 20))
-	check(t, OwnKeys{}, []verdictCase{
+	checkHistories(t, OwnKeys{}, []verdictCase{
 		{
 			name:    "in time",
 			history: run(hurt, missing("alpha", 10, "/own"), missing("alpha", 19.2)),
@@ -97,7 +97,7 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 			history: run(hurt, missing("alpha", 10, "/own/ttl"), missing("alpha", 21), watch("alpha", "/k", 0, 12, never)),
 			evidence: []string{
 				`^alpha: own key /own/ttl was missing for 11s, 1\.8s longer than allowed, from 10\.000s to 21\.000s ` +
-					`\(it had 2\.2s to be written again, counted from 17\.000s after a grace period\); ` +
+					`\(it had 2\.2s to be written again, starting at 17\.000s, when its time to recover had ended\); ` +
 					`at 19\.200s alpha/m1 led, the watch was on alpha/m2$`,
 			},
 		},
@@ -181,7 +181,7 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 func TestOwnKeyLostWithoutFaultFails(t *testing.T) {
 	slack := func(r *record.Record) { r.Timing.Slack = at(0.1) }
 	moment := all(missing("alpha", 20, "/own"), missing("alpha", 21))
-	check(t, OwnKeys{}, []verdictCase{
+	checkHistories(t, OwnKeys{}, []verdictCase{
 		{
 			name:     "for a moment",
 			history:  run(missing("alpha", 1), moment),

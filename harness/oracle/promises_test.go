@@ -19,7 +19,7 @@ func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 			withEffect(record.Withheld, "m2")(r)
 		})
 	}
-	check(t, Promises{}, []verdictCase{
+	checkHistories(t, Promises{}, []verdictCase{
 		{name: "no watch", history: run(traffic("alpha", 20, 1, 0, 9)), want: record.NotAsked},
 		{
 			name: "all kept", history: run(traffic("alpha", 20, 1, 1, 9)), want: record.Passed,
@@ -58,7 +58,7 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 	stale := all(seen("alpha", 10, 0.1, "t", "1"), seen("alpha", 20, 10, "t", "2"))
 	// Recovery from the hang is allowed until 28 s.
 	hung := hang("alpha", 20, 40)
-	check(t, Honesty{}, []verdictCase{
+	checkHistories(t, Honesty{}, []verdictCase{
 		{name: "it says nothing", history: run(stale), want: record.Passed, evidence: []string{`the manager does not report its health$`}},
 		{
 			name:    "it claims to be up to date",

@@ -55,7 +55,7 @@ func showBackup(when float64) event {
 
 func TestNoWayBackAcrossARestore(t *testing.T) {
 	follows := all(commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 25, "t", "11", 3))
-	check(t, NoWayBack{}, []verdictCase{
+	checkHistories(t, NoWayBack{}, []verdictCase{
 		{name: "the view goes back once", history: run(follows), want: record.Passed},
 		{name: "and not twice", history: run(follows, showAt("alpha", 26, "b", "x", 2)), evidence: []string{
 			`in the view the revision went back from 3 to 2 at 26\.000s`,
@@ -73,7 +73,7 @@ func TestNoWayBackAcrossARestore(t *testing.T) {
 }
 
 func TestNothingLostAcrossARestore(t *testing.T) {
-	check(t, NothingLost{}, []verdictCase{
+	checkHistories(t, NothingLost{}, []verdictCase{
 		{name: "what the backup has is shown again", want: record.Passed, history: run(
 			commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 25, "t", "11", 3),
 		)},
@@ -105,7 +105,7 @@ func TestRestoreWithoutRevisionDrop(t *testing.T) {
 			{Subject: subject("b"), Value: "z"}, {Subject: subject("t"), Value: "11"},
 		}})
 	}
-	check(t, NothingLost{}, []verdictCase{
+	checkHistories(t, NothingLost{}, []verdictCase{
 		{name: "it shows what was written since", want: record.Passed, history: run(since, reads)},
 		{name: "it keeps what was undone", history: run(since, showAt("alpha", 30, "b", "z", 5)), evidence: []string{
 			`etcd had checkpoint t = 9 .* 30\.000s the view claimed revision 5 and showed checkpoint t = 10;`,
@@ -129,15 +129,15 @@ func TestViewFollowsRestoresOneByOne(t *testing.T) {
 		},
 	)
 	follows := verdictCase{name: "it follows both", want: record.Passed, history: run(first, showAt("alpha", 24, "t", "9", 2))}
-	check(t, NoWayBack{}, []verdictCase{follows})
-	check(t, NothingLost{}, []verdictCase{follows, {
+	checkHistories(t, NoWayBack{}, []verdictCase{follows})
+	checkHistories(t, NothingLost{}, []verdictCase{follows, {
 		name: "it follows only the first", history: run(first, showAt("alpha", 30, "b", "x", 3)),
 		evidence: []string{`etcd had checkpoint t = 9 .* 30\.000s the view claimed revision 3 and showed checkpoint t = 11;`},
 	}})
 }
 
 func TestFreshnessAcrossARestore(t *testing.T) {
-	check(t, Freshness{}, []verdictCase{
+	checkHistories(t, Freshness{}, []verdictCase{
 		{name: "what was undone need not be shown", want: record.Passed, history: run(
 			steady("alpha", 1, 9, 0.1), commit("alpha", 20, "b", "x"), restored(20.1, 9, map[string]string{"t": "9"}),
 		)},
@@ -160,7 +160,7 @@ func TestIdleTimeoutAllowedAfterRestore(t *testing.T) {
 			r.Errors = append(r.Errors, record.ViewError{At: at(opened + 10.1), Cluster: "alpha", Idle: timing().IdleTimeout})
 		}
 	}
-	check(t, IdleTimeout{}, []verdictCase{
+	checkHistories(t, IdleTimeout{}, []verdictCase{
 		{name: "it is rightly reported", want: record.Passed, history: run(restored(20, 2, nil), ahead(21))},
 		{name: "before the restore it is a false alarm", history: run(ahead(5), restored(20, 2, nil)), evidence: []string{`a false alarm`}},
 	})

@@ -261,8 +261,8 @@ type verdictCase struct {
 // judge returns a check's first verdict.
 func judge(o Oracle, r *record.Record) record.Verdict { return o.judge(newManagers(r)[0])[0] }
 
-// check judges each history twice. It requires the same verdict both times, with the check's name and the evidence.
-func check(t *testing.T, o Oracle, judgements []verdictCase) {
+// checkHistories judges each history twice. It requires the same verdict both times, with the check's name and the evidence.
+func checkHistories(t *testing.T, o Oracle, judgements []verdictCase) {
 	t.Helper()
 	require.Contains(t, All(), o, "no run is judged by this check")
 	for _, j := range judgements {

@@ -30,7 +30,7 @@ func trialWith(samples ...trial.Sample) event {
 func sample(from float64, s trial.State) trial.Sample { return trial.Sample{At: at(from), State: s} }
 
 func TestRecoveryRequiresTheHealthyState(t *testing.T) {
-	check(t, Recovery{}, []verdictCase{
+	checkHistories(t, Recovery{}, []verdictCase{
 		{name: "back", history: run(trialWith(sample(12, healthy))), want: record.Passed, evidence: []string{"2s of 30s allowed"}},
 		{name: "not back", history: run(trialWith()), evidence: []string{`^after a fault, it had no watch of /shop/\* after 30 s$`}},
 		{name: "back for a second", history: run(trialWith(sample(12, healthy), sample(13, nil))), want: record.Passed},

@@ -46,7 +46,7 @@ func TestWantedLockNeedsNewOwner(t *testing.T) {
 	})
 	duringFault := all(blackhole("alpha", 5, 90), held("alpha", 1, 10, 50), owns("alpha", 1, 10, 50))
 	lives := func(r *record.Record) { r.ManagerClose, r.ManagerClosed = at(100), at(100.1) }
-	check(t, OneOwner{}, []verdictCase{
+	checkHistories(t, OneOwner{}, []verdictCase{
 		{name: "lost, and owned again in time", history: lockRun(lost, again(43.5)), want: record.Passed},
 		{
 			name: "too late", history: lockRun(lost, again(43.6)),
@@ -129,7 +129,7 @@ func TestReleaseWithFreshLeaseFails(t *testing.T) {
 			otherError("alpha", o.To.Seconds())(r)
 		}
 	}
-	check(t, OneOwner{}, []verdictCase{
+	checkHistories(t, OneOwner{}, []verdictCase{
 		{
 			name: "renewed within half of its TTL", history: lockRun(gaveUp, renewed(1, 37), again),
 			evidence: []string{`^alpha: manager 1 gave up lock l at 40\.000s, although its lease was fresh: renewed at 37\.000s ` +

@@ -11,7 +11,7 @@ func TestAbandonedWatchMustBeClosed(t *testing.T) {
 	hung := hang("alpha", 20, 45)
 	first, second := watch("alpha", "/k", 1, 45, 50), all(watch("alpha", "/k", 25, 45, 50), on("m3"))
 	streams := func(n int) event { return func(r *record.Record) { r.Streams = n } }
-	check(t, Leaks{}, []verdictCase{
+	checkHistories(t, Leaks{}, []verdictCase{
 		{name: "it moves", history: run(hung, watch("alpha", "/k", 1, 20, 25), second), want: record.Passed},
 		{name: "it closes the old watch in time", history: run(hung, watch("alpha", "/k", 1, 20, 30), second), want: record.Passed},
 		{

@@ -38,7 +38,7 @@ func leadsSucceeds(from, to float64) event {
 func TestOnlyTheHolderMayWork(t *testing.T) {
 	handover := all(withLock, queued(1, 1, 1, 20), queued(2, 2, 5, never))
 	rival := manager2(ownsPrefix(20, never))
-	check(t, OneOwner{}, []verdictCase{
+	checkHistories(t, OneOwner{}, []verdictCase{
 		{
 			name: "each works in its turn", history: run(handover, prints(2, 19, 20.1), manager2(ownsPrefix(20, never), prints(19.9, 40))),
 			want: record.Passed, evidence: []string{`^no instance acted without the lock /locks/l/\*$`},
@@ -96,7 +96,7 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 }
 
 func TestLockNeedsAWorkingHolder(t *testing.T) {
-	check(t, OneOwner{}, []verdictCase{
+	checkHistories(t, OneOwner{}, []verdictCase{
 		{
 			name:     "the standby holds the lock and never leads",
 			history:  run(withLock, queued(1, 1, 1, 15), ownsPrefix(1, 15), queued(2, 2, 5, never), manager2()),

@@ -63,7 +63,7 @@ func (r *Record) startClocks(cluster string, t *trouble.Times) {
 
 	for _, outage := range t.Unreadable {
 		if outage.To < r.End {
-			start(&t.Recovery, outage.To, r.limitAfter(cluster, outage), "clients could read again")
+			start(&t.Recovery, outage.To, r.limitAfter(cluster, outage), "etcd had only just come back")
 		}
 	}
 	afterRestore := b.Regain(1) + b.Attach() // a watch may resume past the newest revision: it falls silent, and must attach again

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -79,6 +80,9 @@ func (r *Record) lines(o TranscriptOptions) []line {
 	notes.markFrequent()
 	l = append(l, notes...)
 	for _, e := range r.Checks {
+		if e.Oracle == rule.IdleTimeoutRequired { // its name would read as a part of the sentence
+			e.Oracle = "“" + e.Oracle + "”"
+		}
 		l.add(e.At, rankCheck, e.Cluster, "", "check "+e.String())
 	}
 	l.add(r.End, rankEnd, "", "", "end")

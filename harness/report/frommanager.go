@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -65,10 +65,10 @@ func (r *Record) addViolation(v record.Verdict) {
 	slices.SortStableFunc(managed.Violations, func(a, b Violation) int { return cmp.Compare(a.At, b.At) })
 	for _, w := range v.Wrong {
 		switch {
-		case v.Oracle == oracle.Availability{}.Name():
+		case v.Oracle == check.Availability:
 			managed.Outages = append(managed.Outages, Outage{format.Ms(w.From), format.Ms(w.To)})
 			continue
-		case v.Oracle == oracle.OwnKeys{}.Name(): // the lane of its keys shows that
+		case v.Oracle == check.OwnKeys: // the lane of its keys shows that
 			continue
 		case w.Thing == "":
 			w.Managers = []int{max(v.Manager, 1)}

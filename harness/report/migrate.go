@@ -7,9 +7,9 @@ import (
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -34,7 +34,7 @@ func (r *Run) migrate() {
 
 // oldRule returns the rule and the trigger of a verdict that has only evidence. A failure's own words stand in for both.
 func oldRule(v record.Verdict, external bool) (name, trigger string) {
-	isCheck := slices.ContainsFunc(oracle.All(), func(o oracle.Oracle) bool { return o.Name() == v.Oracle })
+	isCheck := slices.Contains(check.Names(check.Oracle), v.Oracle)
 	switch {
 	case isCheck && v.Outcome == record.Failed:
 		if found := oldErrorPattern.FindStringSubmatch(v.Evidence); found != nil {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -60,7 +60,7 @@ func (j *jobRun) judge(exit managers.JobExit, failure string) {
 		return
 	}
 
-	v := record.Verdict{Oracle: oracle.EndState{}.Name(), Rule: rule.Check, Outcome: record.Passed, Evidence: "your check passes"}
+	v := record.Verdict{Oracle: check.EndState, Rule: rule.Check, Outcome: record.Passed, Evidence: "your check passes"}
 	if failure == "" {
 		j.run.Recorder.Check(record.Expectation{Verdict: v})
 		return

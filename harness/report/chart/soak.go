@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/problems"
 	"github.com/stormwatch/stormwatch/harness/soak"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // maxStyle is how the largest of many figures is drawn.
@@ -20,11 +21,11 @@ var maxStyle = style{shade: blue, shape: draw.PyramidGlyph{}}
 
 // Soak writes a picture of the summary of a soak in one of the [Formats]: the problems, the recoveries from each fault beside the
 // largest allowance, and how close the runs came to each bound, the closest first. A panel without rows is left out.
-func Soak(to io.Writer, format string, s *soak.Summary) error {
+func Soak(to io.Writer, fileFormat string, s *soak.Summary) error {
 	panels := slices.DeleteFunc([]panel{failuresPanel(s), recoveriesPanel(s.Recoveries), boundsPanel(s.Bounds)},
 		func(p panel) bool { return len(p.rows) == 0 })
 	p := picture{heading: s.Head(), panels: panels}
-	if err := p.write(to, format); err != nil {
+	if err := p.write(to, fileFormat); err != nil {
 		return fmt.Errorf("draw a soak: %w", err)
 	}
 	return nil
@@ -39,8 +40,12 @@ func recoveriesPanel(list []soak.FaultRecovery) panel {
 		{name: "the largest allowance", style: boundStyle},
 	}}
 	for i, r := range list {
-		figures := fmt.Sprintf("%d runs", r.N)
+		figures := format.Plural(r.N, "run", "runs")
 		for j, ms := range []*float64{r.P50, r.P99, r.Max, &r.Allowance} {
+			if p.series[j].name == "p99" && r.N < rank.MinP99Samples {
+				continue
+			}
+
 			point := plotter.XY{X: offScale, Y: float64(i)}
 			took := "late"
 			if ms != nil {
@@ -56,6 +61,7 @@ func recoveriesPanel(list []soak.FaultRecovery) panel {
 		p.rows = append(p.rows, row{r.Fault, figures})
 	}
 
+	p.series = slices.DeleteFunc(p.series, func(s series) bool { return len(s.points) == 0 })
 	seconds, _ := coordinates(p)
 	p.xAxis = newDurationAxis(seconds, "late")
 	return p
@@ -67,7 +73,7 @@ func boundsPanel(list []soak.BoundUse) panel {
 	p := panel{title: "How close runs came to each bound", x: "% of the bound"}
 	for i, b := range slices.SortedStableFunc(slices.Values(list), func(a, b soak.BoundUse) int { return cmp.Compare(b.Max, a.Max) }) {
 		median, most = append(median, plotter.XY{X: 100 * b.P50, Y: float64(i)}), append(most, plotter.XY{X: 100 * b.Max, Y: float64(i)})
-		figures := fmt.Sprintf("%d runs, median %s, max %s", b.N, inPercent(b.P50), inPercent(b.Max))
+		figures := fmt.Sprintf("%s, median %s, max %s", format.Plural(b.N, "run", "runs"), inPercent(b.P50), inPercent(b.Max))
 		switch {
 		case !b.Approached:
 			figures += ": never approached, it may be too generous"

@@ -25,8 +25,8 @@ func testSummary() *soak.Summary {
 	return &soak.Summary{
 		Manager: "mine", Engine: "virtual", Schedules: 9, Outcomes: soak.Outcomes{Passed: 6, Failed: 3},
 		Recoveries: []soak.FaultRecovery{
-			{Fault: "HangDisk", N: 40, P50: ms(1200), P90: ms(2000), P99: ms(2750), Max: ms(3050), Allowance: 8950},
-			{Fault: "HangDisk, healed", N: 4, P50: ms(0), P90: ms(0), P99: ms(0), Max: ms(0), Allowance: 8950},
+			{Fault: "HangDisk", N: 400, P50: ms(1200), P90: ms(2000), P99: ms(2750), Max: ms(3050), Allowance: 8950},
+			{Fault: "HangDisk, healed", N: 1, P50: ms(0), P90: ms(0), P99: ms(0), Max: ms(0), Allowance: 8950},
 			{Fault: "Reset", N: 12, Late: 7, P50: nil, Allowance: 650},
 		},
 		Bounds: []soak.BoundUse{
@@ -47,8 +47,9 @@ func TestSoakChartMatchesSummary(t *testing.T) {
 	svg := soakPicture(t, testSummary())
 	for _, text := range []string{
 		"soak of mine on virtual: 9 schedules in 0.0 virtual hours: 6 passed, 3 failed, 0 not judged; 2 new problems, 1 known",
-		"HangDisk", "40 runs, median 1.20 s, p99 2.75 s, max 3.05 s, allowance 8.95 s", "HangDisk, healed",
-		"Reset", "12 runs, median late, p99 late, max late, allowance 0.65 s, 7 late",
+		"HangDisk", "400 runs, median 1.20 s, p99 2.75 s, max 3.05 s, allowance 8.95 s", "HangDisk, healed",
+		"1 run, median 0.00 s, max 0.00 s, allowance 8.95 s",
+		"Reset", "12 runs, median late, max late, allowance 0.65 s, 7 late",
 		"calm", "9 runs, median 10 %, max 30 %: never approached, it may be too generous", "9 runs, median 40 %, max 99 %",
 		"9 runs, median 50 %, max 132 %: broken",
 		"freshness", "1, new", "stale-watch", "2, known", "leaks",

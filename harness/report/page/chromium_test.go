@@ -69,11 +69,11 @@ func TestReportPageInBrowser(t *testing.T) {
 	})
 
 	t.Run("shows and finds the problems of a run", func(t *testing.T) {
-		p := open(t, b, []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "no-keepalive", "protect")}, page.Options{})
+		p := open(t, b, []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "no-keepalive", "haproxy")}, page.Options{})
 		require.Positive(t, browser.Eval[float64](p, `document.querySelector("#run-1 svg.lanes").getBoundingClientRect().height`),
 			"the first problem's timeline is open")
 		p.Do(click("#run-2 .open"))
-		require.Regexp(t, "^no-keepalive: .*"+symptom+"Fix in the client: .*Experimental fix in Go: .*Protect", text(p, "#run-2 .problems"))
+		require.Regexp(t, "^no-keepalive: .*"+symptom+"Fix in the client: .*without a code change: .*HAProxy", text(p, "#run-2 .problems"))
 		p.Do(chromedp.KeyEvent("/"), chromedp.KeyEvent("stale-watch"))
 		require.Equal(t, "1 of 2 runs", text(p, "#count"))
 	})

@@ -28,7 +28,7 @@ func fixesOf(problems []problem) (list []fix) {
 		}
 	}
 
-	for _, name := range diagnosis.RemedyOrder {
+	for _, name := range diagnosis.SummaryRemedies {
 		if offered[name] {
 			summary, text := diagnosis.ExplainRemedy(name)
 			list = append(list, fix{fixID(name), name + ": " + summary, toHTML(text)})

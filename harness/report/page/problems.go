@@ -97,12 +97,7 @@ type remedy struct {
 func remediesOf(p *rank.Problem[report.Run], runName func(report.Run) string) (list []remedy) {
 	for _, r := range rank.Remedies(p) {
 		except := rank.Names(r.Except, runName)
-		switch r.Name { // a later release may have saved others
-		case diagnosis.Protect:
-			list = append(list, remedy{r.Name, "Experimental fix in Go", diagnosis.ProtectFix, except})
-		case diagnosis.HAProxy:
-			list = append(list, remedy{r.Name, "Fix without a code change", "in most cases, put HAProxy in front of etcd", except})
-		}
+		list = append(list, remedy{r.Name, "Fix without a code change", "in most cases, put HAProxy in front of etcd", except})
 	}
 	return list
 }

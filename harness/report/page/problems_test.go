@@ -51,7 +51,7 @@ func TestIndexListsEachProblemOnce(t *testing.T) {
 }
 
 func TestSavedRunsGiveTheSameProblems(t *testing.T) {
-	runs := []report.Run{diagnosedRun("a", "stale-watch", diagnosis.Protect), diagnosedRun("b", "no-keepalive")}
+	runs := []report.Run{diagnosedRun("a", "stale-watch", diagnosis.HAProxy), diagnosedRun("b", "no-keepalive")}
 	runs[1].Verdicts[0].Excess = time.Second
 	var file strings.Builder
 	for _, r := range runs {
@@ -84,11 +84,12 @@ func TestPageNamesOnlyRemediesThatHelp(t *testing.T) {
 	hung := diagnosedRun("hung", "stale-watch", diagnosis.Protect, diagnosis.HAProxy)
 	silent := diagnosedRun("silent", "stale-watch")
 
-	require.Regexp(t, `Fix in the client.*HAProxy.*Experimental.*failover\.Protect`, header(t, hung))
-	sections := `(?s)id="fix-stale-watch".*id="fix-haproxy".*listen etcd.*id="fix-protect"`
+	require.Regexp(t, `Fix in the client.*HAProxy`, header(t, hung))
+	require.NotContains(t, header(t, hung), "Protect")
+	sections := `(?s)id="fix-stale-watch".*id="fix-haproxy".*listen etcd`
 	require.Regexp(t, sections, render(t, []report.Run{hung}, page.Options{}))
 	require.NotRegexp(t, `Protect|HAProxy`, render(t, []report.Run{silent}, page.Options{}))
-	require.Regexp(t, `HAProxy.*That does not fix: silent<.*failover\.Protect`, header(t, silent, hung))
+	require.Regexp(t, `HAProxy.*That does not fix: silent<`, header(t, silent, hung))
 }
 
 // Problems about failover come last, even if they have more runs.

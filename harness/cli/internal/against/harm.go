@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -21,8 +21,6 @@ const (
 	// marginMs is by how much a harm must exceed twice the old one to be a problem.
 	marginMs = 5000
 )
-
-var freshness, ownKeys = oracle.Freshness{}.Name(), oracle.OwnKeys{}.Name()
 
 // keyHarm returns for how long a pattern of keys was missing in a run; infinity if it did not come back.
 func keyHarm(s sample, pattern string) (ms float64, isKept bool) {
@@ -55,8 +53,8 @@ func viewHarm(own, old sample) (now, before float64) {
 
 // faultRatio returns how many times as long the faults were for this build, if the old build has failed a check. Its harm may then have
 // ended only with the fault, whose length follows from the Timing that each build declares. Otherwise it returns 1.
-func faultRatio(own, old sample, check string) float64 {
-	if own.Harm == nil || old.Harm == nil || !old.fails(check) {
+func faultRatio(own, old sample, name string) float64 {
+	if own.Harm == nil || old.Harm == nil || !old.fails(name) {
 		return 1
 	}
 	return max(own.Harm.Faults, marginMs) / max(old.Harm.Faults, marginMs)
@@ -96,8 +94,8 @@ func (c *comparison) greaterHarms(own sample) (failures []record.Verdict) {
 	}
 
 	for _, v := range []record.Verdict{
-		{Oracle: freshness, Rule: rule.Staler, Evidence: c.describeStalerView(own)},
-		{Oracle: ownKeys, Rule: rule.MissingLonger, Evidence: strings.Join(append(c.droppedKeys(own), c.laterKeys(own)...), "; ")},
+		{Oracle: check.Freshness, Rule: rule.Staler, Evidence: c.describeStalerView(own)},
+		{Oracle: check.OwnKeys, Rule: rule.MissingLonger, Evidence: strings.Join(append(c.droppedKeys(own), c.laterKeys(own)...), "; ")},
 	} {
 		v.Outcome, v.Trial = record.Failed, c.own[0].Schedule
 		if v.Evidence != "" && !c.isAccepted(v) {
@@ -113,7 +111,7 @@ func (c *comparison) describeStalerView(own sample) string {
 	for _, old := range c.old {
 		var before float64
 		now, before = viewHarm(own, old)
-		if !isMuchWorse(now, before, faultRatio(own, old, freshness)) {
+		if !isMuchWorse(now, before, faultRatio(own, old, check.Freshness)) {
 			return ""
 		}
 		longestBefore = max(longestBefore, before)
@@ -137,7 +135,7 @@ func (c *comparison) laterKeys(own sample) (texts []string) {
 		isLater := now > marginMs && c.inEachOldRun(func(old sample) bool {
 			before, wasKept := keyHarm(old, pattern)
 			longestBefore = max(longestBefore, before)
-			return wasKept && isMuchWorse(now, before, faultRatio(own, old, ownKeys))
+			return wasKept && isMuchWorse(now, before, faultRatio(own, old, check.OwnKeys))
 		})
 		if !isLater {
 			continue

@@ -10,9 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -319,7 +319,7 @@ func (w *window) end() {
 	for i := range w.session.programs {
 		if why := w.session.absence(i); why != "" {
 			w.run.Recorder.Check(record.Expectation{Verdict: record.Verdict{
-				Oracle: oracle.Availability{}.Name(), Outcome: record.NotJudged, Rule: rule.NotReturned,
+				Oracle: check.Availability, Outcome: record.NotJudged, Rule: rule.NotReturned,
 				Evidence: fmt.Sprintf("program %d had not returned at the end: %s", i+1, why),
 			}})
 		}

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -34,7 +34,7 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 	if len(f.violation.Managers) > 0 {
 		number = f.violation.Managers[0]
 	}
-	if r.Trial != nil && f.fromCheck(oracle.Recovery{}) { // it judges all clients together
+	if r.Trial != nil && f.fromCheck(check.Recovery) { // it judges all clients together
 		number = r.Trial.Manager
 	}
 	if i := slices.IndexFunc(f.all, func(m *record.Record) bool { return m.Manager == number }); i >= 0 {
@@ -61,22 +61,20 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 func (f *failure) hasRule(rules ...string) bool { return slices.Contains(rules, f.v.Rule) }
 
 // fromCheck reports whether the failure is of one of the checks.
-func (f *failure) fromCheck(checks ...oracle.Oracle) bool {
-	return slices.ContainsFunc(checks, func(o oracle.Oracle) bool { return o.Name() == f.v.Oracle })
-}
+func (f *failure) fromCheck(checks ...string) bool { return slices.Contains(checks, f.v.Oracle) }
 
 // viewWasStale holds if the client's data was too old, whether or not another cluster had a fault.
 func viewWasStale(f *failure) bool {
-	return f.fromCheck(oracle.Freshness{}, oracle.Isolation{}) && f.hasRule(rule.StaleView, rule.NotShown)
+	return f.fromCheck(check.Freshness, check.Isolation) && f.hasRule(rule.StaleView, rule.NotShown)
 }
 
 // viewWentBack holds if the client showed older data than before, although etcd had not gone back itself.
-func viewWentBack(f *failure) bool { return f.fromCheck(oracle.NoWayBack{}) && len(f.Restores) == 0 }
+func viewWentBack(f *failure) bool { return f.fromCheck(check.NoWayBack) && len(f.Restores) == 0 }
 
 // wasLate holds if the client's view or its own key came back too late.
 func wasLate(f *failure) bool { return viewWasStale(f) || f.hasRule(rule.OwnKeyLate) }
 
-func wasUnavailable(f *failure) bool { return f.fromCheck(oracle.Availability{}) }
+func wasUnavailable(f *failure) bool { return f.fromCheck(check.Availability) }
 func crashed(f *failure) bool        { return f.v.Oracle == run.NoCrash.String() }
 
 // of returns the same failure with the record of another client.

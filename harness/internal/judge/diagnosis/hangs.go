@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -42,6 +42,6 @@ func (f *failure) followsHang(began time.Duration) bool {
 	}
 
 	beganEarlier := f.v.At < began || slices.ContainsFunc(f.v.Wrong, func(w record.Wrong) bool { return w.From < began })
-	isUnsafe := f.fromCheck(oracle.NothingLost{}, oracle.NoWayBack{}) || f.hasRule(rule.TwoOwners, rule.WithoutKey)
+	isUnsafe := f.fromCheck(check.NothingLost, check.NoWayBack) || f.hasRule(rule.TwoOwners, rule.WithoutKey)
 	return !beganEarlier && !isUnsafe && !crashed(f)
 }

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -40,7 +40,7 @@ func (f *failure) adapterMistake() string {
 	if !hasStarted && len(errors) > 0 {
 		return fmt.Sprintf("Its start has never succeeded: %s.", format.Error(errors[len(errors)-1].Text))
 	}
-	if f.fromCheck(oracle.OwnKeys{}) && !f.log.UsesLeasedKeys {
+	if f.fromCheck(check.OwnKeys) && !f.log.UsesLeasedKeys {
 		return "It never put a key under a lease. NewRegistration requires that, and so does NewCache if Timing has a LeaseTTL."
 	}
 

@@ -13,11 +13,8 @@ const (
 	HAProxy = "haproxy"
 )
 
-// RemedyOrder is the order in which the remedies are shown, after the fix in the client. Protect is last, since it is experimental.
-var RemedyOrder = []string{HAProxy, Protect}
-
-// ProtectFix is the remedy Protect in a few words.
-const ProtectFix = "use clientv3.New(failover.Protect(config)), with all endpoints"
+// SummaryRemedies are those that the summary of a problem shows, after the fix in the client. Only explain names the experimental Protect.
+var SummaryRemedies = []string{HAProxy}
 
 // remedyTime is how long either remedy may take to leave a member.
 const remedyTime = 6 * time.Second

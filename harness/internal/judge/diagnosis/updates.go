@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -22,7 +22,7 @@ func mayLackData(f *failure) bool {
 
 // wasStaleOrIncomplete holds if the view lacked an update, however that was found.
 func wasStaleOrIncomplete(f *failure) bool {
-	return viewWasStale(f) || f.fromCheck(oracle.NothingLost{})
+	return viewWasStale(f) || f.fromCheck(check.NothingLost)
 }
 
 // received reports whether the client got data between an instant and the failure.

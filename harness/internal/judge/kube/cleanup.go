@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -18,7 +18,7 @@ func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
 	}
 
 	skip := func(finding, ruleName, text string) {
-		v := record.Verdict{Oracle: oracle.EndState{}.Name(), Outcome: record.NotAsked, Finding: finding, Rule: ruleName}
+		v := record.Verdict{Oracle: check.EndState, Outcome: record.NotAsked, Finding: finding, Rule: ruleName}
 		v.Evidence = text + " (docs/kubernetes.md#finalizers)"
 		skips = append(skips, v)
 	}

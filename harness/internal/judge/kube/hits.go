@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -31,7 +31,7 @@ func TraceHits(r *record.Record, outcome record.Outcome, verdicts []record.Verdi
 	hits := slices.DeleteFunc(slices.Clone(h.List), func(hit scenario.Hit) bool { return hit.Untested != "" })
 	for i := range verdicts {
 		v := &verdicts[i]
-		if v.Outcome != record.Failed || v.Oracle != (oracle.EndState{}).Name() || v.Trigger == rule.NoFault {
+		if v.Outcome != record.Failed || v.Oracle != check.EndState || v.Trigger == rule.NoFault {
 			continue
 		}
 		if hit, ok := h.causeOf(*v, r); ok {

@@ -7,7 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -111,11 +113,14 @@ func TestConsequenceIsFoldedUnderItsCause(t *testing.T) {
 	require.Equal(t, []string{"replayed-events", "nothing lost: vanished"}, problemsOf(wentBack, vanished))
 }
 
-func TestEachCheckHasItsHarm(t *testing.T) {
+func TestEachCheckHasItsRow(t *testing.T) {
+	var oracles []string
 	for _, o := range oracle.All() {
-		isOfClient := o != oracle.Load{} && o != oracle.Promises{}
-		require.Equal(t, isOfClient, slices.Contains(bySeverity, o.Name()), o.Name())
+		oracles = append(oracles, o.Name())
 	}
+	require.ElementsMatch(t, oracles, check.Names(check.Oracle))
+	require.ElementsMatch(t, run.Requirements, append(check.Names(check.Requirement), check.Recovery))
+	require.True(t, slices.IsSortedFunc(check.Table, func(a, b check.Row) int { return int(a.Rank - b.Rank) }))
 }
 
 func TestSymptomIsTheTitleWithoutADiagnosis(t *testing.T) {

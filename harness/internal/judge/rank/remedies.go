@@ -21,7 +21,7 @@ func Remedies[T any](problems ...*Problem[T]) []Remedy[T] {
 	}
 
 	var list []Remedy[T]
-	for _, name := range diagnosis.RemedyOrder {
+	for _, name := range diagnosis.SummaryRemedies {
 		remedy := Remedy[T]{Name: name}
 		for _, f := range all {
 			if !slices.Contains(f.remedies, name) {

@@ -1,6 +1,7 @@
 // Package harm names what a fault does beyond the effects on single members in package record.
 //
-// Checks and diagnoses ask for a harm, and never for a fault's name, so that a user's own fault is judged like a built-in one.
+// Checks and diagnoses ask for a harm, and never for a fault's name, so that a user's own fault is judged like a built-in one. Only
+// the diagnoses of trials, whose faults are all built in, go by the name.
 package harm
 
 // Set is a set of harms.

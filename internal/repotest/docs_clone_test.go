@@ -1,4 +1,4 @@
-package main
+package repotest
 
 import (
 	"path/filepath"
@@ -31,7 +31,7 @@ func TestDocumentsNeedOnlyAClone(t *testing.T) {
 }
 
 func TestReadmeStaysShort(t *testing.T) {
-	require.Less(t, len(readRepoFile(t, "README.md")), 8500)
+	require.Less(t, len(readRepoFile(t, "README.md")), 7500)
 }
 
 func TestDocumentedTargetsAreDescribed(t *testing.T) {
@@ -54,7 +54,7 @@ func TestMakeBenchIncludesTheFailoverBenchmark(t *testing.T) {
 
 // Each linkname, unexported field and patched file of the runtime must be in the guides to upgrading.
 func TestUpgradeGuidesListInternalDependencies(t *testing.T) {
-	guides := captures(t, `(?s)## Moving to the next etcd(.*)`, readRepoFile(t, "CONTRIBUTING.md"))[0]
+	guides := captures(t, `(?s)## Moving to the next etcd(.*)`, readRepoFile(t, seamsPage))[0]
 	names := captures(t, `(?m)^//go:linkname \w+ \S+\.(\w+)$`, goSource(t))
 	names = append(names, captures(t, `(?m)^\t\tfile: +"(\S+)",$`, readRepoFile(t, "internal/gobuild/edits.go"))...)
 	for _, path := range captures(t, `Field\[.*\]\("[a-z ]+", [\w*.]+, (".*")\)`, nonTestSource(t, "virtual", "embedded", "inprocess")) {
@@ -81,10 +81,10 @@ func nonTestSource(t *testing.T, packages ...string) string {
 	return source.String()
 }
 
-// make test-newest-deps takes its tests from this page, and would miss one that was renamed.
+// make test-newest-deps takes its tests from the page of the seams, and would miss one that was renamed.
 func TestContributingNamesExistingTests(t *testing.T) {
 	declared := captures(t, `(?m)^func (Test\w+)\(`, goSource(t))
-	for _, name := range captures(t, "`(Test\\w+)`", readRepoFile(t, "CONTRIBUTING.md")) {
+	for _, name := range captures(t, "`(Test\\w+)`", readRepoFile(t, "CONTRIBUTING.md")+readRepoFile(t, seamsPage)) {
 		require.True(t, slices.Contains(declared, name), "there is no %s", name)
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package repotest
 
 import (
 	"bytes"
@@ -56,11 +56,6 @@ func (s *shell) runPage(t *testing.T) {
 		}
 		writeFiles(t, s.dir, movedExample(t))
 	}
-	if s.document == goTestGuide {
-		for _, b := range blocks(t, "README.md") {
-			s.write(t, b)
-		}
-	}
 	if slices.Contains(inGuideModule, s.document) {
 		s.setUpGuideModule(t)
 	}
@@ -114,7 +109,7 @@ func (s *shell) runShortTests(t *testing.T, dir, pattern string, flags ...string
 
 	files, err := filepath.Glob(filepath.Join(dir, pattern))
 	require.NoError(t, err)
-	return s.execute(t, root, "go", slices.Concat([]string{"test", "-short", "-vet=off"}, flags, files)...)
+	return s.execute(t, root, "go", slices.Concat([]string{"test", "-short", "-vet=off"}, files, flags)...)
 }
 
 // checkIllustration checks the flags of the Stormwatch commands in a block that is not run.
@@ -236,8 +231,8 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		binary, err := s.buildExample()
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
-	case short == shortGoTest:
-		code = s.runShortTests(t, s.dir, "*_test.go")
+	case strings.HasPrefix(short, shortGoTest):
+		code = s.runShortTests(t, s.dir, "*_test.go", shellWords(strings.TrimPrefix(short, shortGoTest))...)
 	case short == "go test ./mine" && !testutil.IsNightly():
 		code = s.runShortTests(t, filepath.Join(s.dir, "mine"), "*.go", exampleOverlay(t, filepath.Join(s.dir, exampleFile)))
 	default:

@@ -1,4 +1,4 @@
-package main
+package repotest
 
 import (
 	"encoding/json"
@@ -39,16 +39,18 @@ func pages(patterns ...string) (names []string) {
 	return names
 }
 
+const seamsPage = "harness/virtual/SEAMS.md"
+
 // documents lists the pages whose commands and code are tested. The track record has a separate test. The names in [fixesPage] are those
 // of other libraries, and [commandsPage] has only patterns of commands.
 var documents = slices.DeleteFunc(
-	pages("README.md", "CONTRIBUTING.md", "docs/*.md", "docs/reference/*.md", "docs/track-record/measurements.md"),
+	pages("README.md", "CONTRIBUTING.md", seamsPage, "docs/*.md", "docs/reference/*.md", "docs/track-record/measurements.md"),
 	func(name string) bool { return name == fixesPage || name == commandsPage },
 )
 
 // executedPages lists the pages whose commands are run even without -all.
 var executedPages = []string{
-	"README.md", managerGuide, "docs/reference/lab.md", "docs/any-program.md", "docs/ci.md", failpointsPage, goTestGuide,
+	"README.md", managerGuide, "docs/reference/lab.md", "docs/any-program.md", "docs/ci.md", failpointsPage, goTestGuide, scenarioGuide,
 }
 
 // Every documented command must exit and print as documented. With -all they run as typed, and the [longRunning] ones get Ctrl-C. Without
@@ -118,6 +120,10 @@ func TestDocumentedGoCodeMatchesSource(t *testing.T) {
 	}
 }
 
+func TestScenarioGuideStaysShort(t *testing.T) {
+	require.LessOrEqual(t, len(strings.Fields(readRepoFile(t, scenarioGuide))), 500)
+}
+
 func TestGuideManagerStaysShort(t *testing.T) {
 	for _, b := range blocks(t, managerGuide) {
 		if b.file() == exampleFile {
@@ -131,7 +137,9 @@ func TestGuideManagerStaysShort(t *testing.T) {
 // goTestGuide sets up a module in its first block of commands. The pages of inGuideModule begin in that module.
 const goTestGuide = "docs/quickstart.md"
 
-var inGuideModule = []string{"docs/explore.md", "docs/chaos.md"}
+const scenarioGuide = "docs/scenario.md"
+
+var inGuideModule = []string{"docs/explore.md", "docs/chaos.md", scenarioGuide}
 
 // commandsPage lists every flag. A test of package cli generates it.
 const commandsPage = "docs/reference/commands.md"

@@ -1,4 +1,4 @@
-package main
+package repotest
 
 import (
 	"bytes"
@@ -106,8 +106,7 @@ A run names each known bug that it finds in your client. ` + "`stormwatch explai
 each library. The names below link to the same texts.
 
 If the client stays on a member that hangs or is cut off while another is healthy, the run also names
-[HAProxy](../failover.md#haproxy), and then the experimental [Protect](../reference/protect.md).
-It names neither for a silent watch on a healthy member.
+[HAProxy](../failover.md#haproxy). That does not help a silent watch on a healthy member.
 
 The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
 etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../../examples/settings) run the settings for clientv3, etcdctl,

@@ -1,4 +1,4 @@
-package main
+package repotest
 
 import (
 	"regexp"
@@ -28,7 +28,7 @@ var shortenRules = []rule{
 	{"", regexp.MustCompile(`^go test (\./scenarios) -run .*`), "go list $1", "make test runs this test"},
 	{"", regexp.MustCompile(`^go install `), "go list ", "the test binary acts as the command"},
 	{goTestGuide, regexp.MustCompile(`^go test$`), shortGoTest, "only the scripted runs"},
-	{"README.md", regexp.MustCompile(`^go test$`), shortGoTest, "only the scripted runs"},
+	{scenarioGuide, regexp.MustCompile(`^go test`), shortGoTest, "compiled within this module"},
 }
 
 // slowBuilds matches the commands that compile another module or the Go runtime, or need another etcd. They run only with -all.

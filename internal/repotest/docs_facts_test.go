@@ -1,4 +1,4 @@
-package main
+package repotest
 
 import (
 	"encoding/json"
@@ -14,7 +14,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/lab"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
@@ -67,13 +66,7 @@ func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	}
 }
 
-func TestDocumentedChecksAndMetricsAreComplete(t *testing.T) {
-	checks := []string{"check", "no crash"} // the table's heading, and the one check that is not an oracle
-	for _, o := range oracle.All() {
-		checks = append(checks, o.Name())
-	}
-	table := captures(t, `(?s)## The checks(.*?)##`, readRepoFile(t, "docs/reference/verdicts.md"))[0]
-	require.ElementsMatch(t, checks, captures(t, `(?m)^\| ([a-z ]+) \|`, table))
+func TestDocumentedMetricsAreComplete(t *testing.T) {
 	require.ElementsMatch(t, captures(t, `metric\("(\w+)"`, readRepoFile(t, "harness/cli/internal/attend/metrics.go")),
 		captures(t, "\\| `stormwatch_(\\w+)`", readRepoFile(t, "docs/reference/game-days.md")))
 }

@@ -1,4 +1,4 @@
-package main
+package repotest
 
 import (
 	"go/parser"
@@ -151,6 +151,16 @@ func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
 		require.NotEmpty(t, all[name], name)
 		for _, other := range all[name] {
 			require.NotContains(t, other, "/kube", "imported by %s", name)
+		}
+	}
+}
+
+// The names of the checks are in package check. Only packages outside the harness, which cannot import that, take them from oracle.
+func TestOnlyPackagesThatJudgeImportOracle(t *testing.T) {
+	judges := []string{"harness", "harness/internal/judge", "harness/internal/rejudge", "harness/lab", "harness/soak"}
+	for name, imported := range imports(t) {
+		if strings.HasPrefix(name, "harness") && slices.Contains(imported, "harness/oracle") {
+			require.Contains(t, judges, name)
 		}
 	}
 }
