@@ -28,7 +28,7 @@ func TestHarmToAKeyIsHowLongItWasMissing(t *testing.T) {
 	testutil.SkipIfShort(t)
 	late := runFollower(t, announcer{slowToGrant: 20 * time.Second}.candidate(), "5s LoseLease(alpha); until 40s")
 	require.InDelta(t, 21_000, late.Harm.Keys["/announced"], 1500)
-	require.Equal(t, []string{"/announced"}, late.Harm.FirstKeys)
+	require.Equal(t, map[string]int{"/announced": 1}, late.Harm.FirstKeys)
 
 	never := runFollower(t, announcer{slowToGrant: time.Hour}.candidate(), "5s LoseLease(alpha); until 40s")
 	require.EqualValues(t, -1, never.Harm.Keys["/announced"])

@@ -65,6 +65,9 @@ func (p Program) Checkout(ctx context.Context, commit, dir string) (goCmd gobuil
 	if err = c.writeWorkspace(ctx); err == nil {
 		old, err = p.list(ctx, goCmd, "-mod=readonly")
 	}
+	if err != nil && c.lacksModule { // the adapter may need the versions that it asks for, which audit then names
+		old, err = c.listWithTodaysVersions(ctx, p, goCmd)
+	}
 	notes = appendNote(notes, "the commit lacks these files, so the old build has today's", c.borrowed)
 	if err != nil {
 		notes = appendNote(notes, "the old commits of these submodules have not been fetched", c.unfetched)
@@ -73,6 +76,15 @@ func (p Program) Checkout(ctx context.Context, commit, dir string) (goCmd gobuil
 
 	found, err := c.audit(old)
 	return goCmd, append(notes, found...), err
+}
+
+// listWithTodaysVersions undoes the edits of the borrowed go.mod, and lists the old program again.
+func (c *checkout) listWithTodaysVersions(ctx context.Context, p Program, goCmd gobuild.Command) ([]pkg, error) {
+	goMod := c.main.Module.GoMod
+	if err := errors.Join(os.Remove(c.oldPath(goMod)), c.borrow(goMod)); err != nil {
+		return nil, err
+	}
+	return p.list(ctx, goCmd, "-mod=readonly")
 }
 
 // newCheckout looks at today's program and its repository.

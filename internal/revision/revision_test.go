@@ -58,7 +58,9 @@ func serveLibrary(t *testing.T) {
 	for _, version := range []string{"v1.1.0", "v1.2.0"} {
 		var archive bytes.Buffer
 		w := zip.NewWriter(&archive)
-		for name, text := range map[string]string{"go.mod": goMod, "age.go": fmt.Sprintf("package lib\nconst Age = %q\n", version)} {
+		for name, text := range map[string]string{
+			"go.mod": goMod, "age.go": fmt.Sprintf("package lib\nconst Age = %q\n", version), version + "/only.go": "package only\n",
+		} {
 			file, err := w.Create("example.com/lib@" + version + "/" + name)
 			require.NoError(t, err)
 			fmt.Fprint(file, text)
@@ -145,6 +147,11 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 		"a changed dependency and no adapter": {
 			script: fromLibrary + "depend .. v1.1.0; commit ':/!own'; depend .. v1.2.0; go mod tidy",
 			prints: "today v1.1.0", note: "own/go.mod",
+		},
+		"an adapter that needs a newer dependency": {
+			script: fromLibrary + "depend .. v1.1.0; commit ':/!own'; depend . v1.2.0\n" +
+				`printf 'package main\nimport _ "example.com/lib/v1.2.0"' > mine/more.go; go mod tidy`,
+			prints: "today v1.2.0", note: "example.com/lib v1.2.0 instead of v1.1.0",
 		},
 		"a new dependency": {script: "commit;" + fromLibrary + "depend .. v1.1.0; go mod tidy"},
 		"a raised dependency": {

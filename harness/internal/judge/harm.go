@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
@@ -16,9 +17,10 @@ type Harm struct {
 	// View is the longest time for which a view was stale.
 	View float64 `json:"view_ms"`
 	// Keys has the longest time for which a key was missing, or [Forever], for each pattern of keys whose leases were renewed or outlast
-	// the run. FirstKeys are the patterns with renewed leases that were written before any fault.
+	// the run. KeyCounts says how many such keys the run had, and FirstKeys how many with renewed leases it had at its first fault.
 	Keys      map[string]float64 `json:"keys_ms,omitempty"`
-	FirstKeys []string           `json:"first_keys,omitempty"`
+	KeyCounts map[string]int     `json:"-"`
+	FirstKeys map[string]int     `json:"first_keys,omitempty"`
 	// Faults is for how long a cluster had faults. That follows from the Timing which the manager declares.
 	Faults float64 `json:"faults_ms"`
 }
@@ -32,17 +34,19 @@ func HarmOf(r *record.Record, verdicts []record.Verdict) *Harm {
 		return nil
 	}
 
-	h := &Harm{Keys: map[string]float64{}}
+	h := &Harm{Keys: map[string]float64{}, KeyCounts: map[string]int{}, FirstKeys: map[string]int{}}
 	isOverdue := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
 		isLostKey := v.Finding == rule.OwnKeyNotBack || v.Finding == rule.OwnKeyNotWritten
 		return v.Outcome == record.Failed && isLostKey
 	})
 	for _, m := range append([]*record.Record{r}, r.Others...) {
+		for _, c := range r.Clusters {
+			h.addKeptKeys(m, c.Name)
+		}
 		for _, t := range m.Tenures {
 			times := m.Trouble(t.Cluster)
 			h.Faults = max(h.Faults, totalMs(trouble.Union(times.Faults)))
 			h.addView(m.Staleness(t), trouble.Union(times.Unreadable))
-			h.addKeptKeys(m, t.Cluster)
 			h.addMissingKeys(m, t, trouble.Union(times.Unreadable, times.NoLease), isOverdue)
 		}
 	}
@@ -67,24 +71,34 @@ func (h *Harm) addKeptKeys(m *record.Record, cluster string) {
 		return
 	}
 
-	outlastsRun := map[int64]bool{}
+	firstFault := m.Ended(m.ManagerClose) // in a run without one
+	for _, f := range m.Faults {
+		firstFault = min(firstFault, f.From)
+	}
+	outlastsRun, kept := map[int64]bool{}, map[string]bool{}
+	atFirstFault := map[string]int64{} // the lease of each key
 	for _, e := range log.LeaseEvents {
-		if e.Action == delivery.GrantLease {
-			outlastsRun[e.Lease] = e.TTL > m.End-e.At
-		}
 		isRenewed := slices.Contains(log.RenewedLeases, e.Lease)
-		isKept := e.Action == delivery.PutKey && (isRenewed || outlastsRun[e.Lease])
-		if !isKept {
-			continue
+		switch {
+		case e.Action == delivery.GrantLease:
+			outlastsRun[e.Lease] = e.TTL > m.End-e.At
+		case e.Action == delivery.PutKey && (isRenewed || outlastsRun[e.Lease]):
+			kept[e.Keys.Key] = true
+			if isRenewed && e.At < firstFault {
+				atFirstFault[e.Keys.Key] = e.Lease
+			}
+		case e.Action != delivery.PutKey && e.At < firstFault:
+			maps.DeleteFunc(atFirstFault, func(key string, lease int64) bool { return e.Keys.Has(key) || lease == e.Lease })
 		}
+	}
 
-		pattern := request.Pattern(e.Keys)
-		if _, isListed := h.Keys[pattern]; !isListed {
+	for key := range kept {
+		pattern := request.Pattern(delivery.Range{Key: key})
+		if h.KeyCounts[pattern]++; h.KeyCounts[pattern] == 1 {
 			h.Keys[pattern] = 0
 		}
-		followsFault := slices.ContainsFunc(m.Faults, func(f record.Fault) bool { return f.From <= e.At })
-		if isRenewed && !followsFault && !slices.Contains(h.FirstKeys, pattern) {
-			h.FirstKeys = append(h.FirstKeys, pattern)
+		if _, isFirst := atFirstFault[key]; isFirst {
+			h.FirstKeys[pattern]++
 		}
 	}
 }

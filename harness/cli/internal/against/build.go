@@ -50,7 +50,7 @@ type Build struct {
 	proofLocks sync.Map // by a claim, the *sync.Mutex of the worker that is proving it
 
 	mu   sync.Mutex
-	keys map[string]float64 // its keys are the patterns that the old build has kept; nil until a run has shown that
+	keys map[string]int // by pattern, how many keys the old build keeps; nil until a run has shown that
 }
 
 // entry is a line of the command list.

@@ -74,8 +74,9 @@ func (c *comparison) isNoWorse(failure record.Verdict) bool {
 		return false
 	}
 	isMeasured := isView && own.Harm.View > noiseMs || isKey && worstKeyHarm(own) > noiseMs
+	hasLaterKey := isKey && len(c.laterKeys(own)) > 0 // the worst key may hide another
 
-	return isMeasured && c.inEachOldRun(func(old sample) bool {
+	return isMeasured && !hasLaterKey && c.inEachOldRun(func(old sample) bool {
 		if old.Harm == nil || !old.fails(failure.Oracle) {
 			return false
 		}
@@ -151,18 +152,18 @@ func (c *comparison) laterKeys(own sample) (texts []string) {
 	return texts
 }
 
-// droppedKeys describes each pattern of keys that only the old build keeps. A key that it first writes after a fault may only replace one
-// that it has lost, so that does not count.
+// droppedKeys describes each pattern of which the old build keeps more keys. A key that it first writes after a fault may only replace
+// one that it has lost, so that does not count.
 func (c *comparison) droppedKeys(own sample) (texts []string) {
 	if len(c.old) == 0 || c.old[0].Harm == nil || own.Harm == nil || own.isCutShort() {
 		return nil
 	}
 
-	for _, pattern := range c.old[0].Harm.FirstKeys {
-		_, isKept := keyHarm(own, pattern)
-		wasKept := func(old sample) bool { return old.Harm != nil && slices.Contains(old.Harm.FirstKeys, pattern) }
-		if !isKept && c.inEachOldRun(wasKept) {
-			texts = append(texts, fmt.Sprintf("it keeps no key %s under a lease, as the old build did", format.Value(pattern)))
+	for _, pattern := range slices.Sorted(maps.Keys(c.old[0].Harm.FirstKeys)) {
+		now := own.Harm.KeyCounts[pattern]
+		if c.inEachOldRun(func(old sample) bool { return old.Harm != nil && old.Harm.FirstKeys[pattern] > now }) {
+			texts = append(texts, fmt.Sprintf("it keeps %s like %s under a lease, and the old build kept %d",
+				format.Plural(now, "key", "keys"), format.Value(pattern), c.old[0].Harm.FirstKeys[pattern]))
 		}
 	}
 	return texts
