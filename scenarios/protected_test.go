@@ -35,16 +35,16 @@ func TestProtectedLeavesAStaleLeader(t *testing.T) {
 	}
 }
 
-func TestProtectIsAdvisedWhereItHelps(t *testing.T) {
+func TestRemediesAreRecordedWhereTheyHelp(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
 	remedy := regexp.MustCompile(`Protect|HAProxy`)
 	for _, c := range []struct{ scenario, want string }{
-		{"hung-leader-disk", "HAProxy Protect"},
-		{"leader-isolated", "HAProxy Protect"},
-		{"two-members-blackholed", "HAProxy Protect"},
-		{"advertised-address-unreachable", "HAProxy Protect"},
-		{"half-open-connection", "Protect"},
+		{"hung-leader-disk", "protect haproxy"},
+		{"leader-isolated", "protect haproxy"},
+		{"two-members-blackholed", "protect haproxy"},
+		{"advertised-address-unreachable", "protect haproxy"},
+		{"half-open-connection", "protect"},
 		{"one-watch-silent", ""},
 		{"member-falls-silent", ""},
 		{"watch-create-unanswered", ""},
@@ -62,7 +62,9 @@ func TestProtectIsAdvisedWhereItHelps(t *testing.T) {
 			naive := execute(t, s, managerByName(t, "naive"))
 			advice := report.Problems([]*harness.Result{naive})
 			require.Contains(t, advice, "Fix in the client")
-			require.Equal(t, c.want, strings.Join(remedy.FindAllString(advice, -1), " "), advice)
+			require.Equal(t, c.want, strings.Join(naive.Failed()[0].Remedies, " "), naive)
+			require.Equal(t, strings.Contains(c.want, "haproxy"), strings.Contains(advice, "HAProxy"), advice)
+			require.NotContains(t, advice, "Protect")
 			require.NotRegexp(t, remedy, naive.String(), "a single line has only the fix in the client")
 
 			protected := execute(t, s, managerByName(t, "protected"))
