@@ -280,7 +280,8 @@ func (a *attendResults) newFailures(began time.Time, v record.Verdict, settled t
 // programPrefix returns the failed program's name as a line prefix. It is empty if there is only one program, or if all failed together.
 func (a *attendFlags) programPrefix(v *record.Verdict) string {
 	names := a.names()
-	if len(names) < 2 || v.Outcome != record.Failed || v.Manager == 0 && v.Oracle == check.OneOwner {
+	isAboutAll := v.Manager == 0 && v.Oracle == check.OneOwner
+	if len(names) < 2 || v.Outcome != record.Failed || isAboutAll {
 		return ""
 	}
 	n := max(v.Manager, 1)

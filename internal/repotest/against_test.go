@@ -112,6 +112,7 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 }
 
 // The old service holds a mutex across a wait, and spins once its watch has ended. A second later it reads and watches again.
+// The regression makes that an hour. All these sleeps are part of the service, and pass in virtual time.
 func TestReplayBuildsCompareWhatFollowsAStallAndALoop(t *testing.T) {
 	testutil.Nightly(t)
 	const stall = `var mu sync.Mutex

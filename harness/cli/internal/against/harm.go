@@ -70,10 +70,12 @@ func (c *comparison) isNoWorse(failure record.Verdict) bool {
 	own := c.own[0]
 	isView := slices.Contains(rule.LateView, failure.Rule)
 	isKey := slices.Contains(rule.LateKey, failure.Rule) && failure.Finding != rule.OwnKeyNotWritten
-	if own.Harm == nil || own.isCutShort() || len(c.old) < quickProof.oldRuns {
+	if !own.hasFullHarm() || len(c.old) < quickProof.oldRuns {
 		return false
 	}
-	isMeasured := isView && own.Harm.View > noiseMs || isKey && worstKeyHarm(own) > noiseMs
+	harmsView := isView && own.Harm.View > noiseMs
+	harmsKey := isKey && worstKeyHarm(own) > noiseMs
+	isMeasured := harmsView || harmsKey
 	hasLaterKey := isKey && len(c.laterKeys(own)) > 0 // the worst key may hide another
 
 	return isMeasured && !hasLaterKey && c.inEachOldRun(func(old sample) bool {
@@ -155,7 +157,7 @@ func (c *comparison) laterKeys(own sample) (texts []string) {
 // droppedKeys describes each pattern of which the old build keeps more keys. A key that it first writes after a fault may only replace
 // one that it has lost, so that does not count.
 func (c *comparison) droppedKeys(own sample) (texts []string) {
-	if len(c.old) == 0 || c.old[0].Harm == nil || own.Harm == nil || own.isCutShort() {
+	if len(c.old) == 0 || c.old[0].Harm == nil || !own.hasFullHarm() {
 		return nil
 	}
 

@@ -48,6 +48,9 @@ func (s sample) isCutShort() bool {
 	})
 }
 
+// hasFullHarm reports whether the run's harm was measured, and covers all its faults.
+func (s sample) hasFullHarm() bool { return s.Harm != nil && !s.isCutShort() }
+
 // needsReplayBuild reports whether a mutex or a busy loop has stopped virtual time in the run, or in one of its trials.
 func (s sample) needsReplayBuild() bool {
 	hasStopped := runner.IsStuck(s.Cause) || slices.ContainsFunc(s.Verdicts, run.IsFatalLoop)
