@@ -34,6 +34,9 @@ func sampleOf(r *harness.Result) sample {
 
 func hasVerdict(o record.Outcome) bool { return o == record.Passed || o == record.Failed }
 
+// isUnjudged reports whether the run has no verdict, although it was not skipped.
+func (s sample) isUnjudged() bool { return !hasVerdict(s.Outcome) && s.Outcome != record.NotAsked }
+
 // fails reports whether the run has failed a check.
 func (s sample) fails(check string) bool {
 	return slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed && v.Oracle == check })
