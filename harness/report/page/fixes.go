@@ -3,6 +3,7 @@ package page
 import (
 	"html/template"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
@@ -16,23 +17,17 @@ type fix struct {
 
 func fixID(name string) string { return "fix-" + name }
 
-// fixesOf returns the fixes of some problems, and then their remedies.
+// fixesOf returns the fixes of some problems, and then their remedy.
 func fixesOf(problems []problem) (list []fix) {
-	offered := map[string]bool{}
 	for _, p := range problems {
-		for _, r := range p.Remedies {
-			offered[r.Name] = true
-		}
 		if d, ok := diagnosis.Find(p.Name); ok {
 			list = append(list, fix{fixID(d.Name), d.String(), toHTML(d.Explanation())})
 		}
 	}
 
-	for _, name := range diagnosis.SummaryRemedies {
-		if offered[name] {
-			summary, text := diagnosis.ExplainRemedy(name)
-			list = append(list, fix{fixID(name), name + ": " + summary, toHTML(text)})
-		}
+	if slices.ContainsFunc(problems, func(p problem) bool { return len(p.Remedies) > 0 }) {
+		summary, text := diagnosis.ExplainRemedy(diagnosis.HAProxy)
+		list = append(list, fix{fixID(diagnosis.HAProxy), diagnosis.HAProxy + ": " + summary, toHTML(text)})
 	}
 	return list
 }

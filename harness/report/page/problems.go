@@ -94,12 +94,15 @@ type remedy struct {
 	Except string `json:"-"` // the runs in which it does not help
 }
 
-func remediesOf(p *rank.Problem[report.Run], runName func(report.Run) string) (list []remedy) {
-	for _, r := range rank.Remedies(p) {
-		except := rank.Names(r.Except, runName)
-		list = append(list, remedy{r.Name, "Fix without a code change", "in most cases, put HAProxy in front of etcd", except})
+func remediesOf(p *rank.Problem[report.Run], runName func(report.Run) string) []remedy {
+	except, helps := rank.HAProxyHelps(p)
+	if !helps {
+		return nil
 	}
-	return list
+	return []remedy{{
+		Name: diagnosis.HAProxy, Label: "Fix without a code change", Fix: "in most cases, put HAProxy in front of etcd",
+		Except: rank.Names(except, runName),
+	}}
 }
 
 // moveRunToTop moves the run that shows a problem, and its group, to the top.

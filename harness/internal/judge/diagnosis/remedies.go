@@ -8,13 +8,11 @@ import (
 )
 
 // A remedy makes a client leave a bad member, without a change to its logic. These names are saved in files and typed by users.
+// Protect is experimental, so only explain names it.
 const (
 	Protect = "protect"
 	HAProxy = "haproxy"
 )
-
-// SummaryRemedies are those that the summary of a problem shows, after the fix in the client. Only explain names the experimental Protect.
-var SummaryRemedies = []string{HAProxy}
 
 // remedyTime is how long either remedy may take to leave a member.
 const remedyTime = 6 * time.Second

@@ -6,33 +6,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 )
 
-// Remedy is a ready-made fix for some of a client's failures; see [record.Verdict.Remedies].
-type Remedy[T any] struct {
-	Name string
-	// Except has the runs with a failure that it does not remove.
-	Except []T
-}
-
-// Remedies returns the remedies that remove any failure of some problems, in the order to show them.
-func Remedies[T any](problems ...*Problem[T]) []Remedy[T] {
-	var all []failure[T]
+// HAProxyHelps reports whether that remedy removes any failure of some problems. except has the runs with one that it does not remove.
+func HAProxyHelps[T any](problems ...*Problem[T]) (except []T, helps bool) {
 	for _, p := range problems {
-		all = append(all, p.failures...)
-	}
-
-	var list []Remedy[T]
-	for _, name := range diagnosis.SummaryRemedies {
-		remedy := Remedy[T]{Name: name}
-		for _, f := range all {
-			if !slices.Contains(f.remedies, name) {
-				remedy.Except = append(remedy.Except, f.run)
+		for _, f := range p.failures {
+			if slices.Contains(f.remedies, diagnosis.HAProxy) {
+				helps = true
+			} else {
+				except = append(except, f.run)
 			}
 		}
-		if len(remedy.Except) < len(all) {
-			list = append(list, remedy)
-		}
 	}
-	return list
+	return except, helps
 }
 
 // failure is a run with a problem, and the remedies of its verdict.
