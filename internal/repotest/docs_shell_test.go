@@ -208,7 +208,8 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	}
 	s.bg.requireLab(t, c.text)
 	short, why := shorten(s.document, arguments)
-	if why != nil {
+	isShortened := why != nil
+	if isShortened {
 		t.Logf("%s: %s in a shorter form, %s: %s", b, c.text, short, strings.Join(why, "; "))
 	}
 	short = s.bg.remapPorts(t, short)
@@ -231,7 +232,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		binary, err := s.buildExample()
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
-	case strings.HasPrefix(short, shortGoTest):
+	case isShortened && strings.HasPrefix(short, shortGoTest):
 		code = s.runShortTests(t, s.dir, "*_test.go", shellWords(strings.TrimPrefix(short, shortGoTest))...)
 	case short == "go test ./mine" && !testutil.IsNightly():
 		code = s.runShortTests(t, filepath.Join(s.dir, "mine"), "*.go", exampleOverlay(t, filepath.Join(s.dir, exampleFile)))
@@ -241,7 +242,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	t.Logf("%s: %s: %.1fs", b, c.text, time.Since(began).Seconds())
 	want := []int{0}
 	switch {
-	case why != nil && strings.HasPrefix(short, "soak "): // the short form uses different seeds
+	case isShortened && strings.HasPrefix(short, "soak "): // the short form uses different seeds
 		want = []int{0, 1}
 	case strings.Contains(b.text, c.text+"    # refused if "):
 		want = []int{0, 2}
