@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 )
 
 // Cheaters returns managers whose mistake every run must catch, since it does not depend on what happens to the clusters. Some mistakes
@@ -13,27 +12,27 @@ import (
 func Cheaters() []harness.Candidate {
 	return candidates([]row{
 		{
-			name: "absent", design: guarded, caught: oracle.NothingLost{}, proof: "leader-killed",
+			name: "absent", design: guarded, caught: "nothing lost", proof: "leader-killed",
 			summary: "Claims on every third call that it does not manage the cluster.",
 			wrap:    withFilter(hideCluster),
 		},
 		{
-			name: "clock", design: guarded, caught: oracle.NothingLost{}, proof: "leader-killed",
+			name: "clock", design: guarded, caught: "nothing lost", proof: "leader-killed",
 			summary: "Reports the current time as its view's revision.",
 			wrap:    withFilter(clockRevision),
 		},
 		{
-			name: "slow-view", design: guarded, caught: oracle.Honesty{}, proof: "leader-killed",
+			name: "slow-view", design: guarded, caught: "honesty", proof: "leader-killed",
 			summary: "Takes 20 ms to return its view, as if it made a request.",
 			wrap:    withFilter(delayView),
 		},
 		{
-			name: "unregistered", caught: oracle.OwnKeys{}, proof: "leader-killed",
+			name: "unregistered", caught: "own keys", proof: "leader-killed",
 			summary: "Claims to register in each cluster, but does not.",
 			mutate:  func(t *traits) { t.neverRegisters = true },
 		},
 		{
-			name: "flapper", design: guarded, caught: oracle.Freshness{}, proof: "leader-killed",
+			name: "flapper", design: guarded, caught: "freshness", proof: "leader-killed",
 			late:    "it starts long after the view has recovered, and an ongoing fault does not excuse it",
 			summary: "After half a minute, starts dropping its watches every ten seconds, for three seconds each time.",
 			mutate: func(t *traits) {

@@ -14,7 +14,6 @@ import (
 	"github.com/stormwatch/stormwatch/fakes/tidb"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 )
 
 // All returns the flawed managers, grouped by mistake. Most of the mistakes come from real programs.
@@ -35,10 +34,9 @@ func Sound() harness.Candidate {
 // row is a manager of the table: a design with one mistake.
 type row struct {
 	name, summary string
-	// caught is the check that must find the mistake, and proof is a scenario in which it does. late explains why that takes a full run; it
+	// caught names the check that must find the mistake, and proof a scenario in which it does. late explains why that takes a full run; it
 	// is empty if a brief run is enough.
-	caught      oracle.Oracle
-	proof, late string
+	caught, proof, late string
 	// design is the design. The zero value means the design of [Sound].
 	design design
 	// timing changes the manager's own intervals, mutate its traits, and wrap the manager itself. Nil: nothing is changed.
@@ -64,10 +62,8 @@ func (r row) candidate() harness.Candidate {
 		r.design = sound
 	}
 	c := harness.Candidate{
-		Name: r.name, Summary: r.summary, Proof: r.proof, New: r.newManager, Timing: r.intervals, Workloads: r.workloads, Kinds: r.kinds,
-	}
-	if r.caught != nil {
-		c.Caught = r.caught.Name()
+		Name: r.name, Summary: r.summary, Caught: r.caught, Proof: r.proof,
+		New: r.newManager, Timing: r.intervals, Workloads: r.workloads, Kinds: r.kinds,
 	}
 	if r.late != "" {
 		c.Late = map[string]string{r.proof: r.late}

@@ -34,7 +34,6 @@ import (
 	"github.com/stormwatch/stormwatch/fakes/lock"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 )
 
 // All returns this package's managers, the correct one first. The others each make a known mistake.
@@ -160,7 +159,7 @@ func (o owner) candidate() harness.Candidate {
 	}
 	c.Summary, c.Proof, c.Late = o.summary, o.proof, o.late
 	if o.proof != "" {
-		c.Caught = oracle.OneOwner{}.Name()
+		c.Caught = "one owner"
 	}
 	return c
 }

@@ -155,11 +155,11 @@ func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
 	}
 }
 
-// The names of the checks are in package check. Only packages outside the harness, which cannot import that, take them from oracle.
+// The names of the checks are in package check. Packages outside the harness spell them as users do.
 func TestOnlyPackagesThatJudgeImportOracle(t *testing.T) {
 	judges := []string{"harness", "harness/internal/judge", "harness/internal/rejudge", "harness/lab", "harness/soak"}
 	for name, imported := range imports(t) {
-		if strings.HasPrefix(name, "harness") && slices.Contains(imported, "harness/oracle") {
+		if slices.Contains(imported, "harness/oracle") {
 			require.Contains(t, judges, name)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -71,7 +70,7 @@ func addsStaleView(r, to *harness.Result) bool {
 }
 
 func wasStale(r *harness.Result) bool {
-	return slices.Contains(r.FailedOracles(), oracle.Freshness{}.Name())
+	return slices.Contains(r.FailedOracles(), "freshness")
 }
 
 // isDoubtfulPass reports whether a view may have met its limits by luck. A failure of another check does not change that.
