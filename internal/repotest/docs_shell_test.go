@@ -244,6 +244,8 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	switch {
 	case isShortened && strings.HasPrefix(short, "soak "): // the short form uses different seeds
 		want = []int{0, 1}
+	case testutil.IsNightly() && strings.HasPrefix(short, "merge "): // its soaks got Ctrl-C, so they are unfinished
+		want = []int{3}
 	case strings.Contains(b.text, c.text+"    # refused if "):
 		want = []int{0, 2}
 	case c.fails:
