@@ -12,6 +12,6 @@ var delayWatch = define("DelayWatch", "the member's watch events arrive late but
 		return harness.Plan{Switches: switchesAt(on.member, delayBy(on.delay), point.WatchEvent)}, checkRunning(on.member)
 	})
 
-// DelayWatch delays each event of the watches on a member by delay; the events stay in order. Progress responses overtake them, which a
-// healthy etcd never allows.
+// DelayWatch delays each event of the watches on a member by delay; the events stay in order, and healing frees them all. Progress
+// responses overtake them, which a healthy etcd never allows.
 func DelayWatch(m harness.Referrer, delay time.Duration) Fault { return delayWatch.withDelay(m, delay) }

@@ -75,6 +75,23 @@ func watchEffects() []effect {
 			watch.requireEvent()
 			require.Greater(b.t, time.Since(began), delay/2)
 		}},
+		{"the end of a delay frees all events", func(b *fixture) {
+			const events = 3
+			m := b.alpha.Leader()
+			watch := b.openWatch(m)
+			b.inject(fault.DelayWatch(m, time.Millisecond), fmt.Sprintf("DelayWatch(%s, 1ms)", m)) // the point stays on
+			long := b.inject(fault.DelayWatch(m, time.Hour), fmt.Sprintf("DelayWatch(%s, 1h0m0s)", m))
+			for range events {
+				_, err := b.put(watch.client)
+				require.NoError(b.t, err)
+			}
+			watch.requireSilent("an event was not delayed")
+
+			long.Heal()
+			for range events {
+				watch.requireEvent()
+			}
+		}},
 	}
 }
 

@@ -6,7 +6,6 @@ package rpc
 
 import (
 	"sync"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -79,9 +78,7 @@ type servedWatch struct {
 // heldEvents are events waiting at a point.
 type heldEvents struct {
 	response *pb.WatchResponse
-	at       point.Path
-	decision point.Decision
-	since    time.Time
+	wait     func() error // blocks until the point releases them
 }
 
 // RecvMsg receives the next request that the points let through.
@@ -161,11 +158,23 @@ func (w *watchStream) dropOrQueue(r *pb.WatchResponse) bool {
 	if d.Kind == point.Drop {
 		return true
 	}
-	w.held[id] = append(w.held[id], heldEvents{r, at, d, time.Now()})
+	w.held[id] = append(w.held[id], heldEvents{r, w.hold(at, d)})
 	if len(w.held[id]) == 1 {
 		w.releasers.Go(func() { w.release(id) })
 	}
 	return true
+}
+
+// hold returns a function that blocks until a point releases a response. A delay begins at once, and not at the head of the queue. So it
+// does not limit throughput, and the end of its fault frees the whole queue.
+func (w *watchStream) hold(at point.Path, d point.Decision) (wait func() error) {
+	if d.Kind != point.Delay {
+		return func() error { return w.member.Board.Hold(w.done, at, d) }
+	}
+
+	released := make(chan error, 1)
+	w.releasers.Go(func() { released <- w.member.Board.Hold(w.done, at, d) })
+	return func() error { return <-released }
 }
 
 // release sends the queued responses of a watch, each when its point releases it, until the queue is empty.
@@ -174,9 +183,7 @@ func (w *watchStream) release(id int64) {
 		w.mu.Lock()
 		next := w.held[id][0]
 		w.mu.Unlock()
-		// Time spent in the queue counts: a delay adds latency but does not limit throughput.
-		next.decision.Delay = max(0, next.decision.Delay-time.Since(next.since))
-		if w.member.Board.Hold(w.done, next.at, next.decision) != nil {
+		if next.wait() != nil {
 			return
 		}
 		if w.send(next.response) != nil {
