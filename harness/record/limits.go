@@ -46,7 +46,7 @@ func (r *Record) startClocks(cluster string, t *trouble.Times) {
 		}
 	}
 
-	for _, f := range r.FaultsOn(cluster) {
+	for _, f := range r.faultsInReach(cluster) {
 		start(&t.Changed, f.From, r.LimitFor(f, f.From).Recovery, f.Text+" began at "+Stamp(f.From))
 		start(&t.Changed, f.To, r.LimitFor(f, f.To).Recovery, f.Text+" ended at "+Stamp(f.To))
 	}
@@ -161,7 +161,7 @@ func (r *Record) Allowed(t Tenure) (limits []Limit) {
 // limitAfter returns the limit for the end of an outage: the longest of the faults during it, or T without one.
 func (r *Record) limitAfter(cluster string, outage trouble.Span) (limit time.Duration) {
 	usual := r.Bounds().Regain(1)
-	for _, f := range r.FaultsOn(cluster) {
+	for _, f := range r.faultsInReach(cluster) {
 		endedWithOutage := r.Ended(f.To) <= outage.To+r.Timing.RequestTimeout
 		switch a := r.LimitFor(f, f.To); {
 		case outage.To < f.From || r.Ended(f.To) < outage.From:
@@ -193,7 +193,7 @@ func (r *Record) needsOnlyReconnect(f Fault) bool {
 	}
 
 	// Any other fault, however old, may have left a member silent.
-	return !slices.ContainsFunc(r.FaultsOn(f.Scope.Cluster), func(other Fault) bool {
+	return !slices.ContainsFunc(r.faultsInReach(f.Scope.Cluster), func(other Fault) bool {
 		hasEnded := 0 <= other.To && other.To <= f.To+r.Timing.RequestTimeout // several members take a moment to restart
 		cameLater := other.From >= f.To                                       // it has its own limit
 		isHarmless := (hasEnded || cameLater) && other.Scope.Harm.Has(harm.OnlyDisconnects)

@@ -27,7 +27,8 @@ type Trait uint16
 // Once means that a fault is over as soon as it has happened, TLS and Auth that its cluster needs TLS, or authentication. Watches and
 // Leases mean that it affects only those, and Wide that it affects the whole cluster although it names a member. Trial means that only a
 // trial can judge it, InProcess that the client must run in this process unless the fault is on a member, and Job that it must be a job.
-// Rebuilds means that it changes a cluster's members or their data, and Restarts that it only stops and starts members.
+// Rebuilds means that it changes a cluster's members or their data, and Restarts that it only stops and starts members. Local means that
+// only the clients of its member can notice it.
 const (
 	Once Trait = 1 << iota
 	TLS
@@ -40,6 +41,7 @@ const (
 	Job
 	Rebuilds
 	Restarts
+	Local
 )
 
 // Is reports whether the kind has a trait.
@@ -81,7 +83,7 @@ var All = []Kind{
 	{"AddMember", "CLUSTER", Once | Rebuilds, "", 2, NoMember},
 	{"Alarm", "CLUSTER", 0, "", 4, NoMember},
 	{"Backup", "CLUSTER", Once | Rebuilds, "", 1, NoMember},
-	{"Blackhole", "MEMBER", 0, "unreachable", 6, NoMember},
+	{"Blackhole", "MEMBER", Local, "unreachable", 6, NoMember},
 	{"BlackholeManager", "CLUSTER MANAGER", 0, "unreachable", 4, NoMember},
 	{"ChangeAfterRead", "CLUSTER MANAGER READ", Once | Trial, "", 0, NoMember},
 	{"ChangeAfterReadBusy", "CLUSTER MANAGER READ", Once | Trial, "", 0, NoMember},
@@ -90,26 +92,26 @@ var All = []Kind{
 	{"CompactWatch", "CLUSTER MANAGER WATCH", Once, "", 0, NoMember},
 	{"Defragment", "MEMBER DELAY", Once, "stalled", 4, OneMember},
 	{"DelayCache", "MANAGER RESOURCE DELAY", 0, "slow", 0, NoMember},
-	{"DelayClients", "MEMBER DELAY", 0, "slow", 4, NoMember},
+	{"DelayClients", "MEMBER DELAY", Local, "slow", 4, NoMember},
 	{"DelayManager", "CLUSTER MANAGER DELAY", 0, "slow", 2, NoMember},
-	{"DelayWatch", "MEMBER DELAY", Watches, "slow", 4, NoMember},
+	{"DelayWatch", "MEMBER DELAY", Watches | Local, "slow", 4, NoMember},
 	{"DeleteAfterWrite", "MANAGER POSITION", Once, "", 0, NoMember},
 	{"DeleteKeys", "CLUSTER", Once, "", 2, NoMember},
 	{"DeleteParent", "CLUSTER", Once, "", 0, NoMember},
 	{"DisableAuth", "CLUSTER", Auth, "", 4, NoMember},
-	{"DropAnswer", "MEMBER METHOD", 0, "dropping answers", 4, NoMember},
-	{"DropKeepAlives", "MEMBER", Leases, "not renewing leases", 3, NoMember},
-	{"DropProgress", "MEMBER", Watches, "silent", 3, NoMember},
-	{"DropProgressRequests", "MEMBER", Watches, "silent", 3, NoMember},
-	{"DropWatchCreate", "MEMBER", 0, "ignoring new watches", 3, NoMember},
+	{"DropAnswer", "MEMBER METHOD", Local, "dropping answers", 4, NoMember},
+	{"DropKeepAlives", "MEMBER", Leases | Local, "not renewing leases", 3, NoMember},
+	{"DropProgress", "MEMBER", Watches | Local, "silent", 3, NoMember},
+	{"DropProgressRequests", "MEMBER", Watches | Local, "silent", 3, NoMember},
+	{"DropWatchCreate", "MEMBER", Local, "ignoring new watches", 3, NoMember},
 	{"EndWatch", "CLUSTER MANAGER WATCH", Once, "", 0, NoMember},
 	{"ExpireCertificates", "CLUSTER", TLS, "", 2, NoMember},
 	{"ExpireTokens", "CLUSTER", Once | Auth, "", 2, NoMember},
 	{"FailDisk", "MEMBER", Restarts, "dead", 3, OneMember},
-	{"FailRequest", "MEMBER METHOD", 0, "", 3, NoMember},
+	{"FailRequest", "MEMBER METHOD", Local, "", 3, NoMember},
 	{"Failpoint", "CLUSTER PATH TERMS", InProcess, "", 0, OneMember},
 	{"Freeze", "MEMBER", 0, "frozen", 7, OneMember},
-	{"HalfOpen", "MEMBER", Once, "half open", 4, NoMember},
+	{"HalfOpen", "MEMBER", Once | Local, "half open", 4, NoMember},
 	{"HalfOpenAPIServer", "MANAGER", Once, "half open", 0, NoMember},
 	{"HangAPIServer", "MANAGER", 0, "its API server hung", 0, NoMember},
 	{"HangApply", "MEMBER", 0, "stuck", 5, OneMember},
@@ -133,24 +135,24 @@ var All = []Kind{
 	{"Partition", "GROUPS", 0, "cut off", 6, OneMember},
 	{"PartitionOneWay", "GROUPS", 0, "cut off one way", 5, OneMember},
 	{"Pause", "MANAGER", 0, "paused", 0, NoMember},
-	{"Refuse", "MEMBER", 0, "refusing", 3, NoMember},
+	{"Refuse", "MEMBER", Local, "refusing", 3, NoMember},
 	{"RefuseConnections", "CLUSTER MANAGER", Once | Trial, "", 0, NoMember},
 	{"RefuseFrom", "CLUSTER MANAGER ACCESS", Once | Trial | Job, "", 0, NoMember},
 	{"RefuseRequest", "CLUSTER MANAGER REQUEST", Once, "", 0, NoMember},
 	{"RemoveMember", "MEMBER", Once | Rebuilds, "", 2, OneMember},
-	{"Reset", "MEMBER", 0, "reset", 5, NoMember},
+	{"Reset", "MEMBER", Local, "reset", 5, NoMember},
 	{"Restart", "MEMBER", Once | Restarts, "", 3, OneMember},
 	{"Restore", "CLUSTER", Once | Rebuilds, "", 1, AllMembers},
 	{"RestoreBumped", "CLUSTER", Once | Rebuilds, "", 0, AllMembers},
 	{"RestoreMember", "MEMBER", Once | Rebuilds, "", 2, OneMember},
 	{"RollingRestart", "CLUSTER", Once | Restarts, "", 2, OneMember},
 	{"RotateCertificates", "CLUSTER", Once | TLS, "", 2, NoMember},
-	{"SilenceWatch", "MEMBER", Watches, "withholding events of one watch", 3, NoMember},
+	{"SilenceWatch", "MEMBER", Watches | Local, "withholding events of one watch", 3, NoMember},
 	{"SlowApply", "MEMBER DELAY", 0, "slow", 4, NoMember},
 	{"SlowDisk", "MEMBER DELAY", 0, "slow", 5, OneMember},
 	{"SlowLink", "MEMBER DELAY JITTER", 0, "slow", 4, OneMember},
 	{"StallRead", "CLUSTER MANAGER READ", Once, "", 0, NoMember},
 	{"Upgrade", "CLUSTER VERSION", Once | Restarts, "", 0, NoMember},
 	{"WipeAndRejoin", "MEMBER", Once | Rebuilds, "", 2, OneMember},
-	{"WithholdEvents", "MEMBER", Watches, "withholding events", 6, NoMember},
+	{"WithholdEvents", "MEMBER", Watches | Local, "withholding events", 6, NoMember},
 }

@@ -1,0 +1,38 @@
+package record
+
+import (
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+)
+
+// faultsInReach returns the faults on a cluster that the client may have noticed. Only these grant it time.
+func (r *Record) faultsInReach(cluster string) []Fault {
+	faults := r.FaultsOn(cluster)
+	log := r.DeliveryLog(cluster)
+	if log == nil || !r.hasAllDials(cluster) {
+		return faults
+	}
+
+	return slices.DeleteFunc(faults, func(f Fault) bool { return kinds.Of(f.Name).Is(kinds.Local) && !r.hasDialed(log, f) })
+}
+
+// hasAllDials reports whether the record has each of the client's dials to a cluster. That is certain only for a lone client in virtual
+// time.
+func (r *Record) hasAllDials(cluster string) bool {
+	isAlone := r.Manager == 1 && len(r.Others) == 0
+	isSeen := slices.ContainsFunc(r.Connections, func(c Connection) bool { return c.Cluster == cluster })
+	return r.Timing.Virtual() && isAlone && isSeen
+}
+
+// hasDialed reports whether the client had dialed the member of a fault by its end. An idle connection counts, since the client may turn
+// to it later.
+func (r *Record) hasDialed(log *delivery.Log, f Fault) bool {
+	meets := func(cluster, member string, at time.Duration) bool {
+		return f.Touches(cluster, member, 0) && at <= r.Ended(f.To)
+	}
+	hasConnected := slices.ContainsFunc(r.Connections, func(c Connection) bool { return meets(c.Cluster, c.Member, c.Opened) })
+	return hasConnected || slices.ContainsFunc(log.Uses, func(u delivery.Use) bool { return meets(f.Scope.Cluster, u.Member, u.At) })
+}
