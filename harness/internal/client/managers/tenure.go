@@ -40,6 +40,10 @@ func (m *Manager) endTenure(c *cluster.Cluster) {
 // Apply makes the clusters the manager's complete set: it calls its Apply with a context that ends after the bound on a start. If that
 // fails, the run has failed.
 func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) error {
+	if err := m.checkPostponed(clusters); err != nil {
+		return err
+	}
+
 	since, limit := m.run.Elapsed(), m.run.Bounds().Start(1)
 	before := m.currentTargets()
 	for _, c := range m.group.Clusters {
