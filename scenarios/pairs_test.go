@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -52,6 +53,15 @@ var longFaults = []longFault{
 		},
 		isCured: hasLeaseAgain,
 	},
+	{check: "leaks", doubt: "whether it leaks", steps: removal + "until 80s; ", clients: leakers},
+	{check: "leaks", doubt: "whether it leaks", steps: removal + "50s Close(); ", clients: leakers},
+}
+
+// removal removes alpha just after the later extra faults have begun.
+const removal = "cluster beta 1; 24100ms Apply(beta); "
+
+func leakers(t *testing.T) []harness.Candidate {
+	return []harness.Candidate{managerByName(t, "leaks-runtime"), managerByName(t, "serves-removed")}
 }
 
 func hasLeftFirstMember(r *record.Record) bool {
@@ -125,6 +135,7 @@ func TestExcusedWaitIsNotTested(t *testing.T) {
 	oneTimer := withTimer(10 * time.Second)
 	oneTimer.untimedPrefix = "/untimed/"
 	oneTimer.prefixes = append(oneTimer.prefixes, oneTimer.untimedPrefix)
+	untimed := &timedClient{workload: services.Workload(), prefixes: []string{"/services/"}, declared: oneTimer.declared}
 
 	for name, c := range map[string]struct {
 		client      harness.Candidate
@@ -139,6 +150,23 @@ func TestExcusedWaitIsNotTested(t *testing.T) {
 			oneTimer.candidate(), "1s for 50s Rest(alpha); " + onAllMembers("5s for 45s DropProgress($)") + "until 50s",
 			"whether its watch of /untimed/* has an idle timer",
 		},
+		"late timer behind a reconnect": {
+			withTimer(15 * time.Second).candidate(),
+			"1s for 30s Rest(alpha); " + onAllMembers("5s for 20s DropProgress($)") + "12s for 100ms Reset(alpha/m1)",
+			"whether its idle timeout fires in time: it fired at",
+		},
+		"gap between faults": {
+			untimed.candidate(), "3s for 40s Rest(alpha); 3s for 9400ms DropProgress(alpha/m1); 13300ms for 25s DropProgress(alpha/m1)",
+			"whether its watch of /services/* has an idle timer",
+		},
+		"dropped renewals": {
+			managerByName(t, "writes-once"), "5s DeleteKeys(alpha); " + onAllMembers("10s for 70s DropKeepAlives($)") + "until 80s",
+			"whether a key returns in time",
+		},
+		"closed while the removed cluster has a fault": {
+			managerByName(t, "leaks-runtime"), removal + "20s for 40s SlowDisk(alpha/m2, 1ms); 30s Close()",
+			"whether it leaks a removed cluster",
+		},
 		"slow reads": {
 			topologyClient().candidate(), "5s for 60s WithholdEvents(alpha/m1); 5s for 60s DelayManager(alpha, 1, 1500ms)",
 			"failover, since no client could read",
@@ -152,6 +180,51 @@ func TestExcusedWaitIsNotTested(t *testing.T) {
 			require.Contains(t, r.String(), "not tested: "+c.want)
 		})
 	}
+}
+
+func TestLeakIsFoundBeforeItIsHidden(t *testing.T) {
+	testutil.Long(t)
+	testutil.Parallel(t)
+	for _, next := range []string{"until 40s", "40s Close()", "40s Apply(alpha, beta)"} {
+		t.Run(next, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			steps := removal + "20s for 10s SlowDisk(alpha/m2, 1ms); " + next
+			r := runFollower(t, managerByName(t, "serves-removed"), steps)
+			require.Contains(t, r.String(), "after Apply removed alpha")
+
+			r = runFollower(t, scenarios.Reference(), steps)
+			require.Equal(t, record.Passed, r.Outcome, r.String())
+			require.NotContains(t, r.String(), "not tested")
+		})
+	}
+}
+
+func TestHarmlessFaultLeavesIsolationUntested(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	steps, err := schedule.Parse("5s for 30s BlackholeManager(alpha, 1); 4s for 40s SlowDisk(beta/m2, 1ms)")
+	require.NoError(t, err)
+
+	coupled := managerByName(t, "one-lock")
+	coupled.Workloads = []*harness.Workload{services.Workload()} // with the others, its stalls outlast the excuse
+	r := executeBriefly(t, 1, steps.Scenario("pair"), coupled)
+	require.Contains(t, fmt.Sprint(r.Verdicts), "isolation, since the view of beta stalled")
+	r = executeBriefly(t, 1, steps.Scenario("pair"), scenarios.Reference())
+	require.NotContains(t, r.String(), "not tested")
+}
+
+func TestStaleRunHasNoShortFault(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	r := runFollower(t, managerByName(t, "naive"), "watch alpha/m1; 5s for 40s WithholdEvents(alpha/m1); 38s Compact(alpha)")
+	require.Contains(t, r.FailedOracles(), "freshness")
+	require.NotContains(t, fmt.Sprint(r.Verdicts), "keep the fault")
 }
 
 // Its timer goes on while gRPC waits to dial again.

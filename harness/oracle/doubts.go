@@ -21,11 +21,11 @@ func (m *manager) doubts(judged []record.Verdict) (verdicts []record.Verdict) {
 		find  func(*tenure) string
 	}{
 		{Freshness{}, runstate.Recovery.String(), (*tenure).excusedStall},
+		{Isolation{}, Isolation{}.Name(), (*tenure).excusedCoupling},
 		{IdleTimeout{}, runstate.IdleTimeoutReported.String(), (*tenure).excusedSilence},
 		{OwnKeys{}, OwnKeys{}.Name(), (*tenure).excusedAbsence},
 	} {
-		hasFailed := func(v record.Verdict) bool { return v.Oracle == doubt.check.Name() && v.Outcome == record.Failed }
-		if m.Beside > 0 || !m.isJudgedBy(doubt.check) || slices.ContainsFunc(judged, hasFailed) {
+		if m.Beside > 0 || !m.isJudgedBy(doubt.check) || hasFailed(judged, doubt.check) {
 			continue
 		}
 
@@ -38,6 +38,10 @@ func (m *manager) doubts(judged []record.Verdict) (verdicts []record.Verdict) {
 		}
 	}
 	return verdicts
+}
+
+func hasFailed(judged []record.Verdict, o Oracle) bool {
+	return slices.ContainsFunc(judged, func(v record.Verdict) bool { return v.Oracle == o.Name() && v.Outcome == record.Failed })
 }
 
 // excusedStall describes a view that stalled while reads were too slow for any client, although another watch got the update.
@@ -60,8 +64,37 @@ func (t *tenure) excusedStall() string {
 	return ""
 }
 
-// excusedSilence describes a range that a fault kept silent for longer than the idle timeout, while the client did not give up a watch of
-// it. A report explains that, unless the client has ended the watches of other ranges only.
+// excusedCoupling describes a view that stalled during another cluster's fault. A fault in its own cluster excused that, although the
+// members that served its watches kept up.
+func (t *tenure) excusedCoupling() string {
+	if t.noViewReason() != "" || len(t.otherFaults) == 0 {
+		return ""
+	}
+
+	troubles := t.times.MemberTroubles()
+	for _, p := range t.points() {
+		limit, isChecked := t.checkedLimit(p.At)
+		isExcused := isChecked && t.times.Calm(p.At) < p.Staleness && p.Staleness <= limit.Max
+		stall := span{From: p.At - p.Staleness, To: p.At}
+		explains := func(u span) bool { return (spans{u}).Overlaps(stall) && t.hadWatchOn(u.Why, stall) }
+		if isExcused && t.otherFaults.Overlaps(stall) && !slices.ContainsFunc(troubles, explains) {
+			return fmt.Sprintf("isolation, since the view of %s stalled at %s during another cluster's fault, but had time to recover (%s)",
+				t.cluster, record.Stamp(stall.From), limit.Why)
+		}
+	}
+	return ""
+}
+
+// hadWatchOn reports whether a member served one of the client's watches during a period.
+func (t *tenure) hadWatchOn(member string, during span) bool {
+	return slices.ContainsFunc(t.Watches, func(w record.Watch) bool {
+		wasOpen := w.Opened <= during.To && during.From-t.Timing.Load <= t.Ended(w.Closed) // a stall begins only with the next update
+		return w.Cluster == t.cluster && w.Member == member && wasOpen
+	})
+}
+
+// excusedSilence describes a range that was still silent under a fault after the idle timeout, even across reconnects. An error in time
+// explains that, unless the client has ended the watches of other ranges only.
 func (t *tenure) excusedSilence() string {
 	log := t.DeliveryLog(t.cluster)
 	if log == nil || t.Timing.IdleTimeout == 0 {
@@ -79,20 +112,21 @@ func (t *tenure) excusedSilence() string {
 
 	for _, quiet := range log.Silences(t.To) {
 		during := span{From: quiet.From, To: quiet.To}
-		isDue := during.Length() > due && silenced.Contains(during.From+due)
+		deadline := during.From + due
+		isDue := during.To > deadline && silenced.Overlaps(span{From: deadline, To: during.To})
 		if !isDue || during.From < t.From || t.OfThing(record.Watch{Key: quiet.Key}) {
 			continue
 		}
 
 		hasError := slices.ContainsFunc(t.Errors, func(e record.ViewError) bool {
-			return e.Cluster == t.cluster && (spans{during}).Contains(e.At)
+			return e.Cluster == t.cluster && (spans{{From: during.From, To: deadline}}).Contains(e.At)
 		})
 		endsOther := slices.ContainsFunc(log.Watches, func(w delivery.Watch) bool {
 			isEarly := w.Cancelled && during.From < w.Closed && w.Closed < during.To-due
 			return isEarly && hasIdleReport(t.manager, t.cluster, span{From: w.Closed - late, To: w.Closed + late})
 		})
 		if !hasError || endsOther {
-			return fmt.Sprintf("whether its watch of %s has an idle timer: that got nothing for %s, and was not given up",
+			return fmt.Sprintf("whether its watch of %s has an idle timer that fires in time: it got nothing for %s",
 				quiet.Range, brief(during.Length()))
 		}
 	}
@@ -100,13 +134,14 @@ func (t *tenure) excusedSilence() string {
 }
 
 // excusedAbsence describes an own key that was missing for too long while any client could have written it. Each change in the cluster
-// starts its limit again.
+// starts its limit again. A time without leases counts too, if the key was missing before it began.
 func (t *tenure) excusedAbsence() string {
-	unwritable := trouble.Union(t.noLease, t.times.Recovery, t.times.ReadOnly, t.times.ClientFaults, t.startup())
 	for _, s := range t.missingKeys() {
+		causes := slices.DeleteFunc(slices.Clone(t.noLease), func(u span) bool { return u.From > s.from })
+		unwritable := trouble.Union(causes, t.times.Unreadable, t.times.Recovery, t.times.ReadOnly, t.times.ClientFaults, t.startup())
 		for _, part := range unwritable.Without(span{From: s.from, To: s.to}) {
 			if part.Length() > t.Bounds().Registered()+t.observeLag() {
-				return fmt.Sprintf("whether a key returns in time: %s for %s, but each further fault started its limit again",
+				return fmt.Sprintf("whether a key returns in time: %s for %s, but further faults excused that",
 					s.what, brief(part.Length()))
 			}
 		}

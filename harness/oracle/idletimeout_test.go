@@ -190,7 +190,7 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 		},
 		{
 			name: "an error, and a late report", history: run(muted, silent, otherError("alpha", 24), idleError("alpha", 33, 10)),
-			want: record.NotAsked, evidence: []string{`fired after 15s of silence, with 10s declared, but an error`},
+			want: record.NotAsked, evidence: []string{`fires in time: it fired at 33.000s, but a reconnect, an error`},
 		},
 		{name: "a delay", history: run(muted, silent, slow), evidence: dueAt("28.700s")},
 		{name: "a delayed report", history: run(muted, silent, slow, idleError("alpha", 28.6, 10)), want: record.NotAsked},
