@@ -183,7 +183,7 @@ func (f Fault) Resolve(w *harness.World) (harness.Plan, error) {
 func (r resolvedArgs) arguments() arguments {
 	a := arguments{
 		group: refs(r.group), others: refs(r.others), manager: r.manager, delay: r.delay, jitter: r.jitter, method: r.method,
-		version: r.version, target: r.target, request: r.request, path: r.path, terms: r.terms,
+		version: r.version, target: r.target, request: r.request, skip: r.skip, path: r.path, terms: r.terms,
 	}
 	if r.member != nil {
 		a.member = r.member.Ref()

@@ -1,10 +1,13 @@
 package fault
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -47,6 +50,33 @@ func TestPlanResolvesRolesToMembers(t *testing.T) {
 		require.NoError(t, err, text)
 		require.Equal(t, want, plan.Text)
 	}
+}
+
+// The record takes a fault's text from its plan. Shrinking a scenario and the second fault of a trial read that text back.
+func TestRecordedTextParsesToSameFault(t *testing.T) {
+	texts := slices.Sorted(maps.Keys(sampleFaults()))
+	texts = append(texts,
+		"RefuseRequest(alpha, 2, Put@2:/a@b)", "LoseResponse(alpha, 1, Delete@10)", "StallRead(alpha, 1, Range@3)",
+		"KillJob(alpha, 1, Put@2:/a%3Bb/*)", "KillJobBefore(alpha, 1, Put@4)", "RefuseFrom(alpha, 1, Range@2)",
+		`Failpoint(alpha, stormwatch/alpha/m2/wal-save, return("hang"))`, `Failpoint(beta, a/b, 2*return("a\x2c\x20b"))`,
+	)
+	// A record names the member or the write that was chosen.
+	choices := strings.NewReplacer("/leader", "/m1", "/follower", "/m2", "/watched", "/m3", "untried", "delete:pods")
+
+	onFakeEngine(t, func(w *harness.World) {
+		for _, text := range texts {
+			want, err := Parse(choices.Replace(text))
+			require.NoError(t, err)
+
+			// Many faults need a program or a real etcd. Their plan has its text all the same.
+			plan, planErr := want.Resolve(w)
+			require.NotEmpty(t, plan.Text, "%s: %v", text, planErr)
+
+			got, err := Parse(plan.Text)
+			require.NoError(t, err, text)
+			assert.Equal(t, want, got, "%s is recorded as %s", want, plan.Text)
+		}
+	})
 }
 
 func TestResolveRejectsImpossibleFaults(t *testing.T) {
