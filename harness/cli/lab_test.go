@@ -87,7 +87,7 @@ func TestLabFaultHealAndVerdict(t *testing.T) {
 	defer end()
 	s := startLab(ctx, t, "The client has joined.", "--manager", "polling", "--clusters", "alpha", "--schedule", schedule, "--record", kept,
 		"--token-file", token,
-		"--json", outcome)
+		"--json", outcome, "--seed", "0")
 	page := regexp.MustCompile(`(?m)^page (http://127\.0\.0\.1:\d+)$`).FindStringSubmatch(s.stdout.String())
 	require.Len(t, page, 2, "%s%s", &s.stdout, &s.stderr)
 	require.NotContains(t, s.stdout.String()+s.stderr.String(), "sixteen-or-longer", "only its file has the token")
@@ -117,6 +117,7 @@ func TestLabFaultHealAndVerdict(t *testing.T) {
 	done, err := os.ReadFile(schedule)
 	require.NoError(t, err)
 	require.Regexp(t, `(?m)^manager polling$`, string(done))
+	require.Regexp(t, `(?m)^seed 0$`, string(done))
 	require.Regexp(t, `(?m)^\S+ for \S+ Blackhole\(alpha/(leader|watched)\)$`, string(done))
 	c = call(t.Context(), "replay", schedule, "--plain")
 	require.Equal(t, exitPassed, c.code, "what was done runs again, in virtual time: %s%s", c.stdout, c.stderr)

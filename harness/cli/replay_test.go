@@ -43,6 +43,16 @@ func TestReplayReportsWhetherFailureRecurs(t *testing.T) {
 	require.NotContains(t, c.stdout, "fails again")
 }
 
+func TestReplayDistinguishesSeedZeroFromNone(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for line, want := range map[string]uint64{"seed 0": 0, "": 1} {
+		file := scheduleFile(t, line+"\nfails freshness\ncluster alpha 1\nuntil 1s\n")
+		c := call(t.Context(), "replay", file, "--brief", "--json", "-")
+		require.Equal(t, exitPassed, c.code, c.stderr)
+		require.Equal(t, want, *readLines(t, c.stdout)[0].Seed, line)
+	}
+}
+
 func TestReplayNeedsOnlyTheSchedule(t *testing.T) {
 	testutil.SkipIfShort(t)
 	c := call(t.Context(), "replay", scheduleFile(t, hangAlphaSchedule))

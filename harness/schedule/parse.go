@@ -141,9 +141,10 @@ func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 		if err = set("NUMBER, such as seed 17"); err != nil {
 			return err
 		}
-		if s.Run.Seed, err = strconv.ParseUint(value, 10, 64); err != nil || s.Run.Seed == 0 {
-			return fmt.Errorf("seed %q: want a positive integer", value)
+		if s.Run.Seed, err = strconv.ParseUint(value, 10, 64); err != nil {
+			return fmt.Errorf("seed %q: want 0 or a positive integer", value)
 		}
+		s.Run.ZeroSeed = s.Run.Seed == 0
 	default:
 		var step Step
 		step, err = parseStep(words)

@@ -109,7 +109,7 @@ func TestParseScheduleErrors(t *testing.T) {
 		"cluster alpha 2000000000":         "cluster alpha has 2000000000 members: want 1, 3 or 5",
 		strings.Repeat("cluster a 1;", 31): "the schedule has more than 30 clusters",
 		strings.Repeat("Rival();", 20_001): "the schedule has more than 20000 steps",
-		"seed soon":                        `seed "soon": want a positive integer`,
+		"seed soon":                        `seed "soon": want 0 or a positive integer`,
 		"manager":                          "want: manager NAME, such as manager reference",
 		"workload tidb; workload tidb":     "workload is given twice: tidb and tidb",
 		"Rest(alpha beta)":                 "want one cluster",

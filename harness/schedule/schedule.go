@@ -50,6 +50,8 @@ type Run struct {
 	Seed              uint64
 	// Fails is the check that fails.
 	Fails string
+	// ZeroSeed means that the seed is 0. Without it, a Seed of 0 means that none is set.
+	ZeroSeed bool
 }
 
 // lines returns r as lines of a schedule.
@@ -68,7 +70,7 @@ func (r Run) lines() (lines []string) {
 }
 
 func (r Run) seed() string {
-	if r.Seed == 0 {
+	if r.Seed == 0 && !r.ZeroSeed {
 		return ""
 	}
 	return strconv.FormatUint(r.Seed, 10)

@@ -20,7 +20,7 @@ import (
 // annotate adds the run and the comments that the shrunk schedule needs as a standalone file.
 func (f Found) annotate(s schedule.Schedule) schedule.Schedule {
 	r := f.Result
-	s.Run = schedule.Run{Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, Fails: f.Oracle}
+	s.Run = schedule.Run{Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, ZeroSeed: r.Seed == 0, Fails: f.Oracle}
 	s.About = append(s.About, f.Oracle+" fails: "+f.evidence())
 	if f.Cause.Text != "" {
 		s.About = append(s.About, f.Cause.Text)

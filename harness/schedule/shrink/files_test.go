@@ -36,6 +36,15 @@ func example(t *testing.T, engine string) Found {
 	return found
 }
 
+func TestShrunkScheduleKeepsSeedZero(t *testing.T) {
+	found := example(t, "virtual")
+	found.Result.Seed = 0
+
+	saved := found.annotate(parse(t, "seed 17; until 1s")).String()
+	require.Contains(t, saved, "\nseed 0\n")
+	require.Equal(t, saved, parse(t, saved).String())
+}
+
 func TestWriteSavesAnnotatedSchedule(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	file, err := example(t, "virtual").Write(dir)
