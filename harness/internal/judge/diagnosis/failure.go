@@ -27,7 +27,11 @@ type failure struct {
 
 func newFailure(r *record.Record, v record.Verdict) *failure {
 	f := &failure{Record: r, v: v, all: append([]*record.Record{r}, r.Others...)}
-	if i := slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From <= v.At && v.At <= w.To }); i >= 0 {
+	i := slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From == v.At }) // an earlier violation may end at that instant
+	if i < 0 {
+		i = slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From <= v.At && v.At <= w.To })
+	}
+	if i >= 0 {
 		f.violation = v.Wrong[i]
 	}
 	number := v.Manager

@@ -35,6 +35,10 @@ func TestSymptomWithoutDiagnosisIsOneSentence(t *testing.T) {
 		"Its data went stale, and it recovered after 25 s; the limit is 15 s.": {
 			Oracle: "freshness", Rule: rule.StaleView, Evidence: stale, Wrong: until(30 * time.Second),
 		},
+		"Its data went stale, and it recovered after 35 s; the limit is 15 s.": {
+			Oracle: "freshness", Rule: rule.StaleView, Evidence: stale,
+			Wrong: append([]record.Wrong{{From: 19 * time.Second, To: 20 * time.Second}}, until(40*time.Second)...),
+		},
 		"Its key was gone, and it did not recover within 55 s; the limit is 15 s.": {
 			Oracle: "own keys", Rule: rule.OwnKeyLate, Evidence: "alpha: details", Wrong: until(time.Minute),
 		},
