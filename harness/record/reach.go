@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
-// faultsInReach returns the faults on a cluster that the client may have noticed. Only these grant it time.
+// faultsInReach returns the faults on a cluster that the client may have noticed. Only these grant it time or an excuse.
 func (r *Record) faultsInReach(cluster string) []Fault {
 	faults := r.FaultsOn(cluster)
 	log := r.DeliveryLog(cluster)

@@ -43,6 +43,6 @@ func TestUndialedMemberGrantsNoTime(t *testing.T) {
 		connect("m1", 0)(r)
 		c.change(r)
 
-		require.Equal(t, c.grantsTime, len(r.Trouble("alpha").Changed) > 0, name)
+		require.Equal(t, c.grantsTime, len(r.Trouble("alpha").Wrong()) > 0, name)
 	}
 }
