@@ -1,8 +1,13 @@
 package scenarios_test
 
 import (
+	"context"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
@@ -34,4 +39,28 @@ func TestLeaseExtendedByElectionIsNotLeak(t *testing.T) {
 		},
 	}
 	harness.Run(t, virtual.New(t, 1), s, scenarios.Reference(), harness.Options{Seed: 1})
+}
+
+func TestOldFaultExcusesNoLaterLease(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	neverRevokes := harness.NewClient("session", func(ctx context.Context, client *clientv3.Client) error {
+		session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
+		if err != nil {
+			return err
+		}
+		_, _ = client.Put(ctx, "/session", "", clientv3.WithLease(session.Lease()))
+		<-ctx.Done()
+		return nil
+	}, harness.Keys(nil))
+
+	const excusedRemoval = "cluster beta 3; 5s for 2s SlowDisk(beta/m2, 1ms); 6s Apply(alpha); "
+	for steps, want := range map[string]string{
+		"60s Close()": "after Close",
+		"10s Apply(alpha, beta); 60s Apply(alpha)": "after Apply removed beta",
+	} {
+		require.Contains(t, runFollower(t, neverRevokes, excusedRemoval+steps).String(), want)
+	}
 }

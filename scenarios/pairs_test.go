@@ -167,6 +167,11 @@ func TestExcusedWaitIsNotTested(t *testing.T) {
 			managerByName(t, "leaks-runtime"), removal + "20s for 40s SlowDisk(alpha/m2, 1ms); 30s Close()",
 			"whether it leaks a removed cluster",
 		},
+		"a fault cuts what it has leaked": {
+			managerByName(t, "leaks-runtime"),
+			removal + "20s for 6s SlowDisk(alpha/m2, 1ms); " + onAllMembers("49s for 5s Reset($)") + "50s Close()",
+			"whether it leaks a removed cluster",
+		},
 		"slow reads": {
 			topologyClient().candidate(), "5s for 60s WithholdEvents(alpha/m1); 5s for 60s DelayManager(alpha, 1, 1500ms)",
 			"failover, since no client could read",

@@ -76,7 +76,7 @@ func (t *tenure) excusedCoupling() string {
 		limit, isChecked := t.checkedLimit(p.At)
 		isExcused := isChecked && t.times.Calm(p.At) < p.Staleness && p.Staleness <= limit.Max
 		stall := span{From: p.At - p.Staleness, To: p.At}
-		explains := func(u span) bool { return (spans{u}).Overlaps(stall) && t.hadWatchOn(u.Why, stall) }
+		explains := func(u span) bool { return (spans{u}).Overlaps(stall) && t.mayDependOn(u.Why, stall) }
 		if isExcused && t.otherFaults.Overlaps(stall) && !slices.ContainsFunc(troubles, explains) {
 			return fmt.Sprintf("isolation, since the view of %s stalled at %s during another cluster's fault, but had time to recover (%s)",
 				t.cluster, record.Stamp(stall.From), limit.Why)
@@ -85,9 +85,9 @@ func (t *tenure) excusedCoupling() string {
 	return ""
 }
 
-// hadWatchOn reports whether a member served one of the client's watches during a period.
-func (t *tenure) hadWatchOn(member string, during span) bool {
-	return slices.ContainsFunc(t.Watches, func(w record.Watch) bool {
+// mayDependOn reports whether a member served one of the client's watches during a period. A client without watches may read from any.
+func (t *tenure) mayDependOn(member string, during span) bool {
+	return len(t.Watches) == 0 || slices.ContainsFunc(t.Watches, func(w record.Watch) bool {
 		wasOpen := w.Opened <= during.To && during.From-t.Timing.Load <= t.Ended(w.Closed) // a stall begins only with the next update
 		return w.Cluster == t.cluster && w.Member == member && wasOpen
 	})
@@ -141,7 +141,7 @@ func (t *tenure) excusedAbsence() string {
 		unwritable := trouble.Union(causes, t.times.Unreadable, t.times.Recovery, t.times.ReadOnly, t.times.ClientFaults, t.startup())
 		for _, part := range unwritable.Without(span{From: s.from, To: s.to}) {
 			if part.Length() > t.Bounds().Registered()+t.observeLag() {
-				return fmt.Sprintf("whether a key returns in time: %s for %s, but further faults excused that",
+				return fmt.Sprintf("whether a key returns in time: %s for %s, but the time allowed after each fault excused that",
 					s.what, brief(part.Length()))
 			}
 		}

@@ -16,69 +16,68 @@ import (
 // CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from the manager. If the cluster had a
 // problem, the check is postponed, see checkPostponed.
 func (m *Manager) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
+	removed := m.run.Elapsed()
 	return m.group.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []record.Leftover {
 		// This is about the time after the removal. If Apply has returned at once, the record has none of it at the first look.
 		if m.group.closedDuringFault(c) {
-			m.unchecked.Store(c, true)
+			m.unchecked.Store(c, removed)
 			return nil
 		}
 		return m.leftOf(c)
 	})
 }
 
-// checkPostponed makes the postponed checks of some clusters. It is called before a step that would hide what their removal has left: Close,
-// or a reload that adds them again. It blocks only while something is left that no fault explains.
+// checkPostponed makes the postponed checks of some clusters. It is called before a step that would hide what their removal has left:
+// Close, or a reload that adds them again. It blocks only while something is left that no fault explains.
 func (m *Manager) checkPostponed(clusters []*cluster.Cluster) error {
 	for _, c := range clusters {
-		if _, ok := m.unchecked.LoadAndDelete(c); !ok {
+		value, ok := m.unchecked.LoadAndDelete(c)
+		if !ok {
 			continue
 		}
 
+		removed := value.(time.Duration)
 		now := m.run.Elapsed()
-		limit := m.run.Bounds().Close() + m.run.Bounds().Expiry() // it may try to revoke a lease for as long as that lives
-		find := func() []record.Leftover { return m.leftInUse(c, now) }
-		if err := m.group.recordLeftovers("Apply removed "+c.Name(), m.calmSince(c)+limit-now, nil, find); err != nil {
+		due := run.FromRecord(m.Recorder, func(r *record.Record) time.Duration { return cleanupDue(r, c, removed) })
+		find := func() []record.Leftover { return m.leftInUse(c, removed, now) }
+		if err := m.group.recordLeftovers("Apply removed "+c.Name(), due-now, nil, find); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// calmSince returns when a cluster was removed, or when its last fault ended if that was later.
-func (m *Manager) calmSince(c *cluster.Cluster) (since time.Duration) {
-	m.Recorder.Look(func(r *record.Record) {
-		for _, t := range r.Tenures {
-			if t.Cluster == c.Name() {
-				since = t.To
-			}
-		}
-		for _, f := range r.FaultsOn(c.Name()) {
-			since = max(since, r.Ended(f.To))
-		}
-	})
-	return since
-}
-
 // leftInUse returns the leftovers of a removed cluster, unless they are only leases, which expire once nothing renews them. If the cluster
-// has had a fault since an instant, its members may not have seen the manager go, so it only records a doubt.
-func (m *Manager) leftInUse(c *cluster.Cluster, since time.Duration) []record.Leftover {
+// has had a fault since the check began, it only records a doubt: the fault may hold up the manager's cleanup, or cut what it has leaked.
+func (m *Manager) leftInUse(c *cluster.Cluster, removed, began time.Duration) []record.Leftover {
 	left := m.leftOf(c)
 	if !slices.ContainsFunc(left, func(l record.Leftover) bool { return l.Rule != rule.LeaseLeft }) {
-		return nil
+		left = nil
 	}
 
-	hadFault := run.FromRecord(m.Recorder, func(r *record.Record) bool {
-		return slices.ContainsFunc(r.FaultsOn(c.Name()), func(f record.Fault) bool { return f.To < 0 || f.To > since })
+	var hadFault, wasUsed bool
+	m.Recorder.Look(func(r *record.Record) {
+		hadFault = slices.ContainsFunc(r.FaultsOn(c.Name()), func(f record.Fault) bool { return f.To < 0 || f.To > began })
+		wasUsed = usedAfter(r, c, removed+r.Bounds().Close())
 	})
 	if !hadFault {
 		return left
 	}
 
-	e := run.Expectation(run.Apply, "", record.NotAsked,
-		"whether it leaks a removed cluster: %s still had a fault when the client was closed, or got it back", c.Name())
-	e.Rule = rule.Untested
-	m.run.Recorder.Check(e)
+	if len(left) > 0 || wasUsed {
+		e := run.Expectation(run.Apply, "", record.NotAsked,
+			"whether it leaks a removed cluster: %s had a fault when the client was closed, or got it back", c.Name())
+		e.Rule = rule.Untested
+		m.run.Recorder.Check(e)
+	}
 	return nil
+}
+
+// usedAfter reports whether a manager had a connection to a cluster after an instant, or tried to get one.
+func usedAfter(r *record.Record, c *cluster.Cluster, at time.Duration) bool {
+	isConnected := func(conn record.Connection) bool { return conn.Cluster == c.Name() && r.Ended(conn.Closed) > at }
+	isLater := func(t record.Traffic) bool { return t.Cluster == c.Name() && time.Duration(t.Second)*time.Second > at }
+	return slices.ContainsFunc(r.Connections, isConnected) || slices.ContainsFunc(r.Traffic, isLater)
 }
 
 // leftOf describes what is left of a cluster that the manager does not have.
