@@ -3,6 +3,7 @@ package scenarios
 import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/builtin"
 )
 
 // This file has the scenarios of [watch] that make an idle timeout fire.
@@ -88,6 +89,27 @@ func memberFallsSilent(w *harness.World) {
 
 	withhold.Heal()
 	drop.Heal()
+	w.RequireFresh(alpha)
+}
+
+// onlyOtherKeysWritten keeps the revision moving, so etcd answers progress requests even on a watch that began ahead of it.
+func onlyOtherKeysWritten(w *harness.World) {
+	alpha := w.Cluster("alpha")
+	w.StartManager()
+	skipWithoutIdleTimeout(w)
+	wake := alpha.PauseLoad()
+	paused := w.Elapsed()
+
+	timeout := w.Timing().IdleTimeout
+	for w.Elapsed() < paused+2*timeout {
+		builtin.WriteOtherKey(alpha)
+		w.Sleep(timeout / 10)
+	}
+	if !w.Snapshot().DeliveryLog(alpha.Name()).HasQuietWatch(paused + timeout/2) { // the last updates have arrived by then
+		builtin.SkipUnlessFailed(w, "the client had no quiet watch: each got events of other keys, such as its own")
+	}
+
+	wake()
 	w.RequireFresh(alpha)
 }
 

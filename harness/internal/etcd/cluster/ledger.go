@@ -69,6 +69,7 @@ func (l *Ledger) WriteTogether(ctx context.Context, changes []record.Change, the
 	if err := l.workload.checkKinds(changes); err != nil {
 		return err
 	}
+	l.cluster.load.offerDeletion(ctx, then)
 	commits := l.commits(l.Elapsed(), changes...)
 	if _, err := l.commit(ctx, commits, then, l.isRising(changes[0].Subject), l.record); err != nil {
 		return fmt.Errorf("write %s: %w", changes[0].Subject, err)

@@ -29,6 +29,10 @@ type load struct {
 	every time.Duration
 	quiet atomic.Pointer[delivery.Range] // see KeepQuiet
 
+	deletions chan string   // the key that a program is about to delete, see AroundDeletion
+	released  chan struct{} // lets that program go on
+	held      atomic.Int64  // how many of the updates under way wait for that
+
 	mu       sync.Mutex
 	paused   chan struct{} // closed when the load may continue; nil while it is not stopped
 	inFlight int
@@ -36,7 +40,9 @@ type load struct {
 	waits    map[*Pace]time.Duration // how long each program waits, or has waited last, between two updates
 }
 
-func newLoad(every time.Duration) *load { return &load{every: every, waits: map[*Pace]time.Duration{}} }
+func newLoad(every time.Duration) *load {
+	return &load{every: every, deletions: make(chan string), released: make(chan struct{}, 1), waits: map[*Pace]time.Duration{}}
+}
 
 // WriteInterval returns how often the workload writes to a cluster, according to its programs' paces; zero if unknown.
 func WriteInterval(c *Cluster) (every time.Duration) {
@@ -208,5 +214,5 @@ func (l *load) resume() {
 func (l *load) idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.inFlight == 0
+	return l.inFlight <= int(l.held.Load())
 }

@@ -9,6 +9,14 @@ func KeepQuiet(c *Cluster, keys delivery.Range) (resume func()) {
 	return func() { c.load.quiet.CompareAndSwap(&keys, nil) }
 }
 
+// WriteOtherKey is [AddRevision] for a scenario that keeps the workload's keys quiet. It records the write, since no commit shows it.
+func WriteOtherKey(c *Cluster) {
+	if err := AddRevision(c); err != nil {
+		c.run.Abort(err)
+	}
+	c.run.Recorder.UpdateDeliveryLog(c.name, (*delivery.Log).RecordOtherWrite)
+}
+
 // EndQuiet lets all keys be updated again.
 func EndQuiet(c *Cluster) { c.load.quiet.Store(nil) }
 

@@ -124,7 +124,8 @@ func findWatchWithoutProgress(f *failure) string {
 		}
 
 		text := fmt.Sprintf("It reported an idle timeout at %s, although %s was healthy. ", record.Stamp(reported), w.Member)
-		if w.Ahead && silences[i].From-w.Opened < prompt {
+		stayedAhead := w.Ahead && !f.DeliveryLog(w.Cluster).HasOtherWrite(w.Opened, reported)
+		if stayedAhead && silences[i].From-w.Opened < prompt {
 			return text + "Its watch began ahead of its member's revision, so etcd ignores progress requests until the next write."
 		}
 		return text + "Its watch had received no progress notification."

@@ -93,3 +93,19 @@ func (l *Log) Silences(end time.Duration) (all []Silence) {
 	}
 	return all
 }
+
+// RecordOtherWrite records that a key was written that is not the workload's.
+func (l *Log) RecordOtherWrite() { l.OtherWrites = append(l.OtherWrites, l.now) }
+
+// HasOtherWrite reports whether such a key was written in a period. A watch that began at the next revision is then no longer ahead.
+func (l *Log) HasOtherWrite(from, to time.Duration) bool {
+	return l != nil && slices.ContainsFunc(l.OtherWrites, func(at time.Duration) bool { return from < at && at < to })
+}
+
+// HasQuietWatch reports whether a watch was open after an instant, and no event on its keys has arrived since.
+func (l *Log) HasQuietWatch(since time.Duration) bool {
+	return slices.ContainsFunc(l.Watches, func(w Watch) bool {
+		isEvent := func(u Update) bool { return u.Source == Event && u.At > since && w.Has(u.Key) }
+		return w.Closed > since && !slices.ContainsFunc(l.Updates, isEvent)
+	})
+}
