@@ -91,7 +91,7 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 
 # The newest release, which programs must keep compiling against.
-API_BASE := 77a132be
+API_BASE := ed882b3a
 
 api: ## compares the exported API with that of the commit API_BASE, and fails on an incompatible change
 	@.ci/api $(API_BASE)
