@@ -40,6 +40,21 @@ func (m *manager) doubts(judged []record.Verdict) (verdicts []record.Verdict) {
 	return verdicts
 }
 
+// abandonedKeys returns a verdict if a key that the manager has cleaned up did not return in time.
+func (m *manager) abandonedKeys() []record.Verdict {
+	f := judgeAbsences(m, func(s absence) bool { return s.isCleanup })
+	if f.violations == 0 || !m.isJudgedBy(OwnKeys{}) {
+		return nil
+	}
+
+	v := skipped(OwnKeys{}, fmt.Sprintf("whether it meant to give up a lost key: %s for %s after the client deleted it "+
+		"or revoked its lease", f.longest.what, f.longest.length()))
+	v.Rule = rule.Untested
+	v.Finding = rule.OwnKeyAbandoned
+	v.Cluster = f.longest.cluster
+	return only(m.attribute(v))
+}
+
 func hasFailed(judged []record.Verdict, o Oracle) bool {
 	return slices.ContainsFunc(judged, func(v record.Verdict) bool { return v.Oracle == o.Name() && v.Outcome == record.Failed })
 }

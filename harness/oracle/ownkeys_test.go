@@ -2,11 +2,15 @@ package oracle
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -241,4 +245,30 @@ func TestFaultsThatRestartTheLimitLeaveKeyUntested(t *testing.T) {
 	v := judge(OwnKeys{}, r)
 	require.Equal(t, record.Passed, v.Outcome, v.Evidence)
 	require.Contains(t, fmt.Sprint(Judge(r)), "whether a key returns in time: own key /own was missing for")
+}
+
+func TestCleanedUpKeyIsUntestedUnlessBackInTime(t *testing.T) {
+	cleanup := func(to time.Duration) event {
+		return func(r *record.Record) {
+			r.Told = map[string]*told.Log{"alpha": {Cleanups: []delivery.Cleanup{{Key: "/own", From: at(20), To: to}}}}
+		}
+	}
+	closes := func(r *record.Record) { r.ManagerClose = at(19) }
+
+	for name, c := range map[string]struct {
+		history    event
+		isUntested bool
+	}{
+		"never back":        {cleanup(delivery.Never), true},
+		"back late":         {cleanup(at(45)), true},
+		"back in time":      {cleanup(at(21)), false},
+		"during Close":      {all(cleanup(delivery.Never), closes), false},
+		"it fails the same": {all(cleanup(delivery.Never), missing("alpha", 20, "/own")), false},
+	} {
+		r := run(missing("alpha", 1), c.history)
+		require.Equal(t, c.isUntested, strings.Contains(fmt.Sprint(Judge(r)), "give up a lost key: own key /own was missing"), name)
+		if c.isUntested {
+			require.Equal(t, record.Passed, judge(OwnKeys{}, r).Outcome, name)
+		}
+	}
 }

@@ -37,7 +37,7 @@ func HarmOf(r *record.Record, verdicts []record.Verdict) *Harm {
 	h := &Harm{Keys: map[string]float64{}, KeyCounts: map[string]int{}, FirstKeys: map[string]int{}}
 	isOverdue := slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
 		isLostKey := v.Finding == rule.OwnKeyNotBack || v.Finding == rule.OwnKeyNotWritten
-		return v.Outcome == record.Failed && isLostKey
+		return v.Outcome == record.Failed && isLostKey || v.Finding == rule.OwnKeyAbandoned
 	})
 	for _, m := range append([]*record.Record{r}, r.Others...) {
 		for _, c := range r.Clusters {
@@ -119,6 +119,14 @@ func (h *Harm) addMissingKeys(m *record.Record, t record.Tenure, unavailable tro
 		for _, key := range k.Missing {
 			pattern := request.Pattern(delivery.Range{Key: key})
 			missing[pattern] = append(missing[pattern], period)
+		}
+	}
+	if log := m.DeliveryLog(t.Cluster); log != nil {
+		for _, c := range log.Cleanups {
+			if t.From <= c.From && c.From < end {
+				pattern := request.Pattern(delivery.Range{Key: c.Key})
+				missing[pattern] = append(missing[pattern], trouble.Span{From: c.From, To: min(c.To, end)})
+			}
 		}
 	}
 

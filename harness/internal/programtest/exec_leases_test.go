@@ -4,6 +4,8 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -46,4 +49,50 @@ func TestTranscriptHidesSecretInLeasedKey(t *testing.T) {
 		return harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Timing: &timing})
 	})
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "put /sessions/*** (lease ")
+}
+
+// TestCleanupProgram is a program in a child process that deletes its key when it has lost the lease. It registers a number of times.
+func TestCleanupProgram(t *testing.T) {
+	if os.Getenv(programVariable) == "" {
+		t.Skip("this process was not started as a program")
+	}
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{flag.Arg(0)}})
+	require.NoError(t, err)
+	registrations, err := strconv.Atoi(flag.Arg(1))
+	require.NoError(t, err)
+
+	for range registrations {
+		session, err := concurrency.NewSession(c, concurrency.WithTTL(3))
+		require.NoError(t, err)
+		_, err = c.Put(t.Context(), "/nodes/one", "", clientv3.WithLease(session.Lease()))
+		require.NoError(t, err)
+		<-session.Done()
+		_, err = c.Delete(t.Context(), "/nodes/one")
+		require.NoError(t, err)
+	}
+	<-c.Ctx().Done()
+}
+
+func TestProgramThatOnlyCleansUpIsNotTested(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	for name, registrations := range map[string]int{"it stays away": 1, "it registers again": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			command := fmt.Sprintf("%s=1 exec %s -test.run '^TestCleanupProgram$' {alpha} %d", programVariable, testBinary, registrations)
+			s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+				w.StartManager()
+				w.Inject(fault.LoseLease(w.Cluster("alpha")))
+			}}
+			timing := bound.Compressed()
+
+			c := harness.Exec{Command: command, Workloads: []*harness.Workload{harness.Keys(nil)}}.Candidate()
+			r := harness.Repeat(t, func() *harness.Result {
+				return harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Timing: &timing})
+			})
+			require.Equal(t, record.Passed, r.Outcome, r)
+			require.Len(t, r.Record.DeliveryLog("alpha").Cleanups, 1)
+			require.Equal(t, registrations == 1, strings.Contains(r.String(), "give up a lost key: own key /nodes/one was missing"), r)
+		})
+	}
 }

@@ -51,10 +51,16 @@ func viewHarm(own, old sample) (now, before float64) {
 	return own.Harm.View, old.Harm.View
 }
 
+// violates reports whether a run has failed a check, or has passed it only because the client cleaned up a key that it had lost.
+func (s sample) violates(name string) bool {
+	isAbandoned := func(v record.Verdict) bool { return v.Oracle == name && v.Finding == rule.OwnKeyAbandoned }
+	return s.fails(name) || slices.ContainsFunc(s.Verdicts, isAbandoned)
+}
+
 // faultRatio returns how many times as long the faults were for this build, if the old build has failed a check. Its harm may then have
 // ended only with the fault, whose length follows from the Timing that each build declares. Otherwise it returns 1.
 func faultRatio(own, old sample, name string) float64 {
-	if own.Harm == nil || old.Harm == nil || !old.fails(name) {
+	if own.Harm == nil || old.Harm == nil || !old.violates(name) {
 		return 1
 	}
 	return max(own.Harm.Faults, marginMs) / max(old.Harm.Faults, marginMs)
@@ -79,7 +85,7 @@ func (c *comparison) isNoWorse(failure record.Verdict) bool {
 	hasLaterKey := isKey && len(c.laterKeys(own)) > 0 // the worst key may hide another
 
 	return isMeasured && !hasLaterKey && c.inEachOldRun(func(old sample) bool {
-		if old.Harm == nil || !old.fails(failure.Oracle) {
+		if old.Harm == nil || !old.violates(failure.Oracle) {
 			return false
 		}
 		ratio := faultRatio(own, old, failure.Oracle)

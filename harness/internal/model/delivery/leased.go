@@ -14,7 +14,7 @@ import (
 
 // A key that the client has put under a lease is kept once a lease of it was renewed. It must then exist until the client
 //
-//   - deletes it, or revokes its lease;
+//   - deletes it, or revokes its lease (see [Cleanup] for a key that had vanished by then);
 //   - stops renewing it while nothing is wrong, and still renews another lease; or
 //   - stops renewing it after a fault, and puts a new key in its place. Each new key replaces one old key, and either both are keys of
 //     locks or neither is.
@@ -45,7 +45,8 @@ type leasedKey struct {
 	put      time.Duration // when it was last put
 	value    uint32        // a checksum
 	// namesLease means that it ends with the ID of its lease, as a place in the queue of a mutex does.
-	namesLease bool
+	namesLease  bool
+	isSuccessor bool // it has ended a [Cleanup]
 }
 
 // lease is a lease of the client. ttl is zero until a response has named it.
@@ -129,6 +130,7 @@ func (l *Log) recordRenewal(id, ttl int64) {
 
 // recordPut notes that the client has put a key, under a lease unless that is zero.
 func (l *Log) recordPut(key string, id int64, value []byte) {
+	isBack := l.endCleanup(l.now, func(c Cleanup) bool { return c.Key == l.secrets.Hide(key) })
 	if id == 0 {
 		if l.keys[key] != nil || Contains(l.Locks, key) {
 			l.mark(putWithoutLease + key)
@@ -144,6 +146,7 @@ func (l *Log) recordPut(key string, id int64, value []byte) {
 	k, sum := l.keys[key], crc32.ChecksumIEEE(value)
 	if k == nil {
 		k = &leasedKey{added: l.now, spare: !l.learning, namesLease: strings.HasSuffix(key, strconv.FormatInt(id, 16))}
+		k.isSuccessor = isBack
 		l.keys[key], l.changed = k, l.now
 	} else if k.value == sum {
 		l.recordMove(key, k, l.lease(id))
@@ -163,12 +166,8 @@ func (l *Log) LeaseRemoved(key string, by time.Duration) (at time.Duration, ok b
 	return at, ok && !slices.ContainsFunc(l.LockPuts, func(p Put) bool { return p.Key == key && at < p.At && p.At <= by })
 }
 
-func (l *Log) recordDelete(r Range) {
-	maps.DeleteFunc(l.keys, func(key string, _ *leasedKey) bool { return r.Has(key) })
-}
-
 func (l *Log) recordRevoke(id int64) {
-	maps.DeleteFunc(l.keys, func(_ string, k *leasedKey) bool { return k.lease == l.leases[id] })
+	l.release(func(key string) bool { return l.keys[key].lease == l.leases[id] }, false)
 	l.reclaim(l.leases[id])
 	delete(l.leases, id)
 }

@@ -1,0 +1,30 @@
+package judge
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+func TestCleanedUpKeyCountsAsMissing(t *testing.T) {
+	abandoned := []record.Verdict{{Outcome: record.NotAsked, Finding: rule.OwnKeyAbandoned}}
+	for back, want := range map[time.Duration]float64{40 * time.Second: 30_000, delivery.Never: Forever} {
+		r := record.NewRecorder(bound.Production()).Finish()
+		r.End = time.Minute
+		r.Clusters = []record.Cluster{{Name: "alpha"}}
+		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+		r.Told["alpha"] = &told.Log{
+			LeaseEvents:   []delivery.LeaseEvent{{Action: delivery.PutKey, Keys: delivery.Range{Key: "/own"}, Lease: 1}},
+			RenewedLeases: []int64{1},
+			Cleanups:      []delivery.Cleanup{{Key: "/own", From: 10 * time.Second, To: back}},
+		}
+		require.Equal(t, map[string]float64{"/own": want}, HarmOf(r, abandoned).Keys)
+	}
+}
