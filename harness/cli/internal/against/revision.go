@@ -56,7 +56,6 @@ func (b *Build) UseReplayBuild() { b.usesReplay.Store(b.mayReplay) }
 
 // program returns the path of the program for the next run. It may first have to compile the replay build.
 func (b *Build) program(ctx context.Context, out io.Writer) string {
-	path := b.Path
 	if b.usesReplay.Load() {
 		b.replayOnce.Do(func() {
 			var err error
@@ -65,12 +64,8 @@ func (b *Build) program(ctx context.Context, out io.Writer) string {
 			}
 		})
 		if b.replayPath != "" {
-			path = b.replayPath
+			return b.replayPath
 		}
 	}
-
-	if b.Commit != "" {
-		_ = runner.MarkUsed(path) // the run reports a missing file
-	}
-	return path
+	return b.Path
 }

@@ -93,6 +93,3 @@ func withRepositoryPaths(err error, work string) error {
 	tree := filepath.Join(work, "tree") + string(filepath.Separator)
 	return errors.New(strings.NewReplacer(tree, "", "\ntree/", "\n", " tree/", " ").Replace(err.Error()))
 }
-
-// MarkUsed keeps a build of [BuildCommit] in the cache for a while.
-func MarkUsed(path string) error { return os.Chtimes(path, time.Time{}, time.Now()) }

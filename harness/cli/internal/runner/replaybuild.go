@@ -13,6 +13,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -66,11 +67,17 @@ func selfBuild() replayBuild {
 	return b
 }
 
+// replayBuildMu makes replay builds take turns. The old and the new code share most packages, which the second then finds in Go's cache.
+var replayBuildMu sync.Mutex
+
 // build builds the program and returns the path of the file.
 func (b replayBuild) build(ctx context.Context) (path string, err error) {
 	if b.err != nil {
 		return "", b.err
 	}
+	replayBuildMu.Lock()
+	defer replayBuildMu.Unlock()
+
 	target := slices.Concat(b.flags, []string{"-buildvcs=false", "-tags=" + b.tags, "--", b.main})
 	name, err := b.goCmd.Run(ctx, append([]string{"list", "-f", "{{.Name}}"}, target...)...)
 	if errors.Is(err, gobuild.ErrNoGo) {
@@ -134,10 +141,20 @@ func store(built, cache, main string) (path string, err error) {
 	if runtime.GOOS == "windows" {
 		path += ".exe"
 	}
-	if MarkUsed(path) == nil {
+	if keepInUse(path) == nil {
 		return path, nil // it was built before
 	}
-	return path, os.Rename(built, path)
+	return path, errors.Join(os.Rename(built, path), keepInUse(path))
+}
+
+// keepInUse marks a build as used, now and in each minute of this process's life. A soak may not run its old build for hours, and another
+// command must not sweep it away.
+func keepInUse(path string) error {
+	if err := os.Chtimes(path, time.Time{}, time.Now()); err != nil {
+		return err
+	}
+	time.AfterFunc(time.Minute, func() { _ = keepInUse(path) }) // a run reports a missing file
+	return nil
 }
 
 // pathBase returns the last element of an import path.

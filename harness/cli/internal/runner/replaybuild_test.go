@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -102,6 +104,45 @@ func TestReplayBuildNeedsGoAndSources(t *testing.T) {
 	left, err := os.ReadDir(b.cache)
 	require.NoError(t, err)
 	require.Empty(t, left)
+}
+
+// exclusiveGo is a Go command whose build fails if another one is running.
+const exclusiveGo = `#!/bin/sh
+[ "$1" = list ] && echo main && exit
+[ "$1" = env ] && PATH=${PATH#*:} go env GOROOT GOVERSION && echo /no/module/cache && exit
+mkdir "$RUNNING" && sleep 0.3 && echo > "$GOTMPDIR/built" && rmdir "$RUNNING"
+`
+
+func TestReplayBuildsTakeTurns(t *testing.T) {
+	testutil.SkipIfShort(t)
+	path := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(path, "go"), []byte(exclusiveGo), 0o700))
+	t.Setenv("PATH", path+":"+os.Getenv("PATH"))
+	t.Setenv("RUNNING", filepath.Join(path, "running"))
+
+	var builds sync.WaitGroup
+	errs := make([]error, 2)
+	for i := range errs {
+		b := replayBuild{main: ownMain, cache: t.TempDir()}
+		builds.Go(func() { _, errs[i] = b.build(t.Context()) })
+	}
+	builds.Wait()
+	require.Equal(t, []error{nil, nil}, errs)
+}
+
+func TestSweepSparesBuildOfRunningCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache := t.TempDir()
+		built := filepath.Join(t.TempDir(), "built")
+		require.NoError(t, os.WriteFile(built, nil, 0o600))
+		require.NoError(t, os.Chtimes(built, time.Time{}, time.Now())) // by the bubble's clock
+		path, err := store(built, cache, ownMain)
+		require.NoError(t, err)
+
+		time.Sleep(8 * oldBuildTTL)
+		sweepBuilds(cache, 0, oldBuildTTL)
+		require.FileExists(t, path)
+	})
 }
 
 func TestSweepRemovesOnlyExpiredBuilds(t *testing.T) {
