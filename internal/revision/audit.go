@@ -1,6 +1,7 @@
 package revision
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,8 +13,8 @@ import (
 )
 
 // audit checks where each file and each version of the old build comes from. It returns notes on those that are today's.
-func (c *checkout) audit(old []pkg) (notes []string, err error) {
-	var outside, raised []string
+func (c *checkout) audit(ctx context.Context, old []pkg) (notes []string, err error) {
+	var outside, raised, inLFS []string
 	hasOldCode := false
 	for _, p := range old {
 		m := p.Module
@@ -28,6 +29,9 @@ func (c *checkout) audit(old []pkg) (notes []string, err error) {
 			}
 			if rel, isInCopy := strings.CutPrefix(file, c.tree+string(filepath.Separator)); isInCopy {
 				hasOldCode = hasOldCode || !slices.Contains(c.borrowed, rel)
+				if c.borrowIfInLFS(rel) {
+					inLFS = append(inLFS, rel)
+				}
 				continue
 			}
 			if rel, isInRepo := within(c.repo, file); isInRepo {
@@ -44,14 +48,38 @@ func (c *checkout) audit(old []pkg) (notes []string, err error) {
 	}
 
 	notes = appendNote(notes, "these modules have code outside the repository, so the old build has today's", outside)
+	notes = appendNote(notes, "these files are in Git LFS, so the old build has today's, or only a pointer if today's is missing", inLFS)
 	notes = appendNote(notes, "today's Stormwatch or adapter upgrades dependencies of the old build", raised)
+	notes = appendNote(notes, "this build downloads modules that your code has in folders, so it lacks their changes; "+
+		"add to your command's go.mod", c.missingReplacements(ctx))
 	if slices.ContainsFunc(c.today, pkg.isVendored) {
 		notes = append(notes, "the old build does not use the folder vendor, so it lacks any edits there")
 	}
 	if maps.Equal(inputs(c.today), inputs(old)) {
-		notes = append(notes, "the old code is identical to today's, so no problem can be new")
+		notes = append(notes, "both builds have the same package files and module versions, so any change did not reach the build; "+
+			"check with go list -m all that no other go.mod undoes a downgrade, and keep each C header in its package's folder")
 	}
 	return notes, nil
+}
+
+// missingReplacements returns a replace line for each module that today's program downloads, although one of its modules replaces it with
+// a folder. Go heeds only the replacements of the main module.
+func (c *checkout) missingReplacements(ctx context.Context) (lines []string) {
+	for _, m := range localModules(c.today) {
+		f, _ := readModFile(ctx, "mod", m.GoMod, m.Dir) // go list has read it
+		for _, r := range f.Replace {
+			isDownloaded := func(p pkg) bool { return p.Module.Path == r.Old.Path && p.Module.source().Version != "" }
+			if r.New.Version != "" || !slices.ContainsFunc(c.today, isDownloaded) {
+				continue
+			}
+			dir, _ := filepath.Rel(c.main.Module.Dir, f.abs(r.New.Path)) // both are absolute
+			if filepath.IsLocal(dir) {
+				dir = "./" + dir
+			}
+			lines = append(lines, "replace "+r.Old.Path+" => "+filepath.ToSlash(dir))
+		}
+	}
+	return lines
 }
 
 var moduleLine = regexp.MustCompile(`(?m)^module\s+"?([^\s"]+)`)

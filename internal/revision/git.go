@@ -12,23 +12,21 @@ import (
 	"strings"
 )
 
-// gitSettings keep git from running hooks, from writing to the repository, and from leaving out files.
+// gitSettings keep git from running hooks, from writing to the repository, from leaving out files, and from downloading those of LFS.
 var gitSettings = []string{
 	"-c", "core.hooksPath=" + os.DevNull, "-c", "core.fsmonitor=", "-c", "core.splitIndex=false", "-c", "core.sparseCheckout=false",
-	"-c", "submodule.recurse=false",
+	"-c", "submodule.recurse=false", "-c", "filter.lfs.process=", "-c", "filter.lfs.smudge=", "-c", "filter.lfs.required=false",
 }
 
-// git runs git in a folder, and returns what it prints. If index is not empty, that file takes the place of the user's index.
-func git(ctx context.Context, dir, index string, args ...string) (string, error) {
+// git runs git in a folder, and returns what it prints. env is added to its environment.
+func git(ctx context.Context, dir string, env []string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "git", slices.Concat(gitSettings, args)...)
 	cmd.Dir = dir
 	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(variable string) bool { // a hook gets these, and they fit only its folder
 		name, _, _ := strings.Cut(variable, "=")
 		return name == "GIT_DIR" || name == "GIT_WORK_TREE" || name == "GIT_INDEX_FILE"
 	})
-	if index != "" {
-		cmd.Env = append(cmd.Env, "GIT_INDEX_FILE="+index)
-	}
+	cmd.Env = append(cmd.Env, env...)
 
 	out, err := cmd.Output()
 	if errors.Is(err, exec.ErrNotFound) {
@@ -45,14 +43,14 @@ func Resolve(ctx context.Context, name string) (string, error) {
 	if strings.HasPrefix(name, "-") {
 		return "", errors.New("a revision cannot begin with a dash")
 	}
-	shallow, err := git(ctx, "", "", "rev-parse", "--is-shallow-repository")
+	shallow, err := git(ctx, "", nil, "rev-parse", "--is-shallow-repository")
 	if err != nil {
 		return "", err
 	}
 
-	hash, err := git(ctx, "", "", "rev-parse", "--verify", name) // alone, since a suffix would change the meaning of :/text
+	hash, err := git(ctx, "", nil, "rev-parse", "--verify", name) // alone, since a suffix would change the meaning of :/text
 	if err == nil {
-		hash, err = git(ctx, "", "", "rev-parse", "--verify", hash+"^{commit}")
+		hash, err = git(ctx, "", nil, "rev-parse", "--verify", hash+"^{commit}")
 	}
 	switch {
 	case err == nil && !strings.HasPrefix(hash, "^"): // git accepts ^HEAD, which excludes a commit
@@ -68,15 +66,20 @@ const submoduleMode = "160000"
 
 // export copies a commit of the repository, or of its submodule in a folder. Unlike git archive, it disregards export-ignore.
 func (c *checkout) export(ctx context.Context, folder, commit string) error {
-	dir, index := filepath.Join(c.repo, folder), filepath.Join(c.dir, "index")
-	if _, err := git(ctx, dir, index, "read-tree", commit); err != nil {
-		return err
-	}
-	if _, err := git(ctx, dir, index, "checkout-index", "--all", "--prefix="+filepath.Join(c.tree, folder)+"/"); err != nil {
+	dir := filepath.Join(c.repo, folder)
+	tree := filepath.Join(c.tree, folder)
+	index := filepath.Join(c.dir, "index")
+	if err := errors.Join(os.MkdirAll(tree, 0o755), os.RemoveAll(index)); err != nil {
 		return err
 	}
 
-	entries, err := git(ctx, dir, index, "ls-files", "--stage", "-z")
+	// In a partial clone, read-tree fetches all missing files at once, and checkout-index would fetch each by itself.
+	env := []string{"GIT_INDEX_FILE=" + index, "GIT_WORK_TREE=" + tree}
+	if _, err := git(ctx, dir, env, "read-tree", "--reset", "-u", commit); err != nil {
+		return err
+	}
+
+	entries, err := git(ctx, dir, env, "ls-files", "--stage", "-z")
 	for entry := range strings.SplitSeq(entries, "\x00") { // MODE HASH STAGE, a tab, and the name
 		about, name, _ := strings.Cut(entry, "\t")
 		name = filepath.Join(folder, name)
@@ -95,9 +98,22 @@ func (c *checkout) export(ctx context.Context, folder, commit string) error {
 	return err
 }
 
+// borrowIfInLFS reports whether a file of the copy is only a pointer of Git LFS. It then overwrites it with today's, if there is one.
+func (c *checkout) borrowIfInLFS(rel string) bool {
+	file := filepath.Join(c.tree, rel)
+	content, _ := os.ReadFile(file) // the build reports the error
+	if !bytes.HasPrefix(content, []byte("version https://git-lfs.github.com/spec/v1\n")) {
+		return false
+	}
+	if todays, err := os.ReadFile(filepath.Join(c.repo, rel)); err == nil {
+		_ = os.WriteFile(file, todays, 0o644) // the note allows for a pointer that stays
+	}
+	return true
+}
+
 // ignoredFiles returns a function that reports whether git ignores a file of the working tree.
 func (c *checkout) ignoredFiles(ctx context.Context) (isIgnored func(file string) bool, err error) {
-	out, err := git(ctx, c.repo, "", "ls-files", "--others", "--ignored", "--exclude-standard", "--directory", "-z")
+	out, err := git(ctx, c.repo, nil, "ls-files", "--others", "--ignored", "--exclude-standard", "--directory", "-z")
 	ignored := strings.Split(out, "\x00")
 	return func(file string) bool {
 		rel, _ := within(c.repo, file)

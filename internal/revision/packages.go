@@ -45,6 +45,16 @@ func (p Program) list(ctx context.Context, goCmd gobuild.Command, flags ...strin
 	return packages, err
 }
 
+// localModules returns the sources of the modules that have local files.
+func localModules(packages []pkg) (modules []module) {
+	for _, p := range packages {
+		if m := p.Module.source(); p.localFiles() != nil && !slices.Contains(modules, m) {
+			modules = append(modules, m)
+		}
+	}
+	return modules
+}
+
 func (p pkg) isVendored() bool {
 	return p.Module.Path != "" && strings.HasSuffix(filepath.ToSlash(p.Dir), "/vendor/"+p.ImportPath)
 }

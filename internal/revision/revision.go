@@ -44,6 +44,8 @@ type checkout struct {
 	required map[string][]string
 	// goMods are the commit's go.mod files.
 	goMods []string
+	// isIgnored reports whether git ignores a file of the working tree.
+	isIgnored func(file string) bool
 }
 
 // Checkout copies a commit to the empty folder dir, and returns the go command that builds the program there with -mod=readonly. The notes
@@ -71,10 +73,14 @@ func (p Program) Checkout(ctx context.Context, commit, dir string) (goCmd gobuil
 	notes = appendNote(notes, "the commit lacks these files, so the old build has today's", c.borrowed)
 	if err != nil {
 		notes = appendNote(notes, "the old commits of these submodules have not been fetched", c.unfetched)
+		path := c.main.Module.Path
+		if isMovedOrRenamed := c.lacksModule == c.hasModule(path); isMovedOrRenamed { // it is elsewhere, or another is in its place
+			return goCmd, notes, fmt.Errorf("the module %s was renamed or moved, so the old code does not compile: %w", path, err)
+		}
 		return goCmd, notes, fmt.Errorf("the old code does not compile: %w", err)
 	}
 
-	found, err := c.audit(old)
+	found, err := c.audit(ctx, old)
 	return goCmd, append(notes, found...), err
 }
 
@@ -101,15 +107,40 @@ func (p Program) newCheckout(ctx context.Context, dir string) (c *checkout, err 
 	}
 	c.stormwatch = c.today[i].Module
 
-	if c.repo, err = git(ctx, "", "", "rev-parse", "--show-toplevel"); err != nil {
+	if c.repo, err = git(ctx, "", nil, "rev-parse", "--show-toplevel"); err != nil {
 		return nil, err
 	}
 	if _, ok := within(c.repo, c.main.Module.Dir); !ok {
 		return nil, fmt.Errorf("%s is not in the repository %s", c.main.Module.Dir, c.repo)
 	}
+	if err := c.checkSuperproject(ctx); err != nil {
+		return nil, err
+	}
 	c.dir, err = filepath.EvalSymlinks(dir)
 	c.tree = filepath.Join(c.dir, "tree")
 	return c, err
+}
+
+// checkSuperproject fails if the repository is a submodule that has only the adapter's module, and the service is in its superproject.
+func (c *checkout) checkSuperproject(ctx context.Context) error {
+	superproject, err := git(ctx, c.repo, nil, "rev-parse", "--show-superproject-working-tree")
+	if superproject == "" {
+		return err
+	}
+
+	for _, m := range localModules(c.today) {
+		if _, isAdapter := within(c.main.Module.Dir, m.Dir); isAdapter {
+			continue
+		}
+		if _, isInRepo := within(c.repo, m.Dir); isInRepo {
+			return nil
+		}
+		if _, isInSuperproject := within(superproject, m.Dir); isInSuperproject {
+			err = fmt.Errorf("your command is in a git submodule, whose commits lack the code in %s, so the old build would have today's; "+
+				"move the command to that repository, or compare with a program", m.Dir)
+		}
+	}
+	return err
 }
 
 // oldPath returns where the copy has a path of the working tree. Other paths stay as they are.
@@ -121,10 +152,9 @@ func (c *checkout) oldPath(path string) string {
 }
 
 // borrowMissing adds the program's files that git ignores to the copy, and today's adapter if the commit has none. The adapter is the
-// main package with its subfolders or, if the commit lacks its module, all of that.
-func (c *checkout) borrowMissing(ctx context.Context) error {
-	isIgnored, err := c.ignoredFiles(ctx)
-	if err != nil {
+// main package with its subfolders or, if the commit lacks its module, all of that, with the new modules in its folder, such as stubs.
+func (c *checkout) borrowMissing(ctx context.Context) (err error) {
+	if c.isIgnored, err = c.ignoredFiles(ctx); err != nil {
 		return err
 	}
 
@@ -133,16 +163,22 @@ func (c *checkout) borrowMissing(ctx context.Context) error {
 	adapterDir := c.main.Dir
 	if c.lacksModule = !exists(c.oldPath(own.GoMod)); c.lacksModule {
 		files = append(files, own.GoMod)
+	}
+	if c.lacksModule && !c.hasModule(own.Path) { // a module that has moved may be the service
 		adapterDir = own.Dir
 	}
 	oldEntries, _ := os.ReadDir(c.oldPath(c.main.Dir)) // none if the commit lacks the folder
 	hasAdapter := slices.ContainsFunc(oldEntries, func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), ".go") })
 
-	for _, p := range slices.DeleteFunc(slices.Clone(c.today), pkg.isVendored) {
+	for _, p := range c.today {
+		if p.isVendored() || p.localFiles() == nil {
+			continue
+		}
 		_, isInAdapterDir := within(adapterDir, p.Dir)
-		isNewAdapter := !hasAdapter && isInAdapterDir && p.Module.Path == own.Path
-		for _, file := range p.localFiles() {
-			if isNewAdapter || isIgnored(file) {
+		isNewModule := !c.hasModule(p.Module.Path) && !exists(c.oldPath(p.Module.GoMod))
+		isNewAdapter := !hasAdapter && isInAdapterDir && (p.Module.Path == own.Path || isNewModule)
+		for _, file := range append(p.localFiles(), p.Module.GoMod) {
+			if isNewAdapter || c.isIgnored(file) {
 				files = append(files, file)
 			}
 		}

@@ -51,6 +51,31 @@ commit; service 'const Age = "new"'
 const fromLibrary = `service 'import "example.com/lib"\nconst Age = lib.Age'
 `
 
+const lfsVersion = "version https://git-lfs.github.com/spec/v1"
+
+// inLFS commits a service that embeds a pointer of Git LFS. The filter that would download the file fails.
+const inLFS = `service 'import _ "embed"\n//go:embed age.bin\nvar Age string'; echo ` + lfsVersion + ` > ../age.bin; commit
+echo '*.bin filter=lfs' > ../.git/info/attributes
+git config filter.lfs.process false; git config filter.lfs.smudge false; git config filter.lfs.required true
+`
+
+// withStub makes the adapter replace example.com/lib, which the service requires, with a module in its own folder.
+const withStub = `depend .. v1.1.0; module stub example.com/lib; go mod edit -require example.com/lib@v1.1.0 -replace example.com/lib=./stub
+`
+
+// withGenerated adds the module example.com/lib, in a folder that git ignores.
+const withGenerated = `module ../lib example.com/lib; age ../lib generated; echo lib > ../.gitignore
+`
+
+// asSubmodule commits the adapter to a repository of its own, and that as a submodule to the service's.
+const asSubmodule = `
+git init -q; commit; (cd ..; git submodule -q add ./own own; commit)
+`
+
+// inOneModule dissolves the adapter's module into the service's, and ends there.
+const inOneModule = `rm go.mod; cd ..; go mod edit -require $sw@v0.0.0 -replace $sw=../sw
+`
+
 // serveLibrary sets up a module proxy with the versions 1 and 2 of example.com/lib.
 func serveLibrary(t *testing.T) {
 	const goMod = "module example.com/lib\n"
@@ -104,7 +129,7 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 		flags        []string
 	}{
 		"a nested module":   {script: change},
-		"no change":         {script: "commit", note: "identical to today's"},
+		"no change":         {script: "commit", note: "did not reach the build"},
 		"no adapter":        {script: `commit ':/!own'; service 'const Age = "new"'`, note: "today's: own/go.mod, own/mine/main.go"},
 		"no main package":   {script: `commit ':/!own/mine'; service 'const Age = "new"'`, note: "today's: own/mine/main.go"},
 		"no service":        {script: `git commit -q --allow-empty -m empty`, err: "does not compile"},
@@ -162,6 +187,60 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 		"an absolute link": {
 			script: "mkdir ../real; mv ../age.go ../real; ln -s $(cd ..; pwd)/real/age.go .." + change, err: "today's real/age.go",
 		},
+		"a replacement that only the service has": {
+			script: fromLibrary + "module ../lib example.com/lib; depend .. v1.1.0; go -C .. mod edit -replace example.com/lib=./lib\n" +
+				"go mod tidy; commit; echo // >> ../age.go",
+			prints: "today v1.1.0", note: "go.mod: replace example.com/lib => ../lib",
+		},
+		"a downgrade that the adapter undoes": {
+			script: fromLibrary + "depend .. v1.2.0; go mod tidy; commit; depend .. v1.1.0",
+			prints: "today v1.2.0", note: "did not reach the build; check with go list -m all",
+		},
+		"a new adapter with a stub": {
+			script: fromLibrary + withStub + "age stub stub; commit ':/!own'",
+			prints: "today stub", note: "own/stub/age.go, own/stub/go.mod",
+		},
+		"a new adapter with an unused stub": {script: withStub + "commit ':/!own'", note: "own/stub/go.mod"},
+		"a generated module": {
+			script: fromLibrary + withGenerated + "go mod edit -require example.com/lib@v0.0.0 -replace example.com/lib=../lib; commit",
+			prints: "today generated", note: "today's: lib/age.go, lib/go.mod",
+		},
+		"an unused generated module": {
+			script: withGenerated + "go mod edit -require example.com/lib@v0.0.0 -replace example.com/lib=../lib" + change,
+			note:   "today's: lib/go.mod",
+		},
+		"a generated module in a workspace": {
+			script: fromLibrary + withGenerated + "(cd ..; go work init . own lib); commit",
+			prints: "today generated", note: "today's: lib/age.go, lib/go.mod",
+		},
+		"an adapter in a submodule": {script: asSubmodule, err: "in a git submodule"},
+		"an adapter of two packages in a submodule": {
+			script: `age more any; printf 'package main\nimport _ "example.com/shop/own/more"' > mine/more.go` + asSubmodule,
+			err:    "in a git submodule",
+		},
+		"a service and its adapter in a submodule": {
+			script: "module ../../lib example.com/lib; age ../../lib outside\n" + fromLibrary +
+				"go mod edit -require example.com/lib@v0.0.0 -replace example.com/lib=../../lib" +
+				`; commit; echo // >> ../age.go; (cd ../..; git init -q; git submodule -q add ./shop shop)`,
+			prints: "today outside", note: "outside the repository",
+		},
+		"a main package that uses an outside folder": {
+			script: "mv ../.git .; commit; echo // >> mine/main.go", note: "so the old build has today's: example.com/shop",
+		},
+		"a file in LFS":         {script: inLFS + "printf new > ../age.bin", prints: "today new", note: "today's is missing: age.bin"},
+		"a deleted file in LFS": {script: inLFS + `rm ../age.bin; service 'const Age = "new"'`, prints: "today " + lfsVersion, note: "LFS"},
+		"a moved adapter":       {script: `commit; git mv ../own ../gate; cd ../gate; service 'const Age = "new"'`, note: "gate/go.mod"},
+		"a moved module": {
+			script: inOneModule + "mv .git ..; cd ..; commit ':/!sw'; git mv shop store; cd store",
+			err:    "example.com/shop was renamed or moved",
+		},
+		"a renamed module": {
+			script: "go mod edit -module example.com/gate; commit; go mod edit -module example.com/shop/own",
+			err:    "example.com/shop/own was renamed",
+		},
+		"a base that does not compile": {
+			script: `service 'import "example.com/shop/gone"'` + change, err: "the old code does not compile",
+		},
 		"another checkout": {
 			script: "cp -R ../../shop ../../other; go mod edit -replace example.com/shop=../../other" + change, err: "another checkout",
 		},
@@ -203,6 +282,23 @@ func runOldCode(t *testing.T, flags []string) (output string, notes []string, er
 		return "", notes, err
 	}
 	return shell(t, "", built), notes, nil
+}
+
+func TestPartialCloneIsFetchedOnce(t *testing.T) {
+	testutil.Long(t)
+	testutil.NeedTool(t, "git")
+	serveLibrary(t)
+	top := t.TempDir()
+	shell(t, top, layout+`mkdir ../docs; for page in a b c; do echo $page > ../docs/$page; done; commit
+		git config uploadpack.allowFilter true
+		git clone -q --filter=blob:none --sparse "file://$(cd ..; pwd)" ../../clone; git -C ../../clone sparse-checkout set own`)
+	t.Chdir(filepath.Join(top, "clone", "own"))
+	t.Setenv("GIT_TRACE", filepath.Join(top, "trace"))
+
+	got, _, err := runOldCode(t, nil)
+	require.NoError(t, err)
+	require.Equal(t, "today old", got)
+	require.Equal(t, "1", shell(t, top, "grep -c 'built-in: git fetch' trace"))
 }
 
 func TestResolveSaysWhatToDo(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
-// modFile is a go.mod or a go.work of the commit, as go mod edit prints it.
+// modFile is a go.mod or a go.work, as go mod edit prints it.
 type modFile struct {
 	Module  module
 	Go      string
@@ -40,12 +40,17 @@ func (f modFile) abs(path string) string {
 }
 
 // read reads the commit's version of a file. kind is mod or work. The result is empty if the commit lacks the file.
-func (c *checkout) read(ctx context.Context, kind, path string) (f modFile, err error) {
-	f.dir = filepath.Dir(path)
-	if !exists(c.oldPath(path)) {
+func (c *checkout) read(ctx context.Context, kind, path string) (modFile, error) {
+	return readModFile(ctx, kind, c.oldPath(path), filepath.Dir(path))
+}
+
+// readModFile reads a file whose paths are relative to dir. The result is empty if the file is missing.
+func readModFile(ctx context.Context, kind, path, dir string) (f modFile, err error) {
+	f.dir = dir
+	if !exists(path) {
 		return f, nil
 	}
-	out, err := gobuild.Command{}.Run(ctx, kind, "edit", "-json", c.oldPath(path))
+	out, err := gobuild.Command{}.Run(ctx, kind, "edit", "-json", path)
 	if err != nil {
 		return f, err
 	}
@@ -117,7 +122,11 @@ func (c *checkout) replacements(ctx context.Context, mains []modFile, work modFi
 			default:
 				dir := f.abs(r.New.Path)
 				replace[from] = strconv.Quote(c.oldPath(dir))
-				target, _ := c.read(ctx, "mod", filepath.Join(dir, "go.mod")) // go reports the error, if it matters
+				goMod := filepath.Join(dir, "go.mod")
+				if _, isStub := within(c.main.Module.Dir, dir); isStub && c.lacksModule || c.isIgnored(goMod) {
+					_ = c.borrow(goMod) // go needs it even if nothing imports the module
+				}
+				target, _ := c.read(ctx, "mod", goMod) // go reports the error, if it matters
 				local = append(local, target)
 			}
 		}
@@ -137,8 +146,9 @@ func (c *checkout) replacements(ctx context.Context, mains []modFile, work modFi
 // noteRequirements fills c.required. If the program's go.mod, local[0], is today's, it is edited so that it does not force today's
 // versions on the old code.
 func (c *checkout) noteRequirements(ctx context.Context, local []modFile) error {
-	for i, f := range local {
-		isTodays := i == 0 && c.lacksModule || c.oldPath(f.dir) == f.dir
+	for _, f := range local {
+		goMod, _ := within(c.repo, filepath.Join(f.dir, "go.mod"))
+		isTodays := slices.Contains(c.borrowed, goMod) || c.oldPath(f.dir) == f.dir
 		for _, r := range f.Require {
 			if !isTodays {
 				c.required[r.Path] = append(c.required[r.Path], r.Version)
