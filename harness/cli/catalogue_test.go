@@ -181,6 +181,18 @@ func newDying(s harness.Setup) (harness.Manager, error) {
 	case "workload":
 		pprof.SetGoroutineLabels(context.Background()) // the next goroutine has no labels, like a workload's
 		go strings.Repeat("a panic of another", -1)
+	case "secret panic":
+		go panic(dialFailure)
+		select {}
+	case "secret recovered":
+		panic(dialFailure)
+	case "secret exit":
+		go log.Fatal(dialFailure)
+		select {}
+	case "secret workload":
+		pprof.SetGoroutineLabels(context.Background())
+		go panic(dialFailure)
+		select {}
 	case "hangup":
 		// The child gets a terminal's signal and is gone before its parent gets the same signal.
 		script := fmt.Sprintf("kill -HUP %[1]d; while kill -0 %[1]d 2>/dev/null; do :; done; kill -HUP %[2]d", os.Getpid(), os.Getppid())
@@ -191,6 +203,8 @@ func newDying(s harness.Setup) (harness.Manager, error) {
 	go panic("at the disco")
 	return counters.Watching().New(s)
 }
+
+const dialFailure = "dial postgres://app:open-sesame@db/orders"
 
 // callResult is the exit code and the output of one command.
 type callResult struct {

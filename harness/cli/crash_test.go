@@ -50,6 +50,27 @@ func TestManagerCrashFailsRun(t *testing.T) {
 	}
 }
 
+func TestPasswordInAPanicIsHidden(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for _, how := range []string{"panic", "recovered", "exit", "workload"} {
+		t.Run(how, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			t.Setenv(envCrashMode, "secret "+how)
+			t.Setenv("GITHUB_ACTIONS", "true")
+			t.Setenv("GITHUB_STEP_SUMMARY", "summary.md")
+
+			c := call(t.Context(), "run", "calm", "--manager", "dying",
+				"--json", "runs.json", "--record", "runs.jsonl", "--junit", "runs.xml", "--report", "runs.html")
+			require.Contains(t, c.stdout, "dial postgres://***@db/orders")
+			require.Regexp(t, `::(error|warning) .*postgres://`, c.stderr)
+			require.NotContains(t, c.stdout+c.stderr, "sesame")
+			for _, file := range []string{"summary.md", "runs.json", "runs.jsonl", "runs.xml", "runs.html"} {
+				require.NotContains(t, readText(t, file), "sesame", file)
+			}
+		})
+	}
+}
+
 func TestWorkloadPanicIsNotJudged(t *testing.T) {
 	t.Setenv(envCrashMode, "workload")
 	c := call(t.Context(), "run", "calm", "--manager", "dying")

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // outOfMemory matches the last words of a Go runtime that was refused memory.
@@ -40,5 +42,6 @@ func panicText(output string) string {
 		output = output[begins:]
 	}
 	const maxLen = 1500
+	output = redact.Hide(output[:min(len(output), 2*maxLen)]) // the cut must not divide a URL before its password is found
 	return output[:min(len(output), maxLen)]
 }

@@ -5,9 +5,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-// PanicError is the error of a call that panicked: the value and the place of the panic.
+// PanicError is the error of a call that panicked: the value, without secrets, and the place of the panic.
 type PanicError string
 
 func (p PanicError) Error() string { return "panicked: " + string(p) }
@@ -16,7 +18,7 @@ func (p PanicError) Error() string { return "panicked: " + string(p) }
 func Catch(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = PanicError(fmt.Sprintf("%v, in %s", p, panicLocation()))
+			err = PanicError(fmt.Sprintf("%s, in %s", redact.Hide(fmt.Sprint(p)), panicLocation()))
 		}
 	}()
 	return f()
