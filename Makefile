@@ -89,6 +89,7 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	cd examples/service && go vet ./...
 	$(TOOL) staticcheck ./...
 	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
+	sed -n '/^name: scenarios$$/,/^```$$/p' docs/ci.md | sed '$$d' | $(TOOL) actionlint -shellcheck= -pyflakes= -stdin-filename docs/ci.md -
 
 # The newest release, which programs must keep compiling against.
 API_BASE := ed882b3a

@@ -1,6 +1,7 @@
 package repotest
 
 import (
+	"cmp"
 	"debug/buildinfo"
 	"fmt"
 	"os"
@@ -68,23 +69,83 @@ func (g *gateway) run(want int, script string) string {
 	return output
 }
 
-// steps returns the commands that the documented workflow runs for an event. This clone stands for the copy, which would have to be
-// compiled.
-func (g *gateway) steps(event string) string {
+// steps returns a script that does what the documented workflow does for an event. payload has the fields of github.event. This clone
+// stands for the copy, which would have to be compiled.
+func (g *gateway) steps(event string, payload map[string]string) string {
 	var workflow struct {
+		On   map[string]any
 		Jobs struct {
-			Test struct{ Steps []struct{ If, Run string } }
+			Test struct {
+				Steps []struct {
+					If, Uses, Run string
+					Env           map[string]string
+				}
+			}
 		}
 	}
 	require.NoError(g, yaml.Unmarshal([]byte(g.files[".github/workflows/scenarios.yaml"]), &workflow))
+	require.Contains(g, workflow.On, event)
 
-	var commands []string
-	for _, step := range workflow.Jobs.Test.Steps {
-		if step.Run != "" && (step.If == "" || step.If == "github.event_name == '"+event+"'") {
-			commands = append(commands, step.Run)
-		}
+	conditions := map[string]bool{
+		"": true, "github.event_name == 'schedule'": event == "schedule", "github.event_name != 'schedule'": event != "schedule",
 	}
-	return strings.Replace(strings.Join(commands, "\n"), "../.github/stormwatch", root, 1)
+	script := []string{fmt.Sprintf("export GITHUB_EVENT_NAME=%s GITHUB_ENV=%q", event, filepath.Join(g.TempDir(), "env"))}
+	for _, step := range workflow.Jobs.Test.Steps {
+		if strings.HasPrefix(step.Uses, "actions/setup-go@") {
+			script = append(script, `echo GOTOOLCHAIN=local >> "$GITHUB_ENV"`)
+		}
+		if step.Run == "" {
+			continue
+		}
+		require.Contains(g, conditions, step.If)
+		require.NotContains(g, step.Run, "${{", "the shell would execute the event's data")
+		if !conditions[step.If] {
+			continue
+		}
+
+		script = append(script, `set -a; . "$GITHUB_ENV"; set +a`)
+		for name, expression := range step.Env {
+			script = append(script, fmt.Sprintf("export %s=%q", name, firstField(expression, payload)))
+		}
+		script = append(script, strings.TrimSpace(step.Run))
+	}
+	return strings.Replace(strings.Join(script, "\n"), "../.github/stormwatch", root, 1)
+}
+
+// firstField evaluates an expression such as ${{ github.event.a || github.event.b }}.
+func firstField(expression string, payload map[string]string) (value string) {
+	for field := range strings.SplitSeq(strings.Trim(expression, "${ }"), " || ") {
+		value = cmp.Or(value, payload[strings.TrimPrefix(field, "github.event.")])
+	}
+	return value
+}
+
+func TestDocumentedWorkflowFindsEachEventsBase(t *testing.T) {
+	g := newGateway(t, strings.NewReplacer())
+	commit := func(name string) string {
+		return strings.TrimSpace(g.run(0, commitAll+" --allow-empty -m "+name+" && git rev-parse HEAD"))
+	}
+	fork := commit("fork")
+	commit("trunk")
+	g.run(0, "git update-ref refs/remotes/origin/trunk HEAD && git checkout -q "+fork)
+	earlier := commit("earlier")
+	parent := commit("parent")
+	commit("head")
+
+	const fakeGo = `go() { echo "$GOTOOLCHAIN: $*"; }` + "\n"
+	for name, c := range map[string]struct{ event, field, value, base string }{
+		"an updated pull request": {"pull_request", "before", earlier, parent},
+		"a merge queue":           {"merge_group", "merge_group.base_sha", earlier, earlier},
+		"a push":                  {"push", "before", earlier, earlier},
+		"a new branch":            {"push", "before", strings.Repeat("0", len(fork)), fork},
+		"a force push":            {"push", "before", strings.Repeat("1", len(fork)), fork},
+		"a manual run":            {"workflow_dispatch", "", "", fork},
+	} {
+		output := g.run(0, fakeGo+g.steps(c.event, map[string]string{c.field: c.value, "repository.default_branch": "trunk"}))
+		require.Contains(t, output, "auto: mod tidy\nauto: run ./mine run --manager mine --against "+c.base+"\n", name)
+		require.NotContains(t, output, "soak", name)
+	}
+	require.NotContains(t, g.run(128, fakeGo+g.steps("push", nil)), "--against", "without any base, the job fails")
 }
 
 func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
@@ -94,12 +155,12 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 	g.env = []string{"STORMWATCH_PLAIN=1", "GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=" + summary}
 
 	g.run(0, commitAll)
-	require.Contains(t, g.run(0, g.steps("pull_request")+" leader-moved hung-leader-disk"), "0 new problems, 1 old")
+	require.Contains(t, g.run(0, g.steps("pull_request", nil)+" leader-moved hung-leader-disk"), "0 new problems, 1 old")
 	text, err := os.ReadFile(summary)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "own/mine/main.go", "the pull request that adds the adapter")
 
-	require.Contains(t, g.run(0, g.steps("schedule")), "1 schedule in ", "a night without a tag")
+	require.Contains(t, g.run(0, g.steps("schedule", nil)), "1 schedule in ", "a night without a tag")
 	commit := strings.TrimSpace(g.run(0, "git rev-parse HEAD"))
 	require.Contains(t, g.run(0, "cat night-*/soak.json"), `"against": "`+commit+`"`)
 
@@ -108,7 +169,7 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 	g.editService(strings.NewReplacer(`"sync"`, `"sync"; _ "`+dependency+`"`))
 	g.editService(strings.NewReplacer("values.Store(string(e.", "panic(e.Type); values.Store(string(e."))
 	g.run(0, "go -C .. mod edit -require "+dependency+"@"+version+" && "+commitAll)
-	require.Contains(t, g.run(1, g.steps("pull_request")+" leader-moved"), "no crash: crash in cache.Follow")
+	require.Contains(t, g.run(1, g.steps("pull_request", nil)+" leader-moved"), "no crash: crash in cache.Follow")
 }
 
 // The old service holds a mutex across a wait, and spins once its watch has ended. A second later it reads and watches again.
