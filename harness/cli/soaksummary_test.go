@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/text/encoding/unicode"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -37,6 +38,28 @@ func TestRunAndMergeReadOneFile(t *testing.T) {
 	c = call(t.Context(), "merge", dir, "--known", "typo.txt")
 	require.Equal(t, exitFailed, c.code)
 	require.Regexp(t, `warning: --known: "stale-wach" .* the nearest: stale-watch`, c.stderr)
+}
+
+func TestUnjudgedNeverToleratesAnUndecidedProblem(t *testing.T) {
+	chdirWithFiles(t, map[string]string{"known.txt": "no-keepalive"})
+	undecided := soak.Failure{Oracle: "freshness", Diagnosis: "stale-watch", Baseline: rank.Undecided}
+	accepted := soak.Failure{Oracle: "freshness", Diagnosis: "no-keepalive", Baseline: rank.New}
+
+	for name, c := range map[string]struct {
+		line soak.Line
+		code int
+	}{
+		"a stall":                 {soak.Line{Outcome: record.NotJudged}, exitPassed},
+		"undecided":               {soak.Line{Outcome: record.NotJudged, Failed: []soak.Failure{undecided}}, exitNotJudged},
+		"beside an accepted line": {soak.Line{Outcome: record.Failed, Failed: []soak.Failure{accepted, undecided}}, exitNotJudged},
+	} {
+		c.line.Seed = 2
+		dir := writeShard(t, soak.Shard{}, soak.Line{Seed: 1, Outcome: record.Passed}, c.line)
+		got := call(t.Context(), "merge", dir, "--unjudged", "50%", "--known", "known.txt", "--junit", "night.xml")
+		require.Equal(t, c.code, got.code, name)
+		require.Equal(t, c.code != exitPassed, strings.Contains(got.stderr, "--known:\n  stale-watch\n"), name)
+		require.Equal(t, c.code != exitPassed, strings.Contains(readText(t, "night.xml"), "undecided problems"), name)
+	}
 }
 
 func TestOnlyNewProblemsAreAnnotated(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -46,7 +47,8 @@ func (s *Summary) resultsOfGroups() (results []*harness.Result) {
 	return results
 }
 
-// resultOf returns a line's run, without verdicts. A pass keeps no command, since a night has very many.
+// resultOf returns a line's run, without the verdicts that are in the summary's cases. A pass keeps no command, since a night
+// has very many.
 func resultOf(l Line) harness.Result {
 	r := harness.Result{
 		Scenario: "schedule", Engine: l.Engine, Manager: l.Manager, Workload: l.Workload, Seed: l.Seed, Outcome: l.Outcome, Cause: l.Cause,
@@ -54,6 +56,13 @@ func resultOf(l Line) harness.Result {
 	}
 	if l.Outcome != record.Passed {
 		r.Again = l.Again
+	}
+	for _, f := range l.Failed {
+		if l.Outcome == record.NotJudged && f.Baseline == rank.Undecided {
+			v := f.verdict()
+			v.Known = true
+			r.Verdicts = append(r.Verdicts, v)
+		}
 	}
 	return r
 }

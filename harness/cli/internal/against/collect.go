@@ -50,6 +50,10 @@ func (b *Build) collect(ctx context.Context, s Subject, c *comparison) {
 			return
 		}
 	}
+
+	if ctx.Err() != nil { // neither build is to blame for the runs without a verdict
+		c.undecided = "The comparison was interrupted"
+	}
 }
 
 func (c *collector) runOwn(suspects []record.Verdict) {

@@ -6,6 +6,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -48,6 +49,16 @@ func (s sample) isCutShort() bool {
 		isPaced := v.Rule == rule.BusyLoop && !v.EndedRun
 		isError := slices.Contains(run.ErrorRequirements, v.Oracle) && !isPaced
 		return v.Outcome == record.Failed && (v.BeforeFault || isError)
+	})
+}
+
+// endedBefore reports whether the run may have ended too early to show a failure: before any fault, or by a crash, which leaves no record.
+// A failure that has ended its own run in the same way can be compared with it.
+func (s sample) endedBefore(failure record.Verdict) bool {
+	return len(s.Trials) == 0 && slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool {
+		lostRecord := s.Harm == nil && rank.MayHideFaults(v) // a client that only gives up has a record
+		isSameEnd := rank.MayHideFaults(failure) && failure.BeforeFault == v.BeforeFault
+		return v.Outcome == record.Failed && (v.BeforeFault || lostRecord) && !isSameEnd
 	})
 }
 
