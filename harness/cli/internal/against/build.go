@@ -91,15 +91,9 @@ const listTimeout = 30 * time.Second
 
 // Open finds or builds the old build, checks that it has the manager, and prints how it differs from this one. name is a git revision, or
 // else a program. Its errors are usage errors.
-func Open(ctx context.Context, name string, self Self, out io.Writer) (b *Build, err error) {
-	commit, gitErr := revision.Resolve(ctx, name)
-	if gitErr != nil {
-		if b, err = openProgram(ctx, name, self, out); err != nil {
-			return nil, fmt.Errorf("%w\nNor is it a git revision: %w", err, gitErr)
-		}
-	} else if _, err := exec.LookPath("./" + name); err == nil { // go build mine/main.go leaves today's code as ./main
-		return nil, fmt.Errorf("it is both a git revision and a program; write %s^0 for the revision, or ./%[1]s for the program", name)
-	} else if b, err = buildCommit(ctx, commit, self, out); err != nil {
+func Open(ctx context.Context, name string, self Self, out io.Writer) (*Build, error) {
+	b, err := openRevisionOrProgram(ctx, name, self, out)
+	if err != nil {
 		return nil, err
 	}
 
@@ -115,6 +109,22 @@ func Open(ctx context.Context, name string, self Self, out io.Writer) (b *Build,
 			"the old build has %s, and this one %s", old, self.Timing))
 	}
 	return b, nil
+}
+
+func openRevisionOrProgram(ctx context.Context, name string, self Self, out io.Writer) (*Build, error) {
+	commit, gitErr := revision.Resolve(ctx, name)
+	if gitErr != nil {
+		b, err := openProgram(ctx, name, self, out)
+		if err != nil {
+			return nil, fmt.Errorf("%w\nNor is it a git revision: %w", err, gitErr)
+		}
+		return b, nil
+	}
+
+	if _, err := exec.LookPath("./" + name); err == nil { // go build mine/main.go leaves today's code as ./main
+		return nil, fmt.Errorf("it is both a git revision and a program; write %s^0 for the revision, or ./%[1]s for the program", name)
+	}
+	return buildCommit(ctx, commit, self, out)
 }
 
 // openProgram checks that a program is another build of this one.
