@@ -108,6 +108,11 @@ func TestGoTestOutput(t *testing.T) {
 			test: withOptions(scenarios.Options{Scenarios: []string{"leader-kiled"}}),
 			want: []string{`no scenario is called "leader-kiled"; the nearest: leader-killed`},
 		},
+		{
+			name: "misspelt-list",
+			test: withOptions(scenarios.Options{Scenarios: []string{"pull-request", "pull_request"}}),
+			want: []string{`no scenario is called "pull_request"; the nearest: pull-request`},
+		},
 		{name: "two-options", test: withOptions(scenarios.Options{}, scenarios.Options{}), want: []string{"want at most one"}},
 		{name: "shared-engine", test: withOptions(scenarios.Options{Engine: virtual.New(t, 1)}), want: []string{"leave Engine nil"}},
 		{

@@ -17,6 +17,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
+// pullRequest are the scenarios that are enough for a pull request. docs/track-record/measurements.md refers to their order.
+var pullRequest = []string{
+	"leader-moved", "compacted-while-away", "registration-lease-revoked", "request-faults", "leader-isolated",
+	"close-while-everything-hangs", "auth-token-expired", "registration-lease-lost", "compacted-then-isolated", "hung-leader-disk",
+	"client-blackholed", "quiet-minutes", "long-outages", "only-other-keys-written", "compacted-at-deletion",
+}
+
 // All returns the catalogue, ordered by theme. Unless a scenario lists its own clusters, faults hit alpha, and beta must be unaffected. One
 // member is enough for beta: two more would take a quarter of the total run time, and catch nothing extra.
 func All() []harness.Scenario {
@@ -26,6 +33,7 @@ func All() []harness.Scenario {
 	)
 	for i := range catalogue {
 		catalogue[i].SkipUntested = true
+		catalogue[i].PullRequest = slices.Contains(pullRequest, catalogue[i].Name)
 		if catalogue[i].Clusters == nil {
 			catalogue[i].Clusters = append(clustersOf(3, "alpha"), clustersOf(1, "beta")...)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/selection"
 )
 
 // Catalogue is what a command offers: the managers that it can test and the scenarios that it can run them through.
@@ -108,13 +109,21 @@ func (c Catalogue) scenario(name string) (harness.Scenario, error) {
 	if i := slices.Index(all, name); i >= 0 {
 		return c.Scenarios[i], nil
 	}
-	if len(all) == 0 {
-		return harness.Scenario{}, errNoScenarios
-	}
-	if name == staleLeader {
-		return harness.Scenario{}, fmt.Errorf("no scenario is called %q: %s", name, staleLeaderHint)
-	}
 	return harness.Scenario{}, names.Unknown("scenario", name, all)
+}
+
+// selectScenarios finds the scenarios that a user names, each once. No name means all that need no program.
+func (c Catalogue) selectScenarios(wanted []string) ([]harness.Scenario, error) {
+	if len(wanted) == 0 {
+		wanted = c.inProcessScenarios()
+	}
+	if len(wanted) == 0 || len(c.Scenarios) == 0 {
+		return nil, errNoScenarios
+	}
+	if slices.Contains(wanted, staleLeader) && !slices.Contains(c.scenarioNames(), staleLeader) {
+		return nil, fmt.Errorf("no scenario is called %q: %s", staleLeader, staleLeaderHint)
+	}
+	return selection.Find(c.Scenarios, wanted)
 }
 
 // The manual's name for what several scenarios do, and where to go from there.

@@ -84,11 +84,7 @@ func (ef *explainFlags) subjects(c Catalogue, names []string) (topics []topic, l
 			return topics, nil, err
 		}
 	}
-	tasks, err := scenarioTasks(c, names)
-	for _, t := range tasks {
-		s, _ := c.scenario(t.Scenario.Name) // chosen has found it
-		list = append(list, s)
-	}
+	list, err = c.selectScenarios(names)
 	return topics, list, err
 }
 

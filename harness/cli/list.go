@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/against"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/internal/selection"
 )
 
 func newList(c Catalogue) *cobra.Command {
@@ -25,7 +26,8 @@ func newList(c Catalogue) *cobra.Command {
 			"Marks show the scenarios that run if you name none:\n" +
 			"programs\tfor --exec; some only if the program takes a lock, or its command names credentials\n" +
 			"probes\tin addition, for a program with --probe and --write\n" +
-			"controllers\tinstead, for --kubernetes",
+			"controllers\tinstead, for --kubernetes\n\n" +
+			"Another mark shows the scenarios that the name pull-request stands for.",
 		Example: "  list\n  list | grep 'default for'\n  list --problems\n  list --faults",
 		Args:    noArguments,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -84,9 +86,14 @@ func (c Catalogue) listScenarios() (list []listEntry) {
 		// DefaultFor has the kinds of client whose default scenarios include this one.
 		DefaultFor []string `json:"default_for,omitempty"`
 	}
+	isNameTaken := slices.Contains(c.scenarioNames(), selection.PullRequest)
 	for _, s := range c.Scenarios {
 		defaultFor := c.defaultFor(s)
-		text := s.Name + "\t" + defaultMark(s, defaultFor) + s.Summary
+		marks := defaultMark(s, defaultFor)
+		if s.PullRequest && !isNameTaken {
+			marks += "[in " + selection.PullRequest + "] "
+		}
+		text := s.Name + "\t" + marks + s.Summary
 		if s.Incident != "" {
 			text += "\n\t(" + s.Incident + ")"
 		}

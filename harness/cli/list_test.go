@@ -43,3 +43,25 @@ func TestListMarksDefaultScenarios(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnPullRequestScenarioRemovesTheMarks(t *testing.T) {
+	c := Catalogue{Scenarios: []harness.Scenario{{Name: "calm", PullRequest: true}}}
+	require.Equal(t, "calm\t[in pull-request] ", c.listScenarios()[0].text)
+
+	c.Scenarios = append(c.Scenarios, harness.Scenario{Name: "pull-request"})
+	require.Equal(t, "calm\t", c.listScenarios()[0].text)
+}
+
+func TestRunAndMatrixAcceptPullRequest(t *testing.T) {
+	c := catalogue()
+	c.Scenarios = []harness.Scenario{{Name: "calm", PullRequest: true}, {Name: "other"}}
+
+	tasks, err := scenarioTasks(c, []string{"pull-request", "calm"})
+	require.NoError(t, err)
+	require.Len(t, tasks, 1)
+	require.Equal(t, []string{"run", "calm"}, tasks[0].words)
+
+	m := matrix{catalogue: c}
+	require.NoError(t, m.choose([]string{"pull-request"}, nil))
+	require.Equal(t, c.Scenarios[:1], m.scenarios)
+}

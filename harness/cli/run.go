@@ -3,12 +3,12 @@ package cli
 import (
 	"errors"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
@@ -34,7 +34,7 @@ func newRun(c Catalogue) *cobra.Command {
 		Use:   "run [SCENARIO...]",
 		Short: "Test a program with ready-made scenarios",
 		Long: "Run scenarios against your program, and print its problems and their fixes. Unless you name some, it gets the default " +
-			"scenarios, which list marks. Without a program, a Go manager is tested.\n\n" +
+			"scenarios, which list marks. The name pull-request stands for a short list. Without a program, a Go manager is tested.\n\n" +
 			placeholderHelp + knownHelp + exitStatusHelp,
 		Example: "  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
 			"  run --kubernetes --exec ./controller    # runs twice: no fixed port\n" +
@@ -81,22 +81,10 @@ func newRun(c Catalogue) *cobra.Command {
 	return run
 }
 
-// scenarioTasks makes a task for each named scenario; a repeated name counts once, and no name means all that need no program.
+// scenarioTasks makes a task for each scenario that the names select.
 func scenarioTasks(c Catalogue, names []string) ([]run, error) {
-	if len(names) == 0 {
-		names = c.inProcessScenarios()
-	}
-	if len(names) == 0 {
-		return nil, errNoScenarios
-	}
-	var list []run
-	for i, name := range names {
-		if _, err := c.scenario(name); err != nil {
-			return nil, err
-		}
-		if !slices.Contains(names[:i], name) {
-			list = append(list, run{Spec: runner.Spec{Scenario: runner.ScenarioRef{Name: name}}, words: []string{"run", name}})
-		}
-	}
-	return list, nil
+	selected, err := c.selectScenarios(names)
+	return mapSlice(selected, func(s harness.Scenario) run {
+		return run{Spec: runner.Spec{Scenario: runner.ScenarioRef{Name: s.Name}}, words: []string{"run", s.Name}}
+	}), err
 }

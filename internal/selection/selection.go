@@ -1,0 +1,39 @@
+// Package selection finds the scenarios that a user names, for the commands and for Go tests.
+package selection
+
+import (
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/names"
+)
+
+// PullRequest stands for the scenarios with [harness.Scenario.PullRequest], unless a scenario has this name.
+const PullRequest = "pull-request"
+
+// Find returns the wanted scenarios of a catalogue, each once and in that order.
+func Find(catalogue []harness.Scenario, wanted []string) (found []harness.Scenario, err error) {
+	var known []string
+	byName := map[string][]harness.Scenario{}
+	for _, s := range catalogue {
+		known = append(known, s.Name)
+		byName[s.Name] = []harness.Scenario{s}
+	}
+	members := slices.DeleteFunc(slices.Clone(catalogue), func(s harness.Scenario) bool { return !s.PullRequest })
+	if byName[PullRequest] == nil && len(members) > 0 {
+		known = append(known, PullRequest)
+		byName[PullRequest] = members
+	}
+
+	for _, name := range wanted {
+		if byName[name] == nil {
+			return nil, names.Unknown("scenario", name, known)
+		}
+		for _, s := range byName[name] {
+			if !slices.ContainsFunc(found, func(earlier harness.Scenario) bool { return earlier.Name == s.Name }) {
+				found = append(found, s)
+			}
+		}
+	}
+	return found, nil
+}

@@ -1,0 +1,45 @@
+package selection
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+)
+
+var catalogue = []harness.Scenario{{Name: "moved", PullRequest: true}, {Name: "killed"}, {Name: "hung", PullRequest: true}}
+
+func TestListSelectsEachMemberOnce(t *testing.T) {
+	withOwn := append([]harness.Scenario{{Name: PullRequest}}, catalogue...)
+	for name, test := range map[string]struct {
+		catalogue    []harness.Scenario
+		wanted, want string
+	}{
+		"alone":                   {catalogue, "pull-request", "moved hung"},
+		"with other names":        {catalogue, "hung pull-request killed moved pull-request", "hung moved killed"},
+		"a smaller catalogue":     {catalogue[1:], "pull-request", "hung"},
+		"a scenario of that name": {withOwn, "pull-request", "pull-request"},
+	} {
+		found, err := Find(test.catalogue, strings.Fields(test.wanted))
+		require.NoError(t, err, name)
+
+		var names []string
+		for _, s := range found {
+			names = append(names, s.Name)
+		}
+		require.Equal(t, strings.Fields(test.want), names, name)
+	}
+}
+
+func TestMisspeltListIsSuggested(t *testing.T) {
+	_, err := Find(catalogue, []string{"pullrequest"})
+	require.ErrorContains(t, err, "the nearest: pull-request")
+}
+
+// A gate that runs nothing would be green.
+func TestListWithoutMembersIsUnknown(t *testing.T) {
+	_, err := Find(catalogue[1:2], []string{PullRequest})
+	require.EqualError(t, err, `no scenario is called "pull-request"; the nearest: killed`)
+}
