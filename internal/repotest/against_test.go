@@ -44,12 +44,12 @@ func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 	_, requirements, _ := strings.Cut(readRepoFile(t, "go.mod"), "\n")
 	const goMod = "module example.com/gateway/own\n%s\nrequire %s v0.0.0\nreplace %[2]s => %q\n" +
 		"require example.com/gateway v0.0.0\nreplace example.com/gateway => ..\n"
-	oneSeed := strings.NewReplacer("${n}000000", "7", "${n}999999", "7")
+	shortNight := strings.NewReplacer("${n}000000", "7", "${n}999999", "7", "./mine run ", "./mine run leader-moved ")
 	writeFiles(t, filepath.Join(g.top, "gateway", "own"), map[string]string{
 		"go.mod":       fmt.Sprintf(goMod, requirements, strings.TrimSuffix(module, "/"), root),
 		"go.sum":       readRepoFile(t, "go.sum"),
 		exampleFile:    g.files[exampleFile],
-		"against.sh":   oneSeed.Replace(g.files["against.sh"]),
+		"against.sh":   shortNight.Replace(g.files["against.sh"]),
 		"old-build.sh": g.files["old-build.sh"],
 	})
 	return g
@@ -142,10 +142,22 @@ func TestDocumentedWorkflowFindsEachEventsBase(t *testing.T) {
 		"a manual run":            {"workflow_dispatch", "", "", fork},
 	} {
 		output := g.run(0, fakeGo+g.steps(c.event, map[string]string{c.field: c.value, "repository.default_branch": "trunk"}))
-		require.Contains(t, output, "auto: mod tidy\nauto: run ./mine run --manager mine --against "+c.base+"\n", name)
+		require.Contains(t, output, "auto: mod tidy\nauto: run ./mine run --manager mine --against "+c.base+" pull-request\n", name)
 		require.NotContains(t, output, "soak", name)
 	}
 	require.NotContains(t, g.run(128, fakeGo+g.steps("push", nil)), "--against", "without any base, the job fails")
+}
+
+func TestDocumentedNightSoaksAfterAllScenarios(t *testing.T) {
+	g := newGateway(t, strings.NewReplacer())
+	g.run(0, commitAll+" && git tag v1")
+
+	const fakeGo = `go() { echo "$*"; [ "$3" != "$FAILING" ]; }` + "\n"
+	const allThenSoak = `^run ./mine run --manager mine --against v1 --report \S+ --junit \S+\nrun ./mine soak .*--against v1 `
+	for failing, status := range map[string]int{"neither": 0, "run": 1, "soak": 1} {
+		g.env = []string{"FAILING=" + failing}
+		require.Regexp(t, allThenSoak, g.run(status, fakeGo+g.files["against.sh"]), failing)
+	}
 }
 
 func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
@@ -153,23 +165,30 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 	g := newGateway(t, strings.NewReplacer())
 	summary := filepath.Join(t.TempDir(), "summary.md")
 	g.env = []string{"STORMWATCH_PLAIN=1", "GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=" + summary}
+	gate := func(scenarios string) string {
+		return strings.Replace(g.steps("pull_request", nil), "pull-request", scenarios, 1)
+	}
 
 	g.run(0, commitAll)
-	require.Contains(t, g.run(0, g.steps("pull_request", nil)+" leader-moved hung-leader-disk"), "0 new problems, 1 old")
+	require.Contains(t, g.run(0, gate("leader-moved hung-leader-disk")), "0 new problems, 1 old")
 	text, err := os.ReadFile(summary)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "own/mine/main.go", "the pull request that adds the adapter")
 
 	require.Contains(t, g.run(0, g.steps("schedule", nil)), "1 schedule in ", "a night without a tag")
 	commit := strings.TrimSpace(g.run(0, "git rev-parse HEAD"))
-	require.Contains(t, g.run(0, "cat night-*/soak.json"), `"against": "`+commit+`"`)
+	require.Contains(t, g.run(0, "cat night-*/soak/soak.json"), `"against": "`+commit+`"`)
+	for _, part := range []string{"scenarios", "soak"} {
+		require.Contains(t, g.run(0, "cat night-*/"+part+".xml"), "<testcase ")
+		g.run(0, "test -s night-*/"+part+".html")
+	}
 
 	const dependency = "github.com/mattn/go-shellwords" // any module that Stormwatch does not require
 	version := captures(t, dependency+` (\S+)`, readRepoFile(t, ".ci/tools.mod"))[0]
 	g.editService(strings.NewReplacer(`"sync"`, `"sync"; _ "`+dependency+`"`))
 	g.editService(strings.NewReplacer("values.Store(string(e.", "panic(e.Type); values.Store(string(e."))
 	g.run(0, "go -C .. mod edit -require "+dependency+"@"+version+" && "+commitAll)
-	require.Contains(t, g.run(1, g.steps("pull_request", nil)+" leader-moved"), "no crash: crash in cache.Follow")
+	require.Contains(t, g.run(1, gate("leader-moved")), "no crash: crash in cache.Follow")
 }
 
 // The old service holds a mutex across a wait, and spins once its watch has ended. A second later it reads and watches again.

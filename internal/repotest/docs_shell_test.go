@@ -232,6 +232,10 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		binary, err := s.buildExample()
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
+	case strings.HasPrefix(short, registrationCommand) && !testutil.IsNightly(): // compiled within this module, for the same reason
+		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "./registration"), "%s: %s\n%s", b, c.text, s.output)
+		args := shellWords(strings.TrimPrefix(short, registrationCommand))
+		code = s.execute(t, root, "go", append([]string{"run", filepath.Join(s.dir, registrationFile)}, args...)...)
 	case isShortened && strings.HasPrefix(short, shortGoTest):
 		code = s.runShortTests(t, s.dir, "*_test.go", shellWords(strings.TrimPrefix(short, shortGoTest))...)
 	case short == "go test ./mine" && !testutil.IsNightly():

@@ -173,6 +173,12 @@ const (
 	exampleCommand = "go run ./mine "
 )
 
+// The guide's second program tests a registration.
+const (
+	registrationFile    = "registration/main.go"
+	registrationCommand = "go run ./registration "
+)
+
 // The guide's program imports a package of the reader's service, which is in serviceFile.
 const (
 	serviceFile    = "gateway/internal/cache/cache.go"

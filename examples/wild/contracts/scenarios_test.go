@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// pullRequest are the first ten scenarios of docs/virtual-time.md, without request-faults.
+// pullRequest are the first ten scenarios of the list pull-request, without request-faults.
 var pullRequest = strings.Fields(`leader-moved compacted-while-away registration-lease-revoked leader-isolated close-while-everything-hangs
 	auth-token-expired registration-lease-lost compacted-then-isolated hung-leader-disk`)
 
