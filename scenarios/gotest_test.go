@@ -78,7 +78,7 @@ func TestGoTestOutput(t *testing.T) {
 			},
 			want: []string{
 				`incident: etcd #8673`, `the end of the manager's log:\n.* step 10 `, `step 29 at https://\*+@etcd`,
-				`(?s)step 29.*naive has 2 problems:.*1\. stale-watch: [^\n]*leader-unheard`,
+				`(?s)step 29.*naive has 2 problems:.*1\. stale-watch: .*Seen in: [^\n]*leader-unheard`,
 			},
 		},
 		{

@@ -61,7 +61,7 @@ func TestRemediesAreRecordedWhereTheyHelp(t *testing.T) {
 
 			naive := execute(t, s, managerByName(t, "naive"))
 			advice := report.Problems([]*harness.Result{naive})
-			require.Contains(t, advice, "Fix in the client")
+			require.Contains(t, advice, "\n   Fix: ")
 			require.Equal(t, c.want, strings.Join(naive.Failed()[0].Remedies, " "), naive)
 			require.Equal(t, strings.Contains(c.want, "haproxy"), strings.Contains(advice, "HAProxy"), advice)
 			require.NotContains(t, advice, "Protect")

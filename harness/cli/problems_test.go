@@ -18,8 +18,6 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-const failoverTitle = "It does not leave a bad member in time"
-
 // resultOf returns a run of shop. It has failed if its first verdict has.
 func resultOf(scenario string, verdicts ...record.Verdict) *harness.Result {
 	return &harness.Result{
@@ -70,26 +68,29 @@ func parseKnown(t *testing.T, text string) func(*harness.Result) bool {
 	return func(r *harness.Result) bool { return list.Mark(r.Scenario, r.Outcome, r.Verdicts) }
 }
 
-func TestFailoverProblemsShareTheirFixes(t *testing.T) {
+func TestEachProblemHasItsOwnFix(t *testing.T) {
 	got := belowTable(printer{program: true},
 		resultOf("a", failedVerdict("gentleness", "no-backoff", time.Minute)),
 		resultOf("b", failedVerdict("freshness", "no-keepalive", 2*time.Second), failedVerdict("gentleness", "no-backoff", 0)),
 		resultOf("c", failedVerdict("freshness", "stale-watch", time.Second)),
 		resultOf("d", failedVerdict("freshness", "stale-watch", 3*time.Second), failedVerdict("isolation", "stale-watch", time.Hour)),
 	)
-	stale, _ := describe(t, "stale-watch")
-	keepalive, _ := describe(t, "no-keepalive")
+	stale, staleFix := describe(t, "stale-watch")
+	keepalive, keepaliveFix := describe(t, "no-keepalive")
 	backoff, backoffFix := describe(t, "no-backoff")
-	staleFix, _ := diagnosis.Find("stale-watch")
-	keepaliveFix, _ := diagnosis.Find("no-keepalive")
 	require.Equal(t, `shop has 3 problems:
 
-It does not leave a bad member in time:
-1. `+stale+` (d, c)
+1. `+stale+`
    It was 3s late.
-2. `+keepalive+` (b)
+   It printed: oops
+   Seen in: d, c
+   Fix: `+staleFix+`
+
+2. `+keepalive+`
    It was 2s late.
-   Fix in the client: `+staleFix.Fix+"; "+keepaliveFix.Fix+` (stormwatch explain stale-watch no-keepalive)
+   It printed: oops
+   Seen in: b
+   Fix: `+keepaliveFix+`
 
 3. `+backoff+`
    It was 1m0s late.
@@ -129,9 +130,10 @@ func TestRunEndsWithLinesThatAcceptItsFailures(t *testing.T) {
 func TestRemediesNameTheRunsThatTheyMiss(t *testing.T) {
 	got := belowTable(printer{}, staleRun("silent"), staleRun("pinned", "haproxy"), staleRun("hung", "protect", "haproxy"))
 	require.Contains(t, got, `
-   Fix in the client: check the watch against another member (stormwatch explain stale-watch)
-   Fix without a code change, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy)
-     That does not fix: silent
+   Fix: check the watch against another member (stormwatch explain stale-watch)
+
+Fix without a code change for stale-watch, in most cases: put HAProxy in front of etcd (stormwatch explain haproxy).
+  That does not fix: silent
 `)
 	require.NotContains(t, got, "Protect")
 }
@@ -149,7 +151,7 @@ func TestHAProxyIsOfferedOnlyWhereItApplies(t *testing.T) {
 	require.NotContains(t, belowTable(printer{program: true}, staleRun("silent")), "HAProxy")
 	require.NotContains(t, belowTable(printer{program: true, controller: true}, run), "HAProxy")
 	require.NotContains(t, belowTable(printer{}, run), "--haproxy")
-	require.Contains(t, belowTable(printer{program: true, haproxy: true}, run), "HAProxy has not removed these")
+	require.Contains(t, belowTable(printer{program: true, haproxy: true}, run), "HAProxy has not removed stale-watch")
 }
 
 func TestFailureWithoutDiagnosisPrintsItsEvidence(t *testing.T) {
@@ -228,7 +230,7 @@ func TestKnownProblemHidesNoOther(t *testing.T) {
 		require.False(t, isKnown(resultOf("a", failedVerdict("freshness", "", 0))), text)
 		both := resultOf("a", stale, keepalive)
 		require.False(t, isKnown(both), text)
-		require.Contains(t, belowTable(printer{}, both), "shop has 1 problem:\n\n"+failoverTitle+":\n1. no-keepalive: ")
+		require.Contains(t, belowTable(printer{}, both), "shop has 1 problem:\n\n1. no-keepalive: ")
 		found := findings(resultsError([]*harness.Result{both}))
 		require.Len(t, found, 1)
 		require.Contains(t, found[0].title, "no-keepalive")
@@ -285,15 +287,16 @@ func TestJobSummaryBeginsWithTheProblems(t *testing.T) {
 		"Seen in: a\n\n    run a\n\n", head)
 }
 
-func TestJobSummaryHasOneBlockAboutFailover(t *testing.T) {
+func TestJobSummaryOffersHAProxyOnce(t *testing.T) {
 	var out strings.Builder
 	run := resultOf("a", failedVerdict("freshness", "stale-watch", 0), failedVerdict("gentleness", "no-keepalive", 0))
 	for i := range run.Verdicts {
 		run.Verdicts[i].Remedies = []string{"haproxy"}
 	}
 	printer{}.markdown(&out, []*harness.Result{run})
-	require.Regexp(t, "### "+failoverTitle+`\n\n1\. stale-watch: .*\n2\. no-keepalive: .*\n\nFix in the client: .*\n\nFix without `,
+	require.Regexp(t, `(?s)### 1\. stale-watch: .*### 2\. no-keepalive: .*\n\nFix without a code change for stale-watch, no-keepalive, `,
 		out.String())
+	require.Equal(t, 1, strings.Count(out.String(), "HAProxy"))
 }
 
 func TestSoakAnnotationNamesTheDiagnoses(t *testing.T) {
