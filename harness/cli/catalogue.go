@@ -28,6 +28,7 @@ type Catalogue struct {
 	ForProbes []string
 
 	keys *keys.Loader
+	gate *gate
 }
 
 // check reports every mistake that makes the catalogue unusable.

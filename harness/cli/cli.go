@@ -68,26 +68,33 @@ func Main(c Catalogue) {
 // are still printed. The program must first have called [Child] with the same catalogue.
 func Execute(ctx context.Context, c Catalogue, args []string, stdout, stderr io.Writer) int {
 	out, program := &terminal.StickyWriter{To: stdout}, programName()
+	c.gate = &gate{}
+	var cmd *cobra.Command
 	err := c.check()
 	if err == nil {
 		root := c.command(program)
 		root.SetArgs(args)
 		root.SetOut(terminal.TextWriter{To: out})
 		root.SetErr(terminal.TextWriter{To: stderr})
-		err = root.ExecuteContext(ctx)
+		cmd, err = root.ExecuteContextC(ctx)
 	}
 	if out.Err != nil {
 		err = errors.Join(incompleteError{fmt.Errorf("write the output: %w", out.Err)}, err)
 	}
-	if err == nil {
-		return exitPassed
+
+	code := exitPassed
+	if err != nil {
+		code = exitCode(err)
+		text := shortenLines(strings.TrimSpace(err.Error())) // errors.Join adds line breaks even for empty errors
+		if text != "" {
+			fmt.Fprintf(terminal.TextWriter{To: stderr}, "%s: %s\n", program, text)
+		}
+		annotate(stderr, err, text)
 	}
-	text := shortenLines(strings.TrimSpace(err.Error())) // errors.Join adds line breaks even for empty errors
-	if text != "" {
-		fmt.Fprintf(terminal.TextWriter{To: stderr}, "%s: %s\n", program, text)
+	if c.gate.baseline != "" {
+		c.gate.printVerdict(cmd, code)
 	}
-	annotate(stderr, err, text)
-	return exitCode(err)
+	return code
 }
 
 // shortenLines cuts the middle out of the lines of an error that are too long to read. Any parser may quote its input whole.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -50,6 +51,9 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 	if err := f.readKnown(cmd, c); err != nil {
 		return err
 	}
+	f.gate = c.gate
+	f.gate.baseline = baselinesOf(dirs)
+	f.saveFlags.baseline = f.gate.baseline
 	summary, notes, err := soak.Merge(dirs...)
 	if err != nil {
 		return wrapSoakError(err)
@@ -86,6 +90,18 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 	}
 	drawing := func(to io.Writer, format string) error { return chart.Soak(to, format, &drawn) }
 	return errors.Join(outcomeErr, incomplete, plotOut.draw(drawing))
+}
+
+// baselinesOf names the old builds of some shards; empty if they have none.
+func baselinesOf(dirs []string) string {
+	var names []string
+	for _, dir := range dirs {
+		if params, _ := soak.ReadParams(dir); params.Against != "" { // Merge reports the error
+			names = append(names, describeBaseline(params.Against))
+		}
+	}
+	slices.Sort(names)
+	return strings.Join(slices.Compact(names), " and ")
 }
 
 // checkComplete returns an error if too much is missing for a pass to mean anything.

@@ -118,6 +118,18 @@ func TestMergeWritesItsSummaryAsJSON(t *testing.T) {
 	require.Contains(t, c.stdout, `"gone": null`)
 }
 
+func TestJobSummaryHasTablesOnlyIfVerbose(t *testing.T) {
+	run := failedRun(1, "Kill")
+	run.Margins = []oracle.Margin{{Bound: "calm", Used: 36}}
+	dir := writeShard(t, soak.Shard{}, run)
+	summary := fakeGitHubActions(t)
+
+	call(t.Context(), "merge", dir)
+	require.NotContains(t, readText(t, summary), "3600 %")
+	call(t.Context(), "merge", dir, "--verbose")
+	require.Contains(t, readText(t, summary), "3600 %")
+}
+
 func TestMergePlotsSummary(t *testing.T) {
 	run := failedRun(1, "Kill")
 	run.Margins = []oracle.Margin{{Bound: "calm", Used: 0.5}}

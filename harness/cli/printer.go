@@ -28,7 +28,11 @@ type printer struct {
 	external         bool // its traffic is unknown, so there are no diagnoses
 	schedule         bool // the user has chosen the faults
 	reported         bool // the user has asked for an HTML report
+	gate             bool // the verdict of --against has the counts
 }
+
+// isBrief reports whether to leave out the runs that need no attention.
+func (p printer) isBrief() bool { return p.gate && !p.verbose }
 
 // recoveryLegend follows a table that has a recovery time.
 const recoveryLegend = "(RECOVERY is how long the client took to recover from a fault; BOUND is the limit.)"
@@ -36,10 +40,12 @@ const recoveryLegend = "(RECOVERY is how long the client took to recover from a 
 // print prints a line for each scenario and engine, worst first. The client's problems follow, and then the runs without a verdict,
 // once per cause.
 func (p printer) print(out io.Writer, results []*harness.Result) {
-	table := tableOf(results, p.search)
-	table.Text(out, 2)
-	measured := slices.ContainsFunc(results, func(r *harness.Result) bool { return r.Bound > 0 })
-	if measured && slices.Contains(table.Head, "RECOVERY") {
+	table := p.tableOf(results)
+	if len(table.Rows) > 0 {
+		table.Text(out, 2)
+	}
+	recovery := slices.Index(table.Head, "RECOVERY")
+	if recovery >= 0 && slices.ContainsFunc(table.Rows, func(row []string) bool { return row[recovery] != "-" }) {
 		fmt.Fprintln(out, recoveryLegend)
 	}
 
@@ -55,9 +61,13 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 		case len(group) == 0:
 		case p.verbose || group[0].Outcome == record.NotJudged:
 			printCause(out, group, found)
-		case group[0].Outcome == record.NotAsked:
+		case group[0].Outcome == record.NotAsked && !p.gate:
 			fmt.Fprintf(out, "\nskipped %s: %s\n", problems.Scenarios(group), group[0].Cause)
 		}
+	}
+	skipped := slices.DeleteFunc(slices.Clone(results), func(r *harness.Result) bool { return !isSkipped(r) })
+	if p.isBrief() && len(skipped) > 0 {
+		fmt.Fprintf(out, "\nskipped %s: --verbose says why\n", problems.Scenarios(skipped))
 	}
 	p.printUntested(out, results)
 	fmt.Fprintln(out)
@@ -73,7 +83,9 @@ func (p printer) print(out io.Writer, results []*harness.Result) {
 	for _, note := range notes(results) {
 		fmt.Fprintf(out, "note: %s\n", note)
 	}
-	fmt.Fprintln(out, p.counts(results))
+	if !p.gate {
+		fmt.Fprintln(out, p.counts(results))
+	}
 }
 
 // notes returns the remarks that follow the problems.
@@ -109,7 +121,9 @@ func conflictNotes(results []*harness.Result) (notes []string) {
 
 // markdown prints the count, the client's problems and the table, for the summary of a job.
 func (p printer) markdown(out io.Writer, results []*harness.Result) {
-	fmt.Fprintf(out, "## Stormwatch: %s\n\n", p.counts(results))
+	if !p.gate {
+		fmt.Fprintf(out, "## Stormwatch: %s\n\n", p.counts(results))
+	}
 	p.problemPrinter().PrintMarkdown(out, p.problems(results))
 	for _, line := range append(problems.KnownProblems(results), problems.Untested(results)...) {
 		fmt.Fprintf(out, "%s\n\n", format.EscapeInline(line))
@@ -117,7 +131,9 @@ func (p printer) markdown(out io.Writer, results []*harness.Result) {
 	for _, note := range notes(results) {
 		fmt.Fprintf(out, "Note: %s\n\n", format.EscapeInline(note))
 	}
-	tableOf(results, p.search).Markdown(out)
+	if table := p.tableOf(results); len(table.Rows) > 0 {
+		table.Markdown(out)
+	}
 }
 
 // byCause groups results as [rank.ByCause] does.
@@ -144,11 +160,7 @@ func outcomeCounts(results []*harness.Result) string {
 	if n := counts[record.NotAsked]; n > 0 {
 		text += fmt.Sprintf(", %d skipped", n)
 	}
-	switch {
-	case known == 0:
-	case slices.ContainsFunc(results, func(r *harness.Result) bool { return slices.ContainsFunc(r.Verdicts, wasCompared) }):
-		text += fmt.Sprintf(", %d failed without a new problem", known)
-	default:
+	if known > 0 {
 		text += fmt.Sprintf(", %d failed as known", known)
 	}
 	return text

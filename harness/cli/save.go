@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/junit"
 	"github.com/stormwatch/stormwatch/harness/report/page"
+	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 )
 
 // saveFlags name the files that runs are saved to: an HTML page, JSON for a later report, and JUnit XML.
@@ -20,6 +22,8 @@ type saveFlags struct {
 	page, title, runs, junit string
 	// appendRuns appends to the --record file instead of replacing it.
 	appendRuns bool
+	// baseline names the old build; empty if there is none.
+	baseline string
 }
 
 // titleUsage describes the flag --title.
@@ -42,10 +46,11 @@ const maxFullRecords = 200
 
 // saver saves the runs of a command. A nil saver saves nothing. Its methods are safe for concurrent use.
 type saver struct {
-	page  io.Writer // nil: no page
-	title string    // of the page; empty: the usual one
-	runs  *outFile  // nil: no JSON
-	junit *outFile  // nil: no JUnit XML
+	page     io.Writer // nil: no page
+	title    string    // of the page; empty: the usual one
+	runs     *outFile  // nil: no JSON
+	junit    *outFile  // nil: no JUnit XML
+	baseline string    // empty: no old build
 
 	mu           sync.Mutex // guards what follows
 	cases        junit.Report
@@ -64,7 +69,7 @@ func (s *saveFlags) open(o *outputs) (*saver, error) {
 	if s.page == "" && s.runs == "" && s.junit == "" {
 		return nil, nil
 	}
-	k := &saver{title: s.title}
+	k := &saver{title: s.title, baseline: s.baseline}
 	var page *outFile
 	for _, one := range []struct {
 		flag, name string
@@ -171,12 +176,22 @@ func (s *saver) close(err *error) {
 func (s *saver) write() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	title := s.title
+	var notes []string
+	if s.baseline != "" {
+		if len(s.pageRuns) == 1 {
+			title = cmp.Or(title, lanes.Title(s.pageRuns[0]))
+		}
+		title = cmp.Or(title, "Stormwatch") + ", against " + s.baseline
+		notes = append(notes, "Compared against "+s.baseline)
+	}
+
 	err := s.writeErr
 	if s.page != nil {
-		err = errors.Join(err, page.Write(s.page, s.pageRuns, page.Options{Title: s.title, Summary: s.summary, Most: maxFullRecords}))
+		err = errors.Join(err, page.Write(s.page, s.pageRuns, page.Options{Title: title, Summary: s.summary, Most: maxFullRecords}))
 	}
 	if s.junit != nil {
-		err = errors.Join(err, s.cases.Write(s.junit))
+		err = errors.Join(err, s.cases.Write(s.junit, notes...))
 	}
 	if err != nil {
 		return incompleteError{err}

@@ -67,8 +67,12 @@ func (r *Report) AddAs(caseName string, run report.Run) {
 	r.count(c)
 }
 
-// Write writes the document. It returns an error if w does.
-func (r *Report) Write(w io.Writer) error {
+// Write writes the document, with the notes as the output of each suite. It returns an error if w does.
+func (r *Report) Write(w io.Writer, notes ...string) error {
+	for _, s := range r.suites {
+		s.Output = strings.Join(notes, "\n")
+	}
+
 	_, err := io.WriteString(w, xml.Header)
 	if err == nil {
 		to := xml.NewEncoder(w)
@@ -197,7 +201,8 @@ type document struct {
 type suite struct {
 	Name string `xml:"name,attr"`
 	counts
-	Cases []testCase `xml:"testcase"`
+	Cases  []testCase `xml:"testcase"`
+	Output string     `xml:"system-out,omitempty"`
 
 	class string
 	names map[string]int // how many cases have the name

@@ -9,12 +9,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
-// shortHash is how many digits of a commit's hash the output shows.
-const shortHash = 12
+// ShortHash is how many digits of a commit's hash the output shows.
+const ShortHash = 12
 
 // buildCommit builds the old code of a commit. If a replay build fails, it makes a plain one, as this program does.
 func buildCommit(ctx context.Context, commit string, self Self, out io.Writer) (b *Build, err error) {
-	b = &Build{Name: commit[:shortHash], Commit: commit, mayReplay: self.MayReplay && !self.Replays}
+	b = &Build{Name: commit[:ShortHash], Commit: commit, mayReplay: self.MayReplay && !self.Replays}
 	var notes []string
 	b.Path, notes, err = b.compile(ctx, self.Replays, out)
 	if replayErr := err; replayErr != nil && self.Replays && ctx.Err() == nil {

@@ -110,10 +110,22 @@ func (p *Display) End(name, outcome string, r *harness.Result, brief bool) {
 		cause = ": " + rank.Headline(r.Cause)
 	}
 	p.clear()
-	if p.colour {
+	if p.colour && !r.Known {
 		outcome = terminal.Coloured(r.Outcome, outcome)
 	}
 	fmt.Fprintf(p.out, "%s %s %s in %.1fs%s\n", p.count(), format.Text(name), outcome, r.Wall.Seconds(), format.Text(cause))
+}
+
+// Outcome returns a run's outcome, followed by the checks that failed. Only a run with a new failure has FAILED.
+func Outcome(r *harness.Result) string {
+	checks := strings.Join(rank.AppendChecks(nil, r.Failed()), ", ")
+	switch {
+	case r.Outcome != record.Failed:
+		return terminal.OutcomeText(r.Outcome)
+	case r.Known:
+		return rank.RunStatus(r.Verdicts) + ": " + checks
+	}
+	return terminal.OutcomeText(r.Outcome) + " " + checks
 }
 
 // count formats the number of finished runs and the total.

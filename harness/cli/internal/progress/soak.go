@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
@@ -20,6 +20,7 @@ import (
 // Soak shows a soak's finished runs, speed, failures and remaining time.
 type Soak struct {
 	*Display
+	Known    known.List
 	duration time.Duration // zero: the soak ends with its last seed
 	total    int           // zero: it ends when its time is up
 
@@ -55,25 +56,26 @@ func (s *Soak) Done(l soak.Line) {
 	s.mu.Lock()
 	s.count(l)
 	s.mu.Unlock()
-	outcome := terminal.OutcomeText(l.Outcome)
-	var oracles []string
+
+	r := &harness.Result{Outcome: l.Outcome, Cause: l.Cause, Wall: time.Duration(l.Wall * float64(time.Millisecond))}
+	isSurelyNew := false
 	for _, f := range l.Failed {
-		if !slices.Contains(oracles, f.Oracle) { // it may have failed for several managers
-			oracles = append(oracles, f.Oracle)
+		v := record.Verdict{
+			Outcome: record.Failed, Oracle: f.Oracle, Finding: f.Finding, Rule: f.Rule, Diagnosis: f.Diagnosis, Baseline: f.Baseline,
 		}
+		v.Known = rank.IsExcused(v) || s.Known.Accepts(known.Failure{Verdict: v})
+		mayAcceptCause := func(e known.Entry) bool { return e.Accepts(known.Failure{Verdict: v, Cause: e.Name}) }
+		isSurelyNew = isSurelyNew || !v.Known && !slices.ContainsFunc(s.Known, mayAcceptCause)
+		r.Verdicts = append(r.Verdicts, v)
 	}
-	if len(oracles) > 0 {
-		outcome += " " + strings.Join(oracles, ", ")
+	r.Known = l.Outcome == record.Failed && rank.IsKnown(r.Verdicts)
+
+	outcome := Outcome(r)
+	if !isSurelyNew { // only the summary knows the causes
+		outcome = strings.ToLower(outcome)
 	}
-	for _, status := range rank.Statuses {
-		if slices.ContainsFunc(l.Failed, func(f soak.Failure) bool { return f.Baseline == status }) {
-			outcome += " (" + status + ")"
-			break
-		}
-	}
-	took := time.Duration(l.Wall * float64(time.Millisecond))
 	passed := l.Outcome == record.Passed || l.Outcome == record.NotAsked
-	s.End(fmt.Sprintf("seed %d", l.Seed), outcome, &harness.Result{Outcome: l.Outcome, Cause: l.Cause, Wall: took}, passed)
+	s.End(fmt.Sprintf("seed %d", l.Seed), outcome, r, passed)
 }
 
 // count counts the outcome of a run. The caller holds s.mu.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
@@ -56,5 +57,21 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 				require.Equal(t, c.want, out.String())
 			})
 		})
+	}
+}
+
+func TestSoakProgressKeepsFailedForNewProblems(t *testing.T) {
+	for want, failure := range map[string]soak.Failure{
+		"old: honesty":      {Oracle: "honesty", Baseline: "old"},
+		"known: leaks":      {Oracle: "leaks", Diagnosis: "close-leak"},
+		"failed freshness":  {Oracle: "freshness"}, // its cause may be the known one
+		"FAILED gentleness": {Oracle: "gentleness"},
+	} {
+		var out bytes.Buffer
+		p := NewSoak(&out, soak.Params{First: 1, Last: 1})
+		p.Known = known.Parse([]string{"close-leak", "freshness: Kill"})
+		p.Done(soak.Line{Seed: 1, Outcome: record.Failed, Failed: []soak.Failure{failure}})
+		p.Close()
+		require.Equal(t, "[1/1] seed 1 "+want+" in 0.0s\n", out.String())
 	}
 }

@@ -1,0 +1,44 @@
+package problems
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// GateCounts returns what follows a gate's verdict: how many problems there are, and how many runs passed. noun is what a run is called.
+func GateCounts(results []*harness.Result, noun string) string {
+	all := rank.Problems(results, func(r *harness.Result) []record.Verdict {
+		if rank.RunStatus(r.Verdicts) == rank.Undecided {
+			return r.Failed()
+		}
+		return failures(r)
+	})
+	outcomes := map[record.Outcome]int{}
+	for _, r := range results {
+		outcomes[r.Outcome]++
+	}
+
+	total := format.Plural(len(results)-outcomes[record.NotAsked], noun, noun+"s")
+	text := fmt.Sprintf("%s. %d of %s passed", strings.Replace(rank.Count(all), ";", ":", 1), outcomes[record.Passed], total)
+	isOld := func(p *Problem) bool {
+		return slices.Contains([]string{rank.NoWorse, rank.Old, rank.Known}, rank.Status(p.Verdict))
+	}
+	if slices.ContainsFunc(all, isOld) {
+		text += ", and an old problem can hide a new one in the others"
+	}
+	if outcomes[record.Passed] > 0 || len(all) == 0 {
+		return text
+	}
+
+	first := all[0]
+	if isOld(first) || rank.Status(first.Verdict) == rank.Doubtful { // then the one that keeps most runs from passing
+		first = slices.MaxFunc(all, func(a, b *Problem) int { return NumRuns(a) - NumRuns(b) })
+	}
+	return fmt.Sprintf("%s. First fix “%s”", text, rank.FullName(first.Verdict))
+}
