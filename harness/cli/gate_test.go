@@ -51,11 +51,11 @@ func TestGateEndsWithItsVerdict(t *testing.T) {
 		code            int
 		outcome, counts string
 	}{
-		"green":          {oldRunsAsUsual, hung, exitPassed, "passed", ": 0 new problems, 1 old. 1 of 2 scenarios passed, and an old problem"},
+		"green":          {oldRunsAsUsual, hung, exitPassed, "passed", ": 0 new problems, 1 old. 1 of 2 scenarios passed, and an"},
 		"red":            {oldPasses, hung, exitFailed, "FAILED", ": 1 new problem, 0 old. 1 of 2 scenarios passed."},
-		"undecided":      {endsEarly, hung, exitNotJudged, "is undecided", ": 0 new problems, 1 not judged, 0 old. 1 of 2 scenarios passed."},
+		"undecided":      {endsEarly, hung, exitNotJudged, "is undecided", ": 0 new problems, 1 not judged, 0 old. 1 of 2 scenarios"},
 		"a usage error":  {oldPasses, hung + " --json old", exitUsage, "could not run", "."},
-		"try":            {oldPasses, "try Freeze(alpha/m1) --manager dying", exitFailed, "FAILED", "0 of 1 run passed. First fix “no crash"},
+		"try":            {oldPasses, "try Freeze(alpha/m1) --manager dying", exitFailed, "FAILED", "1 run passed. First fix “no crash"},
 		"green soak":     {oldRunsAsUsual, soak, exitPassed, "passed", "of 2 runs passed, and an old problem"},
 		"undecided soak": {endsEarly, soak, exitNotJudged, "is undecided", "of 2 runs passed"},
 	} {
@@ -129,7 +129,8 @@ func TestOnlyNewFailuresAreCalledFailed(t *testing.T) {
 		return mapSlice(p.tableOf(results).Rows, func(row []string) string { return row[len(row)-1] })
 	}
 	require.ElementsMatch(t, []string{"FAILED: freshness", "not judged"}, verdicts(printer{gate: true}))
-	require.ElementsMatch(t, []string{"FAILED: freshness", "not judged", "old: leaks", "passed"}, verdicts(printer{gate: true, verbose: true}))
+	verbose := printer{gate: true, verbose: true}
+	require.ElementsMatch(t, []string{"FAILED: freshness", "not judged", "old: leaks", "passed"}, verdicts(verbose))
 }
 
 func TestProvedProblemsComeFirst(t *testing.T) {

@@ -3,6 +3,7 @@ package problems
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -14,9 +15,13 @@ import (
 
 // PrintSoak prints an entry for each problem of a soak.
 func PrintSoak(out io.Writer, problems []*Problem) {
-	for _, p := range problems {
-		if rank.Status(p.Verdict) == rank.Old {
-			fmt.Fprintf(out, "%s\n\n", oldSoakLine(p))
+	isOld := func(p *Problem) bool { return rank.Status(p.Verdict) == rank.Old }
+	for i, p := range problems {
+		if isOld(p) {
+			fmt.Fprintln(out, oldSoakLine(p))
+			if !slices.ContainsFunc(problems[i+1:], isOld) {
+				fmt.Fprintln(out)
+			}
 			continue
 		}
 		title, lines := SoakEntry(p)
