@@ -177,13 +177,12 @@ func (s *saver) write() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	title := s.title
-	var notes []string
 	if s.baseline != "" {
 		if len(s.pageRuns) == 1 {
 			title = cmp.Or(title, lanes.Title(s.pageRuns[0]))
 		}
 		title = cmp.Or(title, "Stormwatch") + ", against " + s.baseline
-		notes = append(notes, "Compared against "+s.baseline)
+		s.cases.Note = "Compared against " + s.baseline
 	}
 
 	err := s.writeErr
@@ -191,7 +190,7 @@ func (s *saver) write() error {
 		err = errors.Join(err, page.Write(s.page, s.pageRuns, page.Options{Title: title, Summary: s.summary, Most: maxFullRecords}))
 	}
 	if s.junit != nil {
-		err = errors.Join(err, s.cases.Write(s.junit, notes...))
+		err = errors.Join(err, s.cases.Write(s.junit))
 	}
 	if err != nil {
 		return incompleteError{err}

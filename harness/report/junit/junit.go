@@ -27,6 +27,9 @@ import (
 // Report is a document that runs are added to. The zero value is an empty one. It keeps only what the document needs of each run, not its
 // record.
 type Report struct {
+	// Note is written as the output of each suite.
+	Note string
+
 	counts
 	suites []*suite // in the order of their first runs
 }
@@ -67,10 +70,10 @@ func (r *Report) AddAs(caseName string, run report.Run) {
 	r.count(c)
 }
 
-// Write writes the document, with the notes as the output of each suite. It returns an error if w does.
-func (r *Report) Write(w io.Writer, notes ...string) error {
+// Write writes the document. It returns an error if w does.
+func (r *Report) Write(w io.Writer) error {
 	for _, s := range r.suites {
-		s.Output = strings.Join(notes, "\n")
+		s.Output = r.Note
 	}
 
 	_, err := io.WriteString(w, xml.Header)
