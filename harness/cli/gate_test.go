@@ -51,9 +51,9 @@ func TestGateEndsWithItsVerdict(t *testing.T) {
 		code            int
 		outcome, counts string
 	}{
-		"green":          {oldRunsAsUsual, hung, exitPassed, "passed", ": 0 new problems, 1 old. 1 of 2 scenarios passed, and an"},
+		"green":          {oldRunsAsUsual, hung, exitPassed, "passed", ": 0 new problems, 1 old. 1 of 2 scenarios passed; where"},
 		"red":            {oldPasses, hung, exitFailed, "FAILED", ": 1 new problem, 0 old. 1 of 2 scenarios passed."},
-		"undecided":      {endsEarly, hung, exitNotJudged, "is undecided", ": 0 new problems, 1 not judged, 0 old. 1 of 2 scenarios"},
+		"undecided":      {endsEarly, hung, exitNotJudged, "is undecided", ": 0 new problems, 1 undecided, 0 old. 1 of 2 scenarios"},
 		"a usage error":  {oldPasses, hung + " --json old", exitUsage, "could not run", "."},
 		"try":            {oldPasses, "try Freeze(alpha/m1) --manager dying", exitFailed, "FAILED", "1 run passed. First fix “no crash"},
 		"green soak":     {oldRunsAsUsual, soak, exitPassed, "passed", "of 2 runs passed, and an old problem"},
@@ -110,7 +110,7 @@ func TestGateNamesTheProblemToFixFirst(t *testing.T) {
 	stale := compared("freshness", "stale-watch", rank.Old)
 	leak := compared("leaks", "close-leak", rank.Old)
 	results := []*harness.Result{oldRun("a", stale, leak), oldRun("b", leak), {Outcome: record.NotAsked}}
-	require.Equal(t, ": 0 new problems, 2 old. 0 of 2 scenarios passed, and an old problem can hide a new one in the others. "+
+	require.Equal(t, ": 0 new problems, 2 old. 0 of 2 scenarios passed; where one did not, an old problem can hide a new one. "+
 		"First fix “close-leak”", problems.GateCounts(results, "scenario"))
 
 	results = append(results, resultOf("c", compared("gentleness", "no-backoff", rank.New)))

@@ -25,12 +25,13 @@ func GateCounts(results []*harness.Result, noun string) string {
 	}
 
 	total := format.Plural(len(results)-outcomes[record.NotAsked], noun, noun+"s")
-	text := fmt.Sprintf("%s. %d of %s passed", strings.Replace(rank.Count(all), ";", ":", 1), outcomes[record.Passed], total)
+	count := strings.NewReplacer(";", ":", rank.Undecided, "undecided").Replace(rank.Count(all))
+	text := fmt.Sprintf("%s. %d of %s passed", count, outcomes[record.Passed], total)
 	isOld := func(p *Problem) bool {
 		return slices.Contains([]string{rank.NoWorse, rank.Old, rank.Known}, rank.Status(p.Verdict))
 	}
 	if slices.ContainsFunc(all, isOld) {
-		text += ", and an old problem can hide a new one in the others"
+		text += "; where one did not, an old problem can hide a new one"
 	}
 	if outcomes[record.Passed] > 0 || len(all) == 0 {
 		return text
