@@ -113,14 +113,14 @@ func shortenLines(text string) string {
 func (c Catalogue) command(program string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   program,
-		Short: "Test how your program copes when etcd fails",
-		Long: "Test your program against a real etcd that fails. {alpha} becomes etcd's URLs.\n\n" +
+		Short: "Simulation and chaos tests for code that uses etcd",
+		Long: "Stormwatch is a simulation and chaos test harness for code that uses etcd.\n\n" +
+			"To test a program in any language, give its command to run or try with --exec. " +
 			"More: '" + program + " COMMAND --help', docs/README.md, docs/troubleshooting.md",
-		Example: "  run hung-leader-disk --manager naive    # a scenario finds a bug\n" +
+		Example: "  run hung-leader-disk --manager naive    # finds a stale leader\n" +
+			"  lab --clusters alpha                    # an etcd to break by hand\n" +
 			"  bench --runs 10                         # the failover benchmark\n" +
-			"  etcdctl get --prefix /shop/ -w json > keys.json    # the keys that it needs\n" +
-			"  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
-			"  test ./...    # your Go tests: see docs/quickstart.md",
+			"  soak --for 1m --out night               # at night, for hours",
 		Version: versionText(program),
 		// Execute prints the errors itself, all in one form. After a wrong flag a page of help would hide the error.
 		SilenceErrors: true,

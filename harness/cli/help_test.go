@@ -2,6 +2,7 @@ package cli
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,20 +90,26 @@ func TestHelpFitsTheTerminal(t *testing.T) {
 	require.Less(t, strings.Count(helpAt(t, 100, "run"), "\n"), strings.Count(helpAt(t, 80, "run"), "\n"))
 }
 
-func TestFirstScreenTestsAProgram(t *testing.T) {
-	const example, rows = "\n  stormwatch run --exec './shop --etcd {alpha}' --keys keys.json\n", 24
+func TestRootHelpOpensLikeTheReadme(t *testing.T) {
+	const rows = 24
 	root := helpAt(t, 80)
 	require.Less(t, strings.Count(root, "\n"), rows, "the prompt needs a line too")
-	require.Contains(t, root, example)
-	run := strings.Join(strings.Split(helpAt(t, 80, "run"), "\n")[:rows], "\n")
-	for _, text := range []string{example, "\n  --exec command ", "\n  --keys file ", "\n  --file file "} {
-		require.Contains(t, run, text)
-	}
+
+	readme, err := os.ReadFile("../../README.md")
+	require.NoError(t, err)
+	firstSentence, _, _ := strings.Cut(root, "\n")
+	require.Contains(t, string(readme), "# Stormwatch\n\n"+firstSentence+" ")
+
+	require.Regexp(t, `Examples:\n  stormwatch run .*\n  stormwatch lab .*\n  stormwatch bench .*\n  stormwatch soak .*\n\n`, root)
+	require.Regexp(t, `:\n  run  .*\n  lab  .*\n  bench  .*\n  soak  .*\n\n(?s:.*)Go tests(?s:.*)--exec`, root)
 }
 
-func TestRootHelpShowsTheMainUses(t *testing.T) {
-	for _, example := range []string{"run hung-leader-disk", "bench", "test ./..."} {
-		require.Contains(t, helpAt(t, 80), "\n  stormwatch "+example+" ")
+func TestProgramFlagsFollowTheCore(t *testing.T) {
+	for _, command := range []string{"run", "try", "soak", "bench"} {
+		core, _, ok := strings.Cut(helpAt(t, 80, command), "\nYour program:\n")
+		require.True(t, ok, command)
+		require.Regexp(t, `(?s)\n  --manager .*\n  --engine .*\n  --within `, core, command)
+		require.NotContains(t, core, "\n  --kubernetes ", command)
 	}
 }
 

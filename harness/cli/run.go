@@ -32,14 +32,15 @@ func newRun(c Catalogue) *cobra.Command {
 	var a runFlags
 	run := &cobra.Command{
 		Use:   "run [SCENARIO...]",
-		Short: "Test a program with ready-made scenarios",
-		Long: "Run scenarios against your program, and print its problems and their fixes. Unless you name some, it gets the default " +
-			"scenarios, which list marks. The name pull-request stands for a short list. Without a program, a Go manager is tested.\n\n" +
+		Short: "Run the scenarios, which reproduce real incidents",
+		Long: "Run scenarios against an etcd client, and print its problems and their fixes. Without names, a Go manager gets all " +
+			"scenarios, and a program the default ones, which list marks. The name pull-request stands for a short list.\n\n" +
 			placeholderHelp + knownHelp + exitStatusHelp,
-		Example: "  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
-			"  run --kubernetes --exec ./controller    # runs twice: no fixed port\n" +
-			"  run leader-killed --report page.html    # with stormwatch.yaml\n" +
-			"  run hung-leader-disk --manager naive    # a client with a bug",
+		Example: "  run hung-leader-disk --manager naive    # a client with a bug\n" +
+			"  run leader-killed --engine embedded --report page.html\n" +
+			"  run pull-request --against HEAD^        # your own client's gate\n" +
+			"  run --exec './shop --etcd {alpha}' --keys keys.json\n" +
+			"  run --kubernetes --exec ./controller    # runs twice: no fixed port",
 		ValidArgsFunction: completeWith(c.scenarioCompletions()...),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			client, err := a.clientFlags.resolve(cmd)

@@ -22,8 +22,8 @@ func newTry(c Catalogue) *cobra.Command {
 	var a runFlags
 	try := &cobra.Command{
 		Use:   "try FILE|SCHEDULE",
-		Short: "Test a program with faults that you choose",
-		Long: "Run your program through a schedule of faults, and apply every check. The argument is the schedule, its file, or - for " +
+		Short: "Test a client with faults that you choose",
+		Long: "Run a client through a schedule of faults, and apply every check. The argument is the schedule, its file, or - for " +
 			"standard input.\n\n" +
 			"A schedule has steps with a start and a length, separated by semicolons or line breaks. list --faults prints the " +
 			"faults, and docs/reference/schedules.md has the syntax. A schedule may name a Go manager, a workload and a seed; " +
