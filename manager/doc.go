@@ -1,5 +1,6 @@
 // Package manager keeps guarded watches and one registration on several etcd clusters at once, so that a fault in one
-// cluster never affects the views of the others.
+// cluster never affects the views of the others. It shows that the scenarios can be passed, and is not for production. README.md in this
+// folder has its limits.
 //
 // One [Manager] owns one runtime per cluster, and clusters share nothing but the process:
 //
@@ -22,7 +23,7 @@
 //
 // The manager has no built-in keys: the prefixes that it watches and the keys that it registers are configuration. Package manager/tidb
 // derives TiDB's topology and checkpoints from the views. Package manager/tiproxy has TiProxy's registration, configuration file and
-// metrics queries. Package manager/guard has the guarded watch, which notices a stale member. It is experimental.
+// metrics queries. Package manager/guard has the guarded watch, which notices a stale member.
 //
 // Name servers, TLS files and the shared HTTP client are in this package rather than manager/tiproxy, since they are needed to reach a
 // cluster: they belong to its [Target], changing them changes the target, etcd's connections use them too, and they end with the cluster's

@@ -16,7 +16,7 @@ func protected() harness.Candidate {
 	naive := flawed.Naive()
 	c := naive
 	c.Name = "protected"
-	c.Summary = "Like naive, with the experimental failover.Protect: it leaves a hung member, but not a silent watch on a healthy one."
+	c.Summary = "Like naive, with failover.Protect (not for production): it leaves a hung member, but not a silent watch on a healthy one."
 	c.Proof = "progress-answered-events-withheld"
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := naive.New(s)

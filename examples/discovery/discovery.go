@@ -1,5 +1,5 @@
 // Package discovery finds service instances registered in etcd, one key each under a common prefix. It is a typical first attempt at
-// service discovery: a read and a watch. Only guarded.go uses Stormwatch.
+// service discovery: a read and a watch. Only guarded.go uses Stormwatch. The package is not for production.
 package discovery
 
 import (

@@ -1,7 +1,5 @@
 // Package tidb is the workload of a TiDB cluster: what its programs write to etcd. TiDB servers register themselves, a BR advancer raises a
 // checkpoint, and another TiProxy has a registration that the manager must not touch.
-//
-// This package serves the harness. Programs and tests rarely import it.
 package tidb
 
 import (

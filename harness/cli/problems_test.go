@@ -140,9 +140,9 @@ Fix without a code change for stale-watch, in most cases: put HAProxy in front o
 
 func TestExplainNamesProtectLast(t *testing.T) {
 	for _, name := range []string{"stale-watch", "no-keepalive", "no-require-leader", "no-failover", "no-retry"} {
-		require.Regexp(t, `(?s)\nFix: .*explain haproxy.*experimental.*explain protect.*Neither helps`, explainWith(t, nil, name))
+		require.Regexp(t, `(?s)\nFix: .*explain haproxy.*not for production.*explain protect.*Neither helps`, explainWith(t, nil, name))
 	}
-	require.Regexp(t, `(?s)^# protect: [^\n]*experimental.*It does not help:`, explainWith(t, nil, "protect"))
+	require.Regexp(t, `(?s)^# protect: [^\n]*not for production.*It does not help:`, explainWith(t, nil, "protect"))
 }
 
 func TestHAProxyIsOfferedOnlyWhereItApplies(t *testing.T) {

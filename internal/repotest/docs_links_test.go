@@ -20,7 +20,8 @@ var (
 )
 
 func TestDocumentLinksResolve(t *testing.T) {
-	for _, name := range pages("*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/*.md", "scenarios/*/*.md") {
+	for _, name := range pages("*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/*.md", "scenarios/*/*.md",
+		"manager/*.md", "manager/*/*.md") {
 		for _, m := range link.FindAllStringSubmatch(readRepoFile(t, name), -1) {
 			path, heading, _ := strings.Cut(m[1], "#")
 			if strings.Contains(path, "://") {

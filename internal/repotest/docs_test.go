@@ -44,7 +44,8 @@ const seamsPage = "harness/virtual/SEAMS.md"
 // documents lists the pages whose commands and code are tested. The track record has a separate test. The names in [fixesPage] are those
 // of other libraries, and [commandsPage] has only patterns of commands.
 var documents = slices.DeleteFunc(
-	pages("README.md", "CONTRIBUTING.md", seamsPage, "docs/*.md", "docs/reference/*.md", "docs/track-record/measurements.md"),
+	pages("README.md", "CONTRIBUTING.md", seamsPage, "docs/*.md", "docs/reference/*.md", "docs/track-record/measurements.md",
+		"manager/README.md", "manager/failover/README.md"),
 	func(name string) bool { return name == fixesPage || name == commandsPage },
 )
 

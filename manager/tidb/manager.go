@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
-// Config says how TiDB's keys are watched. The zero value is suitable for production.
+// Config says how TiDB's keys are watched. The zero value has the defaults.
 type Config struct {
 	// Manager configures the underlying manager.Manager. Its Prefixes are watched in addition to TiDB's, and its OnChange is called as
 	// usual.

@@ -1,5 +1,6 @@
 // Package multicluster discovers services in several etcd clusters, whose list may change at any time. Each cluster has its own guarded
 // watch, so a fault in one does not delay the others. manager_test.go runs the package through Stormwatch's scenarios.
+// Like package guard, it is not for production.
 package multicluster
 
 import (

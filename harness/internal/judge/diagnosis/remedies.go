@@ -8,7 +8,7 @@ import (
 )
 
 // A remedy makes a client leave a bad member, without a change to its logic. These names are saved in files and typed by users.
-// Protect is experimental, so only explain names it.
+// Protect is not for production, so only explain names it.
 const (
 	Protect = "protect"
 	HAProxy = "haproxy"
