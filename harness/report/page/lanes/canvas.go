@@ -17,6 +17,7 @@ const (
 	axisHeight    = 26
 	headHeight    = 24 // the name of a cluster
 	titleHeight   = 20 // the name of a manager, if there are several
+	markHeight    = 18 // the labels of failures, below the names of the faults
 	laneGap       = 4
 	charWidth     = 6.3 // the width of a letter, on average
 	markCharWidth = 7   // of a mark, which is bold

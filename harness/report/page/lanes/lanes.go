@@ -78,8 +78,12 @@ func Draw(w io.Writer, run report.Run, o Options) error {
 // draw draws all lanes, from top to bottom.
 func (c *canvas) draw(s scene) {
 	for i, cl := range s.clusters {
-		top := c.lane(headHeight)
-		c.heading(cl, top)
+		c.heading(cl, c.lane(headHeight))
+		top := c.y
+		isOnCluster := func(m mark) bool { return m.cluster == cl.name && m.manager == 0 }
+		if slices.ContainsFunc(s.marks, isOnCluster) {
+			c.y += markHeight
+		}
 		for _, m := range cl.members {
 			c.member(m)
 		}
@@ -96,8 +100,8 @@ func (c *canvas) draw(s scene) {
 			}
 		}
 		for _, m := range s.marks {
-			if m.cluster == cl.name && m.manager == 0 {
-				c.mark(m, top+headHeight, c.y, top+headHeight/2+baseline)
+			if isOnCluster(m) {
+				c.mark(m, top, c.y, top+markHeight/2+baseline/2)
 			}
 		}
 		c.y += laneGap

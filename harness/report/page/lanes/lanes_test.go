@@ -234,3 +234,14 @@ func TestWordsDescribeLanes(t *testing.T) {
 	require.Contains(t, words, "alpha: the view was at most 16.5s old, staler than allowed from 15.35s to 20.00s.")
 	require.Contains(t, words, "beta: the view was at most 0ms old.")
 }
+
+func TestFailureLabelHasItsOwnRow(t *testing.T) {
+	const lineHeight = 14
+	picture := render(t, sample.HungLeader(), lanes.Options{})
+	faults := position(t, picture, `<text class="note" x="\d+" y="(\d+)">HangDisk`)
+	label := position(t, picture, `<text class="mark violation"[^>]* y="(\d+)"`)
+	firstLane := position(t, picture, `<rect class="role [^>]* y="(\d+)"`)
+
+	require.GreaterOrEqual(t, label, faults+lineHeight, "below the names of the faults")
+	require.Less(t, label, firstLane)
+}
