@@ -110,6 +110,7 @@ func TestCrashEndsOnlyItsTrial(t *testing.T) {
 	c := call(t.Context(), "run", "trials", "--manager", "dying", "--json", results)
 	require.Equal(t, exitFailed, c.code, c.stdout+c.stderr)
 	require.Contains(t, c.stdout, "negative Repeat count")
+	require.Regexp(t, `The trial's fault was \w+: .*one watch of the client`, c.stdout)
 	require.Regexp(t, `trials: [1-9]\d* trials? passed, [1-9]`, c.stdout)
 
 	text, err := os.ReadFile(results)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -31,6 +33,7 @@ func (w Worker) runPastCrashes(ctx context.Context, specs []Spec, notify func(wh
 
 		switch {
 		case answers.trial != "":
+			crash.Verdict.Symptom = crash.Verdict.Evidence + describeFaults(answers.trial)
 			crashes := map[string]record.Verdict{answers.trial: crash.Verdict}
 			maps.Copy(crashes, s.Crashes)
 			s.Crashes = crashes
@@ -42,4 +45,14 @@ func (w Worker) runPastCrashes(ctx context.Context, specs []Spec, notify func(wh
 		answers, err = w.runChild(restarts, []Spec{s}, notify)
 	}
 	return answers, err
+}
+
+// describeFaults returns a line for each fault in a trial's schedule. The record of what it hit has ended with the process.
+func describeFaults(schedule string) (lines string) {
+	for _, d := range fault.All() {
+		if strings.Contains(schedule, " "+d.Name+"(") {
+			lines += "\nThe trial's fault was " + d.Name + ": " + strings.TrimPrefix(d.About, "in a trial, ") + "."
+		}
+	}
+	return lines
 }
