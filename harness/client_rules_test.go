@@ -256,6 +256,6 @@ func TestUnusedClusterDoesNotBlockTheVerdict(t *testing.T) {
 	}, harness.Keys(shopKeys))
 	r := execute(t, clusters, client, func(w *harness.World) { w.StartManager() })
 	require.Equal(t, record.Passed, r.Outcome, r)
-	require.Regexp(t, `not tested: its watch or poll of /none/\* got no update; .* with --keys`, r.String())
+	require.Regexp(t, `not tested: its watch or poll of /none/\* got no update; .* with harness.Keys`, r.String())
 	require.Regexp(t, `follows no key in \w+ that could be updated`, fmt.Sprint(r.NotAsked()))
 }

@@ -26,6 +26,7 @@ type stallCase struct {
 	stalls   func(sinceFault time.Duration) bool
 	within   harness.Limits
 	realTime bool
+	builtIn  bool
 	// body runs during the fault. Nil: RequireRecovery.
 	body func(*harness.World, *harness.Injection)
 }
@@ -49,7 +50,7 @@ func (c stallCase) run(t *testing.T) *harness.Result {
 		})
 	}}.New
 
-	s := harness.Scenario{Name: "stalls", Clusters: oneMember, Body: func(w *harness.World) {
+	s := harness.Scenario{Name: "stalls", Clusters: oneMember, SkipUntested: c.builtIn, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
 		w.Sleep(time.Second)
@@ -142,6 +143,11 @@ func TestShortFaultDuringStallsIsNoted(t *testing.T) {
 	sleep := func(w *harness.World, _ *harness.Injection) { w.Sleep(19 * time.Second) }
 	r := stallCase{stalls: limpsUntil(time.Hour), body: sleep}.run(t)
 	require.Contains(t, r.String(), "not tested: failover, since DropProgress ended after 19s, before the limit of ")
+	require.Contains(t, r.String(), "still stalling; keep the fault for ")
+
+	r = stallCase{stalls: limpsUntil(time.Hour), body: sleep, builtIn: true}.run(t)
+	require.Contains(t, r.String(), "not tested: failover, since DropProgress ended after 19s")
+	require.NotContains(t, r.String(), "keep the fault", "the user cannot change a built-in scenario")
 
 	r = stallCase{stalls: limpsUntil(6 * time.Second), body: sleep}.run(t)
 	require.NotContains(t, r.String(), "not tested")

@@ -21,7 +21,8 @@ func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o
 	learning.Name += "-given" // for its logs
 	learning.Body = func(w *World) {
 		if len(w.managers.Workload.Keys) == 0 {
-			w.Abort(run.SkipError("the scenario copies the keys that the client is given, and there are none: add --keys"))
+			advice := run.AdviceIf(c.kind().Separate, ": add --keys")
+			w.Abort(run.SkipError("the scenario copies the keys that the client is given, and there are none" + advice))
 		}
 
 		s.Body(w)

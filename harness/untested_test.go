@@ -2,14 +2,17 @@ package harness_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
 // leasing puts a key under a lease with a TTL in seconds, and revokes the lease at the end. It never renews it.
@@ -42,7 +45,7 @@ func TestPassNamesUntestedParts(t *testing.T) {
 	}{
 		"a reopened watch": {repeating(watching("/peers/", 3*time.Second)), "its watch or poll of /peers/* got no update; add a key"},
 		"a missing key":    {polling(time.Second, time.Second, clientv3.OpGet("/flag")), "its watch or poll of /flag got no update"},
-		"a slow renewal":   {leasing(200), "it has not renewed the lease of /subnets/1; if it does so later, raise --ready-within"},
+		"a slow renewal":   {leasing(200), "it has not renewed the lease of /subnets/1"},
 		"a finished watch": {watching("/task/", time.Second), ""},
 		"an updated range": {watching("/other/", time.Hour), ""},
 	} {
@@ -54,6 +57,7 @@ func TestPassNamesUntestedParts(t *testing.T) {
 				require.NotContains(t, r.String(), "not tested")
 			} else {
 				require.Contains(t, r.String(), "not tested: "+test.want)
+				require.NotContains(t, r.String(), " --", "Go code has no flags")
 			}
 		})
 	}
@@ -65,4 +69,35 @@ func TestLongLeaseIsReportedBeforeItsFirstRenewal(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "the lease of /subnets/1 in alpha lives for 24h0m0s")
 	require.Less(t, r.Record.ManagerReady, 15*time.Second, "the run has waited for a renewal")
+}
+
+func TestSkipAdvisesNoFlagForGoCode(t *testing.T) {
+	renewing := func(ctx context.Context, c *clientv3.Client) error {
+		lease, err := c.Grant(ctx, 10)
+		if err != nil {
+			return err
+		}
+		_, errPut := c.Put(ctx, "/me", "", clientv3.WithLease(lease.ID))
+		_, errRenew := c.KeepAlive(ctx, lease.ID)
+		<-ctx.Done()
+		_, errRevoke := c.Revoke(context.WithoutCancel(ctx), lease.ID)
+		return errors.Join(errPut, errRenew, errRevoke)
+	}
+	starts := func(w *harness.World) { w.StartManager() }
+	deletes := func(w *harness.World) {
+		w.StartManager()
+		w.Cluster("alpha").DeleteKeys()
+	}
+
+	for reason, s := range map[string]harness.Scenario{
+		"copies the keys that the client is given": {Body: starts, KeysPerPrefix: 10},
+		"deletes a key whose value":                {Body: deletes},
+	} {
+		s.Name = "a-test"
+		s.Clusters = oneMember
+		client := harness.NewClient("mine", renewing, harness.Keys(nil))
+		r := harness.Execute(t.Context(), virtual.New(t, 1), s, client, harness.Options{Seed: 1})
+		require.Contains(t, r.Cause, reason)
+		assert.NotContains(t, r.Cause, " --")
+	}
 }

@@ -65,7 +65,7 @@ func TestLargePrefixesFindAnOversizedTransaction(t *testing.T) {
 		"a request per key": {archiver(1, false, keys), record.Passed, "299 copies of the given keys, such as /orders/10"},
 		"shrinking batches": {archiver(1000, true, keys), record.Passed, "299 copies"},
 		"an empty prefix":   {archiver(1000, false, map[string]string{"/limit": "17"}), record.NotAsked, "reads no prefix"},
-		"no keys":           {archiver(1000, false, nil), record.NotAsked, "add --keys"},
+		"no keys":           {archiver(1000, false, nil), record.NotAsked, "and there are none"},
 	} {
 		r := execute(t, s, c.client)
 		require.Equal(t, c.want, r.Outcome, "%s: %s", name, r)

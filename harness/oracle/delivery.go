@@ -19,9 +19,6 @@ func (m *manager) followedRanges() string {
 	return delivery.List(all)
 }
 
-// noUpdates is why the checks of updates are skipped for a manager without a view.
-const noUpdates = "the client followed no key that could be updated; if it begins to later, give it time with --ready-within or --poll"
-
 // followsFrom reports whether the manager needed any update that began at an instant or later.
 func (m *manager) followsFrom(since time.Duration) bool {
 	return slices.ContainsFunc(m.tenures, func(t *tenure) bool {
