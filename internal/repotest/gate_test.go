@@ -26,7 +26,8 @@ func TestGateOutputsMatchGoldenFiles(t *testing.T) {
 	g := newGateway(t, strings.NewReplacer())
 	g.env = []string{"STORMWATCH_PLAIN=1", "GITHUB_ACTIONS="}
 	check := func(name string, status int, scenarios string) {
-		got := g.run(status, "go build -o ../../mine ./mine && PATH=$PWD/../..:$PATH mine run --against HEAD --workers 1 "+scenarios+" 2>&1")
+		got := g.run(status, "go build -o ../../mine ./mine && "+
+			"PATH=$PWD/../..:$PATH mine run --against HEAD --workers 1 "+scenarios+" 2>&1")
 		got = strings.ReplaceAll(gateNoise.ReplaceAllString(got, ""), g.top, "")
 
 		golden := filepath.Join("testdata", "gate-"+name+".txt")
