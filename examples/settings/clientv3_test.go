@@ -23,7 +23,7 @@ func TestClientv3(t *testing.T) {
 	for name, run := range map[string]func(context.Context, *goFixture){
 		"watch": watchEvents, "keepalive": keepalive, "require-leader": requireLeader, "token": expiredToken, "reads": reads,
 		"restore": restore, "lease": leaseLifetime, "lock": lockOwner, "waiter": expiredWaiter, "lock-key": lockKeyLease,
-		"compare": compareAndPut, "backoff": cappedBackoff, "progress": quietProgress,
+		"compare": compareAndPut, "backoff": cappedBackoff, "progress": quietProgress, "previous-value": compactedPreviousValue,
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, virtual.New(t, 1), bound.Production().Brief(), name, func(base *fixture) {
@@ -99,6 +99,21 @@ func must[T any](v T, err error) T {
 		panic(err)
 	}
 	return v
+}
+
+func compactedPreviousValue(ctx context.Context, f *goFixture) {
+	client := f.connect(clientv3.Config{})
+	f.put(value)
+	deleted := must(client.Delete(ctx, key)).Header.Revision
+	deletion := func() *clientv3.Event {
+		return next(f, client.Watch(ctx, key, clientv3.WithRev(deleted), clientv3.WithPrevKV())).Events[0]
+	}
+	require.NotNil(f, deletion().PrevKv)
+
+	must(client.Compact(ctx, deleted))
+	event := deletion()
+	require.Nil(f, event.PrevKv)
+	require.Equal(f, key, string(event.Kv.Key))
 }
 
 func watchEvents(parent context.Context, f *goFixture) {
