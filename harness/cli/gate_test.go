@@ -56,7 +56,7 @@ func TestGateEndsWithItsVerdict(t *testing.T) {
 		"undecided":      {endsEarly, hung, exitNotJudged, "is undecided", ": 0 new problems, 1 undecided, 0 old. 1 of 2 scenarios"},
 		"a usage error":  {oldPasses, hung + " --json old", exitUsage, "could not run", "."},
 		"try":            {oldPasses, "try Freeze(alpha/m1) --manager dying", exitFailed, "FAILED", "1 run passed. First fix “no crash"},
-		"green soak":     {oldRunsAsUsual, soak, exitPassed, "passed", "of 2 runs passed, and an old problem"},
+		"green soak":     {oldRunsAsUsual, soak, exitPassed, "passed", "of 2 runs passed; where one did not"},
 		"undecided soak": {endsEarly, soak, exitNotJudged, "is undecided", "of 2 runs passed"},
 	} {
 		t.Run(name, func(t *testing.T) {

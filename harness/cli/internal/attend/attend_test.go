@@ -65,7 +65,7 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 				}
 			},
 		},
-		"late updates": {fails: true, tried: `^\S+ was behind for 1m\d+s$`, hurt: func(w *harness.World, alpha *harness.Cluster) {
+		"late updates": {fails: true, tried: `^\S+ was behind for (59|1m0)s$`, hurt: func(w *harness.World, alpha *harness.Cluster) {
 			late := w.Inject(fault.DelayWatch(alpha.Leader(), 30*time.Second))
 			w.Sleep(time.Minute)
 			late.Heal()
