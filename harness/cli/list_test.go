@@ -52,7 +52,7 @@ func TestOwnPullRequestScenarioRemovesTheMarks(t *testing.T) {
 	require.Equal(t, "calm\t", c.listScenarios()[0].text)
 }
 
-func TestRunAndMatrixAcceptPullRequest(t *testing.T) {
+func TestRunAcceptsPullRequest(t *testing.T) {
 	c := catalogue()
 	c.Scenarios = []harness.Scenario{{Name: "calm", PullRequest: true}, {Name: "other"}}
 
@@ -60,8 +60,4 @@ func TestRunAndMatrixAcceptPullRequest(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, tasks, 1)
 	require.Equal(t, []string{"run", "calm"}, tasks[0].words)
-
-	m := matrix{catalogue: c}
-	require.NoError(t, m.choose([]string{"pull-request"}, nil))
-	require.Equal(t, c.Scenarios[:1], m.scenarios)
 }

@@ -81,12 +81,22 @@ func newMatrix(c Catalogue) *cobra.Command {
 }
 
 // choose finds the named scenarios and managers; no name means all.
-func (m *matrix) choose(scenarios, managers []string) (err error) {
-	if m.scenarios, err = m.catalogue.selectScenarios(scenarios); err != nil {
-		return err
+func (m *matrix) choose(scenarios, managers []string) error {
+	if len(scenarios) == 0 {
+		scenarios = m.catalogue.inProcessScenarios()
+	}
+	if len(scenarios) == 0 {
+		return errNoScenarios
 	}
 	if len(managers) == 0 {
 		managers = m.catalogue.candidateNames()
+	}
+	for _, name := range scenarios {
+		s, err := m.catalogue.scenario(name)
+		if err != nil {
+			return err
+		}
+		m.scenarios = append(m.scenarios, s)
 	}
 	for _, name := range managers {
 		c, err := m.catalogue.candidate(name)
