@@ -197,7 +197,7 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 			prints: "today v1.2.0", note: "did not reach the build; check with go list -m all",
 		},
 		"a new adapter with a stub": {
-			script: fromLibrary + withStub + "age stub stub; commit ':/!own'",
+			script: fromLibrary + withStub + `printf 'package lib\nconst Age = "stub"' > stub/age.go; commit ':/!own'`,
 			prints: "today stub", note: "own/stub/age.go, own/stub/go.mod",
 		},
 		"a new adapter with an unused stub": {script: withStub + "commit ':/!own'", note: "own/stub/go.mod"},
