@@ -58,7 +58,8 @@ func (s sample) endedBefore(failure record.Verdict) bool {
 	return len(s.Trials) == 0 && slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool {
 		lostRecord := s.Harm == nil && rank.MayHideFaults(v) // a client that only gives up has a record
 		isSameEnd := rank.MayHideFaults(failure) && failure.BeforeFault == v.BeforeFault
-		return v.Outcome == record.Failed && (v.BeforeFault || lostRecord) && !isSameEnd
+		endedEarly := v.BeforeFault || lostRecord
+		return v.Outcome == record.Failed && endedEarly && !isSameEnd
 	})
 }
 

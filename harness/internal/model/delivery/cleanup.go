@@ -34,7 +34,8 @@ func (l *Log) release(isGivenUp func(key string) bool, wasAbsent bool) {
 		delete(l.keys, key)
 
 		hasVanished := wasAbsent || k.lease.refusals > 0 || k.lease.last+k.lease.ttl <= l.now
-		if hasVanished && k.required && slices.Contains(l.ownKeys, key) && !Contains(l.Locks, key) {
+		isRegistration := k.required && slices.Contains(l.ownKeys, key) && !Contains(l.Locks, key)
+		if hasVanished && isRegistration {
 			l.Cleanups = append(l.Cleanups, Cleanup{Key: l.secrets.Hide(key), From: l.now, To: Never, lease: *k.lease})
 		}
 	}
@@ -43,7 +44,8 @@ func (l *Log) release(isGivenUp func(key string) bool, wasAbsent bool) {
 // replaceCleanup lets a new, renewed key take the place of one that was cleaned up.
 func (l *Log) replaceCleanup(key string) {
 	k := l.keys[key]
-	if k != nil && k.required && !k.isSuccessor && !Contains(l.Locks, key) {
+	isRegistration := k != nil && k.required && !Contains(l.Locks, key)
+	if isRegistration && !k.isSuccessor {
 		k.isSuccessor = l.endCleanup(k.added, func(c Cleanup) bool { return l.replaces(k, &leasedKey{lease: &c.lease}) })
 	}
 }
