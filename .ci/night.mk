@@ -107,7 +107,7 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 
 test-haproxy: ## deploy/haproxy.cfg and manager/failover with an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
 	for etcd in 3.5.21 $$(go list -m -f '{{slice .Version 1}}' go.etcd.io/etcd/server/v3); do \
-		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/client/haproxy -all -etcd $$etcd || exit; \
+		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/extensions/programs/haproxy -all -etcd $$etcd || exit; \
 	done
 	PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m -parallel 4 ./manager/internal/failoversockets -skip 'TestMaintenance|TestMove' -all -etcd 3.5.21
 	PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m -parallel 4 ./manager/internal/failoversockets -skip 'TestMaintenance|TestMove' -all
@@ -170,13 +170,13 @@ test-replay-module: ## the same in a user's module, which takes a minute to buil
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1
 
 # Packages with goroutines of our own, where the race detector finds what virtual time cannot show.
-RACE := $(addprefix ./harness/,etcdtest/... embedded point link rpc record schedule internal/client/program internal/client/managers)
-RACE += ./harness/internal/client/controller ./internal/supervisor ./manager/...
+RACE := $(addprefix ./harness/,etcdtest/... embedded point link rpc record schedule internal/client/managers)
+RACE += $(addprefix ./harness/internal/extensions/,programs/program kubernetes/controller) ./internal/supervisor ./manager/...
 
 race: ## the tests that benefit from the race detector; it needs a C compiler
 	STORMWATCH_TIER=long go test -race -timeout 30m $(RACE)
 	go test -race -timeout 30m ./harness/process -processes
-	go test -race -timeout 30m ./harness/internal/programtest ./harness/internal/trials/... -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
+	go test -race -timeout 30m ./harness/internal/programtest ./harness/internal/extensions/trials/... -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
 	go test -race -timeout 30m ./scenarios -run 'TestEachRequestFaultFindsItsBug|TestCheckRunsAfterEachTrial'
 
 # The remaining targets are no steps of make night.

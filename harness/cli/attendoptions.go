@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
-	exec "github.com/stormwatch/stormwatch/harness/internal/client/program"
+	exec "github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 

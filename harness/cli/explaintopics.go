@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/help/chaosfault"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/chaosfault"
 	"github.com/stormwatch/stormwatch/harness/internal/help/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/names"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/help/chaosfault"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/chaosfault"
 	"github.com/stormwatch/stormwatch/harness/internal/help/promise"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 	"github.com/stormwatch/stormwatch/harness/internal/model/check"

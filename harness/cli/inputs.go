@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
 )
 
 // inputFlags name a file that is read, in every command that has them. Those of the program and the engine are part of a testbed.

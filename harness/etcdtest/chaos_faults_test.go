@@ -13,7 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
-	"github.com/stormwatch/stormwatch/harness/internal/help/chaosfault"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/chaosfault"
 )
 
 // effect is what a probe reports when a fault hits the first point that it can.

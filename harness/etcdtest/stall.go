@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
 	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/client/controller"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/controller"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

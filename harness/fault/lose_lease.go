@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/traps"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

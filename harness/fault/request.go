@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/client/controller"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/traps"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/controller"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"

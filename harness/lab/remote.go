@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
 )
 
 // ViewFormat is the name of the format in which a manager says what it believes.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/probes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
 )

@@ -3,7 +3,7 @@ package record
 import (
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 )
 
 // StartTrial records that the run is a trial, or one of the healthy runs before it.

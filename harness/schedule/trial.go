@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/traps"
-	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 )
 
 // The values of [Schedule.Trial].

@@ -1,4 +1,4 @@
-// Package etcd groups the packages that run the clusters, and that intercept, order or fail the requests to them.
+// Package etcd groups the packages that run the clusters, and that intercept the requests to them.
 //
 // They see the client under test only through its traffic. Code that starts a client or reads its state belongs in ../client.
 package etcd

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"os"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
 )
 
 // The conventions of a project that kubebuilder or the Operator SDK has made.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/program"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
 	"github.com/stormwatch/stormwatch/internal/repeats"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/haproxy"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/haproxy"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"

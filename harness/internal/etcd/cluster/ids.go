@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
 )
 
 // scientific matches an id as Prometheus and some JSON encoders print it: 7.30000001e+08.

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

@@ -1,0 +1,89 @@
+package controller
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Drain records the objects as the first API server that answers has them.
+func (g *group) Drain(wait func()) {
+	for _, r := range g.replicas() {
+		r.program.Server.EndWork()
+	}
+	wait()
+
+	for _, r := range g.replicas() {
+		err := r.program.ListObjects()
+		if err == nil {
+			return
+		}
+		g.Run.Note("the API server of replica %d did not list the objects: %v", r.program.Number, err)
+	}
+}
+
+func (g *group) ExtendCheck(result program.CheckResult, await managers.AwaitCheckFunc) (_ program.CheckResult, skip run.SkipError) {
+	limit := g.Run.Elapsed() + objects.DrainTimeout
+	for result.Failure != "" && !result.Broken {
+		r := g.snapshot()
+		healed, _ := managers.CatchUpPeriod(r)
+		until := max(objects.LastProgress(r)+objects.IdleTime, healed+objects.RetryTime)
+		if until <= r.End {
+			break
+		}
+		if limit <= r.End {
+			return result, run.SkipError("the controller had not worked off its backlog; the check still failed: " + result.Failure)
+		}
+
+		result, skip = await(min(until, limit))
+		if skip != "" {
+			break
+		}
+	}
+
+	return result, skip
+}
+
+func (g *group) ProvokeStuck() {
+	g.provoke(record.Annotated, objects.Of(g.snapshot()).Stuck())
+	g.provoke(record.Deleted, objects.Of(g.snapshot()).Controls())
+}
+
+func (g *group) EndScenario() { g.history.Close() }
+
+// provoke annotates or deletes some of a controller's objects, as did says. It blocks while the controller may respond, and records what
+// has become of each.
+func (g *group) provoke(did string, deeds []record.Deed) {
+	running := g.replicas()
+	if len(deeds) == 0 || len(running) == 0 {
+		return
+	}
+	// Only the leader's API server is sure to know where the objects are.
+	leader := slices.IndexFunc(running, func(r *replica) bool { return len(r.program.Leases()) > 0 })
+	replica := running[max(leader, 0)]
+	ctx, cancel := context.WithTimeout(g.Run.Context, objects.ResponseTime+10*g.Run.Timing().RequestTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	defer all.Wait()
+	for _, d := range deeds {
+		all.Go(func() {
+			sent := g.Run.Elapsed()
+			d, err := replica.program.Server.Provoke(ctx, record.Deed{
+				Cluster: d.Cluster, Did: did, Foreign: true, Resource: d.Resource, Name: d.Name, Object: d.Object, UID: d.UID,
+			}, objects.ResponseTime)
+			if err != nil {
+				g.Run.Note("%s could not be %s: %v", d.Object, did, err)
+				return
+			}
+			d.At, d.Done = sent, g.Run.Elapsed()
+			replica.program.Recorder.Deed(d)
+			g.Run.Note("Stormwatch has %s %s to see how the controller responds", did, d.Object)
+		})
+	}
+}

@@ -1,0 +1,99 @@
+// Package controller runs the replicas of a Kubernetes controller as managers, and has the faults on their writes, parents and cache.
+package controller
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/link"
+)
+
+// Kind returns the kind of a client that is a controller.
+func Kind(e program.Exec) managers.Kind { return managers.Replicas(e, kube.LeaseKey(""), newReplica) }
+
+// group is what the replicas of a run share. It is their [managers.Reconciler].
+type group struct {
+	*managers.Group
+	history kube.History
+	hits    hitList
+}
+
+// replicas returns those that are running.
+func (g *group) replicas() (running []*replica) {
+	for _, m := range g.Running() {
+		running = append(running, m.Client().(*replica))
+	}
+	return running
+}
+
+// replica is a program that reaches etcd through an API server of its own.
+type replica struct {
+	managers.Client
+	group   *group
+	program *program.Program
+}
+
+func newReplica(all *managers.Group, p *program.Program, client managers.Client) managers.Client {
+	g, ok := all.Reconciler().(*group)
+	if !ok {
+		g = &group{Group: all}
+	}
+
+	p.History = &g.history
+	p.Recorder.Relayed()
+	return &replica{client, g, p}
+}
+
+// replicaOf returns the replica that a fault is for.
+func replicaOf(p *managers.Process) (*replica, error) {
+	r, ok := managers.ClientOf(p).(*replica)
+	if !ok || r.program.Server == nil {
+		return nil, managers.ErrNoAPIServer
+	}
+	return r, nil
+}
+
+// APILink returns the link between a controller and its API server.
+func APILink(p *managers.Process) (*link.Link, error) {
+	r, err := replicaOf(p)
+	if err != nil {
+		return nil, err
+	}
+	return r.program.Server.Link, nil
+}
+
+func (r *replica) Reconciler() managers.Reconciler { return r.group }
+
+// ExplainStart adds the fix to the error with which controller-runtime refuses to elect a leader outside a cluster.
+func (*replica) ExplainStart(err error) error {
+	if !strings.Contains(err.Error(), "unable to find leader election namespace") {
+		return err
+	}
+
+	const line = `LeaderElectionNamespace: os.Getenv("POD_NAMESPACE"),`
+	return fmt.Errorf("%w\nAdd this line to the options of ctrl.NewManager; Stormwatch sets the variable:\n  %s", err, line)
+}
+
+// FirstMember gives each replica a member of its own if it gets only one, as on the nodes of a control plane.
+func (r *replica) FirstMember(c *cluster.Cluster) int {
+	if r.group.OneEndpoint {
+		return r.group.PlacedIndex(c) + r.program.Number - 1
+	}
+	return r.group.PlacedIndex(c)
+}
+
+func (r *replica) StartControl(ctx context.Context, c *cluster.Cluster) {
+	p := r.program
+	t := p.Run.Timing()
+	ctl := &kube.ControlClient{
+		Server: p.Server, Cluster: c.Name(), Number: p.Number, Every: managers.ControlInterval(t), Timeout: trouble.ControlTimeout(t),
+		Epoch: func() int { return p.Recorder.Doubtful(c.Name()) }, Recorder: p.Recorder, WrittenKeys: r.group.Workload.Prefixes,
+	}
+	p.Run.Go(func(context.Context) { ctl.Run(ctx) })
+}

@@ -1,0 +1,151 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Hit is what a fault has done, with what later faults need to choose their targets.
+type Hit struct {
+	scenario.Hit
+	// parent and reconcile, its number, are zero unless it has hit a single reconcile.
+	parent    *writes.Object
+	reconcile int
+}
+
+func (h Hit) isInReconcileOf(w *writes.Write) bool {
+	return w.Reconcile != nil && h.reconcile == w.Reconcile.Number && h.parent.UID == w.Reconcile.Parent.UID
+}
+
+// hitList has the hits of a run.
+type hitList struct {
+	mu   sync.Mutex
+	list []Hit
+}
+
+// Hits returns what the faults on a controller's writes, parents and cache have done so far.
+func (g *group) Hits() []Hit {
+	g.hits.mu.Lock()
+	defer g.hits.mu.Unlock()
+	return slices.Clone(g.hits.list)
+}
+
+func (g *group) EndFaults(inScenario, hasCheck bool) *scenario.Hits {
+	hits := &scenario.Hits{InScenario: inScenario, HasCheck: hasCheck}
+	counted := map[string]bool{}
+	for _, h := range g.Hits() {
+		hits.List = append(hits.List, h.Hit)
+		if inScenario && !counted[h.Fault] {
+			counted[h.Fault] = true
+			hits.Omitted += len(g.UntriedTargets(h.Fault))
+		}
+	}
+	return hits
+}
+
+func (g *group) addHit(h Hit) {
+	if h.Untested == "" {
+		g.Run.Note("%s", h.Event)
+	}
+	g.hits.mu.Lock()
+	defer g.hits.mu.Unlock()
+	g.hits.list = append(g.hits.list, h)
+}
+
+// addMiss records that a fault has hit nothing, and returns the error with which it is left out.
+func (g *group) addMiss(fault, target, format string, args ...any) error {
+	why := fmt.Sprintf(format, args...)
+	g.addHit(Hit{Hit: scenario.Hit{Fault: fault, Target: target, Untested: why}})
+	return run.SkipError(why)
+}
+
+func (g *group) snapshot() *record.Record { return g.Run.Recorder.Until(g.Run.Elapsed()) }
+
+// reconcileTimeout is how long a fault waits for its write or event. It is also how recent a write must be to be expected again.
+const reconcileTimeout = 30 * time.Second
+
+// The names of the faults that choose their targets.
+const (
+	refuseRequest    = "RefuseRequest"
+	loseResponse     = "LoseResponse"
+	killAfterWrite   = "KillAfterWrite"
+	deleteAfterWrite = "DeleteAfterWrite"
+	delayCache       = "DelayCache"
+)
+
+var rankings = map[string]writes.Ranking{
+	refuseRequest: writes.ForFailure, loseResponse: writes.ForFailure, killAfterWrite: writes.ForKill, deleteAfterWrite: writes.ForDeletion,
+}
+
+// needs says what a controller must do for a fault to have a target.
+var needs = map[string]string{
+	refuseRequest: "changed an object", loseResponse: "changed an object", delayCache: "changed an object that it watches",
+	killAfterWrite: "made several writes for an object of another client", deleteAfterWrite: "worked for several objects of another client",
+}
+
+// UntriedTargets returns the kinds of write, or the resources, that a fault could still try in this run, the most promising first.
+func (g *group) UntriedTargets(fault string) (targets []string) {
+	r := g.snapshot()
+	history, since, hits := writes.Of(r), r.End-reconcileTimeout, g.Hits()
+	if rank := rankings[fault]; rank != nil {
+		undisturbed := func(h *writes.History, w *writes.Write) int { // a write in response to a fault does not come again
+			if slices.ContainsFunc(hits, func(hit Hit) bool { return hit.isInReconcileOf(w) && hit.At <= w.At }) {
+				return -1
+			}
+			return rank(h, w)
+		}
+		for _, k := range history.Kinds(since, undisturbed, g.Seed) {
+			targets = append(targets, k.String())
+		}
+	} else if fault == delayCache {
+		watches := r.ObjectWatches
+		for _, other := range r.Others {
+			watches = slices.Concat(watches, other.ObjectWatches)
+		}
+		targets = history.Resources(since, watches)
+	}
+	return slices.DeleteFunc(targets, func(target string) bool {
+		tries := slices.DeleteFunc(slices.Clone(hits), func(h Hit) bool { return h.Fault != fault || h.Target != target })
+		return len(tries) > 1 || len(tries) == 1 && !tries[0].isWasted(history)
+	})
+}
+
+// isWasted reports whether the user's work has deleted the parent of a hit, and with it any harm. Such a hit gets one more try.
+func (h Hit) isWasted(now *writes.History) bool {
+	return h.reconcile > 0 && h.Fault != deleteAfterWrite && now.WasDeletedSince(h.parent)
+}
+
+// UntriedTarget returns the first of UntriedTargets for a fault on a controller.
+func UntriedTarget(p *managers.Process, fault string) (string, error) {
+	replica, err := replicaOf(p)
+	if err != nil {
+		return "", err
+	}
+	g := replica.group
+	if targets := g.UntriedTargets(fault); len(targets) > 0 {
+		return targets[0], nil
+	}
+	if slices.ContainsFunc(g.Hits(), func(h Hit) bool { return h.Fault == fault }) {
+		return "", run.SkipError(fault + " has nothing more to try")
+	}
+	return "", run.SkipError(fmt.Sprintf("the controller has not %s lately; see docs/kubernetes.md#work-for-the-controller", needs[fault]))
+}
+
+// isSpent reports whether a write is for a parent that a fault has hit already. A new reconcile of it will do if no other parents come.
+func (g *group) isSpent(history *writes.History, w *writes.Write) bool {
+	parent := w.Reconcile.Parent
+	othersCome := slices.ContainsFunc(history.Objects, func(o *writes.Object) bool {
+		return o != parent && o.Resource == parent.Resource && o.Foreign && o.At > g.Run.Elapsed()-reconcileTimeout/3
+	})
+	return slices.ContainsFunc(g.Hits(), func(h Hit) bool {
+		return h.isInReconcileOf(w) || othersCome && h.reconcile > 0 && h.parent.UID == parent.UID
+	})
+}

@@ -1,0 +1,182 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+)
+
+// writeTrap is a fault that waits for one write of a replica.
+type writeTrap struct {
+	*replica // await sets it
+	fault    string
+	kind     writes.Kind
+	// steps is its schedule, with a verb for the kind.
+	steps string
+	// accepts, if not nil, rules some writes of the kind out.
+	accepts func(*writes.History, *writes.Write) bool
+	// act does the harm while the replica waits for its answer, and returns the event. phrase names the write.
+	act func(w *writes.Write, phrase string) (event string, err error)
+
+	mu   sync.Mutex // held while it acts
+	over bool
+	done chan error
+}
+
+// RefuseWrite blocks until the API server has refused a controller's next write of a kind.
+func RefuseWrite(ctx context.Context, p *managers.Process, kind writes.Kind) error {
+	t := &writeTrap{fault: refuseRequest, kind: kind, steps: "0s RefuseRequest(alpha, 1, %s)"}
+	t.act = func(_ *writes.Write, phrase string) (string, error) {
+		return "the API server refused one " + phrase, nil
+	}
+	return t.await(ctx, p, kube.Trap{Before: t.before})
+}
+
+// LoseWriteResponse blocks until a controller's next write of a kind has been applied, and answered with a timeout.
+func LoseWriteResponse(ctx context.Context, p *managers.Process, kind writes.Kind) error {
+	t := &writeTrap{fault: loseResponse, kind: kind, steps: "0s LoseResponse(alpha, 1, %s)"}
+	t.act = func(_ *writes.Write, phrase string) (string, error) {
+		// The error takes an election in etcd. By then the controller's cache shows the write, which a correct retry may rely on.
+		return "the API server lost the response to one " + phrase, t.group.Run.Sleep(t.group.Run.Timing().Election)
+	}
+	return t.await(ctx, p, kube.Trap{After: t.after})
+}
+
+// KillAfterWrite is [managers.Process.Kill] right after a controller's next write of a kind.
+func KillAfterWrite(ctx context.Context, p *managers.Process, kind writes.Kind) (undo func(context.Context) error, err error) {
+	t := &writeTrap{fault: killAfterWrite, kind: kind, steps: "0s for 1s KillAfterWrite(1, %s)"}
+	t.act = func(_ *writes.Write, phrase string) (string, error) {
+		t.program.Server.Link.Strand()
+		return fmt.Sprintf("replica %d was killed right after one %s", t.program.Number, phrase), nil
+	}
+	if err := t.await(ctx, p, kube.Trap{After: t.passAfter}); err != nil {
+		return nil, err
+	}
+	return p.Kill(ctx)
+}
+
+// DeleteAfterWrite blocks until the parent of a controller's next write of a kind has been deleted, before the controller has its answer.
+func DeleteAfterWrite(ctx context.Context, p *managers.Process, kind writes.Kind) error {
+	t := &writeTrap{fault: deleteAfterWrite, kind: kind, steps: "0s DeleteAfterWrite(1, %s)"}
+	t.accepts = func(h *writes.History, w *writes.Write) bool { return writes.ForDeletion(h, w) >= 0 }
+	t.act = func(w *writes.Write, phrase string) (string, error) {
+		return "the parent was deleted right after one " + phrase, t.group.deleteParent(ctx, w.Reconcile.Parent)
+	}
+	return t.await(ctx, p, kube.Trap{After: t.passAfter})
+}
+
+// await sets the trap, and blocks until it has acted. It returns a [run.SkipError] if the write does not come.
+func (t *writeTrap) await(ctx context.Context, p *managers.Process, hooks kube.Trap) (err error) {
+	t.replica, err = replicaOf(p)
+	if err != nil {
+		return err
+	}
+	t.done = make(chan error, 1)
+	defer t.program.Server.Proxy.SetTrap(hooks)()
+	select {
+	case err := <-t.done:
+		return err
+	case <-ctx.Done():
+	case <-time.After(reconcileTimeout):
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.over {
+		return <-t.done
+	}
+	t.over = true
+	what := t.kind.String()
+	if t.kind.Position > 0 {
+		what = "write " + what + " for an object that another client had written"
+	}
+	return t.group.addMiss(t.fault, t.kind.String(), "within %v, replica %d did not get to %s", reconcileTimeout,
+		t.program.Number, what)
+}
+
+// auditLag is how long the audit logs may take to show a write.
+const auditLag = 200 * time.Millisecond
+
+// mayInclude rules most requests out without delaying them.
+func (t *writeTrap) mayInclude(r kube.Request) bool {
+	if t.kind.Position > 0 {
+		return r.Resource != "events"
+	}
+	return r.Resource == t.kind.Resource && (r.Verb == t.kind.Verb || r.Verb == "" && t.kind.Verb != writes.Delete)
+}
+
+// before reports whether the trap has acted on a write that the server has yet to see.
+func (t *writeTrap) before(r kube.Request) bool {
+	if !t.mayInclude(r) || t.group.Run.Sleep(auditLag) != nil { // the controller may have learned of the parent sooner than we
+		return false
+	}
+	history := writes.Of(t.group.snapshot())
+	return t.fire(history, history.Preview(r.Verb, r.Resource, r.Name, r.Body))
+}
+
+// after reports whether the trap has acted on a write that the server has accepted. One that changed nothing is not in the history.
+func (t *writeTrap) after(r kube.Request) (acted bool) {
+	if !t.mayInclude(r) {
+		return false
+	}
+	sent := t.group.Run.Elapsed() - time.Since(r.Arrived)
+	ctx, cancel := context.WithTimeout(t.group.Run.Context, auditLag)
+	defer cancel()
+	_ = run.PollUntil(ctx, auditLag/10, func() bool {
+		history := writes.Of(t.group.snapshot())
+		i := slices.IndexFunc(history.Writes, func(w *writes.Write) bool {
+			isNamed := w.Name == r.Name || r.Verb == writes.Create && (r.Name == "" || strings.HasPrefix(w.Name, r.Name+"/"))
+			return w.Replica == t.program.Number && w.Done >= sent && w.Kind.Resource == r.Resource && isNamed
+		})
+		acted = i >= 0 && t.fire(history, history.Writes[i])
+		return i >= 0
+	})
+	return acted
+}
+
+// passAfter is after for a fault that leaves the response as it is.
+func (t *writeTrap) passAfter(r kube.Request) (lose bool) {
+	t.after(r)
+	return false
+}
+
+// fire acts if the write is the one that the trap waits for, and reports whether it has.
+func (t *writeTrap) fire(history *writes.History, w *writes.Write) bool {
+	group := t.group
+	if !t.kind.Includes(w) || t.accepts != nil && !t.accepts(history, w) || t.kind.After != "" && group.isSpent(history, w) {
+		return false
+	}
+	if !t.mu.TryLock() { // it is acting on another write
+		return false
+	}
+	defer t.mu.Unlock()
+	if t.over {
+		return false
+	}
+	t.over = true
+	hit := Hit{Hit: scenario.Hit{Fault: t.fault, Target: t.kind.String(), At: group.Run.Elapsed(), Steps: fmt.Sprintf(t.steps, t.kind)}}
+	if w.Reconcile != nil {
+		hit.parent = w.Reconcile.Parent
+		hit.Parents = []string{hit.parent.UID}
+		hit.reconcile = w.Reconcile.Number
+	}
+	if t.fault == refuseRequest && w.IsCleanup {
+		hit.RefusedCleanup = w.Kind.String()
+	}
+	var err error
+	if hit.Event, err = t.act(w, history.Phrase(w)); err != nil {
+		t.done <- group.addMiss(t.fault, hit.Target, "%v", err)
+		return false
+	}
+	group.addHit(hit)
+	t.done <- nil
+	return true
+}

@@ -1,0 +1,108 @@
+package kube
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// A controller starts too slowly for trials. So the faults on its writes, parents and cache share a run, and each hits another parent.
+
+// hitReport is what those faults have done in a run.
+type hitReport struct{ *scenario.Hits }
+
+// TraceHits traces each harm among the verdicts on a controller to its fault, and adds what the faults of a scenario have covered. If the
+// run has passed although they hit nothing, untested says why.
+func TraceHits(r *record.Record, outcome record.Outcome, verdicts []record.Verdict) (traced []record.Verdict, untested string) {
+	h := hitReport{r.Scenario.Hits}
+	verdicts = slices.Concat(verdicts, h.cleanupSkips(r))
+	if len(h.List) == 0 {
+		return verdicts, ""
+	}
+	hits := slices.DeleteFunc(slices.Clone(h.List), func(hit scenario.Hit) bool { return hit.Untested != "" })
+	for i := range verdicts {
+		v := &verdicts[i]
+		if v.Outcome != record.Failed || v.Oracle != check.EndState || v.Trigger == rule.NoFault {
+			continue
+		}
+		if hit, ok := h.causeOf(*v, r); ok {
+			if v.Evidence = fmt.Sprintf("after %s, %s", hit.Event, v.Evidence); v.Symptom != "" {
+				v.Symptom = "After " + hit.Event + ":\n" + v.Symptom
+			}
+			if h.InScenario {
+				v.Trial = "cluster alpha 1; " + hit.Steps
+			}
+		}
+	}
+	if !h.InScenario {
+		return verdicts, ""
+	}
+	if len(hits) == 0 && outcome == record.Passed {
+		return verdicts, h.List[0].Untested
+	}
+	for _, note := range h.notes(len(hits)) {
+		verdicts = append(verdicts, run.NewNote(note))
+	}
+	return verdicts, ""
+}
+
+func (h hitReport) notes(hits int) []string {
+	notes := []string{format.Plural(hits, "fault", "faults") + " hit the controller"}
+	if h.Omitted > 0 {
+		notes[0] += fmt.Sprintf(", and there was no time for %d more; another --seed may choose others", h.Omitted)
+	}
+	for _, hit := range h.List {
+		if hit.Untested != "" {
+			notes = append(notes, fmt.Sprintf("tested nothing: %s: %s", hit.Fault, hit.Untested))
+		}
+	}
+	return notes
+}
+
+// causeOf returns the hit on the parent that a failure is about. Of several on that parent, it returns the last one before the failure.
+func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause scenario.Hit, ok bool) {
+	history := writes.Of(r)
+	parent := history.RootAt(v.At) // harm is dated by a write to its object
+	if v.Rule == rule.Check {
+		parent = h.firstNamedParent(history.Parents())
+	}
+	for _, hit := range h.hitsOn(parent) {
+		if !ok || hit.At <= v.At {
+			cause, ok = hit, true
+		}
+	}
+	return cause, ok
+}
+
+// hitsOn returns the hits that may have harmed a parent, which may be nil.
+func (h hitReport) hitsOn(parent *writes.Object) []scenario.Hit {
+	isParent := func(uid string) bool { return parent != nil && uid == parent.UID }
+	return slices.DeleteFunc(slices.Clone(h.List), func(hit scenario.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
+}
+
+// firstNamedParent returns the first of some parents whose name or UID the user's check has printed. It returns nil if the check has also
+// printed one that no fault has hit, since it then seems to list healthy parents too.
+func (h hitReport) firstNamedParent(parents []*writes.Object) (parent *writes.Object) {
+	first := len(h.CheckOutput)
+	for _, o := range parents {
+		names := regexp.QuoteMeta(path.Base(o.Name)) + "|" + regexp.QuoteMeta(o.UID)
+		at := regexp.MustCompile(`\b(` + names + `)\b`).FindStringIndex(h.CheckOutput)
+		switch {
+		case at == nil || o.UID == "":
+		case len(h.hitsOn(o)) == 0:
+			return nil
+		case at[0] < first:
+			parent, first = o, at[0]
+		}
+	}
+	return parent
+}

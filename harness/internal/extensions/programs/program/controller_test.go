@@ -1,0 +1,80 @@
+package program
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// replica returns a replica whose API server has just started, with a thing that it may own.
+func replica(t *testing.T, prefix string) (*Program, *run.Run) {
+	r := run.New(t.Context(), "", bound.Outside(), 0)
+	t.Cleanup(r.End)
+	return &Program{
+		Exec: Exec{Command: "controller"}, Run: r, Recorder: r.Recorder, Log: zap.NewNop(), grants: map[string]*grant{},
+		Workload: &cluster.Workload{Things: []cluster.Thing{{Subject: record.Subject{Name: "leader"}, Prefix: prefix}}},
+		changed:  make(chan struct{}), History: &kube.History{},
+	}, r
+}
+
+// renewalEntry is what the API server notes when the replica holds a Lease object.
+func renewalEntry(lease string) string {
+	now := time.Now().UTC().Format(time.RFC3339Nano)
+	return fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"responseStatus":{"code":200},`+
+		`"objectRef":{"apiGroup":"coordination.k8s.io","resource":"leases","namespace":"mine","name":%q},`+
+		`"responseObject":{"kind":"Lease","spec":{"holderIdentity":"one","leaseDurationSeconds":15,"renewTime":%[1]q}}}`, now, lease)
+}
+
+func TestOwnsSelectsAmongLeaseObjects(t *testing.T) {
+	for prefix, want := range map[string][]string{
+		"/registry/leases/":              {"mine/operator", "mine/beat"},
+		"/registry/leases/mine/operator": {"leader"},
+	} {
+		p, r := replica(t, prefix)
+		for _, lease := range []string{"operator", "operator", "beat"} {
+			p.handleAuditLine(nil, renewalEntry(lease))
+		}
+		require.NoError(t, r.Check())
+		var held []string
+		for _, o := range r.Recorder.Copy().Owned {
+			held = append(held, o.Thing.Name)
+		}
+		require.Equal(t, want, held)
+	}
+}
+
+// So a delayed write does not count against the replica.
+func TestWriteDuringPauseIsBackdated(t *testing.T) {
+	p, r := replica(t, "/registry/leases/")
+	change := func() time.Duration {
+		p.handleAuditLine(nil, fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{"resource":"pods"},`+
+			`"responseStatus":{"code":200},"responseObject":{"kind":"Pod"}}`,
+			time.Now().UTC().Format(time.RFC3339Nano)))
+		return run.FromRecord(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
+	}
+	p.SetPaused(true)
+	pausedAt := r.Elapsed()
+	p.SetPaused(false)
+	require.InDelta(t, pausedAt, change(), float64(time.Millisecond))
+	p.resumedAt = p.resumedAt.Add(-r.Bounds().Calm())
+	require.Greater(t, change(), pausedAt)
+}
+
+// In pods their host names would differ, so this is not the controller's mistake.
+func TestSharedIdentityIsNotJudged(t *testing.T) {
+	first, _ := replica(t, "/registry/leases/")
+	second, r := replica(t, "/registry/leases/")
+	first.Number, second.Number, second.History = 1, 2, first.History
+	first.handleAuditLine(nil, renewalEntry("operator"))
+	second.handleAuditLine(nil, renewalEntry("operator"))
+	require.ErrorContains(t, r.Cause(), `replicas 1 and 2 both hold the lease as "one"`)
+}

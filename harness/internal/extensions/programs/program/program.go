@@ -1,0 +1,256 @@
+// Package program runs a manager that is a separate process: it starts the program, tells it its clusters, and keeps its latest report.
+// The caller decides how long to wait for it, and whether to restart it.
+package program
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/redact"
+	"github.com/stormwatch/stormwatch/internal/supervisor"
+)
+
+// Program is a manager that runs as a child process. Its exported fields are set before it is launched.
+type Program struct {
+	Exec     Exec
+	Run      *run.Run
+	Number   int // the manager's number
+	Workload *cluster.Workload
+	Log      *zap.Logger
+	// ClusterName is what its cluster is called here, whatever the program calls it. Empty: the program's names are used.
+	ClusterName string
+	// In delivers its views if it has no command, View or Ask. OnInputEnd is called when In ends.
+	In         io.Reader
+	OnInputEnd func(error)
+	// ProbeView means that its facts come from the output of its probe.
+	ProbeView bool
+	// Monitor replaces Recorder for the probes of a program on an external cluster.
+	Monitor Monitor
+	// NoFacts means that it shows no facts, so the harness does not wait for any.
+	NoFacts atomic.Bool
+	// Server is the API server of a launched controller, and Recorder receives its audit events. Nil: the program reaches etcd itself.
+	Server   *kube.Server
+	Recorder *record.Recorder
+	// History is shared by all replicas of a controller.
+	History *kube.History
+	// Values are the secrets in the workload's keys.
+	Values redact.Secrets
+
+	secrets redact.Secrets // Values, and those that the user typed; the program may print them
+
+	works    *regexp.Regexp // Exec.Works; nil if there is none
+	instance instance
+	env      []string          // the variables that the harness sets
+	files    map[string]string // as they were last written
+
+	watches sync.Map // for each open watch of a controller, the function that records its end
+
+	inLeads, inCheck atomic.Bool // Exec.Leads or Exec.Check is running
+
+	reportMu sync.Mutex // held while a report is processed, which may take a while
+
+	mu           sync.Mutex // guards the fields below
+	targets      []cluster.Target
+	reports      map[string]report
+	oldReports   map[string]report // its reports before a restart, until it shows data from the cluster again
+	changed      chan struct{}     // gets a signal when reports changes
+	reportErr    error             // what was wrong with the latest view
+	lastValid    time.Time         // when the last valid view arrived
+	lastAsk      time.Time         // when Exec.Ask last exited
+	hasFacts     bool              // it has shown facts
+	hasOwned     bool              // it has owned something
+	process      *supervisor.Program
+	output       supervisor.Log
+	lines        int    // how many lines its log has
+	printsViews  bool   // it has printed a view
+	everReported bool   // it has shown a view, possibly before a restart
+	startedLate  bool   // its first answer had no data
+	stopPolling  func() // stops querying the program
+	stop         func() // ends the program too; nil while it does not run
+
+	probes   probeState
+	leads    *result       // the last run of Exec.Leads; nil before the first
+	nextWork time.Duration // when the next line of work is recorded
+
+	// For a Kubernetes controller replica: the Lease objects that it has held, by key; another Lease object that it uses; and the last
+	// period in which it or its API server was paused.
+	grants              map[string]*grant
+	otherLease          string
+	pausedAt, resumedAt time.Time
+}
+
+// startProcess starts the process of the program, unless until has ended.
+func (p *Program) startProcess(until context.Context, e Exec) (*supervisor.Program, error) {
+	env := slices.Concat(p.env, unbuffered, e.variables())
+	options := supervisor.Options{Command: e.Command, Dir: e.Dir, Env: env, Copy: p.logFile("program")}
+	options.Output = func(line string) { p.recordWork(line); p.handleLine(line) }
+	options.Log = func(line string) { p.recordWork(line); p.log(line) }
+	if e.Job { // it prints no views
+		options.Output = p.log
+	} else if e.View+e.Ask == "" {
+		options.Read = p.flushChecker()
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if until.Err() != nil {
+		return nil, until.Err()
+	}
+	if options.Copy != nil {
+		options.Copy(fmt.Sprintf("stormwatch: started at %.3fs", p.Run.Elapsed().Seconds()))
+	}
+	process, err := supervisor.Start(options)
+	if err != nil {
+		return nil, err
+	}
+	p.process, p.output, p.printsViews = process, supervisor.Log{}, false
+	if !p.Exec.HasFixedClusters() {
+		_ = process.WriteLine(targetsLine(p.targets)) // fails if it has exited or does not read
+	}
+	if e.Job {
+		process.CloseInput()
+	}
+	return process, nil
+}
+
+// Process returns the process that was started last.
+func (p *Program) Process() *supervisor.Program {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.process
+}
+
+// unbuffered makes Python print each line at once.
+var unbuffered = []string{"PYTHONUNBUFFERED=1"}
+
+// flushChecker returns a function that checks whether a program flushes the views it prints.
+func (p *Program) flushChecker() func(read []byte) {
+	blocks, calm := views.NewBufferDetector(time.Now()), p.Run.Bounds().Calm()
+	return func(read []byte) {
+		if err := blocks.Read(time.Now(), read, calm); err != nil {
+			p.rejectReport(err)
+		}
+	}
+}
+
+// targetsLine returns the line that tells a program its complete set of clusters.
+func targetsLine(targets []cluster.Target) string {
+	type cluster struct {
+		Cluster     string   `json:"cluster"`
+		Endpoints   []string `json:"endpoints"`
+		Username    string   `json:"username,omitempty"`
+		Password    string   `json:"password,omitempty"`
+		Certificate string   `json:"certificate,omitempty"`
+		Key         string   `json:"key,omitempty"`
+		Authority   string   `json:"authority,omitempty"`
+	}
+	var all struct {
+		Clusters []cluster `json:"clusters"`
+	}
+	for _, t := range targets {
+		all.Clusters = append(all.Clusters, cluster{t.Cluster, t.Endpoints, t.Username, t.Password, t.Files[0], t.Files[1], t.Files[2]})
+	}
+	line, _ := json.Marshal(all) // cannot fail: only strings
+	return string(line)
+}
+
+// Apply tells the program a new set of clusters.
+func (p *Program) Apply(_ context.Context, targets []cluster.Target) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	unchanged := slices.EqualFunc(p.targets, targets, cluster.Target.Equal)
+	p.targets = targets
+	if unchanged || p.process == nil {
+		return nil
+	}
+	return p.process.WriteLine(targetsLine(targets))
+}
+
+// Close ends the program and blocks until it has fully stopped.
+func (p *Program) Close() error {
+	p.end()
+	if p.Server != nil {
+		p.Server.End()
+	}
+	return nil
+}
+
+func (p *Program) end() {
+	p.mu.Lock()
+	stop := p.stop
+	p.stop = nil
+	p.mu.Unlock()
+	if stop != nil {
+		stop()
+	}
+}
+
+// Kill kills the program at once.
+func (p *Program) Kill() {
+	p.mu.Lock()
+	quiet, process := p.stopPolling, p.process
+	p.mu.Unlock()
+	quiet()
+	process.Kill()
+	p.end()
+}
+
+// Backoff is the delay before the next restart of a program. It follows the kubelet (doBackOff in package kuberuntime): none at first, then
+// longer each time, until a long run resets it.
+type Backoff time.Duration
+
+const (
+	initialBackoff = 10 * time.Second
+	maxBackoff     = 5 * time.Minute
+	backoffReset   = 10 * time.Minute
+)
+
+// Next returns the restart delay for a program that ran for the given time.
+func (b *Backoff) Next(ran time.Duration) (pause time.Duration) {
+	if ran <= backoffReset {
+		pause = time.Duration(*b)
+	}
+	*b = Backoff(min(max(2*pause, initialBackoff), maxBackoff))
+	return pause
+}
+
+// clearReports notes that the program has ended: it owns nothing, and its users see what it last showed.
+func (p *Program) clearReports() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for cluster, r := range p.reports {
+		if _, older := p.oldReports[cluster]; !older {
+			r.view.Health = record.SaysNothing
+			p.oldReports[cluster] = r
+		}
+	}
+	p.reports = map[string]report{}
+}
+
+// Secrets finds the secrets in the program's description and in the workload's keys.
+func (p *Program) Secrets() redact.Secrets { return p.Exec.Secrets().Union(p.Values) }
+
+// hideSecrets keeps the program's secrets out of what is recorded of its output and of its leased keys.
+func (p *Program) hideSecrets(targets []cluster.Target) {
+	p.secrets = p.Secrets()
+	if p.Recorder == nil || p.Exec.Command == "" { // its traffic is not seen
+		return
+	}
+	for _, t := range targets {
+		p.Recorder.UpdateDeliveryLog(t.Cluster, func(l *delivery.Log) { l.HideSecrets(p.secrets) })
+	}
+}

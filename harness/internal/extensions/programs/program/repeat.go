@@ -1,0 +1,106 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/probes"
+	"github.com/stormwatch/stormwatch/internal/supervisor"
+)
+
+// result is the outcome of one run of a repeated command.
+type result struct {
+	from, to time.Duration // instants of the run
+	// output is its standard output, up to supervisor.MaxOutput bytes. It may contain secrets.
+	output string
+	// failure says how it ended and what it printed, without secrets. Empty: it exited with status 0 in time.
+	failure string
+	// status is its exit status, or -1 if it did not start or did not exit in time.
+	status int
+}
+
+// cannotRun reports whether the shell did not find the command, or could not execute it.
+func (r result) cannotRun() bool { return r.status == 126 || r.status == 127 }
+
+// repeat runs a command of e, whose placeholders are filled in, until ctx ends. Runs never overlap, and start at least an interval apart.
+// begin is called before each run. each receives every result, except that of a run which ctx cuts short.
+func (p *Program) repeat(ctx context.Context, e Exec, command string, interval time.Duration, begin func(), each func(result)) {
+	r := commandRunner{program: p, command: command, dir: e.Dir, env: slices.Concat(p.env, e.variables()), timeout: probes.Timeout}
+	defer r.close()
+	for ctx.Err() == nil {
+		next := time.After(interval)
+		if ran := r.run(ctx, begin); ctx.Err() == nil {
+			each(ran)
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// commandRunner runs a command that queries a program, any number of times.
+type commandRunner struct {
+	program      *Program
+	command, dir string
+	env          []string
+	hosts        []string           // reached without a proxy
+	timeout      time.Duration      // of one run
+	runner       *supervisor.Runner // nil before the first run, and after an error
+}
+
+// run runs the command once. begin is called right before.
+func (r *commandRunner) run(ctx context.Context, begin func()) result {
+	p := r.program
+	from := p.Run.Elapsed()
+	var ran supervisor.Result
+	var err error
+	if r.runner == nil {
+		r.runner, err = supervisor.NewRunner(r.command, r.dir, r.env, r.hosts...)
+	}
+	if begin(); err == nil {
+		answered := p.Run.Recorder.Prompt()
+		ran, err = r.runner.Run(ctx, r.timeout)
+		answered(p.Run.Timing().Heartbeat) // a service may finish its work after it has answered
+		if err != nil {
+			r.runner.Close()
+		}
+	}
+	if err != nil {
+		r.runner, ran = nil, supervisor.Result{Status: -1, Failure: err.Error()}
+	}
+	return result{from: from, to: p.Run.Elapsed(), output: string(ran.Output), failure: p.failure(ran, r.timeout), status: ran.Status}
+}
+
+func (r *commandRunner) close() {
+	if r.runner != nil {
+		r.runner.Close()
+	}
+}
+
+// failure says how a run failed, with the first lines that it printed. It is empty if the run succeeded.
+func (p *Program) failure(r supervisor.Result, timeout time.Duration) string {
+	if r.Status == 0 {
+		return ""
+	}
+	how := p.secrets.Hide(r.Failure)
+	if r.TimedOut {
+		how = fmt.Sprint("no answer within ", timeout)
+	}
+	lines := strings.SplitAfterN(strings.TrimSpace(fmt.Sprintf("%s\n%s", r.Log, r.Output)), "\n", failureLines+1)
+	if printed := strings.Join(lines[:min(len(lines), failureLines)], ""); printed != "" {
+		how += ": " + p.excerpt(printed)
+	}
+	return how
+}
+
+// failureLines is how many lines of a failed command's output are kept.
+const failureLines = 10
+
+// excerpt returns a command's output as it may be shown, on one short line.
+func (p *Program) excerpt(output string) string {
+	return strings.Join(strings.Fields(p.printable(output)), " ")
+}

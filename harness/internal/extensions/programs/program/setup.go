@@ -1,0 +1,114 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/internal/supervisor"
+	"github.com/stormwatch/stormwatch/internal/text"
+)
+
+// SetupTimeout is how long Exec.Setup may take, unless Exec.Ready is longer.
+const SetupTimeout = 2 * time.Minute
+
+// RunSetup runs Exec.Setup with the control targets, and blocks until all of its processes are gone. It is called before Launch, which
+// writes the files that hold endpoints again. The error quotes the command's output. ended is called before that output is used, and
+// may add to Values.
+func (p *Program) RunSetup(ctx context.Context, control []cluster.Target, ended func()) error {
+	if why := p.Exec.unreachableReason(p.Exec.Setup, control); why != "" {
+		return run.SkipError("the setup command cannot be run: " + why)
+	}
+
+	p.secrets = p.Secrets()
+	if p.Exec.Kubernetes {
+		server, err := p.startSetupServer(ctx, control)
+		if err != nil {
+			return err
+		}
+		defer server.End()
+		p.useKubeconfig(server.WorkKubeconfig)
+	}
+
+	e, err := p.prepare(control)
+	if err != nil {
+		return err
+	}
+
+	runner, err := supervisor.NewRunner(e.Setup, e.Dir, slices.Concat(p.env, unbuffered, e.variables()), hostsOf(control)...)
+	if err != nil {
+		return err
+	}
+	defer runner.Close()
+
+	timeout := max(SetupTimeout, e.Ready)
+	result, err := runner.Run(ctx, timeout)
+	if err != nil {
+		return fmt.Errorf("run the setup command: %w", err)
+	}
+
+	ended()
+	p.secrets = p.Secrets()
+	output := p.logSetup(result)
+	switch {
+	case result.TimedOut:
+		return fmt.Errorf("the setup command did not exit within %v; %s\nIf it needs longer, raise --ready-within", timeout, output)
+	case result.Status != 0:
+		return fmt.Errorf("the setup command failed: %s; %s", result.Failure, output)
+	}
+	return nil
+}
+
+// hostsOf returns the hosts of the endpoints, each once. Those of a control target are the members' own, which an engine's user may choose.
+func hostsOf(targets []cluster.Target) (hosts []string) {
+	for _, target := range targets {
+		for _, endpoint := range target.Endpoints {
+			parsed, err := url.Parse(endpoint)
+			if err == nil && !slices.Contains(hosts, parsed.Hostname()) {
+				hosts = append(hosts, parsed.Hostname())
+			}
+		}
+	}
+	return hosts
+}
+
+// startSetupServer starts an API server for the setup of a controller. Those of the replicas start later, and faults can hit them.
+func (p *Program) startSetupServer(ctx context.Context, control []cluster.Target) (*kube.Server, error) {
+	settings, err := p.apiServerSettings("setup", control)
+	if err != nil {
+		return nil, err
+	}
+
+	return kube.Start(ctx, settings)
+}
+
+// logSetup adds the output of the setup command to the run's logs, and describes it without secrets.
+func (p *Program) logSetup(r supervisor.Result) string {
+	keep := p.Run.Logs.Lines("setup")
+
+	var log supervisor.Log
+	for _, stream := range [][]byte{r.Output, r.Log} {
+		for line := range strings.Lines(string(stream)) {
+			line = strings.TrimRight(line, "\r\n")
+			log.Add(text.WithoutEscapes(line))
+			if keep != nil {
+				keep(line)
+			}
+		}
+	}
+
+	lines := log.Lines()
+	if len(lines) == 0 {
+		return "it has printed nothing"
+	}
+	for i, line := range lines {
+		lines[i] = p.printable(line)
+	}
+	return "it has printed:\n" + strings.Join(lines, "\n")
+}

@@ -1,0 +1,208 @@
+package trials
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// jobLog has what each run of a job has done. It keeps no values, which may be secret. It is safe for concurrent use.
+type jobLog struct {
+	clusters int // how many the job was given; it does not change
+
+	mu    sync.Mutex
+	runs  []*runLog
+	steps int
+	// running means that the job has a process. Other requests are those of the check.
+	running bool
+	// lastRequest is when the job last sent one, other than a renewal.
+	lastRequest time.Duration
+}
+
+// runLog has the events from the start of one process to that of the next.
+type runLog struct {
+	began   time.Duration
+	events  []*event
+	revoked bool // leases were revoked during or after it
+}
+
+// event is a request if it has a step, and otherwise a complete line.
+type event struct {
+	record.StoryLine
+	cluster string
+	request request.Request
+	wrote   bool
+	// secret means that the key holds a secret.
+	secret bool
+}
+
+func (r *runLog) hasWritten() bool {
+	return slices.ContainsFunc(r.events, func(e *event) bool { return e.wrote })
+}
+
+func (l *jobLog) beginRun(at time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.runs = append(l.runs, &runLog{began: at})
+	l.running = true
+}
+
+// add adds an event to the current run, which is its actor if byJob is set.
+func (l *jobLog) add(e *event, byJob bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if byJob && !l.running {
+		return
+	}
+
+	if byJob {
+		e.Actor = fmt.Sprintf("run %d", len(l.runs))
+	}
+	if e.request.Method != "" {
+		l.steps++
+		e.Step = l.steps
+	}
+
+	current := l.runs[len(l.runs)-1]
+	current.events = append(current.events, e)
+}
+
+func (l *jobLog) addLine(line record.StoryLine) { l.add(&event{StoryLine: line}, false) }
+
+func (l *jobLog) addRevocation(result string) {
+	l.addLine(record.StoryLine{Action: "leases expire", Result: result})
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.runs[len(l.runs)-1].revoked = true
+}
+
+func (l *jobLog) addExit(exit managers.JobExit) {
+	line := record.StoryLine{Action: "ends", Result: exit.Status}
+	switch {
+	case exit.Killed:
+		line.Result = "killed while it waits for a response"
+		line.Fault = true
+	case exit.Hung:
+		line.Result = "killed, since its time is up"
+	case exit.Crashed:
+		line.Action = "crashes"
+	}
+
+	l.add(&event{StoryLine: line}, true)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.running = false
+}
+
+// observe logs the requests to a cluster, each with etcd's own result, which a fault may keep from the job.
+// Faults name the request that they hit, so they get its kind without secrets.
+func (l *jobLog) observe(c *cluster.Cluster, hideSecrets func(string) string) {
+	cluster.Requests(c).Observe(func(call *intercept.Call, trapped bool) {
+		e := &event{cluster: c.Name(), request: call.Request}
+		e.Fault = trapped
+
+		shown := call.Keys
+		shown.Key = hideSecrets(shown.Key)
+		if shown != call.Keys {
+			e.secret = true
+			call.Key = request.Pattern(shown)
+		}
+		l.add(e, true)
+		if call.Method != "LeaseKeepAlive" {
+			l.noteRequest(cluster.Requests(c).Run.Elapsed())
+		}
+
+		apply := call.Apply
+		call.Apply = func(ctx context.Context) (any, error) {
+			response, err := apply(ctx)
+
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			if err == nil || ctx.Err() == nil { // otherwise the job has not waited for it
+				e.Result = explore.DescribeResult(response, err)
+			}
+			e.wrote = err == nil && isChange(e.request.Class(), response)
+			return response, err
+		}
+	})
+}
+
+func (l *jobLog) noteRequest(at time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastRequest = at
+}
+
+func (l *jobLog) lastRequestAt() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastRequest
+}
+
+// isChange reports whether a request has changed anything but leases.
+func isChange(class request.Class, response any) bool {
+	switch r := response.(type) {
+	case *pb.DeleteRangeResponse:
+		return r.GetDeleted() > 0
+	case *pb.TxnResponse:
+		return slices.ContainsFunc(r.GetResponses(), func(op *pb.ResponseOp) bool {
+			return op.GetResponsePut() != nil || isChange(class, op.GetResponseDeleteRange()) || isChange(class, op.GetResponseTxn())
+		})
+	}
+
+	return class == request.Write
+}
+
+// hasRequest reports whether the last run has sent one.
+func (l *jobLog) hasRequest() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.runs[len(l.runs)-1].events, func(e *event) bool { return e.Step > 0 })
+}
+
+// writes counts the requests with which the last run has changed etcd.
+func (l *jobLog) writes() (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	for _, e := range l.runs[len(l.runs)-1].events {
+		if e.wrote {
+			n++
+		}
+	}
+	return n
+}
+
+// traffic returns the requests of the first run.
+func (l *jobLog) traffic() *trial.JobTraffic {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+
+	t := &trial.JobTraffic{Secret: map[trial.Site]bool{}}
+	for _, e := range l.runs[0].events {
+		if e.Step == 0 {
+			continue
+		}
+
+		site := trial.Site{Cluster: e.cluster, Manager: 1, Kind: e.request.Kind, Startup: true}
+		t.Requests = append(t.Requests, site)
+		if e.secret {
+			t.Secret[site] = true
+		}
+	}
+	return t
+}

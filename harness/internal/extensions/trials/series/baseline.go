@@ -1,0 +1,166 @@
+package series
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// baseline is what a client does on some clusters without a fault. Trials on such clusters are judged against it.
+type baseline struct {
+	clusters []engine.Spec
+	// aborted is the result of a run that ended early. If it is not nil, the fields below are incomplete.
+	aborted *Result
+
+	profile *trials.Profile
+	// job is nil unless the client is a job.
+	job *trial.JobPlan
+	// control is the result of a trial without a fault.
+	control *Result
+	// unchecked has the items that only some of the runs had, and unsteadySites counts such kinds of request.
+	unchecked     []trial.Item
+	unsteadySites int
+}
+
+// measureBaseline makes two healthy runs, and a trial without a fault. The names of their logs begin with prefix.
+func (s *series) measureBaseline(clusters []engine.Spec, prefix string) *baseline {
+	b := &baseline{clusters: clusters}
+	noFault := Scenario{Clusters: clusters, Run: s.RunWithoutFault}
+
+	var profiles [2]trials.Profile
+	var results [2]*Result
+	s.forEach(len(profiles), func(i int) {
+		results[i] = s.run(noFault, fmt.Sprintf("%shealthy-%d", prefix, i+1), &trials.Run{Healthy: true, Profile: &profiles[i]})
+	})
+	if s.Kind.Exec.Job {
+		b.learnJob(profiles, results)
+		return b
+	}
+
+	for i, r := range results {
+		if profiles[i].Setup == nil {
+			b.aborted = r
+			return b
+		}
+	}
+	b.keepCommon(profiles[0], profiles[1])
+
+	b.control = s.run(noFault, prefix+"control", &trials.Run{Profile: b.profile})
+	if endedEarly(b.control) {
+		b.aborted = b.control
+		return b
+	}
+	b.dropUnreached()
+
+	if len(b.profile.Baseline.Least) == 0 && !s.HasCheck {
+		const why = "the client has nothing that a trial could require, such as a watch, a leased key or a probe"
+		b.aborted = s.NotJudged(run.SkipError(why))
+		return b
+	}
+	b.aborted = s.runQuietControl(clusters, prefix+"quiet", b.profile)
+
+	return b
+}
+
+// endedEarly reports whether a trial without a fault has not shown what the client reaches.
+func endedEarly(control *Result) bool {
+	if control.Outcome == record.NotJudged || trialOf(control).From == 0 {
+		return true
+	}
+
+	crashed := func(v record.Verdict) bool { return v.Oracle == run.NoCrash.String() && v.Rule != rule.BusyLoop } // a paced loop goes on
+	return slices.ContainsFunc(control.Failed(), crashed)
+}
+
+// keepCommon keeps what both healthy runs have shown.
+func (b *baseline) keepCommon(first, second trials.Profile) {
+	b.profile = &trials.Profile{
+		Setup:    first.Setup,
+		Baseline: trial.Common(first.Baseline, second.Baseline),
+		Startup:  min(first.Startup, second.Startup),
+		Length:   max(first.Length, second.Length),
+	}
+	for _, site := range first.Sites {
+		if slices.Contains(second.Sites, site) {
+			b.profile.Sites = append(b.profile.Sites, site)
+		}
+	}
+
+	b.unsteadySites = max(len(first.Sites), len(second.Sites)) - len(b.profile.Sites)
+	b.unchecked = trial.UnsteadyViews(first.Baseline, second.Baseline)
+}
+
+// dropUnreached drops as few items as it takes for the control trial to pass, starting with those that it lacked last.
+func (b *baseline) dropUnreached() {
+	var dropped []trial.Item
+	isDropped := func(g trial.Gap) bool { return slices.Contains(dropped, g.Item) }
+
+	t := b.control.Record.Trial
+	for _, sample := range slices.Backward(t.Samples) {
+		if _, recovered := t.Recovery(b.control.Record.ManagerClose, isDropped); recovered {
+			break
+		}
+		for _, g := range slices.DeleteFunc(t.Gaps(sample.State), isDropped) {
+			dropped = append(dropped, g.Item)
+		}
+	}
+
+	b.profile.Baseline = b.profile.Baseline.Without(func(i trial.Item) bool { return slices.Contains(dropped, i) })
+	b.unchecked = append(b.unchecked, dropped...)
+}
+
+// checkFailures returns the failures of the user's check without a fault.
+func (b *baseline) checkFailures() []record.Verdict {
+	return slices.DeleteFunc(b.control.Failed(), func(v record.Verdict) bool { return v.Rule != rule.Check })
+}
+
+func (b *baseline) checkFails() bool { return len(b.checkFailures()) > 0 }
+
+// steps returns the schedule of each possible trial without its clusters, the most promising first.
+func (b *baseline) steps() []string {
+	if b.job != nil {
+		return stepsOf(b.job.Trials)
+	}
+
+	hasRival := slices.ContainsFunc(b.profile.Sites, func(site trial.Site) bool { return site.Manager > 1 })
+	return stepsOf(trial.Plan(b.profile.Sites, b.profile.Baseline, hasRival))
+}
+
+func stepsOf(plan []trial.Trial) (steps []string) {
+	for _, t := range plan {
+		when := "running"
+		if t.Startup {
+			when = "startup"
+		}
+		steps = append(steps, fmt.Sprintf("trial %s; %s", when, t.Fault))
+	}
+
+	return steps
+}
+
+// runQuietControl is a control experiment: does the user's --probe pass with no writes and no faults? It returns the result of that run if
+// it was not judged, and otherwise nil.
+func (s *series) runQuietControl(clusters []engine.Spec, part string, profile *trials.Profile) *Result {
+	probes := profile.Baseline.Least[trials.ProbeItem]
+	if probes == 0 {
+		return nil
+	}
+
+	onlyProbes := *profile
+	onlyProbes.Baseline = trial.Baseline{Least: trial.State{trials.ProbeItem: probes}}
+	quiet := Scenario{Clusters: clusters, Run: s.RunQuiet}
+
+	r := s.run(quiet, part, &trials.Run{Profile: &onlyProbes, SkipCheck: true})
+	if r.Outcome == record.NotJudged {
+		return r
+	}
+
+	profile.AllowsQuiet = r.Outcome == record.Passed
+	return nil
+}

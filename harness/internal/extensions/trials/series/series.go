@@ -1,0 +1,387 @@
+// Package series makes the runs of a scenario with trials, see Trial and Trials in harness.Scenario.
+//
+//	baseline ──► plan ──► each trial ──► confirmation, if it failed ──► tally
+//	                          ▲                                           │
+//	                          └──────── not judged: fewer at once ────────┘
+//
+// The follow-ups of the trials that have passed then take the same path, as a second batch.
+package series
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+type series struct {
+	Config
+	ctx context.Context
+
+	atOnce   int
+	baseline *baseline
+	// largeBaseline returns the baseline for confirmations. The first call measures it.
+	largeBaseline func() *baseline
+	// steps has the schedule of each trial, without its clusters. If the scenario is itself a trial, it has one empty entry.
+	steps []string
+	// batchStart is the index of the first trial of the current batch.
+	batchStart int
+	// lastCrash is the index of the last trial that has ended an earlier process.
+	lastCrash int
+	// firstAttempts has the first attempt of each trial. If that has failed, a later round only repeats its confirmation.
+	firstAttempts []*Result
+	pace          pace
+
+	mu    sync.Mutex // guards tally while trials run
+	tally tally
+}
+
+const (
+	// defaultTrials is how many trials a separate process gets at most.
+	defaultTrials = 40
+	// maxUnjudgedAlone is how many trials may get no verdict even one at a time, before the series gives up.
+	maxUnjudgedAlone = 3
+)
+
+// errUnfinished is the cause of a trial that has no result yet.
+var errUnfinished = errors.New("the run ended before this trial had a result")
+
+// Execute makes all runs of a series, and returns their joint result.
+func Execute(ctx context.Context, c Config) *Result {
+	s := &series{Config: c, ctx: ctx, atOnce: 1}
+	if !c.Virtual && !c.Kind.StartsOnce { // a process can run only one virtual world, or one such client, at a time
+		s.atOnce = c.Host.Workers
+	}
+
+	return s.execute()
+}
+
+// isSingle reports whether the scenario is itself a trial.
+func (s *series) isSingle() bool { return s.Trials == nil }
+
+// execute makes all runs, and returns their joint result.
+func (s *series) execute() *Result {
+	kind := s.Kind
+	observable := kind.Supervised && kind.OnWire
+	if kind.Separate && !observable {
+		return s.NotJudged(run.SkipError("trials need a program that Stormwatch starts, and that talks to etcd itself"))
+	}
+
+	s.tally.checkPassesAlone = s.checkWithoutJob()
+	s.baseline = s.measureBaseline(s.clusters(), "")
+	if s.baseline.aborted != nil {
+		return s.baseline.aborted
+	}
+
+	s.plan()
+	for _, v := range s.baseline.checkFailures() {
+		s.announce("has failed: %s", rank.Headline(v.Evidence))
+	}
+	stopProgress := s.showProgress()
+	s.runTrials()
+	stopProgress()
+
+	if !s.isSingle() {
+		s.addBatch(s.followUpSteps())
+		s.runTrials()
+	}
+
+	r := s.tally.result()
+	if err := s.interruption(); err != nil && r.Outcome == record.NotJudged {
+		r.Cause = err.Error()
+	}
+
+	return r
+}
+
+// clusters returns the clusters of the trials. A program gets those that it names, and one is enough for any other client.
+func (s *series) clusters() []engine.Spec {
+	if s.isSingle() {
+		return s.Scenario.Clusters
+	}
+
+	var clusters []engine.Spec
+	for i, c := range s.Scenario.Clusters {
+		if i == 0 || slices.Contains(s.NamedClusters, c.Name) {
+			clusters = append(clusters, c)
+		}
+	}
+
+	return clusters
+}
+
+// plan chooses the first batch of trials.
+func (s *series) plan() {
+	s.tally.baseline = s.baseline
+	steps := []string{""}
+	if !s.isSingle() {
+		steps = s.baseline.steps()
+	}
+
+	s.addBatch(steps)
+}
+
+// addBatch enters as many trials in the tally as the limit allows, as unfinished.
+func (s *series) addBatch(steps []string) {
+	s.batchStart = len(s.steps)
+	s.steps = append(s.steps, steps...)
+
+	limit := s.MaxTrials
+	if limit == 0 && s.Kind.Separate {
+		limit = defaultTrials
+	}
+	if limit > 0 && limit < len(s.steps) {
+		s.tally.omitted += len(s.steps) - limit
+		s.steps = s.steps[:limit]
+	}
+
+	for _, step := range s.steps[s.batchStart:] {
+		r := s.NotJudged(errUnfinished)
+		r.Schedule = trialSchedule(s.baseline.clusters, step)
+		s.tally.trials = append(s.tally.trials, r)
+		s.firstAttempts = append(s.firstAttempts, nil)
+		s.enterCrash(len(s.tally.trials) - 1)
+	}
+	s.checkpoint()
+}
+
+// enterCrash fails trial i if it has ended an earlier process. That needs no confirmation.
+func (s *series) enterCrash(i int) {
+	for _, clusters := range [][]engine.Spec{s.baseline.clusters, enlarge(s.baseline.clusters)} {
+		schedule := trialSchedule(clusters, s.steps[i])
+		if v, crashed := s.Host.Crashes[schedule]; crashed {
+			s.tally.set(i, &Result{Outcome: record.Failed, Verdicts: []record.Verdict{v}, Record: record.Empty(), Schedule: schedule})
+			s.lastCrash = i
+		}
+	}
+}
+
+// trialSchedule returns the schedule of a step on some clusters; empty if the step is.
+func trialSchedule(clusters []engine.Spec, step string) string {
+	isDefault := slices.Equal(clusters, []engine.Spec{{Name: "alpha", Members: 1}})
+	if step == "" || isDefault {
+		return step
+	}
+
+	var text strings.Builder
+	for _, c := range clusters {
+		fmt.Fprintf(&text, "cluster %s %d; ", c.Name, c.Members)
+	}
+
+	return text.String() + step
+}
+
+// runTrials runs the current batch. It repeats those without a verdict with half as many at once, and then one at a time.
+func (s *series) runTrials() {
+	atOnce := s.atOnce
+	defer func() { s.atOnce = atOnce }()
+
+	s.runRound(len(s.steps))
+
+	s.atOnce = max(s.atOnce/2, 1)
+	s.announceRepeat()
+	s.runRound(len(s.steps))
+
+	s.atOnce = 1
+	s.announceRepeat()
+	s.runRound(maxUnjudgedAlone)
+}
+
+// pending returns the indexes of the batch's trials that still have to run.
+func (s *series) pending() (indexes []int) {
+	for i, r := range s.tally.trials[s.batchStart:] {
+		invalid := r.Usage && s.isSingle()
+		if r.Outcome == record.NotJudged && !invalid {
+			indexes = append(indexes, s.batchStart+i)
+		}
+	}
+
+	return indexes
+}
+
+// runRound runs each pending trial, until maxUnjudged of them have got no verdict.
+func (s *series) runRound(maxUnjudged int) {
+	// Each round measures it anew, since a busy machine may have spoiled it too.
+	s.largeBaseline = sync.OnceValue(func() *baseline { return s.measureBaseline(enlarge(s.baseline.clusters), "confirm-") })
+
+	var unjudged atomic.Int64
+	pending := s.pending()
+	untried, _ := slices.BinarySearch(pending, s.lastCrash) // these come first, or each further crash would lose the others again
+	pending = slices.Concat(pending[untried:], pending[:untried])
+	s.forEach(len(pending), func(i int) {
+		if s.ctx.Err() != nil || unjudged.Load() >= int64(maxUnjudged) {
+			return
+		}
+
+		r := s.pace.measure(func() *Result { return s.runTrial(pending[i]) })
+		if r.Outcome == record.NotJudged {
+			unjudged.Add(1)
+		}
+		s.setResult(pending[i], r)
+	})
+}
+
+// runTrial runs trial i, and confirms its failure.
+func (s *series) runTrial(i int) *Result {
+	a := attempt{scenario: s.Scenario, step: s.steps[i], name: "trial", baseline: s.baseline}
+	if !s.isSingle() {
+		a.name = fmt.Sprintf("trial-%d", i+1)
+
+		var err error
+		a.scenario, err = s.Trials(a.schedule())
+		if err != nil {
+			r := s.NotJudged(err)
+			r.Schedule = a.schedule()
+			return r
+		}
+	}
+
+	first := s.firstAttempts[i]
+	if first == nil || first.Outcome != record.Failed {
+		first = s.runAttempt(a)
+		s.firstAttempts[i] = first
+	}
+	if first.Outcome != record.Failed {
+		return first
+	}
+
+	return s.confirm(a, first)
+}
+
+// attempt is one run of a trial.
+type attempt struct {
+	scenario Scenario
+	step     string
+	name     string // of its logs
+	baseline *baseline
+	repeat   bool // the same trial has just failed
+}
+
+func (a attempt) schedule() string { return trialSchedule(a.baseline.clusters, a.step) }
+
+func (s *series) runAttempt(a attempt) *Result {
+	t := &trials.Run{Profile: a.baseline.profile, SkipCheck: a.baseline.checkFails(), Repeat: a.repeat}
+	t.MayStopEarly = s.hasSecondRunFailure
+	if s.atOnce == 1 && s.Host.TrialBegan != nil {
+		s.Host.TrialBegan(a.schedule())
+	}
+	r := s.run(a.scenario, a.name, t)
+	r.Schedule = a.schedule()
+
+	hit := trialOf(r)
+	if r.Outcome == record.NotAsked && hit.Untested != "" {
+		r.Cause = hit.Untested
+	}
+	if isMiss(r) {
+		if other, ok := s.byPosition(a); ok {
+			return s.runAttempt(other)
+		}
+	}
+	if isMiss(r) && r.Stalled != nil { // the request might have come on a quiet machine
+		r.withdraw(record.NotJudged, fmt.Sprintf("%s (%v)", r.Cause, r.Stalled))
+	}
+
+	return r
+}
+
+// trialOf returns what a trial has recorded, which is nothing if it did not start.
+func trialOf(r *Result) *trial.Record {
+	if r.Record.Trial == nil {
+		return &trial.Record{}
+	}
+
+	return r.Record.Trial
+}
+
+// isMiss reports whether a trial has tested nothing, although its fault could happen to the client.
+func isMiss(r *Result) bool {
+	hit := trialOf(r)
+	if hit.Untested == trial.NoOtherKey || hit.Exits > 0 {
+		return false
+	}
+
+	return r.Outcome == record.NotAsked
+}
+
+// run makes one run, whose logs are named after the scenario and part.
+func (s *series) run(one Scenario, part string, t *trials.Run) *Result {
+	if err := s.interruption(); err != nil {
+		return s.NotJudged(err)
+	}
+
+	r := one.Run(part, one.Clusters, t)
+	s.Host.RunEnded()
+
+	return r
+}
+
+// setResult enters the result of trial i, and announces a failure.
+func (s *series) setResult(i int, r *Result) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.tally.set(i, r)
+	s.checkpoint()
+
+	if r.Outcome == record.Failed && !s.isSingle() {
+		s.announce("has failed: %s (try '%s')", rank.Headline(r.Failed()[0].Evidence), r.Schedule)
+	}
+}
+
+func (s *series) checkpoint() {
+	if !s.isSingle() {
+		s.Host.Checkpoint(s.tally.result())
+	}
+}
+
+func (s *series) announceRepeat() {
+	pending := s.pending()
+	if len(pending) == 0 || s.ctx.Err() != nil {
+		return
+	}
+
+	cause := rank.Headline(s.tally.trials[pending[0]].Cause)
+	s.announce("repeats %d of its trials, %d at a time: %s", len(pending), min(s.atOnce, len(pending)), cause)
+}
+
+// announce logs a line for a user who is waiting.
+func (s *series) announce(format string, args ...any) {
+	if s.Log != nil {
+		s.Log.Named(run.ProgressLogger).Info(fmt.Sprintf(format, args...))
+	}
+}
+
+// interruption returns an error if the caller has interrupted the series.
+func (s *series) interruption() error {
+	if err := s.ctx.Err(); err != nil {
+		return fmt.Errorf("interrupted: %w", err)
+	}
+
+	return nil
+}
+
+// followUpSteps returns the steps of the trials that build on those that have passed. A pass that took three members does not count, since
+// its follow-ups would start with one.
+func (s *series) followUpSteps() []string {
+	var recoveries []trial.Recovered
+	for _, r := range s.firstAttempts {
+		if r == nil || r.Outcome != record.Passed {
+			continue
+		}
+		if recovered := trialOf(r).Recovered; recovered != nil {
+			recoveries = append(recoveries, *recovered)
+		}
+	}
+
+	return stepsOf(trial.FollowUps(recoveries, s.baseline.profile.Sites))
+}

@@ -1,0 +1,179 @@
+package traps
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// gap is the state of ChangeAfterRead. Its channel holds one token, and serves as a lock that may be held during a wait in virtual time.
+type gap struct {
+	*Trap
+	lock chan struct{}
+
+	reads   int
+	remove  func() bool // removes the trap for the next read
+	resume  func()      // lets the load continue
+	changed record.Commit
+	err     error
+}
+
+const (
+	// maxReads is how many reads are followed by a change. A client may read several times, and only the last one counts.
+	maxReads = 3
+	// watchTimeout is how soon after the change the watch has to follow.
+	watchTimeout = 15 * time.Second
+)
+
+// ChangeAfterRead holds the response to a read until the load has changed one of its keys, and stops the load for good. It ends when the
+// manager watches that key. With busy, another key of the watch's range is written from then on, since a client may read again after a
+// silence.
+func (t *Trap) ChangeAfterRead(busy bool) {
+	if t.run().Bare {
+		t.holdUntilHealed()
+		return
+	}
+	g, healed := &gap{Trap: t, lock: make(chan struct{}, 1), resume: func() {}}, t.untilHealed()
+	// A load that has been stopped for an interval writes as soon as it continues, so the read hardly has to wait.
+	interval := t.run().Timing().Load
+	_ = t.run().Sleep(interval) // if the run is over, so is the trap
+	if resume, err := t.Cluster.BringToRest(); err == nil {
+		g.resume = resume
+	}
+	if t.run().Timing().Virtual() {
+		interval *= 20 // virtual time allows for a workload that writes some keys rarely
+	}
+	_ = t.run().Sleep(interval)
+	g.locked(func() { g.catchRead(healed) })
+	t.background(func(ctx context.Context) {
+		var watched request.Request
+		var changed record.Commit
+		var err error
+		if !t.await(ctx, func() bool {
+			g.locked(func() { changed, err = g.changed, g.err })
+			if changed.Key == "" || err != nil {
+				return err != nil
+			}
+			if t.run().Elapsed() > changed.At+watchTimeout {
+				err = fmt.Errorf("no watch of %s followed the read", format.Value(changed.Key))
+			}
+			return err != nil || slices.ContainsFunc(t.requests().Watches(), func(w *intercept.Watch) bool {
+				watched = w.Request()
+				return w.Manager == t.Manager && watched.Keys.Has(changed.Key)
+			})
+		}) {
+			err = fmt.Errorf("client %d made no %s", t.Manager, t.Kind.Phrase())
+		}
+		g.locked(func() { g.remove() })
+		event := "%s changed between its read and its watch of %s"
+		if busy && err == nil {
+			err, event = t.keepBusy(ctx, watched.Keys, changed.Key), "%s changed between its read and its watch of the busy range %s"
+		}
+		if err != nil {
+			t.recordUntested("%v", err)
+			return
+		}
+		t.recordHit(t.Kind, event, format.Value(changed.Key), watched.Key)
+		t.run().Recorder.UpdateTrial(func(r *trial.Record) {
+			r.Changed, r.ChangedAt = delivery.Write{Key: changed.Key, Revision: changed.Revision, Begun: changed.Begun}, changed.At
+		})
+	})
+}
+
+func (g *gap) locked(f func()) {
+	g.lock <- struct{}{}
+	defer func() { <-g.lock }()
+	f()
+}
+
+// catchRead sets the trap for the next read. The caller holds the lock.
+func (g *gap) catchRead(ctx context.Context) {
+	g.remove = g.requests().Trap(g.Manager, g.Kind, func(c intercept.Call) (response any, err error) {
+		g.locked(func() {
+			if response, err = c.Apply(c.Context); err == nil {
+				g.changed, g.err = g.changeOnce(ctx, c.Keys)
+			}
+			if c.Context.Err() != nil {
+				g.err = errors.New("the client gave up its read before a key had changed")
+			}
+			if g.reads++; g.reads < maxReads && g.err == nil {
+				g.catchRead(ctx)
+			}
+		})
+		return response, err
+	})
+}
+
+// changeOnce waits for the load's next write in a range, stops the load, and returns its last write there.
+func (g *gap) changeOnce(ctx context.Context, keys delivery.Range) (changed record.Commit, err error) {
+	since := g.run().Elapsed()
+	g.resume()
+	findChange := func() bool {
+		return run.FromRecord(g.run().Recorder, func(r *record.Record) bool {
+			for _, c := range slices.Backward(r.Commits) {
+				if c.Cluster == g.Cluster.Name() && c.Begun >= since && c.Key != "" && keys.Has(c.Key) {
+					changed = c
+					return true
+				}
+			}
+			return false
+		})
+	}
+	if !g.awaitFor(ctx, 3*g.run().Timing().Load, findChange) { // a longer wait would make the read time out
+		return changed, fmt.Errorf("no key of %s was written in time", keys)
+	}
+	resume, err := g.Cluster.BringToRest()
+	if err == nil {
+		g.resume = resume
+		findChange()
+	}
+	return changed, err
+}
+
+// keepBusy keeps writing a key of a range, other than the changed one, with the value that it has.
+func (t *Trap) keepBusy(ctx context.Context, keys delivery.Range, changed string) error {
+	var other string
+	if keys.End != "" {
+		_ = t.Cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error { // it fails only when ctx ends
+			some, err := d.Get(ctx, max(keys.Key, "\x00"), clientv3.WithRange(keys.End), clientv3.WithKeysOnly(), clientv3.WithLimit(100))
+			if err != nil {
+				return err
+			}
+			own := t.run().Recorder.Written(t.Cluster.Name())
+			for _, kv := range some.Kvs {
+				key := string(kv.GetKey())
+				if _, isOwn := own[key]; key != changed && !isOwn && !cluster.IsReserved(key) {
+					other = key
+				}
+			}
+			return nil
+		})
+	}
+	if other == "" {
+		return errors.New(trial.NoOtherKey)
+	}
+	t.run().Go(func(context.Context) {
+		run.Poll(ctx, t.run().Timing().Load, func() {
+			_ = t.Cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+				_, err := d.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(other), ">", 0)).
+					Then(clientv3.OpPut(other, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease())).Commit()
+				return err
+			})
+		})
+	})
+	return nil
+}

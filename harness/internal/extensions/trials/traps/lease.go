@@ -1,0 +1,52 @@
+package traps
+
+import (
+	"context"
+	"errors"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+)
+
+// grant counts as the request that a lost lease has hit, since the client has to repeat it.
+var grant = request.Kind{Method: "LeaseGrant"}
+
+// LoseLeaseBeforeWrite revokes the lease that a write uses, and then hands the write to etcd. Writes without a lease pass.
+func (t *Trap) LoseLeaseBeforeWrite() {
+	healed := t.untilHealed()
+	hasLease := func(c intercept.Call) bool { return c.Lease != 0 }
+
+	t.catchIf(hasLease, t.Kind.Phrase()+" with a lease", func(c intercept.Call) (any, error) {
+		t.recordHit(grant, "etcd revoked the lease just before one %s", c.Phrase())
+
+		err := t.Cluster.Ask(healed, func(ctx context.Context, d engine.Direct) error {
+			_, err := d.Revoke(ctx, clientv3.LeaseID(c.Lease))
+			return err
+		})
+		if err != nil && !errors.Is(err, cluster.ErrLeaseLost) {
+			t.recordUntested("revoke the lease: %v", err)
+		}
+
+		return c.Apply(c.Context)
+	})
+}
+
+// RecordLeaseLoss records the hit of LoseLease, which waits for no request. Outside a trial it does nothing.
+func RecordLeaseLoss(c *cluster.Cluster) {
+	r := cluster.Requests(c).Run
+	hit := trial.Hit{Event: "etcd revoked its leases", Kind: grant, HitAt: r.Elapsed()}
+	var owners []int
+	for _, lease := range cluster.Requests(c).Leases() {
+		owners = append(owners, lease.Manager)
+	}
+
+	r.Recorder.UpdateTrial(func(t *trial.Record) {
+		t.Hit = hit
+		t.WithoutLease = owners
+	})
+}

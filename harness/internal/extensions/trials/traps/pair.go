@@ -1,0 +1,21 @@
+package traps
+
+import (
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+)
+
+// InjectPair injects the two faults of a trial, of which the second is a trap. A client may recover at once, so that trap is set in
+// advance, and lets all requests pass until the first fault has hit. c is any cluster of the run.
+func InjectPair(c *cluster.Cluster, injectFirst, injectSecond func()) {
+	recorder := cluster.Requests(c).Run.Recorder
+
+	recorder.UpdateTrial(func(r *trial.Record) { r.Injecting = trial.Second })
+	injectSecond()
+
+	recorder.UpdateTrial(func(r *trial.Record) { r.Injecting = trial.First })
+	injectFirst()
+}
+
+// isArmed reports whether the trap may hit a request now.
+func (t *Trap) isArmed() bool { return t.position != trial.Second || t.trialRecord().Event != "" }

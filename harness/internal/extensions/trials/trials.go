@@ -1,0 +1,117 @@
+// Package trials drives one run of a series: a healthy run, or a trial of a service or a job. Package series decides which are made.
+//
+// An interceptor in each member counts requests by kind, and can hand one to a fault (package intercept). Healthy runs yield a baseline and
+// a plan (package trial). Each trial records the client's state, and one check compares that with the baseline (oracle/trial.go). A job
+// is judged by its exits and the user's check instead (job_verdict.go).
+package trials
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// World is all that a trial asks of harness.World.
+type World struct {
+	// Faults returns the faults that were injected so far, in that order.
+	Faults func() []Fault
+	// Cluster returns the cluster with this name.
+	Cluster func(name string) *cluster.Cluster
+	// Snapshot returns the record so far.
+	Snapshot func() *record.Record
+	// StartRival starts another manager, which contends for the same locks.
+	StartRival func()
+	// HealAll heals all faults that are active.
+	HealAll func()
+	// AwaitRecovery blocks until the managers have recovered, their time is up, or done holds.
+	AwaitRecovery func(done func() bool)
+
+	// HasCheck means that the user has given a check of the end state.
+	HasCheck bool
+	// AwaitCheck repeats that check until it passes, cannot be run, or still fails at the deadline, which counts from the run's start.
+	// skip says why the check does not apply; empty if it does.
+	AwaitCheck func(deadline time.Duration) (last program.CheckResult, skip run.SkipError)
+	// CheckEndState runs that check, if there is one, and records its verdict.
+	CheckEndState func()
+
+	// Limit returns how soon the client promises to recover from the named fault, if it does.
+	Limit func(fault string) (limit time.Duration, promised bool)
+	// LimitsByFault holds the promises that name a fault.
+	LimitsByFault map[string]time.Duration
+}
+
+// Fault is a fault that was injected.
+type Fault struct {
+	Name    string // its kind, such as RefuseRequest
+	Text    string // as in a schedule, with its arguments
+	Cluster string
+	// Lingers reports whether the fault has yet to end. It may be nil.
+	Lingers func() bool
+}
+
+// Profile is what healthy runs have shown about a client.
+type Profile struct {
+	// Setup is what was found out about the client, which a fault at startup may keep from ever being ready.
+	Setup *managers.Setup
+	// Baseline is the state that the client has to get back to.
+	Baseline trial.Baseline
+	// Sites are the requests that a fault can hit.
+	Sites []trial.Site
+	// Startup is how long a manager took to make each kind of request of its start, and Length how long the whole run took.
+	Startup, Length time.Duration
+	// AllowsQuiet means that the probe succeeds without any update, so a trial may keep a range quiet.
+	AllowsQuiet bool
+	// Job is what one healthy run of a job has sent. It is nil in a trial.
+	Job *trial.JobTraffic
+	// Writes counts the requests with which a job changed etcd.
+	Writes int
+	// Survived are the runtime faults that a job printed although it succeeded.
+	Survived []string
+	// CheckPassesAlone means that the user's check has passed without the job.
+	CheckPassesAlone bool
+}
+
+// Run is one run of a series. Its other methods may be called only during [Run.Play].
+type Run struct {
+	// Healthy means that the run has no fault, and fills the profile in. A trial only reads it.
+	Healthy bool
+	*Profile
+	SkipCheck bool // the user's check fails without a fault
+	Repeat    bool // the same trial has just failed
+	// WithoutJob means that a healthy run has only the user's check.
+	WithoutJob bool
+	// MayStopEarly reports whether another trial of the job has already shown a "second run" failure.
+	MayStopEarly func() bool
+
+	run                *run.Run
+	managers           *managers.Group
+	world              World
+	starts             []time.Duration // when each manager was started
+	limitIncludesStart bool            // the time to start has been added to the trial's limit
+}
+
+// StartManager calls [managers.Group.Start], and records when.
+func (r *Run) StartManager() (*managers.Manager, []*cluster.Cluster, error) {
+	r.starts = append(r.starts, r.run.Elapsed())
+	return r.managers.Start()
+}
+
+func (r *Run) fail(format string, args ...any) { r.run.Abort(fmt.Errorf(format, args...)) }
+
+func (r *Run) must(err error) {
+	if err != nil {
+		r.run.Abort(err)
+	}
+}
+
+func (r *Run) await(within time.Duration, holds func() bool) bool {
+	held, err := r.run.Await(within, holds)
+	r.must(err)
+	return held
+}
