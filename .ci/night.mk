@@ -171,7 +171,7 @@ test-replay-module: ## the same in a user's module, which takes a minute to buil
 
 # Packages with goroutines of our own, where the race detector finds what virtual time cannot show.
 RACE := $(addprefix ./harness/,etcdtest/... embedded point link rpc record schedule internal/client/managers)
-RACE += $(addprefix ./harness/internal/extensions/,programs/program kubernetes/controller) ./internal/supervisor ./manager/...
+RACE += $(addprefix ./harness/internal/extensions/,programs programs/program kubernetes/controller) ./internal/supervisor ./manager/...
 
 race: ## the tests that benefit from the race detector; it needs a C compiler
 	STORMWATCH_TIER=long go test -race -timeout 30m $(RACE)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -27,8 +27,8 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 			kind := v.Oracle
 			line := v.Evidence
 			switch {
-			case v.Evidence == managers.BypassMessage:
-				kind = managers.BypassMessage
+			case v.Evidence == programs.BypassMessage:
+				kind = programs.BypassMessage
 			case v.Cluster != "": // it is about this run, not about the client
 				kind = r.Scenario + " " + v.Cluster + " " + v.Oracle
 				line = "in " + r.Scenario + ", " + line

@@ -151,7 +151,7 @@ func TestNoForbiddenImports(t *testing.T) {
 // A reader of an ordinary run should not need Kubernetes. Package controller is the way there.
 func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
 	all := imports(t)
-	for _, name := range []string{"harness", "harness/internal/client/managers"} {
+	for _, name := range []string{"harness", "harness/internal/client/managers", extensions + "programs"} {
 		require.NotEmpty(t, all[name], name)
 		for _, other := range all[name] {
 			if other != extensions+"kubernetes/controller" {

@@ -39,7 +39,7 @@ func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
 	}
 	check := &Check{first: running[0], function: function}
 	for _, c := range g.Clusters {
-		t, err := g.controlTarget(c, check.first.Number)
+		t, err := g.ControlTarget(c, check.first.Number)
 		if err != nil {
 			return nil, err
 		}
@@ -57,13 +57,9 @@ func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
 	return check, nil
 }
 
-func (p *programClient) newChecker(control []cluster.Target) (*program.Checker, error) {
-	return p.program.NewChecker(control)
-}
-
-// controlTarget returns the running members as the control client reaches them, with the current credentials. Nothing that is sent there is
+// ControlTarget returns the running members as the control client reaches them, with the current credentials. Nothing that is sent there is
 // recorded.
-func (g *Group) controlTarget(c *cluster.Cluster, manager int) (t cluster.Target, err error) {
+func (g *Group) ControlTarget(c *cluster.Cluster, manager int) (t cluster.Target, err error) {
 	t.Cluster, t.DialOptions, t.Logger = c.Name(), cluster.Servers(c).DialOptions(-manager), zap.NewNop()
 	for _, member := range c.Members() {
 		if member.Status().Up {

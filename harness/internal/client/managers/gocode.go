@@ -22,9 +22,9 @@ func newGoClient(m *Manager) (*goClient, error) {
 	})
 }
 
-func (g *goClient) capabilities() Capabilities { return g.goCaps }
+func (g *goClient) Capabilities() Capabilities { return g.goCaps }
 
-func (g *goClient) start() ([]*cluster.Cluster, error) {
+func (g *goClient) Start() ([]*cluster.Cluster, error) {
 	clusters := g.group.Clusters
 	switch {
 	case g.group.Kind.StartsOnce:
@@ -32,7 +32,7 @@ func (g *goClient) start() ([]*cluster.Cluster, error) {
 	case g.Number == 1:
 		clusters = g.group.InitialClusters()
 	}
-	return clusters, g.firstApply(clusters)
+	return clusters, g.FirstApply(clusters)
 }
 
 // FirstMember rotates the endpoints with each Apply, like DNS answers.
@@ -43,9 +43,9 @@ func (g *goClient) FirstMember(c *cluster.Cluster) int {
 	return g.applies
 }
 
-func (g *goClient) endpoint(member *cluster.Member) (string, error) { return member.Endpoint(), nil }
+func (g *goClient) Endpoint(member *cluster.Member) (string, error) { return member.Endpoint(), nil }
 
-func (g *goClient) adapt(_ *cluster.Cluster, t cluster.Target) (cluster.Target, error) { return t, nil }
+func (g *goClient) Adapt(_ *cluster.Cluster, t cluster.Target) (cluster.Target, error) { return t, nil }
 
 func (g *goClient) process() (*Process, error) { return nil, errNoProcess }
 
@@ -54,15 +54,15 @@ func (g *goClient) newChecker([]cluster.Target) (*program.Checker, error) { retu
 // viewlessClient is Go code that is judged by its traffic.
 type viewlessClient struct{ *goClient }
 
-func (v viewlessClient) capabilities() Capabilities {
+func (v viewlessClient) Capabilities() Capabilities {
 	caps := v.goCaps
 	caps.Internal, caps.Push = true, nil
 	return caps
 }
 
-func (v viewlessClient) start() ([]*cluster.Cluster, error) {
-	clusters, err := v.goClient.start()
-	if err == nil && v.Number == 1 && v.group.adopted == nil {
+func (v viewlessClient) Start() ([]*cluster.Cluster, error) {
+	clusters, err := v.goClient.Start()
+	if err == nil && v.Number == 1 && !v.group.IsTrial() {
 		err = v.awaitTraffic(clusters)
 	}
 	return clusters, err

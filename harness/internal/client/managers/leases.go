@@ -61,7 +61,7 @@ func (m *Manager) LearnTTL() error {
 		}
 		// Its first renewal may be hours away. A controller's leases in etcd are those of its API server, for Events.
 		if _, long := m.unrenewedKeys(c); len(long) > 0 && unexpiring == "" && !all.Kind.Exec.Kubernetes {
-			unexpiring = describeLongLease(c, long[0], queryLog(m, c, func(l *delivery.Log) time.Duration { return l.TTL(long[0]) }))
+			unexpiring = describeLongLease(c, long[0], QueryLog(m, c, func(l *delivery.Log) time.Duration { return l.TTL(long[0]) }))
 		}
 		if absurd != "" && absurd != all.LongLeaseReason {
 			all.LongLeaseReason = absurd

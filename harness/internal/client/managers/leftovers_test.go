@@ -11,6 +11,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
+// launchedClient is a program's client. viewlessClient only supplies the methods that package programs would.
+type launchedClient struct {
+	*Launcher
+	viewlessClient
+}
+
 // The harness observes a program, and stops it, in goroutines that have the program's label.
 func TestOnlyGoCodeLeaksGoroutines(t *testing.T) {
 	for separate, leaks := range map[bool]int{false: 1, true: 0} {
@@ -19,7 +25,7 @@ func TestOnlyGoCodeLeaksGoroutines(t *testing.T) {
 			defer r.End()
 			m := &Manager{Recorder: r.Recorder, label: t.Name()}
 			if m.client = (&goClient{Manager: m}); separate {
-				m.client = &programClient{Manager: m}
+				m.client = launchedClient{Launcher: &Launcher{Manager: m}}
 			}
 			m.closed.Store(true)
 			r.Go(func(ctx context.Context) { m.withLabel(func() { <-ctx.Done() }) })

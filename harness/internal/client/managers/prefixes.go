@@ -14,7 +14,7 @@ func (g *Group) ReadPrefixes() []string {
 	var ranges []delivery.Range
 	for _, m := range g.Running() {
 		for _, c := range g.Clusters {
-			ranges = append(ranges, queryLog(m, c, readRanges)...)
+			ranges = append(ranges, QueryLog(m, c, readRanges)...)
 		}
 	}
 

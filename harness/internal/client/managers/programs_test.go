@@ -22,11 +22,11 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 		r := run.New(t.Context(), "", timing, 0)
 		defer r.End()
 		r.Recorder.Cluster("alpha", []string{"m1", "m2", "m3"})
-		m := &programClient{
+		m := &Launcher{
 			Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1},
-			program: &program.Program{Exec: program.Exec{Restart: true, Ready: 30 * time.Second}},
+			Program: &program.Program{Exec: program.Exec{Restart: true, Ready: 30 * time.Second}},
 		}
-		m.clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 3}, timing)}
+		m.Clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 3}, timing)}
 		may := func() bool { return m.allowRestart(10 * time.Second) }
 
 		require.False(t, may())
@@ -38,9 +38,9 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 		})
 		<-time.After(time.Minute)
 		require.False(t, may())
-		m.program.NoFacts.Store(true)
+		m.Program.NoFacts.Store(true)
 		require.True(t, may(), "it hides nothing")
-		m.program.NoFacts.Store(false)
+		m.Program.NoFacts.Store(false)
 		heal()
 		require.True(t, may())
 
@@ -62,8 +62,8 @@ func TestActiveClientFaultExcusesExit(t *testing.T) {
 		r := run.New(t.Context(), "", timing, 0)
 		defer r.End()
 		r.Recorder.Cluster("alpha", []string{"m1"})
-		m := &programClient{Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1}, program: &program.Program{}}
-		m.clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 1}, timing)}
+		m := &Launcher{Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1}, Program: &program.Program{}}
+		m.Clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 1}, timing)}
 		require.False(t, m.hasReasonToExit())
 		heal := r.Recorder.Fault(record.Fault{Name: "HangManagerDisk", Scope: record.Scope{Manager: 1}})
 		<-time.After(5 * time.Minute)

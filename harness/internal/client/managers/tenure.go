@@ -60,7 +60,7 @@ func (m *Manager) Apply(oracle run.Requirement, clusters []*cluster.Cluster) err
 	}
 	ctx, cancel := context.WithTimeout(m.run.Context, limit)
 	defer cancel()
-	targets, err := m.targets(clusters)
+	targets, err := m.Targets(clusters)
 	if err != nil {
 		return err
 	}
@@ -130,8 +130,8 @@ func (g *Group) PlacedIndex(c *cluster.Cluster) int {
 	return max(slices.Index(c.Members(), g.Placement[c]), 0)
 }
 
-// targets creates the targets for the manager's next Apply, and records which members they name.
-func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error) {
+// Targets creates the targets for the manager's next Apply, and records which members they name.
+func (m *Manager) Targets(clusters []*cluster.Cluster) ([]cluster.Target, error) {
 	targets := make([]cluster.Target, len(clusters))
 	for i, c := range clusters {
 		if m.dialOptions[c] == nil {
@@ -147,7 +147,7 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 		}
 		for i := range count {
 			member := members[(first+i)%len(members)]
-			endpoint, err := m.client.endpoint(member)
+			endpoint, err := m.client.Endpoint(member)
 			if err != nil {
 				return nil, err
 			}
@@ -165,7 +165,7 @@ func (m *Manager) targets(clusters []*cluster.Cluster) ([]cluster.Target, error)
 			m.Recorder.TargetChanged(c.Name())
 		}
 		var err error
-		if targets[i], err = m.client.adapt(c, t); err != nil {
+		if targets[i], err = m.client.Adapt(c, t); err != nil {
 			return nil, err
 		}
 	}

@@ -2,13 +2,11 @@ package managers
 
 import (
 	"fmt"
-	"regexp"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -30,7 +28,7 @@ type Setup struct {
 func (g *Group) Setup() *Setup {
 	s := &Setup{sources: g.Sources(), timing: g.Run.Timing(), lock: g.Lock(), followed: map[string][]delivery.Range{}}
 	for _, c := range g.Clusters {
-		s.followed[c.Name()] = g.followed(c)
+		s.followed[c.Name()] = g.Followed(c)
 	}
 	return s
 }
@@ -48,50 +46,23 @@ func (g *Group) Adopt(s *Setup) {
 	}
 }
 
-// followed returns the ranges of a cluster that a manager follows or has followed, in this run or the adopted one.
-func (g *Group) followed(c *cluster.Cluster) (ranges []delivery.Range) {
-	if g.adopted != nil {
-		ranges = slices.Clone(g.adopted.followed[c.Name()])
-	}
-	known := len(ranges)
-	for _, m := range g.Running() {
-		for _, r := range queryLog(m, c, (*delivery.Log).Followed) {
-			if !slices.Contains(ranges[:known], r) {
-				ranges = append(ranges, r)
-			}
-		}
-		known = len(ranges)
-	}
-	return ranges
-}
+// IsTrial reports whether the run has adopted the setup of a healthy run.
+func (g *Group) IsTrial() bool { return g.adopted != nil }
 
-// startTrial starts the program, and does not wait for it.
-func (p *programClient) startTrial(targets []cluster.Target) error {
-	l, err := p.program.Launch(p.run.Context, targets)
+// StartTrial starts the program, and does not wait for it.
+func (p *Launcher) StartTrial(targets []cluster.Target) error {
+	l, err := p.Program.Launch(p.run.Context, targets)
 	if err != nil {
 		return err
 	}
-	err = p.firstApply(p.clusters)
+	err = p.FirstApply(p.Clusters)
 	p.supervising.Go(func() { p.supervise(l) })
 	return err
 }
 
-// runtimeFault matches the start of a line in which a runtime reports an error that no program raises on purpose. A line of a log that
-// only mentions such an error does not match.
-var runtimeFault = regexp.MustCompile(`(?m)^(` + strings.Join([]string{
-	`signal: segmentation fault`, // the exit status
-	`(.*: line \d+: +\d+ Segmentation fault|Segmentation fault( \(core dumped\))?$)`, // a shell, about its child
-	`panic: (runtime error|assignment to entry in nil map)`,                          // Go
-	`SIGSEGV: segmentation violation|\[signal SIGSEGV: `,                             // Go
-	`(Exception in thread .* |Caused by: )?java\.lang\.NullPointerException`,         // Java
-	`# +SIGSEGV \(0x`, // Java
-	`TypeError: Cannot (read|destructure) propert`,                 // Node
-	`(Attribute|Type)Error: 'NoneType' object|UnboundLocalError: `, // Python
-}, "|") + `)`)
-
 // onExitWhileStarting is onExit for a program whose start a trial has disturbed. To give up is no failure then, but to crash is.
-func (p *programClient) onExitWhileStarting(pause time.Duration) (restart bool) {
-	if ended := p.program.DescribeExit(); runtimeFault.MatchString(ended) {
+func (p *Launcher) onExitWhileStarting(pause time.Duration) (restart bool) {
+	if ended := p.Program.DescribeExit(); program.RuntimeFault.MatchString(ended) {
 		p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed, "the program crashed while it was starting: %s", ended))
 		return false
 	}

@@ -78,7 +78,7 @@ func (r *Run) awaitFirstRecovery() {
 	deadline := from + max(r.trialLimit(), r.limitAfterFaults(0))
 	progress := trial.Record{Baseline: r.Baseline}
 	for r.run.Elapsed() < deadline && !r.await(r.sampleInterval(), r.isHit) {
-		if state, known := r.managers.State(from); known {
+		if state, known := stateOf(r.managers, from); known {
 			progress.AddSample(r.run.Elapsed(), state)
 		}
 		if _, recovered := progress.Recovery(r.run.Elapsed(), nil); recovered {

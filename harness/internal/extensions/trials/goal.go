@@ -146,7 +146,7 @@ func (r *Run) isPromiseTooShort() bool {
 // lease, or for an update to be written.
 func (r *Run) isOverdue(g trial.Gap) bool {
 	if g.Fact == trial.Updates {
-		return r.managers.WasUpdated(g.Item, r.trialRecord().From, r.run.Elapsed()-r.usualLag())
+		return wasUpdated(r.managers, g.Item, r.trialRecord().From, r.run.Elapsed()-r.usualLag())
 	}
 	return !g.IsPeriodic()
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -35,7 +35,7 @@ const hungAfter = 10 * time.Second
 // jobRun is a healthy run or a trial of a job.
 type jobRun struct {
 	*Run
-	job     managers.Job
+	job     programs.Job
 	record  trial.JobRecord
 	log     jobLog
 	secrets redact.Secrets
@@ -55,7 +55,7 @@ func (r *Run) RunJob() {
 	m, _, err := r.StartManager()
 	r.must(err)
 	m.Recorder.ManagerReady()
-	j.job = r.managers.Job()
+	j.job = programs.JobOf(r.managers)
 	j.secrets = j.job.Secrets()
 	j.forgetLeasesSince(0)
 	j.log.clusters = len(r.managers.Clusters)
@@ -169,7 +169,7 @@ func (j *jobRun) limit() time.Duration {
 }
 
 // runProcess runs the job until it exits, the fault kills it, or it hangs.
-func (j *jobRun) runProcess() (exit managers.JobExit) {
+func (j *jobRun) runProcess() (exit programs.JobExit) {
 	j.record.Runs++
 	j.log.beginRun(j.run.Elapsed())
 	j.must(j.job.Launch())

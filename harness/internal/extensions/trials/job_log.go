@@ -9,10 +9,10 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -89,7 +89,7 @@ func (l *jobLog) addRevocation(result string) {
 	l.runs[len(l.runs)-1].revoked = true
 }
 
-func (l *jobLog) addExit(exit managers.JobExit) {
+func (l *jobLog) addExit(exit programs.JobExit) {
 	line := record.StoryLine{Action: "ends", Result: exit.Status}
 	switch {
 	case exit.Killed:

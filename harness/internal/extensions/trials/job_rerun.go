@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
@@ -34,7 +34,7 @@ const (
 
 // rerun is what is known after the job was run again.
 type rerun struct {
-	exit   managers.JobExit
+	exit   programs.JobExit
 	waited time.Duration // from the first exit to its start
 	writes int
 	// mayBeLocked means that the first run had leases left at its start, and canUnlock that one of them may be revoked now.
@@ -45,8 +45,8 @@ type rerun struct {
 func (r rerun) isIdle() bool { return r.exit.Succeeded && r.writes == 0 && !r.mayBeLocked }
 
 // rerunUntilDecided runs the job again, until waiting cannot help any more. It returns the exit that counts, and the check's failure.
-func (j *jobRun) rerunUntilDecided() (exit managers.JobExit, failure string) {
-	var falseSuccess *managers.JobExit // the last that has written, which explains more than a later exit
+func (j *jobRun) rerunUntilDecided() (exit programs.JobExit, failure string) {
+	var falseSuccess *programs.JobExit // the last that has written, which explains more than a later exit
 	idle := 0
 	for {
 		r := j.runAgain()

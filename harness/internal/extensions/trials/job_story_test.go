@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
@@ -24,7 +24,7 @@ func TestLongStoryKeepsItsFaultAndHidesSecrets(t *testing.T) {
 			e.Fault = run == 0 && i == 49
 			log.add(e, true)
 		}
-		log.addExit(managers.JobExit{Status: "exit status 1"})
+		log.addExit(programs.JobExit{Status: "exit status 1"})
 	}
 
 	story := log.story(Fault{Name: "RefuseRequest"}, strings.NewReplacer("secret", "hidden").Replace)

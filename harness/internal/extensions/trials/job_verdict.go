@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -13,7 +13,7 @@ import (
 )
 
 // rejectHangOrCrash ends the run with a failure if the job has hung or crashed.
-func (j *jobRun) rejectHangOrCrash(exit managers.JobExit) {
+func (j *jobRun) rejectHangOrCrash(exit programs.JobExit) {
 	subject := "the job"
 	if j.isRerun() {
 		subject = "a rerun of the job"
@@ -39,7 +39,7 @@ func (j *jobRun) rejectHangOrCrash(exit managers.JobExit) {
 }
 
 // describeTimeout says how long a job was given, and quotes its output.
-func (j *jobRun) describeTimeout(exit managers.JobExit) string {
+func (j *jobRun) describeTimeout(exit programs.JobExit) string {
 	const tenth = time.Second / 10
 	limit := "a limit"
 	if j.within() > 0 {
@@ -54,7 +54,7 @@ func (j *jobRun) describeTimeout(exit managers.JobExit) string {
 func (j *jobRun) mayBeOnlySlow() bool { return j.within() > 0 && j.silence < j.Length+hungAfter }
 
 // judge records the verdicts on a job that has neither hung nor crashed. failure is that of the check, if any.
-func (j *jobRun) judge(exit managers.JobExit, failure string) {
+func (j *jobRun) judge(exit programs.JobExit, failure string) {
 	j.run.Recorder.Check(run.Expectation(run.NoCrash, "", record.Passed, "the job has neither hung nor crashed"))
 	if !j.record.Checked {
 		return

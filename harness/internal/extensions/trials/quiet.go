@@ -51,7 +51,7 @@ func (r *Run) awaitEndOfQuiet() bool {
 	}
 
 	c := r.world.Cluster(r.lastFault().Cluster)
-	mayResume := func() bool { return r.hasPassedProbes() || r.managers.HasRead(c, t.Manager, *t.Quiet, t.HitAt) }
+	mayResume := func() bool { return r.hasPassedProbes() || hasRead(r.managers, c, t.Manager, *t.Quiet, t.HitAt) }
 	r.collectRecovery(mayResume)
 	if !mayResume() {
 		r.run.Recorder.UpdateTrial(func(t *trial.Record) { t.Baseline = t.Without(trial.Item.NeedsUpdates) })

@@ -25,7 +25,7 @@ func (r *Run) startSampling() (stop func()) {
 // sample records the managers' state, and what the client has done about the request that the fault hit.
 func (r *Run) sample() {
 	t := r.trialRecord()
-	state, known := r.managers.State(max(t.From, r.managers.LastExit()))
+	state, known := stateOf(r.managers, max(t.From, r.managers.LastExit()))
 	now := r.run.Elapsed()
 
 	later := r.requestsAfter(t.Hit)

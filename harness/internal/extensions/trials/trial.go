@@ -81,16 +81,16 @@ func (r *Run) learn() {
 	var states []trial.State
 	for r.run.Elapsed() < ready+length || len(states) < 2 {
 		r.must(r.run.Sleep(r.sampleInterval()))
-		if s, ok := r.managers.State(ready); ok {
+		if s, ok := stateOf(r.managers, ready); ok {
 			states = append(states, s)
 		}
 	}
-	late, _ := r.managers.State(ready + length/2)
+	late, _ := stateOf(r.managers, ready+length/2)
 
 	r.Setup = r.managers.Setup()
 	r.Baseline = trial.Learn(states, late)
 	r.Length = r.run.Elapsed() - r.starts[0]
-	r.Sites = r.managers.Sites(ready)
+	r.Sites = sitesOf(r.managers, ready)
 	r.Startup = r.startupTime(ready)
 }
 
@@ -141,7 +141,7 @@ func (r *Run) startInstances() {
 
 // hasLeader reports whether a manager claims a lock.
 func (r *Run) hasLeader() bool {
-	s, _ := r.managers.State(0)
+	s, _ := stateOf(r.managers, 0)
 	return s[trial.Item{Fact: trial.Leaders}] > 0
 }
 
@@ -154,7 +154,7 @@ func (r *Run) awaitHealthyStart() {
 		if r.run.Elapsed() < earliest {
 			return false
 		}
-		s, ok := r.managers.State(r.starts[0])
+		s, ok := stateOf(r.managers, r.starts[0])
 		return ok && len(quick.Gaps(s)) == 0
 	})
 	if !started {

@@ -9,13 +9,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/link"
 )
 
 // Kind returns the kind of a client that is a controller.
-func Kind(e program.Exec) managers.Kind { return managers.Replicas(e, kube.LeaseKey(""), newReplica) }
+func Kind(e program.Exec) managers.Kind { return programs.Replicas(e, kube.LeaseKey(""), newReplica) }
 
 // group is what the replicas of a run share. It is their [managers.Reconciler].
 type group struct {

@@ -36,7 +36,7 @@ type restart struct {
 const maxBlockedStart = 10 * time.Minute
 
 // suspendChecks stops recording what the program shows, until every caller has called resume.
-func (p *programClient) suspendChecks() (resume func()) {
+func (p *Launcher) suspendChecks() (resume func()) {
 	d := &p.down
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -54,7 +54,7 @@ func (p *programClient) suspendChecks() (resume func()) {
 }
 
 // kill kills the program, and ends a restart that is under way.
-func (p *programClient) kill() {
+func (p *Launcher) kill() {
 	p.down.mu.Lock()
 	p.down.kills++
 	start := p.down.start
@@ -63,13 +63,13 @@ func (p *programClient) kill() {
 		start.cancel()
 		<-start.done
 	}
-	p.program.Kill()
+	p.Program.Kill()
 	p.supervising.Wait()
 }
 
 // restart undoes kill. It blocks until the program is ready or killed again, and reports whether that kill has ended. If the program does
 // not get ready, the run has failed.
-func (p *programClient) restart(ctx context.Context) (ended bool, err error) {
+func (p *Launcher) restart(ctx context.Context) (ended bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d, start := &p.down, &restart{began: p.run.Elapsed(), cancel: cancel, done: make(chan struct{})}
@@ -87,7 +87,7 @@ func (p *programClient) restart(ctx context.Context) (ended bool, err error) {
 		d.start = nil
 		close(start.done)
 	}()
-	targets, err := p.targets(clusters)
+	targets, err := p.Targets(clusters)
 	if err != nil {
 		return false, err
 	}
@@ -109,18 +109,18 @@ func (p *programClient) restart(ctx context.Context) (ended bool, err error) {
 }
 
 // startDuringFaults starts the program. If it exits during another fault, it is restarted like any program that exits.
-func (p *programClient) startDuringFaults(ctx context.Context, targets []cluster.Target) error {
+func (p *Launcher) startDuringFaults(ctx context.Context, targets []cluster.Target) error {
 	var backoff program.Backoff
 	for {
 		began := p.run.Elapsed()
-		err := p.launch(ctx, targets)
-		if err == nil || ctx.Err() != nil || !p.hasExited() || !p.hadOtherFault(began) {
+		err := p.LaunchAndWait(ctx, targets)
+		if err == nil || ctx.Err() != nil || !p.HasExited() || !p.hadOtherFault(began) {
 			return err
 		}
-		if !p.program.Exec.Restart {
+		if !p.Program.Exec.Restart {
 			return errors.New(err.Error() + restartHint)
 		}
-		p.program.Kill() // stops its probes
+		p.Program.Kill() // stops its probes
 		pause := backoff.Next(p.run.Elapsed() - began)
 		p.run.Note("program %d ended by itself, and is restarted after %v", p.Number, pause)
 		if killed, over := p.run.Await(pause, func() bool { return ctx.Err() != nil }); killed || over != nil {
@@ -129,9 +129,10 @@ func (p *programClient) startDuringFaults(ctx context.Context, targets []cluster
 	}
 }
 
-func (p *programClient) hasExited() bool {
+// HasExited reports whether the process and all of its children are gone.
+func (p *Launcher) HasExited() bool {
 	select {
-	case <-p.program.Process().Ended():
+	case <-p.Program.Process().Ended():
 		return true
 	default:
 		return false
@@ -146,9 +147,9 @@ func otherFaults(r *record.Record, c *cluster.Cluster) []record.Fault {
 func endsClient(f record.Fault) bool { return f.Scope.Harm.Has(harm.EndsClient) }
 
 // hadOtherFault reports whether one of the other faults was active since an instant, or so shortly before it that etcd had no leader yet.
-func (p *programClient) hadOtherFault(since time.Duration) bool {
+func (p *Launcher) hadOtherFault(since time.Duration) bool {
 	return run.FromRecord(p.Recorder, func(r *record.Record) bool {
-		return slices.ContainsFunc(p.clusters, func(c *cluster.Cluster) bool {
+		return slices.ContainsFunc(p.Clusters, func(c *cluster.Cluster) bool {
 			return slices.ContainsFunc(otherFaults(r, c), func(f record.Fault) bool { return r.Ended(f.To)+r.Bounds().Election() >= since })
 		})
 	})
@@ -156,7 +157,7 @@ func (p *programClient) hadOtherFault(since time.Duration) bool {
 
 // startDeadline returns when a restart must be over. The time to recover and the time to start count from the last instant at which the
 // control client was not served, or another fault was on the program itself.
-func (p *programClient) startDeadline() (deadline time.Duration) {
+func (p *Launcher) startDeadline() (deadline time.Duration) {
 	p.down.mu.Lock()
 	start := p.down.start
 	p.down.mu.Unlock()
@@ -164,7 +165,7 @@ func (p *programClient) startDeadline() (deadline time.Duration) {
 		return 0
 	}
 	p.Recorder.Look(func(r *record.Record) {
-		for _, c := range p.clusters {
+		for _, c := range p.Clusters {
 			was := r.Trouble(c.Name())
 			blocked := slices.Concat(was.Unreadable, was.NoLease, was.ReadOnly)
 			for _, f := range otherFaults(r, c) {
@@ -174,7 +175,7 @@ func (p *programClient) startDeadline() (deadline time.Duration) {
 			}
 			for _, s := range blocked {
 				if s.To > start.began {
-					deadline = max(deadline, s.To+r.Bounds().Regain(1)+p.program.Exec.Ready)
+					deadline = max(deadline, s.To+r.Bounds().Regain(1)+p.Program.Exec.Ready)
 				}
 			}
 		}

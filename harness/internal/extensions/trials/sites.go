@@ -1,9 +1,10 @@
-package managers
+package trials
 
 import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
@@ -15,10 +16,10 @@ import (
 // settling is how long after the start a request may still be part of it.
 const settling = 2 * time.Second
 
-// Sites returns where faults can hit the managers of a healthy run. ready is when they had started.
-func (g *Group) Sites(ready time.Duration) (sites []trial.Site) {
+// sitesOf returns where faults can hit the managers of a healthy run. ready is when they had started.
+func sitesOf(g *managers.Group, ready time.Duration) (sites []trial.Site) {
 	for _, c := range g.Clusters {
-		all, watches, updated := cluster.Requests(c).Stats(), cluster.Requests(c).Watches(), g.updatedKeys(c)
+		all, watches, updated := cluster.Requests(c).Stats(), cluster.Requests(c).Watches(), updatedKeys(g, c)
 		for _, s := range all {
 			keys := slices.DeleteFunc(slices.Clone(updated), func(key string) bool { return !s.Keys.Has(key) })
 			site := trial.Site{Cluster: c.Name(), Manager: s.Manager, Kind: s.Kind, Startup: true, Followed: len(keys) > 0}
@@ -40,8 +41,8 @@ func (g *Group) Sites(ready time.Duration) (sites []trial.Site) {
 }
 
 // updatedKeys returns the keys of a cluster that a manager follows, and that the load has written.
-func (g *Group) updatedKeys(c *cluster.Cluster) (keys []string) {
-	followed := g.followed(c)
+func updatedKeys(g *managers.Group, c *cluster.Cluster) (keys []string) {
+	followed := g.Followed(c)
 	g.Run.Recorder.Look(func(r *record.Record) {
 		for _, commit := range r.Commits {
 			if commit.Cluster == c.Name() && commit.Key != "" && delivery.Contains(followed, commit.Key) {

@@ -1,4 +1,4 @@
-package managers
+package program
 
 import (
 	"testing"
@@ -23,7 +23,7 @@ func TestOnlyARuntimeReportsACrash(t *testing.T) {
 		"last run ended with panic: runtime error":          false,
 		"panic: etcdserver: too many requests":              false,
 	} {
-		require.Equal(t, want, runtimeFault.MatchString("exit status 1; it has printed:\n"+line+"\nbye"), line)
+		require.Equal(t, want, RuntimeFault.MatchString("exit status 1; it has printed:\n"+line+"\nbye"), line)
 	}
-	require.Regexp(t, runtimeFault, "signal: segmentation fault; it has printed nothing")
+	require.Regexp(t, RuntimeFault, "signal: segmentation fault; it has printed nothing")
 }

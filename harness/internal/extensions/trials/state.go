@@ -1,4 +1,4 @@
-package managers
+package trials
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
@@ -19,12 +20,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// State counts what all managers have now. Proof counts from an instant on. It returns false if a cluster did not answer.
-func (g *Group) State(since time.Duration) (trial.State, bool) {
+// stateOf counts what all managers have now. Proof counts from an instant on. It returns false if a cluster did not answer.
+func stateOf(g *managers.Group, since time.Duration) (trial.State, bool) {
 	s := trial.State{}
 	for _, c := range g.Clusters {
-		add := func(fact trial.Fact, name string) { s[g.item(fact, c, name)]++ }
-		if g.countLeases(c, since, s) != nil {
+		add := func(fact trial.Fact, name string) { s[itemOf(g, fact, c, name)]++ }
+		if countLeases(g, c, since, s) != nil {
 			return nil, false
 		}
 		for _, w := range cluster.Requests(c).Watches() {
@@ -33,12 +34,12 @@ func (g *Group) State(since time.Duration) (trial.State, bool) {
 		}
 		for _, kind := range cluster.Requests(c).Stats() {
 			if kind.Class()&(request.Write|request.Swap) != 0 && kind.Succeeded > since {
-				s[g.item(trial.Writes, c, kind.Phrase())] = 1
+				s[itemOf(g, trial.Writes, c, kind.Phrase())] = 1
 			}
 		}
-		followed := g.followed(c)
+		followed := g.Followed(c)
 		for _, m := range g.Running() {
-			m.countUpdates(c, followed, since, add)
+			countUpdates(g, m, c, followed, since, add)
 		}
 	}
 	for _, m := range g.Running() {
@@ -59,8 +60,8 @@ func (g *Group) State(since time.Duration) (trial.State, bool) {
 // instanceNumber matches a number in a key that may be that of an instance.
 var instanceNumber = regexp.MustCompile(`\d+`)
 
-// item returns an item about a cluster. If rivals may swap roles, it leaves out any number that could tell them apart.
-func (g *Group) item(fact trial.Fact, c *cluster.Cluster, name string) trial.Item {
+// itemOf returns an item about a cluster. If rivals may swap roles, it leaves out any number that could tell them apart.
+func itemOf(g *managers.Group, fact trial.Fact, c *cluster.Cluster, name string) trial.Item {
 	if len(g.Workload.Things) > 0 {
 		name = request.Pattern(delivery.Range{Key: instanceNumber.ReplaceAllString(name, "*")})
 	}
@@ -71,7 +72,7 @@ func (g *Group) item(fact trial.Fact, c *cluster.Cluster, name string) trial.Ite
 const recentRenewal = 30 * time.Second
 
 // countLeases counts the managers' leases in a cluster, and their keys.
-func (g *Group) countLeases(c *cluster.Cluster, since time.Duration, s trial.State) error {
+func countLeases(g *managers.Group, c *cluster.Cluster, since time.Duration, s trial.State) error {
 	for _, l := range cluster.Requests(c).Leases() {
 		var found *clientv3.LeaseTimeToLiveResponse
 		if _, err := cluster.Read(g.Run.Context, c, func(ctx context.Context, d engine.Direct) (err error) {
@@ -93,7 +94,7 @@ func (g *Group) countLeases(c *cluster.Cluster, since time.Duration, s trial.Sta
 				trial.Keys: math.MaxInt64, trial.LiveKeys: max(l.Granted, l.Renewed), trial.RenewedKeys: l.Renewed,
 			} {
 				if at > since {
-					s[g.item(fact, c, name)]++
+					s[itemOf(g, fact, c, name)]++
 				}
 			}
 		}
@@ -102,7 +103,9 @@ func (g *Group) countLeases(c *cluster.Cluster, since time.Duration, s trial.Sta
 }
 
 // countUpdates counts the ranges of which the manager has received an update, and whether its view is current.
-func (m *Manager) countUpdates(c *cluster.Cluster, ranges []delivery.Range, since time.Duration, add func(trial.Fact, string)) {
+func countUpdates(
+	g *managers.Group, m *managers.Manager, c *cluster.Cluster, ranges []delivery.Range, since time.Duration, add func(trial.Fact, string),
+) {
 	due := since // the view must show all updates up to here
 	m.Recorder.Look(func(r *record.Record) {
 		log := r.DeliveryLog(c.Name())
@@ -125,15 +128,15 @@ func (m *Manager) countUpdates(c *cluster.Cluster, ranges []delivery.Range, sinc
 		}
 	})
 
-	from := m.group.Sources().View
-	hasView := from == Reported || from == Probe
-	if hasView && m.Recorder.Fresh(c.Name(), since, m.run.Elapsed()-due-1) && !m.hasGap(c, since) {
+	from := g.Sources().View
+	hasView := from == managers.Reported || from == managers.Probe
+	if hasView && m.Recorder.Fresh(c.Name(), since, g.Run.Elapsed()-due-1) && !hasGap(m, c, since) {
 		add(trial.Views, "")
 	}
 }
 
 // hasGap reports whether the view has resumed after an instant, but still lacks an update from before that.
-func (m *Manager) hasGap(c *cluster.Cluster, since time.Duration) bool {
+func hasGap(m *managers.Manager, c *cluster.Cluster, since time.Duration) bool {
 	return run.FromRecord(m.Recorder, func(r *record.Record) bool {
 		t, ok := r.TenureAt(c.Name(), r.End)
 		if !ok {
@@ -161,12 +164,12 @@ func hasUpdate(log *delivery.Log, commits []record.Commit) bool {
 	})
 }
 
-// WasUpdated reports whether the range of an item about updates was written to within a period.
-func (g *Group) WasUpdated(item trial.Item, from, to time.Duration) (written bool) {
+// wasUpdated reports whether the range of an item about updates was written to within a period.
+func wasUpdated(g *managers.Group, item trial.Item, from, to time.Duration) (written bool) {
 	for _, c := range g.Clusters {
-		for _, keys := range g.followed(c) {
+		for _, keys := range g.Followed(c) {
 			g.Run.Recorder.Look(func(r *record.Record) {
-				written = written || g.item(trial.Updates, c, request.Pattern(keys)) == item &&
+				written = written || itemOf(g, trial.Updates, c, request.Pattern(keys)) == item &&
 					slices.ContainsFunc(r.Commits, func(commit record.Commit) bool {
 						return commit.Cluster == c.Name() && commit.Begun > from && commit.At <= to && keys.Has(commit.Key)
 					})
@@ -176,8 +179,8 @@ func (g *Group) WasUpdated(item trial.Item, from, to time.Duration) (written boo
 	return written
 }
 
-// HasRead reports whether a manager has got the response to a read of any part of a range, after an instant.
-func (g *Group) HasRead(c *cluster.Cluster, manager int, keys delivery.Range, since time.Duration) bool {
+// hasRead reports whether a manager has got the response to a read of any part of a range, after an instant.
+func hasRead(g *managers.Group, c *cluster.Cluster, manager int, keys delivery.Range, since time.Duration) bool {
 	return run.FromRecord(g.Run.Recorder.Of(manager), func(r *record.Record) bool {
 		log := r.DeliveryLog(c.Name())
 		if log == nil {

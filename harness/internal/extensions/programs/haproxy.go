@@ -1,4 +1,4 @@
-package managers
+package programs
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type balancerDoors interface {
 // balancer is the HAProxy between a program and a cluster. It keeps its address and runs until the end of the run, whatever happens to the
 // program.
 type balancer struct {
-	manager *Manager
+	manager *programClient
 	cluster *cluster.Cluster
 	doors   sockets.BalancerFunc
 	options haproxy.Options
@@ -37,7 +37,7 @@ func (p *programClient) balancedTarget(c *cluster.Cluster, t cluster.Target) (cl
 	b := p.balancers[c]
 	if b == nil {
 		var err error
-		if b, err = newBalancer(p.Manager, c, len(p.balancers)); err != nil {
+		if b, err = newBalancer(p, c, len(p.balancers)); err != nil {
 			return t, err
 		}
 		p.balancers[c] = b
@@ -50,7 +50,7 @@ func (p *programClient) balancedTarget(c *cluster.Cluster, t cluster.Target) (cl
 	return t, b.apply(t)
 }
 
-func newBalancer(m *Manager, c *cluster.Cluster, index int) (*balancer, error) {
+func newBalancer(m *programClient, c *cluster.Cluster, index int) (*balancer, error) {
 	servers, ok := cluster.Servers(c).(balancerDoors)
 	if !ok {
 		return nil, run.Usage(fmt.Errorf("HAProxy needs the engine embedded or process; this one is %s", m.run.Engine))
@@ -125,10 +125,10 @@ func (b *balancer) noteChange(member string, used bool) {
 }
 
 // recordBypass records that the program has connected to a member directly.
-func (m *Manager) recordBypass() {
+func (p *programClient) recordBypass() {
 	e := run.Expectation(run.Start, "", record.NotAsked, "%s", BypassMessage)
 	e.Rule = rule.Untested
-	m.Recorder.Check(e)
+	p.Recorder.Check(e)
 }
 
 // BypassMessage is the evidence for a program that does not stay behind HAProxy. It follows the words "not tested".

@@ -1,4 +1,4 @@
-package managers
+package programs
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/internal/redact"
@@ -15,18 +16,18 @@ import (
 const setupKeysHint = "The keys of --setup get updates only if --keys names them too"
 
 // RunSetup runs the setup command of a program, if it has one. The clusters run, and no manager has started. A failure is a usage error.
-func (g *Group) RunSetup() error {
+func RunSetup(g *managers.Group) error {
 	if g.Kind.Exec.Setup == "" {
 		return nil
 	}
 
 	var control []cluster.Target
-	for _, c := range g.programClusters() {
+	for _, c := range programClusters(g) {
 		if _, ok := cluster.Servers(c).(engine.Doors); !ok {
-			return g.engineError()
+			return engineError(g)
 		}
 
-		target, err := g.controlTarget(c, 1)
+		target, err := g.ControlTarget(c, 1)
 		if err != nil {
 			return err
 		}
@@ -36,9 +37,8 @@ func (g *Group) RunSetup() error {
 	ctx, stop := g.Run.UntilOver(g.Run.Context)
 	defer stop()
 
-	g.prepared = g.programOf(1)
 	var protectErr error
-	err := g.prepared.RunSetup(ctx, control, func() { protectErr = g.protectSetup(ctx) })
+	err := programOf(g, 1).RunSetup(ctx, control, func() { protectErr = protectSetup(ctx, g) })
 	if _, skipped := errors.AsType[run.SkipError](err); skipped {
 		return err
 	}
@@ -50,9 +50,9 @@ func (g *Group) RunSetup() error {
 }
 
 // protectSetup keeps faults from what the setup command has written, and its values out of all output.
-func (g *Group) protectSetup(ctx context.Context) error {
+func protectSetup(ctx context.Context, g *managers.Group) error {
 	written := map[string]string{}
-	for _, c := range g.programClusters() {
+	for _, c := range programClusters(g) {
 		if err := cluster.ProtectSetup(ctx, c, written); err != nil {
 			return err
 		}
@@ -62,8 +62,7 @@ func (g *Group) protectSetup(ctx context.Context) error {
 	}
 
 	secrets := redact.SecretsIn(written)
-	g.values = g.values.Union(secrets)
-	g.prepared.Values = g.values
+	g.FirstProgram.Values = g.FirstProgram.Values.Union(secrets)
 	g.Run.Logs.Hide(secrets)
 	return nil
 }

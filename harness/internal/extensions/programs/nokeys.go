@@ -1,4 +1,4 @@
-package managers
+package programs
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -14,14 +15,14 @@ import (
 // missingKeysAdvice returns the advice for a program that has watched or read only ranges without keys. It is empty for other programs, and
 // for one that can be judged without such keys: by its leases, its work or its probe. The traffic of a controller is its API server's.
 func (p *programClient) missingKeysAdvice(ctx context.Context) string {
-	if p.program.Exec.Kubernetes || p.program.Exec.ShowsWork() || p.program.HasPassedProbe() {
+	if p.Program.Exec.Kubernetes || p.Program.Exec.ShowsWork() || p.Program.HasPassedProbe() {
 		return ""
 	}
 	var empty []delivery.Range
-	for _, c := range p.clusters {
-		ranges := queryLog(p.Manager, c, (*delivery.Log).Requested)
+	for _, c := range p.Clusters {
+		ranges := managers.QueryLog(p.Manager, c, (*delivery.Log).Requested)
 		hasKeys := func(r delivery.Range) bool { return !cluster.IsEmpty(ctx, c, r) }
-		if queryLog(p.Manager, c, (*delivery.Log).HasLeasedKeys) || slices.ContainsFunc(ranges, hasKeys) {
+		if managers.QueryLog(p.Manager, c, (*delivery.Log).HasLeasedKeys) || slices.ContainsFunc(ranges, hasKeys) {
 			return ""
 		}
 		empty = append(empty, ranges...)
@@ -50,7 +51,7 @@ func (p *programClient) warnOfMissingKeys() (stop func()) {
 			if p.run.Elapsed()-lastFine < p.run.Bounds().Election() {
 				return false
 			}
-			p.run.Log.Warn(fmt.Sprintf("the program is not ready, and has %v to start: %s", p.program.Exec.Ready, advice))
+			p.run.Log.Warn(fmt.Sprintf("the program is not ready, and has %v to start: %s", p.Program.Exec.Ready, advice))
 			return true
 		})
 	})

@@ -1,4 +1,4 @@
-package managers
+package programs
 
 import (
 	"testing"

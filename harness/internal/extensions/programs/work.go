@@ -1,4 +1,4 @@
-package managers
+package programs
 
 import (
 	"fmt"
@@ -14,17 +14,17 @@ import (
 // awaitFirstWork blocks until the first instance has acted as the leader. It has no rival yet, so a long wait means that the user's command
 // or pattern is wrong.
 func (p *programClient) awaitFirstWork(started time.Duration) error {
-	within := p.program.Exec.Ready
+	within := p.Program.Exec.Ready
 	if !p.group.ReadySet {
 		within -= program.DefaultReady / 2
 	}
 	within = max(within, p.run.Elapsed()-started+p.run.Bounds().Election())
-	worked, err := p.run.Await(started+within-p.run.Elapsed(), func() bool { return p.program.MissingWork() == "" })
+	worked, err := p.run.Await(started+within-p.run.Elapsed(), func() bool { return p.Program.MissingWork() == "" })
 	if worked || err != nil {
 		return err
 	}
 	return run.Usage(fmt.Errorf("after %v without a rival or a fault, %s\nif the program needs longer, raise --ready-within",
-		within.Round(time.Second), p.program.MissingWork()))
+		within.Round(time.Second), p.Program.MissingWork()))
 }
 
 // workClaims returns a claim on the lock while the program leads. Without a command that says so, it leads while it prints its work, and
@@ -34,8 +34,8 @@ func (p *programClient) workClaims(name string) (claims []observe.Claim, silent 
 	if lock.Cluster != name {
 		return nil, 0
 	}
-	if p.program.Exec.Leads != "" {
-		claims, silent = p.program.Claims(name)
+	if p.Program.Exec.Leads != "" {
+		claims, silent = p.Program.Claims(name)
 		leads = len(claims) > 0
 	} else {
 		pause := run.FromRecord(p.run.Recorder, workPause)

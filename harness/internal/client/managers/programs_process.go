@@ -6,11 +6,10 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
 // Process is a manager's process, as a target for faults. Each method returns a function that undoes it.
-type Process struct{ client *programClient }
+type Process struct{ client *Launcher }
 
 // Process returns the process of the manager with this number. It fails for an in-process manager, which cannot be stopped separately.
 func (g *Group) Process(number int) (*Process, error) {
@@ -26,11 +25,11 @@ func (g *Group) Process(number int) (*Process, error) {
 // resumes.
 func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
 	resumeChecks := p.client.suspendChecks()
-	p.client.program.SetPaused(true)
-	p.client.program.Process().Pause()
+	p.client.Program.SetPaused(true)
+	p.client.Program.Process().Pause()
 	return func(context.Context) error {
-		p.client.program.Process().Resume()
-		p.client.program.SetPaused(false)
+		p.client.Program.Process().Resume()
+		p.client.Program.SetPaused(false)
 		err := p.client.run.Sleep(p.client.run.Bounds().Calm()) // its view is on its way
 		resumeChecks()
 		return err
@@ -53,39 +52,8 @@ func (p *Process) Kill(context.Context) (undo func(context.Context) error, err e
 
 // HangDisk makes every sync of a file by the process hang.
 func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, err error) {
-	disk := p.client.program.Process()
+	disk := p.client.Program.Process()
 	return func(context.Context) error { return disk.HangDisk(false) }, disk.HangDisk(true)
-}
-
-// ClientOf returns the client whose process this is.
-func ClientOf(p *Process) Client { return p.client.Client() }
-
-// ErrNoAPIServer is the error of a fault that needs a controller.
-const ErrNoAPIServer = run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
-
-// HangAPIServer stops the controller's API server.
-func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) error, err error) {
-	server := p.client.program.Server
-	if server == nil {
-		return nil, ErrNoAPIServer
-	}
-	p.client.program.SetPaused(true)
-	server.Hang(true)
-	return func(context.Context) error {
-		server.Hang(false)
-		p.client.program.SetPaused(false)
-		return nil
-	}, nil
-}
-
-// KillAPIServer kills the controller's API server. undo restarts it and waits until it serves.
-func (p *Process) KillAPIServer(context.Context) (undo func(context.Context) error, err error) {
-	server := p.client.program.Server
-	if server == nil {
-		return nil, ErrNoAPIServer
-	}
-	server.Kill()
-	return server.Restart, nil
 }
 
 // pauseObserving stops recording the manager's clusters and returns them; resumeObserving undoes that. A manager is not checked while its

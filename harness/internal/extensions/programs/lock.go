@@ -1,4 +1,4 @@
-package managers
+package programs
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -16,32 +17,27 @@ import (
 
 // The lock of a program that is judged by its work is found on the wire: it is what two instances both try to take.
 
-// Lock returns the lock; zero until it is found.
-func (g *Group) Lock() record.Lock {
-	return run.FromRecord(g.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
-}
-
-func (m *Manager) locks(c *cluster.Cluster) []delivery.Range {
-	return queryLog(m, c, func(l *delivery.Log) []delivery.Range { return slices.Clone(l.Locks) })
+func locks(m *managers.Manager, c *cluster.Cluster) []delivery.Range {
+	return managers.QueryLog(m, c, func(l *delivery.Log) []delivery.Range { return slices.Clone(l.Locks) })
 }
 
 // lockCluster returns the first cluster in which the manager has tried to take a lock, or else the first that has answered it.
-func (m *Manager) lockCluster() *cluster.Cluster {
-	clusters := m.group.Clusters
-	i := slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return len(m.locks(c)) > 0 })
+func lockCluster(g *managers.Group, m *managers.Manager) *cluster.Cluster {
+	clusters := g.Clusters
+	i := slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return len(locks(m, c)) > 0 })
 	if i < 0 {
 		i = slices.IndexFunc(clusters, func(c *cluster.Cluster) bool {
-			return queryLog(m, c, func(l *delivery.Log) bool { return l.Heard > 0 })
+			return managers.QueryLog(m, c, func(l *delivery.Log) bool { return l.Heard > 0 })
 		})
 	}
 	return clusters[max(i, 0)]
 }
 
 // ObserveLock starts to observe the lock if the first instance leaves no choice, so that the rival is checked from its start.
-func (m *Manager) ObserveLock() error {
-	c := m.lockCluster()
-	tried := m.locks(c)
-	keys, err := chooseLock(m.group.Workload.Things[0].Prefix, tried, nil)
+func ObserveLock(g *managers.Group, m *managers.Manager) error {
+	c := lockCluster(g, m)
+	tried := locks(m, c)
+	keys, err := chooseLock(g.Workload.Things[0].Prefix, tried, nil)
 	switch {
 	case err == nil:
 		m.Recorder.Lock(record.Lock{Cluster: c.Name(), Key: keys.Key, End: keys.End})
@@ -53,75 +49,53 @@ func (m *Manager) ObserveLock() error {
 
 // FindLock blocks until the rival has done what the first instance did, or has settled, and then chooses the lock. What only the first
 // instance does is the holder's business, and is not required of a standby.
-func (m *Manager) FindLock(rival *Manager) error {
-	all, c, started := m.group, m.lockCluster(), m.run.Elapsed()
+func FindLock(g *managers.Group, m, rival *managers.Manager) error {
+	c := lockCluster(g, m)
+	started := g.Run.Elapsed()
 	unfollowed := func() []delivery.Range {
-		followed := queryLog(rival, c, (*delivery.Log).Followed)
-		return slices.DeleteFunc(queryLog(m, c, (*delivery.Log).Open), func(r delivery.Range) bool {
-			return slices.Contains(followed, r) || delivery.Contains(m.locks(c), r.Key)
+		followed := managers.QueryLog(rival, c, (*delivery.Log).Followed)
+		return slices.DeleteFunc(managers.QueryLog(m, c, (*delivery.Log).Open), func(r delivery.Range) bool {
+			return slices.Contains(followed, r) || delivery.Contains(locks(m, c), r.Key)
 		})
 	}
-	if _, err := m.run.Await(m.settleTimeout(), func() bool {
-		first, second := m.locks(c), rival.locks(c)
+	if _, err := g.Run.Await(m.SettleTimeout(), func() bool {
+		first, second := locks(m, c), locks(rival, c)
 		contends := len(commonLocks(first, second)) > 0 && len(second) >= len(first)
-		return contends && len(unfollowed()) == 0 && rival.leasedKeys(c) >= m.leasedKeys(c) ||
-			m.run.Elapsed()-started > m.run.Bounds().Election() && rival.Settled()
+		return contends && len(unfollowed()) == 0 && leasedKeys(rival, c) >= leasedKeys(m, c) ||
+			g.Run.Elapsed()-started > g.Run.Bounds().Election() && rival.Settled()
 	}); err != nil {
 		return err
 	}
-	keys, err := chooseLock(all.Workload.Things[0].Prefix, m.locks(c), rival.locks(c))
+	keys, err := chooseLock(g.Workload.Things[0].Prefix, locks(m, c), locks(rival, c))
 	if err != nil {
 		return run.Usage(err)
 	}
-	if known := all.Lock(); known.Key != keys.Key || known.End != keys.End {
+	if known := g.Lock(); known.Key != keys.Key || known.End != keys.End {
 		m.Recorder.Lock(record.Lock{Cluster: c.Name(), Key: keys.Key, End: keys.End})
 	}
 	holderOnly := unfollowed()
-	for _, one := range []*Manager{m, rival} {
+	for _, one := range []*managers.Manager{m, rival} {
 		one.Recorder.UpdateDeliveryLog(c.Name(), func(l *delivery.Log) { l.HolderOnly = holderOnly })
 	}
-	all.holderHasMoreKeys.Store(rival.leasedKeys(c) < m.leasedKeys(c))
+	g.HolderHasMoreKeys.Store(leasedKeys(rival, c) < leasedKeys(m, c))
 
-	held, err := m.run.Await(m.run.Bounds().Election(), func() bool {
-		return delivery.Contains(m.locks(c), keys.Key) || run.FromRecord(m.Recorder, func(r *record.Record) bool {
+	held, err := g.Run.Await(g.Run.Bounds().Election(), func() bool {
+		return delivery.Contains(locks(m, c), keys.Key) || run.FromRecord(m.Recorder, func(r *record.Record) bool {
 			return len(r.Turns()) > 0
 		})
 	})
 	if !held && err == nil {
 		err = run.Usage(fmt.Errorf("--owns: the program acts as the leader, and %s has no key %s under a lease%s", c, keys,
-			attemptsSuffix(m.locks(c))))
+			attemptsSuffix(locks(m, c))))
 	}
 	return err
 }
 
-// lastLockPut returns the manager's latest write to the lock; zero if there is none.
-func (m *Manager) lastLockPut() (last delivery.Put) {
-	m.Recorder.Look(func(r *record.Record) {
-		if l := r.DeliveryLog(r.Lock.Cluster); l != nil {
-			for _, put := range l.LockPuts {
-				if (delivery.Range{Key: r.Lock.Key, End: r.Lock.End}).Has(put.Key) {
-					last = put
-				}
-			}
-		}
-	})
-	return last
-}
-
 // leasedKeys counts the manager's keys under leases, apart from those of locks.
-func (m *Manager) leasedKeys(c *cluster.Cluster) int {
-	locks, keys := m.locks(c), slices.Concat(m.maintainedKeys(c), queryLog(m, c, (*delivery.Log).UnrenewedKeys))
-	return len(slices.DeleteFunc(keys, func(key string) bool { return delivery.Contains(locks, key) }))
-}
-
-// withoutLock removes the keys that an instance needs only while it holds the lock. If the holder has more keys than a standby, it is
-// unknown which those are, so none remains.
-func (g *Group) withoutLock(c *cluster.Cluster, keys []string) []string {
-	if g.holderHasMoreKeys.Load() {
-		return nil
-	}
-	lock := cluster.LockRanges(c)
-	return slices.DeleteFunc(keys, func(key string) bool { return delivery.Contains(lock, key) })
+func leasedKeys(m *managers.Manager, c *cluster.Cluster) int {
+	tried := locks(m, c)
+	keys := slices.Concat(m.MaintainedKeys(c), managers.QueryLog(m, c, (*delivery.Log).UnrenewedKeys))
+	return len(slices.DeleteFunc(keys, func(key string) bool { return delivery.Contains(tried, key) }))
 }
 
 // chooseLock returns the lock's keys, given the prefix that the user has named, if any, and what each instance has tried to take. A

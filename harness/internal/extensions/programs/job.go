@@ -1,4 +1,4 @@
-package managers
+package programs
 
 import (
 	"regexp"
@@ -6,49 +6,41 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-const jobHint = "\nIf it is meant to do its work and exit, add --job"
-
-// mayBeJob reports whether a program that has exited did so as a job would.
-func (p *programClient) mayBeJob() bool {
-	return !p.program.Exec.Kubernetes && p.program.Process().Succeeded()
-}
-
 // Job is a program that does its work and exits. It is never ready and is not supervised: the caller launches it, and judges its exit.
 type Job struct{ *programClient }
 
-// Job returns the first manager, which must be a job that is not closed.
-func (g *Group) Job() Job { return g.First().client.(Job) }
+// JobOf returns the first manager, which must be a job that is not closed.
+func JobOf(g *managers.Group) Job { return g.First().Client().(Job) }
 
-func (j Job) start() ([]*cluster.Cluster, error) { return j.clusters, j.firstApply(j.clusters) }
+func (j Job) Start() ([]*cluster.Cluster, error) { return j.Clusters, j.FirstApply(j.Clusters) }
 
 // Launch starts a process of the job, and does not wait for it. All processes have the same folder.
 func (j Job) Launch() error {
-	targets, err := j.targets(j.clusters)
+	targets, err := j.Targets(j.Clusters)
 	if err != nil {
 		return err
 	}
 
-	_, err = j.program.Launch(j.run.Context, targets)
+	_, err = j.Program.Launch(j.run.Context, targets)
 	return err
 }
 
 // PrepareCheck makes the job's folder and files, and starts no process.
 func (j Job) PrepareCheck() error {
-	targets, err := j.targets(j.clusters)
+	targets, err := j.Targets(j.Clusters)
 	if err != nil {
 		return err
 	}
 
-	return j.program.PrepareCheck(targets)
+	return j.Program.PrepareCheck(targets)
 }
-
-// HasExited reports whether the job's process and all of its children are gone.
-func (j Job) HasExited() bool { return j.hasExited() }
 
 // JobExit is how a process of a job has ended. Its texts have no secrets.
 type JobExit struct {
@@ -69,28 +61,28 @@ var fatalSignal = regexp.MustCompile(`^signal: (abort|bus error|illegal instruct
 
 // Kill kills the job and its children, as a fault.
 func (j Job) Kill() JobExit {
-	j.program.Process().Pause() // a script must not see its child die, and go on
-	j.program.Kill()
+	j.Program.Process().Pause() // a script must not see its child die, and go on
+	j.Program.Kill()
 	j.run.Note("the job was killed")
 	return JobExit{Killed: true}
 }
 
 // End kills the job unless it has exited, and returns how it has ended. The runtime faults in survived do not count as a crash.
 func (j Job) End(survived []string) JobExit {
-	hung := !j.hasExited()
-	j.program.Kill()
+	hung := !j.HasExited()
+	j.Program.Kill()
 	if hung {
 		j.run.Note("the job has not exited, and was killed")
-		return JobExit{Hung: true, Description: j.program.Describe("it was killed")}
+		return JobExit{Hung: true, Description: j.Program.Describe("it was killed")}
 	}
 
-	process := j.program.Process()
+	process := j.Program.Process()
 	j.run.Note("the job has ended: %s", process.ExitStatus())
 
-	exit := JobExit{Succeeded: process.Succeeded(), Description: j.program.DescribeExit(), LastLines: j.program.LastLines(3)}
+	exit := JobExit{Succeeded: process.Succeeded(), Description: j.Program.DescribeExit(), LastLines: j.Program.LastLines(3)}
 	exit.Status = process.ExitStatus()
 	for line := range strings.SplitSeq(exit.Description, "\n") {
-		if runtimeFault.MatchString(line) {
+		if program.RuntimeFault.MatchString(line) {
 			exit.RuntimeFaults = append(exit.RuntimeFaults, line)
 		}
 	}
@@ -104,8 +96,8 @@ func (j Job) End(survived []string) JobExit {
 
 // DialedClusters returns the clusters that the job has connected to.
 func (j Job) DialedClusters() (names []string) {
-	for _, c := range j.clusters {
-		if len(queryLog(j.Manager, c, (*delivery.Log).DialedMembers)) > 0 {
+	for _, c := range j.Clusters {
+		if len(managers.QueryLog(j.Manager, c, (*delivery.Log).DialedMembers)) > 0 {
 			names = append(names, c.Name())
 		}
 	}
@@ -114,11 +106,11 @@ func (j Job) DialedClusters() (names []string) {
 }
 
 // Secrets finds the job's secrets.
-func (j Job) Secrets() redact.Secrets { return j.program.Secrets() }
+func (j Job) Secrets() redact.Secrets { return j.Program.Secrets() }
 
 // LongestTTL returns the longest TTL of the job's leases, among those that a run can wait for.
 func (j Job) LongestTTL() (longest time.Duration) {
-	for _, c := range j.clusters {
+	for _, c := range j.Clusters {
 		for _, l := range cluster.Requests(c).Leases() {
 			if l.TTL <= delivery.MaxLease {
 				longest = max(longest, l.TTL)

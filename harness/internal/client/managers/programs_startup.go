@@ -1,0 +1,94 @@
+package managers
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+)
+
+// LaunchAndWait starts the program, blocks until it is ready, and supervises it from then on. The error says why it is not ready.
+func (p *Launcher) LaunchAndWait(ctx context.Context, targets []cluster.Target) error {
+	l, err := p.Program.Launch(ctx, targets)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := p.startContext(ctx, l.At+p.Program.Exec.Ready)
+	defer cancel()
+	if err = l.AwaitProbe(ctx); err == nil {
+		err = p.awaitReady(ctx, l)
+	}
+	if err != nil {
+		return p.Program.Exec.ExplainBraces(err)
+	}
+	p.supervising.Go(func() { p.supervise(l) })
+	return nil
+}
+
+// startContext returns a context that ends when the time to start is over, or the scenario is. Faults may extend that time.
+func (p *Launcher) startContext(ctx context.Context, deadline time.Duration) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		defer cancel()
+		_ = run.PollUntil(ctx, p.run.Timing().Observe, func() bool { // the start has ended
+			if p.run.Elapsed() >= deadline {
+				deadline = p.startDeadline()
+			}
+			return p.run.Elapsed() >= deadline || p.run.Check() != nil
+		})
+	})
+	return ctx, func() { cancel(); waiting.Wait() }
+}
+
+// NotReadyError says that a program has not become ready in time. The advice is not part of its text, since it belongs at the very end of
+// the message, below the program's output.
+type NotReadyError struct {
+	error
+	Advice string
+}
+
+// awaitReady blocks until the program has shown data from each cluster, or can be judged without a view.
+func (p *Launcher) awaitReady(ctx context.Context, l *program.Launch) error {
+	for {
+		last := ctx.Err() != nil
+		if l.HasData() || p.viewOptional() && p.readyWithoutView(p.Clusters, l.At, last) {
+			return nil
+		}
+		if last {
+			suffix, advice := p.missingViewSuffix()
+			if err := l.NoDataError(suffix); err != nil {
+				return &NotReadyError{err, advice}
+			}
+			return nil
+		}
+		if err := l.AwaitReport(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// viewOptional reports whether the program may be judged by what etcd tells it. An owner must still show when it leads.
+func (p *Launcher) viewOptional() bool {
+	e, w := p.Program.Exec, p.group.Workload
+	if p.Program.HasReported() {
+		return p.mayLackView && cluster.HasConstantValues(w)
+	}
+	return p.mayLackView && e.View == "" && (len(w.Things) == 0 || e.ShowsWork())
+}
+
+// missingViewSuffix says why a program that has shown no view cannot be judged by its traffic either, as the end of a sentence, and
+// which flag may help.
+func (p *Launcher) missingViewSuffix() (suffix, advice string) {
+	switch {
+	case p.viewOptional():
+		why, flag := p.notJudgedReason(p.Clusters)
+		return ", and cannot be judged without one: " + why, flag
+	case p.mayLackView && !p.Program.HasReported() && len(p.group.Workload.Things) > 0:
+		return ": --owns needs --leads or --works, or a view that says what it owns", ""
+	}
+	return "", ""
+}

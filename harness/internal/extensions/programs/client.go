@@ -1,0 +1,101 @@
+package programs
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/internal/redact"
+)
+
+// programClient is a separate process that the harness starts.
+type programClient struct {
+	*managers.Launcher
+	group          *managers.Group
+	run            *run.Run
+	proxyEndpoints map[*cluster.Cluster]func(member string) (url string, err error)
+	balancers      map[*cluster.Cluster]*balancer
+}
+
+func newProgramClient(g *managers.Group, m *managers.Manager) *programClient {
+	return &programClient{
+		Launcher:       managers.NewLauncher(m, programOf(g, m.Number), programClusters(g)),
+		group:          g,
+		run:            g.Run,
+		proxyEndpoints: map[*cluster.Cluster]func(string) (string, error){},
+		balancers:      map[*cluster.Cluster]*balancer{},
+	}
+}
+
+// programClusters returns the clusters that a program can be told about.
+func programClusters(g *managers.Group) []*cluster.Cluster {
+	e := g.Kind.Exec
+	return slices.DeleteFunc(slices.Clone(g.Clusters), func(c *cluster.Cluster) bool {
+		return e.HasFixedClusters() && !slices.Contains(e.Clusters(), c.Name())
+	})
+}
+
+// programOf returns the program of a manager that is about to be created.
+func programOf(g *managers.Group, manager int) *program.Program {
+	if g.FirstProgram == nil {
+		secrets := redact.SecretsIn(g.Workload.Keys)
+		g.FirstProgram = &program.Program{Exec: g.Kind.Exec, Run: g.Run, Number: 1, Workload: g.Workload, Values: secrets}
+	}
+	if manager == 1 {
+		return g.FirstProgram
+	}
+	return &program.Program{Exec: g.Kind.Exec, Run: g.Run, Number: manager, Workload: g.Workload, Values: g.FirstProgram.Values}
+}
+
+func (p *programClient) Capabilities() managers.Capabilities {
+	prog, claims := p.Program, p.Program.Claims
+	if p.group.Sources().Claims == managers.Work {
+		claims = p.workClaims
+	}
+	return managers.Capabilities{
+		Manager: observe.Manager{View: prog.View, Internal: true, Claims: claims}, Apply: prog.Apply, Close: p.Stop,
+		OwnKeys: prog.OwnKeys, Leases: prog.Leases, HasShownView: prog.HasReported, Outlives: true,
+	}
+}
+
+// FirstMember keeps the order fixed: a program may key its state by its arguments, and must find it after a restart. The member that it is
+// placed on comes first, since some programs cannot start without their first endpoint.
+func (p *programClient) FirstMember(c *cluster.Cluster) int { return p.group.PlacedIndex(c) }
+
+// Endpoint gives the program dedicated addresses, where its traffic is recorded transparently.
+func (p *programClient) Endpoint(member *cluster.Member) (string, error) {
+	c := member.Cluster()
+	if p.proxyEndpoints[c] == nil {
+		servers, ok := cluster.Servers(c).(engine.Doors)
+		if !ok {
+			return "", engineError(p.group)
+		}
+		p.proxyEndpoints[c] = servers.Doors(p.Number)
+	}
+	return p.proxyEndpoints[c](member.Name())
+}
+
+func engineError(g *managers.Group) error {
+	return run.Usage(fmt.Errorf("a program needs a real-time engine, such as embedded; this one is %s", g.Run.Engine))
+}
+
+// Adapt adds the certificates as files, and puts HAProxy in front of the members if the user wants it.
+func (p *programClient) Adapt(c *cluster.Cluster, t cluster.Target) (_ cluster.Target, err error) {
+	if c.Certificates() != nil {
+		t.Files[0], t.Files[1], t.Files[2], err = c.Certificates().ClientFiles()
+	}
+	if err != nil || !p.Program.Exec.HAProxy {
+		return t, err
+	}
+	return p.balancedTarget(c, t)
+}
+
+// externalClient is a program that is running already. It connects to the members directly, and cannot be stopped.
+type externalClient struct{ *programClient }
+
+func (externalClient) Endpoint(m *cluster.Member) (string, error) { return m.Endpoint(), nil }

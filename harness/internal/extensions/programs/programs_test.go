@@ -1,0 +1,49 @@
+package programs
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+func TestSourcesFollowKindAndWorkload(t *testing.T) {
+	a, b := record.Kind{Name: "a"}, record.Kind{Name: "b"}
+	facts, locks := &cluster.Workload{Kinds: []record.Kind{a, b}}, &cluster.Workload{Name: "locks"}
+	started := Kind(program.Exec{Command: "x"})
+	controller := Replicas(program.Exec{Command: "x", Kubernetes: true}, "", nil)
+	for name, c := range map[string]struct {
+		kind     managers.Kind
+		workload *cluster.Workload
+		shown    []string
+		noView   string
+		want     managers.Sources
+	}{
+		"code":  {kind: managers.GoCode(false), workload: facts, want: managers.Sources{Kinds: facts.Kinds}},
+		"owner": {kind: managers.GoCode(false), workload: facts, noView: "why", want: managers.Sources{View: managers.None, NoView: "why"}},
+		"code without a view": {
+			kind: managers.GoCode(true), workload: facts,
+			want: managers.Sources{
+				View: managers.Traffic, Keys: managers.Traffic, Leases: managers.Traffic, Kinds: []record.Kind{a, b, cluster.RewriteKind},
+			},
+		},
+		"program": {
+			kind: started, workload: facts, shown: []string{"b"},
+			want: managers.Sources{Leases: managers.Traffic, Kinds: []record.Kind{b}},
+		},
+		"controller": {
+			kind: controller, workload: locks,
+			want: managers.Sources{
+				View: managers.None, Claims: managers.AuditLog, Leases: managers.Traffic, NoView: "the workload locks has no facts to show",
+			},
+		},
+	} {
+		got, err := c.kind.Sources(c.workload, c.shown, c.noView)
+		require.NoError(t, err, name)
+		require.Equal(t, c.want, got, name)
+	}
+}
