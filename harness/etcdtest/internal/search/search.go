@@ -6,9 +6,9 @@
 //
 // It knows neither etcd nor the test. Its callers print the report, and decide what fails.
 //
-// Package etcdtest makes each run (runner.go) in a World without a manager, a workload or checks (harness/bare.go). gRPC's global dial
-// options lead a client that has only endpoints to its cluster (harness/virtual/network.go), and add the interceptor of package explore or
-// chaos. An Outcome is plain data, so it can come from another process (package isolate).
+// Package etcdtest makes each run (runner.go) in a World without a manager, a workload or checks (harness/gotests_bare.go). gRPC's
+// global dial options lead a client that has only endpoints to its cluster (harness/virtual/network.go), and add the interceptor of package
+// explore or chaos. An Outcome is plain data, so it can come from another process (package isolate).
 package search
 
 import "fmt"

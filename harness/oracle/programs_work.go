@@ -12,13 +12,6 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// usesLock reports whether the manager has tried to take a lock.
-func (m *manager) usesLock() bool {
-	return slices.ContainsFunc(m.Clusters, func(c record.Cluster) bool {
-		return m.DeliveryLog(c.Name) != nil && len(m.DeliveryLog(c.Name).Locks) > 0
-	})
-}
-
 // contenders returns the first tenure of the cluster for each other contender for the lock. A standby that takes over may do what the
 // holder did before it.
 func (t *tenure) contenders() (others []*tenure) {
