@@ -18,6 +18,7 @@ func usesLease(name string) event {
 	return func(r *record.Record) { r.LeaseObjects = append(r.LeaseObjects, "/registry/leases/mine/"+name) }
 }
 
+//go:noinline
 func holdsLease(name string, from, until float64) event {
 	return func(r *record.Record) {
 		usesLease(name)(r)

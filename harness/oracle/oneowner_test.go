@@ -13,6 +13,8 @@ import (
 var testLock = record.Subject{Kind: "lock", Name: "l"}
 
 // owns is a claim of the first manager, under a key and a lease of this number.
+//
+//go:noinline
 func owns(cluster string, lease int64, from, to float64) event {
 	return func(r *record.Record) {
 		r.Owned = append(r.Owned, record.Ownership{
@@ -46,6 +48,8 @@ func ownsPrefix(from, to float64) event {
 }
 
 // held is the period in which the key of a lease existed.
+//
+//go:noinline
 func held(cluster string, lease int64, from, to float64) event {
 	return func(r *record.Record) {
 		r.Holdings = append(r.Holdings, record.Holding{

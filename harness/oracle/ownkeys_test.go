@@ -15,6 +15,8 @@ import (
 )
 
 // missing sets which own keys are missing from a given instant.
+//
+//go:noinline
 func missing(cluster string, when float64, keys ...string) event {
 	return func(r *record.Record) {
 		r.Keys = append(r.Keys, record.Keys{At: at(when), Cluster: cluster, Missing: keys})

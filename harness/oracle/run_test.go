@@ -50,7 +50,8 @@ func TestHistoriesHaveRoundBounds(t *testing.T) {
 	}
 }
 
-// event is something that happens in a history.
+// event is something that happens in a history. The functions that return the most common ones are not inlined: each call would get its
+// own copy of the closure, which makes the tests much slower to compile.
 type event func(*record.Record)
 
 // run is a run of 60 s: clusters alpha and beta of three members, led by m1 from the start; the manager starts at once (so that its views
@@ -91,6 +92,8 @@ func subject(name string) record.Subject {
 }
 
 // commit commits an update; its revision is the number of the commit.
+//
+//go:noinline
 func commit(cluster string, when float64, name, value string) event {
 	return func(r *record.Record) {
 		r.Commits = append(r.Commits, record.Commit{
@@ -110,6 +113,8 @@ func show(cluster string, when float64, name, value string) event {
 }
 
 // showAt is a view with a revision that changes one subject.
+//
+//go:noinline
 func showAt(cluster string, when float64, name, value string, revision int64) event {
 	return func(r *record.Record) {
 		r.Views = append(r.Views, record.View{
@@ -132,6 +137,7 @@ func steady(cluster string, from, to int, lag float64) event {
 	}
 }
 
+//go:noinline
 func all(events ...event) event {
 	return func(r *record.Record) {
 		for _, e := range events {
@@ -180,6 +186,7 @@ func noLease(cluster string, from, to float64) event {
 	}
 }
 
+//go:noinline
 func fault(cluster, name string, from, to float64, a record.Allowance) event {
 	return func(r *record.Record) {
 		r.Faults = append(r.Faults, record.Fault{
@@ -222,6 +229,8 @@ func tenures(cluster string, instants ...float64) event {
 }
 
 // watch is a watch of the manager on m2 of a cluster; it answered until last. Silences are pairs of instants.
+//
+//go:noinline
 func watch(cluster, key string, opened, last, closed float64, silences ...float64) event {
 	return func(r *record.Record) {
 		w := record.Watch{
