@@ -255,7 +255,7 @@ func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
 // A manager that has had time to discover a new member must use it when it cannot reach the others any more. One that had no time, or that
 // never reads the member list, is excused until it can reach a member that it knows.
 func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	// under makes a run in which the only other member cannot be reached, from a while after a member has joined.
 	under := func(c harness.Candidate, wait func(bound.Bounds) time.Duration, reload bool) *harness.Result {
 		return execute(t, oneMember, c, func(w *harness.World) {

@@ -225,7 +225,7 @@ func siteNames(ctx context.Context, c *manager.Cluster) (names []string, err err
 
 // TestConcurrentHandlesNeverCrossClusters should be run with -race.
 func TestConcurrentHandlesNeverCrossClusters(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	one, two := startSite(t, "one"), startSite(t, "two")
 	cfg := fastConfig()
 	cfg.Watch.BackoffCap = 100 * time.Millisecond

@@ -15,11 +15,13 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 const key, value = "/settings/key", "value"
 
 func TestClientv3(t *testing.T) {
+	testutil.Long(t)
 	for name, run := range map[string]func(context.Context, *goFixture){
 		"watch": watchEvents, "keepalive": keepalive, "require-leader": requireLeader, "token": expiredToken, "reads": reads,
 		"restore": restore, "lease": leaseLifetime, "lock": lockOwner, "waiter": expiredWaiter, "lock-key": lockKeyLease,

@@ -102,7 +102,7 @@ func TestProgramKeysReachTheRun(t *testing.T) {
 }
 
 func TestOtherKeysAreAppliedOrNamed(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	for name := range testbedCommands {
 		t.Run(name, func(t *testing.T) {
 			want := "--known: open none.txt"

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestChaosShowsEachGroupAndWhatAcceptsIt(t *testing.T) {
@@ -87,6 +88,7 @@ func TestBadEntryIsExplained(t *testing.T) {
 }
 
 func TestSearchFailsBeforeItsDeadline(t *testing.T) {
+	testutil.Long(t)
 	for _, isolate := range []bool{false, true} {
 		t.Run(fmt.Sprint(isolate), func(t *testing.T) {
 			if isChild() {

@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/chaosfault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // effect is what a probe reports when a fault hits the first point that it can.
@@ -89,6 +90,7 @@ func requireEffect(t *testing.T, kind string, e effect) {
 }
 
 func TestEachFaultHasItsEffect(t *testing.T) {
+	testutil.Long(t)
 	require.ElementsMatch(t, chaos.KindNames(), slices.Collect(maps.Keys(effects)), "each kind of fault needs an entry in effects")
 	for _, kind := range chaos.KindNames() {
 		t.Run(kind, func(t *testing.T) { requireEffect(t, kind, effects[kind]) })

@@ -13,7 +13,7 @@ import (
 
 // etcd serves 512 watches in a pass, and a stream buffers 128 responses.
 func TestManyWatchesCatchUp(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()
 		watchFromStart := func(count int) (watches []clientv3.WatchChan) {

@@ -60,7 +60,7 @@ func allEffects() []effectCase {
 }
 
 func TestFaultEffectsInVirtualTime(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	for _, e := range allEffects() {
 		t.Run(e.name, func(t *testing.T) { runEffect(t, virtual.New(t, 1), e) })
 	}

@@ -42,7 +42,7 @@ func serveView(t testing.TB, manager harness.Manager, fails *atomic.Bool) string
 }
 
 func TestRemoteManagerIsJudgedByView(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	out := repeat(t, sessionWithALostView)
 	require.Equal(t, record.Failed, out.Result.Outcome, out.Result)

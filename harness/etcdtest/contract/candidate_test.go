@@ -267,6 +267,7 @@ func TestSymptomNamesAMistakeOfTheAdapter(t *testing.T) {
 
 // The cache reads again after a pause, and keeps the keys that were deleted meanwhile.
 func TestTrialFindsADeletionThatWasMissed(t *testing.T) {
+	testutil.Long(t)
 	merges := func(p contract.Process) (func() []string, func() error, error) {
 		var view contract.View
 		go func() {
@@ -291,7 +292,6 @@ func TestTrialFindsADeletionThatWasMissed(t *testing.T) {
 	trial, err := schedule.Parse("cluster alpha 3; trial running; CompactWatch(alpha, 1, Watch:/peers/*)")
 	require.NoError(t, err)
 
-	testutil.SkipIfShort(t)
 	c := contract.NewCache("c", addrInKey, merges)
 	requireFailure(t, harness.Execute(t.Context(), virtual.New(t, 1), trial.Scenario("t"), c, harness.Options{Seed: 1}))
 }

@@ -256,6 +256,9 @@ func TestModelOfContest(t *testing.T) {
 }
 
 func TestModelOfRegistration(t *testing.T) {
+	if !isChild() { // the child runs with -short
+		testutil.Long(t)
+	}
 	rewrites := every(time.Minute, func(p contract.Process) {
 		if old, err := p.Client.Delete(p.Context, "/services/"+p.Addr, clientv3.WithPrevKV()); err == nil && old.Deleted > 0 {
 			_, _ = p.Client.Put(p.Context, "/services/"+p.Addr, "", clientv3.WithLease(clientv3.LeaseID(old.PrevKvs[0].Lease)))
@@ -320,6 +323,9 @@ func TestModelOfRegistration(t *testing.T) {
 }
 
 func TestModelOfCache(t *testing.T) {
+	if !isChild() { // the child runs with -short
+		testutil.Long(t)
+	}
 	lockedRead := cacheOn(func(p contract.Process) (func() []string, func() error, error) {
 		var mu sync.Mutex
 		time.AfterFunc(5*time.Minute, func() {

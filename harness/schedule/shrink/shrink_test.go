@@ -164,7 +164,7 @@ func randomSchedule(r *rand.Rand) (text string, bad func(schedule.Schedule) bool
 }
 
 func TestShrunkScheduleFailsAndIsMinimal(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	for seed := range uint64(300) {
 		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
 		s := parse(t, text)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // compactPastWatches ends each watch of key that resumes without a bookmark.
@@ -23,6 +24,7 @@ func compactPastWatches(etcd *etcdtest.Cluster) {
 }
 
 func TestQuietWatchesMoveAfterCompaction(t *testing.T) {
+	testutil.Long(t)
 	for name, f := range memberFaults {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {

@@ -9,9 +9,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 func TestLeaseOutlivesTrouble(t *testing.T) {
+	testutil.Long(t)
 	for name, trouble := range map[string]func(service, *etcdtest.Cluster){
 		"slow writes": func(_ service, etcd *etcdtest.Cluster) {
 			for _, m := range etcd.Cluster().Members() {

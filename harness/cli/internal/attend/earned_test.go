@@ -61,7 +61,7 @@ func TestInputMustLastAsLongAsTimedSession(t *testing.T) {
 }
 
 func TestLongTroubleNeedsAWrite(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	hang := func(c *harness.Cluster) fault.Fault { return fault.HangDisk(c.Followers()[0]) }
 	outage := func(c *harness.Cluster) fault.Fault { return fault.LoseQuorum(c) }
 	for name, test := range map[string]struct {
@@ -101,7 +101,7 @@ func TestLongTroubleNeedsAWrite(t *testing.T) {
 }
 
 func TestOnlyStartingProgramGetsTimeToStart(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	const second = time.Second
 	for name, test := range map[string]struct {
 		emptyUntil, awayUntil time.Duration
