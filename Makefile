@@ -23,9 +23,10 @@ help: ## this list
 docs: ## the generated parts of the docs: the commands, the scenario index, the checks, the fixes, the failpoints and the README's picture
 	go test ./internal/repotest ./harness/cli -run TestGenerated -update -count 1
 
-# The compiler and the linker get a lower priority, so that they do not stall the tests that already run. Vetting is left to make lint:
-# with an empty build cache, go test would spend a minute of processor time on the dependencies.
-GO_TEST := go test -toolexec 'nice -n 5' -timeout 30m -vet=off
+# The compiler and the linker get a lower priority, so that they do not stall the tests that already run. They are short-lived, so
+# they collect garbage only near a limit.
+# Vetting is left to make lint: with an empty build cache, go test would spend a minute of processor time on the dependencies.
+GO_TEST := go test -toolexec 'nice -n 5 env GOGC=off GOMEMLIMIT=1GiB' -timeout 30m -vet=off
 
 # By default, go test has one job for each processor. A package that waits in real time would then leave its processor idle.
 TEST_JOBS ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 2)
