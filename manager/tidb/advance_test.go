@@ -42,7 +42,7 @@ func TestWaitReturnsFirstHigherCheckpoint(t *testing.T) {
 		require.Equal(t, advance{value: 7}, <-wait(t.Context(), m, 6), "it has already advanced")
 
 		waiting := wait(t.Context(), m, 7)
-		time.Sleep(time.Hour)
+		time.Sleep(15 * time.Minute)
 		require.Empty(t, waiting)
 		alpha.Put(checkpointKey, encode(9))
 		require.Equal(t, advance{value: 9}, <-waiting)

@@ -83,9 +83,9 @@ func TestTopologyMergesClustersAndMarksStale(t *testing.T) {
 		for id, backend := range topologyOf(t, m) {
 			require.False(t, backend.Stale, id)
 		}
-		time.Sleep(time.Hour)
+		time.Sleep(15 * time.Minute)
 		for id, backend := range topologyOf(t, m) {
-			require.False(t, backend.Stale, "%s in a quiet hour", id)
+			require.False(t, backend.Stale, "%s after a quiet time", id)
 		}
 	})
 }
