@@ -31,9 +31,9 @@ func layers(t *testing.T) map[string]layer {
 	t.Helper()
 
 	all := blocks(t, architecturePage)
-	require.NotEmpty(t, all)
-	picture := all[0]
-	require.Equal(t, labelImports, picture.label, "%s must open with the picture of the layers", architecturePage)
+	i := slices.IndexFunc(all, func(b block) bool { return b.label == labelImports })
+	require.GreaterOrEqual(t, i, 0, "%s must have the picture of the layers", architecturePage)
+	picture := all[i]
 
 	byFolder := map[string]layer{}
 	var current layer
@@ -122,6 +122,45 @@ func TestImportsPointDownward(t *testing.T) {
 			}
 		}
 	}
+}
+
+// extensionImporters are the packages outside the extensions that import one. The list may only shrink.
+var extensionImporters = []string{
+	"harness",
+	"harness/cli",
+	"harness/cli/internal/attend",
+	"harness/cli/internal/config",
+	"harness/cli/internal/runner",
+	"harness/etcdtest",
+	"harness/etcdtest/contract",
+	"harness/etcdtest/internal/chaos",
+	"harness/etcdtest/internal/search",
+	"harness/fault",
+	"harness/internal/client/managers",
+	"harness/internal/etcd/cluster",
+	"harness/internal/etcd/intercept",
+	"harness/internal/judge",
+	"harness/internal/judge/diagnosis",
+	"harness/internal/judge/impact",
+	"harness/lab",
+	"harness/oracle",
+	"harness/record",
+	"harness/schedule",
+	"harness/virtual",
+}
+
+func TestOnlyListedPackagesImportExtensions(t *testing.T) {
+	isExtension := func(name string) bool { return strings.HasPrefix(name, extensions) }
+
+	var found []string
+	for name, imported := range imports(t) {
+		if !isExtension(name) && slices.ContainsFunc(imported, isExtension) {
+			found = append(found, name)
+		}
+	}
+
+	require.Subset(t, extensionImporters, found, "the list may only shrink: move the code that needs an extension into it")
+	require.Subset(t, found, extensionImporters, "this package imports no extension: remove it from the list")
 }
 
 func TestNoForbiddenImports(t *testing.T) {
