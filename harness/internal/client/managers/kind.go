@@ -70,3 +70,9 @@ func GoCode(viewless bool) Kind {
 
 // Client returns the part of the manager that depends on its kind.
 func (m *Manager) Client() Client { return m.client }
+
+// ExplainStart is the default of a [Client].
+func (*Manager) ExplainStart(err error) error { return err }
+
+// Reconciler is the default of a [Client].
+func (*Manager) Reconciler() Reconciler { return nil }

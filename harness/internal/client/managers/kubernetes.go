@@ -9,12 +9,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 )
 
-// ExplainStart is the default of a [Client].
-func (*Manager) ExplainStart(err error) error { return err }
-
-// Reconciler is the default of a [Client].
-func (*Manager) Reconciler() Reconciler { return nil }
-
 // Reconciler stands for managers that share a backlog of objects. A run calls its methods in this order, and may leave some out.
 type Reconciler interface {
 	// EndFaults returns what the faults have hit. The arguments are fields of its result.

@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Package programs finds the lock of a program that is judged by its work. This file has what that changes about its keys and leases.
+// This file has what the lock of a program changes about its keys and leases. programs.FindLock finds that lock.
 
 // Lock returns the lock; zero until it is found.
 func (g *Group) Lock() record.Lock {
