@@ -54,7 +54,7 @@ func afterOneRun(t *testing.T, cmd *exec.Cmd, then func()) callResult {
 }
 
 func TestInterruptedRunPrintsPartialResults(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	t.Parallel()
 	for signal, engine := range map[syscall.Signal]string{
 		syscall.SIGINT: virtualName, syscall.SIGTERM: embeddedName,

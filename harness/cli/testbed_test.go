@@ -69,7 +69,7 @@ func TestTestbedTestsCoverAllKeysAndCommands(t *testing.T) {
 }
 
 func TestProgramKeysReachTheRun(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	bin := t.TempDir() // the commands look for HAProxy, but no run gets as far as starting it
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "haproxy"), []byte("#!/bin/sh\n"), 0o755))
 	t.Setenv("PATH", os.Getenv("PATH")+":"+bin)

@@ -183,7 +183,7 @@ func TestShrunkScheduleFailsAndIsMinimal(t *testing.T) {
 }
 
 func TestShrinkResultIndependentOfConcurrency(t *testing.T) {
-	testutil.SkipIfShort(t)
+	testutil.Long(t)
 	for seed := range uint64(50) {
 		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
 		var results []string

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
@@ -70,6 +71,7 @@ func TestRenewalsAvoidLeaderThatNeverAnswered(t *testing.T) {
 
 // The new leader's last answer is from the old term, but only that member can renew a lease.
 func TestRenewalsFindLeaderThatHangsAfterElection(t *testing.T) {
+	testutil.Long(t)
 	for _, interval := range []time.Duration{time.Second, 10 * time.Second} {
 		t.Run(interval.String(), func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
