@@ -1,7 +1,7 @@
 // Package trials drives one run of a series: a healthy run, or a trial of a service or a job. Package series decides which are made.
 //
 // An interceptor in each member counts requests by kind, and can hand one to a fault (package intercept). Healthy runs yield a baseline and
-// a plan (package trial). Each trial records the client's state, and one check compares that with the baseline (oracle/trial.go). A job
+// a plan (package trial). Each trial records the client's state, and one check compares that with the baseline (oracle/trials.go). A job
 // is judged by its exits and the user's check instead (job_verdict.go).
 package trials
 
