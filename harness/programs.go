@@ -102,6 +102,9 @@ type Exec struct {
 // NoKind is the Exec.Kinds entry for a program that shows no facts.
 const NoKind = "none"
 
+// maxReady limits the time to start, so that the deadlines that include it cannot overflow.
+const maxReady = 365 * 24 * time.Hour
+
 // Candidate describes the program as a client under test.
 func (e Exec) Candidate() Candidate {
 	if e.Job {
@@ -111,6 +114,7 @@ func (e Exec) Candidate() Candidate {
 	p := program.ExecOf(e)
 	p.Restart = e.Restart || e.Kubernetes
 	p.Ready, p.End = cmp.Or(e.Ready, program.DefaultReady+2*e.Poll), cmp.Or(e.End, 10*time.Second)
+	p.Ready = min(p.Ready, maxReady)
 	c := Candidate{
 		Name:    cmp.Or(e.Name, program.NameOf(redact.Hide(e.Command)), "the one at "+redact.Hide(e.View)),
 		Summary: "A program in a separate process.",

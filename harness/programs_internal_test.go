@@ -1,7 +1,9 @@
 package harness
 
 import (
+	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -15,4 +17,10 @@ func TestNamedCredentialsSecureTheirClusters(t *testing.T) {
 	require.Empty(t, c.unsupportedReason(secured))
 	require.Contains(t, c.unsupportedReason([]Spec{{Name: "alpha", TLS: true}, {Name: "beta"}}), "add {alpha.cacert}")
 	require.Contains(t, c.unsupportedReason([]Spec{{Name: "alpha"}, {Name: "beta", Auth: true}}), "add {beta.user}")
+}
+
+func TestLongestTimeToStartDoesNotOverflow(t *testing.T) {
+	const elapsed = 24 * time.Hour
+	c := Exec{Command: "x", Ready: math.MaxInt64}.Candidate()
+	require.Greater(t, elapsed+c.exec.Ready, elapsed)
 }
