@@ -63,7 +63,8 @@ func (p *Launcher) StartTrial(targets []cluster.Target) error {
 // onExitWhileStarting is onExit for a program whose start a trial has disturbed. To give up is no failure then, but to crash is.
 func (p *Launcher) onExitWhileStarting(pause time.Duration) (restart bool) {
 	if ended := p.Program.DescribeExit(); program.RuntimeFault.MatchString(ended) {
-		p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed, "the program crashed while it was starting: %s", ended))
+		p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed,
+			"the program crashed while it was starting, which --restart does not excuse: %s", ended))
 		return false
 	}
 	p.Recorder.UpdateTrial(func(t *trial.Record) { t.Exits++ })
