@@ -12,7 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
 // The descriptions of --json.
@@ -41,7 +41,7 @@ func (w *withinFlag) Set(text string) error {
 	all := mapSlice(fault.All(), func(d fault.Description) string { return d.Name })
 	name = strings.TrimSpace(name)
 	if !slices.Contains(all, name) {
-		return names.Unknown("fault", name, all)
+		return kinds.Unknown(name)
 	}
 	if w.limits.Of == nil {
 		w.limits.Of = map[string]time.Duration{}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
@@ -15,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // parameter is one argument of a kind of fault: how it is printed, parsed and resolved in a world.
@@ -89,10 +89,10 @@ func (clusterParameter) clusters(a arguments) []string { return []string{a.clust
 func (delayParameter) usage() string            { return "a delay, such as 250ms" }
 func (delayParameter) print(a arguments) string { return a.delay.String() }
 
-func (delayParameter) parse(text string, into *arguments) error {
-	d, err := time.ParseDuration(text)
+func (delayParameter) parse(word string, into *arguments) error {
+	d, err := text.ParseDuration(word)
 	if err != nil || d <= 0 {
-		return fmt.Errorf("%q is not a valid delay: want a time above zero, such as 250ms", text)
+		return fmt.Errorf("%q is not a valid delay: want a time above zero, such as 250ms", word)
 	}
 	into.delay = d
 	return nil
@@ -111,10 +111,10 @@ func (delayParameter) clusters(arguments) []string { return nil }
 func (jitterParameter) usage() string            { return "a jitter, such as 50ms or 0s" }
 func (jitterParameter) print(a arguments) string { return a.jitter.String() }
 
-func (jitterParameter) parse(text string, into *arguments) error {
-	d, err := time.ParseDuration(text)
+func (jitterParameter) parse(word string, into *arguments) error {
+	d, err := text.ParseDuration(word)
 	if err != nil || d < 0 {
-		return fmt.Errorf("%q is not a valid jitter: want a time, such as 50ms, or 0s", text)
+		return fmt.Errorf("%q is not a valid jitter: want a time, such as 50ms, or 0s", word)
 	}
 	into.jitter = d
 	return nil
@@ -160,10 +160,12 @@ func (methodParameter) usage() string            { return "one of etcd's gRPC me
 func (methodParameter) print(a arguments) string { return a.method }
 
 func (methodParameter) parse(text string, into *arguments) error {
-	if !slices.Contains(point.Methods(), text) {
-		return names.Unknown("method", text, point.Methods())
+	methods := point.Methods()
+	i := slices.IndexFunc(methods, func(method string) bool { return strings.EqualFold(method, text) })
+	if i < 0 {
+		return names.Unknown("method", text, methods)
 	}
-	into.method = text
+	into.method = methods[i]
 	return nil
 }
 
@@ -221,18 +223,19 @@ func (g groupParameter) parse(text string, into *arguments) error {
 	inner, opened := strings.CutPrefix(text, "[")
 	inner, closed := strings.CutSuffix(inner, "]")
 	if !opened || !closed {
-		return fmt.Errorf("%q is not a group: want members in brackets", text)
+		return fmt.Errorf("%q is not a group: want members in brackets, such as [alpha/m1 alpha/m2]", text)
 	}
-	var errs []error
 	for _, word := range strings.Fields(inner) {
 		r, err := harness.ParseRef(word)
-		errs = append(errs, err)
+		if err != nil {
+			return err
+		}
 		*g.field(into) = append(*g.field(into), r)
 	}
-	if len(errs) == 0 {
+	if len(*g.field(into)) == 0 {
 		return errors.New("a group is empty")
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
 func (g groupParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) error {

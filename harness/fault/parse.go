@@ -2,14 +2,15 @@ package fault
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
-	"github.com/stormwatch/stormwatch/harness/names"
 )
 
-// Parse reads the expressions that [Fault.String] prints, such as "HangDisk(alpha/leader)". The error says what is wrong with an expression
-// and what is expected.
+// Parse reads the expressions that [Fault.String] prints, such as "HangDisk(alpha/leader)". Faults, roles and methods may be in any letter
+// case, a delay may be written as "250 ms" or "2 minutes", and commas may separate the members of a group. The error says what is wrong
+// with an expression and what is expected.
 func Parse(text string) (Fault, error) {
 	text = strings.TrimSpace(text)
 	name, rest, opened := strings.Cut(text, "(")
@@ -21,6 +22,9 @@ func Parse(text string) (Fault, error) {
 	if !opened || !closed {
 		return Fault{}, fmt.Errorf("fault %q: want %s", text, k.usage())
 	}
+	if k.target() == Between {
+		inner = groupPattern.ReplaceAllStringFunc(inner, func(group string) string { return strings.ReplaceAll(group, ",", " ") })
+	}
 	words := split(inner)
 	if len(words) != len(k.params) {
 		return Fault{}, fmt.Errorf("fault %q has %s: want %s", text, formatArgCount(len(words)), k.usage())
@@ -28,7 +32,7 @@ func Parse(text string) (Fault, error) {
 	f := Fault{kind: k}
 	for i, p := range k.params {
 		if err := p.parse(words[i], &f.args); err != nil {
-			return Fault{}, fmt.Errorf("fault %q: %w; want %s", text, err, p.usage())
+			return Fault{}, fmt.Errorf("fault %q: %w", text, withUsage(err, p))
 		}
 	}
 	if isMemberPath(f.args.path) {
@@ -37,6 +41,17 @@ func Parse(text string) (Fault, error) {
 		}
 	}
 	return f, nil
+}
+
+// groupPattern matches a group of members.
+var groupPattern = regexp.MustCompile(`\[[^][]*\]`)
+
+// withUsage adds what a parameter expects to its error, unless the error already says so.
+func withUsage(err error, p parameter) error {
+	if strings.Contains(err.Error(), " want ") {
+		return err
+	}
+	return fmt.Errorf("%w; want %s", err, p.usage())
 }
 
 // formatArgCount formats a number of arguments.
@@ -60,14 +75,12 @@ func split(text string) []string {
 }
 
 func findKind(name string) (*kind, error) {
-	if k := registry[name]; k != nil {
-		return k, nil
-	}
-	var known []string
 	for _, k := range kinds.All {
-		known = append(known, k.Name)
+		if strings.EqualFold(k.Name, name) {
+			return registry[k.Name], nil
+		}
 	}
-	return nil, names.Unknown("fault", name, known)
+	return nil, kinds.Unknown(name)
 }
 
 // usage returns a kind's expression with descriptions in place of arguments.

@@ -32,9 +32,10 @@ var memberName = regexp.MustCompile(`^m[1-9][0-9]*$`)
 // IsMemberName reports whether text has the form of a member's name, such as m1.
 func IsMemberName(text string) bool { return memberName.MatchString(text) }
 
-// ParseRef parses the output of Ref.String. The error describes the expected format.
+// ParseRef parses the output of Ref.String. The member or role may be in any letter case. The error describes the expected format.
 func ParseRef(text string) (Ref, error) {
 	cluster, member, found := strings.Cut(text, "/")
+	member = strings.ToLower(member)
 	switch {
 	case !found || engine.Spec{Name: cluster, Members: 1}.Check() != nil:
 		return Ref{}, fmt.Errorf("member %q: want a cluster and a member in it, such as alpha/m1 or alpha/%s", text, RoleLeader)

@@ -1,0 +1,35 @@
+package kinds
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/text"
+)
+
+// Unknown returns the error for a fault that does not exist. It suggests the faults with a similar name, and any similar names among
+// others. If there are none, it says where the faults are listed, since a distant suggestion would test something else.
+func Unknown(name string, others ...string) error {
+	for _, k := range All {
+		others = append(others, k.Name)
+	}
+
+	var near []string
+	for _, known := range others {
+		if isNear(strings.ToLower(name), strings.ToLower(known)) {
+			near = append(near, known)
+		}
+	}
+	if len(near) == 0 {
+		return fmt.Errorf("no fault is called %.100q; stormwatch list --faults prints all faults", name)
+	}
+	return names.Unknown("fault", name, near)
+}
+
+// isNear reports whether a name is a part of a known one, extends it, or differs from it in at most a quarter of its letters.
+func isNear(name, known string) bool {
+	const shortestPart = 4
+	isPart := len(name) >= shortestPart && strings.Contains(known, name)
+	return isPart || strings.Contains(name, known) || text.EditDistance(name, known) <= (len(known)+1)/4
+}
