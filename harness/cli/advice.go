@@ -29,6 +29,8 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 			switch {
 			case v.Evidence == programs.BypassMessage:
 				kind = programs.BypassMessage
+			case v.Finding == rule.LeftOut:
+				kind = v.Evidence
 			case v.Cluster != "": // it is about this run, not about the client
 				kind = r.Scenario + " " + v.Cluster + " " + v.Oracle
 				line = "in " + r.Scenario + ", " + line

@@ -85,7 +85,7 @@ func TestUsageErrors(t *testing.T) {
 			[]string{"try", "incident.txt"},
 			`"incident.txt" is neither a file nor a schedule; want a file, or a step such as`,
 		},
-		"a wrong file": {[]string{"try", notASchedule}, "schedule " + notASchedule + `: line 2: no action is called "buy milk"`},
+		"a wrong file": {[]string{"try", notASchedule}, "schedule " + notASchedule + `: line 2: no fault is called "buy"`},
 		"a wrong schedule": {
 			[]string{"try", "HangDisk(gamma/leader)"},
 			`HangDisk(gamma/leader): no cluster is called "gamma"; there are alpha, beta`,

@@ -21,7 +21,7 @@ func TestInputErrorsAreShortAndNameInvisibleCauses(t *testing.T) {
 		{"report", "\x1b[1;39m{}", "colour code"},
 		{keys, "{\"/a\":\"1\"}\n{\"/b\":\u00a0\"1\"}", "it has a no-break space"},
 		{keys, "{\"/\x1b[31ma\":\"1\"}", "line 1: it has a terminal's colour code"},
-		{"try", "\x1b[32muntil\x1b[0m 9s\u00a0# why\nwrong", "input: line 2: no action"},
+		{"try", "\x1b[32muntil\x1b[0m 9s\u00a0# why\nwrong", "input: line 2: no fault"},
 		{"try", "Kill\u200b(alpha/leader)", "line 1: it has an invisible character (U+200B)"},
 	} {
 		t.Run(c.want, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -99,10 +100,39 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 	default:
 		rf.clientFlags.announceFallback(cmd, client)
 	}
+	warnIgnoredLengths(cmd.ErrOrStderr(), s)
 	warnPlaceholders(cmd, client, c.clustersOf(p.tasks)...)
 	p.inputs = append(p.inputs, argument) // if there is no such file, the argument is the schedule itself
 	p.defaultManager = s.Run.Manager == "" && !chosen
 	return p, s, nil
+}
+
+// warnIgnoredLengths prints a warning, once for each kind of fault, if a fault does not last as long as its step suggests.
+func warnIgnoredLengths(out io.Writer, s schedule.Schedule) {
+	end := s.End()
+	warned := map[string]bool{}
+	for _, step := range s.Steps {
+		inject, ok := step.Action.(schedule.Inject)
+		name := inject.Fault.Name()
+		switch {
+		case !ok || warned[name]:
+			continue
+		case inject.Fault.Once() && step.For > 0:
+			advice := cmp.Or(lastingAlternatives[name], `remove "for"`)
+			fmt.Fprintf(out, "warning: %s: %s ends by itself, so \"for\" does not make it last; %s\n", step, name, advice)
+		case !inject.Fault.Once() && step.At == end:
+			fmt.Fprintf(out, "warning: %s: the schedule ends then, so the fault is healed at once; add \"for\", or a later until\n", step)
+		default:
+			continue
+		}
+		warned[name] = true
+	}
+}
+
+// lastingAlternatives says, for a fault that ends by itself, what to write for a similar one of a chosen length.
+var lastingAlternatives = map[string]string{
+	"Restart":    "to keep the member down for that long, write Kill",
+	"Defragment": "its second argument sets its length",
 }
 
 // scheduleName is the name of a scenario whose schedule did not come from a file.
@@ -145,7 +175,12 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 // scheduleRef returns the scenario for a schedule. It omits everything that does not affect the run, such as comments and the file name, so
 // that the schedule replays exactly wherever it comes from.
 func scheduleRef(s schedule.Schedule) runner.ScenarioRef {
-	s.About, s.Run = nil, schedule.Run{}
+	fails := s.Run.Fails
+	s.About = nil
+	s.Run = schedule.Run{}
+	if s.Check() != nil { // it names a member that never exists, which only a saved failure may do
+		s.Run.Fails = fails
+	}
 	return runner.ScenarioRef{Name: scheduleName, Schedule: s.String()}
 }
 

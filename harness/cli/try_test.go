@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -30,6 +31,47 @@ func TestTryPrintsRerunCommand(t *testing.T) {
 	c := call(t.Context(), "try", hang, "--manager", "watching", "--seed", "3", "--within", "HangDisk=9s")
 	require.Equal(t, exitFailed, c.code)
 	require.Contains(t, c.stdout, " try '"+hang+"' --engine virtual --manager watching --workload counters --seed 3 --within HangDisk=9s\n")
+}
+
+func TestTryJudgesFaultWithoutFor(t *testing.T) {
+	testutil.SkipIfShort(t)
+	c := call(t.Context(), "try", "HangDisk(alpha/leader)", "--manager", "watching", "--brief")
+	require.Equal(t, exitFailed, c.code, c.stdout)
+
+	c = call(t.Context(), "try", "HangDisk(alpha/leader); fails freshness", "--manager", "watching", "--brief")
+	require.Equal(t, exitPassed, c.code, "a saved failure plays as it was saved: %s", c.stdout)
+	require.Contains(t, c.stderr, "warning: 5s HangDisk(alpha/leader): the schedule ends then, so the fault is healed at once")
+}
+
+func TestTryReportsLeftOutStepsAsUntested(t *testing.T) {
+	testutil.SkipIfShort(t)
+	c := call(t.Context(), "try", "1s for 3s Kill(alpha/m1); 2s for 1s HangDisk(alpha/m1); 2s for 1s Freeze(alpha/m1)", "--brief")
+	require.Equal(t, exitPassed, c.code, c.stdout)
+	require.Contains(t, c.stdout, "not tested: a step was left out: HangDisk(alpha/m1): member alpha/m1 is down")
+	require.Contains(t, c.stdout, "not tested: a step was left out: Freeze(alpha/m1): member alpha/m1 is down")
+}
+
+func TestTryRefusesMissingMemberExceptInSavedFailure(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const steps = "1s for 1s HangDisk(alpha/m4); 1s Compact(alpha)"
+	c := call(t.Context(), "try", steps, "--brief")
+	require.Equal(t, exitUsage, c.code, c.stdout)
+	require.Contains(t, c.stderr, "there is no member alpha/m4")
+
+	c = call(t.Context(), "try", steps+"; fails freshness", "--brief")
+	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
+	require.Contains(t, c.stdout, "not tested: a step was left out: HangDisk(alpha/m4)")
+}
+
+func TestIgnoredForGivesOneWarning(t *testing.T) {
+	s, err := schedule.Parse("for 1m Restart(alpha/m1); for 1m Restart(alpha/m2); for 9s Compact(alpha); Backup(alpha); Kill(alpha/m3)")
+	require.NoError(t, err)
+
+	var out strings.Builder
+	warnIgnoredLengths(&out, s)
+	require.Equal(t, `warning: 5s for 1m Restart(alpha/m1): Restart ends by itself, so "for" does not make it last; `+
+		"to keep the member down for that long, write Kill\n"+
+		`warning: 5s for 9s Compact(alpha): Compact ends by itself, so "for" does not make it last; remove "for"`+"\n", out.String())
 }
 
 func TestTryReadsAFile(t *testing.T) {

@@ -57,12 +57,6 @@ func TestListWritesJSON(t *testing.T) {
 	}
 }
 
-func TestSkippedStepPrintsWarning(t *testing.T) {
-	got := call(t.Context(), "try", "HangDisk(alpha/m9) for 1s; 1s for 1s HangApply(alpha/follower)", "--brief")
-	require.Equal(t, exitPassed, got.code, got.stderr)
-	require.Contains(t, got.stderr, `warning: a step was left out: HangDisk(alpha/m9): cluster alpha has no member "m9"`)
-}
-
 // A fault that is impossible with a manager skips the run, which must not look like a pass. A failure in that run still counts.
 func TestImpossibleFaultSkipsRun(t *testing.T) {
 	testutil.SkipIfShort(t)
@@ -85,10 +79,10 @@ func TestTryNamesDefaultManager(t *testing.T) {
 }
 
 func TestScheduleWithoutPossibleStepIsNotJudged(t *testing.T) {
-	got := call(t.Context(), "try", "HangDisk(alpha/m9) for 1s", "--brief")
+	got := call(t.Context(), "try", "cluster alpha 1; HangDisk(alpha/follower) for 1s", "--brief")
 	require.Equal(t, exitNotJudged, got.code, got.stderr)
 	require.Contains(t, got.stdout,
-		`not judged: no step of the schedule was possible: HangDisk(alpha/m9): cluster alpha has no member "m9"`)
+		`not judged: no step of the schedule was possible: HangDisk(alpha/follower): cluster alpha has no running follower`)
 }
 
 // The help prints the backquoted word of a usage text as the flag's placeholder.

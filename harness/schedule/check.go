@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,9 +31,48 @@ func (s Schedule) checkSize() error {
 	return nil
 }
 
-// Check returns an error for a schedule that cannot be run: it names a cluster that it does not have, the manager would have to be attached
-// to two members of one cluster, or a step uses the manager after it was closed.
-func (s Schedule) Check() error {
+// Check returns an error for a schedule that cannot be run: it names a cluster or a member that it does not have, the manager would have to
+// be attached to two members of one cluster, or a step uses the manager after it was closed.
+func (s Schedule) Check() error { return errors.Join(s.checkSteps(), s.checkMembers()) }
+
+// checkMembers returns an error if the schedule names a member that neither its cluster nor any step creates.
+func (s Schedule) checkMembers() error {
+	sizes := map[string]int{}
+	for _, c := range s.Clusters {
+		sizes[c.Name] = c.Members
+	}
+
+	var errs []error
+	check := func(line string, m harness.Ref) {
+		size, known := sizes[m.Cluster]
+		number, _ := strconv.Atoi(strings.TrimPrefix(m.Member, "m")) // zero for a role
+		if known && number > size && len(errs) < maxErrors {
+			errs = append(errs, fmt.Errorf("%s: there is no member %s; the last member of %s is m%d", line, m, m.Cluster, size))
+		}
+	}
+
+	for _, m := range s.Watch { // the manager starts before any step adds a member
+		check("watch "+m.String(), m)
+	}
+	for _, step := range s.Steps {
+		inject, _ := step.Action.(Inject)
+		if name := inject.Fault.Name(); name == "AddMember" || name == "AddLearner" {
+			sizes[inject.Clusters()[0]]++
+		}
+	}
+	for _, step := range s.Steps {
+		inject, _ := step.Action.(Inject)
+		member, _ := inject.Fault.Member()
+		group, others := inject.Fault.Groups()
+		for _, m := range slices.Concat(group, others, []harness.Ref{member}) {
+			check(step.String(), m)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// checkSteps is [Schedule.Check] without [Schedule.checkMembers].
+func (s Schedule) checkSteps() error {
 	var clusters []string
 	for _, c := range s.Clusters {
 		clusters = append(clusters, c.Name)

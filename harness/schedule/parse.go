@@ -3,15 +3,12 @@ package schedule
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -34,8 +31,37 @@ import (
 // clients over TLS, and auth enables authentication (see [harness.Spec]). An action is a fault, Apply(CLUSTER, …), Rest(CLUSTER), Rival()
 // or Close(). A step starts at 5 s by default. The default clusters are alpha and beta, with three members each and whatever TLS or
 // authentication the faults need. Without a watch line, the manager is attached to the member that the first fault names, or else to the
-// leader of the first cluster. The error lists each invalid line and what was expected.
+// leader of the first cluster. Keywords, actions, roles and options may be in any letter case, and a time may be written as "30 s" or
+// "2 minutes".
+//
+// A fault without "for" lasts until the end. If the text has no until line, Parse sets [Schedule.Until] so that such a fault stays active
+// for 90 s after the last step. It does not do that for a trial, or if a fails line shows that the schedule was saved from a run.
+//
+// The error lists each invalid line and what was expected.
 func Parse(input string) (Schedule, error) {
+	s, err := parse(input)
+	if err != nil {
+		return s, withoutRepeatedAdvice(err)
+	}
+	return s, nil
+}
+
+// advicePattern matches the part of an error that says what would be right.
+var advicePattern = regexp.MustCompile(`(: want |; ).*`)
+
+// withoutRepeatedAdvice returns an error that has all lines of err, but each piece of advice only on the first line that gives it.
+func withoutRepeatedAdvice(err error) error {
+	given := map[string]bool{}
+	return errors.New(advicePattern.ReplaceAllStringFunc(err.Error(), func(advice string) string {
+		if given[advice] {
+			return ""
+		}
+		given[advice] = true
+		return advice
+	}))
+}
+
+func parse(input string) (Schedule, error) {
 	var s Schedule
 	var errs []error
 	seen := keywords{}
@@ -76,6 +102,9 @@ func Parse(input string) (Schedule, error) {
 	}
 	s.sort()
 	s.setDefaults()
+	if s.Run.Fails != "" { // releases have saved failures with steps on members that never exist, and those files must still open
+		return s, s.checkSteps()
+	}
 	return s, s.Check()
 }
 
@@ -86,9 +115,6 @@ func withInvisible(err error, words []string) error {
 	}
 	return err
 }
-
-// defaultStart is the default start of a step. By then the manager has attached itself to its members.
-const defaultStart = 5 * time.Second
 
 // keywords maps the keywords that may appear only once to their values.
 type keywords map[string]string
@@ -108,9 +134,10 @@ func (k keywords) set(word, value, want string) error {
 
 // parseLine parses one line. seen holds the keywords of earlier lines.
 func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
+	keyword := strings.ToLower(words[0])
 	value := strings.Join(words[1:], " ")
-	set := func(want string) error { return seen.set(words[0], value, want) }
-	switch words[0] {
+	set := func(want string) error { return seen.set(keyword, value, want) }
+	switch keyword {
 	case "cluster":
 		spec, err := parseSpec(words)
 		s.Clusters = append(s.Clusters, spec)
@@ -129,8 +156,11 @@ func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 		if err = set("TIME, such as until 1m"); err == nil {
 			s.Until, err = parseLength(value)
 		}
+		if err == nil {
+			s.Until, err = s.refuseRelative(value, s.Until)
+		}
 	case "trial":
-		s.Trial, err = value, set(atStartup+", or trial "+whileRunning)
+		s.Trial, err = strings.ToLower(value), set(atStartup+", or trial "+whileRunning)
 	case "manager":
 		s.Run.Manager, err = value, set("NAME, such as manager reference")
 	case "workload":
@@ -147,7 +177,7 @@ func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 		s.Run.ZeroSeed = s.Run.Seed == 0
 	default:
 		var step Step
-		step, err = parseStep(words)
+		step, err = s.parseStep(words)
 		s.Steps = append(s.Steps, step)
 	}
 	return err
@@ -164,7 +194,7 @@ func parseSpec(words []string) (harness.Spec, error) {
 	}
 	spec := harness.Spec{Name: words[1], Members: members}
 	for _, word := range words[3:] {
-		switch word {
+		switch strings.ToLower(word) {
 		case "tls":
 			spec.TLS = true
 		case "auth":
@@ -174,154 +204,4 @@ func parseSpec(words []string) (harness.Spec, error) {
 		}
 	}
 	return spec, spec.Check()
-}
-
-// parseStep parses a step, with the action last or first.
-func parseStep(words []string) (step Step, err error) {
-	if isNumber(words[0]) {
-		words = append([]string{"at"}, words...)
-	}
-	step.At = defaultStart
-	var action []string
-	seen := keywords{}
-	for len(words) > 0 {
-		word := words[0]
-		words = words[1:]
-		if word != "for" && word != "at" {
-			action = append(action, word)
-			continue
-		}
-		end := 0
-		for end < len(words) && isNumber(words[end]) {
-			end++
-		}
-		value := strings.Join(words[:end], " ")
-		words = words[end:]
-		if err = seen.set(word, value, "TIME, such as "+word+" 5s"); err != nil {
-			return step, err
-		}
-		if word == "for" {
-			step.For, err = parseLength(value)
-		} else {
-			step.At, err = parseInstant(value)
-		}
-		if err != nil {
-			return step, err
-		}
-	}
-	step.Action, err = parseAction(strings.Join(action, " "))
-	switch step.Action.(type) {
-	case Apply, Close:
-		if step.For > 0 {
-			err = fmt.Errorf("%s cannot be undone: remove \"for %s\"", step.Action, seen["for"])
-		}
-	}
-	return step, err
-}
-
-// isNumber reports whether a word starts like a time. No action does.
-func isNumber(word string) bool { return strings.Contains("0123456789.,+-", word[:1]) }
-
-// parseInstant parses a start time.
-func parseInstant(text string) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
-	switch {
-	case strings.Contains(text, ":"):
-		return 0, fmt.Errorf("%q is not a valid time: want something like 3m5s, counted from the start of the run", text)
-	case err != nil || d < 0:
-		return 0, fmt.Errorf("%q is not a valid time: want something like 1.5s or 1m30s", text)
-	case d > maxDuration:
-		return 0, fmt.Errorf("%q is too long: want %s at most", text, formatDuration(maxDuration))
-	}
-	return d, nil
-}
-
-// parseLength parses a duration.
-func parseLength(text string) (time.Duration, error) {
-	d, err := parseInstant(text)
-	if err == nil && d == 0 {
-		err = fmt.Errorf("%q is too short: want more than zero, or leave it out", text)
-	}
-	return d, err
-}
-
-func parseAction(text string) (Action, error) {
-	name, rest, opened := strings.Cut(text, "(")
-	inner, closed := strings.CutSuffix(rest, ")")
-	name = strings.TrimSpace(name)
-	switch name {
-	case "Apply", "Rest":
-	case "Rival", "Close":
-		if !opened || !closed || strings.TrimSpace(inner) != "" {
-			return nil, fmt.Errorf("%q: want %s()", text, name)
-		}
-		if name == "Close" {
-			return Close{}, nil
-		}
-		return Rival{}, nil
-	default:
-		f, err := fault.Parse(text)
-		if err != nil && !opened && !slices.ContainsFunc(fault.All(), func(d fault.Description) bool { return d.Name == name }) {
-			return nil, unknownActionError(name)
-		}
-		return Inject{f}, err
-	}
-	if !opened || !closed {
-		return nil, fmt.Errorf("%q: want %s(CLUSTER)", text, name)
-	}
-	clusters := strings.FieldsFunc(inner, func(r rune) bool { return r == ',' || r == ' ' })
-	switch {
-	case name == "Apply":
-		return Apply{clusters}, nil
-	case len(clusters) != 1:
-		return nil, fmt.Errorf("%q: want one cluster", text)
-	}
-	return Rest{clusters[0]}, nil
-}
-
-// unknownActionError returns the error for the name of an action that does not exist.
-func unknownActionError(name string) error {
-	all := []string{"Apply", "Close", "Rest", "Rival"}
-	for _, d := range fault.All() {
-		all = append(all, d.Name)
-	}
-	return names.Unknown("action", name, all)
-}
-
-// setDefaults fills in the clusters and the watched member if they were left out.
-func (s *Schedule) setDefaults() {
-	if s.Trial != "" {
-		s.setTrialDefaults()
-		return
-	}
-	if len(s.Clusters) == 0 {
-		s.Clusters = []harness.Spec{{Name: "alpha", Members: 3}, {Name: "beta", Members: 3}}
-		for i := range s.Clusters {
-			for _, step := range s.Steps {
-				if inject, ok := step.Action.(Inject); ok {
-					s.Clusters[i] = inject.Fault.Suit(s.Clusters[i])
-				}
-			}
-		}
-	}
-	if len(s.Watch) > 0 {
-		return
-	}
-	on := harness.Ref{Cluster: s.Clusters[0].Name, Member: harness.RoleLeader}
-	for _, step := range s.Steps {
-		if inject, ok := step.Action.(Inject); ok {
-			if m, one := inject.Fault.Member(); one && m.Member != harness.RoleWatched && s.hasMember(m) {
-				on = m
-			}
-			break
-		}
-	}
-	s.Watch = []harness.Ref{on}
-}
-
-// hasMember reports whether a member can exist when the manager starts: a single-member cluster has no follower.
-func (s *Schedule) hasMember(m harness.Ref) bool {
-	i := slices.IndexFunc(s.Clusters, func(c harness.Spec) bool { return c.Name == m.Cluster })
-	return i >= 0 && (m.Member == harness.RoleLeader || m.Member == harness.RoleFollower && s.Clusters[i].Members > 1 ||
-		slices.Contains(s.Clusters[i].Names(), m.Member))
 }

@@ -3,6 +3,7 @@ package schedule
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -44,17 +45,17 @@ func TestParseFillsInDefaults(t *testing.T) {
 		"HangDisk(alpha/leader) for 30s": "cluster alpha 3\ncluster beta 3\nwatch alpha/leader\n5s " +
 			"for 30s HangDisk(alpha/leader)\n",
 		"Freeze(beta/m2) at 7s": "cluster alpha 3\ncluster beta " +
-			"3\nwatch beta/m2\n7s Freeze(beta/m2)\n",
-		"cluster alpha 1; Kill(alpha/follower)": "cluster alpha 1\nwatch alpha/leader\n5s Kill(alpha/follower)\n",
+			"3\nwatch beta/m2\n7s Freeze(beta/m2)\nuntil 1m37s\n",
+		"cluster alpha 1; Kill(alpha/follower)": "cluster alpha 1\nwatch alpha/leader\n5s Kill(alpha/follower)\nuntil 1m35s\n",
 		"Kill(alpha/watched)": "cluster alpha 3\ncluster beta 3\nwatch " +
-			"alpha/leader\n5s Kill(alpha/watched)\n",
+			"alpha/leader\n5s Kill(alpha/watched)\nuntil 1m35s\n",
 		"ExpireTokens(alpha)": "cluster alpha 3 auth\ncluster beta 3\nwatch " +
 			"alpha/leader\n5s ExpireTokens(alpha)\n",
 		"9s Apply(beta); ExpireCertificates(beta)": "cluster alpha 3\ncluster beta 3 tls\nwatch alpha/leader\n5s " +
-			"ExpireCertificates(beta)\n9s Apply(beta)\n",
-		"cluster alpha 1 auth tls; Kill(alpha/m1)": "cluster alpha 1 tls auth\nwatch alpha/m1\n5s Kill(alpha/m1)\n",
+			"ExpireCertificates(beta)\n9s Apply(beta)\nuntil 1m39s\n",
+		"cluster alpha 1 auth tls; Kill(alpha/m1)": "cluster alpha 1 tls auth\nwatch alpha/m1\n5s Kill(alpha/m1)\nuntil 1m35s\n",
 		"9s Rest(alpha); 3s for 2s Reset(alpha/m1); cluster alpha 5": "cluster alpha 5\nwatch alpha/m1\n3s for 2s " +
-			"Reset(alpha/m1)\n9s Rest(alpha)\n",
+			"Reset(alpha/m1)\n9s Rest(alpha)\nuntil 1m39s\n",
 	} {
 		s, err := Parse(typed)
 		require.NoError(t, err, typed)
@@ -80,7 +81,7 @@ func TestParseAcceptsPastedText(t *testing.T) {
 func TestParseScheduleErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"HungDisk(alpha/m1)":             `line 1: no fault is called "HungDisk"; the nearest: HangDisk`,
-		"HangDsk":                        `no action is called "HangDsk"; the nearest: HangDisk`,
+		"HangDsk":                        `no fault is called "HangDsk"; the nearest: HangDisk`,
 		`{"format": "stormwatch.run/1"}`: "this is JSON, such as the record of a run",
 		"HangDisk(alpha)":                `member "alpha": want a cluster and a member in it, such as alpha/m1 or alpha/leader`,
 		"HangDisk(alpha/boss)":           `"boss" is neither a member's name, such as m1, nor one of the roles leader, follower, watched`,
@@ -115,12 +116,84 @@ func TestParseScheduleErrors(t *testing.T) {
 		"Rest(alpha beta)":                 "want one cluster",
 		"Apply":                            `"Apply": want Apply(CLUSTER)`,
 		"Rival":                            `"Rival": want Rival()`,
-		"Rival(); Rival()":                 "a run can have only one rival",
-		"Close(); 6s Apply(alpha)":         "6s Apply(alpha): the client was already closed by 5s Close()",
+		"Rival now()":                      `"Rival now()": want Rival()`,
+		"Aply(alpha)":                      `no fault is called "Aply"; the nearest: Apply`,
+		"PowerOff(alpha/m1)":               `no fault is called "PowerOff"; stormwatch list --faults prints all faults`,
+		"35s Heal(alpha/m1)":               `"Heal(alpha/m1)" is not a step; a fault is healed when its "for" ends`,
+		"sleep 10s":                        `"sleep 10s" is not a step; a fault is healed when its "for" ends`,
+		"1m Kill(alpha/m3); +10s Kill(alpha/m2)": `"+10s": times count from the start of the run, not from the previous step; ` +
+			"for 10s after 1m, write 1m10s",
+		"1m Kill(alpha/m3); +10s Kill(alpha/m2); Kill(alpha/m1) at +5s": "for 5s after 1m10s, write 1m15s",
+		"1m Kill(alpha/m3); until +30s":                                 "for 30s after 1m, write 1m30s",
+		"Freeze(alpha/m4) for 30s":                                      "5s for 30s Freeze(alpha/m4): there is no member alpha/m4",
+		"AddMember(beta); Partition([alpha/m1], [alpha/m4])":            "there is no member alpha/m4",
+		"AddMember(alpha); 9s Kill(alpha/m5)":                           "there is no member alpha/m5; the last member of alpha is m4",
+		"Kill(alpha/m99999999999999999999)":                             "there is no member",
+		"watch alpha/m4; AddMember(alpha)":                              "watch alpha/m4: there is no member alpha/m4",
+		"Rival(); Rival()":                                              "a run can have only one rival",
+		"Close(); 6s Apply(alpha)":                                      "6s Apply(alpha): the client was already closed by 5s Close()",
 	} {
 		_, err := Parse(text)
 		require.ErrorContains(t, err, want, text)
 	}
+}
+
+func TestParseAcceptsUnambiguousSpellings(t *testing.T) {
+	for typed, usual := range map[string]string{
+		"Cluster alpha 3 TLS Auth; WATCH alpha/Follower; Until 2 minutes": "cluster alpha 3 tls auth; watch alpha/follower; until 2m",
+		"7 s For 16min hangdisk(alpha/LEADER)":                            "7s for 16m HangDisk(alpha/leader)",
+		"slowlink(alpha/M2, 250 ms, 1 second) FOR 30 s At 1 min":          "1m for 30s SlowLink(alpha/m2, 250ms, 1s)",
+		"partition([alpha/m1], [alpha/m2, alpha/m3]) for 3s":              "Partition([alpha/m1], [alpha/m2 alpha/m3]) for 3s",
+		"dropanswer(alpha/m1, txn) for +3s":                               "DropAnswer(alpha/m1, Txn) for 3s",
+		"1s rival(); 2s rest(alpha); 3s APPLY(beta); 4s close()":          "1s Rival(); 2s Rest(alpha); 3s Apply(beta); 4s Close()",
+		"Trial Startup; refuserequest(alpha, 1, Put)":                     "trial startup; RefuseRequest(alpha, 1, Put)",
+	} {
+		want, err := Parse(usual)
+		require.NoError(t, err, usual)
+		got, err := Parse(typed)
+		require.NoError(t, err, typed)
+		require.Equal(t, want, got, typed)
+	}
+}
+
+func TestParseGivesEachAdviceOnce(t *testing.T) {
+	_, err := Parse("10s Heal()\nsleep 5s\nHangDisk(alpha)\nKill(beta)")
+	require.Len(t, strings.Split(err.Error(), "\n"), 4)
+	require.Equal(t, 1, strings.Count(err.Error(), "is healed when"), err)
+	require.Equal(t, 1, strings.Count(err.Error(), "want"), err)
+}
+
+func TestParseSuppliesUntilForEndlessFaults(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"HangDisk(alpha/leader)":                          95 * time.Second,
+		"Isolate(alpha/m1); 10s for 2m LoseQuorum(alpha)": 220 * time.Second,
+		"Rest(alpha)":                                 95 * time.Second,
+		"168h Kill(alpha/m1)":                         maxDuration,
+		"HangDisk(alpha/leader); until 7s":            7 * time.Second,
+		"HangDisk(alpha/leader) for 3s":               0,
+		"Restart(alpha/leader)":                       0,
+		"0s Rival(); Rest(alpha); Pause(1) for 3s":    0,
+		"HangDisk(alpha/leader); fails freshness":     0,
+		"trial startup; RefuseRequest(alpha, 1, Put)": 0,
+	} {
+		s, err := Parse(text)
+		require.NoError(t, err, text)
+		require.Equal(t, want, s.Until, text)
+	}
+}
+
+// A run's process and a rerun command get the schedule without its fails line.
+func TestSavedFailureKeepsItsLengthOnOneLine(t *testing.T) {
+	saved, err := Parse("fails freshness; 1s Kill(alpha/m1); 9s Compact(alpha)")
+	require.NoError(t, err)
+	rerun, err := Parse(saved.Line())
+	require.NoError(t, err)
+	require.Equal(t, 9*time.Second, rerun.End())
+}
+
+func TestParseAcceptsMembersThatStepsAdd(t *testing.T) {
+	_, err := Parse("AddMember(alpha); 20s for 5s AddLearner(alpha); 40s for 5s Partition([alpha/m4], [alpha/m5])")
+	require.NoError(t, err)
 }
 
 // Parse soon gives up on a large file that is not a schedule, and does not flood the terminal.

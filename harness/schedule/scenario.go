@@ -10,7 +10,7 @@ import (
 )
 
 // Scenario turns the schedule into a scenario. Each step begins and ends at its time, even while an earlier one is still under way, unless
-// it depends on that one. A step that is impossible, for example because its member is down, is left out with a note in the transcript. If
+// it depends on that one. A step that is impossible, for example because its member is down, is left out and reported as not tested. If
 // the engine or the manager does not support a step at all, the run counts as skipped, unless it fails. If no step is possible, the run is
 // not judged, since nothing happened to the manager.
 func (s Schedule) Scenario(name string) harness.Scenario {

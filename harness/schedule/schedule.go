@@ -35,7 +35,7 @@ type Schedule struct {
 	Watch []harness.Ref
 	// Steps are sorted by start time.
 	Steps []Step
-	// Until is the minimum length of the run. Zero: until the last step has ended.
+	// Until is the minimum length of the run. Zero: until the last step has ended. [Parse] supplies it if a fault has no "for".
 	Until time.Duration
 	// Trial makes the schedule a trial (see [harness.Scenario.Trial]), whose first step begins before the manager starts ("startup") or
 	// after ("running"). A second step hits the recovery from the first. Empty: it is no trial.
@@ -95,7 +95,7 @@ type Action interface {
 	begin(w *harness.World) (undo func(), err error)
 }
 
-// String prints the schedule as a text that [Parse] reads.
+// String prints the schedule as a text that [Parse] reads, and that plays in the same way.
 func (s Schedule) String() string {
 	var b strings.Builder
 	for _, line := range s.About {
@@ -122,6 +122,9 @@ func (s Schedule) String() string {
 	}
 	for _, step := range s.Steps {
 		fmt.Fprintln(&b, step)
+	}
+	if s.needsUntil() { // without this line, Parse would make the run longer
+		s.Until = min(max(s.End(), time.Millisecond), maxDuration)
 	}
 	if s.Until > 0 {
 		fmt.Fprintf(&b, "until %s\n", formatDuration(s.Until))

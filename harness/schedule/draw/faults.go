@@ -107,7 +107,7 @@ func (d *drawer) groups(cluster string) (group, others string) {
 		names = append(names, fmt.Sprintf("%s/m%d", cluster, i+1))
 	}
 	if size < 2 {
-		names = append(names, cluster+"/m2") // it does not exist, so the run skips the fault
+		names = append(names, cluster+"/m2") // the step is drawn only if another step adds this member
 	}
 	first := 1 + d.IntN(len(names)-1)
 	rest := names[first:]

@@ -105,7 +105,7 @@ func validText(s schedule.Schedule) (string, bool) {
 	}
 	text := s.String()
 	read, err := schedule.Parse(text)
-	return text, err == nil && read.String() == text
+	return text, err == nil && read.Check() == nil && read.String() == text
 }
 
 // prefetch runs the first schedules whose outcomes are not known, up to AtOnce of them. It blocks until they are done.

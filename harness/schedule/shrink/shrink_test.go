@@ -288,6 +288,14 @@ func TestShrinkPreservesFirstFinding(t *testing.T) {
 	require.Equal(t, "cluster alpha 1; watch alpha/leader; 0s Compact(alpha)", found.Schedule.Line(), "the other finding needs no step")
 }
 
+func TestShrinkKeepsStepThatAddsNamedMember(t *testing.T) {
+	bad := func(s schedule.Schedule) bool { _, hangs := findStep(s, "HangDisk(alpha/m2)"); return hangs }
+	s := parse(t, "cluster alpha 1; 1s AddMember(alpha); 20s for 5s HangDisk(alpha/m2)")
+	found, err := shrinkWith(t.Context(), s, oracle, fakeTry(bad))
+	require.NoError(t, err)
+	require.Contains(t, found.Schedule.Line(), "AddMember(alpha)")
+}
+
 func TestConfirmRejectsFlakyCandidates(t *testing.T) {
 	ran := map[string]int{}
 	luck := fakeTry(func(s schedule.Schedule) bool {
