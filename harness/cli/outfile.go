@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
@@ -117,6 +118,14 @@ func (o *jsonOutput) encode(object any, indent string) error {
 		return incompleteError{fmt.Errorf("write the results: %w", err)}
 	}
 	return nil
+}
+
+// withSchedule returns a copy of a result for --json, with the text of its schedule. The result itself must not change, because the
+// other outputs take a result with a schedule for a trial.
+func withSchedule(r *harness.Result, schedule string) *harness.Result {
+	line := *r
+	line.Schedule = schedule
+	return &line
 }
 
 // openJSON opens the output of --json. out is where the table goes.
