@@ -129,6 +129,25 @@ func TestLabFaultHealAndVerdict(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(written), `"manager":"polling"`)
 	require.Contains(t, string(written), `"outcome":"passed"`)
+	require.Equal(t, string(done), scheduleOfJSON(t, string(written)))
+	require.Regexp(t, `(?m)^workload counters$`, string(done))
+}
+
+func TestLabWithoutClientSavesOnlyChosenWorkload(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	for _, chosen := range []string{"", "counters"} {
+		file := filepath.Join(t.TempDir(), "done.txt")
+		ctx, end := context.WithCancel(t.Context())
+		s := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1", "--schedule", file, "--workload", chosen)
+		end()
+		<-s.done
+
+		saved, err := os.ReadFile(file)
+		require.NoError(t, err, s.stderr.String())
+		require.Contains(t, string(saved), "cluster alpha 1\n")
+		require.Equal(t, chosen != "", strings.Contains(string(saved), "workload "+chosen), "%s", saved)
+	}
 }
 
 func TestLabWritesCustomKeys(t *testing.T) {
