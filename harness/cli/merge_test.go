@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"html"
 	"os"
 	"path/filepath"
 	"strings"
@@ -178,5 +179,39 @@ func TestIncompleteMergeIsNoPass(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, tc.want != exitPassed, bytes.Contains(xml, []byte("<error ")), "%s", xml)
 		})
+	}
+}
+
+func TestMergeAdvisesTheShrunkFile(t *testing.T) {
+	const whole = `sw replay 'workload it'\''s; 1s Kill(alpha/m1)' --manager mine`
+	line := func(seed uint64, explained ...soak.Explained) soak.Line {
+		return soak.Line{
+			Seed: seed, Outcome: record.Failed, Explained: explained, Again: fmt.Sprint(whole, " --seed ", seed),
+			Failed: []soak.Failure{{Oracle: "freshness", Evidence: "stale"}, {Oracle: "leaks", Evidence: "a goroutine"}},
+		}
+	}
+	shrunk := func(check string) soak.Explained {
+		return soak.Explained{Oracle: check, Kind: "Kill", File: check + ".txt"}
+	}
+	odd := writeShard(t, soak.Shard{Index: 1, Of: 2}, line(1), line(3, shrunk("freshness")))
+	even := filepath.Join(t.TempDir(), "from CI")
+	require.NoError(t, os.Rename(writeShard(t, soak.Shard{Index: 0, Of: 2}, line(2, shrunk("leaks"))), even))
+	require.Contains(t, call(t.Context(), "merge", odd, even).stdout, "again: "+whole+" --seed 3\n", "the file is missing")
+
+	require.NoError(t, os.WriteFile(filepath.Join(odd, "freshness.txt"), nil, 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(even, "leaks.txt"), nil, 0o644))
+	freshness := "sw replay " + odd + "/freshness.txt --manager mine --seed 3"
+	leaks := "sw replay '" + even + "/leaks.txt' --manager mine --seed 2"
+
+	junit := filepath.Join(t.TempDir(), "junit.xml")
+	text := call(t.Context(), "merge", odd, even, "--junit", junit).stdout
+	require.Contains(t, text, "new: freshness\n  Seen in 3 runs. With seed 3:\n")
+	xml, err := os.ReadFile(junit)
+	require.NoError(t, err)
+	markdown := call(t.Context(), "merge", odd, even, "--markdown").stdout
+	object := call(t.Context(), "merge", odd, even, "--json", "-").stdout
+	for _, output := range []string{text, html.UnescapeString(string(xml)), markdown, object} {
+		require.Contains(t, output, freshness)
+		require.Contains(t, output, leaks)
 	}
 }

@@ -78,6 +78,7 @@ func (c failureCase) verdict() record.Verdict {
 	}
 	if c.group.File != "" {
 		v.Evidence += "\nShrunk: " + c.group.File + ", in the soak's directory"
+		v.Again = c.group.Again
 	}
 	return v
 }

@@ -13,6 +13,30 @@ import (
 
 // The runs of a soak have no names, so each problem comes with the evidence and the command of one seed.
 
+// OfSoak is like [All], but takes a shrunk failure as the example of each problem that has one.
+func OfSoak(results []*harness.Result) []*Problem {
+	all := All(results)
+	for _, p := range all {
+		preferShrunk(p)
+	}
+	return all
+}
+
+// preferShrunk makes the first shrunk failure of a problem its example. In a soak, only such a failure has a command of its own.
+func preferShrunk(p *Problem) {
+	for _, r := range p.Runs {
+		for _, v := range failures(r) {
+			isSame := v.Oracle == p.Verdict.Oracle && rank.Name(v) == rank.Name(p.Verdict)
+			isAsUrgent := rank.Status(v) == rank.Status(p.Verdict) && !strings.Contains(v.BaselineNote, rank.LessCertain)
+			if v.Again != "" && isSame && isAsUrgent {
+				p.Verdict = v
+				p.Worst = r
+				return
+			}
+		}
+	}
+}
+
 // PrintSoak prints an entry for each problem of a soak.
 func PrintSoak(out io.Writer, problems []*Problem) {
 	isOld := func(p *Problem) bool { return rank.Status(p.Verdict) == rank.Old }
