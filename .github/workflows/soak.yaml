@@ -16,7 +16,8 @@ permissions:
 env:
   # Each job of the matrix costs this much time, plus the build.
   LENGTH: ${{ inputs.length || '15m' }}
-  # Each night gets a million new seeds.
+  # Each run gets a million new seeds. They come from its number and not from --seeds today, so that a manual run tests other seeds than
+  # that day's nightly run, and a failed job that is rerun on a later day tests the same ones again.
   SEEDS: ${{ github.run_number }}000000-${{ github.run_number }}999999
 
 jobs:

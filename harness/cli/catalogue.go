@@ -29,6 +29,7 @@ type Catalogue struct {
 
 	keys *keys.Loader
 	gate *gate
+	args []string // the command line, without the program's name
 }
 
 // check reports every mistake that makes the catalogue unusable.

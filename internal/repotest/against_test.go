@@ -44,7 +44,7 @@ func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 	_, requirements, _ := strings.Cut(readRepoFile(t, "go.mod"), "\n")
 	const goMod = "module example.com/gateway/own\n%s\nrequire %s v0.0.0\nreplace %[2]s => %q\n" +
 		"require example.com/gateway v0.0.0\nreplace example.com/gateway => ..\n"
-	shortNight := strings.NewReplacer("${n}000000", "7", "${n}999999", "7", "./mine run ", "./mine run leader-moved ")
+	shortNight := strings.NewReplacer("--seeds today", "--seeds 7-7", "./mine run ", "./mine run leader-moved ")
 	writeFiles(t, filepath.Join(g.top, "gateway", "own"), map[string]string{
 		"go.mod":       fmt.Sprintf(goMod, requirements, strings.TrimSuffix(module, "/"), root),
 		"go.sum":       readRepoFile(t, "go.sum"),

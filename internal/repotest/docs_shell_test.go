@@ -145,9 +145,7 @@ func (s *shell) write(t *testing.T, b block) {
 
 // run runs a command in the current folder.
 func (s *shell) run(t *testing.T, b block, c documentedCommand) {
-	if rest, ok := strings.CutPrefix(c.text, "n=$(date +%s); "); ok {
-		c.text = strings.ReplaceAll(rest, "${n}", fmt.Sprint(time.Now().Unix()))
-	}
+	c.text = strings.ReplaceAll(c.text, "$(date +%s)", fmt.Sprint(time.Now().Unix()))
 	if command, file, ok := strings.Cut(c.text, " > "); ok {
 		c.text = command
 		defer func() { require.NoError(t, os.WriteFile(filepath.Join(s.dir, file), []byte(s.output), 0o600)) }()

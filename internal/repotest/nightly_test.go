@@ -65,8 +65,10 @@ func runNightlyScript(t *testing.T, dir string, environment []string, words ...s
 	if _, err := os.Lstat(link); err != nil {
 		require.NoError(t, os.Symlink(self, link))
 	}
+	short := strings.NewReplacer(
+		lastSeed, firstSeedOnly, "--seeds today", "--seeds 1-1", "stormwatch soak", "stormwatch soak --explain=false")
 	for i := range words {
-		words[i] = strings.NewReplacer(lastSeed, firstSeedOnly, "stormwatch soak", "stormwatch soak --explain=false").Replace(words[i])
+		words[i] = short.Replace(words[i])
 	}
 	return execute(t, dir, append(environment, asCommand+"=yes", "PATH="+dir+":"+os.Getenv("PATH")), words[0], words[1:]...)
 }

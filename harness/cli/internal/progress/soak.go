@@ -98,7 +98,7 @@ func (s *Soak) BeginExplain(ctx context.Context, seed uint64, failure string) (e
 	return func() {
 		hide()
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			s.Report(failed + "time ran out before the cause was found; continue with --resume and a longer --for")
+			s.Report(failed + "time ran out before the cause was found; repeat the command with --resume and a longer --for")
 		}
 	}
 }
