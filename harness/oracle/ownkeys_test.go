@@ -249,6 +249,25 @@ func TestFaultsThatRestartTheLimitLeaveKeyUntested(t *testing.T) {
 	require.Contains(t, fmt.Sprint(Judge(r)), "whether a key returns in time: own key /own was missing for")
 }
 
+// The key is missing for 2 s at a time between brief outages, which is within each single limit.
+func TestRepeatedOutagesLeaveKeyUntested(t *testing.T) {
+	events := []event{missing("alpha", 1), missing("alpha", 2, "/own"), missing("alpha", 48), func(r *record.Record) {
+		r.Taken = []record.Taken{{Cluster: "alpha", Key: "/own", At: at(2)}}
+	}}
+	for from := 4.0; from < 48; from += 2 {
+		events = append(events, func(r *record.Record) {
+			r.Faults = append(r.Faults, record.Fault{
+				Name: "Alarm", From: at(from), To: at(from + 0.01), Scope: record.Scope{Cluster: "alpha", ReadOnly: true},
+			})
+		})
+	}
+	r := run(events...)
+
+	v := judge(OwnKeys{}, r)
+	require.Equal(t, record.Passed, v.Outcome, v.Evidence)
+	require.Contains(t, fmt.Sprint(Judge(r)), "whether a key returns in time: own key /own was missing for 46s")
+}
+
 func TestCleanedUpKeyIsUntestedUnlessBackInTime(t *testing.T) {
 	cleanup := func(to time.Duration) event {
 		return func(r *record.Record) {
