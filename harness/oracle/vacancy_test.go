@@ -135,6 +135,11 @@ func TestReleaseWithFreshLeaseFails(t *testing.T) {
 			evidence: []string{`^alpha: manager 1 gave up lock l at 40\.000s, although its lease was fresh: renewed at 37\.000s ` +
 				`\(key /locks/l/b, lease 1\); at 40\.000s alpha/m1 led, Blackhole`},
 		},
+		{
+			name:     "granted, and never renewed",
+			history:  lockRun(gaveUp, renewed(1, 37), again, func(r *record.Record) { r.Leases[len(r.Leases)-1].At = at(37) }),
+			evidence: []string{`gave up lock l at 40\.000s, although its lease had only been granted at 37\.000s \(key`},
+		},
 		{name: "renewed longer ago", history: lockRun(gaveUp, renewed(1, 36.999), again), want: record.Passed},
 		{name: "amid trouble, when no renewal can have failed yet", history: lockRun(gaveUp, renewed(1, 39), again), want: record.Passed},
 		{name: "last seen just before a fault, in real time", history: lockRun(beforeFault, realTime), want: record.Passed},
