@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -103,6 +104,37 @@ func TestLatenessFiguresExplainTheFailure(t *testing.T) {
 
 		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
 		require.Equal(t, want, newFailure(r, v).lateness())
+	}
+}
+
+// The first fault lasts from 15 s to 55 s with a limit of 12 s, and the view lacks an update from 16 s on.
+func TestLatenessCoversTheWholeStall(t *testing.T) {
+	const s = time.Second
+	for _, c := range []struct {
+		from, to time.Duration // of a second fault
+		shown    time.Duration
+		want     string
+	}{
+		{30 * s, 30 * s, 55 * s, "It was stale until the fault ended; the limit is 12 s."},
+		{30 * s, 30 * s, 50 * s, "It recovered after 35 s; the limit is 12 s."},
+		{30 * s, 32 * s, 99 * s, "It did not recover within 40 s; the limit is 12 s."},
+		{14 * s, 30 * s, 99 * s, "It did not recover within 40 s; the limit is 12 s."},
+	} {
+		r := record.Empty()
+		r.Timing = bound.Production()
+		r.Kinds = []record.Kind{{}}
+		r.End = 100 * s
+		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+		scope := record.Scope{Cluster: "alpha"}
+		r.Faults = []record.Fault{{From: 15 * s, To: 55 * s, Scope: scope}, {From: c.from, To: c.to, Scope: scope}}
+		for at := 16 * s; at < r.End; at += s {
+			value := at.String()
+			r.Commits = append(r.Commits, record.Commit{Cluster: "alpha", Begun: at, At: at, Value: value})
+			r.Views = append(r.Views, record.View{Cluster: "alpha", At: max(at, c.shown), Changes: []record.Change{{Value: value}}})
+		}
+
+		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
+		assert.Equal(t, c.want, newFailure(r, v).lateness(), c)
 	}
 }
 
