@@ -42,6 +42,19 @@ func TestBatchingIsAllowedWithinLimit(t *testing.T) {
 	require.Empty(t, failed(3*time.Second, 10*time.Second))
 }
 
+func TestWithinInTimingIsTheGeneralLimit(t *testing.T) {
+	failed := func(inTiming, inCandidate time.Duration) []string {
+		c := batching(3*time.Second, inCandidate)
+		c.Timing = func(harness.ManagerTiming) harness.ManagerTiming { return harness.ManagerTiming{Within: inTiming} }
+		return execute(t, oneMember, c, func(w *harness.World) {
+			w.StartManager()
+			w.Sleep(30 * time.Second)
+		}).FailedOracles()
+	}
+	require.Empty(t, failed(10*time.Second, 0))
+	require.Equal(t, []string{"freshness"}, failed(10*time.Second, 2*time.Second), "Within.Any takes precedence")
+}
+
 // No client can hold a lease until the fault ends, which must not postpone the deadline for a view.
 func TestLeaseOutageKeepsViewDeadline(t *testing.T) {
 	c := watchingWith(func(ctx context.Context, client *clientv3.Client) error {
