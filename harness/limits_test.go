@@ -2,6 +2,7 @@ package harness_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,6 +54,29 @@ func TestWithinInTimingIsTheGeneralLimit(t *testing.T) {
 	}
 	require.Empty(t, failed(10*time.Second, 0))
 	require.Equal(t, []string{"freshness"}, failed(10*time.Second, 2*time.Second), "Within.Any takes precedence")
+}
+
+// The control client is cut off too. Its last reads are answered late, which raises the steady-state limit shortly before the heal. Whether
+// that ends a stall depends on the length of the outage.
+func TestViewDoesNotCatchUpWhileCutOff(t *testing.T) {
+	for _, outage := range []time.Duration{4500 * time.Millisecond, 5 * time.Second, 5500 * time.Millisecond} {
+		r := execute(t, threeMembers, counters.Watching(), func(w *harness.World) {
+			w.StartManager()
+			var resets []*harness.Injection
+			for _, m := range w.Cluster("alpha").Members() {
+				resets = append(resets, w.Inject(fault.Reset(m)))
+			}
+			w.Sleep(outage)
+			for _, reset := range resets {
+				reset.Heal()
+			}
+		})
+
+		during, after, _ := strings.Cut(r.Record.Transcript(record.TranscriptOptions{}), "healed after")
+		require.Equal(t, 1, strings.Count(during, "view stalled"), during)
+		require.NotContains(t, during, "view caught up")
+		require.Contains(t, after, "view caught up")
+	}
 }
 
 // No client can hold a lease until the fault ends, which must not postpone the deadline for a view.

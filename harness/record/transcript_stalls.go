@@ -2,7 +2,9 @@ package record
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
@@ -26,7 +28,7 @@ func (r *Record) ownStallLines() (l lines) {
 		}
 
 		var model trouble.Stall // the last stall that was no repeat
-		for _, s := range r.viewHistory(t).stalls {
+		for _, s := range r.viewHistory(t).stallsUntilCaughtUp() {
 			ended := s.To <= r.Until(t)
 			isRepeat := ended && isAboutAsLong(s.Age, model.Age) && !r.faultChanged(model.From, s.From)
 			if !isRepeat {
@@ -46,6 +48,25 @@ func (r *Record) ownStallLines() (l lines) {
 		}
 	}
 	return l
+}
+
+// stallsUntilCaughtUp returns the stalls, each extended until the view has next shown an update that it lacked. A stall also ends when the
+// steady-state limit rises, as it does while the control client is late too, but the view has not caught up then.
+func (v viewHistory) stallsUntilCaughtUp() (stalls []trouble.Stall) {
+	for _, s := range v.stalls {
+		if !s.Dropped {
+			i := sort.Search(len(v.points), func(i int) bool { return v.points[i].At >= s.To })
+			for i = max(i, 1); i < len(v.points) && v.points[i].Staleness >= v.points[i-1].Staleness; i++ {
+				s.Age = max(s.Age, v.points[i].Staleness)
+			}
+			s.To = math.MaxInt64
+			if i < len(v.points) {
+				s.To = v.points[i].At
+			}
+		}
+		stalls = append(stalls, s)
+	}
+	return joinStalls(stalls)
 }
 
 // faultChanged reports whether a fault began or ended between two instants.
