@@ -150,6 +150,22 @@ func TestExitedProcessLeavesNoLeak(t *testing.T) {
 	requireRestart(t, r)
 }
 
+func TestPassSaysHowOftenTheClientExited(t *testing.T) {
+	losesLeases := func(count int) string {
+		r := runCandidate(t, contract.NewRegistration("c", leaseKeeper), func(w *harness.World, alpha *harness.Cluster) {
+			for range count {
+				w.Inject(fault.LoseLease(alpha))
+				w.Sleep(20 * time.Second)
+			}
+		})
+		require.Equal(t, record.Passed, r.Outcome, r.String())
+		return r.String()
+	}
+
+	require.NotContains(t, losesLeases(0), "exited")
+	require.Contains(t, losesLeases(2), "the client exited and was restarted 2 times")
+}
+
 func TestBlockedStartIsNoIgnoredUpdate(t *testing.T) {
 	blocks := before(crashOnly(0), func(p contract.Process, number int64) {
 		if number > 1 {

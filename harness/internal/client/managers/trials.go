@@ -87,7 +87,7 @@ func (g *Group) Returned() error {
 func (g *Group) LastExit() (at time.Duration) {
 	g.Run.Recorder.Look(func(r *record.Record) {
 		for _, f := range r.Faults {
-			if f.Name == selfExitFault {
+			if f.Name == run.SelfExitFault {
 				at = f.From
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/judge"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
@@ -275,18 +276,25 @@ func stepAndCause(r *Result) string {
 	return reasonOf(r)
 }
 
-func (t *tally) exitNotes() []string {
+// exitNotes say how often the client exited in all trials together, and whether it gave up its start.
+func (t *tally) exitNotes() (notes []string) {
 	var events []string
+	exits := 0
 	for _, r := range t.trials {
+		exits += judge.Exits(r.Record)
 		if hit := trialOf(r); hit.Exits > 0 && r.Outcome != record.Failed {
 			events = append(events, strings.TrimSuffix(hit.Event, " at startup"))
 		}
 	}
-	if len(events) == 0 {
-		return nil
-	}
 
-	return []string{fmt.Sprintf("it needs a supervisor: it gave up its start in %s, first after %s", countTrials(len(events)), events[0])}
+	if exits > 0 {
+		notes = append(notes, judge.DescribeExits(exits))
+	}
+	if len(events) > 0 {
+		count := countTrials(len(events))
+		notes = append(notes, fmt.Sprintf("it needs a supervisor: it gave up its start in %s, first after %s", count, events[0]))
+	}
+	return notes
 }
 
 // passNotes returns the notes of the trials that passed, and names the slowest of them.
