@@ -79,17 +79,22 @@ func (b *benchmark) series() ([]*series, error) {
 		for _, one := range cases {
 			for _, m := range managers {
 				client := cmp.Or(b.client, runner.Client{Name: m.Name})
-				row := series{engine: e, client: client, runs: cmp.Or(b.runs, runsInRealTime), Series: bench.Series{
+				row := series{engine: e, client: client, runs: b.runsOn(e), Series: bench.Series{
 					Case: one, Engine: e.String(), Manager: m.Name, Workload: cmp.Or(b.workload, m.Workloads[0].Name),
 				}}
-				if b.runs == 0 && e.Kind == runner.Virtual {
-					row.runs = runsInVirtualTime
-				}
 				list = append(list, b.sweep.expand(row)...)
 			}
 		}
 	}
 	return list, nil
+}
+
+// runsOn returns the number of seeds of each series on an engine.
+func (b *benchmark) runsOn(e runner.Engine) int {
+	if e.Kind == runner.Virtual {
+		return cmp.Or(b.runs, runsInVirtualTime)
+	}
+	return cmp.Or(b.runs, runsInRealTime)
 }
 
 // chosenManagers returns a program's candidate, or those named by --manager. The default is all without a known bug, or all if each has

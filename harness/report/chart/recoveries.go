@@ -118,6 +118,8 @@ func describeRecoveries(sum bench.Summary, slow tail) string {
 	worst, _ := sum.MeasuredStale.Quantile(1)
 
 	switch {
+	case half == bench.Never && sum.StaleShare < 0:
+		return fmt.Sprintf("%s, stale up to %s", never, inSeconds(worst))
 	case half == bench.Never:
 		return fmt.Sprintf("%s, stale %.0f%% of the time, up to %s", never, 100*sum.StaleShare, inSeconds(worst))
 	case sum.Never > 0:

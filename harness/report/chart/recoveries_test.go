@@ -69,6 +69,13 @@ func TestRowWithoutRecoveryShowsStaleness(t *testing.T) {
 	require.Contains(t, svg.String(), ">never in 1 of 1 runs, stale 33% of the time, up to 10.0 s</text>")
 }
 
+func TestLongOutageRowOmitsStaleShare(t *testing.T) {
+	s := &bench.Series{Case: bench.Case{Name: "long-outage", Fault: "Reset(alpha/leader)"}, Measured: []bench.Measurement{
+		{Took: -1, Bound: 13 * time.Second, Stale: 10 * time.Second, Length: 3 * time.Minute, Stalled: time.Minute},
+	}}
+	require.Equal(t, "never in 1 of 1 runs, stale up to 10.0 s", describeRecoveries(s.Summary(), tail{}))
+}
+
 func TestSweepChartNamesItsSeries(t *testing.T) {
 	var svg strings.Builder
 	require.NoError(t, Sweep(&svg, "svg", testSeries()[:4]))
