@@ -40,9 +40,10 @@ type resultLine struct {
 		Outcome  *string `json:"outcome"`
 		Evidence string  `json:"evidence"`
 	} `json:"verdicts"`
-	Again  *string `json:"again"`
-	Digest *string `json:"digest"`
-	Harm   *struct {
+	Schedule string  `json:"schedule"`
+	Again    *string `json:"again"`
+	Digest   *string `json:"digest"`
+	Harm     *struct {
 		View   *float64 `json:"view_ms"`
 		Faults *float64 `json:"faults_ms"`
 	} `json:"harm"`
