@@ -2,6 +2,7 @@ package harness_test
 
 import (
 	"context"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
 // batching returns a manager that shows at most one change per interval, and promises a limit unless that is zero.
@@ -193,4 +195,16 @@ func TestLimitForUnknownFaultIsUsageError(t *testing.T) {
 	r := execute(t, oneMember, c, func(w *harness.World) { w.StartManager() })
 	require.True(t, r.Usage, r.String())
 	require.Contains(t, r.Cause, `no fault is called "HungDisk"; the nearest: HangDisk`)
+}
+
+func TestImplausibleLimitIsUsageError(t *testing.T) {
+	for _, limit := range []time.Duration{30, math.MaxInt64} {
+		c := harness.Candidate{Timing: func(m harness.ManagerTiming) harness.ManagerTiming {
+			m.Within = limit
+			return m
+		}}
+		r := harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{}, c, harness.Options{})
+		require.True(t, r.Usage, r)
+		require.Contains(t, r.Cause, "invalid Within: the limit is "+limit.String())
+	}
 }
