@@ -84,7 +84,7 @@ func TestInvalidWorldIsClosedWithoutVerdict(t *testing.T) {
 			m := w.Cluster("alpha").Member("m2")
 			w.Inject(fault.Kill(m))
 			w.Inject(fault.HangDisk(m))
-		}, "HangDisk(alpha/m2): member alpha/m2 is down: restart it first"},
+		}, "HangDisk(alpha/m2): member alpha/m2 is down, and restarts only when its fault is healed"},
 		"a partition of nothing": {oneMember, func(w *harness.World) {
 			w.Inject(fault.Partition([]harness.Referrer{w.Cluster("alpha").Member("m1")}, nil))
 		}, "Partition([alpha/m1], []): a group is empty"},

@@ -15,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/check"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -151,12 +152,24 @@ func (b *benchmark) chosenCases() ([]bench.Case, error) {
 	}
 	for _, text := range b.faults {
 		f, err := fault.Parse(text)
+		if err == nil {
+			err = checkBenchMembers(f)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("--fault: %w", err)
 		}
 		list = append(list, bench.Case{Name: f.String(), Fault: f.String()})
 	}
 	return list, nil
+}
+
+// checkBenchMembers returns an error if a fault names a member that the benchmark's clusters lack.
+func checkBenchMembers(f fault.Fault) error {
+	s := schedule.Schedule{Steps: []schedule.Step{{Action: schedule.Inject{Fault: f}}}}
+	for _, name := range f.Clusters() {
+		s.Clusters = append(s.Clusters, harness.Spec{Name: name, Members: benchMembers})
+	}
+	return s.Check()
 }
 
 // sweep is the value of the flag --sweep: the values of one interval. The zero value sweeps nothing.

@@ -141,6 +141,8 @@ func TestUsageErrors(t *testing.T) {
 		"no known failures": {[]string{"merge", dir, "--known", filepath.Join(dir, "none")}, "--known: open"},
 		"topic":             {[]string{"help", "rum"}, `no command is called "rum"; the nearest: run`},
 		"shell":             {[]string{"completion", "tcsh"}, `no shell is called "tcsh"; the nearest: `},
+		"a missing member":  {[]string{"bench", "--fault", "Kill(alpha/m7)"}, "there is no member alpha/m7"},
+		"a wrong end":       {[]string{"try", "until 8d"}, `"8d" is not a valid time`},
 		"two schedules":     {[]string{"try", "HangDisk(alpha/leader)", "for", "30s"}, "an argument with spaces needs quotes"},
 		"fault":             {[]string{"bench", "--fault", "HangDisk"}, "--fault: fault \"HangDisk\": want HangDisk(a member"},
 	} {

@@ -159,7 +159,7 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 	switch {
 	case err != nil && fromFile:
 		return fail(fmt.Errorf("schedule %s: %w", argument, err))
-	case err != nil && argument != "-" && !isInlineSchedule(argument):
+	case err != nil && argument != "-" && !isInlineSchedule(argument) && !strings.HasPrefix(argument, "until "):
 		return fail(fmt.Errorf("%q is neither a file nor a schedule; want a file, or a step such as "+
 			"'HangDisk(alpha/leader) for 30s'", argument))
 	case err != nil:

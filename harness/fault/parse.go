@@ -15,11 +15,12 @@ func Parse(text string) (Fault, error) {
 	text = strings.TrimSpace(text)
 	name, rest, opened := strings.Cut(text, "(")
 	inner, closed := strings.CutSuffix(rest, ")")
-	k, err := findKind(strings.TrimSpace(name))
+	name, surplus, _ := strings.Cut(name, " ")
+	k, err := findKind(name)
 	if err != nil {
 		return Fault{}, err
 	}
-	if !opened || !closed {
+	if !opened || !closed || strings.TrimSpace(surplus) != "" {
 		return Fault{}, fmt.Errorf("fault %q: want %s", text, k.usage())
 	}
 	if k.target() == Between {

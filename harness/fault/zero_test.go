@@ -16,7 +16,7 @@ func TestZeroFaultCannotBeInjected(t *testing.T) {
 	_, one := none.Member()
 	require.False(t, one)
 	_, err := Parse(none.String())
-	require.ErrorContains(t, err, `no fault is called "no fault"`)
+	require.ErrorContains(t, err, `no fault is called "no"`)
 	onFakeEngine(t, func(w *harness.World) {
 		_, err := w.Begin(none)
 		require.EqualError(t, err, "the zero value of a fault cannot be injected")

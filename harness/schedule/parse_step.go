@@ -106,21 +106,27 @@ func parseLength(word string) (time.Duration, error) {
 // otherActions are the actions that are not faults.
 var otherActions = []string{"Apply", "Close", "Rest", "Rival"}
 
+// isTimingWord reports whether a word is one with which people try to time a step, although only "for" and "at" do that.
+func isTimingWord(word string) bool {
+	return slices.Contains([]string{"after", "heal", "sleep", "then", "until", "wait"}, strings.ToLower(word))
+}
+
 // parseAction parses a fault or one of [otherActions].
 func parseAction(expression string) (Action, error) {
 	head, rest, opened := strings.Cut(expression, "(")
 	inner, closed := strings.CutSuffix(rest, ")")
+	tail := rest[strings.LastIndex(rest, ")")+1:]
 	name, surplus, _ := strings.Cut(head, " ")
 	isName := func(known string) bool { return strings.EqualFold(known, name) }
 
 	other := slices.IndexFunc(otherActions, isName)
 	switch {
+	case isTimingWord(name), slices.ContainsFunc(strings.Fields(tail), isTimingWord):
+		return nil, fmt.Errorf("%q is not a step; a fault is healed when its \"for\" ends, and each step has its own start time, "+
+			"as in: 5s for 30s HangDisk(alpha/leader)", expression)
 	case slices.ContainsFunc(kinds.All, func(k kinds.Kind) bool { return isName(k.Name) }):
 		f, err := fault.Parse(expression)
 		return Inject{f}, err
-	case slices.ContainsFunc([]string{"heal", "sleep", "wait"}, isName):
-		return nil, fmt.Errorf("%q is not a step; a fault is healed when its \"for\" ends, and each step has its own start time, "+
-			"as in: 5s for 30s HangDisk(alpha/leader)", expression)
 	case other < 0:
 		return nil, kinds.Unknown(name, otherActions...)
 	}

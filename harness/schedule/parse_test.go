@@ -116,6 +116,8 @@ func TestParseScheduleErrors(t *testing.T) {
 		"Rest(alpha beta)":                 "want one cluster",
 		"Apply":                            `"Apply": want Apply(CLUSTER)`,
 		"Rival":                            `"Rival": want Rival()`,
+		"after 10s Kill(alpha/m1)":         "each step has its own start time",
+		"5s Kill(alpha/m1) until 20s":      `a fault is healed when its "for" ends`,
 		"Rival now()":                      `"Rival now()": want Rival()`,
 		"Aply(alpha)":                      `no fault is called "Aply"; the nearest: Apply`,
 		"PowerOff(alpha/m1)":               `no fault is called "PowerOff"; stormwatch list --faults prints all faults`,
