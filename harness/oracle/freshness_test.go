@@ -94,7 +94,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			history: run(hang("alpha", 19.9, never), seen("alpha", 20, 7.901, "t", "1")),
 			evidence: []string{
 				`was 7\.901s old, 5\.901s more than allowed`,
-				`2s allowed from 27\.900s on: 8\.000s had passed since HangDisk\(alpha/m1\) began at 19\.900s`,
+				`2s allowed from 27\.900s on: at least 8\.000s had passed since HangDisk\(alpha/m1\) began at 19\.900s`,
 			},
 		},
 		{
@@ -121,7 +121,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 		{
 			name:     "too old when T is over, between two points",
 			history:  run(hang("alpha", 19, 20), seen("alpha", 25, 4, "t", "1")),
-			evidence: []string{`2s allowed from 28\.000s on: 8\.000s had passed since HangDisk\(alpha/m1\) ended at 20\.000s`},
+			evidence: []string{`2s allowed from 28\.000s on: at least 8\.000s had passed since HangDisk\(alpha/m1\) ended at 20\.000s`},
 		},
 		{
 			name:    "fresh again within less than 2 s, despite the manager's promise",

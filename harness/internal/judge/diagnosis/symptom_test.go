@@ -138,6 +138,28 @@ func TestLatenessCoversTheWholeStall(t *testing.T) {
 	}
 }
 
+// The view lacks an update from 16 s on. The user allows 15 s, and the only fault ends a second before those are over.
+func TestStallFromBeforeTheLastChangeIsGivenByAge(t *testing.T) {
+	const s = time.Second
+	for shown, want := range map[time.Duration]string{
+		37 * s:  "It was stale for 21 s; the limit is 15 s.",
+		200 * s: "It was stale for at least 84 s; the limit is 15 s.",
+	} {
+		r := record.Empty()
+		r.Timing = bound.Production()
+		r.Timing.Within = 15 * s
+		r.Kinds = []record.Kind{{}}
+		r.End = 100 * s
+		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+		r.Faults = []record.Fault{{From: 10 * s, To: 30 * s, Scope: record.Scope{Cluster: "alpha"}}}
+		r.Commits = []record.Commit{{Cluster: "alpha", Begun: 16 * s, At: 16 * s, Value: "1"}}
+		r.Views = []record.View{{Cluster: "alpha", At: shown, Changes: []record.Change{{Value: "1"}}}}
+
+		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
+		assert.Equal(t, want, newFailure(r, v).lateness())
+	}
+}
+
 func TestStaleViewQuotesItsError(t *testing.T) {
 	symptom := func(cleared time.Duration) string {
 		r := record.Empty()
