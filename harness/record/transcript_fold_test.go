@@ -87,3 +87,18 @@ func TestOnlySimilarStallsAreFolded(t *testing.T) {
 		"300.000s end",
 	}, plainLines(r))
 }
+
+func TestRestartedClientDoesNotInheritTheAgeOfOldUpdates(t *testing.T) {
+	afterRestart := func(shown time.Duration) string {
+		r := rotatingRecord()
+		r.Watches = nil
+		r.Tenures = []Tenure{{Cluster: "alpha", To: 100 * s}, {Cluster: "alpha", From: 101 * s, To: -1}}
+		r.Commits = []Commit{{Begun: s, At: s, Cluster: "alpha", Subject: first, Value: "1"}}
+		changes := []Change{{Subject: first, Value: "1"}}
+		r.Views = []View{{At: s, Cluster: "alpha", Changes: changes}, {At: shown, Cluster: "alpha", Changes: changes}}
+		return strings.Join(plainLines(r), "\n")
+	}
+
+	require.NotContains(t, afterRestart(102*s), "view")
+	require.Contains(t, afterRestart(200*s), "101.000s view stalled\n200.000s view caught up\n")
+}

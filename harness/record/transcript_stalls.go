@@ -29,6 +29,12 @@ func (r *Record) ownStallLines() (l lines) {
 
 		var model trouble.Stall // the last stall that was no repeat
 		for _, s := range r.viewHistory(t).stallsUntilCaughtUp() {
+			// A new view lacks every update so far. That is no stall while it may still be starting, and their age is not the view's.
+			isNewView := s.From == t.From
+			if isNewView && s.To <= t.From+r.StartBound(t.Cluster) {
+				continue
+			}
+
 			ended := s.To <= r.Until(t)
 			isRepeat := ended && isAboutAsLong(s.Age, model.Age) && !r.faultChanged(model.From, s.From)
 			if !isRepeat {
@@ -42,7 +48,9 @@ func (r *Record) ownStallLines() (l lines) {
 				}
 			}
 			add(s.From, "view stalled", "")
-			if ended {
+			if ended && isNewView {
+				add(s.To, "view caught up", "")
+			} else if ended {
 				add(s.To, "view caught up", fmt.Sprintf(" after it was %s old", Stamp(s.Age)))
 			}
 		}
