@@ -1,0 +1,100 @@
+package wire
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
+)
+
+// A client that sends one burst after another lets virtual time pass, but so slowly that its run would take many minutes. After this many
+// successful requests in a row, it is in a busy loop. The first two limits leave room for a client that loads or writes a large prefix
+// twice, and reads cost less to simulate. Failed requests do not count: the check of gentleness judges retries.
+const (
+	maxReadsInRow  = 100_000
+	maxWritesInRow = 40_000 // all requests other than reads
+	maxLeasesOfKey = 500    // how often one key is put under a new lease
+)
+
+// storm counts the successful requests of one kind that a client makes without a pause.
+type storm struct {
+	count    int
+	causes   int                // how many faults, reloads and connections the run had at the last request
+	leases   map[string][]int64 // by key; made only after a burst, since a map draws random numbers, which decide the order of a run
+	isLoop   bool               // a limit was reached in this run
+	nextTurn time.Duration      // when the last request that was slowed down returns
+}
+
+// add counts a request that directly follows a burst, and reports whether it reaches a limit. A fault, a reload or a new connection starts
+// the count again, since the client may then have a reason to repeat its work.
+func (s *storm) add(request any, causes, limit int) bool {
+	if s.count == 0 || causes != s.causes {
+		*s = storm{causes: causes, leases: map[string][]int64{}}
+	}
+	s.count++
+
+	put := firstPut(request)
+	key := string(put.GetKey())
+	if put.GetLease() != 0 && !slices.Contains(s.leases[key], put.GetLease()) {
+		s.leases[key] = append(s.leases[key], put.GetLease())
+	}
+	return s.count >= limit || len(s.leases[key]) >= maxLeasesOfKey
+}
+
+// firstPut returns the request if it is a put, or the put with which a transaction begins. Otherwise it returns nil.
+func firstPut(request any) *pb.PutRequest {
+	if txn, ok := request.(*pb.TxnRequest); ok && len(txn.GetSuccess()) > 0 {
+		return txn.GetSuccess()[0].GetRequestPut()
+	}
+	put, _ := request.(*pb.PutRequest)
+	return put
+}
+
+// paceStorm counts a successful request. If that shows a busy loop, it records the failure and slows the loop down. The run goes on, so
+// that a comparison with an old build also sees what follows the loop.
+func (w *Wire) paceStorm(request any) {
+	causes, hasManager := 0, false
+	w.Recorder.Look(func(r *record.Record) {
+		causes = len(r.Faults) + len(r.Reloads) + len(r.Connections)
+		hasManager = r.ManagerStart >= 0
+	})
+	if !hasManager { // a test of package etcdtest may send what it likes, and has its own check for floods
+		return
+	}
+
+	s, limit := &w.writes, maxWritesInRow
+	if _, isRead := request.(*pb.RangeRequest); isRead {
+		s, limit = &w.reads, maxReadsInRow
+	}
+	now := w.Recorder.Now()
+	var wait time.Duration
+
+	w.mu.Lock()
+	hasPaused := now > max(w.limiter.heldUntil, s.nextTurn)
+	switch {
+	case hasPaused:
+		s.count = 0
+	case s.isLoop:
+		s.nextTurn = max(s.nextTurn, now) + burstPause // the requests take turns, however many goroutines make them
+		wait = s.nextTurn - now
+	case s.add(request, causes, limit):
+		s.isLoop = true
+		defer w.recordLoop(s.count)
+	}
+	w.mu.Unlock()
+	time.Sleep(wait)
+}
+
+// recordLoop records that the calling goroutine is in a busy loop.
+func (w *Wire) recordLoop(requests int) {
+	frames := goroutine.Callers()
+	evidence := fmt.Sprintf("a busy loop: it made %d successful requests without a pause, the last at %s", requests, goroutine.Path(frames))
+	slices.Reverse(frames) // the outermost function names the loop, whichever of its requests has reached the limit
+	w.Recorder.Of(1).Check(record.Expectation{Verdict: run.Crash(rule.BusyLoop, goroutine.UserFunction(frames), evidence)})
+}

@@ -1,0 +1,105 @@
+package wire
+
+import (
+	"context"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// sendMany makes n calls that end at once with err. They are reads, or else grants.
+func sendMany(w *Wire, n int, isRead bool, err error) {
+	method, request := pb.Lease_LeaseGrant_FullMethodName, any(&pb.LeaseGrantRequest{})
+	if isRead {
+		method, request = pb.KV_Range_FullMethodName, &pb.RangeRequest{}
+	}
+	invoke := func(context.Context, string, any, any, *grpc.ClientConn, ...grpc.CallOption) error { return err }
+	for range n {
+		_ = w.InterceptUnary(context.Background(), method, request, nil, nil, invoke)
+	}
+}
+
+func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
+	const most = maxWritesInRow * 3 / 4
+	twice := func(between func(*Wire)) func(*Wire) {
+		return func(w *Wire) {
+			sendMany(w, most, false, nil)
+			between(w)
+			sendMany(w, most, false, nil)
+		}
+	}
+	connect := func(w *Wire) {
+		w.Recorder.Look(func(r *record.Record) { r.Connections = append(r.Connections, record.Connection{}) })
+	}
+
+	for name, c := range map[string]struct {
+		send      func(*Wire)
+		noManager bool
+		isLoop    bool
+	}{
+		"writes":        {send: twice(func(*Wire) {}), isLoop: true},
+		"reads":         {send: func(w *Wire) { sendMany(w, maxReadsInRow+2*burst, true, nil) }, isLoop: true},
+		"fewer reads":   {send: func(w *Wire) { sendMany(w, 2*most, true, nil) }},
+		"a pause":       {send: twice(func(*Wire) { time.Sleep(time.Millisecond) })},
+		"a connection":  {send: twice(connect)},
+		"failed writes": {send: func(w *Wire) { sendMany(w, 2*most, false, context.Canceled) }},
+		"no manager":    {send: twice(func(*Wire) {}), noManager: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &Wire{Manager: 1, Cluster: "alpha", Recorder: record.NewRecorder(bound.Timing{})}
+				if !c.noManager {
+					w.Recorder.ManagerStarted()
+				}
+				c.send(w)
+
+				checks := w.Recorder.Finish().Checks
+				if !c.isLoop {
+					require.Empty(t, checks)
+					return
+				}
+				require.Len(t, checks, 1)
+				require.Equal(t, rule.BusyLoop, checks[0].Rule)
+				require.Regexp(t, `requests without a pause, the last at .*storm_test.go:\d+`, checks[0].Evidence)
+			})
+		})
+	}
+}
+
+func TestOneKeyUnderEverNewLeasesIsSlowedDownUntilItPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &Wire{Manager: 1, Cluster: "alpha", Recorder: record.NewRecorder(bound.Timing{})}
+		w.Recorder.ManagerStarted()
+		put := func(key string, lease int) time.Duration {
+			began := time.Now()
+			w.recordSend(record.Requests, pb.KV_Put_FullMethodName)
+			w.paceStorm(&pb.PutRequest{Key: []byte(key), Lease: int64(lease)})
+			return time.Since(began)
+		}
+
+		for i := range 4 * maxLeasesOfKey {
+			put(strconv.Itoa(i), i)
+			put("progress", 1)
+		}
+		require.Empty(t, w.Recorder.Copy().Checks)
+
+		for i := range maxLeasesOfKey {
+			put("own", i+1)
+		}
+		require.Len(t, w.Recorder.Copy().Checks, 1)
+		require.GreaterOrEqual(t, put("own", 1), burstPause)
+		require.Equal(t, burstPause, put("own", 2))
+
+		time.Sleep(time.Second)
+		require.Zero(t, put("own", 3))
+	})
+}
