@@ -17,11 +17,26 @@ func TestHarmToAViewLeavesOutAnOutage(t *testing.T) {
 	stalled := runFollower(t, managerByName(t, "naive"), "watch alpha/m1; 5s for 40s WithholdEvents(alpha/m1)")
 	require.InDelta(t, 40_000, stalled.Harm.View, 2000)
 	require.InDelta(t, 40_000, stalled.Harm.Faults, 100)
+	require.Equal(t, "WithholdEvents(alpha/m1)", stalled.Harm.FaultNames)
 
 	const withOutage = "watch alpha/m1; 5s for 40s WithholdEvents(alpha/m1); 10s for 20s Partition([alpha/m1], [alpha/m2]); " +
 		"10s for 20s Kill(alpha/m3)"
 	excused := runFollower(t, managerByName(t, "naive"), withOutage)
 	require.Less(t, excused.Harm.View, float64(excused.MaxStaleness.Milliseconds())-15_000, excused.String())
+}
+
+func TestHarmSaysWhichWatchesRequireALeader(t *testing.T) {
+	testutil.SkipIfShort(t)
+	candidate := harness.NewClient("two-watches", func(ctx context.Context, client *clientv3.Client) error {
+		client.Watch(ctx, "/plain")
+		client.Watch(clientv3.WithRequireLeader(ctx), "/strict")
+		return nil
+	}, harness.Keys(map[string]string{"/plain": "1", "/strict": "1"}))
+
+	ended := runFollower(t, candidate, "5s EndWatch(alpha, 1, Watch:/plain)")
+	require.NotNil(t, ended.Harm, ended.String())
+	require.Equal(t, map[string]bool{"/plain": false, "/strict": true}, ended.Harm.RequiresLeader)
+	require.Empty(t, runFollower(t, candidate, "5s LoseLease(alpha)").Harm.RequiresLeader)
 }
 
 func TestHarmToAKeyIsHowLongItWasMissing(t *testing.T) {

@@ -16,7 +16,9 @@ type gate struct {
 	baseline string   // in words; empty if the command has none
 	notes    []string // what limits the comparison
 	counts   string
-	details  func(markdown io.Writer) // the rest of the job summary; nil if the runs have not begun
+	// startsOnce means that the candidate has StartsOnce, so that no run judges its Close.
+	startsOnce bool
+	details    func(markdown io.Writer) // the rest of the job summary; nil if the runs have not begun
 }
 
 var gateOutcomes = map[int]string{exitPassed: "passed", exitFailed: "FAILED", exitUsage: "could not run", exitNotJudged: "is undecided"}
@@ -34,6 +36,9 @@ func (g *gate) printVerdict(cmd *cobra.Command, code int) {
 	verdict := fmt.Sprintf("The gate %s against %s%s.", gateOutcomes[code], g.baseline, g.counts)
 	if code == exitNotJudged && cmd.Context().Err() != nil {
 		verdict += " It was interrupted."
+	}
+	if code == exitPassed && g.startsOnce {
+		verdict += " Close was not judged, since the candidate has StartsOnce."
 	}
 	summary := func(markdown io.Writer) {
 		fmt.Fprintf(markdown, "## %s\n\n", format.EscapeInline(verdict))

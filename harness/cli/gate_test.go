@@ -147,3 +147,32 @@ func TestProvedProblemsComeFirst(t *testing.T) {
 	require.Equal(t, 1, strings.Count(got, rank.LessCertainReason))
 	require.Equal(t, 2, strings.Count(got, rank.LessCertain))
 }
+
+func TestUndecidedGateGivesEachReasonOnce(t *testing.T) {
+	undecided := func(scenario, name, reason string) *harness.Result {
+		v := compared("freshness", name, rank.Undecided)
+		v.BaselineNote = reason
+		r := resultOf(scenario, v)
+		r.Outcome = record.NotJudged
+		r.Cause = reason
+		return r
+	}
+	got := belowTable(printer{gate: true},
+		undecided("a", "stale-watch", "It crashed."), undecided("b", "stale-watch", "It crashed."),
+		undecided("c", "no-retry", "It crashed."), undecided("d", "no-failover", "It hung."))
+
+	require.Equal(t, 1, strings.Count(got, "It crashed."), got)
+	require.Equal(t, 1, strings.Count(got, "It hung."), got)
+	require.Contains(t, got, "same cause in 2 more: b, c")
+}
+
+func TestGreenGateSaysThatCloseWasNotJudged(t *testing.T) {
+	writeOldBuild(t, oldPasses)
+	for _, startsOnce := range []bool{true, false} {
+		c := catalogue()
+		c.Candidates[0].StartsOnce = startsOnce
+		var out strings.Builder
+		require.Zero(t, Execute(t.Context(), c, strings.Fields("run calm --against old"), &out, &out), out.String())
+		require.Equal(t, startsOnce, strings.HasSuffix(out.String(), "Close was not judged, since the candidate has StartsOnce.\n"))
+	}
+}
