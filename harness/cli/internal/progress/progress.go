@@ -21,6 +21,9 @@ import (
 // Display shows which runs are under way. On a terminal it overwrites one line each second and prints a line for each run that is done;
 // elsewhere it only prints the lines. With a status, see newStatus, only what did not pass gets a line.
 type Display struct {
+	// Engine is that of the runs that begin from now on. It decides how long a run may take before the display calls it slow.
+	Engine runner.EngineKind
+
 	out      io.Writer
 	terminal bool
 	colour   bool
@@ -60,6 +63,7 @@ const statusInterval = 30 * time.Second
 func newStatus(out io.Writer, total int, status func(done int) string) *Display {
 	out = terminal.Unescaped(out) // the display has colours, and moves the cursor
 	p := &Display{
+		Engine:   runner.Virtual,
 		out:      out,
 		terminal: terminal.IsTerminal(out) && os.Getenv("TERM") != "dumb",
 		colour:   terminal.UseColour(out),
@@ -87,13 +91,42 @@ func (p *Display) Begin(name string) (end func()) {
 	defer p.mu.Unlock()
 	p.active = append(p.active, name)
 	p.rewrite()
+	stopReports := p.ReportIfSlow(name)
 	return func() {
+		stopReports()
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if i := slices.Index(p.active, name); i >= 0 {
 			p.active = slices.Delete(p.active, i, i+1)
 		}
 	}
+}
+
+// A run is unusually slow after this long by the wall clock.
+const (
+	slowInVirtualTime = 30 * time.Second
+	slowInRealTime    = 5 * time.Minute
+)
+
+// ReportIfSlow prints a line at intervals while a run takes unusually long, until the caller calls stop. [Display.Begin] includes it.
+func (p *Display) ReportIfSlow(name string) (stop func()) {
+	interval := slowInRealTime
+	if p.Engine == runner.Virtual {
+		interval = slowInVirtualTime
+	}
+
+	done := make(chan struct{})
+	go func() {
+		for took := interval; ; took += interval {
+			select {
+			case <-time.After(interval):
+				p.Report(fmt.Sprintf("%s is still running after %s", name, took))
+			case <-done:
+				return
+			}
+		}
+	}()
+	return sync.OnceFunc(func() { close(done) })
 }
 
 // End counts a run that is done, and prints a line with its name and outcome. A terminal gets no line if brief is set, since

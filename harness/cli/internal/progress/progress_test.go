@@ -3,6 +3,8 @@ package progress
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -16,4 +18,29 @@ func TestEachKindOfWarningIsPrintedOnce(t *testing.T) {
 		p.Notify("a run", runner.Warns+warning)
 	}
 	require.Equal(t, "warning: long lease: /a\nwarning: untested lease: /c\n", out.String())
+}
+
+func TestSlowRunIsReportedUntilItEnds(t *testing.T) {
+	for engine, want := range map[runner.EngineKind]string{
+		runner.Virtual:  "slow is still running after 30s\nslow is still running after 1m0s\n",
+		runner.Embedded: "",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			p := New(&out, 2)
+			p.Engine = engine
+			endQuick := p.Begin("quick")
+			endSlow := p.Begin("slow")
+
+			time.Sleep(time.Second)
+			endQuick()
+			time.Sleep(time.Minute)
+			endSlow()
+			time.Sleep(time.Hour)
+
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			require.Equal(t, want, out.String())
+		})
+	}
 }
