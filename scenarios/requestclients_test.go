@@ -26,6 +26,7 @@ type shop struct {
 	watchesFirst      bool   // no bug, unless it leaksWatch
 	leaksWatch        bool   // it does not cancel its watch if the read fails
 	ignoresCompaction bool
+	serializable      bool // no bug
 }
 
 func (s shop) candidate() harness.Candidate {
@@ -72,6 +73,9 @@ func (s shop) follow(parent context.Context, client *clientv3.Client) (step stri
 		events = client.Watch(ctx, "/shop/", clientv3.WithPrefix())
 	}
 	read, err := attempt(ctx, func(ctx context.Context) (*clientv3.GetResponse, error) {
+		if s.serializable {
+			return client.Get(ctx, "/shop/", clientv3.WithPrefix(), clientv3.WithSerializable())
+		}
 		return client.Get(ctx, "/shop/", clientv3.WithPrefix())
 	})
 	if err != nil {

@@ -103,6 +103,7 @@ func TestCorrectClientsPassAllTrials(t *testing.T) {
 		note   string
 	}{
 		"plain":          {shop{}.candidate(), "12 trials passed, 0 failed"},
+		"serializable":   {shop{serializable: true}.candidate(), "12 trials passed, 0 failed"},
 		"watches first":  {shop{watchesFirst: true}.candidate(), "trials passed, 0 failed"},
 		"returns errors": {shop{returnsErrors: true}.candidate(), "it needs a supervisor"},
 		"a lock per job": {harness.NewClient("jobs", jobs, workload), "trials passed, 0 failed"},
@@ -416,4 +417,18 @@ func TestTypedKindHitsItsRequest(t *testing.T) {
 		r := runTrial(t, "trial startup; RefuseRequest(alpha, 1, Put:"+typed+")", c)
 		require.Equal(t, hit, r.Record.Trial.Kind.Key, r)
 	}
+}
+
+func TestTrialsFindGapAfterSerializableRead(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := shop{serializable: true, watchesFromNow: true}.candidate()
+	c.Within.Any = 10 * time.Second
+	r := execute(t, scenarioByName(t, "request-faults"), c)
+	require.Equal(t, record.Failed, r.Outcome, r)
+	require.Equal(t, "watch-gap", r.Failed()[0].Diagnosis, r)
+	require.Contains(t, r.Failed()[0].Trial, "SerializableRange:/shop/*")
 }

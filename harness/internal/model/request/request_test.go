@@ -87,3 +87,17 @@ func TestStarStandsForAnyText(t *testing.T) {
 	}
 	require.False(t, Kind{"Put", "*"}.Includes(Kind{"Delete", "/a"}))
 }
+
+func TestSerializableReadOfValuesGetsTrials(t *testing.T) {
+	read := &pb.RangeRequest{Key: []byte("/a/"), RangeEnd: []byte("/a0"), Serializable: true}
+	r, getsTrials := OfCall(pb.KV_Range_FullMethodName, read)
+	require.True(t, getsTrials)
+	require.Equal(t, "SerializableRange:/a/*", r.String())
+
+	r, _ = Of(read)
+	require.Equal(t, "Range:/a/*", r.String(), "the runs of Chaos and Explore are named after this")
+
+	read.CountOnly = true
+	_, getsTrials = OfCall(pb.KV_Range_FullMethodName, read)
+	require.False(t, getsTrials)
+}
