@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,8 @@ type enrollee struct {
 	watchesKey  bool          // it notices the loss of its key at once
 	retriesOnce bool          // bug: a failed attempt to register again is its last
 	keepsLease  bool          // bug: it repeats a failed put with the same lease
+	leaksWatch  bool          // bug: each lease leaves a watch behind
+	enrollsOnce bool          // bug: it never registers again
 }
 
 func (e enrollee) candidate() harness.Candidate {
@@ -30,10 +33,20 @@ func (e enrollee) candidate() harness.Candidate {
 }
 
 func (e enrollee) run(ctx context.Context, client *clientv3.Client) error {
+	if e.leaksWatch {
+		client.Watch(ctx, "/me")
+	}
+
 	wasRegistered := false
 	for ; ctx.Err() == nil; pause(ctx, e.backoff) {
 		if e.register(ctx, client) == nil {
 			wasRegistered = true
+			if e.leaksWatch {
+				client.Watch(ctx, "/me")
+			}
+			if e.enrollsOnce {
+				<-ctx.Done()
+			}
 		} else if wasRegistered && e.retriesOnce {
 			<-ctx.Done()
 		}
@@ -220,4 +233,39 @@ func TestPromiseForLostLeaseCoversFollowUps(t *testing.T) {
 		r := runTrial(t, trial, c)
 		require.Equal(t, record.Passed, r.Outcome, r)
 	}
+}
+
+func TestLeakDoesNotHideFollowUps(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := enrollee{leaksWatch: true, retriesOnce: true}.candidate()
+	c.Within.Any = 10 * time.Second
+	r := execute(t, scenarioByName(t, "request-faults"), c)
+
+	var diagnoses []string
+	for _, v := range r.Failed() {
+		diagnoses = append(diagnoses, v.Diagnosis)
+	}
+	require.Subset(t, diagnoses, []string{"leak-after-error", "error-not-retried"}, r)
+
+	const refusedGrant = "cluster alpha 3; trial running; LoseLease(alpha); RefuseRequest(alpha, 1, LeaseGrant)"
+	require.Contains(t, followUps(r, record.Failed), refusedGrant)
+}
+
+func TestFollowUpsWithoutRecoveryAreNotTested(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := enrollee{enrollsOnce: true}.candidate()
+	c.Within.Any = 10 * time.Second
+	r := execute(t, scenarioByName(t, "request-faults"), c)
+	require.Empty(t, followUps(r, record.Failed))
+
+	const want = "not tested: a second fault during the recovery from LoseLease(alpha),"
+	require.True(t, slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return strings.HasPrefix(v.Evidence, want) }), r)
 }

@@ -9,16 +9,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
-// The code that replaces a lease or a watch does not run without a fault. A trial that passes shows its requests, and a follow-up trial
-// makes one of them fail:
+// The code that replaces a lease or a watch does not run without a fault. A trial in which the client recovers shows its requests, and a
+// follow-up trial makes one of them fail:
 //
 //	   the first fault         the second fault hits a request
 //	─────────┼───── the client recovers ─────┼─────── the limit ───────►
 
-// learnRecovery records how the client has recovered, if the trial can have follow-ups.
+// learnRecovery records how the client has recovered, if the trial can have follow-ups. A client that has regained everything counts as
+// recovered even if it has leaked a watch or a lease. Otherwise one known leak would hide every bug in the error paths of that recovery.
 func (r *Run) learnRecovery() {
 	t := r.trialRecord()
 	if r.hasTwoFaults() || !slices.Contains(trial.FirstFaults, t.Fault) {
+		return
+	}
+
+	if _, isBack := t.Recovery(r.run.Elapsed(), trial.Gap.IsExcess); !isBack {
 		return
 	}
 

@@ -225,3 +225,17 @@ func TestStalledHealthyJobIsNoUsageError(t *testing.T) {
 	require.False(t, b.aborted.Usage)
 	require.Contains(t, b.aborted.Cause, "the machine stalled")
 }
+
+func TestCountsNameACheckThatFailsWithoutFault(t *testing.T) {
+	s := scriptedSeries(t.Context(), 2, func(Scenario) string { return "pass" })
+	passes := s.RunWithoutFault
+	s.RunWithoutFault = func(name string, clusters []engine.Spec, run *trials.Run) *Result {
+		r := passes(name, clusters, run)
+		r.Outcome = record.Failed
+		r.Verdicts = []record.Verdict{{Oracle: "check", Outcome: record.Failed, Rule: rule.Check, Evidence: "an order is missing"}}
+		return r
+	}
+
+	require.Equal(t, record.Failed, s.execute().Outcome)
+	require.Regexp(t, "^2 trials passed, 0 failed.*; your check fails even without a fault$", s.tally.counts())
+}

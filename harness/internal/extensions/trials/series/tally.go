@@ -22,6 +22,8 @@ type tally struct {
 	baseline *baseline
 	trials   []*Result
 	omitted  int // the trials beyond the limit
+	// unrecovered has the faults whose follow-up trials cannot run, because the client did not recover from them.
+	unrecovered []string
 	// checkPassesAlone means that the check of a job has passed without that job.
 	checkPassesAlone bool
 }
@@ -216,6 +218,7 @@ func (t *tally) notes() []string {
 	return slices.Concat(
 		[]string{t.counts()},
 		t.baselineNotes(),
+		t.followUpNotes(),
 		causeNotes("got no verdict", t.with(record.NotJudged)),
 		t.exitNotes(),
 		t.jobNotes(),
@@ -233,6 +236,9 @@ func (t *tally) counts() string {
 	if t.omitted > 0 {
 		text += fmt.Sprintf(", and %d were left out; --trials all runs them", t.omitted)
 	}
+	if t.baseline.checkFails() {
+		text += "; your check fails even without a fault"
+	}
 
 	return text
 }
@@ -243,6 +249,16 @@ func (t *tally) baselineNotes() (notes []string) {
 	}
 
 	return notes
+}
+
+// followUpNotes names the follow-up trials that could not be planned.
+func (t *tally) followUpNotes() []string {
+	if len(t.unrecovered) == 0 {
+		return nil
+	}
+
+	faults := listFirst(t.unrecovered, maxListed)
+	return []string{"not tested: a second fault during the recovery from " + faults + ", since the client did not recover from the first"}
 }
 
 // missNotes names the trials that hit nothing, and counts the requests that got none.

@@ -46,7 +46,7 @@ type Record struct {
 	Exits int
 	// Untested says why the trial tests nothing; empty if it does.
 	Untested string
-	// Recovered is nil unless the client has recovered, and the trial can have follow-ups.
+	// Recovered is nil unless the client has recovered, apart from any leak, and the trial can have follow-ups.
 	Recovered *Recovered
 }
 
