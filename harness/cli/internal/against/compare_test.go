@@ -1,6 +1,7 @@
 package against
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
@@ -84,4 +86,23 @@ func TestSeriesSaysThatEndWatchWasNotCompared(t *testing.T) {
 
 	notes := notesAfterComparing(t, &harness.Result{Trials: []*harness.Result{trial}}, oldSeries)
 	require.Equal(t, []string{harmNotCompared.Evidence}, notes)
+}
+
+func TestSeriesSaysWhyPassedTrialsFailIt(t *testing.T) {
+	const quick = `{"outcome":"passed","schedule":"a","max_staleness_ms":100,"harm":{"view_ms":100}`
+	old := &Build{
+		Path: filepath.Join(t.TempDir(), "old"), workloads: []string{"documents"},
+		lists: map[string][]entry{"scenarios": {{Name: "series"}}},
+	}
+	require.NoError(t, os.WriteFile(old.Path, []byte("#!/bin/sh\necho '"+quick+`,"trials":[`+quick+"}]}'\n"), 0o700))
+	slow := func(runner.Spec) *harness.Result {
+		return &harness.Result{Outcome: record.Passed, Schedule: "a", MaxStaleness: 20 * time.Second, Harm: &judge.Harm{View: 20_000}}
+	}
+	spec := runner.Spec{Scenario: runner.ScenarioRef{Name: "series"}, Workload: "documents"}
+	r := &harness.Result{Outcome: record.Passed, Trials: []*harness.Result{slow(spec)}}
+
+	old.Compare(t.Context(), Subject{Spec: spec, Rerun: slow, Progress: progress.New(io.Discard, 1)}, r)
+
+	require.Equal(t, record.Failed, r.Outcome)
+	require.True(t, hasNote(r, run.NewNote("1 of the trials that passed their checks did much more harm than in the old build")), r)
 }
