@@ -1,4 +1,5 @@
-// Package gotest runs go test with Stormwatch and the patched runtime in the user's module, and changes none of its files.
+// Package gotest runs go test with Stormwatch and the patched runtime in the user's module, and changes none of its files. It also
+// creates the folder of stormwatch init, whose go.work has the same modules and versions as the workspace of those tests.
 //
 // With that runtime, a run of Chaos goes the same way alone as within a search. The caches of gRPC and etcd change the order of maps, so a
 // run that the flag -run names follows a healthy one, called warm-up. Two things can still make runs differ:
@@ -133,7 +134,7 @@ func (b *build) prepare(ctx context.Context, patch patcher) (flags []string, err
 	mod := cmp.Or(b.mod, p.defaults.mod)
 	// go.sum and vendor may lack what the layers import, even if go.mod requires Stormwatch.
 	if p.needsWorkspace() || b.clone != "" || len(layers) > 0 {
-		if err := b.enterWorkspace(ctx, p); err != nil {
+		if _, err := b.enterWorkspace(ctx, p); err != nil {
 			return nil, err
 		}
 		mod = "readonly"

@@ -1,0 +1,32 @@
+package cli
+
+import (
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/stormwatch/stormwatch/internal/gotest"
+)
+
+func newInit() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "init",
+		Short: "Set up the scenarios for the code of your Go module",
+		Long: "Run this beside your service's go.mod. It creates the folder stormwatch, with a Go test and a command that run your " +
+			"code through the scenarios. You fill in one function. Nothing outside that folder changes.\n\n" +
+			"Run it again in each new clone, and after you change a replace line or your go.work. It then renews only the link to " +
+			"Stormwatch's source and the folder's go.work, where it keeps the lines that you have added.\n\n" +
+			"More: docs/reference/init.md",
+		Example: "  init\n  init --clone ../stormwatch",
+		Args:    cobra.NoArgs,
+	}
+	clone := cmd.Flags().String("clone", "", cloneUsage)
+	cmd.RunE = func(c *cobra.Command, _ []string) error {
+		dir, err := os.Getwd()
+		if err != nil {
+			return err
+		}
+		return gotest.Init(c.Context(), dir, *clone, c.OutOrStdout())
+	}
+	return cmd
+}
