@@ -13,6 +13,13 @@ import (
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
+// SplitGenproto is a version of Genproto without the packages that have become modules. Early releases of etcd 3.5 require an older one,
+// with which the imports of those packages would be ambiguous in a workspace with Stormwatch.
+const (
+	Genproto      = "google.golang.org/genproto"
+	SplitGenproto = "v0.0.0-20230822172742-b8732ec3820d"
+)
+
 // ErrNoGo is returned where there is no go command.
 var ErrNoGo = errors.New("no Go toolchain is on the PATH")
 

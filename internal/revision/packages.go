@@ -1,6 +1,7 @@
 package revision
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"path/filepath"
@@ -23,6 +24,18 @@ func (m module) source() module {
 		return *m.Replace
 	}
 	return m
+}
+
+// describe names the code of a module by its version, by a fork and its version, or by a folder relative to base.
+func (m module) describe(base string) string {
+	source := m.source()
+	if source.Version != "" {
+		return strings.TrimPrefix(source.Path+" "+source.Version, m.Path+" ")
+	}
+	base, _ = filepath.EvalSymlinks(base) // both builds have the command's module
+	dir, _ := filepath.EvalSymlinks(source.Dir)
+	rel, _ := filepath.Rel(base, cmp.Or(dir, source.Dir))
+	return filepath.ToSlash(rel)
 }
 
 // pkg is a package as go list prints it.

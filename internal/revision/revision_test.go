@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -50,6 +51,12 @@ commit; service 'const Age = "new"'
 // fromLibrary makes the service take its age from the module example.com/lib.
 const fromLibrary = `service 'import "example.com/lib"\nconst Age = lib.Age'
 `
+
+// usesLibrary commits a service that uses version 1 of example.com/lib, and edits a comment. vendored does so with a folder vendor.
+const (
+	usesLibrary = fromLibrary + "depend .. v1.1.0; go mod tidy; commit; echo // >> ../age.go\n"
+	vendored    = fromLibrary + "depend .. v1.1.0; go -C .. mod vendor; go mod tidy; commit; echo // >> ../age.go\n"
+)
 
 const lfsVersion = "version https://git-lfs.github.com/spec/v1"
 
@@ -98,6 +105,9 @@ func serveLibrary(t *testing.T) {
 		files[base+".info"] = &fstest.MapFile{Data: fmt.Appendf(nil, `{"Version": %q}`, version)}
 	}
 
+	genproto := gobuild.Genproto + "/@v/" + gobuild.SplitGenproto
+	files[genproto+".mod"] = &fstest.MapFile{Data: []byte("module " + gobuild.Genproto + "\n")}
+
 	proxy := t.TempDir()
 	require.NoError(t, os.CopyFS(proxy, files))
 	for name, value := range map[string]string{
@@ -125,7 +135,7 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 	for name, c := range map[string]struct {
 		script       string
 		prints, note string // an empty prints: today old
-		err          string
+		err, gowork  string
 		flags        []string
 	}{
 		"a nested module":   {script: change},
@@ -176,7 +186,7 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 		"an adapter that needs a newer dependency": {
 			script: fromLibrary + "depend .. v1.1.0; commit ':/!own'; depend . v1.2.0\n" +
 				`printf 'package main\nimport _ "example.com/lib/v1.2.0"' > mine/more.go; go mod tidy`,
-			prints: "today v1.2.0", note: "example.com/lib v1.2.0 instead of v1.1.0",
+			prints: "today v1.2.0", note: "today's: own/go.mod",
 		},
 		"a new dependency": {script: "commit;" + fromLibrary + "depend .. v1.1.0; go mod tidy"},
 		"a raised dependency": {
@@ -190,11 +200,38 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 		"a replacement that only the service has": {
 			script: fromLibrary + "module ../lib example.com/lib; depend .. v1.1.0; go -C .. mod edit -replace example.com/lib=./lib\n" +
 				"go mod tidy; commit; echo // >> ../age.go",
-			prints: "today v1.1.0", note: "go.mod: replace example.com/lib => ../lib",
+			prints: "today v1.1.0", note: "any change to these: example.com/lib v1.1.0 instead of ../lib",
 		},
 		"a downgrade that the adapter undoes": {
 			script: fromLibrary + "depend .. v1.2.0; go mod tidy; commit; depend .. v1.1.0",
-			prints: "today v1.2.0", note: "did not reach the build; check with go list -m all",
+			prints: "today v1.2.0", note: "any change to these: example.com/lib v1.2.0 instead of v1.1.0",
+		},
+		"an upgrade that the adapter already had": {
+			script: fromLibrary + "depend .. v1.1.0; depend . v1.2.0; commit; depend .. v1.2.0; echo // >> ../age.go",
+			prints: "today v1.2.0", note: "may look old: example.com/lib v1.2.0 instead of v1.1.0",
+		},
+		"an upgrade that the change has not touched": {
+			script: fromLibrary + "depend .. v1.1.0; depend . v1.2.0; commit; echo // >> ../age.go", prints: "today v1.2.0",
+		},
+		"a fork that only the service has": {
+			script: usesLibrary + "go -C .. mod edit -replace example.com/lib=example.com/fork@v1.0.0",
+			prints: "today v1.1.0", note: "example.com/lib v1.1.0 instead of example.com/fork v1.0.0",
+		},
+		"a replacement of another version": {
+			script: usesLibrary + "go -C .. mod edit -replace example.com/lib@v1.0.0=example.com/fork@v1.0.0", prints: "today v1.1.0",
+		},
+		"a module that only the service's go.work uses": {
+			script: usesLibrary + "module ../lib example.com/lib; (cd ..; go work init . lib)", gowork: "off",
+			prints: "today v1.1.0", note: "example.com/lib v1.1.0 instead of ../lib",
+		},
+		"an edit in the service's vendor": {
+			script: vendored + "echo // >> ../vendor/example.com/lib/age.go", prints: "today v1.1.0", note: "neither build uses: vendor",
+		},
+		"a new file in vendor, with a workspace in the adapter's folder": {
+			script: vendored + "go work init . ..; touch ../vendor/example.com/lib/more.go", prints: "today v1.1.0", note: "uses: vendor",
+		},
+		"a vendor that is untouched, and one that is not Go's": {
+			script: vendored + "touch ../vendor/modules.txt; mkdir -p ../web/vendor; touch ../web/vendor/a.js", prints: "today v1.1.0",
 		},
 		"a new adapter with a stub": {
 			script: fromLibrary + withStub + `printf 'package lib\nconst Age = "stub"' > stub/age.go; commit ':/!own'`,
@@ -249,6 +286,7 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 			top := t.TempDir()
 			lines := strings.Split(shell(t, top, layout+c.script+"\npwd"), "\n")
 			t.Chdir(lines[len(lines)-1])
+			t.Setenv("GOWORK", c.gowork)
 			const allFiles = "find . -type f -exec cksum {} + | sort"
 			before := shell(t, top, allFiles)
 
