@@ -115,6 +115,16 @@ var (
 	escapeProperty = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C").Replace
 )
 
+// withParagraph adds a last paragraph to a job summary, unless its text is empty.
+func withParagraph(write func(markdown io.Writer), text string) func(io.Writer) {
+	return func(markdown io.Writer) {
+		write(markdown)
+		if text != "" {
+			fmt.Fprintf(markdown, "\n%s\n", format.EscapeInline(text))
+		}
+	}
+}
+
 // appendJobSummary appends write's output to the job summary. A write error causes a warning, and does not change the verdict.
 func appendJobSummary(cmd *cobra.Command, write func(markdown io.Writer)) {
 	name := os.Getenv("GITHUB_STEP_SUMMARY")

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/revision"
 )
 
 func TestVersionFollowsAReplacement(t *testing.T) {
@@ -21,4 +23,17 @@ func TestVersionFollowsAReplacement(t *testing.T) {
 func TestVersionNamesADifferentClient(t *testing.T) {
 	require.Contains(t, versions{Etcd: "3.7.4", Client: "3.6.1"}.String(), "etcd 3.7.4, client 3.6.1, ")
 	require.NotContains(t, versions{Etcd: "3.7.4", Client: "3.7.4"}.String(), "client")
+}
+
+func TestReportNamesTheShippedClientAndOnlyVerboselyOtherModules(t *testing.T) {
+	dependencies := []revision.Dependency{
+		{Of: "example.com/shop", Path: etcdClient, Wanted: "v3.5.21", Built: "v3.7.4"},
+		{Of: "example.com/shop", Path: "example.com/raised", Wanted: "v1.0.0", Built: "v1.1.0"},
+		{Of: "example.com/shop", Path: "example.com/same", Wanted: "v1.0.0", Built: "v1.0.0"},
+		{Of: "example.com/shop/own", Path: etcdClient, Wanted: "v3.7.4", Built: "v3.7.4"},
+	}
+	const line = "judged with etcd's client 3.7.4; example.com/shop ships 3.5.21"
+	require.Equal(t, line, describeClient("3.7.4", dependencies, false))
+	require.Equal(t, line+"; this build also has example.com/raised v1.1.0 instead of v1.0.0", describeClient("3.7.4", dependencies, true))
+	require.Contains(t, describeClient("3.7.4", nil, false), "no go.mod in reach")
 }

@@ -36,7 +36,8 @@ func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 		}
 	}
 	writeFiles(t, g.top, map[string]string{
-		"gateway/go.mod": "module example.com/gateway\ngo 1.23.0\n", "gateway/own/.gitignore": "night*\n",
+		"gateway/go.mod":         "module example.com/gateway\ngo 1.23.0\nrequire go.etcd.io/etcd/client/v3 v3.5.21\n",
+		"gateway/own/.gitignore": "night*\n",
 	})
 	g.editService(edit)
 	g.run(0, "git init -q .. && "+commitAll)
