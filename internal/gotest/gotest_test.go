@@ -165,8 +165,15 @@ func TestOtherArgumentsPassThrough(t *testing.T) {
 	require.Equal(t, args, a.rest)
 }
 
+func requiring(version string, paths ...string) (all []requirement) {
+	for _, path := range paths {
+		all = append(all, requirement{module: module{path, version}})
+	}
+	return all
+}
+
 func TestOnlyOlderPinsAreRaised(t *testing.T) {
-	ours := manifest{Require: []module{{"old", "v1.10.0"}, {"new", "v1.10.0"}, {"forked", "v1.10.0"}}}
+	ours := manifest{Require: requiring("v1.10.0", "old", "new", "forked")}
 	theirs := manifest{Replace: []replacement{
 		{module{Path: "old"}, module{"old", "v1.9.0"}},
 		{module{Path: "new"}, module{"new", "v1.11.0"}},
@@ -237,8 +244,8 @@ func TestPatchesAreTriedWithTheUsersCgo(t *testing.T) {
 }
 
 func TestExcludedVersionAndOldForkAreNamed(t *testing.T) {
-	ours := manifest{Require: []module{{"excluded", "v1.1.0"}, {"forked", "v1.1.0"}, {"free", "v1.1.0"}}}
-	theirs := manifest{Exclude: ours.Require[:1], Replace: []replacement{{module{Path: "forked"}, module{"fork", "v1.0.0"}}}}
+	ours := manifest{Require: requiring("v1.1.0", "excluded", "forked", "free")}
+	theirs := manifest{Exclude: []module{{"excluded", "v1.1.0"}}, Replace: []replacement{{module{Path: "forked"}, module{"fork", "v1.0.0"}}}}
 	var notes strings.Builder
 	b := build{notes: &notes}
 	b.noteObstacles(project{modules: []manifest{theirs}}, ours)

@@ -1,0 +1,133 @@
+package gotest
+
+import (
+	"go/format"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+const shopGoMod = "module example.com/shop\ngo 1.21\n"
+
+// enterShop writes the files, a small clone of Stormwatch and the module shop, and makes that module the current folder.
+func enterShop(t *testing.T, files map[string]string) {
+	files["clone/go.mod"] = "module " + stormwatchModule + "\ngo 1.26.0\n"
+	files["shop/my lib/go.mod"] = "module example.com/lib\n"
+	files["shop/tools/go.mod"] = "module example.com/tools\n"
+	t.Chdir(filepath.Join(writeFiles(t, files), "shop"))
+	t.Setenv("GOPROXY", "off")
+}
+
+func runInit(t *testing.T) (string, error) {
+	dir, err := os.Getwd()
+	require.NoError(t, err)
+	top, _, _ := strings.Cut(dir, "/shop")
+	var out strings.Builder
+	err = Init(t.Context(), dir, filepath.Join(top, "clone"), &out)
+	return out.String(), err
+}
+
+func mustInit(t *testing.T) string {
+	out, err := runInit(t)
+	require.NoError(t, err)
+	return out
+}
+
+func sh(t *testing.T, script string) string {
+	out, err := exec.CommandContext(t.Context(), "sh", "-ec", script).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	return string(out)
+}
+
+func TestInitWritesAPortableWorkspace(t *testing.T) {
+	enterShop(t, map[string]string{
+		"shop/go.mod":  shopGoMod,
+		"shop/go.work": "go 1.21\nuse ./tools\nreplace example.com/lib => \"./my lib\"\n",
+	})
+	require.Contains(t, mustInit(t), "cd stormwatch")
+
+	require.Equal(t, "use .\nuse ..\nuse ../tools\nuse ./.clone\nreplace example.com/lib => \"../my lib\"\n",
+		sh(t, `sed -n 's| // stormwatch init$||p' stormwatch/go.work`))
+	require.Equal(t, "example.com/shop/stormwatch\nexample.com/shop\nexample.com/tools\n"+stormwatchModule+"\n",
+		sh(t, "go -C stormwatch list -m"))
+	for _, name := range []string{"main.go", "main_test.go"} {
+		written := sh(t, "cat stormwatch/"+name)
+		formatted, err := format.Source([]byte(written))
+		require.NoError(t, err)
+		require.Equal(t, written, string(formatted))
+	}
+}
+
+func TestSecondInitKeepsWhatTheUserWrote(t *testing.T) {
+	enterShop(t, map[string]string{"shop/go.mod": shopGoMod + "replace example.com/a => example.com/fork v1.0.0\n"})
+	mustInit(t)
+	sh(t, "cd stormwatch; echo mine > main.go; echo '// My note.' >> go.work; go work use ../tools; rm .clone")
+	before := sh(t, "cat stormwatch/go.work")
+	require.Regexp(t, "^linked .*\n.*up to date\n$", mustInit(t))
+	require.Equal(t, before, sh(t, "cat stormwatch/go.work"))
+
+	sh(t, "go mod edit -dropreplace example.com/a -replace example.com/b=example.com/fork@v1.1.0")
+	t.Chdir("stormwatch")
+	require.Contains(t, mustInit(t),
+		"\n  + replace example.com/b => example.com/fork v1.1.0\n  - replace example.com/a => example.com/fork v1.0.0\n")
+	work := sh(t, "cat go.work")
+	require.Contains(t, work, "// My note.")
+	require.Contains(t, work, "../tools")
+	require.NotContains(t, work, "example.com/a")
+	require.Equal(t, "mine\n", sh(t, "cat main.go"))
+}
+
+func TestInitRefusesWithoutWriting(t *testing.T) {
+	for name, c := range map[string]struct{ script, want string }{
+		"no module":      {"rm go.mod", "no go.mod in"},
+		"a file":         {"touch stormwatch", "did not create it"},
+		"a clone":        {"cp -R ../clone stormwatch", "did not create it"},
+		"another folder": {"mkdir stormwatch", "did not create it"},
+		"etcd 3.4":       {"go mod edit -require go.etcd.io/etcd@v3.3.27+incompatible", "etcd 3.4"},
+		"no source":      {"rm ../clone/go.mod", "--clone DIR"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enterShop(t, map[string]string{"shop/go.mod": shopGoMod})
+			before := sh(t, c.script+"; find .")
+			_, err := runInit(t)
+			require.ErrorContains(t, err, c.want)
+			require.Equal(t, before, sh(t, "find ."))
+		})
+	}
+}
+
+func TestGateRefusesAFolderThatHidesChanges(t *testing.T) {
+	testutil.Long(t)
+	testutil.NeedTool(t, "git")
+	for name, c := range map[string]struct{ script, want string }{
+		"no change":            {"", ""},
+		"the user's line":      {"go -C stormwatch work use ../tools", ""},
+		"an ignored go.work":   {"echo go.work > .gitignore; go work init . tools", ""},
+		"another workspace":    {"go work init . tools; echo 'module other' > stormwatch/go.mod", ""},
+		"a new sibling":        {"go work init . tools", "+ use ../tools"},
+		"a new fork":           {"go mod edit -replace example.com/b=./tools", "+ replace example.com/b => ../tools"},
+		"a dropped fork":       {"go mod edit -dropreplace example.com/a", "- replace example.com/a"},
+		"an overridden fork":   {"echo 'replace example.com/a v1.0.0 => ../tools' >> stormwatch/go.work", "remove yours"},
+		"our go.work, ignored": {"echo go.work >> stormwatch/.gitignore", "git ignores"},
+		"the skeleton":         {"mv skeleton stormwatch/main.go", "write the function run"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			enterShop(t, map[string]string{"shop/go.mod": shopGoMod + "replace example.com/a => example.com/fork v1.0.0\n"})
+			mustInit(t)
+			sh(t, "git init -q; mv stormwatch/main.go skeleton\n"+c.script)
+			t.Chdir("stormwatch")
+
+			if err := CheckGate(t.Context()); c.want == "" {
+				require.NoError(t, err)
+			} else {
+				require.ErrorContains(t, err, c.want)
+			}
+		})
+	}
+}

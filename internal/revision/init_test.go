@@ -1,0 +1,45 @@
+//go:build unix
+
+package revision
+
+import (
+	"io"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/gotest"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// The change fills in the adapter, and replaces the service's library. The old build must have the adapter, but not the replacement.
+func TestOldBuildOfInitsFolderHasTheOldService(t *testing.T) {
+	testutil.Long(t)
+	testutil.NeedTool(t, "git")
+	serveLibrary(t)
+
+	for name, leftOut := range map[string]string{"the commit has the skeleton": "", "the commit lacks the folder": "':!stormwatch'"} {
+		t.Run(name, func(t *testing.T) {
+			top := t.TempDir()
+			shop := filepath.Join(top, "shop")
+			runInit := func() { require.NoError(t, gotest.Init(t.Context(), shop, "../sw", io.Discard)) }
+			shell(t, top, layout+fromLibrary+"depend .. v1.1.0; cd ..; mv own ..")
+			runInit()
+			shell(t, shop, "git add . "+leftOut+`; git commit -qm base
+				go mod edit -replace example.com/lib=example.com/lib@v1.2.0
+				rm stormwatch/main.go; mv ../own/mine/main.go stormwatch`)
+			runInit()
+
+			t.Chdir(filepath.Join(shop, "stormwatch"))
+			commit, err := Resolve(t.Context(), "HEAD")
+			require.NoError(t, err)
+			goCmd, _, err := Program{Main: "example.com/shop/stormwatch"}.Checkout(t.Context(), commit, t.TempDir())
+			require.NoError(t, err)
+			built := filepath.Join(top, "old")
+			_, err = goCmd.Run(t.Context(), "build", "-o", built, "example.com/shop/stormwatch")
+			require.NoError(t, err)
+			require.Equal(t, "today v1.1.0", shell(t, top, built))
+		})
+	}
+}
