@@ -91,6 +91,7 @@ func (m manifests) dependencies(ctx context.Context, today, built []pkg) (all []
 		own := m.read(ctx, "mod", local.Dir)
 		wanted := m.wanted(ctx, own)
 		delete(wanted, stormwatchModule)
+		delete(wanted, "") // the path of a module that the commit lacks, and that of the standard library
 		for _, p := range built {
 			if w, ok := wanted[p.Module.Path]; ok {
 				isReplaced := w.source().Version == "" || w.source().Path != w.Path

@@ -224,6 +224,10 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 			script: usesLibrary + "module ../lib example.com/lib; (cd ..; go work init . lib)", gowork: "off",
 			prints: "today v1.1.0", note: "example.com/lib v1.1.0 instead of ../lib",
 		},
+		"a workspace with a link to Stormwatch that git ignores": {
+			script: "rm go.mod; module . example.com/shop/own; ln -s ../../sw .clone; echo .clone > .gitignore\n" +
+				"go work init . .. ./.clone" + change,
+		},
 		"an edit in the service's vendor": {
 			script: vendored + "echo // >> ../vendor/example.com/lib/age.go", prints: "today v1.1.0", note: "neither build uses: vendor",
 		},
