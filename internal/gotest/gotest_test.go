@@ -245,7 +245,10 @@ func TestPatchesAreTriedWithTheUsersCgo(t *testing.T) {
 
 func TestExcludedVersionAndOldForkAreNamed(t *testing.T) {
 	ours := manifest{Require: requiring("v1.1.0", "excluded", "forked", "free")}
-	theirs := manifest{Exclude: []module{{"excluded", "v1.1.0"}}, Replace: []replacement{{module{Path: "forked"}, module{"fork", "v1.0.0"}}}}
+	theirs := manifest{
+		Exclude: []module{{"excluded", "v1.1.0"}},
+		Replace: []replacement{{module{Path: "forked"}, module{"fork", "v1.0.0"}}},
+	}
 	var notes strings.Builder
 	b := build{notes: &notes}
 	b.noteObstacles(project{modules: []manifest{theirs}}, ours)

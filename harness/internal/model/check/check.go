@@ -77,7 +77,8 @@ type Row struct {
 var Table = []Row{
 	{rule.HungApply, Rule, Down, ""},
 	{rule.HungClose, Rule, Down, ""},
-	{NoCrash, Requirement, Down, "The client does not panic, exit or spin. After a crash, nothing else is checked. A program may exit " +
+	{NoCrash, Requirement, Down, "The client does not panic, exit or spin, and makes no endless storm of requests. " +
+		"After a crash, nothing else is checked. A program may exit " +
 		"with status 0 once it has released everything, and with `--restart` also because of a fault. A job may exit with any status, " +
 		"but must not hang, miss your `--within` or have a runtime fault."},
 	{rule.CallPanicked, Rule, Down, ""},
