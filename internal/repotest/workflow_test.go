@@ -1,0 +1,251 @@
+package repotest
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// adapterJob runs the workflow for a Go adapter from docs/ci.md in the repository of the guide's service.
+type adapterJob struct {
+	*gateway
+	// settings are the values that the reader fills in at the top of the workflow.
+	settings map[string]string
+}
+
+// newAdapterJob returns a job whose folder stormwatch is still empty. A link to this clone stands for the committed copy, because the
+// clone's packages are already in the build cache.
+func newAdapterJob(t *testing.T) *adapterJob {
+	g := newGateway(t, strings.NewReplacer())
+	g.run(0, "cd .. && git rm -qr own && rm -rf own && mkdir stormwatch ../.github && "+commitAll)
+	g.dir = filepath.Join(g.top, "gateway", "stormwatch")
+	require.NoError(t, os.Symlink(root, filepath.Join(g.top, ".github", "stormwatch")))
+	return &adapterJob{gateway: g, settings: map[string]string{}}
+}
+
+// fakeGo prints its arguments, and fails for the subcommand of Stormwatch in $FAILING. Its go build writes a command that prints its own
+// arguments, and then runs $INIT.
+const fakeGo = `#!/bin/sh
+echo "$GOTOOLCHAIN: $*"
+if [ "$1" = build ]; then
+	printf '#!/bin/sh\necho "stormwatch $*"\neval "$INIT"\n' > "$5"
+	chmod +x "$5"
+fi
+[ "$3" != "$FAILING" ]
+`
+
+// newFakeAdapterJob returns a job with a committed folder stormwatch, which compiles nothing.
+func newFakeAdapterJob(t *testing.T) *adapterJob {
+	j := newAdapterJob(t)
+	bin := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "go"), []byte(fakeGo), 0o700))
+	j.env = []string{"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH")}
+
+	writeFiles(t, j.dir, map[string]string{"go.work": "use .\n", "against.sh": j.files["against.sh"]})
+	j.commit("adapter")
+	return j
+}
+
+// commit commits all changes, and returns the new commit's hash.
+func (j *adapterJob) commit(name string) string {
+	return strings.TrimSpace(j.run(0, commitAll+" --allow-empty -m "+name+" && git rev-parse HEAD"))
+}
+
+// steps returns a script that does what the workflow does for an event. payload has the fields of github.event.
+func (j *adapterJob) steps(event string, payload map[string]string) string {
+	var workflow struct {
+		On       map[string]any
+		Env      map[string]string
+		Defaults struct{ Run map[string]string }
+		Jobs     struct {
+			Test struct {
+				Steps []struct {
+					If, Uses, Run string
+					Env           map[string]string
+				}
+			}
+		}
+	}
+	require.NoError(j, yaml.Unmarshal([]byte(j.files[".github/workflows/scenarios.yaml"]), &workflow))
+	require.Contains(j, workflow.On, event)
+	require.Equal(j, filepath.Base(j.dir), workflow.Defaults.Run["working-directory"])
+
+	temp := j.TempDir()
+	variables := map[string]string{
+		"GITHUB_EVENT_NAME": event, "GITHUB_ENV": filepath.Join(temp, "env"), "GITHUB_WORKSPACE": j.top, "RUNNER_TEMP": temp,
+	}
+	maps.Copy(variables, workflow.Env)
+	for name, value := range j.settings {
+		require.Contains(j, workflow.Env, name)
+		variables[name] = value
+	}
+	var script []string
+	for name, value := range variables {
+		script = append(script, fmt.Sprintf("export %s=%q", name, value))
+	}
+
+	conditions := map[string]bool{
+		"": true, "github.event_name == 'schedule'": event == "schedule", "github.event_name != 'schedule'": event != "schedule",
+	}
+	for _, step := range workflow.Jobs.Test.Steps {
+		if strings.HasPrefix(step.Uses, "actions/setup-go@") {
+			script = append(script, `echo GOTOOLCHAIN=local >> "$GITHUB_ENV"`)
+		}
+		if step.Run == "" {
+			continue
+		}
+		require.Contains(j, conditions, step.If)
+		require.NotContains(j, step.Run, "${{", "the shell would execute the event's data")
+		if !conditions[step.If] {
+			continue
+		}
+
+		script = append(script, "(", `set -a; . "$GITHUB_ENV"; set +a`) // each step has a shell of its own
+		for name, expression := range step.Env {
+			script = append(script, fmt.Sprintf("export %s=%q", name, firstField(expression, payload)))
+		}
+		script = append(script, strings.TrimSpace(step.Run), ")")
+	}
+	return strings.Join(script, "\n")
+}
+
+// firstField evaluates an expression such as ${{ github.event.a || github.event.b }}.
+func firstField(expression string, payload map[string]string) (value string) {
+	for field := range strings.SplitSeq(strings.Trim(expression, "${ }"), " || ") {
+		value = cmp.Or(value, payload[strings.TrimPrefix(field, "github.event.")])
+	}
+	return value
+}
+
+func TestDocumentedWorkflowFindsEachEventsBase(t *testing.T) {
+	j := newFakeAdapterJob(t)
+	fork := j.commit("fork")
+	j.commit("trunk")
+	j.run(0, "git update-ref refs/remotes/origin/trunk HEAD && git checkout -q "+fork)
+	earlier := j.commit("earlier")
+	parent := j.commit("parent")
+	j.commit("head")
+
+	for name, c := range map[string]struct{ event, field, value, base string }{
+		"an updated pull request": {"pull_request", "before", earlier, parent},
+		"a merge queue":           {"merge_group", "merge_group.base_sha", earlier, earlier},
+		"a push":                  {"push", "before", earlier, earlier},
+		"a new branch":            {"push", "before", strings.Repeat("0", len(fork)), fork},
+		"a force push":            {"push", "before", strings.Repeat("1", len(fork)), fork},
+		"a manual run":            {"workflow_dispatch", "", "", fork},
+	} {
+		output := j.run(0, j.steps(c.event, map[string]string{c.field: c.value, "repository.default_branch": "trunk"}))
+		require.Contains(t, output, "auto: run . run --against "+c.base+" pull-request\n", name)
+		require.NotContains(t, output, "soak", name)
+	}
+	require.NotContains(t, j.run(128, j.steps("push", nil)), "--against", "without any base, the job fails")
+}
+
+func TestDocumentedWorkflowRefusesOutdatedGoWork(t *testing.T) {
+	j := newFakeAdapterJob(t)
+	j.env = append(j.env, "INIT=echo use ../hooks >> stormwatch/go.work")
+	requireRefused := func(reason string) {
+		for _, event := range []string{"pull_request", "schedule"} {
+			output := j.run(1, j.steps(event, nil))
+			require.Contains(t, output, reason, event)
+			require.Contains(t, output, "Run stormwatch init", event)
+			require.NotContains(t, output, "--against", event)
+		}
+	}
+	requireRefused("+use ../hooks")
+
+	j.run(0, "git rm -qf go.work && echo go.work > .gitignore && "+commitAll)
+	requireRefused("pathspec 'go.work'")
+}
+
+func TestDocumentedWorkflowUsesThePinnedStormwatch(t *testing.T) {
+	j := newFakeAdapterJob(t)
+	require.Contains(t, j.run(0, j.steps("pull_request", nil)), "stormwatch init --clone "+j.top+"/.github/stormwatch\n")
+
+	require.NoError(t, os.Remove(filepath.Join(j.top, ".github", "stormwatch")))
+	require.Contains(t, j.run(1, j.steps("pull_request", nil)), "Set STORMWATCH_URL and STORMWATCH_COMMIT")
+
+	pinned := j.commit("pinned")
+	j.commit("newer")
+	j.settings["STORMWATCH_URL"] = "file://" + filepath.Dir(j.dir) // any repository will do, since nothing is compiled
+	output, code := execute(t, j.dir, j.env, "sh", "-ec", j.steps("pull_request", nil))
+	require.NotZero(t, code, "a URL without a commit is refused")
+	require.Contains(t, output, "STORMWATCH_COMMIT")
+
+	j.settings["STORMWATCH_COMMIT"] = pinned
+	j.env = append(j.env, `INIT=git -C "$3" rev-parse HEAD`)
+	require.Contains(t, j.run(0, j.steps("pull_request", nil)), "/clone\n"+pinned+"\n")
+}
+
+func TestDocumentedWorkflowPassesKnownFailures(t *testing.T) {
+	j := newFakeAdapterJob(t)
+	for event, commands := range map[string]int{"pull_request": 1, "schedule": 2} {
+		j.settings["KNOWN_FAILURES"] = ""
+		require.NotContains(t, j.run(0, j.steps(event, nil)), "--known", event)
+
+		j.settings["KNOWN_FAILURES"] = "known.txt"
+		require.Equal(t, commands, strings.Count(j.run(0, j.steps(event, nil)), " --known known.txt "), event)
+	}
+}
+
+func TestDocumentedNightSoaksAfterAllScenarios(t *testing.T) {
+	j := newFakeAdapterJob(t)
+	first := strings.TrimSpace(j.run(0, "git rev-parse HEAD"))
+	j.run(0, "touch main.go && "+commitAll)
+	require.Contains(t, j.run(0, "sh against.sh"), "soak --against "+first, "without a tag")
+
+	j.run(0, "git tag v1")
+	const allThenSoak = `run \. run --against v1 --report \S+ --junit \S+\n\w*: run \. soak --against v1 `
+	for failing, status := range map[string]int{"neither": 0, "run": 1, "soak": 1} {
+		require.Regexp(t, allThenSoak, j.run(status, "FAILING="+failing+" sh against.sh"), failing)
+	}
+}
+
+func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
+	testutil.Long(t)
+	j := newAdapterJob(t)
+	summary := filepath.Join(t.TempDir(), "summary.md")
+	j.env = []string{"STORMWATCH_PLAIN=1", "GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=" + summary}
+	gate := func(scenarios string) string {
+		return strings.Replace(j.steps("pull_request", nil), "pull-request", scenarios, 1)
+	}
+
+	require.NoError(t, os.Remove(j.dir))
+	output, code := runStormwatch(t, filepath.Dir(j.dir), nil, "init", "--clone", root)
+	require.Zero(t, code, output)
+	shortNight := strings.NewReplacer("--seeds today", "--seeds 7-7", "go run . run ", "go run . run leader-moved ")
+	writeFiles(t, j.dir, map[string]string{"main.go": j.files[exampleFile], "against.sh": shortNight.Replace(j.files["against.sh"])})
+	commit := j.commit("adapter")
+	j.run(0, "git clean -qfdx") // as in a fresh clone
+
+	require.Contains(t, j.run(0, gate("leader-moved hung-leader-disk")), "0 new problems, 1 old")
+	text, err := os.ReadFile(summary)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "stormwatch/main.go", "the pull request that adds the adapter")
+
+	require.Contains(t, j.run(0, j.steps("schedule", nil)), "1 schedule in ", "a night without a tag")
+	require.Contains(t, j.run(0, "cat night-*/soak/soak.json"), `"against": "`+commit+`"`)
+	for _, part := range []string{"scenarios", "soak"} {
+		require.Contains(t, j.run(0, "cat night-*/"+part+".xml"), "<testcase ")
+		j.run(0, "test -s night-*/"+part+".html")
+	}
+
+	const dependency = "github.com/mattn/go-shellwords" // any module that Stormwatch does not require
+	version := captures(t, dependency+` (\S+)`, readRepoFile(t, ".ci/tools.mod"))[0]
+	j.editService(strings.NewReplacer(`"sync"`, `"sync"; _ "`+dependency+`"`))
+	j.editService(strings.NewReplacer("values.Store(string(e.", "panic(e.Type); values.Store(string(e."))
+	j.run(0, "go -C .. mod edit -require "+dependency+"@"+version+" && "+commitAll)
+	require.Contains(t, j.run(1, gate("leader-moved")), "no crash: crash in cache.Follow")
+
+	j.run(0, "mkdir ../hooks && echo module example.com/hooks > ../hooks/go.mod && cd .. && go work init . hooks && "+commitAll)
+	require.Contains(t, j.run(1, gate("leader-moved")), "go.work is outdated", "the service has gained a module")
+}
