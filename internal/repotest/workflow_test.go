@@ -219,6 +219,10 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 		return strings.Replace(j.steps("pull_request", nil), "pull-request", scenarios, 1)
 	}
 
+	const client = "go.etcd.io/etcd/client/v3"
+	clientVersion := captures(t, client+` (\S+)`, readRepoFile(t, "go.mod"))[0]
+	j.run(0, "go -C .. mod edit -require "+client+"@"+clientVersion+" && "+commitAll)
+
 	require.NoError(t, os.Remove(j.dir))
 	output, code := runStormwatch(t, filepath.Dir(j.dir), nil, "init", "--clone", root)
 	require.Zero(t, code, output)
