@@ -36,5 +36,5 @@ func TestReportNamesTheShippedClientAndOnlyVerboselyOtherModules(t *testing.T) {
 	require.Equal(t, line, revision.DescribeClient("3.7.4", dependencies, false))
 	verbose := revision.DescribeClient("3.7.4", dependencies, true)
 	require.Equal(t, line+"; this build also has example.com/raised v1.1.0 instead of v1.0.0", verbose)
-	require.Contains(t, revision.DescribeClient("3.7.4", nil, false), "no go.mod in reach")
+	require.Contains(t, revision.DescribeClient("3.7.4", nil, false), "version is unknown")
 }

@@ -85,12 +85,13 @@ func TestSecondInitKeepsWhatTheUserWrote(t *testing.T) {
 
 func TestInitRefusesWithoutWriting(t *testing.T) {
 	for name, c := range map[string]struct{ script, want string }{
-		"no module":      {"rm go.mod", "no go.mod in"},
-		"a file":         {"touch stormwatch", "did not create it"},
-		"a clone":        {"cp -R ../clone stormwatch", "did not create it"},
-		"another folder": {"mkdir stormwatch", "did not create it"},
-		"etcd 3.4":       {"go mod edit -require go.etcd.io/etcd@v3.3.27+incompatible", "etcd 3.4"},
-		"no source":      {"rm ../clone/go.mod", "--clone DIR"},
+		"no module":       {"rm go.mod", "no go.mod in"},
+		"an empty go.mod": {": > go.mod", "names no module"},
+		"a file":          {"touch stormwatch", "did not create it"},
+		"a clone":         {"cp -R ../clone stormwatch", "did not create it"},
+		"another folder":  {"mkdir stormwatch", "did not create it"},
+		"etcd 3.4":        {"go mod edit -require go.etcd.io/etcd@v3.3.27+incompatible", "etcd 3.4"},
+		"no source":       {"rm ../clone/go.mod", "--clone DIR"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			enterShop(t, map[string]string{"shop/go.mod": shopGoMod})
@@ -130,4 +131,15 @@ func TestGateRefusesAFolderThatHidesChanges(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCommentedOutSkeletonCountsAsFilledIn(t *testing.T) {
+	enterShop(t, map[string]string{"shop/go.mod": shopGoMod})
+	_, err := runInit(t)
+	require.NoError(t, err)
+	folder := Folder{Dir: "stormwatch"}
+	require.True(t, folder.IsSkeleton())
+
+	sh(t, `sed 's|return errors|// &|' stormwatch/main.go > edited && mv edited stormwatch/main.go`)
+	require.False(t, folder.IsSkeleton())
 }

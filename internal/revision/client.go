@@ -25,7 +25,7 @@ func DescribeClient(tested string, dependencies []Dependency, verbose bool) stri
 		}
 	}
 
-	const unknown = "no go.mod in reach of this folder says which one your service ships"
+	const unknown = "your service's version is unknown, since its go.mod is not here or the adapter imports none of its code"
 	line := "judged with etcd's client " + tested + "; " + cmp.Or(strings.Join(ships, ", "), unknown)
 	if others != nil {
 		slices.Sort(others)
