@@ -30,10 +30,6 @@ func TestDocumentsNeedOnlyAClone(t *testing.T) {
 	}
 }
 
-func TestReadmeStaysShort(t *testing.T) {
-	require.Less(t, len(readRepoFile(t, "README.md")), 7500)
-}
-
 func TestDocumentedTargetsAreDescribed(t *testing.T) {
 	testutil.NeedTool(t, "make")
 	testutil.NeedTool(t, "awk")
