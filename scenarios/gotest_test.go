@@ -53,7 +53,7 @@ func TestGoTestOutput(t *testing.T) {
 			test:   withOptions(scenarios.Options{Scenarios: []string{"leader-killed", "owner-blackholed"}, Workload: "services"}),
 			passes: true,
 			want: []string{
-				`--- PASS: \S+/leader-killed`, `recovered in [\d.]+s; the bound is [\d.]+s`,
+				`--- PASS: \S+/leader-killed`, `recovered in [\d.]+s; the failover bound is [\d.]+s`,
 				`--- SKIP: \S+/owner-blackholed`, "the workload services has none",
 			},
 		},
@@ -86,6 +86,8 @@ func TestGoTestOutput(t *testing.T) {
 			test: withKnown("false-health"),
 			want: []string{
 				`: hung-follower-disk FAILED: stale-watch \(see hung-leader-disk\)\n`, `\n +known: false-health\n`,
+				`gotest_test.go:\d+: hung-leader-disk on virtual with the manager naive: FAILED\n +stale-watch: `,
+				`the failover bound is 11.95 s.\n +Fix: .*\n +freshness: `,
 				`the scenario out.\n.*Options.Known:\n +hung-leader-disk: stale-watch\n +hung-follower-disk: stale-watch\n--- FAIL`,
 			},
 			absent: `hung-follower-disk on virtual|\d\. false-health`,

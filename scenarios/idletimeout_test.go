@@ -59,7 +59,7 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 		{"plain error", func(c *timedClient) { c.plainError = true }, record.NotJudged, `the method IdleTimeout\(\)`},
 		{"hidden", func(c *timedClient) { c.hidesError = true }, record.Failed, "set IdleUnreported"},
 		{"unreported", unreported(10 * second), record.Passed, "not tested: whether .* fires early"},
-		{"unreported and coarse", unreported(7 * second), record.Passed, "passed"},
+		{"unreported and coarse", unreported(7 * second), record.Passed, "ended its watch after 7s of silence, with 10s declared"},
 		{"unreported and late", unreported(11 * second), record.Failed, "too slow to end .* upper bound"},
 		{"unreported and missing", unreported(0), record.Failed, "too slow to end"},
 		{"no timing", func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.NotAsked, "IdleTimeout .* Timing"},

@@ -92,7 +92,7 @@ func TestUndeclaredBackoffGetsDefaultCap(t *testing.T) {
 	c.Within = harness.Limits{Of: map[string]time.Duration{"Reset": 5 * time.Second}}
 	r = execute(t, s, c)
 	requireCaught(t, r, c)
-	require.Contains(t, r.Failed()[0].Symptom, "the limit is 5 s")
+	require.Contains(t, r.Failed()[0].Symptom, "the failover bound is 5 s")
 
 	c.Within = harness.Limits{Of: map[string]time.Duration{"Reset": 150 * time.Second}} // as explain advises
 	r = execute(t, s, c)

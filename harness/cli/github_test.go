@@ -45,7 +45,7 @@ func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
 			},
 		},
 		"run calm --manager dying": {
-			[]string{`^::warning title=calm on virtual with the dying manager::not judged: .*at the disco`}, []string{"| not judged |\n"},
+			[]string{`^::warning title=calm on virtual with the manager dying::not judged: .*at the disco`}, []string{"| not judged |\n"},
 		},
 		"try Freeze(alpha/m1)~for~2s --manager polling": {nil, []string{"| schedule | virtual | polling |"}},
 		"matrix --scenario calm,hung-leader --manager polling,watching": {

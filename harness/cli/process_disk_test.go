@@ -58,7 +58,7 @@ func requireNotJudged(t *testing.T, c callResult, engine, cause string) {
 	t.Helper()
 	require.Equal(t, exitNotJudged, c.code, c.stdout+c.stderr)
 	require.Regexp(t, `(?m)^calm +`+engine+` +polling +counters +- +- +not judged`, c.stdout)
-	require.Regexp(t, `(?m)^calm on `+engine+` with the polling manager: not judged: .*`+cause, c.stdout)
+	require.Regexp(t, `(?m)^calm on `+engine+` with the manager polling: not judged: .*`+cause, c.stdout)
 	require.Regexp(t, `(?m)^\[\d/\d\] calm on `+engine+` not judged in \d+\.\ds: .*`+cause, c.stderr)
 	require.NotContains(t, c.stdout, "FAILED")
 	require.Contains(t, c.stdout, "0 passed, 0 failed, 1 not judged")

@@ -131,7 +131,7 @@ func TestInterruptedBenchSavesFinishedSeries(t *testing.T) {
 		"--runs", "2",
 		"--json", results, "--plot", plot)
 	require.Equal(t, exitNotJudged, c.code, c.stdout+c.stderr)
-	require.Contains(t, c.stderr, "[1/2] member-frozen with the polling manager on embedded: 2 runs, ")
+	require.Contains(t, c.stderr, "[1/2] member-frozen with the manager polling on embedded: 2 runs, ")
 	require.Contains(t, c.stderr, "interrupted after 2 of 4 runs")
 	require.Regexp(t, `(?m)^embedded +member-frozen +polling +2( +\d+\.\d{3}s){4} +`, c.stdout)
 	require.NotContains(t, c.stdout, "watching", "a series of which nothing was measured has no row")

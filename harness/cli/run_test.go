@@ -122,7 +122,7 @@ func TestJSONOnStdoutMovesTableToStderr(t *testing.T) {
 	require.Equal(t, exitPassed, c.code, c.stderr)
 	require.Len(t, readLines(t, c.stdout), 1)
 	require.Contains(t, c.stderr, "1 passed, 0 failed, 0 not judged")
-	require.Regexp(t, `calm on virtual with the polling manager, seed 1, digest [0-9a-f]{16}`, c.stderr)
+	require.Regexp(t, `calm on virtual with the manager polling, seed 1, digest [0-9a-f]{16}`, c.stderr)
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	require.Empty(t, left, "a file called -")
@@ -146,7 +146,7 @@ func TestPlainAndFullTranscripts(t *testing.T) {
 	testutil.SkipIfShort(t)
 	c := call(t.Context(), "run", "hung-leader", "--transcript")
 	require.Equal(t, exitPassed, c.code, c.stdout)
-	require.Regexp(t, `hung-leader on virtual with the polling manager, seed 1, digest [0-9a-f]{16}`, c.stdout)
+	require.Regexp(t, `hung-leader on virtual with the manager polling, seed 1, digest [0-9a-f]{16}`, c.stdout)
 	require.Contains(t, c.stdout, "still calls itself leader")
 	full := call(t.Context(), "run", "hung-leader", "--transcript=full")
 	require.Greater(t, len(full.stdout), 2*len(c.stdout))
@@ -182,7 +182,7 @@ func TestInvalidScenarioIsUsageError(t *testing.T) {
 	c := call(t.Context(), "run", "two-members")
 	require.Equal(t, exitUsage, c.code)
 	require.Contains(t, c.stdout,
-		"two-members on virtual with the polling manager: not judged: cluster alpha has 2 members: want 1, 3 or 5\n")
+		"two-members on virtual with the manager polling: not judged: cluster alpha has 2 members: want 1, 3 or 5\n")
 }
 
 // If the process of a run dies, the result says so with the panic, and the other runs continue.
@@ -192,7 +192,7 @@ func TestCrashedChildIsNotJudged(t *testing.T) {
 		c := call(t.Context(), "run", "calm", "--manager", "dying", "--engine", engine)
 		require.Equal(t, exitNotJudged, c.code)
 		require.Contains(t, c.stdout,
-			"calm on "+engine+" with the dying manager: not judged: the run's process died: panic: at the disco (exit status 2)\n")
+			"calm on "+engine+" with the manager dying: not judged: the run's process died: panic: at the disco (exit status 2)\n")
 		require.Contains(t, c.stdout, "newDying")
 		require.Contains(t, c.stdout, "0 passed, 0 failed, 1 not judged")
 		require.NotContains(t, c.stdout, "FAILED")
@@ -323,18 +323,18 @@ m has 2 problems:
 2. leaks: 2 watches are open
    Seen in: a, d, a on embedded
 
-c on virtual with the m manager: FAILED
+c on virtual with the manager m: FAILED
   freshness: m2 hung
     figures
   again: run c
 
-a on virtual with the m manager: FAILED
+a on virtual with the manager m: FAILED
   leaks: 2 watches are open
     figures
   again: run a
   same cause in 2 more: d, a on embedded
 
-b on virtual with the m manager: skipped: it owns nothing
+b on virtual with the manager m: skipped: it owns nothing
   again: run b
 
 1 passed, 4 failed, 0 not judged, 1 skipped; 2 new problems, 0 known

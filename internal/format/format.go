@@ -60,7 +60,15 @@ func Manager(name string) string {
 	if strings.HasSuffix(name, "manager") {
 		return name
 	}
-	return "the " + name + " manager"
+	return "the manager " + name
+}
+
+// BoundName returns the name of a bound for people to read. Saved files call the default failover bound T.
+func BoundName(saved string) string {
+	if saved == "T" || strings.HasSuffix(saved, ", T") {
+		return strings.TrimSuffix(saved, "T") + "failover bound"
+	}
+	return saved
 }
 
 // Seconds formats milliseconds as seconds, with three decimals.

@@ -24,3 +24,9 @@ func TestValueFitsOneShortLine(t *testing.T) {
 	}
 	require.Equal(t, strings.Repeat("x", 500), Error(strings.Repeat("x", 500)))
 }
+
+func TestBoundNameSpellsOutT(t *testing.T) {
+	require.Equal(t, "failover bound", BoundName("T"))
+	require.Equal(t, "recovery, failover bound", BoundName("recovery, T"))
+	require.Equal(t, "silent cluster", BoundName("silent cluster"))
+}

@@ -15,7 +15,7 @@ import (
 
 var (
 	// gateNoise matches the lines that depend on the machine: the progress of a build, and where the build is.
-	gateNoise = regexp.MustCompile(`(?m)^(\[\d+\] packages compiled|the old build is ).*\n`)
+	gateNoise = regexp.MustCompile(`(?m)^(\[\d+\] packages compiled|the old build is |.* is still running after ).*\n`)
 	// gateFigures matches what may differ between two runs: commits, members, and anything that is counted or timed.
 	gateFigures = regexp.MustCompile(`\b[0-9a-f]{12}\b|0x[0-9a-f]+|\d+(\.\d+)*`)
 )

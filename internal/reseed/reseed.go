@@ -23,6 +23,12 @@ const maxRuns = 8
 // If the first run has a new failure of another check, the next seeds are searched for a stale view beside it. Otherwise, accepting that
 // failure could bring up another.
 func Run(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
+	return RunInTest(func() {}, seed, run)
+}
+
+// RunInTest is [Run] for a test. helper is its t.Helper, so that a failure points to the user's line and not to this function.
+func RunInTest(helper func(), seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
+	helper()
 	result := run(seed)
 	if !isDoubtfulPass(result) {
 		return result

@@ -54,7 +54,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		r := sample.HungLeader()
 		r.Schedule = "# The incident of May:\n# a disk hung.\n" + r.Schedule + "# not this\n"
 		p := open(t, b, []report.Run{r}, page.Options{})
-		require.Equal(t, "hung-leader-disk on virtual with the naive manager", text(p, "h1"))
+		require.Equal(t, "hung-leader-disk on virtual with the manager naive", text(p, "h1"))
 		require.Equal(t, "For 16.5 seconds the program showed old data while claiming to be up to date.", text(p, ".summary"))
 		require.Equal(t, "The incident of May: a disk hung.", text(p, ".summary + p"))
 		_, above := center(p, ".summary")

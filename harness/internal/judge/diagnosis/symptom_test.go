@@ -74,17 +74,17 @@ func TestLatenessFiguresExplainTheFailure(t *testing.T) {
 		healed time.Duration
 		lags   []lag
 	}{
-		"It did not recover within 37 s; the limit is 30 s.":     {62 * s, []lag{{26 * s, 99 * s}}},
-		"It was stale until the fault ended; the limit is 30 s.": {62 * s, []lag{{26 * s, 62 * s}, {63 * s, 63 * s}}},
-		"It recovered after 33 s; the limit is 30 s.":            {62 * s, []lag{{26 * s, 58 * s}}},
-		"It recovered after 30.02 s; the limit is 30 s.":         {62 * s, []lag{{26 * s, 55*s + 20*time.Millisecond}}},
-		"It had not recovered at the limit of 30 s.":             {55*s + 1, []lag{{26 * s, 58 * s}}},
+		"It did not recover within 37 s; the failover bound is 30 s.":     {62 * s, []lag{{26 * s, 99 * s}}},
+		"It was stale until the fault ended; the failover bound is 30 s.": {62 * s, []lag{{26 * s, 62 * s}, {63 * s, 63 * s}}},
+		"It recovered after 33 s; the failover bound is 30 s.":            {62 * s, []lag{{26 * s, 58 * s}}},
+		"It recovered after 30.02 s; the failover bound is 30 s.":         {62 * s, []lag{{26 * s, 55*s + 20*time.Millisecond}}},
+		"It had not recovered at the failover bound of 30 s.":             {55*s + 1, []lag{{26 * s, 58 * s}}},
 
-		"It stalled 3 times, for up to 5 s, and recovered after 31 s; the limit is 30 s.": {90 * s, flapping},
-		"It stalled 3 times, for up to 5 s, and only the fault's end helped, after 37 s; the limit is 30 s.": {
+		"It stalled 3 times, for up to 5 s, and recovered after 31 s; the failover bound is 30 s.": {90 * s, flapping},
+		"It stalled 3 times, for up to 5 s, and only the fault's end helped, after 37 s; the failover bound is 30 s.": {
 			62 * s, append(flapping, lag{63 * s, 63 * s}),
 		},
-		"It stalled 3 times, for up to 5 s, and was still stalling after 31 s; the limit is 30 s.": {
+		"It stalled 3 times, for up to 5 s, and was still stalling after 31 s; the failover bound is 30 s.": {
 			62 * s, append(flapping, lag{63 * s, 67 * s}, lag{73 * s, 77 * s}),
 		},
 	} {
@@ -115,10 +115,10 @@ func TestLatenessCoversTheWholeStall(t *testing.T) {
 		shown    time.Duration
 		want     string
 	}{
-		{30 * s, 30 * s, 55 * s, "It was stale until the fault ended; the limit is 12 s."},
-		{30 * s, 30 * s, 50 * s, "It recovered after 35 s; the limit is 12 s."},
-		{30 * s, 32 * s, 99 * s, "It did not recover within 40 s; the limit is 12 s."},
-		{14 * s, 30 * s, 99 * s, "It did not recover within 40 s; the limit is 12 s."},
+		{30 * s, 30 * s, 55 * s, "It was stale until the fault ended; the failover bound is 11.95 s."},
+		{30 * s, 30 * s, 50 * s, "It recovered after 35 s; the failover bound is 11.95 s."},
+		{30 * s, 32 * s, 99 * s, "It did not recover within 40 s; the failover bound is 11.95 s."},
+		{14 * s, 30 * s, 99 * s, "It did not recover within 40 s; the failover bound is 11.95 s."},
 	} {
 		r := record.Empty()
 		r.Timing = bound.Production()
@@ -142,8 +142,8 @@ func TestLatenessCoversTheWholeStall(t *testing.T) {
 func TestStallFromBeforeTheLastChangeIsGivenByAge(t *testing.T) {
 	const s = time.Second
 	for shown, want := range map[time.Duration]string{
-		37 * s:  "It was stale for 21 s; the limit is 15 s.",
-		200 * s: "It was stale for at least 84 s; the limit is 15 s.",
+		37 * s:  "It was stale for 21 s; the allowed age is 15 s.",
+		200 * s: "It was stale for at least 84 s; the allowed age is 15 s.",
 	} {
 		r := record.Empty()
 		r.Timing = bound.Production()
