@@ -16,6 +16,9 @@ import (
 // longRunning matches the commands that take many minutes or hours by design. With -all they get Ctrl-C after their first result.
 var longRunning = regexp.MustCompile(`^stormwatch (soak|bench|run --etcd) `)
 
+// fewRuns matches the soaks and benchmarks that are short enough to finish, so that a page can show their whole result.
+var fewRuns = regexp.MustCompile(` (--runs 5|--seeds 1-5)( |$)`)
+
 // firstResult matches a progress line that counts a finished run or benchmark row. A soak saves its results instead.
 var firstResult = regexp.MustCompile(`(?m)^\[[1-9]\d*/\d+\] `)
 

@@ -218,7 +218,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	environment = append(environment, s.bg.environment()...)
 	began, code := time.Now(), 0
 	switch {
-	case testutil.IsNightly() && longRunning.MatchString(c.text) && !c.fails: // a command that must fail stops at its failure
+	case testutil.IsNightly() && longRunning.MatchString(c.text) && !fewRuns.MatchString(c.text) && !c.fails: // a failure ends it
 		s.interrupt(t, s.installed, shellWords(short)...)
 	case testutil.IsNightly() && program == "stormwatch ":
 		s.output, code = execute(t, s.dir, environment, s.installed, shellWords(short)...)
