@@ -102,16 +102,17 @@ func TestPathsInExplanationsExist(t *testing.T) {
 
 const fixesIntroduction = `# Problems and fixes
 
-A run names each known bug that it finds in your client. ` + "`stormwatch explain NAME`" + ` prints its cause, and the fix for
-each library. The names below link to the same texts.
+When a run fails and Stormwatch recognizes the mistake in your client, it names that mistake as a *problem*, such as stale-watch.
+` + "`stormwatch explain NAME`" + ` prints the problem's cause, and the fix for each client library.
+The names in the table link to the same texts.
 
-If the client stays on a member that hangs or is cut off while another is healthy, the run also names
-[HAProxy](../failover.md#haproxy). That does not help a silent watch on a healthy member.
+Your client may stay on a member that hangs or is cut off, although another member is healthy. In that case, the run also suggests
+[HAProxy](../failover.md#haproxy), which needs no change to your code. HAProxy does not help if a watch goes silent on a healthy member.
 
-The settings are those of clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
+The fixes give settings for clientv3 3.7, etcdctl 3.4, jetcd as of June 2026, Python's etcd3 0.12 and etcd3gw 2.0, Node's etcd3 1.1, Rust's
 etcd-client 0.19, client-go 0.37 and controller-runtime 0.25. [Tests](../../examples/settings) run the settings for clientv3, etcdctl,
-Python, Node and the JSON API. The others are taken from the library's source. Two fixes also come as
-[complete programs](../failover.md#fixed-clients).
+Python, Node and the JSON API. The settings for the other libraries come from reading their source, and have not been run.
+Two fixes are also available as [complete programs](../failover.md#fixed-clients).
 
 | problem | mistake |
 | --- | --- |
