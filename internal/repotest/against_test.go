@@ -33,6 +33,9 @@ func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 		for _, b := range blocks(t, page) {
 			g.files[b.file()] = b.text
 		}
+		if page == managerGuide {
+			g.files[exampleFile] = g.files[guideProgram]
+		}
 	}
 	writeFiles(t, g.top, map[string]string{
 		"gateway/go.mod":         "module example.com/gateway\ngo 1.23.0\nrequire go.etcd.io/etcd/client/v3 v3.5.21\n",

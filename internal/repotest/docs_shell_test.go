@@ -51,9 +51,6 @@ func (s *shell) runPage(t *testing.T) {
 	defer s.bg.close()
 	s.dir = s.clone
 	if s.document != managerGuide { // other documents use the program of the guide
-		for _, b := range blocks(t, managerGuide) {
-			s.write(t, b)
-		}
 		writeFiles(t, s.dir, movedExample(t))
 	}
 	if slices.Contains(inGuideModule, s.document) {
@@ -236,8 +233,13 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		code = s.execute(t, root, "go", append([]string{"run", filepath.Join(s.dir, registrationFile)}, args...)...)
 	case isShortened && strings.HasPrefix(short, shortGoTest):
 		code = s.runShortTests(t, s.dir, "*_test.go", shellWords(strings.TrimPrefix(short, shortGoTest))...)
-	case short == "go test ./mine" && !testutil.IsNightly():
-		code = s.runShortTests(t, filepath.Join(s.dir, "mine"), "*.go", exampleOverlay(t, filepath.Join(s.dir, exampleFile)))
+	case s.document == managerGuide && strings.HasPrefix(short, "go run . ") && !testutil.IsNightly():
+		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "."), "%s: %s\n%s", b, c.text, s.output)
+		binary, err := s.buildExample()
+		require.NoError(t, err)
+		code = s.execute(t, s.dir, binary, shellWords(strings.TrimPrefix(short, "go run . "))...)
+	case s.document == managerGuide && short == "go test" && !testutil.IsNightly():
+		code = s.runShortTests(t, s.dir, "*.go", exampleOverlay(t, filepath.Join(s.dir, guideProgram)))
 	default:
 		code = s.runOther(t, environment, program+short)
 	}
@@ -296,7 +298,7 @@ func (s *shell) parse(t *testing.T, program string, list []string) {
 	if program == "" {
 		return
 	}
-	needs := slices.Contains([]string{"lab", "fault", "heal", "attend", "overlay"}, list[0])
+	needs := slices.Contains([]string{"lab", "fault", "heal", "attend", "overlay", "init"}, list[0])
 	for i, word := range list[1:] {
 		top, _, _ := strings.Cut(word, "/")
 		needs = needs || slices.Contains(s.written, top) || list[i] == "--keys"
