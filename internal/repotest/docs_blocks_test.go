@@ -29,6 +29,7 @@ const (
 //	text           an illustration, which is not run; see [needsUserProgram]
 //	json           a sample of a file format
 //	go FILE        a whole Go file, written as text FILE is
+//	diff FILE      an edit of a Go file that an earlier block or command has written, see [applyDiff]
 //	python FILE    the same in another language, also js
 //	go             a piece of Go code, which must appear in a Go file of this repository
 type block struct {
@@ -61,7 +62,7 @@ func blocks(t *testing.T, document string) []block {
 		case isFence && open == nil:
 			language, about, _ := strings.Cut(fence, " ")
 			open = &block{document: document, line: i + 1, language: language, label: about}
-			languages := []string{"sh", "text", "go", "python", "js", "json", "yaml"}
+			languages := []string{"sh", "text", "go", "python", "js", "json", "yaml", "diff"}
 			require.Contains(t, languages, language, "%s: a block must say what it is", open)
 		case isFence:
 			list = append(list, *open)

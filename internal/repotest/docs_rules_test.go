@@ -28,6 +28,7 @@ var shortenRules = []rule{
 	{"", regexp.MustCompile(`^go test (\./scenarios) -run .*`), "go list $1", "make test runs this test"},
 	{"", regexp.MustCompile(`^go install `), "go list ", "the test binary acts as the command"},
 	{goTestGuide, regexp.MustCompile(`^go test$`), shortGoTest, "only the scripted runs"},
+	{"README.md", regexp.MustCompile(`^go test$`), "go test -run /^hung-leader-disk$", "only the scenario whose output is shown"},
 	{scenarioGuide, regexp.MustCompile(`^go test`), shortGoTest, "compiled within this module"},
 }
 

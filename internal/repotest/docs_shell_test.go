@@ -56,6 +56,9 @@ func (s *shell) runPage(t *testing.T) {
 	if slices.Contains(inGuideModule, s.document) {
 		s.setUpGuideModule(t)
 	}
+	if s.document == "README.md" {
+		s.writeReadersService(t)
+	}
 	for _, b := range blocks(t, s.document) {
 		if strings.HasPrefix(b.file(), "failures/") && !s.parseOnly { // shrink has just saved it
 			saved, err := os.ReadFile(filepath.Join(s.dir, b.file()))
@@ -131,6 +134,10 @@ func (s *shell) write(t *testing.T, b block) {
 	}
 	top, _, _ := strings.Cut(b.file(), "/")
 	require.NotContains(t, linkedPaths, top, "%s would write to the repository", b)
+	if b.language == "diff" {
+		s.edit(t, b)
+		return
+	}
 	text, why := shorten(s.document, b.text)
 	if why != nil {
 		t.Logf("%s: %s in a shorter form: %s", b, b.file(), strings.Join(why, "; "))
@@ -191,6 +198,9 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		environment, line = append(environment, strings.ReplaceAll(name, "'", "")), strings.TrimSpace(rest)
 	}
 	program, arguments := splitProgram(line)
+	if rest, ok := strings.CutPrefix(line, initFolderCommand); ok {
+		program, arguments = initFolderCommand, rest
+	}
 	if s.parseOnly {
 		s.parse(t, program, shellWords(arguments))
 		return
@@ -215,6 +225,8 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	environment = append(environment, s.bg.environment()...)
 	began, code := time.Now(), 0
 	switch {
+	case s.isInInitFolder() && strings.HasPrefix(program+short, "go "):
+		code = s.runInInitFolder(t, environment, shellWords(program + short)[1:])
 	case testutil.IsNightly() && longRunning.MatchString(c.text) && !fewRuns.MatchString(c.text) && !c.fails: // a failure ends it
 		s.interrupt(t, s.installed, shellWords(short)...)
 	case testutil.IsNightly() && program == "stormwatch ":
