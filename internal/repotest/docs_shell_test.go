@@ -245,13 +245,6 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		code = s.execute(t, root, "go", append([]string{"run", filepath.Join(s.dir, registrationFile)}, args...)...)
 	case isShortened && strings.HasPrefix(short, shortGoTest):
 		code = s.runShortTests(t, s.dir, "*_test.go", shellWords(strings.TrimPrefix(short, shortGoTest))...)
-	case s.document == managerGuide && strings.HasPrefix(short, "go run . ") && !testutil.IsNightly():
-		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "."), "%s: %s\n%s", b, c.text, s.output)
-		binary, err := s.buildExample()
-		require.NoError(t, err)
-		code = s.execute(t, s.dir, binary, shellWords(strings.TrimPrefix(short, "go run . "))...)
-	case s.document == managerGuide && short == "go test" && !testutil.IsNightly():
-		code = s.runShortTests(t, s.dir, "*.go", exampleOverlay(t, filepath.Join(s.dir, guideProgram)))
 	default:
 		code = s.runOther(t, environment, program+short)
 	}
