@@ -77,68 +77,75 @@ type Row struct {
 var Table = []Row{
 	{rule.HungApply, Rule, Down, ""},
 	{rule.HungClose, Rule, Down, ""},
-	{NoCrash, Requirement, Down, "The client does not panic, exit or spin, and makes no endless storm of requests. " +
-		"After a crash, nothing else is checked. A program may exit " +
-		"with status 0 once it has released everything, and with `--restart` also because of a fault. A job may exit with any status, " +
-		"but must not hang, miss your `--within` or have a runtime fault."},
+	{NoCrash, Requirement, Down, "Your client does not panic, exit, spin, or send an endless storm of requests. After a crash, no other " +
+		"check runs. A program may exit with status 0 once it has released everything. With `--restart`, a program may also exit " +
+		"because of a fault. A job may exit with any status, but it must not hang, take longer than your `--within`, or die of a " +
+		"runtime error."},
 	{rule.CallPanicked, Rule, Down, ""},
-	{Start, Requirement, Down, "The client starts, and shows current data in time. For a program that needs longer, raise " +
+	{Start, Requirement, Down, "Your client starts and shows current data in time. If a program needs longer to start, raise " +
 		"`--ready-within`."},
-	{Apply, Requirement, Down, "The client accepts a new configuration without an error."},
+	{Apply, Requirement, Down, "Your client accepts a new configuration without an error."},
 
-	{EndState, Oracle, WrongData, "Once the faults have ended, your `--check` passes, and a Kubernetes controller has harmed no object."},
+	{EndState, Oracle, WrongData, "The command that you give as `--check` passes once the faults have ended. If your client is a " +
+		"Kubernetes controller, it must also have damaged no object."},
 	{rule.Check, Rule, WrongData, ""},
 	{rule.LateWrite, Rule, WrongData, ""},
-	{NothingLost, Oracle, WrongData, "The client misses no update. A view at a revision shows exactly the commits up to that revision, " +
-		"no watch skips an update, and the client overwrites none that it has not seen."},
-	{NoWayBack, Oracle, WrongData, "The client's data never rolls back to an older state."},
+	{NothingLost, Oracle, WrongData, "Your client misses no update. Its data at a revision matches etcd's data at that revision, its " +
+		"watches skip no update, and it never overwrites an update that it has not seen."},
+	{NoWayBack, Oracle, WrongData, "Your client's data never rolls back to an older state."},
 
-	{OneOwner, Oracle, WrongOwner, "A lock or leadership never has two owners, or an owner without its key. A wanted lock gets a new " +
-		"owner in time. With `--leads` or `--works`, a program acts as the leader only while it holds its lock. A controller changes " +
-		"objects only while it holds the lease."},
-	{Owner, Requirement, WrongOwner, "Every lock gets an owner in time, at a point where the scenario waits for one. The TTL of the " +
-		"client's lease must be short enough to wait for."},
+	{OneOwner, Oracle, WrongOwner, "A lock or a leadership never has two owners, or an owner whose key is gone. If a client is waiting " +
+		"for a lock, the lock gets a new owner in time. With `--leads` or `--works`, a program acts as the leader only while it holds " +
+		"its lock. A Kubernetes controller changes objects only while it holds its Lease."},
+	{Owner, Requirement, WrongOwner, "Every lock has an owner in time when the scenario waits for an owner. The TTL of your client's " +
+		"lease must be short enough that the scenario can wait for the lease to expire."},
 
 	{rule.ForeignKeyGone, Rule, MissingKeys, ""},
-	{OwnKeys, Oracle, MissingKeys, "The client's own keys exist while all is well, and return soon after a fault. A Go client removes " +
-		"them when it is closed. Other clients' keys are left alone."},
+	{OwnKeys, Oracle, MissingKeys, "The keys that your client maintains, such as its registration, exist while etcd is healthy and " +
+		"return soon after a fault. A Go client removes these keys when it is closed. Your client must also leave the keys of other " +
+		"clients alone."},
 
-	{Freshness, Oracle, StaleData, "The client's data keeps up with etcd. After a fault begins or ends, it may be as old as the column " +
-		"BOUND says, or as `--within` sets. A fact that the view drops ages from then on. Time in which no client could read does " +
-		"not count."},
-	{Isolation, Oracle, StaleData, "A fault in one cluster does not make the client's data from another cluster stale."},
-	{Availability, Oracle, StaleData, "The program keeps answering its `--probe`. Probes do not count while etcd cannot serve, or while " +
-		"the program still has time to recover."},
-	{Recovery, Oracle, StaleData, "The client recovers from a fault in time. In a trial of `request-faults`, it gets back to what it had " +
-		"without a fault; in other scenarios this only measures, and freshness judges. After a job has failed, a rerun succeeds in time, " +
-		"or your `--check` passes."},
+	{Freshness, Oracle, StaleData, "Your client's data keeps up with etcd. After a fault begins or ends, the data may be as stale as " +
+		"the failover bound in the column BOUND, or as the limit that you set with `--within`. If your client drops an entry that etcd " +
+		"still has, its data counts as stale from that moment. Time in which no client could have read from etcd does not count."},
+	{Isolation, Oracle, StaleData, "A fault in one cluster does not make your client's data from another cluster stale."},
+	{Availability, Oracle, StaleData, "Your program keeps answering the command that you give as `--probe`. A probe does not count " +
+		"while etcd cannot serve requests, or while the program still has time to recover from a fault."},
+	{Recovery, Oracle, StaleData, "Your client recovers from a fault in time. In `request-faults`, it must get back the watches, keys " +
+		"and leases that it has without a fault; in other scenarios, this check only measures the time, and freshness decides whether " +
+		"that was too long. After a job has failed, either a rerun of the job must succeed in time, or your `--check` must pass."},
 
-	{Honesty, Oracle, WrongReport, "The client reports its health truthfully. A stale view does not claim to be up to date, and a fresh " +
-		"one does not claim the opposite for long. A Go client's `View` returns immediately."},
-	{IdleTimeout, Oracle, WrongReport, "If the client has an idle timeout, it fires after that much silence, and never while all is well."},
+	{Honesty, Oracle, WrongReport, "Your client reports its health truthfully. It does not call stale data up to date, and it does not " +
+		"call fresh data stale for long. The method `View` of a Go client must also return immediately."},
+	{IdleTimeout, Oracle, WrongReport, "If your client declares an idle timeout, the timeout fires once a watch has been silent for " +
+		"that long. The timeout never fires while etcd and the watch are healthy."},
 
-	{Leaks, Oracle, Waste, "No goroutine, connection, watch or lease is left behind or piles up, nor do old values. No removed " +
-		"cluster is served. A pool may fill once. In virtual time, no request goes to a client two minutes after it was closed."},
+	{Leaks, Oracle, Waste, "Your client does not leave behind or accumulate goroutines, connections, watches, leases or old values. It " +
+		"also stops serving the data of a cluster that was removed from its configuration. A pool that fills up once is not a leak. In " +
+		"virtual time, your code must send no request through an etcd client that was closed more than two minutes earlier."},
 	{rule.Excess, Rule, Waste, ""},
-	{Gentleness, Oracle, Waste, "The client's dials, requests and watches stay within a budget, which allows for a program's normal " +
-		"traffic. It does not keep sending requests that etcd refuses, or leave a healthy or slightly slow member."},
+	{Gentleness, Oracle, Waste, "Your client's dials, requests and watches stay within a budget, which allows for a program's normal " +
+		"traffic. Your client does not keep sending requests that etcd refuses, and does not abandon a member that is healthy or only " +
+		"slightly slow."},
 	{rule.BusyLoop, Rule, Waste, ""},
 
-	{Load, Oracle, Unranked, "The workload keeps writing. This checks the run and not your client, so a gap makes the run \"not judged\"."},
-	{Promises, Oracle, Unranked, "etcd delivers every event once and in order, unless a fault prevents it. This checks etcd and not " +
-		"your client, so a violation makes the run \"not judged\"."},
-	{Fresh, Requirement, Unranked, "The client shows a new update in time, at a point where the scenario waits for one, such as after " +
-		"healing a fault."},
-	{Calm, Requirement, Unranked, "The client's data stays fresh during a fault that should not affect it, such as one in " +
+	{Load, Oracle, Unranked, "The workload keeps writing to etcd. This is a check of the run and not of your client, so a gap in the " +
+		"writes makes the run \"not judged\"."},
+	{Promises, Oracle, Unranked, "etcd delivers every event once and in order, unless a fault prevents that. This is a check of etcd " +
+		"and not of your client, so a violation makes the run \"not judged\"."},
+	{Fresh, Requirement, Unranked, "Your client shows a new update in time when the scenario waits for that update. For example, a " +
+		"scenario waits for an update after it has healed a fault."},
+	{Calm, Requirement, Unranked, "Your client's data stays fresh during a fault that should not affect the data, such as a fault in " +
 		"another cluster."},
-	{Steady, Requirement, Unranked, "The cluster keeps its leader while a member is only slow. This checks the run and not your client, " +
-		"so an election makes the run \"not judged\"."},
-	{rule.IdleTimeoutRequired, Requirement, Unranked, "A client with an idle timeout reports it in time, once its watch has gone silent."},
-	{Measured, Requirement, Unranked, "The scenario records how long the client took to recover. This never fails."},
-	{rule.Impact, Requirement, Unranked, "The faults have hit something that the client was using. This never fails: a built-in scenario " +
-		"that has tested nothing of a program is skipped, with the reason."},
-	{SecondRun, Requirement, Unranked, "A job that is run again, and exits with status 0, passes your `--check`. Otherwise it has done " +
-		"a step twice, or has skipped one. See docs/jobs.md."},
+	{Steady, Requirement, Unranked, "The cluster keeps its leader while a member is merely slow. This is a check of the run and not of " +
+		"your client, so an election makes the run \"not judged\"."},
+	{rule.IdleTimeoutRequired, Requirement, Unranked, "A client that declares an idle timeout reports the timeout in time after its " +
+		"watch has gone silent."},
+	{Measured, Requirement, Unranked, "The scenario records how long your client took to recover. This check never fails."},
+	{rule.Impact, Requirement, Unranked, "The faults have hit something that your client was using. This check never fails. If the " +
+		"faults of a built-in scenario hit nothing that a program was using, the scenario is skipped, and the result gives the reason."},
+	{SecondRun, Requirement, Unranked, "If a job is run again and exits with status 0, your `--check` passes afterwards. A failure " +
+		"means that the job has repeated a step or has skipped a step. See docs/jobs.md."},
 }
 
 // Rows returns the rows of some kinds.
