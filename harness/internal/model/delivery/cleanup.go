@@ -23,6 +23,7 @@ func (l *Log) SetOwnKeys(keys []string) {
 }
 
 // release forgets the keys that the client gives up. wasAbsent means that etcd found nothing to delete.
+// A registration that had already vanished becomes a Cleanup. The key of a lock, including a key that is put only if absent, never does.
 func (l *Log) release(isGivenUp func(key string) bool, wasAbsent bool) {
 	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
 		if !isGivenUp(key) {

@@ -31,7 +31,8 @@ func (h *History) noteParent(w *Write) {
 	}
 }
 
-// parentOf returns the parent that a replica's write is for; nil if that is unknown.
+// parentOf returns the parent that a replica's write is for; nil if that is unknown. An object that has no owner reference to a parent
+// belongs to the parent whose name is part of its own name. Failing that, a deletion belongs to the only parent that is being finalized.
 func (h *History) parentOf(w *Write) *Object {
 	root := h.graph.Root(w.object)
 	if root.reconcile != nil {
