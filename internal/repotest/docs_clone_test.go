@@ -14,7 +14,8 @@ import (
 
 // The repository is not published, so only the changelog's last section may refer to a published one.
 func TestDocumentsNeedOnlyAClone(t *testing.T) {
-	published := regexp.MustCompile(`stormwatch/stormwatch[\w/]*@|https://github.com/stormwatch|go get \S*stormwatch|git clone (-\S+ )*https?:`)
+	published := regexp.MustCompile(`stormwatch/stormwatch[\w/]*@|https://github.com/stormwatch|` +
+		`go get \S*stormwatch|git clone (-\S+ )*https?:`)
 	for _, pattern := range []string{
 		"*.md", "docs/*.md", "docs/*/*.md", "examples/*.md", "examples/*/README.md", "scenarios/corpus/*.md", "manager/*/doc.go",
 	} {
