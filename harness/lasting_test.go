@@ -142,7 +142,7 @@ func TestLimitAllowsShorterStalls(t *testing.T) {
 func TestShortFaultDuringStallsIsNoted(t *testing.T) {
 	sleep := func(w *harness.World, _ *harness.Injection) { w.Sleep(19 * time.Second) }
 	r := stallCase{stalls: limpsUntil(time.Hour), body: sleep}.run(t)
-	require.Contains(t, r.String(), "not tested: failover, since DropProgress ended after 19s, before the limit of ")
+	require.Contains(t, r.String(), "not tested: failover, since DropProgress ended after 19s, before the failover bound of ")
 	require.Contains(t, r.String(), "still stalling; keep the fault for ")
 
 	r = stallCase{stalls: limpsUntil(time.Hour), body: sleep, builtIn: true}.run(t)

@@ -83,7 +83,7 @@ func (s Setting) apply(t bound.Timing, m harness.Candidate) (bound.Timing, error
 			own = m.Timing(own)
 		}
 		if got := *i.manager(&own); got != s.Value {
-			return t, fmt.Errorf("%s: the %s manager ignores this setting: it uses %s", s, m.Name, orNone(got))
+			return t, fmt.Errorf("%s: the manager %s ignores this setting: it uses %s", s, m.Name, orNone(got))
 		}
 		return t, s.validate(t.With(own))
 	}

@@ -155,5 +155,5 @@ func checkWorkload(m harness.Candidate, name string) error {
 	if name == "" || slices.Contains(all, name) {
 		return nil
 	}
-	return fmt.Errorf("the %s manager cannot be run with the workload %q; it supports %v", m.Name, name, all)
+	return fmt.Errorf("the manager %s cannot be run with the workload %q; it supports %v", m.Name, name, all)
 }

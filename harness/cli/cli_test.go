@@ -56,7 +56,7 @@ func TestUsageErrors(t *testing.T) {
 		},
 		"workload": {
 			[]string{"run", "--workload", "tidb", "--json", existing},
-			`the polling manager cannot be run with the workload "tidb"; it supports [counters]`,
+			`the manager polling cannot be run with the workload "tidb"; it supports [counters]`,
 		},
 		"engine": {
 			[]string{"run", "--engine", "embeded", "--json", existing},
