@@ -23,7 +23,7 @@ import (
 // clusters, however many there are.
 type Cluster struct {
 	name string
-	// runtime is nil in an unbound handle.
+	// runtime is nil if the handle was requested with the empty name, and so belongs to no cluster.
 	runtime *runtime
 }
 

@@ -1,8 +1,8 @@
-// Package manager keeps guarded watches and one registration on several etcd clusters at once, so that a fault in one
-// cluster never affects the views of the others. It shows that the scenarios can be passed, and is not for production. README.md in this
-// folder has its limits.
+// Package manager keeps watches and one registration (a set of keys under a lease) on several etcd clusters at once, so that a fault in one
+// cluster never affects the views of the others. It is the reference client, which shows that the scenarios can be passed, and is not for
+// production. README.md in this folder has its limits. Begin reading at [Manager.Apply] and [View].
 //
-// One [Manager] owns one runtime per cluster, and clusters share nothing but the process:
+// A [Manager] owns one runtime per cluster, which holds that cluster's connections and watches. Clusters share nothing but the process:
 //
 //	Apply, Follow ──> Manager ──> runtime "alpha" ──┬── guard.Client   connections, members, quarantine
 //	View, OnChange <─ (View)      runtime "beta"    ├── guard.Watch    one for each of Config.Prefixes

@@ -10,7 +10,7 @@ import (
 // gate admits calls that use a runtime's clients until it is shut. Shutting it refuses further calls and cancels the calls in flight. Once
 // wait has returned, the clients are unused and can be closed.
 type gate struct {
-	// ctx ends when the gate is shut. Its cause is the reason.
+	// ctx ends when the gate is shut. Its cause is the error that was passed to shut.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
@@ -25,7 +25,8 @@ func newGate() *gate {
 	return g
 }
 
-// callInGate makes a call inside the gate. Its context ends with ctx or when the gate is shut, in which case within returns the reason.
+// callInGate runs call, unless the gate is shut. The call's context ends with ctx or when the gate is shut. If the call fails after the
+// gate was shut, the error is the reason for shutting it.
 func callInGate[T any](ctx context.Context, g *gate, call func(context.Context) (T, error)) (T, error) {
 	var none T
 	if err := g.enter(); err != nil {
@@ -38,14 +39,14 @@ func callInGate[T any](ctx context.Context, g *gate, call func(context.Context) 
 	return result, g.mapError(err)
 }
 
-// dialer returns dial as a call inside the gate.
+// dialer wraps dial with callInGate, so that shutting the gate cancels and refuses dials.
 func (g *gate) dialer(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		return callInGate(ctx, g, func(ctx context.Context) (net.Conn, error) { return dial(ctx, network, address) })
 	}
 }
 
-// join returns a context that ends with ctx or for the gate's reason. The caller must call end when it is done with it.
+// join returns a context that ends when ctx ends or the gate is shut. The caller must call end to release it.
 func (g *gate) join(ctx context.Context) (joined context.Context, end func()) {
 	joined, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(g.ctx, func() { cancel(g.reason()) })
@@ -55,7 +56,7 @@ func (g *gate) join(ctx context.Context) (joined context.Context, end func()) {
 	}
 }
 
-// enter admits a call, which must leave by inFlight.Done, or returns why the gate is shut.
+// enter admits a call, or returns why the gate is shut. An admitted call must end with inFlight.Done.
 func (g *gate) enter() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// When a target changes, its successor starts with the cluster's identity, and takes over once its watches work. It cannot be asked to
-// draw level with the current runtime: under steady writes, a member that is slightly slower never does. So it goes on showing its
-// predecessor's last keys until it has passed them, and the view never rolls back.
+// When a cluster's target changes, a successor runtime is started. It inherits the cluster's identity, and takes over once its watches
+// work. Waiting until it has reached the current runtime's revision could take forever: under steady writes, a member that is slightly
+// slower never catches up. So after the takeover, the view keeps the old runtime's last keys until the new watches have reached their
+// revision. That way the view never rolls back.
 
-// promote makes a cluster's successor its current runtime. The caller holds the lock, so no reader sees a mix of both.
+// promote makes a cluster's successor its current runtime. The caller holds the lock, so no reader sees a mix of the two runtimes.
 func (m *Manager) promote(c *clusterState) {
 	old, next := c.current, c.successor
 	keys := next.takeOver(old.view())
@@ -19,7 +20,7 @@ func (m *Manager) promote(c *clusterState) {
 	m.announce(next, keys)
 }
 
-// takeOver makes a successor's view continue from the old one, and returns the keys in which they differ.
+// takeOver makes the view of r, a successor, continue from its predecessor's last view. It returns the keys that this changes.
 func (r *runtime) takeOver(old View) prefixEdits {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,9 +51,9 @@ func (m *Manager) dropSuccessor(c *clusterState) {
 	}
 }
 
-// mayReplace reports whether v's watches work well enough to replace those of the old view. Each must be healthy, unless its predecessor
-// never had an answer either, as when the user may not read the prefix. If the predecessor is healthy and in the same history, it must also
-// be confirmed, since it may be on a member that delivers nothing.
+// mayReplace reports whether v's watches work well enough to replace the watches of the old view. Each new watch must be healthy, unless
+// neither it nor the old watch ever got a response, as when the user may not read the prefix. If the old watch is healthy and the cluster
+// was not restored or replaced, the new watch must also be Confirmed, since its member may be delivering nothing.
 func (v View) mayReplace(old View) bool {
 	for prefix, s := range v.Prefixes {
 		before := old.Prefixes[prefix]

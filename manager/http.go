@@ -37,7 +37,7 @@ func (s *sharedHTTP) RoundTrip(request *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
-	// Leave now, not when the body has been read: a caller who never closes a body must not keep the runtime from closing.
+	// Leave the gate on return, not when the body has been read. A caller who never closes a body must not keep the runtime from closing.
 	defer s.gate.inFlight.Done()
 	ctx, end := s.gate.join(request.Context())
 	response, err := s.transport.RoundTrip(request.WithContext(ctx))

@@ -16,7 +16,7 @@ type notifier struct {
 	// announced has each cluster's keys as of the last call. Only the goroutine uses it.
 	announced map[string]prefixValues
 
-	// mu guards the fields below. The first change stays in pending during its call.
+	// mu guards pending. The first change stays in pending until its callback has returned.
 	mu      sync.Mutex
 	pending []*notification
 }
@@ -25,7 +25,7 @@ type notification struct {
 	cluster string
 	status  View
 	keys    prefixEdits
-	// announce is what the observer returned.
+	// announce is the function that the feed.Observer returned for this change, or nil.
 	announce func(View)
 }
 
@@ -33,8 +33,8 @@ func newNotifier(call func(string, View), observe feed.Observer[View]) *notifier
 	return &notifier{call: call, observe: observe, announced: make(map[string]prefixValues)}
 }
 
-// add passes a change to the observer, and queues it for the callbacks. A change of the revision alone, which any write outside the
-// prefixes causes, is merged into a waiting one. The caller holds the manager's lock.
+// add passes a change to the observer, and queues it for the callbacks. Any write outside the watched prefixes changes only the view's
+// revision. Such a change is merged into the cluster's last queued change. The caller holds the manager's lock.
 func (n *notifier) add(change feed.Change[View]) {
 	next := &notification{cluster: change.Cluster, status: change.Status}
 	if n.observe != nil {

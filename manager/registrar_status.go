@@ -7,14 +7,15 @@ import (
 	"sync"
 )
 
-// registrationStatus combines the outcomes of a registrar's two goroutines, and keeps a lasting failure from being reported at each retry.
+// registrationStatus combines the errors of writing the keys and of renewing the lease into View.RegistrationErr. A lasting failure is
+// reported once, not at each retry.
 type registrationStatus struct {
 	report func(error)
 
 	// mu guards the fields below, and orders the calls of report.
 	mu                sync.Mutex
 	keysErr, leaseErr error
-	// reported is the cause of the last error reported; empty for nil.
+	// reported is the text of the last reported error's cause. It is empty if the last report was nil.
 	reported string
 }
 
@@ -30,7 +31,8 @@ func (s *registrationStatus) set(field *error, err error) {
 	combined := cmp.Or(s.keysErr, s.leaseErr)
 	cause := ""
 	if combined != nil {
-		cause = fmt.Sprint(errors.Unwrap(combined)) // without the endpoint and the elapsed time
+		// Unwrap drops the endpoint and the elapsed time, which differ with each retry.
+		cause = fmt.Sprint(errors.Unwrap(combined))
 	}
 	if cause != s.reported {
 		s.reported = cause

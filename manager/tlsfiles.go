@@ -41,7 +41,7 @@ func (e *TLSFilesError) Unwrap() error { return e.Err }
 
 var errNoCertificate = errors.New("there is no certificate in it")
 
-// tlsSource knows the TLS configuration of a cluster at any time.
+// tlsSource builds a cluster's TLS configuration from the current content of its TLS files.
 type tlsSource struct {
 	cluster string
 	base    *tls.Config

@@ -7,19 +7,20 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// This file limits the rate of moves, dials and logins. It has no clock, lock or network.
+// This file limits how often calls move to another connection, spare connections are dialed, and logins are sent. It uses no clock, lock or
+// network.
 
-// settleTime returns for how long a member must answer after a move, so that its next stall is not put down to that move. It allows for a
-// login, and for the replay of a watch to begin.
+// settleTime returns for how many probe rounds a member must keep answering after calls have moved to it. A stall within that time is
+// assumed to be caused by the move. The time allows for a login, and for the replay of a watch to begin.
 func settleTime(interval time.Duration) round { return max(10, round(3*time.Second/interval)) }
 
-// watchMoves slows down a series of moves. The replay of a watch can stall its member, and would then stall each member in turn. So the
-// first two moves need three rounds without an answer, as any other, and the next ones 9, 27 and so on.
+// watchMoves slows down repeated moves of watches between members. Replaying a watch's events can stall a member, so the watch could stall
+// each member in turn. The first two moves of a series need the usual three rounds without an answer, and later ones need 9, 27 and so on.
 type watchMoves struct {
 	settle round
-	// last is the round of the last move, and lastStall the round in which its stall began.
+	// last is the round of the last move. lastStall is the round in which the stall that caused it began.
 	last, lastStall round
-	// patience is how long the next stall of the series must last.
+	// patience is how many rounds the next stall must last before watches move again.
 	patience round
 }
 
@@ -27,7 +28,7 @@ func (w *watchMoves) continuesSeries(stall round) bool {
 	return w.last != 0 && stall <= w.last+w.settle
 }
 
-// allows reports whether watches may leave a stall that began in the given round.
+// allows reports whether watches may now leave a member whose stall began in the round stall.
 func (w *watchMoves) allows(stall, now round) bool {
 	if stall == w.lastStall || !w.continuesSeries(stall) {
 		return true
@@ -45,8 +46,8 @@ func (w *watchMoves) record(stall, now round) {
 	w.lastStall = stall
 }
 
-// readPatience returns how long a read stays on its connection after a number of moves. Two are enough for two bad members of five. After
-// that, the read itself probably delays the probes.
+// readPatience returns how long a read that has already moved the given number of times must stay on its connection. Two moves are enough
+// to get past two bad members of five. After that, the read itself is probably what delays the probes.
 func readPatience(moves int) time.Duration {
 	if moves < 2 {
 		return 0
@@ -62,25 +63,28 @@ func loginPatience(attempts int) time.Duration { return 500 * time.Millisecond <
 func loginPause(attempts int) time.Duration { return 100 * time.Millisecond << min(attempts, 5) }
 
 const (
-	// stuckAfter is how long all connections must have waited before a spare one is dialed. Most elections are shorter.
+	// stuckAfter is how many rounds all connections must have gone without an answer before a spare connection is dialed. Most elections
+	// are shorter.
 	stuckAfter round = 2
-	// A spare connection has firstTrial to answer. Each further one has longer, up to lastTrial, so that an outage causes few dials.
+	// The first spare connection has firstTrial rounds to answer. Each further one has longer, up to lastTrial, so that an outage causes
+	// few dials.
 	firstTrial round = 2
 	lastTrial  round = 30
-	// After forgetTrials without a dial, the next trial is a first one again.
+	// After forgetTrials rounds without a dial, the time to answer starts again at firstTrial.
 	forgetTrials round = 60
 )
 
-// trials decides when to dial a spare connection. Its zero value allows one at once.
+// trials decides when to dial a spare connection, which may reach a healthy member behind a load balancer. The zero value allows a dial at
+// once.
 type trials struct {
 	count         int
-	began, length round // of the last one
-	// promoted is the round in which the last one became a regular connection, or zero.
+	began, length round // the start and length of the last trial
+	// promoted is the round in which the last spare connection became a regular connection, or zero.
 	promoted round
 }
 
-// due reports whether to dial a spare connection, in place of the current one if spare is not nil. live are the regular ones that are
-// connected or dialing.
+// due reports whether to dial a new spare connection. spare is the current spare connection, which would be replaced, or nil. live are the
+// regular connections that are connected or dialing.
 func (t *trials) due(now round, live []*health, spare *health) bool {
 	for _, h := range live {
 		if h.waited(now) < stuckAfter {
@@ -103,33 +107,33 @@ func (t *trials) begin(now round) {
 	t.count++
 }
 
-// answer records that a regular connection has answered. A promotion alone does not end the backoff, since the calls that move to the new
-// connection may stall it too.
+// answer records that a regular connection has answered a probe. The backoff is reset only settle rounds after a spare connection became a
+// regular one, since the calls that move to it may stall it too.
 func (t *trials) answer(now, settle round) {
 	if t.promoted != 0 && now >= t.promoted+settle {
 		*t = trials{}
 	}
 }
 
-// idleTime is after how long gRPC closes the connections of an unused client, by default. Each login starts that time again.
+// idleTime is gRPC's default time after which it closes the connections of an unused client. Each login restarts that time.
 const idleTime = 30 * time.Minute
 
-// logins decides when a refused token makes the client log in.
+// logins decides when this package makes the client log in again because etcd has refused its token.
 type logins struct {
-	// running is true during such a login. The other fields cover the client's own logins too.
+	// running is true during a login that this package started. The other fields also cover the logins that clientv3 starts.
 	running bool
-	// last is the round in which the last one ended, and lastUse the last round in which the client had a call of its own.
+	// last is the round in which the last login ended. lastUse is the last round in which the application had a call in progress.
 	last, lastUse round
 	hasWorked     bool
 	wrongPassword bool
 	// simpleTokens is true for etcd's default tokens, which a member knows only once it has applied their login.
 	simpleTokens bool
-	// took is how long the last one took.
+	// took is how long the last login took.
 	took time.Duration
 }
 
-// awaited reports whether a new stream waits for its member to apply its login, after a number of attempts. clientv3 gives the first
-// renewal of a lease only a few seconds. So renewals wait only once, and not if the login has shown that the wait would be too short.
+// awaited reports whether a new stream should wait until its member has applied the login. clientv3 gives the first renewal of a lease only
+// a few seconds. So a stream of renewals waits only on its first attempt, and not at all if the login itself took longer than the wait may.
 func (l *logins) awaited(renews bool, attempts int) bool {
 	if renews && (attempts > 0 || l.took > loginPatience(0)) {
 		return false
@@ -137,7 +141,7 @@ func (l *logins) awaited(renews bool, attempts int) bool {
 	return l.simpleTokens
 }
 
-// due reports whether to log in for a request that was sent in the given round.
+// due reports whether to log in after etcd has refused the token of a request that was sent in the given round.
 func (l *logins) due(sent round, interval time.Duration) bool {
 	if l.running || l.wrongPassword {
 		return false
@@ -146,10 +150,11 @@ func (l *logins) due(sent round, interval time.Duration) bool {
 	return sent > l.last && unused < idleTime
 }
 
-// repeats reports whether to repeat a login after its error. The first one has no watch to lose, and clientv3.New must be able to fail.
+// repeats reports whether to retry a login that failed with err. The client's first login is never retried, since there is no watch to lose
+// yet, and clientv3.New must be able to fail.
 func (l *logins) repeats(err error) bool { return l.hasWorked && isTransient(err) }
 
-// use records that the client has a call.
+// use records that the application is using the client in this round.
 func (l *logins) use(now round) {
 	if !l.running {
 		l.lastUse = now
@@ -162,16 +167,16 @@ func (l *logins) record(now round, token string, err error) {
 	case nil, rpctypes.ErrAuthNotEnabled:
 		l.hasWorked = true
 		l.wrongPassword = false
-		l.simpleTokens = strings.Count(token, ".") == 1 // a JWT has two
+		l.simpleTokens = strings.Count(token, ".") == 1 // a simple token has one dot, and a JWT has two
 	case rpctypes.ErrAuthFailed:
 		l.wrongPassword = true
 	}
 }
 
-// server decides when to check whether the peer of one socket supports progress requests.
+// server records whether the server at the other end of one socket supports progress requests, and when to check that.
 type server struct {
 	supportsProgress bool
-	// checked is true from the start of a check, unless that fails.
+	// checked is set when a check starts, and cleared if the check fails.
 	checked        bool
 	retryAt, pause round
 }

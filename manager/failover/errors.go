@@ -8,7 +8,8 @@ import (
 
 // This file decides what etcd's errors mean.
 
-// resultOf interprets the error of a probe. etcd checks the user only after the member has caught up, so such an error is an answer.
+// resultOf interprets the error of a probe. etcd checks the user's token and permissions only after the member has caught up, so an auth
+// error still proves that the member is up to date.
 func resultOf(err error) result {
 	switch rpctypes.Error(err) {
 	case rpctypes.ErrPermissionDenied, rpctypes.ErrUserEmpty: // etcd does not log these
@@ -17,7 +18,7 @@ func resultOf(err error) result {
 		return result{answered: true, refused: true, err: err}
 	}
 
-	// The code and the Go name of a learner's error differ between releases.
+	// Match a learner's error by its text, because its code and its Go name differ between etcd releases.
 	learner := rpctypes.ErrorDesc(err) == "etcdserver: rpc not supported for learner"
 	return result{refused: learner || status.Code(err) == codes.Unimplemented, err: err}
 }

@@ -8,19 +8,19 @@ import (
 	"go.uber.org/zap"
 )
 
-// departure is what has happened to an overtaken connection since its last line in the log.
+// departure collects the details for the next log line about leaving a connection.
 type departure struct {
 	wasInUse bool
 	waited   round
 	moved    int
 }
 
-// overtakenBy returns the connections that better has overtaken. The caller holds the lock.
+// overtakenBy returns the connections that stayed silent while better answered three probes in a row. The caller holds the lock.
 func (m *monitor) overtakenBy(better *conn) []*conn {
 	return slices.DeleteFunc(m.pool.connsInUse(), func(c *conn) bool { return !better.health.overtakes(&c.health) })
 }
 
-// leaveOvertaken leaves each connection that better has overtaken. The caller holds the lock.
+// leaveOvertaken avoids each connection that stayed silent while better answered, and moves its calls elsewhere. The caller holds the lock.
 func (m *monitor) leaveOvertaken(better *conn) {
 	var streams []*watchStream
 	for _, c := range m.overtakenBy(better) {
@@ -28,7 +28,8 @@ func (m *monitor) leaveOvertaken(better *conn) {
 		c.health.avoid()
 		if !wasAvoided {
 			c.departure.wasInUse = c.isReady()
-			m.pool.publish() // first, so that the calls do not come back
+			// Update the picker first, so that the moved calls do not return to this connection.
+			m.pool.publish()
 		}
 		c.departure.waited = c.health.waited(m.now)
 
@@ -50,7 +51,8 @@ func (m *monitor) leaveOvertaken(better *conn) {
 	}
 }
 
-// leavingWatches returns the watch streams of an overtaken connection that only a compaction can keep there.
+// leavingWatches returns the watch streams that are due to leave an avoided connection. The caller must still check whether their revisions
+// have been compacted.
 func (m *monitor) leavingWatches(c *conn) []*call {
 	if !c.health.avoided || !m.watchMoves.allows(c.health.behindSince, m.now) {
 		return nil
@@ -58,19 +60,22 @@ func (m *monitor) leavingWatches(c *conn) []*call {
 	return slices.DeleteFunc(c.watchCalls(), func(call *call) bool { return !call.wouldMove() })
 }
 
-// moveWatches reads what better has compacted, and moves the streams that survive it or have waited long enough.
+// moveWatches reads the compact revision through the connection better. It then moves the streams whose watches can all resume, and the
+// streams that have waited for maxHold rounds.
 func (m *monitor) moveWatches(streams []*watchStream, better *conn, began round) {
 	destination, err := m.readHistory(streams, better)
 	if needsLogin(err) {
 		m.renewToken(began)
-		destination, _ = m.readHistory(streams, better) // without it, the streams wait for the next round
+		// If this fails too, the streams wait for the next round.
+		destination, _ = m.readHistory(streams, better)
 	}
 
 	m.pool.mu.Lock()
 	defer m.unlockAndLog()
 	better.readingHistory = false
 
-	for _, c := range m.overtakenBy(better) { // some may have recovered meanwhile
+	// List the silent connections again, since some may have recovered during the read.
+	for _, c := range m.overtakenBy(better) {
 		for _, call := range m.leavingWatches(c) {
 			survives := call.watches.prepareMove(destination)
 			if survives || c.health.holdExpired(call.age, m.now) {
@@ -82,7 +87,8 @@ func (m *monitor) moveWatches(streams []*watchStream, better *conn, began round)
 	m.logDepartures(better)
 }
 
-// readHistory returns the history for the oldest watch of all streams, which serves for the others too.
+// readHistory finds out which revisions the member behind better can still replay. It checks only the watch with the oldest revision, since
+// the result also holds for newer watches.
 func (m *monitor) readHistory(streams []*watchStream, better *conn) (history, error) {
 	var oldest watch
 	var owner *watchStream
@@ -100,7 +106,8 @@ func (m *monitor) readHistory(streams []*watchStream, better *conn) (history, er
 		return unknownHistory, nil
 	}
 
-	ctx, cancel := context.WithTimeout(owner.ctx, m.timeout()) // its metadata may have credentials
+	// Use the stream's context, because its metadata may carry credentials.
+	ctx, cancel := context.WithTimeout(owner.ctx, m.timeout())
 	defer cancel()
 	return historyFor(ctx, better.sub, oldest)
 }

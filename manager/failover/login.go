@@ -9,10 +9,11 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// loginTimeout allows for a server that checks the passwords of a whole fleet at once.
+// loginTimeout is long because a server may have to check the passwords of many clients at once.
 const loginTimeout = 2 * time.Minute
 
-// clientv3 logs in before it opens any stream. loginOnlyKey marks a stream that has no other purpose, and errLoginOnly ends it unsent.
+// clientv3 has no method to log in again, but it logs in before it opens any stream. loginOnlyKey marks the context of a stream that is
+// opened only for that purpose. The interceptor fails such a stream with errLoginOnly before anything is sent.
 type loginOnlyKey struct{}
 
 var errLoginOnly = status.Error(codes.Canceled, "failover: this stream only renews the token")
@@ -51,7 +52,8 @@ func (m *monitor) renewToken(sent round) {
 	}
 }
 
-// logIn sends a login until its result is final. clientv3 sends it once, and ends all watches of a stream that it cannot resume.
+// logIn sends a login, and retries it after transient errors. clientv3 would send it only once, and if it failed, would end all watches of
+// the stream that it was resuming.
 func (cl client) logIn(ctx context.Context, send func(context.Context) error, response *pb.AuthenticateResponse) error {
 	for attempts := 0; ; attempts++ {
 		began := time.Now()
@@ -92,7 +94,8 @@ func (m *monitor) recordLogin(token string, took time.Duration, err error) (repe
 	return m.logins.repeats(err)
 }
 
-// tryNewToken forgets the refusals of c if it accepts the token now. Its next regular probe may be far off, and find the token expired.
+// tryNewToken probes c right after a login, and resets its count of refusals if the new token is accepted. The next regular probe may come
+// so late that the token has expired again.
 func (m *monitor) tryNewToken(c *conn) {
 	ctx, cancel := context.WithTimeout(m.pool.ctx, m.timeout())
 	defer cancel()
@@ -105,15 +108,17 @@ func (m *monitor) tryNewToken(c *conn) {
 	c.health.refusals = 0
 }
 
-// awaitLogin waits until the member of a new stream has applied the stream's login, which may have gone to another. Until then it refuses
-// the token (etcd #18437), and clientv3 ends a watch or a KeepAliveOnce with that error. It returns false if the member is still behind.
+// awaitLogin waits until the member of a new stream has applied the stream's login, which another member may have served. Until then the
+// member refuses the token (etcd #18437), and clientv3 ends a watch or a KeepAliveOnce with that error. awaitLogin returns false if the
+// member is still behind.
 func (c *call) awaitLogin(ctx context.Context, attempts int) bool {
 	r := c.route.Load()
 	if r == nil || !r.monitor.awaitsLogin(c, attempts) {
 		return true
 	}
 
-	c.unanswered.Add(1) // renewals move only while they wait for an answer
+	// Count the wait as an outstanding request, because a stream of renewals can move only while it has one.
+	c.unanswered.Add(1)
 	defer c.unanswered.Add(-1)
 	ctx, cancel := context.WithTimeout(ctx, loginPatience(attempts))
 	defer cancel()
@@ -121,7 +126,8 @@ func (c *call) awaitLogin(ctx context.Context, attempts int) bool {
 		return true
 	}
 
-	sleep(ctx, minInterval) // a prompt error must not make a busy loop
+	// Pause, so that a probe that fails at once does not cause a busy loop.
+	sleep(ctx, minInterval)
 	return false
 }
 

@@ -60,6 +60,6 @@ func (c policyConfig) interval() time.Duration {
 }
 
 func (c policyConfig) serviceConfig() string {
-	text, _ := json.Marshal(c) // numbers cannot fail
+	text, _ := json.Marshal(c) // marshaling durations cannot fail
 	return fmt.Sprintf(`{"loadBalancingConfig": [{%q: %s}]}`, policy{}.Name(), text)
 }

@@ -8,8 +8,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// checkMembers checks the members that the probes leave out, until ctx ends. Otherwise an endpoint that has failed once would have no say
-// for as long as others answer.
+// checkMembers periodically checks which cluster each endpoint leads to, until ctx ends. Probes do that too, but they avoid an endpoint
+// that has failed, so that endpoint would never be checked again while others answer.
 func (p *pool) checkMembers(ctx context.Context) {
 	began := time.Now()
 	for pauseUntil(ctx, p.untilNextRound(began), p.recheck) {
@@ -24,8 +24,9 @@ func (p *pool) checkMembers(ctx context.Context) {
 	}
 }
 
-// untilNextRound returns the pause after a round of checks. A minority of the endpoints is only trusted after a wait, so the pause ends
-// early when that wait does, and at once if the wait has ended since the round began.
+// untilNextRound returns the pause after a round of checks that began at the given time. A minority of the endpoints can move the client to
+// another cluster only after a waiting time; see minority.go. The pause ends no later than that waiting time, and is not positive if that
+// ended during the round.
 func (p *pool) untilNextRound(began time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -36,8 +37,9 @@ func (p *pool) untilNextRound(began time.Time) time.Duration {
 	return p.cfg.Options.BackoffCap
 }
 
-// needsReads reports whether a round must also try a linearizable read through each member, since a check passes without a quorum. The
-// reads show whether a disputed history is still alive, and whether an ordinary client needs the discovered members.
+// needsReads reports whether a round of checks must also try a linearizable read through each member, since a check alone passes without a
+// quorum. The reads show whether the current cluster is still alive while an endpoint leads to another one, and whether a client from
+// NewEtcdClient must use the discovered members.
 func (p *pool) needsReads(h *history) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,20 +51,21 @@ func (p *pool) needsReads(h *history) bool {
 	return len(p.members) > len(p.configured) && !slices.ContainsFunc(p.configured, beyondDoubt)
 }
 
-// disputed reports whether a configured endpoint is refused. The caller holds the lock.
+// disputed reports whether a configured endpoint leads to the wrong server. The caller holds the lock.
 func (p *pool) disputed() bool {
 	return slices.ContainsFunc(p.configured, func(m *member) bool { return m.refusal != nil })
 }
 
-// dueForCheck returns the members that have not passed a check for Options.SyncInterval. It returns all if asked to, and while a configured
-// one is refused.
+// dueForCheck returns the members, except learners, that have not passed a check for Options.SyncInterval. It includes the recently checked
+// members too if all is set, or if a configured endpoint leads to the wrong server.
 func (p *pool) dueForCheck(all bool) (due []*member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	all = all || p.disputed()
 	for _, m := range p.members {
 		if m.refusal != nil && time.Since(m.dialedAt) > p.cfg.Options.SyncInterval {
-			p.disconnect(m) // its name may lead to the right server by now
+			// Dial again, since the endpoint's name may resolve to the right server by now.
+			p.disconnect(m)
 		}
 		if !m.learner && (all || !m.passedWithin(p.cfg.Options.SyncInterval, p.history.Load())) {
 			due = append(due, m)
@@ -71,7 +74,8 @@ func (p *pool) dueForCheck(all bool) (due []*member) {
 	return due
 }
 
-// checkMember checks one member against h, and then reads through it if asked to.
+// checkMember checks that a member belongs to the cluster that h identifies. If read is set, it also tries a linearizable read through the
+// member.
 func (p *pool) checkMember(ctx context.Context, m *member, h *history, read bool) {
 	c, err := p.dial(m)
 	if err != nil {
@@ -102,7 +106,7 @@ func (p *pool) recordRead(m *member, answered bool) {
 	m.unreadable = !answered
 }
 
-// hasLeader reports whether the server has a leader. It needs no login, so a foreign server can be asked.
+// hasLeader reports whether the server has a leader. The request needs no login, so it also works on a server of another cluster.
 func (c *memberClient) hasLeader(ctx context.Context, timeout time.Duration) bool {
 	_, err := c.ping(withStage(clientv3.WithRequireLeader(ctx), identifying), timeout)
 	return err == nil

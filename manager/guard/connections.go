@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// connections are the open connections of one client, kept so that they can be cut.
+// connections tracks the open sockets of one etcd client, so that they can be closed by force.
 type connections struct {
-	// received counts the bytes that all of them have read.
+	// received counts the bytes read from all the connections.
 	received atomic.Int64
 	// If closed is set, new connections are closed immediately.
 	closed atomic.Bool
@@ -43,7 +43,8 @@ func (c *connections) connected() bool {
 	return len(c.open) > 0
 }
 
-// current returns the number, counted from one, of the connection that a request would use: the newest, or the one that is made for it.
+// current returns the sequence number, from 1, of the connection that a request would use. That is the newest connection, or the next one
+// to be made if none is open.
 func (c *connections) current() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -59,12 +59,14 @@ func withoutUser(endpoint string) string {
 
 	u.User = nil
 	if !strings.HasPrefix(u.Scheme, "http") || strings.Contains(u.String(), "@") {
-		return endpoint // the path of a socket, or an unescaped password
+		// What looked like a user is part of a socket's path, or of a password with an unescaped character. Leave the endpoint unchanged.
+		return endpoint
 	}
 	return u.String()
 }
 
-// hidePassword masks what looks like "user:password@" in an endpoint, which need not be valid. The path of a socket may look like that.
+// hidePassword masks what looks like "user:password@" in an endpoint, which need not be valid. It leaves Unix sockets alone, since their
+// paths may contain such text.
 func hidePassword(endpoint string) string {
 	at := strings.LastIndex(endpoint, "@")
 	scheme, _, _ := strings.Cut(endpoint, ":")

@@ -16,8 +16,8 @@ var (
 	ErrPending = errors.New("cluster has not answered yet")
 	// ErrUnproven means that the watch still gets responses, but no member has answered a probe in time. The limit, counted from when the
 	// probe was due, is the idle timeout, or the keepalive time plus timeout if that is shorter. The cluster may have lost its quorum, or
-	// the client may be able to reach only a hung member. The time spent on a snapshot, or on moving, counts toward the limit.
-	// A watch that waits for a busy link has this error at once.
+	// the client may be able to reach only a hung member. Time spent reading a snapshot or switching members counts toward the limit. A
+	// watch that is behind because its network link is congested gets this error without waiting for the limit.
 	ErrUnproven = errors.New("no member confirms that the watch is complete")
 	// ErrRevisionWentBack suggests that the cluster was restored from a backup: a member returned a revision older than one already seen,
 	// returned keys that contradict the known keys, or belongs to another cluster. Its response is used only once a majority of the

@@ -7,11 +7,12 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// fact is the state of one key at one revision, as a watch saw it.
+// fact is the state of one key at one revision, as a watch saw it. A server that contradicts a fact belongs to another cluster, or was
+// restored from a backup.
 type fact struct {
 	key string
 	at  int64
-	// value is zero if the key did not exist. version is the number of its writes, or zero if that is unknown.
+	// value is zero if the key did not exist. version is etcd's version of the key, or zero if that is unknown.
 	value   Value
 	version int64
 }
@@ -45,7 +46,7 @@ func (f fact) refutedBy(resp *pb.RangeResponse, compacted int64) bool {
 func (f fact) contradicts(kv *mvccpb.KeyValue) bool {
 	switch {
 	case kv.ModRevision > f.at:
-		// A later write must count this one. That reveals a restore even if it raised the revision.
+		// A later write of the same key must have a higher version. This reveals a restore even if the restore bumped the revision.
 		return f.version > 0 && kv.CreateRevision == f.value.CreateRevision && kv.Version <= f.version
 	case kv.ModRevision != f.value.ModRevision:
 		return true
@@ -58,7 +59,8 @@ func (f fact) errorFor(header *pb.ResponseHeader) error {
 	return &foreignError{header.GetClusterId(), fmt.Sprintf("it disagrees about %q at revision %d", f.key, f.at)}
 }
 
-// contradiction returns something that the watch knows about a prefix in a history, and that a snapshot of it rules out.
+// contradiction looks for a key in resp, a snapshot of prefix, that contradicts what w has seen. It finds none unless w watches that prefix
+// in history h.
 func (w *Watch) contradiction(h *history, prefix string, resp *pb.RangeResponse) (f fact, found bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// warnings thins out a warning that repeats: the pause between two doubles from a second to a minute, and those in between are logged at
-// debug level. After a quiet minute it starts over. The zero value is ready to use.
+// warnings rate-limits a repeated warning. The minimum pause between two warnings doubles from a second to a minute, and repetitions within
+// the pause are logged at debug level. After a minute without any, the pause starts over. The zero value is ready to use.
 type warnings struct {
 	seen, warned time.Time
 	pause        time.Duration
@@ -28,7 +28,8 @@ func (w *warnings) log(log *zap.Logger, message string, fields ...zap.Field) {
 	log.Warn(message, fields...)
 }
 
-// clientLogger returns the logger for an etcd client. That warns of every failed request, so its warnings are kept only for debugging.
+// clientLogger returns the logger for an etcd client. clientv3 warns about every failed request, so its warnings are dropped unless debug
+// logging is on.
 func clientLogger(log *zap.Logger) *zap.Logger {
 	log = log.Named("etcd-client")
 	if log.Core().Enabled(zap.DebugLevel) || !log.Core().Enabled(zap.ErrorLevel) {

@@ -17,7 +17,7 @@ import (
 // A token is never used on another connection, whose server may have been restored from a backup. The token contains a raft log index, and
 // a request waits until the member reaches that index (isValidSimpleToken in etcd's auth/simple_token.go).
 
-// refusedLoginPause is how long a member is not sent a password that it has refused. Each attempt costs it a bcrypt comparison.
+// refusedLoginPause is how long to wait before sending a refused password again. Each attempt costs the member a bcrypt comparison.
 const refusedLoginPause = 6 * time.Second
 
 // login is one attempt to log in, which all requests on a connection share.
@@ -29,9 +29,10 @@ type login struct {
 	err   error
 }
 
-// logIn makes sure that a session has a login other than rejected, which may be nil. If it gives up, the attempt continues.
+// logIn waits until the session is logged in. It starts a new login if there is none, the last one failed, or the last one is rejected,
+// whose token etcd has refused. If the wait times out, the login continues in the background.
 func (c *memberClient) logIn(ctx context.Context, s *session, rejected *login, timeout time.Duration) error {
-	if c.cfg.Username == "" || c.cfg.Password == "" { // as in clientv3
+	if c.cfg.Username == "" || c.cfg.Password == "" { // clientv3 also logs in only if both are set
 		return nil
 	}
 
@@ -71,7 +72,8 @@ func (c *memberClient) authenticate(s *session, l *login) {
 	c.logins.Add(1)
 }
 
-// limitLogins returns an interceptor that repeats the refusal of the configured password by itself, for refusedLoginPause.
+// limitLogins returns an interceptor that limits logins with a wrong password. For refusedLoginPause after etcd has refused the configured
+// password, it fails such logins without sending them.
 func limitLogins(cfg Config) grpc.UnaryClientInterceptor {
 	var refusedAt atomic.Value
 	return func(ctx context.Context, name string, req, reply any, cc *grpc.ClientConn, send grpc.UnaryInvoker, o ...grpc.CallOption) error {
@@ -104,7 +106,8 @@ func (c *memberClient) withLogin(ctx context.Context, send func() error) error {
 	return send()
 }
 
-// interceptUnary times each request that is not a stream, and applies withLogin. A watch needs none, since a read always precedes it.
+// interceptUnary applies withLogin to each unary request, and records the fastest response time. Watch streams need no such interceptor,
+// since a unary read always precedes them.
 func (c *memberClient) interceptUnary(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {

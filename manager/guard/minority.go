@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// A disaster recovery often begins with one member, which is no majority of the configured endpoints. So a history that has completed no
-// linearizable read for long is given up for the endpoints that work, if they agree. An endpoint that was foreign while the history was
-// still read cannot be its restored successor. It is ignored until its cluster id changes, or the client is opened again. For example:
+// A disaster recovery often begins with one member, which is not a majority of the configured endpoints. So if the current cluster has
+// completed no linearizable read for a long time, the client switches to the endpoints that work, provided that they all lead to one
+// cluster. An endpoint that already led to another cluster while the current one still served reads cannot be its restored successor. Such
+// an endpoint is ignored until its cluster id changes, or the client is opened again. For example:
 //
 //   - Three members are restored as one. It is followed 30 s after the last read of the old cluster, even beside an old member that has no
 //     quorum.
@@ -18,15 +19,17 @@ import (
 // A restored cluster looks like an unrelated one. If another etcd appears at a configured address while the cluster is down, out of reach
 // or refusing the password for 30 s, the client follows it. TLS with a certificate authority for each cluster rules that out.
 
-// abandonAfter is how long a history must have completed no linearizable read before a minority can end it.
+// abandonAfter is how long the current cluster must have completed no linearizable read before a minority of the endpoints can switch the
+// client to another cluster.
 const abandonAfter = 30 * time.Second
 
-// dissent records that an endpoint leads to one foreign cluster. Unlike a refusal, it outlasts the connection.
+// dissent records that an endpoint leads to a different or restored cluster. Unlike member.refusal, it is kept when the member is reset for
+// a new connection.
 type dissent struct {
 	err *foreignError
 	// since is when the endpoint first showed this cluster id.
 	since time.Time
-	// workingSince is since when each round of checks has found its server with a leader; zero if the last one did not.
+	// workingSince is the time since which every check has found that the server has a leader. It is zero if the last check did not.
 	workingSince time.Time
 }
 
@@ -56,8 +59,8 @@ func (p *pool) recordWorking(m *member, works bool) {
 	}
 }
 
-// minority returns the configured endpoints that may end h without a majority, and from when. It returns none if they disagree. The caller
-// holds the lock.
+// minority returns the configured endpoints that may switch the client away from h without a majority, and the time from which they may. It
+// returns none if they lead to different clusters. The caller holds the lock.
 func (p *pool) minority(h *history) (voters []*member, from time.Time) {
 	readAt := h.lastRead()
 	for _, m := range p.configured {
@@ -74,10 +77,12 @@ func (p *pool) minority(h *history) (voters []*member, from time.Time) {
 		return nil, time.Time{}
 	}
 
-	// After an outage of the client's network, a foreign server may just be the first to answer. The others get a round of checks.
+	// After an outage of the client's network, a server of another cluster may just be the first to answer. So wait for one more round of
+	// checks.
 	wait := p.cfg.Options.BackoffCap + p.cfg.Options.RequestTimeout
 	if p.cfg.Options.WithoutProbe || !h.watched() {
-		wait = abandonAfter // nothing tried to read the history before the dispute
+		// Without probes, nothing was reading the current cluster, so the lack of recent reads proves nothing. Wait for the full time.
+		wait = abandonAfter
 	}
 	first := slices.MinFunc(voters, func(a, b *member) int { return a.dissent.workingSince.Compare(b.dissent.workingSince) })
 	from = first.dissent.workingSince.Add(wait)

@@ -18,12 +18,13 @@ const (
 	maxGrowth   = 16
 )
 
-// keptPages is for how many timeouts an interrupted read keeps its pages: enough for the largest page to shrink to one key, with pauses.
+// keptPages is how long an interrupted snapshot keeps its pages, as a multiple of the request timeout. That is enough for the page size to
+// shrink from the largest to one key, including the pauses between attempts.
 const keptPages = 10
 
 // pager reads one snapshot in pages that fit into a timeout. After a failure it continues where it was, through any member.
 type pager struct {
-	// history is the one that the pages belong to, and known its highest revision when the read began.
+	// history is the cluster history that the pages belong to. known is the highest revision seen in it when the read began.
 	history *history
 	known   int64
 	// begun is when the read began, and advanced when its last page arrived.
@@ -35,7 +36,7 @@ type pager struct {
 	extra time.Duration
 }
 
-// restart drops the pages so far, but remembers their size.
+// restart drops the pages read so far, but keeps the page size.
 func (p *pager) restart(h *history) {
 	p.history, p.known = h, h.known().revision
 	p.begun, p.advanced = time.Now(), time.Time{}
@@ -61,7 +62,8 @@ func (p *pager) read(ctx context.Context, c *memberClient, prefix string, timeou
 		case errors.Is(err, context.DeadlineExceeded):
 			p.size = max(1, p.size/4)
 		case IsAnswer(err):
-			p.restart(p.history) // as when the revision was compacted meanwhile
+			// Start over, for example because the revision of the first page has been compacted.
+			p.restart(p.history)
 		}
 		if err != nil {
 			return err
@@ -74,14 +76,16 @@ func (p *pager) read(ctx context.Context, c *memberClient, prefix string, timeou
 			return nil
 		}
 		newest := slices.MaxFunc(page.Kvs, func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.ModRevision, b.ModRevision) })
-		p.history.record(p.all.Header.Revision, factOf(newest)) // so that a restore before the next page is noticed
+		// Record the page's newest write, so that a restore before the next page is noticed.
+		p.history.record(p.all.Header.Revision, factOf(newest))
 
-		// The fastest page stands for the latency, which does not grow with the size.
+		// The time of the fastest page estimates the network's latency, which does not grow with the page size.
 		took := time.Since(begun)
 		fastest = min(fastest, took)
 		switch {
 		case 4*took < timeout:
-			// Aim at half of the timeout. That also undoes timeouts that had nothing to do with the size, as from a hung member.
+			// Grow the page so that it takes about half of the timeout. This also reverses shrinking after timeouts that had another cause,
+			// such as a hung member.
 			growth := min(maxGrowth, timeout/2/max(took, 1))
 			p.size = min(int64(growth)*p.size, largestPage)
 		case took+2*(took-fastest) < timeout:

@@ -8,7 +8,8 @@ import (
 // Behind a load balancer, one endpoint leads to several members, and only a new connection reaches another. So when the watches have
 // nowhere left to go, the pool dials a configured endpoint again, and keeps the new connection if it is better.
 
-// redialWhenStuck redials a configured endpoint until ctx ends, with pauses. Each signal reaches one endpoint.
+// redialWhenStuck makes a new connection to m each time it receives a signal on p.stuck, until ctx ends. One such goroutine runs for each
+// configured endpoint, and each signal wakes only one of them.
 func (p *pool) redialWhenStuck(ctx context.Context, m *member) {
 	for {
 		select {
@@ -31,7 +32,8 @@ func (p *pool) redialWhenStuck(ctx context.Context, m *member) {
 	}
 }
 
-// isBetter reports whether a new connection answers a probe, while the old one is not busy, and is silent or leads to another member.
+// isBetter reports whether the fresh connection should replace the old one. The fresh connection must answer a linearizable read. The old
+// one must have no data queued, and must either be silent or lead to a different member.
 func (p *pool) isBetter(ctx context.Context, fresh, old *memberClient) bool {
 	timeout := p.cfg.Options.longestRequest()
 	s, err := fresh.identify(ctx, timeout)
@@ -48,7 +50,8 @@ func (p *pool) isBetter(ctx context.Context, fresh, old *memberClient) bool {
 	if err = fresh.check(ctx, h, timeout); err == nil {
 		_, err = h.read(ctx, fresh, p.cfg.Options.ProbeTimeout, linearizable)
 	}
-	return err == nil || IsAnswer(err) || isForeign(err) // a foreign server must get its vote
+	// Keep a connection to a different cluster too, so that it counts in the vote on which cluster to follow.
+	return err == nil || IsAnswer(err) || isForeign(err)
 }
 
 // replaceClient gives a member a new client. The watches on the old one break, and resume.

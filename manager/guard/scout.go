@@ -8,17 +8,19 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// Slack is justified only while all members are late, and a reader that stays on one member cannot see the others recover. Moving to find
-// out might end on a worse member. So for each grace with slack, a scout watches each other member briefly.
+// A reader gets a longer grace period (reader.slack) only while all members are late. But a reader that stays on one member cannot see the
+// others recover, and switching to find out might lead to a worse member. So during each longer grace period, it opens a short trial watch,
+// called a scout, on each other member.
 
-// scoutRequest is the watch of a scout.
+// scoutRequest describes a short trial watch on another member, which starts at the revision from.
 type scoutRequest struct {
 	from int64
-	// countsProgress means that a progress response shows a member to be in time, as it would for the reader.
+	// countsProgress is true if a progress response is enough to show that the member is up to date.
 	countsProgress bool
 }
 
-// scoutRequest returns the watch that shows whether a member would pass a probe. For a brief one, no member has to replay anything.
+// scoutRequest returns the trial watch that shows whether another member would pass the probe. After a single-key probe, the watch starts
+// at the probe's revision, so that no member has to replay old events.
 func (a *attachment) scoutRequest(p probe) scoutRequest {
 	if p.brief {
 		return scoutRequest{from: p.at, countsProgress: true}
@@ -26,7 +28,7 @@ func (a *attachment) scoutRequest(p probe) scoutRequest {
 	return scoutRequest{from: a.position.resumeRevision() + 1}
 }
 
-// sighting is how far a member got within a grace without slack.
+// sighting is the revision that a trial watch on another member reached within the normal grace period.
 type sighting struct {
 	member   *member
 	revision int64
@@ -58,7 +60,8 @@ func (a *attachment) scout(ctx context.Context, request scoutRequest, grace time
 	}
 }
 
-// lastRevision watches the prefix on m until ctx ends, and returns the last revision that counts; zero if there was none.
+// lastRevision watches the prefix on m until ctx ends. It returns the revision of the last event, or of the last progress response if the
+// request counts those. It returns zero if there was none.
 func (a *attachment) lastRevision(ctx context.Context, m *member, request scoutRequest) (revision int64) {
 	w := a.watch
 	c, _, err := w.client.pool.client(ctx, m, w.cfg.Options.RequestTimeout)
@@ -86,7 +89,8 @@ func (a *attachment) lastRevision(ctx context.Context, m *member, request scoutR
 	}
 }
 
-// endSlack fails if the reader is still behind a probe, and another member was ahead of it. That member is the next to be picked.
+// endSlack handles the result of the trial watches. If the reader is still behind a probe and another member got further, it cancels the
+// extra grace, lifts that member's quarantine, and returns a StaleError so that the reader switches.
 func (a *attachment) endSlack(s sighting) error {
 	if err := a.drain(); err != nil || a.pending == nil || s.revision <= a.position.reached {
 		return err

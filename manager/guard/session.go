@@ -22,12 +22,13 @@ var (
 // serverID holds etcd's cluster id and member id.
 type serverID struct{ cluster, member uint64 }
 
-// session is what is known about the server at the other end of one connection. The zero value means that it is not identified.
+// session is what is known about the server at the other end of one connection. The zero value means that the server has not reported its
+// ids yet.
 type session struct {
 	// connection is the number of the connection; see connections.current.
 	connection int
 	server     serverID
-	// admitted is the history that the server has shown to belong to; nil if none.
+	// admitted is the cluster history that the server has passed a check against, or nil. Ordinary requests are sent only once it is set.
 	admitted atomic.Pointer[history]
 	// login is the last attempt to log in, which the client's lock guards, and loggedIn the last that succeeded; nil if there was none.
 	login    *login
@@ -36,7 +37,7 @@ type session struct {
 
 func (s *session) identified() bool { return s.connection != 0 }
 
-// stage marks the context of a request that is sent before its server is admitted.
+// stage is a step in checking a new connection. A request with a stage in its context may be sent before the server has passed the check.
 type stage int
 
 const (
@@ -51,8 +52,8 @@ func withStage(ctx context.Context, s stage) context.Context {
 	return context.WithValue(ctx, stageKey{}, s)
 }
 
-// requestGate keeps requests off unchecked connections, and adds the token to the others. It has the form of credentials because gRPC asks
-// those after it has chosen the connection. An interceptor runs before, and would miss a reconnect.
+// requestGate fails requests on connections whose server is unchecked, and adds the auth token to the others. It implements gRPC's
+// PerRPCCredentials because gRPC calls those after it has chosen the connection. An interceptor runs earlier, and would miss a reconnect.
 type requestGate struct{ client *memberClient }
 
 func (requestGate) RequireTransportSecurity() bool { return false }
@@ -71,7 +72,7 @@ func (g requestGate) GetRequestMetadata(ctx context.Context, _ ...string) (map[s
 	return map[string]string{rpctypes.TokenFieldNameGRPC: login.token}, nil
 }
 
-// session returns the session of the current connection. The client may be nil.
+// session returns the session of the current connection, or an empty session if there is none. c may be nil.
 func (c *memberClient) session() *session {
 	if c != nil {
 		if s := c.last.Load(); s != nil && s.connection == c.connections.current() {
@@ -81,10 +82,11 @@ func (c *memberClient) session() *session {
 	return &session{}
 }
 
-// check admits the server on the current connection if it belongs to h. Each request has its own timeout.
+// check verifies that the server on the current connection belongs to h, logs in, and then allows ordinary requests on the connection. Each
+// request has its own timeout.
 func (c *memberClient) check(ctx context.Context, h *history, timeout time.Duration) (err error) {
 	s := c.session()
-	// A wrong id is asked for again, since the connection to a proxy outlasts the cluster behind it.
+	// If the known cluster id is wrong, fetch it again. A proxy can switch to another cluster while the connection stays open.
 	if !s.identified() || h.checkID(s.server.cluster) != nil {
 		if s, err = c.identify(ctx, timeout); err != nil {
 			return err

@@ -9,19 +9,19 @@ import (
 const (
 	ReasonBroken      = "broken"       // the stream or the connection broke
 	ReasonNotAttached = "not-attached" // the snapshot read or the creation of the watch failed
-	ReasonIdle        = "idle"         // silent for the idle timeout
-	ReasonStale       = "stale"        // missed an update that another member delivered or a probe found
+	ReasonIdle        = "idle"         // the member was silent for the idle timeout
+	ReasonStale       = "stale"        // the reader missed an update that another member delivered or a probe found
 	ReasonCompacted   = "compacted"    // the revision to resume at was compacted
 	ReasonQuarantine  = "quarantine"   // another watch found the member silent or stale
-	ReasonRestored    = "restored"     // its cluster was restored from a backup
+	ReasonRestored    = "restored"     // the cluster was restored from a backup, or replaced
 )
 
 // Probe outcomes: the keys of [Counts.Probes].
 const (
 	ProbeComplete   = "complete"   // the watch had delivered everything
-	ProbeNewer      = "newer"      // something that the watch had not delivered yet
-	ProbePast       = "past"       // a revision older than one seen before, or another cluster
-	ProbeUnanswered = "unanswered" // no answer within the probe timeout
+	ProbeNewer      = "newer"      // the probe found a change that the watch had not delivered yet
+	ProbePast       = "past"       // the probe returned a revision older than one seen before, or came from another cluster
+	ProbeUnanswered = "unanswered" // the probe failed or timed out
 )
 
 // Stats counts what happens to watches. The zero value is ready to use; several clients may share one.

@@ -8,10 +8,11 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Operators compact at the current revision and then defragment, which stops a member for seconds. Only the open stream can then go on
-// without a reread, so a large watch stays on its late member for as long as it may go without a proof.
+// Operators compact at the current revision and then defragment, which stops a member for seconds. After such a compaction, a watch that
+// switches members must reread all its keys, while the stream that is already open can continue. So a large watch stays on its late member
+// for as long as it may go without a successful probe.
 
-// costlyRead is the number of bytes from which a reader is late rather than reread them.
+// costlyRead is the size of a prefix, in bytes, from which a reader waits for a late member rather than reread all keys.
 const costlyRead = 1_000_000
 
 // shouldStay reports whether the reader should stay although it has a reason to leave, since only that avoids a costly read.
@@ -61,7 +62,8 @@ func (a *attachment) isCompactedElsewhere(ctx context.Context) bool {
 	return isCompacted.Load()
 }
 
-// stay overlooks the member's quarantine, which another watch may have begun, and extends a running grace.
+// stay keeps the reader on its member. It ignores the member's current quarantine, which another watch may have begun, and extends the
+// grace period if one is running.
 func (a *attachment) stay() {
 	a.quarantineEnd, _ = a.watch.client.pool.status(a.member)
 	if a.pending != nil {

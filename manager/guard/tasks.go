@@ -2,7 +2,7 @@ package guard
 
 import "sync"
 
-// tasks is a sync.WaitGroup with the Go method from Go 1.25. Services with an older etcd client also use an older Go.
+// tasks is a sync.WaitGroup with the Go method that Go 1.25 added. It lets a copy of this package build with older versions of Go.
 type tasks struct{ sync.WaitGroup }
 
 // Go runs a function in a goroutine.

@@ -1,5 +1,5 @@
-// Package tidb interprets TiDB's keys in a manager's views: the TiDB servers of several clusters, and the
-// checkpoints of their log backup tasks.
+// Package tidb interprets TiDB's keys in a manager's views: the TiDB servers of several clusters, and the checkpoints of their log backup
+// tasks. Begin reading at [Manager].
 //
 //	m, err := tidb.New(tidb.Config{Manager: manager.Config{Logger: log}})
 //	defer m.Close()
@@ -7,7 +7,7 @@
 //	backends, err := m.Topology()                                      // from all clusters, at once, by cluster/address
 //	next, err := m.WaitCheckpointAdvance(ctx, "alpha", "nightly", ts)  // as BR's checkpoint advancer waits
 //
-// The keys, all of them written by others:
+// The package only reads these keys, which TiDB writes:
 //
 //	/topology/tidb/<address>/{info,ttl}                            a TiDB server; it needs both keys
 //	/keyspaces/tidb/<keyspace>/topology/tidb/<address>/{info,ttl}  a keyspace server, if Config.Keyspaces is set

@@ -5,7 +5,8 @@ import "github.com/stormwatch/stormwatch/manager"
 // View is the known state of TiDB in one cluster at one instant. Its maps are shared between callers: they never change, and callers must
 // not change them.
 type View struct {
-	// Backends are the TiDB servers with both keys, by address. Servers in keyspaces are included if Config.Keyspaces is set.
+	// Backends are the TiDB servers that have both an info key and a ttl key, by address. Servers in keyspaces are included if
+	// Config.Keyspaces is set.
 	Backends map[string]Backend
 	// Checkpoints are the global checkpoints of log backup tasks, by task. A checkpoint never decreases as long as its key exists. After
 	// the key is deleted and recreated, or the cluster restored from a backup, it may be lower.
@@ -27,12 +28,12 @@ type View struct {
 
 // Backend is a TiDB server as it announced itself.
 type Backend struct {
-	// Address is the host:port in its key, the one that clients connect to.
+	// Address is the host:port that clients connect to. It is taken from the server's key.
 	Address string `json:"-"`
-	// Keyspace is the keyspace that it serves; empty if none.
+	// Keyspace is the keyspace that the server serves; empty if none.
 	Keyspace string `json:"-"`
-	// Cluster and Stale are set by [Manager.Topology] only. Cluster is the cluster that it belongs to. Stale says that the
-	// cluster cannot be watched at present, so that this is its last known state.
+	// Cluster and Stale are set by [Manager.Topology] only. Cluster is the name of the server's cluster. Stale is true if that cluster
+	// cannot be watched at present, so this is only the server's last known state.
 	Cluster string `json:"-"`
 	Stale   bool   `json:"-"`
 

@@ -29,11 +29,13 @@ type Fake struct {
 	// ExtraMembers holds extra entries for the member list. DialsHang makes connections to them hang instead of failing.
 	ExtraMembers []*pb.Member
 	DialsHang    bool
-	// CompactsOnRead writes and compacts the history after each read of a snapshot, so that no watch can follow it.
+	// CompactsOnRead makes the fake write a key and compact after each Range request, so that no watch can start at the revision of that
+	// read.
 	CompactsOnRead atomic.Bool
 	// DenyMemberList denies the member list to ordinary users, as etcd 3.5.28 and 3.6.9 do with authentication.
 	DenyMemberList atomic.Bool
-	// Forbidden, if not nil, is a prefix that may no longer be probed. Existing watches on it continue, as in etcd.
+	// Forbidden, if not nil, is a prefix whose reads in a transaction fail with a permission error. Existing watches on it continue, as in
+	// etcd.
 	Forbidden atomic.Pointer[string]
 
 	revision  atomic.Int64
@@ -157,7 +159,7 @@ func (f *Fake) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithContextDialer(f.Dial)}
 }
 
-// Creates counts the watches that each member was asked for.
+// Creates returns the number of watches requested from each member.
 func (f *Fake) Creates() (list []int64) {
 	for _, m := range f.Members {
 		list = append(list, m.Creates.Load())

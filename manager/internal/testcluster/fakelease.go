@@ -121,7 +121,8 @@ func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 
 // probe answers reads of several prefixes.
 func (m *FakeMember) probe(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if first := r.Success[0].GetRequestRange(); first.Revision == 0 && !first.Serializable { // other reads check the server
+	// Count only freshness probes. The guard's other reads check the server's identity.
+	if first := r.Success[0].GetRequestRange(); first.Revision == 0 && !first.Serializable {
 		m.Probes.Add(1)
 	}
 	if err := delay(ctx, m.SlowProbes); err != nil {

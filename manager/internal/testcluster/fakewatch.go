@@ -5,7 +5,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// Watch serves one watch per stream, which is all that the manager asks for.
+// Watch serves one watch per stream, which is all that the manager needs.
 func (m *FakeMember) Watch(stream pb.Watch_WatchServer) error {
 	requests := make(chan *pb.WatchRequest)
 	go func() {
@@ -44,7 +44,7 @@ func (m *FakeMember) Watch(stream pb.Watch_WatchServer) error {
 	}
 	for {
 		events, changed := m.events(create.Key, &next)
-		// A compaction after this line closes changed.
+		// No compaction is missed, because one that happens after this check closes the changed channel.
 		if at := m.cluster.compacted.Load(); create.StartRevision < at {
 			return stream.Send(&pb.WatchResponse{Header: m.header(), Canceled: true, CompactRevision: at})
 		}
@@ -63,7 +63,8 @@ func (m *FakeMember) Watch(stream pb.Watch_WatchServer) error {
 			if !ok {
 				return nil
 			}
-			if request.GetCreateRequest() != nil { // on an empty range
+			// The guard's second watch is on an empty range, to detect a proxy. Reject it, as etcd does.
+			if request.GetCreateRequest() != nil {
 				if err := stream.Send(&pb.WatchResponse{Header: m.header(), WatchId: -1, Created: true, Canceled: true}); err != nil {
 					return err
 				}

@@ -21,8 +21,8 @@ type keyPosition struct {
 
 type keyPositions []keyPosition
 
-// locate finds the lines of the keys in a valid text; the TOML library returns the keys in order, but without line numbers. A cluster in an
-// inline list has the key of the list.
+// locate finds the line of each key in valid TOML text. The TOML library returns the keys in order, but without line numbers. A cluster in
+// an inline list has no key of its own, so it is recorded under the list's key.
 func locate(text string, keys []toml.Key) keyPositions {
 	var found keyPositions
 	line, depth, cluster := 1, 0, -1

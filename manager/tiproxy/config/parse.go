@@ -30,7 +30,7 @@ const clustersKey = "proxy.backend-clusters"
 type file struct {
 	Proxy struct {
 		PDAddrs string `toml:"pd-addrs"`
-		// BackendClusters are decoded one by one: in an error, the TOML library gives the line of the last cluster.
+		// BackendClusters are decoded one by one. Otherwise the TOML library would report every error with the line of the last cluster.
 		BackendClusters []toml.Primitive `toml:"backend-clusters"`
 	} `toml:"proxy"`
 	Security struct {
@@ -95,7 +95,8 @@ var (
 	// typeErrorPattern matches the TOML library's message for a value of a wrong type, which has the line and the key in its text only.
 	typeErrorPattern = regexp.MustCompile(`^toml: line (\d+) \(last key "([^"]*)"\): .*?(?:has type|found) ` +
 		`(\S+?)(?:; destination has type (\S+))?$`)
-	// typeNames translates the Go types in that message into plain words. The message names no type for a table.
+	// typeNames translates the Go types in the TOML library's type errors into plain words. When the library expects a table, it names no
+	// type.
 	typeNames = map[string]string{
 		"string": "a quoted string", "int64": "a number", "float64": "a number", "bool": "true or false", "boolean": "true or false",
 		"time.Time": "a date",
@@ -161,7 +162,8 @@ func (p *parser) add(c cluster, shared tlsTable) {
 			p.errorf(target.Cluster, "name", "the name occurs twice")
 		}
 	}
-	if strings.Contains(c.PDAddrs, "@") { // no part is quoted, since a password may have commas
+	// The error does not quote any address, since a password with a comma would be split across several of them.
+	if strings.Contains(c.PDAddrs, "@") {
 		p.errorf(target.Cluster, "pd-addrs", "an address has a user or a password, want host:port")
 		p.targets = append(p.targets, target)
 		return
@@ -186,7 +188,7 @@ func (p *parser) add(c cluster, shared tlsTable) {
 	p.targets = append(p.targets, target)
 }
 
-// validate also checks what the manager requires of a target, whose certificates are under tlsKey.
+// validate reports the errors of manager.Target.Validate. tlsKey is the TOML key at which an error about certificates is reported.
 func (p *parser) validate(target manager.Target, tlsKey string) {
 	var targetErr *manager.TargetError
 	err := target.Validate()

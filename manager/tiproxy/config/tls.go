@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager"
 )
 
-// tlsTable is [security.cluster-tls], or a cluster's own.
+// tlsTable is the TOML table [security.cluster-tls], or the cluster-tls table of a single cluster.
 type tlsTable struct {
 	CA         string `toml:"ca"`
 	Cert       string `toml:"cert"`
@@ -43,7 +43,7 @@ func (t tlsTable) minVersion() uint16 {
 	return tls.VersionTLS12
 }
 
-var baseTLSConfigs sync.Map // *tls.Config, keyed by the arguments of base
+var baseTLSConfigs sync.Map // *tls.Config, keyed by the arguments of baseTLSConfig
 
 // baseTLSConfig returns a target's TLS settings other than its files, or nil for the manager's default. It returns the same pointer each
 // time, since a manager treats a new pointer as a changed target.

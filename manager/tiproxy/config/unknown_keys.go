@@ -18,7 +18,8 @@ func tlsKeys(table string) []string {
 	return []string{table, table + ".ca", table + ".cert", table + ".key", table + ".skip-ca", table + ".min-tls-version"}
 }
 
-// clusterKeyNames lists the names that refer to clusters, whichever proxy table they appear in.
+// clusterKeyNames are the keys that configure clusters. They are reported as misplaced if they appear at the top level or in the wrong
+// table under proxy.
 var clusterKeyNames = []string{"backend-clusters", "pd-addrs", "ns-servers", "cluster-tls"}
 
 // closestKey returns the known key that a key in the file matches or was probably meant to be, or "" for an unrelated key. Most of

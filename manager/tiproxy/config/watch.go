@@ -118,7 +118,8 @@ type reader struct {
 	data    []byte
 	known   bool
 	failure string
-	// emptyUntil is how long a file that was emptied must stay empty to count; zero if none is waiting.
+	// emptyUntil is the time until which a newly emptied file must stay empty before it is accepted. It is zero if the file was not just
+	// emptied.
 	emptyUntil time.Time
 }
 
@@ -127,7 +128,7 @@ func (r *reader) read() (targets []manager.Target, fresh bool) {
 	data, err := os.ReadFile(r.File)
 	if err != nil {
 		r.emptyUntil = time.Time{}
-		// A file that is being replaced is missing for a moment, and a missing file fails in the same way at each recheck.
+		// Report each read error only once, since a missing file fails in the same way at each recheck.
 		if r.failure != err.Error() {
 			r.failure = err.Error()
 			r.report(&Error{File: r.File, Reason: "it cannot be read: " + err.Error(), Err: err})
