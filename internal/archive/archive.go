@@ -15,7 +15,7 @@ import (
 // EnvDir is the environment variable that names the folder. Child processes inherit it, so it holds an absolute path.
 const EnvDir = "STORMWATCH_KEEP"
 
-// Write writes a result to a new file in the folder. If no folder is named, it does nothing.
+// Write saves a result to a new file in the folder that EnvDir names. If that variable is not set, it does nothing.
 func Write(result any) error {
 	dir := os.Getenv(EnvDir)
 	if dir == "" {

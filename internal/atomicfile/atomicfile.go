@@ -1,6 +1,5 @@
-// Package atomicfile writes files so that readers always see a complete file: either the old one or its replacement.
-//
-//	Open ──► as it was ──► Write … ──► a file beside it ──► Close ──► in its place
+// Package atomicfile writes files so that readers always see a complete file: either the old one or its replacement. Writes go to a
+// temporary file, which [File.Close] renames over the original. Begin reading at [Open].
 package atomicfile
 
 import (
@@ -14,18 +13,18 @@ import (
 	"syscall"
 )
 
-// File is a file that a program writes. It stays as it was until Close, and also afterwards if nothing was written or a write failed.
-// Devices and pipes get each write at once.
+// File is an output file. Its old content stays until Close, and also afterwards if nothing was written or a write failed. Devices and
+// pipes get each write at once.
 type File struct {
 	// Lines means that each write is useful by itself, such as a line of results. The first write replaces the file immediately, and later
 	// ones are appended.
 	Lines bool
 
-	name, path   string // path has no symbolic links
+	name, path   string // path is name with its symbolic links resolved
 	file         *os.File
 	stat         fs.FileInfo
-	created      bool     // created by Open, and still empty
-	direct       bool     // writes go to file
+	created      bool     // Open created the file, and it is still empty
+	direct       bool     // writes go straight to file, not to temp
 	appendOffset int64    // the offset at which to append
 	temp         *os.File // gets the writes until it takes the place of file; nil before the first
 	writeErr     error    // the first write error; no writes follow it
@@ -52,8 +51,9 @@ func Open(name string) (*File, error) {
 	f.path, err = filepath.EvalSymlinks(name)
 	f.direct = err != nil || !f.stat.Mode().IsRegular()
 	for _, std := range []*os.File{os.Stdout, os.Stderr} {
-		if other, err := std.Stat(); err == nil && os.SameFile(f.stat, other) { // /dev/stdout: keep other output
-			_ = f.file.Close() // nothing was written to it
+		// The name leads to this process's own output, as /dev/stdout does. Share the descriptor, so that other output is not overwritten.
+		if other, err := std.Stat(); err == nil && os.SameFile(f.stat, other) {
+			_ = f.file.Close() // nothing was written to the file
 			f.file, f.direct = std, true
 		}
 	}
@@ -81,7 +81,8 @@ func (f *File) Same(other fs.FileInfo) bool {
 	return f.stat.Mode().IsRegular() && os.SameFile(f.stat, other)
 }
 
-// SetAppend makes writes append after the last complete line. Anything after that line was cut off when a program was killed.
+// SetAppend makes writes append after the file's last complete line. Any text after that line is discarded, since it is the partial line of
+// a program that was killed.
 func (f *File) SetAppend() (err error) {
 	if !f.direct {
 		f.appendOffset, err = lastLineEnd(f.file)
@@ -123,7 +124,8 @@ func (f *File) begin() (err error) {
 	}
 	const pattern = ".stormwatch-*"
 	f.temp, err = os.CreateTemp(filepath.Dir(f.path), pattern)
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // nothing but the file itself can be written
+	// The file's folder is not writable, so use the system's temporary folder.
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
 		f.temp, err = os.CreateTemp("", pattern)
 	}
 	if err == nil {
@@ -136,17 +138,18 @@ func (f *File) begin() (err error) {
 func (f *File) replace() error {
 	written := f.temp.Name()
 	defer os.Remove(written)
-	if err := f.temp.Close(); err != nil { // some disks say only now that they are full
+	// Some file systems report a full disk only when the file is closed.
+	if err := f.temp.Close(); err != nil {
 		return err
 	}
 	f.direct, f.created, f.temp = true, false, nil
 	if os.Rename(written, f.path) == nil {
-		_ = f.file.Close() // nothing was written to it
+		_ = f.file.Close() // nothing was written to the old file
 		var err error
 		f.file, err = os.OpenFile(f.path, os.O_WRONLY|os.O_APPEND, 0)
 		return err
 	}
-	// The folder is not writable, or the file is a mount point.
+	// The rename failed, because the folder is not writable or the file is a mount point. Copy the content instead.
 	text, err := os.ReadFile(written)
 	if err == nil {
 		err = f.file.Truncate(0)

@@ -5,10 +5,12 @@ import (
 	"os"
 )
 
-// CheckReplace returns an error if writing a file would destroy content that is not ours. It is for names that the user did not choose.
+// CheckReplace returns an error if writing the file would destroy content that this program did not write, as judged by ours. Call it
+// before writing to a file whose name the user did not choose.
 func CheckReplace(name string, ours func(content string) bool) error {
 	if _, err := os.Lstat(name); err != nil {
-		return nil // it is missing, or writing it will fail too
+		// Either the file is missing, or writing it will fail with the same error.
+		return nil
 	}
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
 		content, err := os.ReadFile(name)

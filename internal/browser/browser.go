@@ -1,4 +1,4 @@
-// Package browser starts the headless browser in which the tests open the pages of this repository.
+// Package browser starts the headless browser in which tests open Stormwatch's HTML pages. Begin reading at [Start].
 package browser
 
 import (
@@ -17,7 +17,8 @@ var names = []string{
 	"chromium-headless-shell",
 }
 
-// Start starts a headless browser that ends with the test. Without one, the test ends as in [testutil.NeedTool].
+// Start starts a headless browser that is closed when the test ends. If no browser is installed, the test is skipped or fails; see
+// [testutil.NeedTool].
 func Start(t testing.TB) context.Context {
 	t.Helper()
 	path := testutil.NeedTool(t, names...)

@@ -20,7 +20,7 @@ type Tab struct {
 	// Context is for use with package chromedp.
 	Context context.Context
 
-	mu       sync.Mutex // guards what follows, which the listener of the browser's events writes
+	mu       sync.Mutex // guards the fields below, which handleEvent writes
 	problems []string
 	requests []string
 }
@@ -58,7 +58,7 @@ func (t *Tab) Problems() []string {
 	return problems
 }
 
-// Requests returns the addresses that the tab has asked for.
+// Requests returns the URLs that the tab has requested.
 func (t *Tab) Requests() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()

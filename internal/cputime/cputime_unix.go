@@ -1,6 +1,7 @@
 //go:build unix
 
-// Package cputime measures work in a way that a busy machine or a debugger does not change.
+// Package cputime measures the CPU time of this process. Unlike wall-clock time, it does not grow while the machine is busy with other work
+// or a debugger has stopped the process.
 package cputime
 
 import (
@@ -11,6 +12,6 @@ import (
 // Used returns the CPU time that this process has used.
 func Used() time.Duration {
 	var used syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // it fails only for a wrong argument
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // fails only for an invalid argument
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }

@@ -1,5 +1,5 @@
-// Package disk starts programs and has the kernel intercept their disk syncs. No privileges are needed. On systems other than Linux, the
-// programs run without interception.
+// Package disk starts programs and has the kernel intercept their fsync and fdatasync calls, so that a test can delay or fail them. No
+// privileges are needed. On systems other than Linux, the programs run without interception. Begin reading at [Start].
 package disk
 
 import (
@@ -17,7 +17,8 @@ type Process struct {
 	err          error         // the exit error, set before ended is closed
 }
 
-// Start starts a program. Every sync by it or its descendants waits for an answer, see [Process.Each].
+// Start starts a program. Each fsync or fdatasync by the program or its descendants blocks until [Sync.Answer] is called; see
+// [Process.Each].
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	started := make(chan error)
@@ -39,7 +40,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 // PID returns the id of the process.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// InterceptErr returns why its syncs cannot be intercepted, or nil if they can.
+// InterceptErr returns why the program's syncs cannot be intercepted, or nil if they can.
 func (p *Process) InterceptErr() error { return p.interceptErr }
 
 // Ended is closed when the program has ended.
@@ -47,7 +48,7 @@ func (p *Process) Ended() <-chan struct{} { return p.ended }
 
 // Kill kills the program and blocks until it has ended.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // it may have ended
+	_ = p.cmd.Process.Kill() // fails only if the program has already ended
 	<-p.ended
 }
 

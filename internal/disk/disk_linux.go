@@ -10,14 +10,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onOwnThread calls f on a dedicated thread that ends with f. The thread gets a permanent filter, and when it ends the system kills what it
-// started. It cannot be the main thread, which Go never ends.
+// onOwnThread calls f on a dedicated OS thread that ends with f, because f installs a seccomp filter that cannot be removed. A child with
+// Pdeathsig is killed when that thread ends. The thread must not be the main one, which Go never ends.
 func onOwnThread(f func()) {
 	locked := make(chan struct{})
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == os.Getpid() {
-			onOwnThread(f) // while this goroutine has the main thread, the next one gets another
+			// This goroutine got the main thread. While it holds that thread, the goroutine of the recursive call gets a different one.
+			onOwnThread(f)
 			runtime.UnlockOSThread()
 			close(locked)
 			return
@@ -45,16 +46,17 @@ func listen() (listener int, err error) {
 	}
 	const notify, allow = unix.SECCOMP_RET_USER_NOTIF, unix.SECCOMP_RET_ALLOW
 	filter := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 4}, // the architecture
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 4}, // load the architecture
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: architecture, Jf: 3},
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}, // the number of the system call
+		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: 0}, // load the number of the system call
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FSYNC, Jt: 2},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FDATASYNC, Jt: 1},
 		{Code: unix.BPF_RET | unix.BPF_K, K: allow},
 		{Code: unix.BPF_RET | unix.BPF_K, K: notify},
 	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
-	// Without the second flag a signal restarts the call, which is then intercepted again. The flag needs Linux 5.19.
+	// Without WAIT_KILLABLE_RECV, a signal restarts the system call, which is then intercepted again. That flag needs Linux 5.19, so retry
+	// without it.
 	for _, flags := range []uintptr{
 		unix.SECCOMP_FILTER_FLAG_NEW_LISTENER | unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER,
 	} {
@@ -67,7 +69,7 @@ func listen() (listener int, err error) {
 	return -1, fmt.Errorf("the kernel cannot intercept a program's file syncs (seccomp): %w", err)
 }
 
-// Sync is a sync that waits for an answer.
+// Sync is an intercepted fsync or fdatasync call, which blocks until Answer is called.
 type Sync struct {
 	// File is the path of the file.
 	File string
@@ -76,8 +78,8 @@ type Sync struct {
 	id      uint64
 }
 
-// Answer completes the sync with an error, or with success although nothing is written to disk. It has no effect if the caller was killed
-// meanwhile.
+// Answer makes the intercepted call return err. If err is zero, the call succeeds, although nothing is flushed to disk. Answer has no
+// effect if the calling process has been killed.
 func (s Sync) Answer(err syscall.Errno) {
 	a := seccompNotifResp{id: s.id, errno: -int32(err)}
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(s.process.listener), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&a)))
@@ -100,8 +102,8 @@ type seccompNotifResp struct {
 	flags  uint32
 }
 
-// Each calls f with each sync, which f must answer at once or later, until the program has ended. Then it blocks until wait returns, after
-// which no sync may be answered.
+// Each calls f for each intercepted sync until the program has ended. f must answer the sync, at once or later. At the end, Each calls wait
+// and then closes the listener, so no sync may be answered after wait has returned.
 func (p *Process) Each(f func(Sync), wait func()) {
 	if p.interceptErr != nil {
 		return
@@ -112,15 +114,15 @@ func (p *Process) Each(f func(Sync), wait func()) {
 		var q seccompNotif
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(p.listener), unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&q)))
 		if errno != 0 {
-			continue // its caller was killed
+			continue // the process that called fsync was killed
 		}
 		file, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", q.pid, q.arguments[0]))
 		f(Sync{File: file, process: p, id: q.id})
 	}
 }
 
-// await blocks until there is a notification. It returns false when the process has ended. The kernel reports that no process has the
-// filter any more, but the thread that has started it may live a little longer; hence the timeout.
+// await blocks until a sync is intercepted, and returns false once the program has ended. The kernel signals the end only when no thread
+// has the seccomp filter any more. The thread that started the program may live a little longer, so await also polls p.ended.
 func (p *Process) await() bool {
 	const timeout = 1000 // ms
 	for {

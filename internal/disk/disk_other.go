@@ -15,7 +15,7 @@ func listen() (int, error) {
 
 func (p *Process) close() {}
 
-// Sync is a sync that waits for an answer. This platform has none.
+// Sync is an intercepted fsync or fdatasync call. This platform cannot intercept them.
 type Sync struct{ File string }
 
 // Answer does nothing.

@@ -1,4 +1,5 @@
-// Package format formats a workload's keys and values for evidence, transcripts and errors. Machine-readable formats keep the whole value.
+// Package format formats keys, values, tables and untrusted text for people to read, in reports, transcripts and errors. Begin reading at
+// [Value], which shortens long values. Machine-readable output keeps the whole value.
 package format
 
 import (
@@ -23,7 +24,7 @@ func shorten(text string, first, last int) string {
 		return quoteUnprintable(text)
 	}
 	head, tail := first, len(text)-last
-	for head > first-utf8.UTFMax && !utf8.RuneStart(text[head]) { // in the middle of a character
+	for head > first-utf8.UTFMax && !utf8.RuneStart(text[head]) { // do not cut inside a UTF-8 character
 		head--
 	}
 	for tail < len(text)-last+utf8.UTFMax && !utf8.RuneStart(text[tail]) {
@@ -55,7 +56,8 @@ func Ms(d time.Duration) float64 {
 	return float64(d.Round(time.Microsecond).Microseconds()) / 1000
 }
 
-// Manager names a manager in a sentence. Controllers are often called "manager" already.
+// Manager returns "the manager NAME", for use in a sentence. A name that already ends in "manager", as those of many Kubernetes controllers
+// do, is returned unchanged.
 func Manager(name string) string {
 	if strings.HasSuffix(name, "manager") {
 		return name

@@ -13,7 +13,8 @@ type Table struct {
 	Rows [][]string
 }
 
-// Text prints the table in columns that are gap apart. Write errors are ignored; out must remember them if they matter.
+// Text prints the table in aligned columns, with gap spaces between them. It ignores write errors, so a caller who needs them must record
+// them in out.
 func (t Table) Text(out io.Writer, gap int) {
 	w := tabwriter.NewWriter(out, 0, 0, gap, ' ', 0)
 	for _, row := range append([][]string{t.Head}, t.Rows...) {

@@ -9,7 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// A CI system takes these for commands: ::name at the start of a line, and ##[name] or ##system[name] anywhere.
+// These patterns match text that a CI system would execute as a command: ::name at the start of a line, and ##[name] or ##system[name]
+// anywhere.
 var (
 	lineCommand   = regexp.MustCompile(`(?m)^([\t\pZ]*)(::[A-Za-z])`)
 	inlineCommand = regexp.MustCompile(`(##[a-z]*)\[`)
@@ -29,7 +30,7 @@ func Text(text string) string {
 	return text
 }
 
-// JSON is like [Text] for encoded JSON, whose value stays the same.
+// JSON is like [Text] for encoded JSON. It uses \u escapes, so the decoded value does not change.
 func JSON(encoded []byte) []byte {
 	return activeInJSON.ReplaceAllFunc(encoded, func(match []byte) []byte {
 		last, size := utf8.DecodeLastRune(match)
@@ -37,7 +38,8 @@ func JSON(encoded []byte) []byte {
 	})
 }
 
-// activeInJSON matches what an encoder leaves unescaped, up to the character to escape.
+// activeInJSON matches the CI commands and control characters that a JSON encoder leaves unescaped. The last character of a match is the
+// one to escape.
 var activeInJSON = regexp.MustCompile(inlineCommand.String() + `|[\x7f-\x9f]`)
 
 func isControl(r rune) bool {

@@ -1,4 +1,6 @@
-// Package gobuild runs the user's go command, and patches its runtime for a replay build.
+// Package gobuild runs the user's go command. It also creates the overlay for a replay build, which is a build whose Go runtime is patched
+// so that a run repeats exactly from its seed. Begin reading at [Command.Run] and [Toolchain.WriteOverlay]. The patches are in edits.go,
+// mutex.go and streak.go.
 package gobuild
 
 import (
@@ -13,8 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
-// SplitGenproto is a version of Genproto without the packages that have become modules. Early releases of etcd 3.5 require an older one,
-// with which the imports of those packages would be ambiguous in a workspace with Stormwatch.
+// SplitGenproto is a version of the module Genproto from after some of its packages became separate modules. Early releases of etcd 3.5
+// require an older version, which would make imports of those packages ambiguous in a workspace with Stormwatch.
 const (
 	Genproto      = "google.golang.org/genproto"
 	SplitGenproto = "v0.0.0-20230822172742-b8732ec3820d"
@@ -25,10 +27,10 @@ var ErrNoGo = errors.New("no Go toolchain is on the PATH")
 
 // Command is where and how the go command runs.
 type Command struct {
-	// Dir is its working directory; empty: the current one. Env is added to its environment.
+	// Dir is the working directory, or empty for the current one. Env is added to the environment.
 	Dir string
 	Env []string
-	// Toolchain is needed for a build with its overlay.
+	// Toolchain selects the Go installation. It must be set for a build that uses the overlay from Toolchain.WriteOverlay.
 	Toolchain Toolchain
 	// Compiled is called after each package that go build -v names; it may be nil.
 	Compiled func()
@@ -43,7 +45,8 @@ func (c Command) Run(ctx context.Context, args ...string) (string, error) {
 	cmd.Dir = c.Dir
 	cmd.Env = slices.Concat(cmd.Environ(), []string{"CGO_ENABLED=0"}, c.Toolchain.Env(), c.Env)
 	var out, problems bytes.Buffer
-	stderr := supervisor.NewLineWriter(func(line string) { // go build -v names each package there
+	// go build -v prints the name of each compiled package to standard error.
+	stderr := supervisor.NewLineWriter(func(line string) {
 		switch {
 		case line == "" || strings.HasPrefix(line, "go: downloading "):
 		case strings.ContainsAny(line, " \t"):

@@ -1,7 +1,8 @@
 package gobuild
 
-// A loop on a closed channel never waits, and so stops a bubble's clock. With streakEdits, each goroutine counts such receives, and calls
-// a function that its bubble has set. The new fields leave their structs in the same size classes, so no address on the heap changes.
+// A loop that receives from a closed channel never blocks, and so stops a synctest bubble's clock. With streakEdits, each goroutine counts
+// such receives, and periodically calls the function that was passed to goroutine.WatchStreaks. The new fields leave their structs in the
+// same size classes, so no address on the heap changes.
 //
 // Nothing else depends on these edits, so an overlay leaves them out if they do not fit.
 var streakEdits = []edit{
@@ -16,13 +17,13 @@ var streakEdits = []edit{
 		},
 	},
 	{
-		// The record of a goroutine is used again.
+		// Reset the count when a goroutine exits, because the runtime reuses its g struct.
 		file:    "runtime/proc.go",
 		changes: []change{after("\tgp.bubble = nil\n", "\tgp.stormwatchStreak = stormwatchStreak{}\n")},
 	},
 	{
-		// A value from a select ends a streak, or a loop would slow its open channels down. Blocking does not, or a loop that passes its
-		// zero values on would escape.
+		// Reset the count when a select receives a real value. Otherwise the pauses would slow down a loop that also serves open channels.
+		// Blocking does not reset it, or a loop that sends its zero values to another goroutine would go undetected.
 		file: "runtime/select.go",
 		changes: []change{
 			before("\tgoto retc\n\nsend:\n", countClosed),
@@ -32,7 +33,7 @@ var streakEdits = []edit{
 	{
 		file: "runtime/chan.go",
 		changes: []change{
-			before("\t\t\treturn true, false\n\t\t}\n\t}\n", countClosed), // without the channel's lock
+			before("\t\t\treturn true, false\n\t\t}\n\t}\n", countClosed), // the fast path, which does not lock the channel
 			before("\t\t\treturn true, false\n\t\t}\n\t\t//", countClosed),
 		},
 		appended: `

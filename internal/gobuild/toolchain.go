@@ -11,11 +11,12 @@ import (
 	"strings"
 )
 
-// Toolchain is a Go whose sources an overlay can replace. The zero value is whichever Go the go command chooses.
+// Toolchain is a Go installation whose sources an overlay can replace. The zero value is whichever one the go command chooses.
 type Toolchain struct {
 	Root    string // GOROOT
 	Version string
-	// Downloaded means that it is in the module cache, where the go command refuses overlays. Root is then a link to it.
+	// Downloaded is true if the toolchain is in the module cache, where the go command refuses overlays. Root is then a symbolic link to it
+	// from outside that cache.
 	Downloaded bool
 }
 
@@ -38,7 +39,8 @@ func (c Command) FindToolchain(ctx context.Context) (Toolchain, error) {
 	return t, err
 }
 
-// linkInCache returns a link to root. Its path stays the same, since Go's build cache depends on it.
+// linkInCache returns a symbolic link to root in the user's cache folder. The link always has the same path, since Go's build cache depends
+// on that path.
 func linkInCache(root string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

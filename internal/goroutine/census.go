@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// Census counts the goroutines of the process that may be under test, by their outermost such function.
+// Census counts the goroutines that run the user's code. The key is the outermost function of that code on the goroutine's stack.
 type Census map[string]int
 
-// TakeCensus counts all but the caller. It makes no text, and so costs a fraction of a dump.
+// TakeCensus counts all goroutines except the caller. It formats no text, and so is much cheaper than a stack dump.
 func TakeCensus() Census {
 	stacks := map[runtime.StackRecord]int{}
 	for _, stack := range profile()[1:] {
@@ -28,7 +28,7 @@ func TakeCensus() Census {
 	return census
 }
 
-// Exceeds reports whether it has a goroutine that an earlier census lacks.
+// Exceeds reports whether c has more goroutines than an earlier census for any function.
 func (c Census) Exceeds(earlier Census) bool {
 	for function, count := range c {
 		if count > earlier[function] {
@@ -38,7 +38,8 @@ func (c Census) Exceeds(earlier Census) bool {
 	return false
 }
 
-// IsOnlyCalledFrom reports whether every goroutine of the process that is in a function has this [Site]. It needs no dump.
+// IsOnlyCalledFrom reports whether every goroutine that is executing the named function called it from the given [Site]. It needs no stack
+// dump.
 func IsOnlyCalledFrom(function, site string) bool {
 	isInFunction := func(returnAddress uintptr) bool { return runtime.FuncForPC(returnAddress-1).Name() == function }
 	for _, record := range profile() {

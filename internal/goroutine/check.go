@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 )
 
-// testedVersions are the versions of Go whose dumps, layouts and scheduler have been compared with this project's code.
+// testedVersions are the Go versions whose stack dumps, internal struct layouts and scheduler this package is known to work with.
 var testedVersions = []string{"1.26", "1.27"}
 
 // TestedVersions names the versions of Go that are known to work, for a message.
@@ -30,8 +30,8 @@ var runtimeCheck struct {
 	err  error
 }
 
-// CheckRuntime returns an error if this package misreads the bubble, the label or the wait of a live goroutine, which would lead to wrong
-// verdicts. Only the first call checks. The caller must be outside any bubble.
+// CheckRuntime returns an error if this package misreads a goroutine's bubble, labels or wait state under the current Go version, which
+// would lead to wrong verdicts. Only the first call checks. The caller must be outside any bubble.
 func CheckRuntime(t *testing.T) error {
 	runtimeCheck.once.Do(func() { runtimeCheck.err = checkRuntime(t, Parse) })
 	return runtimeCheck.err
@@ -57,7 +57,7 @@ func checkRuntime(t *testing.T, parse func(dump string) []Info) (err error) {
 	return nil
 }
 
-// checkProbe starts a probe in the caller's bubble, and inspects it at each of its waits.
+// checkProbe starts a goroutine that blocks on a channel and then on a mutex, and checks that parse reads both states correctly.
 func checkProbe(parse func(string) []Info) error {
 	var mu sync.Mutex
 	mu.Lock()
@@ -95,8 +95,8 @@ func probe(proceed <-chan struct{}, mu *sync.Mutex) {
 	defer mu.Unlock()
 }
 
-// findProbe returns the probe, or the zero Info. It allocates nothing for other goroutines: their states differ from one process to the
-// next, and exact replay needs the same heap.
+// findProbe returns the goroutine that runs the function probe, or the zero Info. It does not parse the other goroutines. Their states
+// differ from one process to the next, so the allocations would too, and exact replay needs an identical heap.
 func findProbe(parse func(string) []Info) Info {
 	for text := range bytes.SplitSeq(dump(true, 1<<16), []byte("\n\n")) {
 		if !bytes.Contains(text, []byte("/internal/goroutine.probe(")) {

@@ -8,14 +8,14 @@ import (
 	"syscall"
 )
 
-// signalReceivers counts the goroutines that are known to stay in a system call for signals.
+// signalReceivers counts the goroutines of os/signal that wait in a system call forever. othersAreInSystemCalls ignores that many.
 var signalReceivers atomic.Uint64
 
-// PrepareSignals makes package signal start its goroutines, which it does at the first Notify. If that were in a bubble, the process would
-// crash. The caller must be outside any bubble.
+// PrepareSignals makes os/signal start its goroutines, which it does at the first Notify. If that happened inside a synctest bubble, the
+// process would crash. The caller must be outside any bubble.
 var PrepareSignals = sync.OnceFunc(func() {
 	ignored := make(chan os.Signal, 1)
-	signal.Notify(ignored, syscall.SIGALRM) // which Go ignores anyway
+	signal.Notify(ignored, syscall.SIGALRM) // Go ignores SIGALRM anyway, so this has no other effect
 	signal.Stop(ignored)
 	signalReceivers.Store(1)
 })

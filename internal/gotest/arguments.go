@@ -8,13 +8,14 @@ import (
 	"strings"
 )
 
-// arguments is a command line, with the flags taken out that the wrapper must act on.
+// arguments is a parsed go test command line. The flags that this package acts on have their own fields, and the others are in rest.
 type arguments struct {
 	dir                 string // -C, or the current folder; absolute
 	clone, overlay, mod string
 	cover               bool
-	repeated            []string // those flags again, and the modes, for a command that repeats a test
-	rest                []string
+	// repeated has the flags that a command needs in order to rerun a failed test.
+	repeated []string
+	rest     []string
 }
 
 var (
@@ -52,7 +53,8 @@ func parseArguments(args []string) (a arguments, err error) {
 		}
 		*target = value
 		a.repeated = append(a.repeated, flag, value)
-		if target == flags["ldflags"] { // with -trimpath, the test cannot find it in its build information
+		// Pass -ldflags on to go test. It is also kept in repeated, because with -trimpath the test binary's build information lacks it.
+		if target == flags["ldflags"] {
 			a.rest = append(a.rest, flag, value)
 		}
 	}

@@ -1,8 +1,10 @@
-// Package gotest runs go test with Stormwatch and the patched runtime in the user's module, and changes none of its files. It also
-// creates the folder of stormwatch init, whose go.work has the same modules and versions as the workspace of those tests.
+// Package gotest runs go test with Stormwatch and the patched Go runtime in the user's module, and changes none of its files. It also
+// creates the folder of stormwatch init, whose go.work has the same modules and versions as the workspace of those tests. Begin reading at
+// [Command.Run] and [Init].
 //
-// With that runtime, a run of Chaos goes the same way alone as within a search. The caches of gRPC and etcd change the order of maps, so a
-// run that the flag -run names follows a healthy one, called warm-up. Two things can still make runs differ:
+// With the patched runtime, a run of Chaos behaves the same when it is repeated alone as it did among the other runs of its test. The first
+// run in a process fills caches in gRPC and etcd, which changes the order of maps. So a run that the flag -run selects is preceded by a run
+// without faults, called warm-up. Two things can still make runs differ:
 //
 //   - a cache that only a fault fills, unless the test sets Options.Isolate
 //   - a map of over eight entries whose keys are pointers, such as etcd's map of watches
@@ -32,7 +34,7 @@ const stopWithin = 5 * time.Second
 
 // Command is a wrapper around go test.
 type Command struct {
-	// Name is the words that start it.
+	// Name is the command line that invokes this wrapper, such as "stormwatch test". It appears in the commands that rerun a failed test.
 	Name []string
 	// Stdout gets only what go test prints. The wrapper's notes go to Stderr.
 	Stdout, Stderr io.Writer
@@ -57,7 +59,8 @@ func (c Command) run(ctx context.Context, args []string, patch patcher) (status 
 	}
 	defer os.RemoveAll(scratch)
 
-	keepCgo := "CGO_ENABLED=" + os.Getenv("CGO_ENABLED") // GOFLAGS may have -race, which needs it
+	// gobuild.Command turns cgo off by default. Keep the user's setting, because GOFLAGS may have -race, which needs cgo.
+	keepCgo := "CGO_ENABLED=" + os.Getenv("CGO_ENABLED")
 	b := build{arguments: a, goCommand: gobuild.Command{Dir: a.dir, Env: []string{keepCgo}}, scratch: scratch, notes: c.Stderr}
 	flags, err := b.prepare(ctx, patch)
 	if err != nil {
@@ -93,7 +96,7 @@ type build struct {
 	scratch   string // a temporary folder
 	notes     io.Writer
 
-	hasOldClient bool // a module of the user is written for a client before changedClient, and gets a later one
+	hasOldClient bool // a user's module requires an etcd client before 3.7, but the build uses 3.7 or later
 	failed       bool // scanOutput has seen that a package does not compile
 }
 
@@ -107,7 +110,8 @@ func (b *build) scanOutput(cmd *exec.Cmd) {
 		b.failed = b.failed || strings.Contains(line, " [build failed]")
 	})
 	both := io.MultiWriter(cmd.Stdout, scanner)
-	if cmd.Stderr == cmd.Stdout { // they must still share a pipe, which keeps their order
+	// If standard output and standard error were one writer, keep it so. They then share a pipe, which preserves their order.
+	if cmd.Stderr == cmd.Stdout {
 		cmd.Stderr = both
 	}
 	cmd.Stdout = both
@@ -132,14 +136,15 @@ func (b *build) prepare(ctx context.Context, patch patcher) (flags []string, err
 	}
 
 	mod := cmp.Or(b.mod, p.defaults.mod)
-	// go.sum and vendor may lack what the layers import, even if go.mod requires Stormwatch.
+	// Files in _stormwatch folders always need a workspace. Even if go.mod requires Stormwatch, go.sum and vendor may lack what those files
+	// import.
 	if p.needsWorkspace() || b.clone != "" || len(layers) > 0 {
 		if _, err := b.enterWorkspace(ctx, p); err != nil {
 			return nil, err
 		}
 		mod = "readonly"
 	}
-	if mod == "mod" { // it would edit go.mod
+	if mod == "mod" { // -mod=mod would let go edit the user's go.mod
 		mod = "readonly"
 	}
 	if mod != "" {
@@ -162,7 +167,7 @@ func (b *build) prepare(ctx context.Context, patch patcher) (flags []string, err
 	return append(flags, "-overlay="+path), files.write(path)
 }
 
-// patchRuntime returns the overlay of a replay build, once it has seen that the patched packages compile.
+// patchRuntime writes the overlay that patches Go's runtime, checks that the patched packages compile, and returns the overlay.
 func patchRuntime(ctx context.Context, goCommand gobuild.Command, scratch string) (t gobuild.Toolchain, patches overlay, err error) {
 	t, err = goCommand.FindToolchain(ctx)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// layerFolder has files that are laid over the package around it. The underscore hides them from go mod tidy, as a build tag would not.
+// layerFolder is the name of a folder whose files are added to the enclosing package through go's -overlay flag. The underscore hides them
+// from go mod tidy, which a build tag would not.
 const layerFolder = "_stormwatch"
 
 // overlay is the file that go build -overlay reads.
@@ -46,7 +47,7 @@ func (o overlay) write(path string) error {
 	return os.WriteFile(path, content, 0o600)
 }
 
-// layerFiles returns the files in all layer folders. Like the go command, it passes over folders that it cannot read.
+// layerFiles returns the files in all _stormwatch folders of the project. Like the go command, it skips folders that it cannot read.
 func (b *build) layerFiles(p project) (files []string) {
 	for _, dir := range p.localModules() {
 		_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
@@ -74,7 +75,7 @@ func isOutsideModule(dir string) bool {
 	return name[0] == '.' || name == "vendor" || exists(filepath.Join(dir, "go.mod"))
 }
 
-// lay adds a file of a layer folder to the overlay.
+// lay adds a file from a _stormwatch folder to the overlay, so that the build sees it in the parent folder.
 func (b *build) lay(o overlay, file string) error {
 	target := filepath.Join(file, "..", "..", filepath.Base(file))
 	if exists(target) {
@@ -97,7 +98,8 @@ func (b *build) lay(o overlay, file string) error {
 	if err != nil {
 		return err
 	}
-	// Without the line directive, positions would name the target, which is another file or none.
+	// Add a line directive. Without it, errors and stack traces would name the path in the parent folder, where there is a different file
+	// or none.
 	o.Replace[target] = filepath.Join(dir, filepath.Base(file))
 	return os.WriteFile(o.Replace[target], fmt.Appendf(nil, "//line %s:1:1\n%s", file, text.Decode(source)), 0o600)
 }

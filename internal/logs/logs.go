@@ -1,5 +1,5 @@
-// Package logs keeps the complete output of a run's programs and etcd members, without secrets, in a new folder. It also keeps the end of a
-// manager's log in memory.
+// Package logs keeps the complete output of a run's programs and etcd members, without secrets, in a new [Folder]. It also keeps the end of
+// a manager's log in memory, in a [Tail].
 package logs
 
 import (
@@ -56,7 +56,7 @@ func (f *Folder) Lines(name string) func(line string) {
 	return func(line string) { f.write(name, line) }
 }
 
-// Hide keeps more secrets out of the lines from now on.
+// Hide adds secrets to be masked in all later lines.
 func (f *Folder) Hide(secrets redact.Secrets) {
 	if f == nil {
 		return

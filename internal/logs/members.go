@@ -8,15 +8,16 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Members returns a logger for a cluster that also writes to the folder. An engine names a child of it after each member, and that name
-// selects the file.
+// Members returns a logger for a cluster that also writes to the folder. An engine creates a child logger named after each member, and that
+// name selects the member's log file.
 func (f *Folder) Members(log *zap.Logger, cluster string) *zap.Logger {
 	log = log.Named(cluster)
 	if f == nil {
 		return log
 	}
 	config := zap.NewProductionEncoderConfig()
-	config.EncodeTime, config.EncodeDuration = zapcore.ISO8601TimeEncoder, zapcore.StringDurationEncoder // as etcd does
+	// the same formats as in etcd's own log
+	config.EncodeTime, config.EncodeDuration = zapcore.ISO8601TimeEncoder, zapcore.StringDurationEncoder
 	files := memberCore{zapcore.InfoLevel, zapcore.NewJSONEncoder(config), f, cluster, log.Name()}
 	return log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core { return zapcore.NewTee(core, files) }))
 }

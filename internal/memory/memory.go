@@ -1,4 +1,4 @@
-// Package memory finds out how much more memory this process may use. It knows only the limits of Linux.
+// Package memory finds out how much more memory this process may use. It knows only the limits of Linux. Begin reading at [Available].
 package memory
 
 import (
@@ -16,9 +16,10 @@ const Unlimited int64 = math.MaxInt64
 
 // Room is how many bytes are left under each limit.
 type Room struct {
-	// Machine and Cgroup are shared with child processes. Cached files count as free.
+	// Machine and Cgroup are the free bytes on the machine and in this process's cgroup. Child processes share them. The page cache counts
+	// as free.
 	Machine, Cgroup int64
-	// Data and AddressSpace are what RLIMIT_DATA and RLIMIT_AS leave. They apply to each process.
+	// Data and AddressSpace are the bytes left under RLIMIT_DATA and RLIMIT_AS. These limits apply to each process separately.
 	Data, AddressSpace int64
 }
 
@@ -77,7 +78,8 @@ func (s system) cgroupRoom() int64 {
 	return room
 }
 
-// groupRoom returns the least room in a cgroup and its ancestors. A container may see its own group as the root.
+// groupRoom returns the free bytes under the tightest memory limit of a cgroup and its ancestors. A container may see its own group as the
+// root.
 func (s system) groupRoom(files cgroupFiles, group string) int64 {
 	room := Unlimited
 	if parent := path.Dir(group); parent != group {

@@ -1,5 +1,5 @@
 // Package plainetcd runs etcd as an operator does: in processes with default settings, without our proxies and failpoints. Tests use it to
-// see what real operations do to a client. Only tests may import it.
+// see what real operations do to a client. Only tests may import it. Begin reading at [Start].
 //
 // Each member runs under package supervisor, so it ends even if the test is killed.
 package plainetcd
@@ -27,7 +27,7 @@ const clusterSize = 3
 
 // Options describe a cluster.
 type Options struct {
-	// Binary is the path of etcd. New of package harness/process builds one.
+	// Binary is the path of the etcd executable. The function New in package harness/process builds one.
 	Binary string
 	// DefragmentDelay makes each defragmentation that much longer, as a large database would. Unless it is zero, it needs strace.
 	DefragmentDelay time.Duration
@@ -124,7 +124,8 @@ func (m *Member) WALContains(text string) bool {
 func (m *Member) commandLine(options Options, peers []string) string {
 	words := []string{"exec"}
 	if delay := options.DefragmentDelay; delay > 0 {
-		// A defragmentation renames its copy to this file while it holds all locks of the database. With -o, strace ignores SIGTERM.
+		// Delay the rename with which a defragmentation replaces this file, since etcd holds all database locks during it. With -o, strace
+		// ignores SIGTERM.
 		database := filepath.Join(m.dir, "member", "snap", "db")
 		words = append(words, "strace", "-f", "--seccomp-bpf", "-o", "/dev/null", "-P", database, "-e", "trace=renameat",
 			"-e", fmt.Sprint("inject=renameat:delay_enter=", delay.Microseconds()))
@@ -141,7 +142,7 @@ func (m *Member) commandLine(options Options, peers []string) string {
 func (m *Member) launch() {
 	program, err := supervisor.Start(supervisor.Options{
 		Command: m.command,
-		Env:     []string{"GOGC=100"}, // the Makefile raises it
+		Env:     []string{"GOGC=100"}, // Go's default, since the Makefile sets a higher GOGC
 		Output:  func(string) {},
 		Log:     m.log.Add,
 	})

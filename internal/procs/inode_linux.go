@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inodeOf asks the kernel for the inode of one TCP socket, see sock_diag(7). It returns zero if the kernel does not tell. The tables in
-// /proc have the same, but take long to read on a machine with thousands of sockets.
+// inodeOf returns the inode of a TCP socket, or zero if the lookup fails. It uses sock_diag(7). The tables in /proc have the same data, but
+// take long to read on a machine with thousands of sockets.
 func inodeOf(local, remote *net.TCPAddr) uint32 {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
@@ -29,7 +29,7 @@ func inodeOf(local, remote *net.TCPAddr) uint32 {
 	binary.BigEndian.PutUint32(request.Ports[:], uint32(local.Port)<<16|uint32(remote.Port))
 	copy(request.Local[:], local.IP.To4())
 	copy(request.Remote[:], remote.IP.To4())
-	message, _ := binary.Append(nil, binary.NativeEndian, request) // its size is fixed
+	message, _ := binary.Append(nil, binary.NativeEndian, request) // cannot fail for a struct of fixed size
 	if _, err := unix.Write(fd, message); err != nil {
 		return 0
 	}

@@ -1,4 +1,5 @@
-// Package procs finds the process at the other end of a connection on loopback. It needs Linux's /proc, and finds nothing without it.
+// Package procs finds the process at the other end of a connection on loopback. It needs Linux's /proc, and finds nothing without it. Begin
+// reading at [PeerPID].
 package procs
 
 import (
@@ -11,12 +12,13 @@ import (
 	"strings"
 )
 
-// Socket returns the name under which /proc shows the socket that made an accepted connection; empty if it is gone.
+// Socket returns the name under which /proc shows the client's end of an accepted connection, such as "socket:[1234]". It returns "" if
+// that socket is gone.
 func Socket(accepted net.Conn) string {
 	if n := inodeOf(accepted.RemoteAddr().(*net.TCPAddr), accepted.LocalAddr().(*net.TCPAddr)); n != 0 {
 		return fmt.Sprintf("socket:[%d]", n)
 	}
-	const local, remote, inode = 1, 2, 9 // columns
+	const local, remote, inode = 1, 2, 9 // columns of /proc/net/tcp
 	is := func(column string, a net.Addr) bool {
 		return strings.HasSuffix(column, fmt.Sprintf(":%04X", a.(*net.TCPAddr).Port))
 	}
@@ -54,7 +56,8 @@ func PeerPID(accepted net.Conn, likely []int) int {
 		func() []int { return descendants(os.Getpid()) },
 		all,
 	} {
-		for _, pid := range slices.Backward(candidates()) { // it is usually one of the newest
+		// Search backwards, since the peer is usually one of the newest processes.
+		for _, pid := range slices.Backward(candidates()) {
 			if HasSocket(pid, socket) {
 				return pid
 			}
@@ -63,7 +66,7 @@ func PeerPID(accepted net.Conn, likely []int) int {
 	return 0
 }
 
-// descendants returns the processes below one, each before its own descendants.
+// descendants returns the ids of all descendants of a process, each parent before its children.
 func descendants(pid int) (pids []int) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	for _, list := range lists {

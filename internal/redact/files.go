@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A file may have any format, and may not be valid before its placeholders are filled in. So it is searched, not parsed, and each reading
-// of a value counts as a secret.
+// A configuration file may have any format, and may not be valid before its placeholders are filled in. So it is searched with patterns,
+// not parsed. If a value can be interpreted in several ways, each interpretation counts as a secret.
 
 var (
 	// assignment matches a setting in HCL, TOML, INI, YAML or JSON up to its value. The group is the name.
@@ -27,7 +27,7 @@ var (
 	properties  = regexp.MustCompile(`^(?:(?:&[\w-]+|!!?\w+)(?:[ \t]+|$))+`)
 	blockHeader = regexp.MustCompile(`^[|>][-+\d]{0,2}$`)
 	comment     = regexp.MustCompile(`(?:^|[ \t]+)(?:#|;|//)(?:[ \t].*|$)|[ \t]+#.*`)
-	// lineStart matches what may precede a setting that has its line to itself.
+	// lineStart matches the text that may precede a setting at the start of a line, such as indentation, a list dash or "export".
 	lineStart   = regexp.MustCompile(`^[\s-]*(?:export\s+)?["']?$`)
 	objectStart = regexp.MustCompile(`^\{\s*(?:$|["']|[\w.-]+\s*[:=])`)
 	firstWord   = regexp.MustCompile(`^[^\s"']*`)
@@ -39,7 +39,8 @@ var (
 	// reference matches a value that only refers to a variable or a command, and defaultValue the value that replaces an unset variable.
 	reference    = regexp.MustCompile(`^\$(?:\{[\w.:]+\}|\(.*\)|[A-Z_]+)$|^\{\{.*\}\}$|^null$`)
 	defaultValue = regexp.MustCompile(`^\$\{\w+:?[-=]?(.+)\}$`)
-	// keyList matches the name of a list of keys, such as sort_keys, whose plain words are no secrets unless secretList matches too.
+	// keyList matches the name of a list of keys, such as sort_keys. Plain words in such a list are not secrets, unless the name also
+	// matches secretList.
 	keyList    = regexp.MustCompile(`(?i)keys$`)
 	secretList = regexp.MustCompile(`(?i)` + secretSuffix + `s$`)
 	// filePath matches a path or an etcd key. A secret in base64 may begin with a slash too, but it mixes upper and lower case.
@@ -89,7 +90,8 @@ func appendSetting(all []string, name string, values ...string) []string {
 	return all
 }
 
-// readValue returns the readings of the value that text begins with. before is its line up to the name of the setting.
+// readValue returns every plausible interpretation of the value at the start of text. before is the part of the line that precedes the
+// setting's name.
 func readValue(before, text string) []string {
 	column := len(strings.TrimRight(before, `"'`))
 	first, _, _ := strings.Cut(text, "\n")
@@ -106,7 +108,8 @@ func readValue(before, text string) []string {
 	values := []string{word}
 	switch {
 	case objectStart.MatchString(first):
-		return nil // its fields have their own names
+		// The value is an object. Its fields are judged separately, by their own names.
+		return nil
 	case strings.HasPrefix(first, "["):
 		if values = listItems(text); strings.HasSuffix(first, "]") {
 			return values
@@ -145,7 +148,8 @@ func indentedLines(text string, column int) (lines []string) {
 	return lines
 }
 
-// continuedLines returns the readings of a value or a list that continues on the first lines of a text, up to a nested setting.
+// continuedLines returns the values on the indented lines at the start of text, which continue a value or a list. It stops at a nested
+// setting.
 func continuedLines(text string, column int) (values []string) {
 	for _, line := range indentedLines(text, column) {
 		if line = strings.TrimPrefix(line, "- "); mapEntry.MatchString(line) {

@@ -15,7 +15,8 @@ import (
 // span is the start and the end of a secret in a text.
 type span [2]int
 
-// index finds any of a large number of secrets in a text. The time depends on the length of the text, and hardly on their number.
+// index finds any of a large number of secrets in a text. A search's time depends on the length of the text, and hardly on the number of
+// secrets.
 type index struct {
 	sorted []string
 	starts map[string]bool // the first bytes of each secret, which rule out most positions in a text
@@ -51,7 +52,8 @@ func (idx *index) longestPrefix(text string) int {
 		if i == 0 {
 			break
 		}
-		// A secret that text begins with sorts no later than its predecessor, so the predecessor begins with that secret too.
+		// Any secret that is a prefix of text is also a prefix of the entry that sorts just before text. So shorten text to what it has in
+		// common with that entry, and search again.
 		before, common := idx.sorted[i-1], 0
 		for common < len(before) && before[common] == text[common] {
 			common++
@@ -94,7 +96,7 @@ func (idx *index) find(text string, encodings int) (spans []span) {
 	for _, at := range base64Word.FindAllStringIndex(text, -1) {
 		word := standardBase64(text[at[0]:at[1]])
 		for skip := range 4 { // the encoded text may begin anywhere in the word
-			plain, _ := base64.RawStdEncoding.DecodeString(word[skip:]) // an error leaves what was decoded before it
+			plain, _ := base64.RawStdEncoding.DecodeString(word[skip:]) // after an error, plain has what was decoded so far
 			if len(idx.find(string(plain), encodings-1)) > 0 {
 				spans = append(spans, span{at[0], at[1]})
 				break

@@ -1,4 +1,5 @@
-// Package reload lists what a reload can do to a manager's clusters. The scenarios, the soak and the record share it.
+// Package reload lists what a reload of the configuration can do to a manager's clusters. The scenarios, the soak test and the record share
+// it. Begin reading at [Kind].
 package reload
 
 import (
@@ -8,7 +9,7 @@ import (
 	"time"
 )
 
-// Kind is what a reload does to one cluster. Its text fits before the cluster's name.
+// Kind is what a reload does to one cluster. Its value is a phrase that is printed before the cluster's name, as in "removed alpha".
 type Kind string
 
 // The kinds. A login consists of a user, a password and certificates.
@@ -23,7 +24,8 @@ const (
 // Pair is what one reload does to two clusters, in the order of the manager's list.
 type Pair [2]Kind
 
-// Pairs returns every pair once. Each is possible after the one before, for a manager that starts with both clusters.
+// Pairs returns every combination of two kinds once. They are ordered so that a manager that starts with both clusters can apply them one
+// after another.
 func Pairs() []Pair {
 	return []Pair{
 		{Keep, Keep},
@@ -56,13 +58,13 @@ func Pairs() []Pair {
 	}
 }
 
-// Change is what a reload did to a cluster that it did not just keep.
+// Change records that a reload added, removed or changed a cluster.
 type Change struct {
 	Kind    Kind
 	Cluster string
 }
 
-// Event is a reload in a run: any Apply but the first. Number counts them from 1.
+// Event is one reload during a run, that is, any call of the manager's Apply except the first. Number counts the reloads from 1.
 type Event struct {
 	Number  int
 	At      time.Duration

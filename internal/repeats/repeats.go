@@ -1,4 +1,5 @@
-// Package repeats finds the lines of a timeline that repeat each other, so that it can show only the first and the last.
+// Package repeats finds series of repeated lines in a timeline, so that a report can show only the first and the last of each. Begin
+// reading at [Series].
 package repeats
 
 import (
@@ -8,11 +9,12 @@ import (
 )
 
 const (
-	// Few is how many similar things are still worth reading one by one.
+	// Few is the largest number of similar items that are still worth showing one by one.
 	Few = 5
-	// minSeries is the length of the shortest series.
+	// minSeries is the fewest repeated lines that count as a series.
 	minSeries = 4
-	// A series ends at a pause: a gap of more than minPause, and of more than pauseFactor times its mean gap.
+	// A series of repeated lines ends at a pause. A pause is a gap that is longer than minPause, and longer than pauseFactor times the mean
+	// gap.
 	minPause    = 2 * time.Second
 	pauseFactor = 3
 )
@@ -66,7 +68,8 @@ func splitAtPauses(lines []Line, indexes []int) (series [][]int) {
 	return append(series, indexes[start:])
 }
 
-// longestUsualGap returns the length above which a gap is a pause. Pauses that keep coming are part of the cycle.
+// longestUsualGap returns the length above which a gap between repeated lines counts as a pause. If more than Few gaps are that long, they
+// are part of the normal rhythm, and the limit is computed again from them alone.
 func longestUsualGap(gaps []time.Duration) time.Duration {
 	var sum time.Duration
 	for _, gap := range gaps {

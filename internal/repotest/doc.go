@@ -1,2 +1,3 @@
-// Package repotest has only tests. They check the repository as a whole: the documents and their commands, the workflows, and the layers.
+// Package repotest has only tests. They check the repository as a whole: the documents and their commands, the CI workflows, and the import
+// rules between packages.
 package repotest

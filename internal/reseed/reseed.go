@@ -1,7 +1,8 @@
-// Package reseed decides when a scenario that has passed is run again.
+// Package reseed decides when a scenario that has passed is run again with further seeds. Begin reading at [Run].
 //
-// A client that takes the members in turn returns to a bad one, and stalls each time. Whether it gets away before its limit depends on the
-// order of gRPC's round robin, which stays the same throughout a run. So only further runs can show whether it passed by luck.
+// A client that uses the members in turn keeps returning to a faulty one, and its view stalls each time. Whether it recovers within its
+// staleness limit depends on the order of gRPC's round robin, which stays the same throughout a run. So only further runs can show whether
+// it passed by luck.
 package reseed
 
 import (
@@ -12,16 +13,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// maxRuns finds a bug that shows in one run of three with a probability of 96 %.
+// maxRuns is the most seeds that are tried. Eight runs find a bug that shows in one run of three with a probability of 96 %.
 const maxRuns = 8
 
-// Run calls run with seed. If that run is in virtual time, and passes although one fault stalled its view several times, Run calls it with
-// the next seeds too, until a run has a new failure or is not judged. It returns that run, or else the first with a known failure, or else
-// the first. A run that is not judged never replaces a failure. The result of several runs has their number, and their total time on the
-// wall clock.
+// Run calls run with seed. If that run is in virtual time, and passes although one fault stalled its view several times, Run tries the next
+// seeds too, until a run has a new failure or is not judged. It returns that run, or else the first run with a known failure, or else the
+// first run. A run that is not judged never replaces a failure. The result includes the number of runs and their total wall-clock time.
 //
-// If the first run has a new failure of another check, the next seeds are searched for a stale view beside it. Otherwise, accepting that
-// failure could bring up another.
+// If the first run has a new failure of a check other than freshness, Run searches the next seeds for a run with the same failures and also
+// a stale view. Otherwise the stale view would appear only after the user has accepted the first failure as known.
 func Run(seed uint64, run func(seed uint64) *harness.Result) *harness.Result {
 	return RunInTest(func() {}, seed, run)
 }
@@ -36,7 +36,7 @@ func RunInTest(helper func(), seed uint64, run func(seed uint64) *harness.Result
 
 	runs := 1
 	wall := result.Wall
-	chosen := 1 // the number of the result's run
+	chosen := 1 // which run produced result, counted from 1
 	for runs < maxRuns && (chosen == 1 || isAccepted(result)) {
 		next := run(seed + uint64(runs))
 		runs++
@@ -61,13 +61,14 @@ func isWorse(r, than *harness.Result) bool {
 	if !isAccepted(than) {
 		return addsStaleView(r, than)
 	}
-	if r.Known || r.Outcome == record.NotJudged { // a failure that was seen stands
+	// A known failure, or a run that is not judged, replaces a pass but never an earlier known failure.
+	if r.Known || r.Outcome == record.NotJudged {
 		return !than.Known
 	}
 	return r.Outcome == record.Failed
 }
 
-// addsStaleView reports whether a run has all failures of another, and a stale view too.
+// addsStaleView reports whether r has every failure that the other run has, and also fails the freshness check.
 func addsStaleView(r, to *harness.Result) bool {
 	isMissing := func(v record.Verdict) bool {
 		return !slices.ContainsFunc(r.Failed(), func(w record.Verdict) bool { return w.Rule == v.Rule && w.Diagnosis == v.Diagnosis })
@@ -79,7 +80,8 @@ func wasStale(r *harness.Result) bool {
 	return slices.Contains(r.FailedOracles(), "freshness")
 }
 
-// isDoubtfulPass reports whether a view may have met its limits by luck. A failure of another check does not change that.
+// isDoubtfulPass reports whether a run in virtual time may have passed the freshness check by luck, because one fault stalled its view
+// several times. The run may have failed other checks.
 func isDoubtfulPass(r *harness.Result) bool {
 	judged := r.Outcome == record.Passed || r.Outcome == record.Failed
 	if !judged || wasStale(r) {
@@ -91,7 +93,7 @@ func isDoubtfulPass(r *harness.Result) bool {
 	return r.Record.Timing.Virtual() && stalledRepeatedly(r.Record)
 }
 
-// Summary has the fields of a result of [Run] that say which runs it stands for.
+// Summary has those fields of a result of [Run] that describe which seeds were run.
 type Summary struct {
 	Outcome         record.Outcome
 	Seed            uint64

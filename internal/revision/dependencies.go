@@ -8,8 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
-// Dependency compares what one of the user's modules asks for with what a build has. The two can differ, since Go heeds only the
-// replacements of the main modules, and takes the highest version that any module requires.
+// Dependency compares the version that one of the user's modules requires with the version in a build. The two can differ, since Go applies
+// only the replace lines of the main modules, and selects the highest version that any module requires.
 type Dependency struct {
 	// Of is the user's module, and Path the module that it depends on.
 	Of, Path string
@@ -21,7 +21,8 @@ type Dependency struct {
 
 func (d Dependency) String() string { return d.Path + " " + d.Built + " instead of " + d.Wanted }
 
-// Dependencies returns those of the program's modules that are in folders, the command's module last. It is empty without the sources.
+// Dependencies returns the dependencies of each of the program's local modules. Those of the main package's module come last. The result is
+// empty if the program's sources are not available.
 func (p Program) Dependencies(ctx context.Context) []Dependency {
 	packages, err := p.list(ctx, gobuild.Command{Env: []string{"GOPROXY=off"}})
 	if err != nil {
@@ -30,12 +31,12 @@ func (p Program) Dependencies(ctx context.Context) []Dependency {
 	return newManifests(workingPath).dependencies(ctx, packages, packages)
 }
 
-// workingPath is the counterpart of checkout.oldPath for today's files.
+// workingPath returns its argument. It takes the place of checkout.oldPath when files are read from the working tree.
 func workingPath(path string) string { return path }
 
 // manifests reads the go.mod and go.work files of the working tree or of a commit, each only once.
 type manifests struct {
-	// locate returns where to find a path of the working tree.
+	// locate maps a path in the working tree to the file to read, which may be in the copy of a commit.
 	locate func(path string) string
 	files  map[string]modFile
 }
@@ -52,7 +53,8 @@ func (m manifests) read(ctx context.Context, kind, dir string) modFile {
 	return m.files[path]
 }
 
-// wanted returns, by path, the modules that a module asks for when it is built in its own folder, and so with the go.work that uses it.
+// wanted returns the requirements of the module own, by module path, with replace lines applied. They are what own would get if it were
+// built in its own folder, with any go.work that includes it.
 func (m manifests) wanted(ctx context.Context, own modFile) map[string]module {
 	var work modFile
 	for dir := own.dir; work.Use == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -70,7 +72,7 @@ func (m manifests) wanted(ctx context.Context, own modFile) map[string]module {
 	for _, r := range own.Require {
 		all[r.Path] = module{Path: r.Path, Version: r.Version}
 	}
-	for _, f := range append(files, work) { // the replacements of go.work win
+	for _, f := range append(files, work) { // go.work comes last, so that its replace lines win
 		for _, r := range f.Replace {
 			if required := all[r.Old.Path]; r.Old.Version == "" || r.Old.Version == required.Version {
 				r.New.Dir = m.locate(f.abs(r.New.Path))
@@ -84,14 +86,16 @@ func (m manifests) wanted(ctx context.Context, own modFile) map[string]module {
 	return all
 }
 
-// dependencies compares the packages of a build with what each module that today's program has in a folder asks for.
+// dependencies compares the module versions in built with the requirements of each local module. The packages in today, which come from the
+// working tree, determine the local modules.
 func (m manifests) dependencies(ctx context.Context, today, built []pkg) (all []Dependency) {
 	base := m.locate(today[len(today)-1].Module.Dir)
 	for _, local := range localModules(today) {
 		own := m.read(ctx, "mod", local.Dir)
 		wanted := m.wanted(ctx, own)
 		delete(wanted, stormwatchModule)
-		delete(wanted, "") // the path of a module that the commit lacks, and that of the standard library
+		// The empty path stands for the standard library, and for a module that the commit lacks.
+		delete(wanted, "")
 		for _, p := range built {
 			if w, ok := wanted[p.Module.Path]; ok {
 				isReplaced := w.source().Version == "" || w.source().Path != w.Path
@@ -103,8 +107,8 @@ func (m manifests) dependencies(ctx context.Context, today, built []pkg) (all []
 	return all
 }
 
-// missed returns the dependencies that a build does not have as they are asked for, if that can hide a change. It can if the other
-// revision asks for something else, or if the build lacks a fork or a folder altogether.
+// missed describes the dependencies that were built in a different version than the user's module requires, where that can hide a change.
+// It can if the other revision requires something else, or if the requirement is a fork or a folder that the build does not use.
 func missed(build, other []Dependency) (lines []string) {
 	for _, d := range build {
 		if d.Built != d.Wanted && (d.isReplaced || !slices.ContainsFunc(other, d.asksSame)) {

@@ -18,7 +18,7 @@ type module struct {
 	Replace                              *module
 }
 
-// source returns the module that has the code. Its Version is empty if it is a folder.
+// source returns the module that provides the code, after any replacement. Its Version is empty if the code is in a local folder.
 func (m module) source() module {
 	if m.Replace != nil {
 		return *m.Replace
@@ -32,7 +32,8 @@ func (m module) describe(base string) string {
 	if source.Version != "" {
 		return strings.TrimPrefix(source.Path+" "+source.Version, m.Path+" ")
 	}
-	base, _ = filepath.EvalSymlinks(base) // both builds have the command's module
+	// base is the folder of the main package's module, which exists in both builds.
+	base, _ = filepath.EvalSymlinks(base)
 	dir, _ := filepath.EvalSymlinks(source.Dir)
 	rel, _ := filepath.Rel(base, cmp.Or(dir, source.Dir))
 	return filepath.ToSlash(rel)

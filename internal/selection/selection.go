@@ -8,10 +8,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
-// PullRequest stands for the scenarios with [harness.Scenario.PullRequest], unless a scenario has this name.
+// PullRequest is the name that selects all scenarios with [harness.Scenario.PullRequest] set, unless a scenario itself has this name.
 const PullRequest = "pull-request"
 
-// Find returns the wanted scenarios of a catalogue, each once and in that order.
+// Find returns the scenarios of the catalogue that have the wanted names, in the order of those names and without duplicates.
 func Find(catalogue []harness.Scenario, wanted []string) (found []harness.Scenario, err error) {
 	var known []string
 	byName := map[string][]harness.Scenario{}

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// GoTest returns the go test command that reruns a test from within its module, with the same build flags. A wrapper of go test names
-// itself in STORMWATCH_TEST.
+// GoTest returns the go test command that reruns a test from within its module, with the same build flags. If a wrapper such as stormwatch
+// test has set STORMWATCH_TEST, that command takes the place of go test.
 func GoTest(name string) string {
 	command := cmp.Or(os.Getenv("STORMWATCH_TEST"), Line("go", "test"))
 	arguments := append(buildFlags(Split(command)), testPackage(), "-run", TestPattern(name), "-count=1")
@@ -25,7 +25,8 @@ func TestPattern(name string) string {
 	return "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
 }
 
-// buildFlags returns the flags that this program was built with and that can change a test's result, unless a command has them.
+// buildFlags returns the flags that this program was built with and that can change a test's result. It leaves out those that command
+// already has.
 func buildFlags(command []string) (flags []string) {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -52,5 +53,5 @@ func testPackage() string {
 	if !ok || info.Path == "" || info.Path == "command-line-arguments" {
 		return "."
 	}
-	return strings.TrimSuffix(info.Path, ".test") // a package main has no such suffix
+	return strings.TrimSuffix(info.Path, ".test") // the path of a test binary ends in .test, except for a main package
 }

@@ -1,4 +1,4 @@
-// Package shell formats command lines so that they can be pasted into a shell, and splits them into words.
+// Package shell formats command lines so that they can be pasted into a shell, and splits them into words. Begin reading at [Line].
 package shell
 
 import (

@@ -24,7 +24,7 @@ type lineWriter struct {
 
 	mu      sync.Mutex // guards the fields below
 	partial []byte     // the line that has not ended
-	size    int        // its length, including dropped bytes
+	size    int        // the length of that line, including any bytes beyond MaxLineLen
 }
 
 // NewLineWriter returns a writer that passes on each line that is written to it.
@@ -55,7 +55,7 @@ func (l *lineWriter) Write(b []byte) (int, error) {
 	}
 }
 
-// copyPartial copies the unterminated line, if there is one.
+// copyPartial passes the last line to onCopy, if that line has no newline.
 func (l *lineWriter) copyPartial() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,7 +75,7 @@ func (l *lineWriter) describePartial(secrets redact.Secrets) string {
 	return fmt.Sprintf("%s … (%d bytes, no newline)", format.Text(format.Value(head)), l.size)
 }
 
-// Log keeps the first and last lines of a program's log, which explain why it exited. The zero value is empty.
+// Log keeps the first and last lines of a program's log, which usually explain why it exited. The zero value is empty.
 type Log struct {
 	first, last []string
 	dropped     int // how many lines were dropped

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-// Program is a program that was started. This platform has none.
+// Program is a running program. On this platform, none can be started.
 type Program struct{}
 
 // Options say what to start.
@@ -41,7 +41,7 @@ func (*Program) Pause()                               {}
 func (*Program) Resume()                              {}
 func (*Program) HangDisk(bool) error                  { return errUnix }
 
-// Runner runs a command repeatedly. This platform has none.
+// Runner runs a command repeatedly. It is not supported on this platform.
 type Runner struct{}
 
 // NewRunner returns an error.

@@ -5,9 +5,9 @@ const MaxOutput = 4 << 20
 
 // Result is the outcome of one run of a [Runner]'s command.
 type Result struct {
-	// Output and Log are the start of its standard output and standard error.
+	// Output and Log are the first MaxOutput bytes of the command's standard output and standard error.
 	Output, Log []byte
-	// Status is its exit status, or -1 if it did not start or was killed. Failure says the same in words, unless Status is 0.
+	// Status is the command's exit status, or -1 if it did not start or was killed. Failure describes a nonzero Status in words.
 	Status   int
 	Failure  string
 	TimedOut bool

@@ -15,7 +15,8 @@ import (
 	"time"
 )
 
-// Runner runs a short command again and again under one guardian. Starting a guardian costs far more than most such commands.
+// Runner runs a short command repeatedly under one guardian, the helper process that cleans up after the command. Starting a guardian for
+// each run would cost far more than most such commands.
 type Runner struct {
 	process *Program
 	results chan string
@@ -51,7 +52,8 @@ func (r *Runner) Run(ctx context.Context, timeout time.Duration) (result Result,
 // Close kills a run that is under way, and blocks until the guardian has ended.
 func (r *Runner) Close() { r.process.Kill() }
 
-// serve is the guardian's side of a [Runner]. It reads a timeout for each run, and prints each result, until orders is closed.
+// serve runs in the guardian process of a [Runner]. For each timeout that it reads from standard input, it runs the command and prints the
+// result as JSON. It returns when the commands pipe is closed.
 func serve(command string, commands *os.File) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
@@ -61,7 +63,7 @@ func serve(command string, commands *os.File) {
 	timeouts := make(chan time.Duration)
 	go func() {
 		for requests := bufio.NewScanner(os.Stdin); requests.Scan(); {
-			timeout, _ := time.ParseDuration(requests.Text()) // Run has printed it
+			timeout, _ := time.ParseDuration(requests.Text()) // cannot fail, since Runner.Run formatted the text
 			timeouts <- timeout
 		}
 	}()
@@ -80,7 +82,8 @@ func runOnce(ctx context.Context, command string, timeout time.Duration) (r Resu
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	// With pipes of its own, Run would wait for the output of children that the command leaves behind.
+	// Create the pipes here. If exec.Cmd created them, its Run would wait for any children that the command leaves behind with the pipes
+	// open.
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	for stream, captured := range map[*io.Writer]*[]byte{&cmd.Stdout: &r.Output, &cmd.Stderr: &r.Log} {
@@ -90,7 +93,8 @@ func runOnce(ctx context.Context, command string, timeout time.Duration) (r Resu
 			return r
 		}
 		defer write.Close()
-		defer func() { _ = read.SetReadDeadline(time.Now().Add(timeout)) }() // only Linux finds every orphan
+		// Limit the time for reading. Outside Linux, an orphaned process may escape being killed, and keep the pipe open.
+		defer func() { _ = read.SetReadDeadline(time.Now().Add(timeout)) }()
 		*stream = write
 		reading.Go(func() {
 			defer read.Close()
@@ -103,7 +107,7 @@ func runOnce(ctx context.Context, command string, timeout time.Duration) (r Resu
 		r.Failure, r.TimedOut = err.Error(), ctx.Err() != nil
 	}
 	if cmd.Process != nil {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // the group is usually empty
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // kill leftover children, if there are any
 	}
 	reapAll()
 	return r

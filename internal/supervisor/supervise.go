@@ -13,7 +13,8 @@ import (
 	"time"
 )
 
-// modeEnv is the environment variable that tells a process that it is a guardian, and of which kind.
+// modeEnv is the environment variable that makes this binary run as a guardian, the helper process that starts a program and cleans up
+// after it. Its value selects one of the two modes.
 const (
 	modeEnv     = "STORMWATCH_GUARDIAN"
 	programMode = "yes"
@@ -26,7 +27,7 @@ const signalBase = 128
 // lastSignal is the highest number of a standard signal.
 const lastSignal = 31
 
-// A guardian runs nothing else in its binary, so it takes over before main.
+// If this process was started as a guardian, init does the guardian's work and exits, so that main never runs.
 func init() {
 	mode := os.Getenv(modeEnv)
 	if mode == "" {
@@ -34,8 +35,8 @@ func init() {
 	}
 	_ = os.Unsetenv(modeEnv)
 	orders, alive := os.NewFile(3, "orders"), os.NewFile(4, "alive")
-	// Ignore signals sent to a whole session or container: we exit when our pipe closes. They are caught, so the program does not inherit
-	// this.
+	// Ignore signals that are sent to a whole session or container, since the guardian exits when its pipe closes. They are caught rather
+	// than set to SIG_IGN, which the program would inherit.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	syscall.CloseOnExec(int(orders.Fd()))
 	syscall.CloseOnExec(int(alive.Fd()))
@@ -60,13 +61,17 @@ func supervise(command string, commands, alive *os.File) int {
 		return signalBase - 1
 	}
 	all := &family{groups: []int{program.Pid}}
-	var exited, stopping atomic.Bool // the program itself has ended; it was asked to
+	// exited is set when the program's own process has ended. stopping is set once it has been sent SIGTERM.
+	var exited, stopping atomic.Bool
 	go func() {
-		for from := bufio.NewScanner(commands); from.Scan(); { // the order to stop, with its grace period
+		// Each line is a request to stop the program, and holds the grace period.
+		for from := bufio.NewScanner(commands); from.Scan(); {
 			if within, err := time.ParseDuration(from.Text()); err == nil && !exited.Load() {
-				all.list() // while their parents still show which groups belong to the program
+				// Record the process groups now, while the parent links still show which of them belong to the program.
+				all.list()
 				stopping.Store(true)
-				_ = syscall.Kill(-program.Pid, syscall.SIGTERM) // the whole group, since a script does not pass signals on
+				// Signal the whole group, since a shell script does not forward signals.
+				_ = syscall.Kill(-program.Pid, syscall.SIGTERM)
 				time.AfterFunc(within, all.killForever)
 			}
 		}
@@ -78,7 +83,8 @@ func supervise(command string, commands, alive *os.File) int {
 		id, err := syscall.Wait4(-1, &waitStatus, 0, nil)
 		switch {
 		case err == syscall.EINTR:
-		case err != nil: // there is no child left, but there may be orphans that could not be adopted
+		// No child is left. But outside Linux, orphans are not adopted and may still be running.
+		case err != nil:
 			if len(all.list()) == 0 {
 				return status
 			}
@@ -90,21 +96,24 @@ func supervise(command string, commands, alive *os.File) int {
 				status = signalBase + int(waitStatus.Signal())
 			}
 			for _, left := range all.list() {
-				if left.group != program.Pid || !stopping.Load() { // many programs take a second SIGTERM for an order to exit at once
+				// Do not signal a process twice, because many programs treat a second SIGTERM as a request to exit at once.
+				if left.group != program.Pid || !stopping.Load() {
 					_ = syscall.Kill(left.id, syscall.SIGTERM)
 				}
 			}
-			if !stopping.Load() { // otherwise a timer is running, and perhaps only the shell around the real program has exited
+			// During a requested stop, keep its grace period. Perhaps only the shell around the real program has exited.
+			if !stopping.Load() {
 				time.AfterFunc(leftoverTimeout, all.killForever)
 			}
 		}
 	}
 }
 
-// exitInterval is how often a guardian looks whether processes have ended.
+// exitInterval is how often the guardian process checks whether the program's processes have ended.
 const exitInterval = 10 * time.Millisecond
 
-// family is the processes under this guardian. It remembers their groups, since an orphan keeps its group.
+// family is the set of processes that the supervised program has started. It remembers their process groups, since an orphan loses its
+// parent but keeps its group.
 type family struct {
 	mu     sync.Mutex
 	groups []int

@@ -5,9 +5,9 @@
 //
 //	this process ── pipe ──► guardian ──► sh -c COMMAND ──► whatever that starts
 //
-// It stops everything on request, or when the pipe closes because this process has exited. On Linux it adopts the program's orphans, so
-// processes survive only if the guardian is killed too. Elsewhere it finds orphans by their process group, and misses a daemon that has
-// left both its parent and its group.
+// The guardian stops everything on request, or when the pipe closes because this process has exited. On Linux it adopts the program's
+// orphans, so processes survive only if the guardian is killed too. Elsewhere it finds orphans by their process group, and misses a daemon
+// that has left both its parent and its group. Begin reading at [Start]. The guardian's side is in supervise.go.
 package supervisor
 
 import (
@@ -27,9 +27,9 @@ import (
 // Program is a program that was started.
 type Program struct {
 	process  *disk.Process
-	commands *os.File       // the guardian's end of the pipe is its file descriptor 3
-	exitPipe *os.File       // the guardian's end is 4, which it closes when the program itself has ended
-	input    io.WriteCloser // what the program reads
+	commands *os.File       // carries stop requests to the guardian process, as its descriptor 3
+	exitPipe *os.File       // the guardian closes the other end, descriptor 4, when the program has ended
+	input    io.WriteCloser // the program's standard input
 	outputs  [2]*lineWriter
 	ended    chan struct{} // closed when the process has ended and its output is copied
 
@@ -44,13 +44,14 @@ type Options struct {
 	Command, Dir string
 	// Env holds additional environment variables.
 	Env []string
-	// Hosts are reached without the proxy that the environment may name, as the loopback addresses always are.
+	// Hosts are hosts that the program must reach directly, even if its environment configures a proxy. Loopback addresses always bypass
+	// the proxy.
 	Hosts []string
 	// Output and Log receive its standard output and standard error, line by line, without line endings.
 	Output, Log func(line string)
 	// Read receives each chunk of standard output before it is split into lines. It may be nil.
 	Read func([]byte)
-	// Copy receives every line of both, also a last one without a line ending. It may be nil.
+	// Copy receives every line of standard output and standard error, including a last line without a newline. It may be nil.
 	Copy func(line string)
 }
 
@@ -79,7 +80,8 @@ func launch(o Options, mode string) (*Program, error) {
 	cmd.Env = bypassProxy(slices.Concat(os.Environ(), o.Env, []string{modeEnv + "=" + mode}), o.Hosts)
 	cmd.Stdout, cmd.Stderr = p.outputs[0], p.outputs[1]
 	cmd.ExtraFiles = []*os.File{read, alive}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a terminal's signals are for this process
+	// Start a new session, so that a terminal's signals, such as Ctrl-C, reach only this process.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if p.input, err = cmd.StdinPipe(); err == nil {
 		p.process, err = disk.Start(cmd)
 	}
@@ -134,12 +136,12 @@ func (p *Program) ExitStatus() string {
 // Succeeded blocks until the program has ended, and reports whether it exited with status 0.
 func (p *Program) Succeeded() bool { return p.process.ExitCode() == 0 }
 
-// End asks the program to end, with SIGTERM to its process group, and kills what is left of it after a while. It blocks until it has fully
-// stopped.
+// End sends SIGTERM to the program's process group, and kills any remaining processes after the given time. It blocks until all of them
+// have ended.
 func (p *Program) End(within time.Duration) {
-	p.Resume() // a program that is stopped does not end
+	p.Resume() // a paused program could not handle SIGTERM
 	p.HangDisk(false)
-	_, _ = fmt.Fprintln(p.commands, within) // fails only if it has exited
+	_, _ = fmt.Fprintln(p.commands, within) // fails only if the guardian has exited
 	<-p.Ended()
 	_, _ = p.commands.Close(), p.exitPipe.Close()
 }
@@ -165,13 +167,13 @@ func (p *Program) signal(s syscall.Signal) {
 		for _, one := range programProcesses(p.process.PID()) {
 			if !done[one.id] {
 				done[one.id], more = true, true
-				_ = syscall.Kill(one.id, s) // it may have ended
+				_ = syscall.Kill(one.id, s) // the process may have ended already
 			}
 		}
 	}
 }
 
-// containerEngines are the container clients, which only wait for a container that another process runs.
+// containerEngines are commands that start a container. The container's processes belong to a daemon, and are not their children.
 var containerEngines = []string{"docker", "docker-compose", "nerdctl", "podman", "podman-compose"}
 
 // Container returns the container engine that runs the program, or "". In a container, the program gets only signals that can be forwarded.
@@ -184,7 +186,7 @@ func (p *Program) Container() string {
 	return ""
 }
 
-// HangDisk sets whether the program's syncs to its disk hang. The error says why they cannot.
+// HangDisk sets whether the program's fsync and fdatasync calls block. It returns an error if they cannot be intercepted on this system.
 func (p *Program) HangDisk(hangs bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

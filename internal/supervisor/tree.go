@@ -22,7 +22,7 @@ type processTable struct {
 	name func(id int) string
 }
 
-// portable works on every Unix. It cannot adopt, so an orphan is found only by its process group.
+// portable lists processes with ps, and so works on every Unix. It cannot adopt orphans, so they are found only by their process group.
 var portable = processTable{
 	adopt: func() {},
 	list: func() (all []process) {
@@ -47,8 +47,9 @@ func newProcess(id, parent, group string) (p process) {
 	return p
 }
 
-// programProcesses returns the processes of a guardian's program, parents first: the guardian's descendants, those of known process
-// groups, and everything that shares a group with them. The guardian's own group has only itself and its runs of ps.
+// programProcesses returns the processes of the program that a guardian supervises, parents first. They are the guardian's descendants, the
+// members of the given process groups, and every process that shares a group with any of these. The guardian's own group is left out, since
+// it has only the guardian and its runs of ps.
 func programProcesses(guardian int, groups ...int) (found []process) {
 	left := slices.DeleteFunc(system.list(), func(p process) bool { return p.group == guardian })
 	for before := -1; len(found) > before; {

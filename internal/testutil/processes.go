@@ -8,8 +8,8 @@ import (
 
 var processes = flag.Bool("processes", false, "also run the tests that build another etcd, as make test-processes does")
 
-// SkipUnlessProcesses skips a test of etcd in processes, since building that etcd takes minutes. -processes runs it, and so do the night
-// tier and naming it with -run. Add the test to make test-processes.
+// SkipUnlessProcesses skips a test that runs etcd in separate processes, since building that etcd takes minutes. The test runs with the
+// flag -processes, in the nightly tier, or if -run names it. Add each such test to make test-processes.
 func SkipUnlessProcesses(t testing.TB) {
 	t.Helper()
 	if runtime.GOOS != "linux" {

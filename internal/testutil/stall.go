@@ -2,8 +2,8 @@ package testutil
 
 import "testing"
 
-// Stalled ends a test whose run in real time is not judged, although it was repeated, because the machine stalled. The quick tests must
-// pass on an overloaded machine, so it skips the test with the reason. In CI and in the other tiers, it fails the test.
+// Stalled ends a test whose real-time run could not be judged, even after repetitions, because of scheduling delays on the machine. The
+// quick tests must pass on an overloaded machine, so it skips the test with the reason. In CI and in the other tiers, it fails the test.
 func Stalled(t testing.TB, reason string) {
 	t.Helper()
 	if IsCI() || selectedTier() > quick {

@@ -1,4 +1,5 @@
-// Package testutil has helpers that the tests of several packages share. Only tests may import it.
+// Package testutil has helpers that the tests of several packages share. Only tests may import it. Begin reading at tier.go, which decides
+// which tests run.
 package testutil
 
 import (

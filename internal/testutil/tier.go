@@ -13,7 +13,7 @@ import (
 // tierVariable selects how much is tested.
 const tierVariable = "STORMWATCH_TIER"
 
-// A tier includes the tiers before it.
+// tier is a set of tests: quick, long or night. Each tier includes the tiers before it.
 type tier int
 
 const (
@@ -24,7 +24,7 @@ const (
 
 var all = flag.Bool("all", false, "run every test at its full length, as "+tierVariable+"=night does")
 
-// A wrong value ends the process before its first test.
+// Check STORMWATCH_TIER at startup, so that an invalid value ends the process before its first test.
 func init() { selectedTier() }
 
 // selectedTier reads the variable at each call, since Go's test cache notices only what is read while tests run.
@@ -68,8 +68,8 @@ func Nightly(t testing.TB) {
 // IsNightly reports whether the tier is night, for a test that does more then. Call it only while tests run.
 func IsNightly() bool { return selectedTier() == night }
 
-// Unavailable ends a test that lacks its own flag or build, with advice on how to run it. If -run names the test, it fails, since
-// go test shows a skip only with -v. Otherwise it is skipped.
+// Unavailable ends a test that needs a special flag or build, with advice on how to run it. If -run names the test, it fails, since go test
+// shows a skip only with -v. Otherwise it is skipped.
 func Unavailable(t testing.TB, advice string) {
 	t.Helper()
 	if isNamed(t) {
@@ -78,7 +78,8 @@ func Unavailable(t testing.TB, advice string) {
 	t.Skip(advice)
 }
 
-// isNamed reports whether -run has chosen a running test from among its siblings. A pattern such as "." or "^Test" chooses nothing.
+// isNamed reports whether the flag -run selects the running test specifically. A pattern that matches any test, such as "." or "^Test",
+// does not count.
 func isNamed(t testing.TB) bool {
 	patterns := strings.Split(testFlag[string]("run"), "/")
 	level := strings.Count(t.Name(), "/")
@@ -86,6 +87,7 @@ func isNamed(t testing.TB) bool {
 		return false
 	}
 
-	matchesAny, _ := regexp.MatchString(patterns[level], "Test") // false for a pattern that a slash in parentheses has cut
+	// A slash inside parentheses splits the pattern into invalid parts. Such a part counts as naming the test.
+	matchesAny, _ := regexp.MatchString(patterns[level], "Test")
 	return !matchesAny
 }

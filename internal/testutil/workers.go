@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// A process can run only one virtual world at a time. To use all processors, a test hands itself to a worker: a child process of the test
-// binary, which runs one test after the other as -run would, and prints the outcome after each.
+// A process can execute only one run in virtual time at once. To use all processors, a test delegates itself to a worker. A worker is a
+// child process of the test binary, which runs one test after another as -run would, and prints the outcome of each.
 
 const (
 	workerVariable = "STORMWATCH_TEST_WORKER"
@@ -26,7 +26,8 @@ const (
 )
 
 var (
-	// idle has one entry for each worker that has no test, nil if it has yet to be started. Without workers the channel is nil.
+	// idle has one entry for each worker process that is not running a test. The entry is nil if that worker has yet to be started. Without
+	// workers, the channel itself is nil.
 	idle chan *worker
 	// firstSelected is the name of the first test that -run has selected.
 	firstSelected atomic.Value
@@ -55,7 +56,8 @@ func RunWithWorkers(m *testing.M) int {
 	code := m.Run()
 	for range count {
 		if w := <-idle; w != nil {
-			_ = w.stop() // its tests have been reported
+			// Ignore the worker's exit status, since the results of its tests have already been reported.
+			_ = w.stop()
 		}
 	}
 	return code
@@ -66,8 +68,8 @@ func MaxParallel() int { return testFlag[int]("parallel") }
 
 func testFlag[T any](name string) T { return flag.Lookup("test." + name).Value.(flag.Getter).Get().(T) }
 
-// Parallel is t.Parallel for a test whose subtests are [Delegated]. It does nothing if one of them may run in this process, since a virtual
-// world needs a test that is not parallel.
+// Parallel is t.Parallel for a test whose subtests are [Delegated]. It does nothing if one of them may run in this process, since a run in
+// virtual time needs a test that is not parallel.
 func Parallel(t *testing.T) {
 	if idle != nil && !mayIncludeFirstSelected(t) {
 		t.Parallel()
@@ -93,11 +95,13 @@ func Delegated(t *testing.T) bool {
 		t.Cleanup(func() { outcome = outcomeOf(t) })
 		return false
 	case idle == nil:
-		return assigned != "" // a pattern for a/b also selects a
+		// In a worker, skip every test but the assigned one. The -run pattern for a subtest a/b also selects its parent a.
+		return assigned != ""
 	case testFlag[string]("run") != "" && (firstSelected.CompareAndSwap(nil, t.Name()) || firstSelected.Load() == t.Name()):
 		return false
 	}
-	selectedTier() // Go's test cache does not see that the worker reads it
+	// Read STORMWATCH_TIER here too, because Go's test cache does not see that the worker reads it.
+	selectedTier()
 	t.Parallel()
 	w := <-idle
 	defer func() { idle <- w }()
@@ -142,7 +146,7 @@ type worker struct {
 	output   *bufio.Reader
 }
 
-// request asks a worker to run a test.
+// request is the message that makes a worker process run one test.
 type request struct {
 	Test    string
 	Timeout time.Duration // zero: none
@@ -186,9 +190,11 @@ var framing = regexp.MustCompile(`^(=== [A-Z]+ | *--- (PASS|FAIL|SKIP): |(PASS|F
 func (w *worker) run(t *testing.T) string {
 	r := request{Test: t.Name()}
 	if deadline, ok := t.Deadline(); ok {
-		r.Timeout = max(time.Until(deadline)*9/10, 1) // the worker times out first, since it has the stacks that matter
+		// Make the worker time out before this process, since its stack dump is the useful one.
+		r.Timeout = max(time.Until(deadline)*9/10, 1)
 	}
-	_ = json.NewEncoder(w.requests).Encode(r) // if the worker has ended, so does its output
+	// If this write fails, the worker has ended, and the loop below notices that.
+	_ = json.NewEncoder(w.requests).Encode(r)
 	for {
 		line, err := w.output.ReadString('\n')
 		if got, ok := strings.CutPrefix(line, outcomeMark); ok {
@@ -204,7 +210,7 @@ func (w *worker) run(t *testing.T) string {
 }
 
 func (w *worker) stop() error {
-	_ = w.requests.Close() // it may have ended already
+	_ = w.requests.Close() // the worker may have ended already
 	return w.process.Wait()
 }
 

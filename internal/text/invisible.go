@@ -73,12 +73,13 @@ func UnmarshalJSON(data []byte, v any) error {
 	return fmt.Errorf("it has %s, which JSON does not allow there", Invisible(string(data[at:min(at+utf8.UTFMax, len(data))])))
 }
 
-// ExplainJSON returns the error at which a decoder has stopped, as [UnmarshalJSON] words it.
+// ExplainJSON improves the syntax error of a decoder: if an invisible character caused it, the result names that character. Other errors
+// are returned unchanged.
 func ExplainJSON(d *json.Decoder, err error) error {
 	if _, ok := errors.AsType[*json.SyntaxError](err); !ok {
 		return err
 	}
 
-	value, _ := io.ReadAll(d.Buffered()) // it is in memory
+	value, _ := io.ReadAll(d.Buffered()) // cannot fail, since the data is in memory
 	return cmp.Or(UnmarshalJSON(value, new(json.RawMessage)), err)
 }

@@ -1,4 +1,5 @@
-// Package text reads text as people save it: Notepad and spreadsheets put a byte-order mark before it, and PowerShell writes UTF-16.
+// Package text reads text as people save and paste it. For example, Notepad and spreadsheets put a byte-order mark before it, and
+// PowerShell writes UTF-16. Begin reading at [ReadFile].
 package text
 
 import (

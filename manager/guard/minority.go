@@ -81,7 +81,8 @@ func (p *pool) minority(h *history) (voters []*member, from time.Time) {
 	// checks.
 	wait := p.cfg.Options.BackoffCap + p.cfg.Options.RequestTimeout
 	if p.cfg.Options.WithoutProbe || !h.watched() {
-		// Without probes, nothing was reading the current cluster, so the lack of recent reads proves nothing. Wait for the full time.
+		// Without probes or watches, nothing was reading the current cluster, so the lack of recent reads proves nothing. Wait for the full
+		// time.
 		wait = abandonAfter
 	}
 	first := slices.MinFunc(voters, func(a, b *member) int { return a.dissent.workingSince.Compare(b.dissent.workingSince) })

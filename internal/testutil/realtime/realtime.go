@@ -1,4 +1,5 @@
-// Package realtime keeps our own tests in real time from failing because the machine stalled. Only tests may import it.
+// Package realtime keeps Stormwatch's own real-time tests from failing because the machine was too busy to schedule them. Only tests may
+// import it.
 //
 //	r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
 //		s.Body = func(w *harness.World) { …; require.True(a, alpha.Outdated()) }
@@ -18,8 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// Repeat is [harness.Repeat] for a run with assertions, which it makes on its Attempt. If one fails while the machine stalls, the run is
-// repeated too. Without a stall it fails the test. Repeat ends with [EndIfStalled].
+// Repeat is [harness.Repeat] for a run that makes assertions on its Attempt. If an assertion fails in a run with a scheduling delay, the
+// run is repeated. Without such a delay, the failed assertion fails the test. Finally, Repeat calls [EndIfStalled].
 func Repeat(t testing.TB, run func(*Attempt) *harness.Result) *harness.Result {
 	t.Helper()
 	r := harness.Repeat(t, func() *harness.Result {
@@ -45,8 +46,8 @@ func Repeat(t testing.TB, run func(*Attempt) *harness.Result) *harness.Result {
 	return r
 }
 
-// EndIfStalled ends the test with [testutil.Stalled] if a machine stall has left a run not judged. Any other cause may be a bug, and is
-// left to the test.
+// EndIfStalled ends the test with [testutil.Stalled] if a run was not judged because of a scheduling delay on the machine. Any other cause
+// may be a bug, and is left to the test.
 func EndIfStalled(t testing.TB, r *harness.Result) {
 	t.Helper()
 	spoiled := r.Outcome == record.NotJudged && r.Stalled != nil
@@ -55,7 +56,7 @@ func EndIfStalled(t testing.TB, r *harness.Result) {
 	}
 }
 
-// Attempt is a test in which Errorf, Fatalf and FailNow, and so all assertions of testify, fail only one run.
+// Attempt is a testing.TB for one run. Errorf, Fatalf and FailNow, and so all assertions of testify, fail only that run and not the test.
 type Attempt struct {
 	testing.TB
 
@@ -87,7 +88,8 @@ func (a *Attempt) FailNow() {
 	panic(errFailNow)
 }
 
-// Try calls f, and returns even if f ends with FailNow. It is for assertions beside a run, whose result is still needed.
+// Try calls f, and returns even if f ends with FailNow. Use it for assertions outside the scenario's body, when the run's result is still
+// needed afterwards.
 func (a *Attempt) Try(f func()) {
 	defer func() {
 		if cause := recover(); cause != nil && cause != errFailNow {
