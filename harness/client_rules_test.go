@@ -170,7 +170,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		want     record.Outcome
 		wantText string
 	}{
-		"resumes from now":      {reopening(fromNow), outage, failed, "FAILED\n  nothing lost: alpha: missed updates"},
+		"resumes from now":      {reopening(fromNow), outage, failed, "\n  nothing lost: alpha: missed updates"},
 		"resumes where it was":  {reopening(fromLast), outage, passed, ""},
 		"reads again":           {reopening(readFirst), outage, passed, ""},
 		"a watch for each task": {concurrently(tasks, renewing(fixedKey, never)), outage, passed, ""},

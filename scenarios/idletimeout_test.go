@@ -205,7 +205,7 @@ func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
 		outcome                           record.Outcome
 		text                              string
 	}{
-		"new errors":             {clearsError: true, outcome: record.Passed, text: "manager: passed"},
+		"new errors":             {clearsError: true, outcome: record.Passed, text: "manager timed: passed"},
 		"equal errors, cleared":  {sameError: true, clearsError: true, outcome: record.NotAsked, text: bothCauses},
 		"repeats too late":       {repeatTimer: 30 * time.Second, outcome: record.NotAsked, text: bothCauses},
 		"fires once":             {firesOnce: true, outcome: record.NotAsked, text: bothCauses},
