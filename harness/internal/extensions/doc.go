@@ -1,5 +1,6 @@
-// Package extensions groups what lies beyond the core: unmodified programs, Kubernetes controllers, trials of single requests, and the
-// searches of package etcdtest. A reader who follows a Go manager through a scenario can skip it.
+// Package extensions groups the kinds of test that build on the core: unmodified programs, Kubernetes controllers, trials that put a fault
+// on a single request, and the searches of package etcdtest. You can skip them if you only want to follow a Go manager through a scenario.
 //
-// It is not a layer. docs/reference/architecture.md shows the layer of each package below it.
+// The packages below this one belong to different layers. docs/reference/architecture.md shows the layer of each, and where to begin
+// reading.
 package extensions

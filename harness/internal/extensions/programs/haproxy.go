@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/freeport"
 )
 
-// balancerDoors are servers that a load balancer can reach, see [sockets.BalancerEndpoints].
+// balancerDoors is implemented by engines that can give a load balancer its own endpoints; see [sockets.BalancerEndpoints].
 type balancerDoors interface {
 	BalancerDoors(manager int, onBypass func()) sockets.BalancerFunc
 }
@@ -32,7 +32,7 @@ type balancer struct {
 	stop    func() // nil before the first start
 }
 
-// balancedTarget returns a target with the address of the manager's HAProxy as its only endpoint. t names the members behind it.
+// balancedTarget returns a copy of t whose only endpoint is the manager's HAProxy, which forwards to the members of t.
 func (p *programClient) balancedTarget(c *cluster.Cluster, t cluster.Target) (cluster.Target, error) {
 	b := p.balancers[c]
 	if b == nil {
@@ -66,7 +66,8 @@ func newBalancer(m *programClient, c *cluster.Cluster, index int) (*balancer, er
 	return b, os.Mkdir(dir, 0o700)
 }
 
-// apply starts HAProxy for a target. If its members or certificates have changed since, it restarts HAProxy, as an operator would.
+// apply starts HAProxy in front of the members of t. If HAProxy is already running with other members or another CA, apply restarts it, as
+// an operator would.
 func (b *balancer) apply(t cluster.Target) error {
 	o, m := b.options, b.manager
 	o.Members, o.Certificate, o.Key, o.CA = nil, t.Files[0], t.Files[1], t.Files[2]
@@ -90,7 +91,8 @@ func (b *balancer) apply(t cluster.Target) error {
 	}
 	b.options, b.stop = o, b.supervise(process)
 	if on := m.group.Placement[b.cluster]; first && m.Number == 1 && on != nil {
-		for _, other := range o.Members { // they refuse connections for now, and the program should not have to find that out
+		// Until the program is ready, only the member on which it is placed accepts connections. Keep HAProxy away from the others.
+		for _, other := range o.Members {
 			if other.Name != on.Name() {
 				if err := process.MarkDown(other.Name); err != nil {
 					return fmt.Errorf("place HAProxy on %s: %w", on, err)
@@ -101,7 +103,8 @@ func (b *balancer) apply(t cluster.Target) error {
 	return nil
 }
 
-// supervise ends HAProxy when stop is called or the run ends. If it ends earlier, the run says nothing about the program.
+// supervise kills HAProxy when stop is called or the run ends. If HAProxy exits earlier, the run is invalid and the program gets no
+// verdict.
 func (b *balancer) supervise(process *haproxy.Process) (stop func()) {
 	r := b.manager.run
 	ctx, cancel := context.WithCancel(r.Context)
@@ -131,6 +134,6 @@ func (p *programClient) recordBypass() {
 	p.Recorder.Check(e)
 }
 
-// BypassMessage is the evidence for a program that does not stay behind HAProxy. It follows the words "not tested".
+// BypassMessage explains why a program that connected to etcd around HAProxy was not tested. Reports print it after the words "not tested".
 const BypassMessage = "the program behind HAProxy, since it bypassed it and connected to addresses from etcd's member list; " +
 	"turn off its sync of endpoints"

@@ -13,15 +13,16 @@ import (
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-// Job is a program that does its work and exits. It is never ready and is not supervised: the caller launches it, and judges its exit.
+// Job is a program that does its work and exits. The harness neither waits for it to become ready nor restarts it: the caller launches it
+// and judges its exit.
 type Job struct{ *programClient }
 
-// JobOf returns the first manager, which must be a job that is not closed.
+// JobOf returns the client of the group's first manager. That manager must be a job, and must not have been closed.
 func JobOf(g *managers.Group) Job { return g.First().Client().(Job) }
 
 func (j Job) Start() ([]*cluster.Cluster, error) { return j.Clusters, j.FirstApply(j.Clusters) }
 
-// Launch starts a process of the job, and does not wait for it. All processes have the same folder.
+// Launch starts a process of the job, and does not wait for it. Every launch uses the same {dir} folder.
 func (j Job) Launch() error {
 	targets, err := j.Targets(j.Clusters)
 	if err != nil {
@@ -32,7 +33,7 @@ func (j Job) Launch() error {
 	return err
 }
 
-// PrepareCheck makes the job's folder and files, and starts no process.
+// PrepareCheck creates the job's folder and files without starting the job, so that the user's --check command can run.
 func (j Job) PrepareCheck() error {
 	targets, err := j.Targets(j.Clusters)
 	if err != nil {
@@ -42,16 +43,17 @@ func (j Job) PrepareCheck() error {
 	return j.Program.PrepareCheck(targets)
 }
 
-// JobExit is how a process of a job has ended. Its texts have no secrets.
+// JobExit describes how a process of a job ended. Secrets have been removed from its strings.
 type JobExit struct {
-	// Hung means that its time ran out, Crashed that it failed with a runtime fault, and Killed that the trial's fault has ended it.
+	// Hung means that the job did not exit in time. Crashed means that it failed with a runtime error, such as a nil dereference. Killed
+	// means that the harness killed it as the trial's fault.
 	Succeeded, Hung, Crashed, Killed bool
-	// Status is its exit status, if it has exited by itself.
+	// Status is the exit status, if the job exited by itself.
 	Status string
-	// Description says how it has ended, and quotes its output. LastLines are the end of that output.
+	// Description describes how the job ended, and quotes its output. LastLines are the end of that output.
 	Description string
 	LastLines   []string
-	// RuntimeFaults are the lines of Description that report one.
+	// RuntimeFaults are the lines of Description that match [program.RuntimeFault].
 	RuntimeFaults []string
 }
 
@@ -61,13 +63,15 @@ var fatalSignal = regexp.MustCompile(`^signal: (abort|bus error|illegal instruct
 
 // Kill kills the job and its children, as a fault.
 func (j Job) Kill() JobExit {
-	j.Program.Process().Pause() // a script must not see its child die, and go on
+	// Pause all processes first. Otherwise a shell script could see its child die and run its next command.
+	j.Program.Process().Pause()
 	j.Program.Kill()
 	j.run.Note("the job was killed")
 	return JobExit{Killed: true}
 }
 
-// End kills the job unless it has exited, and returns how it has ended. The runtime faults in survived do not count as a crash.
+// End kills the job if it is still running, and returns how it ended. survived lists output lines with runtime errors that the job is known
+// to survive, which do not count as a crash.
 func (j Job) End(survived []string) JobExit {
 	hung := !j.HasExited()
 	j.Program.Kill()
@@ -105,10 +109,10 @@ func (j Job) DialedClusters() (names []string) {
 	return names
 }
 
-// Secrets finds the job's secrets.
+// Secrets returns the secrets that must be hidden in the job's output.
 func (j Job) Secrets() redact.Secrets { return j.Program.Secrets() }
 
-// LongestTTL returns the longest TTL of the job's leases, among those that a run can wait for.
+// LongestTTL returns the longest TTL of the job's leases. It ignores TTLs above [delivery.MaxLease], which are too long to wait for.
 func (j Job) LongestTTL() (longest time.Duration) {
 	for _, c := range j.Clusters {
 		for _, l := range cluster.Requests(c).Leases() {

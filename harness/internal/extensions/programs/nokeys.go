@@ -12,8 +12,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// missingKeysAdvice returns the advice for a program that has watched or read only ranges without keys. It is empty for other programs, and
-// for one that can be judged without such keys: by its leases, its work or its probe. The traffic of a controller is its API server's.
+// missingKeysAdvice returns advice for the user if the program has watched or read only ranges that contain no keys. It returns "" if the
+// program can be judged without keys, by its leases, its work or its probe. It also returns "" for a Kubernetes controller, whose etcd
+// traffic comes from its API server.
 func (p *programClient) missingKeysAdvice(ctx context.Context) string {
 	if p.Program.Exec.Kubernetes || p.Program.Exec.ShowsWork() || p.Program.HasPassedProbe() {
 		return ""
@@ -33,8 +34,8 @@ func (p *programClient) missingKeysAdvice(ctx context.Context) string {
 	return fmt.Sprintf("it watches or reads only %s, where no key exists. %s", delivery.List(empty), delivery.KeysHint)
 }
 
-// warnOfMissingKeys logs a warning if the first instance finds no keys for a few seconds before stop is called. The program keeps all of
-// its time to start: it may yet write the keys itself, and nothing in its traffic shows whether it will.
+// warnOfMissingKeys logs a warning if the first instance finds no keys for a few seconds before stop is called. It does not end the start
+// early, because the program may still write the keys itself, and its traffic does not show whether it will.
 func (p *programClient) warnOfMissingKeys() (stop func()) {
 	if p.Number > 1 {
 		return func() {}
@@ -43,7 +44,8 @@ func (p *programClient) warnOfMissingKeys() (stop func()) {
 	var polling sync.WaitGroup
 	polling.Go(func() {
 		lastFine := p.run.Elapsed()
-		_ = run.PollUntil(ctx, p.run.Timing().Election, func() bool { // the start has ended
+		// The only error is that ctx was canceled, which means that the start is over.
+		_ = run.PollUntil(ctx, p.run.Timing().Election, func() bool {
 			advice := p.missingKeysAdvice(ctx)
 			if advice == "" {
 				lastFine = p.run.Elapsed()

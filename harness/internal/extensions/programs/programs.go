@@ -1,7 +1,7 @@
 // Package programs runs an unmodified program or job as a manager. It runs the setup command, connects the program to its clusters,
-// explains a start that has failed, and finds the program's lock.
+// explains a failed start, and finds the program's lock. Begin reading at [Kind], and then startup.go.
 //
-// Package program has one process and its output, and [managers.Launcher] keeps that process running.
+// Package program handles a single process and its output, and [managers.Launcher] keeps that process running.
 package programs
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 )
 
-// Kind returns the kind of a client that runs as a separate process.
+// Kind returns the [managers.Kind] for a manager that runs as a separate process.
 func Kind(e program.Exec) managers.Kind {
 	k := managers.Kind{Exec: e, Separate: true, Supervised: true, OnWire: true}
 	k.DefaultSources.Leases = managers.Traffic
@@ -39,8 +39,8 @@ func Kind(e program.Exec) managers.Kind {
 	return k
 }
 
-// Replicas returns the kind of a program that has no connection to etcd, and is observed through an audit log. wrap makes each one's client
-// from that of an ordinary program.
+// Replicas returns the [managers.Kind] for a program that does not connect to etcd itself, and is observed through an API server's audit
+// log. wrap turns the client of an ordinary program into the client of a replica.
 func Replicas(e program.Exec, anyLock string, wrap func(*managers.Group, *program.Program, managers.Client) managers.Client) managers.Kind {
 	k := Kind(e)
 	if !k.Supervised || e.Job {

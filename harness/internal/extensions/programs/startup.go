@@ -15,8 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// Start blocks until the program has shown data from each of its clusters. The run counts from then on. If the program shows none, that is
-// a usage error.
+// Start launches the program, and blocks until it has shown data from each of its clusters. The program is judged only from then on. If it
+// shows no data, that is a usage error.
 func (p *programClient) Start() ([]*cluster.Cluster, error) {
 	targets, err := p.Targets(p.Clusters)
 	if err != nil {
@@ -31,7 +31,7 @@ func (p *programClient) Start() ([]*cluster.Cluster, error) {
 	stopWarning()
 	if err != nil {
 		err = p.explainStart(err, p.run.Elapsed()-started)
-		return nil, cmp.Or(p.run.Check(), run.Usage(err)) // it may have been interrupted
+		return nil, cmp.Or(p.run.Check(), run.Usage(err)) // an interrupted run is not the user's mistake
 	}
 	if p.Number == 1 && p.group.Sources().Claims == managers.Work {
 		if err := p.awaitFirstWork(started); err != nil {
@@ -43,11 +43,11 @@ func (p *programClient) Start() ([]*cluster.Cluster, error) {
 		p.group.DropView()
 	}
 	viewed := slices.ContainsFunc(p.Clusters, func(c *cluster.Cluster) bool { return p.group.NoView(c) == "" })
-	p.Program.NoFacts.Store(!viewed) // do not wait for facts after a restart
+	p.Program.NoFacts.Store(!viewed) // without a view, a restart need not wait for entries
 	return p.Clusters, p.FirstApply(p.Clusters)
 }
 
-// explainStart adds to a program's startup error the possible causes that its traffic shows, and then the advice.
+// explainStart extends a program's startup error with the possible causes that its traffic shows, followed by advice for the user.
 func (p *programClient) explainStart(err error, took time.Duration) error {
 	_, exited := errors.AsType[*program.EarlyExitError](err)
 	connected := false

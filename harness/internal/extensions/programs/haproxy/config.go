@@ -25,11 +25,11 @@ const (
 // global is added to the shipped file. It keeps HAProxy small, since a run starts many.
 const global = "global\n  nbthread 1\n  stats socket unix@" + socketFile + " level admin\n"
 
-// controlHeader adds a control client's metadata to the check's read, and its 23 bytes to the length of the frame. Otherwise the members
-// would record that read as the program's.
+// controlHeader holds pairs of old and new text for the health check, which sends raw HTTP/2 frames. They add the header that marks a
+// control client, and add its 23 bytes to the frame's length. Otherwise the members would record the health check's read as the program's.
 var controlHeader = []string{`\x04true`, `\x04true\x40\x12stormwatch-manager\x02-1`, "0000420104", "0000590104"}
 
-// config returns deploy/haproxy.cfg, filled in as its comments tell a user to.
+// config returns deploy/haproxy.cfg with the ports, members and TLS settings of o, edited as the comments in that file instruct a user to.
 func config(o Options) string {
 	fill := []string{"23790", fmt.Sprint(o.Port), "23791", fmt.Sprint(o.CheckPort), "/etc/etcd/", ""}
 	fill = append(fill, controlHeader...)

@@ -1,9 +1,9 @@
-// Package haproxy runs HAProxy with deploy/haproxy.cfg, between one instance of a program and one cluster.
+// Package haproxy runs HAProxy with deploy/haproxy.cfg, between one instance of a program and one cluster. Begin reading at [Start].
 //
 //	program ──► HAProxy ── the program's connections ──► recorded as the program's ──► member
 //	                    ── health checks ──────────────► not recorded ───────────────► member
 //
-// Both kinds of connection pass the same faults. HAProxy has its own supervisor, so faults on the program's process do not reach it.
+// Network faults affect both kinds of connection. HAProxy is supervised separately, so pausing or killing the program does not affect it.
 package haproxy
 
 import (
@@ -34,14 +34,14 @@ func Find() (string, error) {
 	return path, nil
 }
 
-// Options say what to start.
+// Options configure one HAProxy process.
 type Options struct {
 	// Dir is a private directory with a short path.
 	Dir string
 	// Port is where clients connect, and CheckPort is for HAProxy's own use.
 	Port, CheckPort int
 	Members         []Member
-	// Certificate, Key and CA are the PEM files of a client. Empty: the cluster has no TLS.
+	// Certificate, Key and CA are the paths of a client's PEM files. They are empty if the cluster does not use TLS.
 	Certificate, Key, CA string
 	// Log receives every line that HAProxy prints. It may be nil.
 	Log func(line string)
@@ -126,7 +126,7 @@ func (p *Process) log(line string) {
 	}
 }
 
-// ExitError describes how HAProxy has ended. It blocks until then.
+// ExitError blocks until HAProxy has exited, and returns an error with its exit status and output.
 func (p *Process) ExitError() error {
 	status := p.ExitStatus()
 	p.mu.Lock()
@@ -135,7 +135,7 @@ func (p *Process) ExitError() error {
 		status, strings.Join(p.output.Lines(), "\n"))
 }
 
-// MarkDown marks a member as down without waiting for its checks to fail. It is used again once they pass.
+// MarkDown marks a member as down without waiting for its health checks to fail. HAProxy uses the member again once the checks pass.
 func (p *Process) MarkDown(member string) error {
 	return p.send(fmt.Sprintf("set server alive/%[1]s health down; set server ready/%[1]s health down; set server etcd/%[1]s health down",
 		member))

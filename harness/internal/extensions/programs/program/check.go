@@ -18,9 +18,10 @@ import (
 
 // CheckResult is the outcome of one run of the user's check.
 type CheckResult struct {
-	// Failure says how it ended and what it printed, without secrets. Empty: it passed.
+	// Failure describes how the check ended and what it printed, without secrets. It is empty if the check passed.
 	Failure string
-	// Unfinished means that it timed out or was killed, and Broken that it cannot be run at all. Neither says anything about the state.
+	// Unfinished means that the check timed out or was killed, and Broken that the shell could not run it. In both cases, the result does
+	// not show whether the data in etcd is correct.
 	Unfinished, Broken bool
 }
 
@@ -41,8 +42,8 @@ type Checker struct {
 	targets []cluster.Target
 }
 
-// NewChecker returns a checker whose placeholders lead to the control targets, and not to the program's own. It returns a [run.SkipError]
-// if the check cannot work in this run. The caller closes the checker.
+// NewChecker returns a checker that connects through the control targets, so that its requests are not recorded as the program's. It
+// returns a [run.SkipError] if the check cannot work in this run. The caller must close the checker.
 func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	p.mu.Lock()
 	control = slices.DeleteFunc(slices.Clone(control), func(c cluster.Target) bool {
@@ -56,7 +57,7 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	env := slices.Clone(p.env)
 	if p.Server != nil {
 		inst.kubeconfig = p.Server.WorkKubeconfig
-		env = append(env, "KUBECONFIG="+inst.kubeconfig) // the last value counts
+		env = append(env, "KUBECONFIG="+inst.kubeconfig) // overrides the replica's own KUBECONFIG earlier in env
 	}
 	e, err := p.Exec.expand(inst, control)
 	if err == nil {
@@ -86,12 +87,13 @@ func (e Exec) unreachableReason(command string, targets []cluster.Target) string
 }
 
 // withCheckFiles gives --check its own copies of the files in {dir} that contain endpoints, so that its requests are not attributed to the
-// program. e has the check's endpoints filled in. A file that the program has changed is its state, so the check sees the original.
+// program. e has the check's endpoints filled in. A file that the program has modified is not copied, because the check may need to inspect
+// it.
 func (p *Program) withCheckFiles(e Exec) (Exec, error) {
 	dir := p.instance.dir + "-check"
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(e.Files)) {
-		now, _ := os.ReadFile(filepath.Join(p.instance.dir, name)) // a file that is gone has changed
+		now, _ := os.ReadFile(filepath.Join(p.instance.dir, name)) // a deleted file counts as modified
 		if e.Files[name] != p.files[name] && string(now) == p.files[name] {
 			names = append(names, name)
 		}

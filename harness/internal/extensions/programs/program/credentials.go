@@ -36,7 +36,8 @@ func (e Exec) checkCredentials() error {
 	return nil
 }
 
-// checkField returns what is wrong with a field of a cluster, as the rest of a sentence.
+// checkField returns an error if the placeholder {cluster.field} cannot be filled in. The caller puts the placeholder before the error's
+// text.
 func (e Exec) checkField(cluster, field string) error {
 	login, file, known := slices.Contains(loginFields, field), slices.Contains(fileFields, field), slices.Contains(e.Clusters(), cluster)
 	auth, tls := e.Credentials(cluster)

@@ -2,8 +2,8 @@ package program
 
 import "time"
 
-// description is the underlying type of harness.Exec, which this package cannot import. A call of [ExecOf] compiles only while both have
-// the same fields in the same order.
+// description is the underlying type of harness.Exec, which this package cannot import. A call of [ExecOf] compiles only if the two structs
+// have the same fields in the same order.
 type description[Workload, Limits any] = struct {
 	Name            string
 	Command         string
@@ -29,7 +29,7 @@ type description[Workload, Limits any] = struct {
 	Job             bool
 }
 
-// ExecOf returns the fields of a harness.Exec that it takes to run the program.
+// ExecOf copies those fields of a harness.Exec that are needed to run the program.
 func ExecOf[Workload, Limits any](d description[Workload, Limits]) Exec {
 	return Exec{
 		Command:    d.Command,

@@ -32,10 +32,12 @@ func isPlainPath(path string) bool { return plainPath.MatchString(path) }
 
 var plainPath = regexp.MustCompile(`^/[\w./+-]*$`)
 
-// maxParentLen leaves about 45 of the 104 bytes of a unix socket's path to the program.
+// maxParentLen is the longest path that DirParent accepts. A program may create a Unix socket in its folder, and a socket's path is limited
+// to 104 bytes. This limit leaves about 45 of them to the program.
 const maxParentLen = 32
 
-// DirParent returns where the folders of programs are made: in the directory for temporary files, if its path is short and needs no quotes.
+// DirParent returns the directory in which the folders of programs are created. It is [os.TempDir] if that path is short and needs no
+// quotes, and otherwise /tmp.
 func DirParent() string {
 	if dir := os.TempDir(); len(dir) <= maxParentLen && isPlainPath(dir) {
 		return dir
@@ -45,7 +47,7 @@ func DirParent() string {
 
 // checkFiles returns an error unless all files can be written into one folder.
 func checkFiles(files map[string]string) error {
-	names := map[string]string{} // as the user wrote them, by their shortest form
+	names := map[string]string{} // maps each cleaned name to the name that the user wrote
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		clean := filepath.Clean(name)
 		if !filepath.IsLocal(name) || clean == "." || strings.HasSuffix(name, "/") || strings.Contains(name, "\x00") {
@@ -66,8 +68,8 @@ func checkFiles(files map[string]string) error {
 	return nil
 }
 
-// prepare returns the program with its placeholders filled in, and writes its files. An instance with a folder keeps its ports when it is
-// restarted, since it may have stored them there. So does one with a setup command, which may have stored them in etcd.
+// prepare returns p.Exec with its placeholders filled in, and writes its files. An instance that has a folder or a setup command keeps its
+// ports when it is restarted, since it may have stored them in the folder or in etcd.
 func (p *Program) prepare(targets []cluster.Target) (e Exec, err error) {
 	keepsPorts := p.instance.dir != "" || p.Exec.Setup != ""
 	if p.instance.number == 0 || !keepsPorts {
@@ -86,7 +88,8 @@ func (p *Program) prepare(targets []cluster.Target) (e Exec, err error) {
 		return e, err
 	}
 	for name, content := range e.Files {
-		if old, ok := p.files[name]; ok && old == content { // the program's own changes survive a restart
+		// Do not rewrite a file whose configured content is unchanged, so that the program's own edits survive a restart.
+		if old, ok := p.files[name]; ok && old == content {
 			continue
 		}
 		if err := writeFile(p.instance.dir, filepath.Clean(name), content); err != nil {
@@ -97,8 +100,8 @@ func (p *Program) prepare(targets []cluster.Target) (e Exec, err error) {
 	return e, nil
 }
 
-// plainPathTo returns an absolute path to a file that needs no quotes, through a link to its folder if necessary. Quoting would not do: a
-// placeholder may be in a nested shell command, a variable that is split, or a file of any format.
+// plainPathTo returns an absolute path to file that needs no quotes, using a symbolic link to the file's folder if necessary. No single way
+// of quoting would work, because a placeholder may appear in a nested shell command, in a variable, or in a file of any format.
 func (inst instance) plainPathTo(file string) (string, error) {
 	file, err := filepath.Abs(file) // the program may run in another directory
 	if err != nil || isPlainPath(file) || inst.links == "" {
@@ -112,9 +115,9 @@ func (inst instance) plainPathTo(file string) (string, error) {
 	return filepath.Join(link, filepath.Base(file)), nil
 }
 
-// writeFile writes a private file in dir. It follows no link out of dir.
+// writeFile writes a file in dir that only its owner can access. It does not follow symbolic links that lead out of dir.
 func writeFile(dir, name, content string) error {
-	parent, err := os.OpenRoot(filepath.Dir(dir)) // dir itself may have become a link
+	parent, err := os.OpenRoot(filepath.Dir(dir)) // the program may have replaced dir itself with a symbolic link
 	if err != nil {
 		return err
 	}
@@ -127,7 +130,8 @@ func writeFile(dir, name, content string) error {
 	if err := root.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 		return err
 	}
-	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) { // it may be a hard link, or read-only
+	// Remove the old file instead of overwriting it, because it may be read-only or a hard link to a file elsewhere.
+	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	mode := fs.FileMode(0o600)

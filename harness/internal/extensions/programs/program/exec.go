@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-// Exec is the part of the user's description that it takes to run a program. harness.Exec has each exported field, and explains it.
+// Exec holds the user's settings that are needed to run a program. Its exported fields are documented on harness.Exec.
 type Exec struct {
 	Command, Dir, View, Ask string
 	Probe, Leads, Works     string
@@ -28,10 +28,10 @@ type Exec struct {
 	APIServer, CRDs         string
 	AnyReplica              []string
 
-	clusters []string // those of the run; nil outside a run
+	clusters []string // the names of the run's clusters; nil outside a run
 }
 
-// WithClusters returns the program as it is in a run with these clusters.
+// WithClusters returns a copy of e for a run that has these clusters.
 func (e Exec) WithClusters(clusters ...string) Exec {
 	e.clusters = clusters
 	return e
@@ -42,7 +42,7 @@ func (e *Exec) commands() []*string {
 	return []*string{&e.Command, &e.View, &e.Ask, &e.Probe, &e.Leads, &e.Check, &e.Setup}
 }
 
-// startTexts returns the texts that the program itself receives.
+// startTexts returns the command, the values of the environment variables, and the contents of the files that the program starts with.
 func (e Exec) startTexts() []string {
 	texts := []string{e.Command}
 	for _, m := range []map[string]string{e.Env, e.Files} {
@@ -111,6 +111,6 @@ func (e Exec) Secrets() redact.Secrets {
 	for _, text := range e.commands() {
 		texts = append(texts, *text)
 	}
-	env := append(os.Environ(), e.variables()...) // the program inherits ours
+	env := append(os.Environ(), e.variables()...) // the program inherits the harness's environment
 	return redact.SecretsOf(texts...).Union(redact.SecretsOfSettings(env, e.Files))
 }

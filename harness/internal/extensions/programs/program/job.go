@@ -24,7 +24,7 @@ func (e Exec) validateJob() error {
 		{"works", e.Works != ""},
 		{"view", e.View != ""},
 		{"ask", e.Ask != ""},
-		{"restart", e.Restart && !e.Kubernetes}, // a controller implies it
+		{"restart", e.Restart && !e.Kubernetes}, // --kubernetes implies --restart, and is reported next
 		{"kubernetes", e.Kubernetes},
 	} {
 		if setting.given {
@@ -40,7 +40,7 @@ func ServiceFlagError(flag string) error {
 		flag)
 }
 
-// PrepareCheck makes the folder and the files that a launch would, for a check that runs without one.
+// PrepareCheck creates the folder and files that Launch would create, so that the user's check can run without a launch.
 func (p *Program) PrepareCheck(targets []cluster.Target) error {
 	p.secrets = p.Secrets()
 	_, err := p.prepare(targets)

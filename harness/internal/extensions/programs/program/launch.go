@@ -10,9 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
-// Launch is a program from its start until it is killed or closed. It may exit and be restarted in between.
+// Launch represents a program from its start until the harness kills or closes it. The process may exit and be restarted in between.
 type Launch struct {
-	// At is the instant at which it began.
+	// At is the time of the launch, measured from the start of the run.
 	At time.Duration
 
 	program *Program
@@ -22,7 +22,8 @@ type Launch struct {
 	ended   <-chan struct{} // closed when the first process has ended; nil if the program has no command
 }
 
-// Launch starts the program with its clusters, and begins to query it. It does not wait for an answer.
+// Launch starts the program with the given clusters, and begins to poll its view, probe and leadership. It does not wait for the program to
+// become ready.
 func (p *Program) Launch(ctx context.Context, targets []cluster.Target) (*Launch, error) {
 	p.hideSecrets(targets)
 	if p.Exec.Kubernetes && p.Server == nil {
@@ -71,7 +72,7 @@ func (p *Program) Launch(ctx context.Context, targets []cluster.Target) (*Launch
 	case e.View != "":
 		work.Go(func() { p.pollView(until, e) })
 	case p.In != nil:
-		go func() { // runs until In ends; it cannot be interrupted
+		go func() { // runs until p.In ends, since a read cannot be interrupted
 			_, err := io.Copy(supervisor.NewLineWriter(p.handleLine), p.In)
 			p.OnInputEnd(err)
 		}()
@@ -85,7 +86,8 @@ func (p *Program) Launch(ctx context.Context, targets []cluster.Target) (*Launch
 	return l, nil
 }
 
-// Start launches a program that needs no supervision. If it has a view, Start blocks until that shows each cluster, for Exec.Ready at most.
+// Start launches a program that the caller will not restart. If the program has a view, Start blocks until the view shows data from each
+// cluster, but at most for Exec.Ready.
 func (p *Program) Start(ctx context.Context, targets []cluster.Target) error {
 	l, err := p.Launch(ctx, targets)
 	if err != nil || p.Exec.View+p.Exec.Ask == "" && p.In == nil {
@@ -110,7 +112,7 @@ func (l *Launch) AwaitExit() bool {
 	return l.until.Err() == nil
 }
 
-// Restart starts a process that has exited again, after a pause. It reports whether it has.
+// Restart waits for the process to exit, and starts it again after the pause. It reports whether the new process was started.
 func (l *Launch) Restart(pause time.Duration) bool {
 	p := l.program
 	p.clearReports()

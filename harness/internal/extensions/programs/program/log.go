@@ -18,7 +18,8 @@ const (
 	tailLength = 100
 )
 
-// log processes a line of the program's log. The program waits meanwhile, so only lines that are shown are searched for secrets.
+// log processes a line of the program's log. It blocks the program's output while it runs, so it does the slow search for secrets only on
+// lines that will be logged or recorded.
 func (p *Program) log(line string) {
 	p.mu.Lock()
 	p.output.Add(text.WithoutEscapes(line))
@@ -35,7 +36,8 @@ func (p *Program) log(line string) {
 	}
 }
 
-// logFile returns the function that keeps the complete output of one of this instance's processes, or nil if the run keeps none.
+// logFile returns a function that appends a line to the log file for one of this instance's processes. It returns nil if the run keeps no
+// log files.
 func (p *Program) logFile(process string) func(line string) {
 	return p.Run.Logs.Lines(fmt.Sprintf("%s-%d", process, p.Number))
 }
@@ -51,7 +53,7 @@ func (p *Program) printable(line string) string {
 	return format.Text(fmt.Sprintf("%s … %s (%d bytes)", strings.ToValidUTF8(head, ""), strings.ToValidUTF8(tail, ""), n))
 }
 
-// DescribeExit says how the process has exited, and what it has printed. It blocks until its children have exited too.
+// DescribeExit returns the exit status and the output of the process. It blocks until the process and its children have exited.
 func (p *Program) DescribeExit() string { return p.Describe(p.Process().ExitStatus()) }
 
 // Describe appends the program's output to a message.
@@ -68,7 +70,7 @@ func (p *Program) Describe(what string) string {
 	return what + "; it has printed nothing, or has not flushed its output"
 }
 
-// printedLines returns the start and the end of the last process's output, as they may be shown. The caller holds p.mu.
+// printedLines returns the first and last lines of the latest process's output, shortened and without secrets. The caller holds p.mu.
 func (p *Program) printedLines() []string {
 	printed := p.output.Lines()
 	for i, line := range printed {

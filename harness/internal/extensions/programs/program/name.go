@@ -14,7 +14,7 @@ var (
 	// prefixWord matches shell keywords, and commands that only run another.
 	prefixWord = regexp.MustCompile(`^(?:while|until|do|done|if|then|elif|else|fi|exec|command|env|nohup|setsid|nice|time|timeout|stdbuf|` +
 		`sudo|run)$`)
-	// launcher matches interpreters and the like, which name a program only if no script or image follows.
+	// launcher matches interpreters and tools such as docker. Their name is used as the program's name only if no script or image follows.
 	launcher = regexp.MustCompile(`^(?:(?:ba|da|z)?sh|python[\d.]*|node|deno|bun|ruby|perl|php|lua|java|dotnet|go|cargo|uv|poetry|bundle|` +
 		`npx|docker|podman)$`)
 	// valueOption matches the options of launchers whose value is the next word.
@@ -27,8 +27,9 @@ var (
 	quoteRemover = strings.NewReplacer(`'`, "", `"`, "")
 )
 
-// NameOf returns the name of the program that a shell command starts, such as vault or client.py. Of several simple commands, it
-// prefers the last that is not setup, and among those one with exec, then one with a placeholder.
+// NameOf returns the name of the program that a shell command line starts, such as vault or client.py. If the line has several commands,
+// NameOf prefers one that uses exec, then one with a placeholder, and then any that [setupCommand] does not match. Among such commands of
+// equal rank, the last wins.
 func NameOf(line string) (name string) {
 	best := -1
 	for _, words := range shell.SimpleCommands(line) {

@@ -31,7 +31,8 @@ func namesIn(texts ...string) (names []string) {
 }
 
 var (
-	// instanceNames are the placeholders that belong to an instance of the program, and portName matches the further ports too.
+	// instanceNames are the placeholders whose values differ between instances of the program. portName matches port, port2, port3 and so
+	// on.
 	instanceNames = []string{"port", "dir", "number", "kubeconfig"}
 	portName      = regexp.MustCompile(`^port([2-9]|[1-9]\d+)?$`)
 	// defaultClusters are the clusters of the built-in scenarios.
@@ -53,7 +54,7 @@ func isFileName(name string) bool {
 	return name == "kubeconfig" || slices.Contains(fileFields, field)
 }
 
-// knownClusters returns the names that stand for a cluster: the usual ones, and those of the run.
+// knownClusters returns the names that a placeholder can use for a cluster: the default names, and the names of the run's clusters.
 func (e Exec) knownClusters() []string { return slices.Concat(defaultClusters, e.clusters) }
 
 // possibleClusters returns the names in the texts that have the form of a cluster's placeholder, each once.
@@ -66,8 +67,9 @@ func possibleClusters(texts ...string) (names []string) {
 	return names
 }
 
-// Clusters returns the clusters that the command, the variables and the files name, each once. Outside a run, a program that names no usual
-// cluster may have its own names for them, so every name in its command counts.
+// Clusters returns the clusters that placeholders in the command, the variables and the files name, without duplicates. Outside a run, the
+// names of custom clusters are not known yet. So if no default cluster is named there, every placeholder in the command that could be a
+// cluster counts as one.
 func (e Exec) Clusters() (names []string) {
 	texts := e.startTexts()
 	if e.Kubernetes {
@@ -84,7 +86,7 @@ func (e Exec) Clusters() (names []string) {
 	return nil
 }
 
-// HasFixedClusters means that the program gets its clusters through placeholders, so that they cannot change.
+// HasFixedClusters reports whether the program gets its clusters through placeholders, in which case they cannot change while it runs.
 func (e Exec) HasFixedClusters() bool { return len(e.Clusters()) > 0 }
 
 // Warning returns a line about the names in braces that look like mistyped placeholders, or "" if there are none.
@@ -108,13 +110,13 @@ func (e Exec) Warning() string {
 	return strings.Join(misses, " ")
 }
 
-// numberedPort matches the ways to number a port.
+// numberedPort matches likely spellings of a port placeholder, such as port_2 or port02.
 var numberedPort = regexp.MustCompile(`^port[_.-]?0*(\d*)$`)
 
-// nearest returns the valid name that a name is a slip of, or "". A slip is another case, one wrong letter, two swapped ones, or an unknown
-// field of a cluster.
+// nearest returns the valid name of which name is probably a typo, or "". It allows for different case, one wrong letter, two swapped
+// letters, or an unknown field of a cluster.
 func nearest(name string, valid []string) string {
-	name = strings.ToLower(name[:min(len(name), 100)]) // comparing a long one is slow
+	name = strings.ToLower(name[:min(len(name), 100)]) // the edit distance of a long name is slow to compute
 	if match := numberedPort.FindStringSubmatch(name); match != nil {
 		if port := "port" + match[1]; portName.MatchString(port) {
 			return port
@@ -184,7 +186,7 @@ func placeholderValues(inst instance, targets []cluster.Target) (map[string]stri
 	return values, nil
 }
 
-// expand returns the program with its placeholders filled in.
+// expand returns a copy of e with its placeholders filled in.
 func (e Exec) expand(inst instance, targets []cluster.Target) (Exec, error) {
 	values, err := placeholderValues(inst, targets)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 func (p *Program) pollView(ctx context.Context, e Exec) {
 	answered := func(time.Duration) {}
 	defer func() { answered(0) }()
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: func(string) { // a request begins
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: func(string) { // called at the start of each request
 		answered(0)
 		answered = p.Run.Recorder.Prompt()
 	}})
@@ -58,7 +58,7 @@ func (p *Program) recordAskExit() {
 	}
 }
 
-// AskFailingFor returns for how long Exec.Ask has exited without printing a view.
+// AskFailingFor returns how long the Exec.Ask command has kept exiting without printing a valid view.
 func (p *Program) AskFailingFor() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()

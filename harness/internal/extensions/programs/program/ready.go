@@ -27,8 +27,8 @@ func (p *Program) HasReported() bool {
 	return p.everReported
 }
 
-// WasRunning reports whether a program that others have started showed data from ClusterName in its first answer. A probe that is the view
-// has only one value to show, so it is enough that it has succeeded.
+// WasRunning reports whether an externally started program already showed data from ClusterName in its first answer. If the probe serves as
+// the view, any successful probe is enough, because a probe only succeeds if it shows the value.
 func (p *Program) WasRunning() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,12 +56,12 @@ func (l *Launch) AwaitReport(ctx context.Context) error {
 	p.mu.Lock()
 	changed, reportErr := p.changed, p.reportErr
 	p.mu.Unlock()
-	if reportErr != nil && p.Exec.View == "" { // it printed a bad view, and will do so again
+	if reportErr != nil && p.Exec.View == "" { // a program that printed an invalid view would only repeat it
 		return reportErr
 	}
 	select {
 	case <-changed:
-	case <-time.After(p.Run.Timing().Observe): // what it has said may be enough by then
+	case <-time.After(p.Run.Timing().Observe): // HasData also depends on how much time has passed
 	case <-ctx.Done():
 	case <-l.ended:
 		return &EarlyExitError{p.DescribeExit()}
@@ -69,8 +69,8 @@ func (l *Launch) AwaitReport(ctx context.Context) error {
 	return nil
 }
 
-// NoDataError says what the program has failed to show in its time to start; nil if nothing. suffix continues the sentence that it has
-// shown no view.
+// NoDataError returns an error that describes which data the program did not show within Exec.Ready, or nil if no data is missing. suffix
+// is appended to the message "the program has shown no view of ...".
 func (l *Launch) NoDataError(suffix string) error {
 	p := l.program
 	p.mu.Lock()
@@ -85,7 +85,7 @@ func (l *Launch) NoDataError(suffix string) error {
 	why := fmt.Errorf("the program has shown no view of %s within %v%s", missing[0].Cluster, p.Exec.Ready, suffix)
 	if _, reported := p.lastReport(missing[0].Cluster); reported && !cluster.HasConstantValues(p.Workload) {
 		names := "--write"
-		if p.ClusterName != "" { // others write there
+		if p.ClusterName != "" { // on an external cluster, the harness does not write the keys
 			names = "--watches"
 		}
 		why = fmt.Errorf("the program has shown none of the keys that are written to %s, below %s, within %v: name others with %s",

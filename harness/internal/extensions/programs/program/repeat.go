@@ -13,20 +13,20 @@ import (
 
 // result is the outcome of one run of a repeated command.
 type result struct {
-	from, to time.Duration // instants of the run
-	// output is its standard output, up to supervisor.MaxOutput bytes. It may contain secrets.
+	from, to time.Duration // measured from the start of the run
+	// output is the command's standard output, up to supervisor.MaxOutput bytes. It may contain secrets.
 	output string
-	// failure says how it ended and what it printed, without secrets. Empty: it exited with status 0 in time.
+	// failure describes how the command ended and what it printed, without secrets. It is empty if the command succeeded in time.
 	failure string
-	// status is its exit status, or -1 if it did not start or did not exit in time.
+	// status is the exit status, or -1 if the command did not start or did not exit in time.
 	status int
 }
 
 // cannotRun reports whether the shell did not find the command, or could not execute it.
 func (r result) cannotRun() bool { return r.status == 126 || r.status == 127 }
 
-// repeat runs a command of e, whose placeholders are filled in, until ctx ends. Runs never overlap, and start at least an interval apart.
-// begin is called before each run. each receives every result, except that of a run which ctx cuts short.
+// repeat runs command with the directory and environment of e until ctx ends. The runs never overlap, and start at least interval apart. It
+// calls begin before each run, and passes the result to each, unless ctx ended during the run.
 func (p *Program) repeat(ctx context.Context, e Exec, command string, interval time.Duration, begin func(), each func(result)) {
 	r := commandRunner{program: p, command: command, dir: e.Dir, env: slices.Concat(p.env, e.variables()), timeout: probes.Timeout}
 	defer r.close()
@@ -47,7 +47,7 @@ type commandRunner struct {
 	program      *Program
 	command, dir string
 	env          []string
-	hosts        []string           // reached without a proxy
+	hosts        []string // hosts that the command must reach without an HTTP proxy
 	timeout      time.Duration      // of one run
 	runner       *supervisor.Runner // nil before the first run, and after an error
 }
@@ -64,7 +64,8 @@ func (r *commandRunner) run(ctx context.Context, begin func()) result {
 	if begin(); err == nil {
 		answered := p.Run.Recorder.Prompt()
 		ran, err = r.runner.Run(ctx, r.timeout)
-		answered(p.Run.Timing().Heartbeat) // a service may finish its work after it has answered
+		// The program may still be working on the request after it has answered, so its traffic counts as prompted for one more heartbeat.
+		answered(p.Run.Timing().Heartbeat)
 		if err != nil {
 			r.runner.Close()
 		}
@@ -81,7 +82,7 @@ func (r *commandRunner) close() {
 	}
 }
 
-// failure says how a run failed, with the first lines that it printed. It is empty if the run succeeded.
+// failure describes how a command failed, and quotes the first lines of its output. It returns "" if the command succeeded.
 func (p *Program) failure(r supervisor.Result, timeout time.Duration) string {
 	if r.Status == 0 {
 		return ""
@@ -100,7 +101,7 @@ func (p *Program) failure(r supervisor.Result, timeout time.Duration) string {
 // failureLines is how many lines of a failed command's output are kept.
 const failureLines = 10
 
-// excerpt returns a command's output as it may be shown, on one short line.
+// excerpt returns a command's output on one short line, without secrets.
 func (p *Program) excerpt(output string) string {
 	return strings.Join(strings.Fields(p.printable(output)), " ")
 }

@@ -18,9 +18,9 @@ import (
 // SetupTimeout is how long Exec.Setup may take, unless Exec.Ready is longer.
 const SetupTimeout = 2 * time.Minute
 
-// RunSetup runs Exec.Setup with the control targets, and blocks until all of its processes are gone. It is called before Launch, which
-// writes the files that hold endpoints again. The error quotes the command's output. ended is called before that output is used, and
-// may add to Values.
+// RunSetup runs Exec.Setup against the control targets, and blocks until all of its processes are gone. It must be called before Launch,
+// which rewrites the files with the program's own endpoints. The error quotes the command's output. RunSetup calls ended before it uses
+// that output, so that ended can add secrets to p.Values.
 func (p *Program) RunSetup(ctx context.Context, control []cluster.Target, ended func()) error {
 	if why := p.Exec.unreachableReason(p.Exec.Setup, control); why != "" {
 		return run.SkipError("the setup command cannot be run: " + why)
@@ -65,7 +65,8 @@ func (p *Program) RunSetup(ctx context.Context, control []cluster.Target, ended 
 	return nil
 }
 
-// hostsOf returns the hosts of the endpoints, each once. Those of a control target are the members' own, which an engine's user may choose.
+// hostsOf returns the distinct hosts of the targets' endpoints. They need not be loopback addresses, because a control target uses the
+// members' real addresses, which the user may have chosen.
 func hostsOf(targets []cluster.Target) (hosts []string) {
 	for _, target := range targets {
 		for _, endpoint := range target.Endpoints {
@@ -78,7 +79,7 @@ func hostsOf(targets []cluster.Target) (hosts []string) {
 	return hosts
 }
 
-// startSetupServer starts an API server for the setup of a controller. Those of the replicas start later, and faults can hit them.
+// startSetupServer starts a temporary API server for a controller's setup command. The replicas' own API servers do not exist yet.
 func (p *Program) startSetupServer(ctx context.Context, control []cluster.Target) (*kube.Server, error) {
 	settings, err := p.apiServerSettings("setup", control)
 	if err != nil {

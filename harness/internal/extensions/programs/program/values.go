@@ -19,7 +19,7 @@ var (
 	word       = regexp.MustCompile(`[\w.-]+`)
 )
 
-// CheckTemplates returns an error unless the values of all keys can be told apart in a probe's output.
+// CheckTemplates returns an error if the values of two keys would look the same in a probe's output.
 func CheckTemplates(templates []cluster.Template) error {
 	keys := map[string]string{} // by the word around {n}
 	for _, t := range templates {
@@ -35,8 +35,8 @@ func CheckTemplates(templates []cluster.Template) error {
 	return nil
 }
 
-// findValue returns the value of a key in a probe's output, out of the first writes of its template; empty if there is none. The error says
-// that the output is ambiguous.
+// findValue returns the value of t's key that appears in a probe's output, or "" if there is none. It considers only the first writes
+// values that the template generates. It returns an error if the output is ambiguous.
 func findValue(t cluster.Template, output string, writes int) (string, error) {
 	if cluster.HasID(t) {
 		if i := cluster.NewestID(t, output, writes); i >= 0 {
@@ -54,8 +54,9 @@ func findValue(t cluster.Template, output string, writes int) (string, error) {
 	return "", nil
 }
 
-// findListing returns which values of a key an output lists side by side: each once, and with the same text between them. In any other
-// form, such as a current value and a history, or lines with times, the output says more than that the key has these values.
+// findListing returns the values of a key that the output shows as a plain list, in which each value appears once and the separators are
+// all the same. It returns an empty listing for any other form, such as a current value followed by a history, because such output does not
+// imply that the program considers all of the values current.
 func findListing(t cluster.Template, output string, writes int) delivery.Listing {
 	ids := cluster.FindIDs(t, output, writes)
 	if len(ids) == 0 || !cluster.HasID(t) {
@@ -72,7 +73,8 @@ func findListing(t cluster.Template, output string, writes int) delivery.Listing
 	return list
 }
 
-// findCounterValues returns the first two different values of {n} in the output. Each stands in the same word as in the template.
+// findCounterValues returns up to two different values of {n} that appear in the output. A number counts only if it is part of the same
+// word as in the template: for the template 10.0.0.{n}, the word 10.0.0.7 yields 7, and a lone 7 yields nothing.
 func findCounterValues(t cluster.Template, output string) (found []int) {
 	around := numberWord.FindStringSubmatch(t.Value)
 	for len(found) < 2 {

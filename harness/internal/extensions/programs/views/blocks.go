@@ -6,23 +6,26 @@ import (
 	"time"
 )
 
-// BufferDetector notices a program that does not flush its lines. They arrive when its buffer is full, many at once, and never one alone.
+// BufferDetector detects a program that does not flush its output. Such a program's lines arrive many at a time when its buffer is full,
+// and never singly.
 type BufferDetector struct {
 	last    time.Time // the time of the previous read
 	blocks  int
-	flushes bool // a line has come alone
+	flushes bool // a read has returned exactly one line
 }
 
 // NewBufferDetector returns a detector for a program that starts now.
 func NewBufferDetector(now time.Time) *BufferDetector { return &BufferDetector{last: now} }
 
-// The smallest common buffer (4096 bytes minus a line), and how many lines a flushing program may print at once: one per cluster.
+// minBlockSize is the smallest common output buffer, 4096 bytes, minus one line. maxLinesAtOnce is how many lines may arrive together from
+// a program that does flush, since it may print one for each cluster.
 const (
 	minBlockSize   = 3500
 	maxLinesAtOnce = 3
 )
 
-// Read processes one chunk of output. It returns an error if buffering makes the program's views older than calm.
+// Read processes one chunk of output. It returns an error if the program seems to buffer its output for longer than calm, the steady-state
+// staleness limit.
 func (b *BufferDetector) Read(now time.Time, read []byte, calm time.Duration) error {
 	silent, lines := now.Sub(b.last), bytes.Count(read, []byte("\n"))
 	b.last = now

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Normalize returns the form in which the value of a key is compared. A program that reads JSON may re-encode it with different spacing,
-// escapes and field order, and 1.0 for 1. Other text is compared byte by byte, and so is a number outside of objects and lists, since it
-// may be a version.
+// Normalize returns the canonical form of a key's value, for comparison. A program that parses JSON may re-encode it with different
+// spacing, escapes or field order, or write 1.0 for 1, so those differences are removed. Text that is not JSON stays as it is. So does a
+// bare number, since it may be a version such as 1.10.
 func Normalize(text string) string {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
@@ -25,7 +25,7 @@ func Normalize(text string) string {
 		data = normalizeNumbers(data)
 	}
 	var written bytes.Buffer
-	encoder := json.NewEncoder(&written) // which sorts the fields
+	encoder := json.NewEncoder(&written) // the encoder sorts the fields of objects
 	encoder.SetEscapeHTML(false)
 	if encoder.Encode(data) != nil {
 		return text

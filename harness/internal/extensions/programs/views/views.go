@@ -1,4 +1,5 @@
-// Package views defines the format in which a manager in any language reports its state, and fetches it from a URL.
+// Package views defines the JSON format in which a manager in any language reports its state, and fetches such reports from a URL. Begin
+// reading at [Views].
 package views
 
 import (
@@ -19,10 +20,11 @@ import (
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-// Format is the name of the format. A view may name it; another name is an error.
+// Format identifies the format of views. A view may omit the format, but must not name a different one.
 const Format = "stormwatch.view/1"
 
-// Views is what a manager in any language believes now, as JSON: at its --view URL, or as a line of its standard output.
+// Views is a manager's report of what it believes its clusters contain. The manager serves it as JSON at its --view URL, or prints it as
+// one line of standard output.
 type Views struct {
 	// Format is "stormwatch.view/1", or empty.
 	Format string `json:"format,omitempty"`
@@ -36,18 +38,18 @@ type Cluster struct {
 	Cluster string `json:"cluster"`
 	// Revision is the etcd revision that the view is based on: it shows every update up to it. Zero or omitted: unknown.
 	Revision int64 `json:"revision,omitempty"`
-	// Facts are the facts by kind and name, as the workload spells them.
+	// Facts are the entries of the view, by kind and name. The workload defines the kinds and names.
 	Facts map[string]map[string]string `json:"facts,omitempty"`
 	// Keys are the keys and values of the workload's prefixes, for a manager that mirrors them as they are. The harness derives facts from
 	// them.
 	Keys map[string]string `json:"keys,omitempty"`
 	// Owns are the names of the locks that the manager holds now: it acts as their owner.
 	Owns []string `json:"owns,omitempty"`
-	// Keeps are its own keys that must exist in the cluster now, such as a registration under a lease.
+	// Keeps are the manager's own keys that must exist in the cluster now, such as a registration under a lease.
 	Keeps []string `json:"keeps,omitempty"`
-	// Healthy says whether the manager considers its view up to date. Omitted or null: it does not know.
+	// Healthy is whether the manager considers its view up to date. It is omitted or null if the manager does not know.
 	Healthy *bool `json:"healthy,omitempty"`
-	// Error is the last error of the cluster. Empty: there was none.
+	// Error is the manager's last error for this cluster, if any.
 	Error string `json:"error,omitempty"`
 }
 
@@ -59,7 +61,7 @@ func (c *Cluster) UnmarshalJSON(text []byte) (err error) {
 		Revision json.Number `json:"revision"`
 	}{plain: (*plain)(c)}
 	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields() // a mistyped field would be a view that never changes
+	decoder.DisallowUnknownFields() // otherwise a mistyped field would look like a view that never changes
 	if err = decoder.Decode(&read); err == nil && read.Revision != "" {
 		c.Revision, err = read.Revision.Int64()
 	}
@@ -69,7 +71,7 @@ func (c *Cluster) UnmarshalJSON(text []byte) (err error) {
 // maxViewSize is how large a view may be.
 const maxViewSize = 16 << 20
 
-// Read reads a view.
+// Read decodes and validates one report.
 func Read(r io.Reader) (Views, error) {
 	var v Views
 	decoder := json.NewDecoder(io.LimitReader(r, maxViewSize))
@@ -88,8 +90,9 @@ func Read(r io.Reader) (Views, error) {
 	return v, nil
 }
 
-// IsView reports whether a line that a program prints is a view, or meant to be one, and not its log: it names the format, or its clusters
-// are a list of objects. A log may have an empty list too, so a line without any cluster is a view only if it is valid.
+// IsView reports whether a line of a program's output is meant to be a view, and not a log line. That is the case if the line is a JSON
+// object whose format begins with "stormwatch", or whose clusters are a list of objects. A log line may have an empty list of clusters too,
+// so a line without any cluster counts only if it is a valid view.
 func IsView(line string) bool {
 	var fields struct{ Format, Clusters json.RawMessage }
 	if !strings.HasPrefix(line, "{") || json.Unmarshal([]byte(line), &fields) != nil {
@@ -109,7 +112,7 @@ func IsView(line string) bool {
 	return slices.ContainsFunc(clusters, func(c *struct{}) bool { return c != nil })
 }
 
-// Of finds the view of a cluster.
+// Of returns the view of the named cluster, and whether there is one.
 func (v Views) Of(cluster string) (Cluster, bool) {
 	i := slices.IndexFunc(v.Clusters, func(c Cluster) bool { return c.Cluster == cluster })
 	if i < 0 {
@@ -118,8 +121,8 @@ func (v Views) Of(cluster string) (Cluster, bool) {
 	return v.Clusters[i], true
 }
 
-// Known returns the facts of a view for a workload with these kinds; of derives facts from keys. It returns nil if the view has neither
-// facts nor keys.
+// Known returns the entries of the view. If the view has Keys, the function of derives the entries from them. If it has Facts, each must be
+// of one of the given kinds. Known returns nil if the view has neither.
 func (c Cluster) Known(kinds []record.Kind, of func(keys map[string]string) map[record.Subject]string) (map[record.Subject]string, error) {
 	if c.Keys != nil {
 		return of(c.Keys), nil
@@ -159,7 +162,7 @@ func Poll(ctx context.Context, address string, every time.Duration, read func(io
 		},
 	}
 	defer client.CloseIdleConnections()
-	secrets := redact.SecretsOf(address) // the service may repeat them
+	secrets := redact.SecretsOf(address) // the server's response may echo the URL's secrets
 	run.Poll(ctx, every, func() {
 		if v, err := fetch(ctx, client, address, read); ctx.Err() == nil {
 			handle(v, secrets.HideError(err))
@@ -169,12 +172,12 @@ func Poll(ctx context.Context, address string, every time.Duration, read func(io
 
 func fetch(ctx context.Context, client *http.Client, address string, read func(io.Reader) (Views, error)) (Views, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
-	if err != nil { // its text may have a part of a password
+	if err != nil { // err is not returned, because it may quote part of a password
 		return Views{}, errors.New("the view: want a URL such as http://127.0.0.1:8080/view")
 	}
 	redacted := redact.Hide(address)
 	response, err := client.Do(request)
-	if failed, ok := errors.AsType[*url.Error](err); ok { // its text contains the full URL, possibly a redirect's
+	if failed, ok := errors.AsType[*url.Error](err); ok { // unwrap it, since a url.Error quotes the URL with its secrets
 		err = failed.Err
 	}
 	if err != nil {
