@@ -54,8 +54,8 @@ func (a *authority) sign(template, parent *x509.Certificate, subjectKey ed25519.
 
 func (c *Certificates) memberKey() ed25519.PrivateKey { return deriveKey(c.cluster, "member") }
 
-// deriveKey returns the key of a party in a cluster. The keys protect nothing, so they are derived from the names and use no randomness.
-// Ed25519 signatures are deterministic too, and have a fixed length.
+// deriveKey returns the private key of a named party, such as "member", in a cluster. These test keys protect nothing, so they are derived
+// from the names, which keeps runs reproducible. Ed25519 signatures are deterministic too, and have a fixed length.
 func deriveKey(cluster, party string) ed25519.PrivateKey {
 	seed := sha256.Sum256([]byte(cluster + "/" + party))
 	return ed25519.NewKeyFromSeed(seed[:])

@@ -3,7 +3,7 @@
 //	authority of the members ──► certificate of the members, in a file that etcd reads for every new connection
 //	authority of the clients ──► certificate of the clients, in their tls.Config
 //
-// Certificates are only checked when a connection is made, so changing them never affects open connections.
+// Certificates are only checked when a connection is made, so changing them never affects open connections. Start reading at [New].
 //
 // This package serves the harness. Programs and tests rarely import it.
 package certs
@@ -20,16 +20,16 @@ import (
 	"time"
 )
 
-// Certificates are the certificates of one cluster. The keys follow from the cluster's name and the times from the clock at the call, so
-// they are the same in each run of a seed in virtual time. Its methods are safe for concurrent use.
+// Certificates holds the TLS certificates of one cluster. The keys are derived from the cluster's name, and the validity periods from the
+// clock, so in virtual time the same seed always produces the same certificates. Its methods are safe for concurrent use.
 type Certificates struct {
 	files      Files
 	cluster    string
 	clientName string     // the name in the clients' certificate
-	clientCA   *authority // trusted throughout, since etcd reads its file only at startup
+	clientCA   *authority // never replaced, because etcd reads the trusted CA file only at startup
 
 	mu         sync.Mutex // guards the fields below
-	serial     int64      // of the last certificate that was issued to the members
+	serial     int64      // the serial number of the members' latest certificate
 	memberCA   *authority // signs the members' current certificates
 	generation int        // how many authorities the members have had
 	config     *tls.Config
@@ -87,16 +87,16 @@ func (c *Certificates) create(dir string) error {
 // Files returns the files of the members. Their names never change.
 func (c *Certificates) Files() Files { return c.files }
 
-// Client returns the TLS configuration with which a client reaches the members that present a certificate from the current authority. Until
-// the next Rotate it is the same pointer. The caller must not change it.
+// Client returns the TLS configuration for clients, which trusts the members' current certificate authority. It returns the same pointer
+// until the next Rotate, and the caller must not modify it.
 func (c *Certificates) Client() *tls.Config {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.config
 }
 
-// ClientFiles writes the configuration from Client to files, for a client in a separate process: its certificate, its key, and the
-// authority that it must trust. After a Rotate they have other names.
+// ClientFiles writes the configuration from Client to files, for a client in a separate process. It returns the paths of the client's
+// certificate, its key, and the authority that it must trust. Each Rotate leads to new paths.
 func (c *Certificates) ClientFiles() (certificate, key, authority string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,9 +9,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// applier delays or holds the entries that a member applies, at the apply point. etcd takes the lock of the backend's batch transaction to
-// apply an entry. While the point is on, applier holds that lock for as long as the point says, and releases it for a moment in between. So
-// an entry waits at most the delay, or as long as the hang lasts. Reads continue, as they do during a long compaction.
+// applier implements the apply failpoint, which delays or blocks the entries that a member applies. etcd needs the lock of the backend's
+// batch transaction to apply an entry. While the failpoint is on, applier repeatedly holds that lock and releases it for a moment. An entry
+// therefore waits at most for the delay, or until a hang is healed. Reads continue, as they do during a long compaction.
 type applier struct {
 	board *point.Board
 	path  point.Path
@@ -37,13 +37,14 @@ func (a *applier) release() {
 func (a *applier) run() {
 	for a.board.AwaitOn(a.done, a.path) == nil {
 		decision := a.board.Decide(a.path)
-		// We may win the mutex back once before Go hands it to the starving waiter, so an entry waits at most two holds.
+		// This goroutine may win the mutex back once before Go hands it to etcd, so an entry can wait for two holds of half the delay.
 		decision.Delay /= 2
 		a.tx.LockOutsideApply()
 		a.held.markHeld()
 		err := a.board.Hold(a.done, a.path, decision)
 		hangs := func() bool { return err == nil && a.board.Stops(a.path) }
-		for !a.held.releaseUnless(hangs) { // the point was healed and switched on again meanwhile
+		// If the failpoint was healed and then switched on again during the hold, keep the lock.
+		for !a.held.releaseUnless(hangs) {
 			err = a.board.Hold(a.done, a.path, point.Decision{Kind: point.Hang})
 		}
 		a.tx.Unlock()

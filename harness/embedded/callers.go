@@ -15,9 +15,9 @@ import (
 // serverFromHeader is the header in which rafthttp names the calling member, by its id.
 const serverFromHeader = "X-Server-From"
 
-// caller returns the member that has made a connection, as its first request names it. All requests on a connection have the same caller,
-// since every member has its own transports. rafthttp's prober measures round trips on its own connections and does not name its member;
-// nothing depends on it.
+// caller returns the name of the member that opened a peer connection, taken from a header of the first request. The returned reader
+// replays the bytes that caller consumed. One request is enough, because members do not share transports. The name is empty for rafthttp's
+// prober, which sends no such header and only measures round trips.
 func (m *member) caller(c net.Conn) (name string, in io.Reader, err error) {
 	var head bytes.Buffer
 	request, err := http.ReadRequest(bufio.NewReader(io.TeeReader(c, &head)))
@@ -31,15 +31,15 @@ func (m *member) caller(c net.Conn) (name string, in io.Reader, err error) {
 }
 
 // callerTransport carries the requests that an etcd server makes to its peers outside rafthttp (leases, versions, promotions). It adds the
-// header that names the caller, so that they pass the same link as raft messages. Without it, a member that is cut off from its peers
-// could still renew leases through them.
+// header that identifies the calling member, so that these requests suffer the same faults as raft messages. Otherwise a member that is cut
+// off from its peers could still renew leases through them.
 type callerTransport struct {
 	from string
 	base *http.Transport
 }
 
-// installCallerTransport makes the server's requests to peers name the caller. It registers a callerTransport for the protocol "http" with
-// the server's own transport, which may be done at any time.
+// installCallerTransport routes the server's HTTP requests to peers through a new callerTransport. It uses RegisterProtocol on the server's
+// own transport, which is safe while the server runs.
 func installCallerTransport(s *etcdserver.EtcdServer) (*callerTransport, error) {
 	own, err := peerTransport(s)
 	if err != nil {

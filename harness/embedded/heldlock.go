@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// heldLock reports whether a fault holds a lock of etcd, so that others can wait until it does. The lock itself is elsewhere.
+// heldLock tracks whether a fault injector currently holds one of etcd's locks, so that callers can wait until it does.
 type heldLock struct {
 	mu   sync.Mutex    // guards held
 	held chan struct{} // closed while the lock is held
@@ -21,8 +21,9 @@ func (h *heldLock) markHeld() {
 	close(h.held)
 }
 
-// releaseUnless notes that the lock is about to be released and returns true, unless stay returns true: then it returns false, and the
-// caller must keep the lock. So a caller that switched the point on and found the lock held can rely on it until the point is healed.
+// releaseUnless records that the lock is about to be released, and returns true. If stay returns true, it instead returns false, and the
+// caller must keep the lock. Both steps happen under one mutex, so whoever switches the failpoint on and then finds the lock held knows
+// that it stays held until the failpoint is healed.
 func (h *heldLock) releaseUnless(stay func() bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -16,13 +16,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// The engine runs an unmodified etcd and needs unexported fields: several in etcd and one in package sync. This file finds them. Each is
-// either safe for concurrent use or accessed under its lock. If a version of etcd has moved a field, its members do not start.
+// This file finds the unexported fields, of etcd and of package sync, that the engine needs in order to inject faults into an unmodified
+// etcd. Each field is either safe for concurrent use or accessed under its lock. If a version of etcd has moved a field, members fail to
+// start.
 
 // saveLocks are the locks that every save to a server's raft log passes, in this order.
 type saveLocks struct {
 	storage *sync.RWMutex // taken for reading
-	readers *atomic.Int32 // where storage counts its readers
+	readers *atomic.Int32 // the reader count inside the storage mutex
 	wal     **wal.WAL     // the current log; to be read while storage is held
 }
 
@@ -84,7 +85,7 @@ func (f *failingWriter) Write([]byte) (int, error) {
 	return 0, point.ErrFailed
 }
 
-// fail makes the next sync of the current log fail, and all later ones. The caller holds the lock of the log, as it does for repair.
+// fail makes the next sync of the current log fail, and all later ones. The caller holds the log's lock.
 func (l saveLocks) fail() {
 	w := l.writer()
 	if _, fails := (*w).(*failingWriter); !fails {
@@ -92,7 +93,7 @@ func (l saveLocks) fail() {
 	}
 }
 
-// repair undoes fail, unless a sync has failed since.
+// repair undoes fail, unless a write has failed in the meantime. The caller holds the log's lock.
 func (l saveLocks) repair() {
 	w := l.writer()
 	if f, fails := (*w).(*failingWriter); fails && !f.failed {

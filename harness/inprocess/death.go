@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Death notices when an etcd server exits. If its disk is full or its data is broken, etcd logs at level fatal or panic, which would end
-// the process. Here it ends the server only. The zero value is not usable; see [NewDeath].
+// Death detects that an in-process etcd server exits. When its disk is full or its data is corrupt, etcd logs at level fatal or panic,
+// which would normally end the whole process. With the logger from [Death.Logger], only that server ends. Create a Death with [NewDeath].
 type Death struct {
 	report func(cause error)
 	once   sync.Once
@@ -49,7 +49,8 @@ func (d *Death) Logger(log *zap.Logger) *zap.Logger {
 // exitHook is a [Death] as the hook that zap calls after each message at level fatal or panic.
 type exitHook Death
 
-// OnWrite ends the calling goroutine, or lets it continue if the server could not be stopped otherwise.
+// OnWrite records the server's death, and ends the goroutine that logged the message. It lets the goroutine continue if stopping the server
+// would otherwise wait for it forever.
 func (h *exitHook) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	d := (*Death)(h)
 	d.once.Do(func() {
@@ -81,8 +82,9 @@ func (d *Death) awaitRelease() {
 	}
 }
 
-// raftLoopMessages are the messages of the raft loop. It must not end, since HardStop would then wait for it forever. Nor must it continue
-// before the server has begun to stop: a single member would commit and apply entries that are not in its raft log.
+// raftLoopMessages are the fatal messages that etcd's raft loop logs. The loop's goroutine must not exit, because HardStop would wait for
+// it forever. It must pause until the server has begun to stop, or a single member would commit and apply entries that are not in its raft
+// log.
 var raftLoopMessages = map[string]bool{
 	"failed to save Raft hard state and entries": true,
 	"failed to save Raft snapshot":               true,
@@ -90,9 +92,9 @@ var raftLoopMessages = map[string]bool{
 	"failed to release Raft wal":                 true,
 }
 
-// continueMessages are the messages after which the goroutine must not end either, since HardStop waits for it, or for a lock of the
-// backend that it holds. The goroutine harms no client afterwards: the server is cut off, so its acknowledgments go nowhere. A backend
-// transaction that could not be committed is applied again after a restart, unless a later commit has moved the consistent index past it.
+// continueMessages are the fatal messages after which the logging goroutine keeps running, because HardStop waits for that goroutine or for
+// a backend lock that it holds. This cannot mislead clients, since the server is already cut off from them. A backend transaction that
+// could not be committed is applied again after a restart, unless a later commit has moved the consistent index past it.
 var continueMessages = map[string]bool{
 	"failed to close Raft storage": true,
 	"failed to commit tx":          true,
@@ -138,9 +140,9 @@ const abandonTimeout = time.Second
 // stopTimeout is how long AwaitStop waits for a server that died.
 const stopTimeout = 10 * time.Second
 
-// AwaitStop calls stop and blocks until it has returned. stopping is closed when the server has begun to stop, and has stopped applying
-// entries. If the server died, AwaitStop also closes the files of its raft log, which is in s. A server that died may be unable to stop:
-// after ten seconds AwaitStop returns an error, and stop continues in its goroutine.
+// AwaitStop calls stop, which stops the server, and waits for it to return. The channel stopping must be closed once the server has stopped
+// applying entries. If the server died, AwaitStop also closes the raft log files in s. A server that died may be unable to stop. In that
+// case AwaitStop returns an error after ten seconds, and leaves stop running.
 func (d *Death) AwaitStop(stop func(), stopping <-chan struct{}, s serverstorage.Storage) error {
 	stopped := make(chan struct{})
 	go func() {

@@ -9,9 +9,9 @@ import (
 	"go.etcd.io/etcd/api/v3/version"
 )
 
-// Field returns a pointer to an unexported field. in is a pointer to a struct, path are the names of the fields that lead to it, through
-// pointers too, and T is the type that it must have. seam says what the field is needed for; the error names it if etcd has moved or
-// changed the field.
+// Field returns a pointer to an unexported field of type T. It starts at in, which points to a struct, and follows the field names in path,
+// dereferencing pointers on the way. If etcd has moved or changed the field, the error includes seam, a short description of what the field
+// is needed for.
 func Field[T any](seam string, in any, path ...string) (*T, error) {
 	v := reflect.ValueOf(in)
 	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
@@ -34,7 +34,7 @@ func Field[T any](seam string, in any, path ...string) (*T, error) {
 	return (*T)(unsafe.Pointer(v.UnsafeAddr())), nil
 }
 
-// Missing returns the error for a field or variable that this version of etcd does not have where seam needs it.
+// Missing returns the error for a private field or variable that this version of etcd lacks. seam describes what it is needed for.
 func Missing(seam, what string) error {
 	return fmt.Errorf("etcd v%s moved something: %s; the seam %q must be found again", version.Version, what, seam)
 }

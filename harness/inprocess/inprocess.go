@@ -1,11 +1,12 @@
-// Package inprocess is shared by the engines that run etcd's server in this process. It reads unexported fields, calls a server without a
-// network, and keeps the process alive when a server exits.
+// Package inprocess is shared by the engines that run etcd's server in this process. [Server] calls a server without a network, [Death]
+// keeps the process alive when a server exits, and [Field] reaches a server's unexported fields.
 //
 // This package serves the harness. Programs and tests rarely import it.
 package inprocess
 
 import "sync"
 
-// Variables guards the process-wide variables of etcd, gRPC and Go that a virtual world changes. A virtual world holds it for writing. An
-// embedded cluster, which needs the original values, holds it for reading. Never wait for it, since the holder may belong to the same test.
+// Variables guards the process-wide variables of etcd, gRPC and Go that the virtual engine changes. A virtual run holds the lock for
+// writing. An embedded cluster needs the original values, so it holds the lock for reading. Use only TryLock and TryRLock: the holder may
+// belong to the same test, and waiting would deadlock.
 var Variables sync.RWMutex

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// queuedWatches gives watch streams the send buffer that a connection has and etcd's adapter lacks. clientv3 does not receive while it
-// sends, so without one, it and the server block each other when many watches end at once.
+// queuedWatches adds a send buffer to in-process watch streams. A network connection has such a buffer, but etcd's adapter does not.
+// clientv3 does not receive while it sends, so without a buffer the client and the server deadlock when many watches end at once.
 type queuedWatches struct{ pb.WatchClient }
 
 func (w queuedWatches) Watch(ctx context.Context, options ...grpc.CallOption) (pb.Watch_WatchClient, error) {
@@ -34,7 +34,7 @@ func (s *queuedStream) Send(request *pb.WatchRequest) error {
 		if previous != nil {
 			<-previous
 		}
-		_ = s.Watch_WatchClient.Send(request) // it fails only if the stream has ended, which Recv reports
+		_ = s.Watch_WatchClient.Send(request) // Send fails only if the stream has ended, which Recv reports
 	}()
 	return nil
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
-// Switch is a switch that was switched on without the board: by GO_FAILPOINTS, failpoint's HTTP handler, or failpoint.Enable. Cluster,
-// Member and Name are the parts of its path; the last of them are empty if the path is too short.
+// Switch is a failpoint that was enabled externally: by GO_FAILPOINTS, failpoint's HTTP handler, or failpoint.Enable. Cluster, Member and
+// Name are the parts of its path. Parts that the path lacks are empty.
 type Switch struct {
 	Path    Path
 	Cluster string
@@ -25,18 +25,18 @@ type Switch struct {
 
 func (s Switch) String() string { return string(s.Path) + "=" + s.Terms }
 
-// Decisions returns the decisions that the switch can yield; none if its terms cannot be parsed.
+// Decisions returns the decisions other than Pass that the terms can produce. It returns none if the terms cannot be parsed.
 func (s Switch) Decisions() []Decision {
 	all, _ := parseTerms(s.Terms)
 	return slices.DeleteFunc(all, func(d Decision) bool { return d.Kind == Pass })
 }
 
-// Outside returns the switches of the board's namespace that are on and were not thrown by the board, sorted by path.
+// Outside returns the failpoints under the board's path prefix that were enabled externally, sorted by path.
 func (b *Board) Outside() []Switch {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var outside []Switch
-	for _, path := range failpoint.List() { // sorted
+	for _, path := range failpoint.List() { // List returns the paths sorted
 		rest, ours := strings.CutPrefix(path, b.namespace.prefix())
 		if !ours || b.namespace == 1 && inOtherNamespace(rest) {
 			continue
@@ -46,10 +46,11 @@ func (b *Board) Outside() []Switch {
 			if stack[0].board != nil {
 				continue
 			}
-			terms, err = stack[0].terms, nil // the board has thrown the switch too, and will restore these terms
+			// The board has overridden the external terms, and will restore them later.
+			terms, err = stack[0].terms, nil
 		}
 		if err != nil {
-			continue // off
+			continue // the failpoint is disabled
 		}
 		outside = append(outside, parseSwitch(Path(path), rest, terms))
 	}
@@ -65,8 +66,8 @@ func parseSwitch(p Path, rest, terms string) Switch {
 	return s
 }
 
-// CheckSwitch validates a switch that is about to be set from outside. It returns an error if the terms are not allowed, or if the switch
-// would have no effect on these clusters; see [Board.CheckOutside].
+// CheckSwitch validates a failpoint that is about to be enabled externally. It returns an error if the terms are not allowed, or if the
+// failpoint would have no effect on the given clusters; see [Board.CheckOutside].
 func (b *Board) CheckSwitch(p Path, terms string, clusters map[string][]string) error {
 	rest, ours := strings.CutPrefix(string(p), b.namespace.prefix())
 	if !ours {
@@ -79,16 +80,16 @@ func (b *Board) CheckSwitch(p Path, terms string, clusters map[string][]string) 
 	return nil
 }
 
-// inOtherNamespace reports whether a path without its root belongs to another board's namespace.
+// inOtherNamespace reports whether rest, a path without "stormwatch/", begins with a number and so belongs to another board.
 func inOtherNamespace(rest string) bool {
 	number, _, _ := strings.Cut(rest, "/")
 	_, err := strconv.Atoi(number)
 	return err == nil
 }
 
-// CheckOutside returns an error for each switch of [Board.Outside] that has no effect in a world of these clusters, because there is no
-// such cluster, member or point, or because the point does not support the terms. So it does for a misspelt first part of a path. clusters
-// maps each cluster to its members' names. The error suggests the nearest names.
+// CheckOutside returns an error for each externally enabled failpoint that can have no effect. That is the case if its cluster, member or
+// name does not exist, if it does not support its terms, or if the "stormwatch/" prefix is misspelled. clusters maps each cluster to its
+// members' names. The error suggests the closest valid names.
 func (b *Board) CheckOutside(clusters map[string][]string) error {
 	var errs []error
 	for _, s := range b.Outside() {
@@ -105,8 +106,8 @@ func (b *Board) CheckOutside(clusters map[string][]string) error {
 	return errors.Join(errs...)
 }
 
-// intendedPath corrects the path of a member's point whose first part is wrong or missing. It is empty for any other path, since the client
-// may have failpoints of its own.
+// intendedPath returns the corrected path if path names a member's failpoint but has a wrong or missing "stormwatch/" prefix. For any other
+// path it returns "", because the manager may have failpoints of its own.
 func intendedPath(path string, clusters map[string][]string) string {
 	prefix := namespace(1).prefix()
 	if strings.HasPrefix(path, prefix) {

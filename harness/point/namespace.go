@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// namespace is the common prefix of all paths of one board, so that two worlds in one process never share a switch. The first open board
-// has plain paths (stormwatch/alpha/m1/wal-save), which a user of GO_FAILPOINTS can know beforehand. A second board at the same time has
-// stormwatch/2/alpha/m1/wal-save, the next stormwatch/3/…. The names of clusters begin with a letter, so no path is ambiguous.
+// namespace numbers the boards of a process, so that concurrent runs never share a failpoint. The first open board has plain paths, such as
+// stormwatch/alpha/m1/wal-save, which a user can put into GO_FAILPOINTS. A second board has stormwatch/2/alpha/m1/wal-save, and so on.
+// Cluster names begin with a letter, so no path is ambiguous.
 type namespace int
 
 const root = "stormwatch/"

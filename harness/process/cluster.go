@@ -42,16 +42,16 @@ func (e Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (en
 type cluster struct {
 	members.Cluster[*member]
 	engine Engine
-	// binary is the etcd that members start.
+	// binary is the path of the etcd executable that a member runs the next time it starts.
 	binary atomic.Pointer[string]
-	// root holds the certificates that identify the harness as the user root, nil without authentication. With a password it would have to
-	// log in, which is a write, and hangs when the cluster does.
+	// root holds the certificates that identify the harness as the user root. It is nil without authentication. The harness avoids a
+	// password, because logging in is a write, which would hang whenever the cluster does.
 	root *certs.Certificates
 	// interceptErr is the reason why members' syncs cannot be intercepted, or nil if they can.
 	interceptErr atomic.Pointer[error]
 }
 
-// Supports reports whether the engine has the fault point: all of them, if the members' syncs can be intercepted.
+// Supports reports whether the failpoint n is available. The wal-save and apply failpoints require that fsync calls can be intercepted.
 func (c *cluster) Supports(n point.Name) bool { return c.Cluster.Supports(n) && c.Lacks(n) == nil }
 
 // Lacks returns why a fault point is unavailable on this machine, or nil if it is available.
@@ -62,7 +62,8 @@ func (c *cluster) Lacks(n point.Name) error {
 	return nil
 }
 
-// InForce blocks until all syncs let through before the switch have finished. All other code evaluates its point on each use.
+// InForce blocks until a failpoint that was switched on has taken effect. Only wal-save and apply need any time for that; see
+// syncHandler.awaitEffect.
 func (c *cluster) InForce(_ context.Context, name string, n point.Name) error {
 	m, err := c.Member(name)
 	if err != nil || n != point.WALSave && n != point.Apply {
@@ -76,7 +77,7 @@ func (c *cluster) InForce(_ context.Context, name string, n point.Name) error {
 	return nil
 }
 
-// Version finds a version that the members can be upgraded to, which must be built.
+// Version resolves the version that the members are to be upgraded to. It returns an error if that version has not been built.
 func (c *cluster) Version(wanted string) (string, error) {
 	store, err := binaries.UserStore()
 	if err != nil {
@@ -93,17 +94,17 @@ func (c *cluster) Version(wanted string) (string, error) {
 
 // Upgrade makes the members that start from now on run another version.
 func (c *cluster) Upgrade(version string) {
-	store, _ := binaries.UserStore() // Version has found it there
+	store, _ := binaries.UserStore() // Version has already opened the store without an error
 	binary := store.Path(version)
 	c.binary.Store(&binary)
 }
 
-// Doors opens addresses of the members for a manager in a separate process; see [sockets.ManagerEndpoints].
+// Doors returns a function that opens a member's endpoint for a manager in a separate process; see [sockets.ManagerEndpoints].
 func (c *cluster) Doors(manager int) func(member string) (url string, err error) {
 	return sockets.ManagerEndpoints(&c.Cluster, manager, proxies)
 }
 
-// BalancerDoors opens addresses of the members for a manager's load balancer; see [sockets.BalancerEndpoints].
+// BalancerDoors returns a function that opens a member's endpoint for a manager's load balancer; see [sockets.BalancerEndpoints].
 func (c *cluster) BalancerDoors(manager int, onBypass func()) sockets.BalancerFunc {
 	return sockets.BalancerEndpoints(&c.Cluster, manager, proxies, onBypass)
 }

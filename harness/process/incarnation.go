@@ -35,7 +35,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
-// incarnation is a member from one start to the next stop.
+// incarnation is one lifetime of a member's etcd process, from a start to the next stop.
 type incarnation struct {
 	member    *member
 	process   *disk.Process
@@ -48,7 +48,7 @@ type incarnation struct {
 	status  atomic.Pointer[engine.Status]
 	ready   chan struct{} // closed when etcd serves
 	killed  atomic.Bool
-	// alive ends with the process; wg is done when the rest of the incarnation has ended.
+	// alive is canceled when the process ends. wg tracks the incarnation's goroutines.
 	alive context.Context
 	wg    sync.WaitGroup
 }
@@ -81,7 +81,7 @@ func (m *member) startProcess() (r *incarnation, err error) {
 	output := supervisor.NewLineWriter(r.log.handleLine)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, output, output
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }), m.etcdEnv()...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // it dies with this process
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // etcd is killed if the harness dies
 	if r.process, err = disk.Start(cmd); err != nil {
 		r.grpcProxy.Close()
 		return nil, errors.Join(fmt.Errorf("start etcd: %w", err), r.workDir.Close())
@@ -136,10 +136,10 @@ func (m *member) etcdEnv() []string {
 		"ETCD_INITIAL_CLUSTER_TOKEN=" + m.Cluster,
 		fmt.Sprintf("ETCD_HEARTBEAT_INTERVAL=%d", m.Env.Timing.Heartbeat.Milliseconds()),
 		fmt.Sprintf("ETCD_ELECTION_TIMEOUT=%d", m.Env.Timing.Election.Milliseconds()),
-		// Each entry is synced to the database, so that a hang there holds the next entry rather than only the last 100 ms batch.
+		// Sync the database after every entry, so that a hung sync blocks the very next entry. By default etcd batches for 100 ms.
 		"ETCD_BACKEND_BATCH_LIMIT=1",
 		fmt.Sprintf("ETCD_BCRYPT_COST=%d", members.BcryptCost), "ETCD_LOGGER=zap", "ETCD_LOG_OUTPUTS=stderr",
-		"ETCD_UNSUPPORTED_ARCH=" + runtime.GOARCH, // etcd 3.4 asks for it on arm64
+		"ETCD_UNSUPPORTED_ARCH=" + runtime.GOARCH, // etcd 3.4 refuses to start on arm64 without this
 	}, more...)
 }
 
@@ -150,7 +150,8 @@ func (i *incarnation) dialer(socket string) func(context.Context, string) (net.C
 		if err != nil {
 			return nil, err
 		}
-		// gRPC may dial after the stop. The directory stays open meanwhile, or the path would lead to another one.
+		// gRPC may still dial after the member has stopped. Control keeps the directory's descriptor open during the dial, so that the path
+		// cannot refer to a reused descriptor.
 		if ended := home.Control(func(fd uintptr) {
 			conn, err = (&net.Dialer{}).DialContext(ctx, "unix", shortPath(fd, socket))
 		}); ended != nil {
@@ -193,9 +194,9 @@ func (m *member) clientSockets() []string {
 	return []string{clientSocket, rootSocket}
 }
 
-// swapSockets gives the gRPC proxy the names of etcd's client sockets as soon as etcd listens there, and then closes swapped. So the
-// gateway in etcd calls the proxy, and passes the fault points. It calls once etcd has opened its data, which takes syncs, and those wait
-// for swapped.
+// swapSockets waits until etcd listens on its client sockets, renames them, and moves the gRPC proxy's sockets to the original names. Then
+// it closes swapped. etcd's JSON gateway dials the original names, so its calls go through the proxy and its failpoints. The gateway cannot
+// dial too early, because etcd first opens its data, and the syncs for that are held until swapped is closed.
 func (i *incarnation) swapSockets(swapped chan struct{}) {
 	defer close(swapped)
 	for _, socket := range i.member.clientSockets() {
@@ -215,7 +216,7 @@ func (i *incarnation) pollUntil(cond func() bool) bool {
 	return run.PollUntil(i.alive, 2*time.Millisecond, cond) == nil
 }
 
-// direct makes the client that bypasses the links.
+// direct creates the harness's own client, which connects straight to etcd's socket and so bypasses network faults.
 func (i *incarnation) direct() (engine.Direct, error) {
 	socket, config := etcdPrefix+clientSocket, clientv3.Config{Endpoints: []string{"http://" + i.member.Name}, Logger: zap.NewNop()}
 	if root := i.member.cluster.root; root != nil {
@@ -230,8 +231,8 @@ func (i *incarnation) direct() (engine.Direct, error) {
 	return engine.Direct{Client: c, Leases: pb.NewLeaseClient(conn), Maintenance: pb.NewMaintenanceClient(conn)}, nil
 }
 
-// pollStatus asks etcd for its status until it has ended. While it does not answer, as when the sync of its database hangs, the last answer
-// stays valid.
+// pollStatus polls etcd's status until the process ends. While etcd does not respond, for example because a database sync hangs, the last
+// status is kept.
 func (i *incarnation) pollStatus() {
 	timing := i.member.Env.Timing
 	run.Poll(i.alive, timing.Heartbeat, func() {
@@ -250,8 +251,9 @@ func (i *incarnation) pollStatus() {
 	})
 }
 
-// openToPeers lets peers reach etcd once it answers them. It listens earlier, and founding members ask one another for up to 1.5 s whether
-// the cluster exists already: members that start together would wait for each other.
+// openToPeers lets peers connect to this member once its etcd responds to peer requests. etcd listens before it can respond, and each
+// founding member spends up to 1.5 s checking with the others whether the cluster already exists. If peers could connect earlier, members
+// that start together would wait for each other.
 func (i *incarnation) openToPeers() {
 	client := http.Client{Timeout: i.member.Env.Timing.Election, Transport: &http.Transport{
 		DisableKeepAlives: true,
@@ -283,7 +285,7 @@ func (i *incarnation) stop() {
 	i.syncs.wait()
 	i.grpcProxy.Close()
 	if i.server.Direct.Client != nil {
-		_ = i.server.Direct.Close() // the error only means that its context has ended
+		_ = i.server.Direct.Close() // Close only returns the error of the client's canceled context
 	}
 	_ = i.workDir.Close()
 }

@@ -8,8 +8,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// commitInterval is how often a member flushes its write buffer to bbolt. With etcd's 100 ms, nearly every write of a workload pays for a
-// commit of its own. Reads include the buffer, and a stop, a snapshot or a compaction flushes it, so only the database's size lags.
+// commitInterval is how often a member flushes its write buffer to bbolt. With etcd's default of 100 ms, nearly every write of a workload
+// would cost a separate bbolt commit. The longer interval only makes the reported database size lag, because reads include the buffer, and
+// a stop, a snapshot or a compaction flushes it.
 const commitInterval = 5 * time.Second
 
 // commit flushes the write buffer now.
@@ -19,7 +20,7 @@ func (i *incarnation) commit() {
 	}
 }
 
-// commitBeforeStatus is an interceptor that keeps clients from seeing the size lag.
+// commitBeforeStatus is an interceptor that flushes the write buffer before a Status call, so that the reported database size is current.
 func (i *incarnation) commitBeforeStatus(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	if _, isStatus := req.(*pb.StatusRequest); isStatus {
 		i.commit()

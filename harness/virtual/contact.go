@@ -7,9 +7,9 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/rafthttp"
 )
 
-// contact says since when a server has been connected to a peer. rafthttp sends its own heartbeats on its connections, so that even two
-// followers, which have no raft messages for each other, know whether the other is up. Here no such heartbeats are sent: a peer is in
-// contact while they could reach the server.
+// contact records since when a server has been connected to a peer. The real rafthttp sends heartbeats of its own, so that even two
+// followers, which exchange no raft messages, know whether the other is up. This transport sends no such heartbeats. It treats a peer as
+// connected whenever the peer's messages could reach the server.
 type contact struct {
 	peer  *incarnation // the incarnation of the peer that the server is in contact with, nil if none
 	since time.Time

@@ -19,14 +19,13 @@ const (
 	// ballastSize is the size of a block that is kept and never touched, so that it takes address space and no memory. The garbage
 	// collector counts it as in use. It therefore waits until the heap has grown by as much again, and does not give this memory back.
 	ballastSize = 64 << 20
-	// hugeSize is how much of the heap is in huge pages, of 2 MB each. The system provides one at the first touch, instead of 512 small
-	// ones.
+	// hugeSize is how much of the heap is backed by huge pages. One page fault then maps 2 MB, instead of 512 faults for small pages.
 	hugeSize = 256 << 20
 )
 
-// prepareHeap makes the heap of this process cheap to allocate from. It does so once, outside the bubble, and keeps the ballast that it
-// returns. A system without huge pages ignores the advice. It is skipped under the race detector, which touches all allocated memory, and
-// in a replay build, whose runtime asks for huge pages itself.
+// prepareHeap makes allocation cheaper by creating a ballast and enabling huge pages. It runs once, outside the bubble, and OnceValue keeps
+// the returned ballast alive. It does nothing under the race detector, which touches all allocated memory, or in a replay build, whose
+// runtime enables huge pages itself.
 var prepareHeap = sync.OnceValue(func() (ballast []byte) {
 	if replay.Built() {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/inprocess"
 )
 
-// logger returns the member's logger: the world's logger, which also notices the death of the server (see [inprocess.Death]) and pauses a
-// server that repeats itself (see pacer).
+// logger returns the logger for the member's server. It writes to the run's log, detects the server's death (see [inprocess.Death]), and
+// slows down one of etcd's retry loops (see pacer).
 func (m *member) logger(d *inprocess.Death) *zap.Logger {
 	pace := pacer{LevelEnabler: zapcore.WarnLevel, pause: m.Env.Timing.Heartbeat}
 	return d.Logger(m.Env.Log.Named(m.Name)).WithOptions(
@@ -21,10 +21,10 @@ func (m *member) logger(d *inprocess.Death) *zap.Logger {
 // publishFailedMessage is what etcd logs whenever a member failed to publish its name and client URLs to the cluster.
 const publishFailedMessage = "failed to publish local member to cluster through raft"
 
-// pacer makes a server pause after it failed to publish itself to the cluster. etcd tries again at once, and may fail at once again: after
-// it has restored a snapshot, for example, it believes that it lags behind until the next write. In real time this loop keeps a processor
-// busy; in virtual time it would never end, since time passes only while every goroutine waits. Its log message is the only place where we
-// can interrupt the loop.
+// pacer is a zap core that makes a server pause after it has failed to publish itself to the cluster. etcd retries at once, and may keep
+// failing, for example between restoring a snapshot and the next write. In real time that loop only keeps a processor busy. In virtual time
+// it would never end, because time passes only while every goroutine is blocked. The log message is the only place where the harness can
+// interrupt the loop.
 type pacer struct {
 	zapcore.LevelEnabler
 	pause time.Duration

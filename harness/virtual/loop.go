@@ -28,7 +28,8 @@ func newLoopDetector() loopDetector { return loopDetector{since: cputime.Used()}
 // count as a loop in the manager, nor does waiting for something outside the bubble.
 func (l *loopDetector) check(b *bubble) bool {
 	found := l.stack != ""
-	if !found && cputime.Used()-l.since < b.busyLoopLimit/5 { // checking is expensive, and little else computes this long
+	// Dumping the stacks is expensive, so wait until virtual time has stood still for a fifth of the CPU limit.
+	if !found && cputime.Used()-l.since < b.busyLoopLimit/5 {
 		return false
 	}
 	at := b.runningManagerStack()
@@ -42,7 +43,8 @@ func (l *loopDetector) check(b *bubble) bool {
 	if len(at) < len(l.stack) {
 		l.stack = at
 	}
-	if cputime.Used()-l.since >= b.busyLoopLimit { // printed like a fatal error of the Go runtime
+	// Report the loop in the format of a fatal error of the Go runtime.
+	if cputime.Used()-l.since >= b.busyLoopLimit {
 		what := fmt.Sprintf("fatal error: endless loop: the manager ran for %v without a pause, and virtual time stood still",
 			b.busyLoopLimit)
 		fmt.Fprintf(os.Stderr, "%s\n\n%s\n\n", what, strings.Replace(l.stack, "[runnable", "[running", 1))
@@ -54,7 +56,8 @@ func (l *loopDetector) check(b *bubble) bool {
 // runningManagerStack returns the shortest stack among the bubble's running and runnable goroutines. It returns "" if there are none, or if
 // any of them was not started by a manager.
 func (b *bubble) runningManagerStack() (shortest string) {
-	const debug, labels = "GODEBUG", "tracebacklabels=1" // without labels the runtime does not say what a manager has started
+	// This setting adds pprof labels to stack dumps. The labels identify the goroutines that a manager started.
+	const debug, labels = "GODEBUG", "tracebacklabels=1"
 	if set := os.Getenv(debug); !strings.Contains(set, labels) {
 		b.t.Setenv(debug, labels+","+set)
 	}

@@ -14,14 +14,15 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// refusingServer serves the addresses that are in no cluster. If their dials failed, clientv3 would retry until the caller's deadline and
-// report only that the deadline passed. So the dial succeeds, and every call returns an error that clientv3 does not retry.
+// refusingServer is the gRPC server that a client reaches when it dials an address outside every cluster. If the dial failed, clientv3
+// would retry until the caller's deadline and report only a timeout. Instead the dial succeeds, and every call returns an explanatory error
+// that clientv3 does not retry.
 type refusingServer struct {
 	once     sync.Once
 	listener *bufconn.Listener // nil until the first dial
 	server   *grpc.Server
 	serving  sync.WaitGroup
-	address  atomic.Value // the first one that was dialed
+	address  atomic.Value // the first address that was dialed
 }
 
 // dial connects to this server in place of an address.
@@ -41,13 +42,13 @@ func (s *refusingServer) serve() {
 		return status.Error(codes.FailedPrecondition, s.err().Error())
 	}))
 	s.serving.Go(func() {
-		// The first dialer's goroutine starts this one, which inherits its profiler labels. They would wrongly mark it as the manager's.
+		// This goroutine inherits the pprof labels of the first client that dialed. Clear them, or it would count as the manager's.
 		pprof.SetGoroutineLabels(context.Background())
 		_ = s.server.Serve(s.listener) // the error only means that close was called
 	})
 }
 
-// err returns an error if a client was refused: a run says nothing about code that was set up so that it cannot reach a cluster.
+// err returns an error if any client dialed an address outside every cluster. Such a client is misconfigured, so the run cannot judge it.
 func (s *refusingServer) err() error {
 	address := s.address.Load()
 	if address == nil {

@@ -7,9 +7,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/inprocess"
 )
 
-// wrapApplier makes each entry pass a gate before it is applied. It wraps the server's consistent index, which the apply loop sets before
-// each entry, without holding a lock. The field uberApply, which applies the entries, would not do: etcd replaces it whenever it restores
-// a snapshot, whereas the consistent index stays.
+// wrapApplier makes each entry pass through g before it is applied. It wraps the server's consistent index, which the apply loop sets
+// before each entry without holding a lock. Wrapping the field uberApply would not work, because etcd replaces that field whenever it
+// restores a snapshot.
 func wrapApplier(s *etcdserver.EtcdServer, g *applyGate) error {
 	field, err := inprocess.Field[cindex.ConsistentIndexer]("apply loop", s, "consistIndex")
 	if err != nil {

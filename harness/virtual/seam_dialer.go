@@ -52,8 +52,8 @@ func dialByDefault(first, last []grpc.DialOption) (restore func()) {
 //go:linkname withoutDefaults google.golang.org/grpc.newDisableGlobalDialOptions
 func withoutDefaults() grpc.DialOption
 
-// wrapDialer returns an option that replaces a connection's dialer, which may be nil, with one made from it. gRPC's options can only set
-// the dialer, so this takes one of them, and replaces its function. checkDialer must have passed.
+// wrapDialer returns a dial option that replaces a connection's dialer d, which may be nil, with wrap(d). gRPC has no option that can read
+// the current dialer, so wrapDialer takes an ordinary option and replaces the function inside it. checkDialer must have passed.
 func wrapDialer(wrap func(dialer) dialer) grpc.DialOption {
 	option := grpc.WithContextDialer(nil)
 	apply := reflect.ValueOf(option).Elem().FieldByName("f")
@@ -88,8 +88,8 @@ func checkDialer(option grpc.DialOption) error {
 	return nil
 }
 
-// checkDialVariable returns an error unless gRPC reads a variable, since a linkname that matches nothing still links. It passes credentials
-// through the variable: without them, gRPC makes no client.
+// checkDialVariable verifies that gRPC really reads a linknamed variable, because a linkname that matches nothing still links. It puts
+// credentials into the variable and creates a client, which gRPC refuses to do without credentials.
 func checkDialVariable[T any](name string, variable *[]T, credentials T) error {
 	before := *variable
 	defer func() { *variable = before }()
@@ -102,7 +102,7 @@ func checkDialVariable[T any](name string, variable *[]T, credentials T) error {
 	return conn.Close()
 }
 
-// checkGRPC returns an error for each of these variables and fields that gRPC has moved.
+// checkGRPC returns an error if gRPC has moved any of the private variables and fields that this file uses.
 func checkGRPC() error {
 	credentials := grpc.WithTransportCredentials(insecure.NewCredentials())
 	return errors.Join(

@@ -8,8 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/inprocess"
 )
 
-// replacePeerRequests replaces the round tripper of the requests that a server makes to its peers besides raft messages. etcd's own has
-// no connections yet, so it need not be closed.
+// replacePeerRequests replaces the round tripper that a server uses for requests to its peers other than raft messages. The original round
+// tripper has no connections yet, so it need not be closed.
 func replacePeerRequests(s *etcdserver.EtcdServer, ours *peerRequests) error {
 	field, err := inprocess.Field[http.RoundTripper]("requests to peers", s, "peerRt")
 	if err != nil {

@@ -28,7 +28,7 @@ func syncWatchers(store unsafe.Pointer) int
 func checkSyncWatchers(method any) error {
 	const receiverSize = int32(unsafe.Sizeof(uintptr(0)))
 	if argumentSize(func(unsafe.Pointer) int { return 0 }) != receiverSize {
-		return nil // this Go has another layout, or returns results on the stack
+		return nil // this Go version or platform lays out arguments differently, so the check cannot work
 	}
 
 	if argumentSize(method) != receiverSize {
@@ -39,7 +39,7 @@ func checkSyncWatchers(method any) error {
 
 // argumentSize returns the bytes of stack that a function was compiled to expect for its arguments.
 func argumentSize(function any) int32 {
-	type header struct{ _, _, args int32 } // of runtime._func
+	type header struct{ _, _, args int32 } // the first fields of runtime._func
 	entry := reflect.ValueOf(function).Pointer()
 	return (*header)(unsafe.Pointer(runtime.FuncForPC(entry))).args
 }

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// StuckError means that virtual time stalled, and names the goroutines that caused it: they wait for something outside the bubble, such as
-// a socket, a file or a lock, or they do not wait at all. A run that is stuck says nothing about the manager.
+// StuckError means that virtual time stopped advancing. It names the goroutines responsible, which either never block or wait for something
+// such as a real socket, a file or a mutex. A stuck run is neither a pass nor a failure of the manager.
 type StuckError struct {
-	For  time.Duration // by the wall clock
+	For  time.Duration // how long virtual time stood still, in real time
 	busy error
 }
 
@@ -16,5 +16,5 @@ func (e *StuckError) Error() string {
 	return fmt.Sprintf("virtual time has stood still for %v: %v", e.For, e.busy)
 }
 
-// Stuck is true: it marks the error as one that cannot be judged, see engine.Engine.
+// Stuck returns true, which marks the run as one that cannot be judged; see [engine.Engine].
 func (e *StuckError) Stuck() bool { return true }

@@ -13,10 +13,10 @@ import (
 // pendingCall is a call whose answer a client waits for. The zero value records nothing.
 type pendingCall struct {
 	wire *Wire
-	id   int // in the delivery log
+	id   int // the call's index in the delivery log
 }
 
-// beginCall records that a client waits for an answer. Calls for a lock are left out, since they are meant to wait.
+// beginCall records that a client has started to wait for a response. Lock and Campaign calls are ignored, because they block by design.
 func (w *Wire) beginCall(method string) pendingCall {
 	if method == v3lockpb.Lock_Lock_FullMethodName || method == v3electionpb.Election_Campaign_FullMethodName {
 		return pendingCall{}
@@ -27,7 +27,7 @@ func (w *Wire) beginCall(method string) pendingCall {
 	return call
 }
 
-// recordTarget records where a call for some keys went. It must come before end.
+// recordTarget records which member the call went to, and which keys it was for. It must be called before end.
 func (c pendingCall) recordTarget(member string, key, rangeEnd []byte) {
 	if c.wire != nil && member != "" {
 		keys := delivery.Range{Key: string(key), End: string(rangeEnd)}
@@ -41,9 +41,10 @@ func (c pendingCall) end(failed bool) {
 	}
 }
 
-// member returns the member that a call went to, given its peer, which may be nil; empty if that is unknown.
+// member returns the name of the member that a call went to, or "" if that is unknown. to is the call's gRPC peer, and may be nil.
 func (c caller) member(to *peer.Peer) string {
-	if c.conn != nil { // a program's call has come over its own connection
+	// A separate program's call arrives on a relayed connection, whose member is known.
+	if c.conn != nil {
 		return c.conn.member
 	}
 	if to == nil {

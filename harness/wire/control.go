@@ -10,8 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/link"
 )
 
-// WitnessOptions returns the control client's dial options. It reaches the members through the same links as the manager's clients, but its
-// traffic is not recorded as the manager's. Dial must return a connection on a link.
+// WitnessOptions returns the dial options of the control client, which is the harness's own etcd client. The control client suffers the
+// same network faults as the manager, but its traffic is not recorded as the manager's. w.Dial must return a [link.Conn].
 func (w *Wire) WitnessOptions() []grpc.DialOption {
 	unary := func(
 		ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,

@@ -41,7 +41,7 @@ const (
 	goAwayLength = headerLength + 8 // up to the error code
 )
 
-// scan takes the next piece of the stream.
+// scan consumes the next bytes of the connection, and calls onFrame for each frame header that they complete.
 func (s *frameScanner) scan(b []byte) {
 	for len(b) > 0 && !s.disabled {
 		if s.skip > 0 {
@@ -63,7 +63,7 @@ func (s *frameScanner) scan(b []byte) {
 	}
 }
 
-// parseHeader takes a complete header, or the beginning of a complete GOAWAY frame.
+// parseHeader parses the frame header in s.buf and calls onFrame. For a GOAWAY frame, it first waits for the error code to arrive.
 func (s *frameScanner) parseHeader() {
 	f := frame{kind: s.buf[3], flags: s.buf[4], stream: binary.BigEndian.Uint32(s.buf[5:]) &^ (1 << 31)}
 	length := int(s.buf[0])<<16 | int(s.buf[1])<<8 | int(s.buf[2])

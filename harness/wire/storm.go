@@ -13,9 +13,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// A client that sends one burst after another lets virtual time pass, but so slowly that its run would take many minutes. After this many
-// successful requests in a row, it is in a busy loop. The first two limits leave room for a client that loads or writes a large prefix
-// twice, and reads cost less to simulate. Failed requests do not count: the check of gentleness judges retries.
+// These limits detect a busy loop of successful requests. A client that sends one burst after another lets virtual time pass so slowly that
+// its run would take many minutes. The first two limits leave room for a client that reads or writes a large prefix twice. The limit for
+// reads is higher, because they are cheaper to simulate. Failed requests do not count, because the gentleness check judges retries.
 const (
 	maxReadsInRow  = 100_000
 	maxWritesInRow = 40_000 // all requests other than reads
@@ -24,11 +24,13 @@ const (
 
 // storm counts the successful requests of one kind that a client makes without a pause.
 type storm struct {
-	count    int
-	causes   int                // how many faults, reloads and connections the run had at the last request
-	leases   map[string][]int64 // by key; made only after a burst, since a map draws random numbers, which decide the order of a run
-	isLoop   bool               // a limit was reached in this run
-	nextTurn time.Duration      // when the last request that was slowed down returns
+	count  int
+	causes int // the run's total of faults, reloads and connections when the count began
+	// leases holds the leases under which each key was put. It is allocated only after a burst, because creating a map consumes the
+	// runtime's random numbers, which would change the order of events in a replay.
+	leases   map[string][]int64
+	isLoop   bool          // a limit was reached in this run
+	nextTurn time.Duration // when the last request that was slowed down returns
 }
 
 // add counts a request that directly follows a burst, and reports whether it reaches a limit. A fault, a reload or a new connection starts
@@ -64,7 +66,8 @@ func (w *Wire) paceStorm(request any) {
 		causes = len(r.Faults) + len(r.Reloads) + len(r.Connections)
 		hasManager = r.ManagerStart >= 0
 	})
-	if !hasManager { // a test of package etcdtest may send what it likes, and has its own check for floods
+	// A test that uses package etcdtest has no manager. It may send any amount, and has its own check for request floods.
+	if !hasManager {
 		return
 	}
 
@@ -81,7 +84,8 @@ func (w *Wire) paceStorm(request any) {
 	case hasPaused:
 		s.count = 0
 	case s.isLoop:
-		s.nextTurn = max(s.nextTurn, now) + burstPause // the requests take turns, however many goroutines make them
+		// Allow one request per burstPause in total, however many goroutines send them.
+		s.nextTurn = max(s.nextTurn, now) + burstPause
 		wait = s.nextTurn - now
 	case s.add(request, causes, limit):
 		s.isLoop = true
@@ -95,6 +99,7 @@ func (w *Wire) paceStorm(request any) {
 func (w *Wire) recordLoop(requests int) {
 	frames := goroutine.Callers()
 	evidence := fmt.Sprintf("a busy loop: it made %d successful requests without a pause, the last at %s", requests, goroutine.Path(frames))
-	slices.Reverse(frames) // the outermost function names the loop, whichever of its requests has reached the limit
+	// Name the loop after the outermost function, so that the name does not depend on which of its requests reached the limit.
+	slices.Reverse(frames)
 	w.Recorder.Of(1).Check(record.Expectation{Verdict: run.Crash(rule.BusyLoop, goroutine.UserFunction(frames), evidence)})
 }
