@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Drain records the objects as the first API server that answers has them.
+// Drain stops the user's workload, calls wait so that the controller can empty its queue, and then records the final objects. It lists them
+// through the first API server that answers.
 func (g *group) Drain(wait func()) {
 	for _, r := range g.replicas() {
 		r.program.Server.EndWork()
@@ -28,6 +29,8 @@ func (g *group) Drain(wait func()) {
 	}
 }
 
+// ExtendCheck keeps retrying a failed --check while the controller may still be working through its queue. If the controller is still busy
+// after [objects.DrainTimeout], the check is skipped instead of failed.
 func (g *group) ExtendCheck(result program.CheckResult, await managers.AwaitCheckFunc) (_ program.CheckResult, skip run.SkipError) {
 	limit := g.Run.Elapsed() + objects.DrainTimeout
 	for result.Failure != "" && !result.Broken {
@@ -50,6 +53,8 @@ func (g *group) ExtendCheck(result program.CheckResult, await managers.AwaitChec
 	return result, skip
 }
 
+// ProvokeStuck annotates the objects that look stuck, to make the controller reconcile them again. It then deletes a few comparable
+// objects, to see whether their finalizers are removed without an annotation.
 func (g *group) ProvokeStuck() {
 	g.provoke(record.Annotated, objects.Of(g.snapshot()).Stuck())
 	g.provoke(record.Deleted, objects.Of(g.snapshot()).Controls())
@@ -57,14 +62,15 @@ func (g *group) ProvokeStuck() {
 
 func (g *group) EndScenario() { g.history.Close() }
 
-// provoke annotates or deletes some of a controller's objects, as did says. It blocks while the controller may respond, and records what
-// has become of each.
+// provoke annotates or deletes the objects that deeds name; did is [record.Annotated] or [record.Deleted]. It waits for the controller to
+// respond, and records the resulting state of each object.
 func (g *group) provoke(did string, deeds []record.Deed) {
 	running := g.replicas()
 	if len(deeds) == 0 || len(running) == 0 {
 		return
 	}
-	// Only the leader's API server is sure to know where the objects are.
+	// Prefer the leader. An API server's proxy learns the path of a resource only from its own replica's requests, and a standby may have
+	// sent none.
 	leader := slices.IndexFunc(running, func(r *replica) bool { return len(r.program.Leases()) > 0 })
 	replica := running[max(leader, 0)]
 	ctx, cancel := context.WithTimeout(g.Run.Context, objects.ResponseTime+10*g.Run.Timing().RequestTimeout)

@@ -1,4 +1,8 @@
-// Package controller runs the replicas of a Kubernetes controller as managers, and has the faults on their writes, parents and cache.
+// Package controller runs the replicas of a Kubernetes controller as managers. It also implements the faults that fail the controller's
+// writes, delete its parent objects, and delay its cache. A parent is a top-level object that another client wrote, such as a custom
+// resource; see package writes.
+//
+// Begin reading at [Kind], and then writetraps.go.
 package controller
 
 import (
@@ -15,17 +19,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/link"
 )
 
-// Kind returns the kind of a client that is a controller.
+// Kind returns the [managers.Kind] for a Kubernetes controller.
 func Kind(e program.Exec) managers.Kind { return programs.Replicas(e, kube.LeaseKey(""), newReplica) }
 
-// group is what the replicas of a run share. It is their [managers.Reconciler].
+// group is the state that all replicas in a run share. It implements [managers.Reconciler].
 type group struct {
 	*managers.Group
 	history kube.History
 	hits    hitList
 }
 
-// replicas returns those that are running.
+// replicas returns the replicas that are running.
 func (g *group) replicas() (running []*replica) {
 	for _, m := range g.Running() {
 		running = append(running, m.Client().(*replica))
@@ -51,7 +55,7 @@ func newReplica(all *managers.Group, p *program.Program, client managers.Client)
 	return &replica{client, g, p}
 }
 
-// replicaOf returns the replica that a fault is for.
+// replicaOf returns the replica that runs as process p, or [managers.ErrNoAPIServer] if p is not a controller.
 func replicaOf(p *managers.Process) (*replica, error) {
 	r, ok := managers.ClientOf(p).(*replica)
 	if !ok || r.program.Server == nil {
@@ -71,7 +75,7 @@ func APILink(p *managers.Process) (*link.Link, error) {
 
 func (r *replica) Reconciler() managers.Reconciler { return r.group }
 
-// ExplainStart adds the fix to the error with which controller-runtime refuses to elect a leader outside a cluster.
+// ExplainStart adds advice to the error with which controller-runtime refuses to run a leader election outside a Kubernetes cluster.
 func (*replica) ExplainStart(err error) error {
 	if !strings.Contains(err.Error(), "unable to find leader election namespace") {
 		return err
@@ -81,7 +85,8 @@ func (*replica) ExplainStart(err error) error {
 	return fmt.Errorf("%w\nAdd this line to the options of ctrl.NewManager; Stormwatch sets the variable:\n  %s", err, line)
 }
 
-// FirstMember gives each replica a member of its own if it gets only one, as on the nodes of a control plane.
+// FirstMember returns the index of the etcd member that the replica's API server lists first. With --one-endpoint, each replica gets a
+// different member, as on the nodes of a real control plane.
 func (r *replica) FirstMember(c *cluster.Cluster) int {
 	if r.group.OneEndpoint {
 		return r.group.PlacedIndex(c) + r.program.Number - 1

@@ -13,10 +13,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Hit is what a fault has done, with what later faults need to choose their targets.
+// Hit records one injection of a fault into a controller, together with the details that later faults need to choose a different target.
 type Hit struct {
 	scenario.Hit
-	// parent and reconcile, its number, are zero unless it has hit a single reconcile.
+	// parent is the parent object whose reconcile the fault affected, and reconcile is the number of that reconcile. Both are zero unless
+	// the fault affected exactly one reconcile.
 	parent    *writes.Object
 	reconcile int
 }
@@ -25,13 +26,13 @@ func (h Hit) isInReconcileOf(w *writes.Write) bool {
 	return w.Reconcile != nil && h.reconcile == w.Reconcile.Number && h.parent.UID == w.Reconcile.Parent.UID
 }
 
-// hitList has the hits of a run.
+// hitList holds the [Hit] of every fault injected so far, and is safe for concurrent use.
 type hitList struct {
 	mu   sync.Mutex
 	list []Hit
 }
 
-// Hits returns what the faults on a controller's writes, parents and cache have done so far.
+// Hits returns a [Hit] for each fault that has been injected into the controller so far, including those that found no target.
 func (g *group) Hits() []Hit {
 	g.hits.mu.Lock()
 	defer g.hits.mu.Unlock()
@@ -60,7 +61,7 @@ func (g *group) addHit(h Hit) {
 	g.hits.list = append(g.hits.list, h)
 }
 
-// addMiss records that a fault has hit nothing, and returns the error with which it is left out.
+// addMiss records that a fault found no target, and returns a [run.SkipError] with the reason.
 func (g *group) addMiss(fault, target, format string, args ...any) error {
 	why := fmt.Sprintf(format, args...)
 	g.addHit(Hit{Hit: scenario.Hit{Fault: fault, Target: target, Untested: why}})
@@ -69,7 +70,8 @@ func (g *group) addMiss(fault, target, format string, args ...any) error {
 
 func (g *group) snapshot() *record.Record { return g.Run.Recorder.Until(g.Run.Elapsed()) }
 
-// reconcileTimeout is how long a fault waits for its write or event. It is also how recent a write must be to be expected again.
+// reconcileTimeout is how long a fault waits for the write or watch event that it targets. Faults only target the kinds of write that the
+// controller has made within this time, since older ones may not recur.
 const reconcileTimeout = 30 * time.Second
 
 // The names of the faults that choose their targets.
@@ -85,7 +87,7 @@ var rankings = map[string]writes.Ranking{
 	refuseRequest: writes.ForFailure, loseResponse: writes.ForFailure, killAfterWrite: writes.ForKill, deleteAfterWrite: writes.ForDeletion,
 }
 
-// needs says what a controller must do for a fault to have a target.
+// needs describes, for each fault, what a controller must have done for that fault to have a target. The texts appear in error messages.
 var needs = map[string]string{
 	refuseRequest: "changed an object", loseResponse: "changed an object", delayCache: "changed an object that it watches",
 	killAfterWrite: "made several writes for an object of another client", deleteAfterWrite: "worked for several objects of another client",
@@ -96,7 +98,8 @@ func (g *group) UntriedTargets(fault string) (targets []string) {
 	r := g.snapshot()
 	history, since, hits := writes.Of(r), r.End-reconcileTimeout, g.Hits()
 	if rank := rankings[fault]; rank != nil {
-		undisturbed := func(h *writes.History, w *writes.Write) int { // a write in response to a fault does not come again
+		// Rule out the writes that were a response to an earlier fault, since the controller will not make them again.
+		undisturbed := func(h *writes.History, w *writes.Write) int {
 			if slices.ContainsFunc(hits, func(hit Hit) bool { return hit.isInReconcileOf(w) && hit.At <= w.At }) {
 				return -1
 			}
@@ -118,12 +121,13 @@ func (g *group) UntriedTargets(fault string) (targets []string) {
 	})
 }
 
-// isWasted reports whether the user's work has deleted the parent of a hit, and with it any harm. Such a hit gets one more try.
+// isWasted reports whether the user's workload has since deleted the parent that the fault affected, and with it any evidence of damage.
+// The fault may then try the same target once more.
 func (h Hit) isWasted(now *writes.History) bool {
 	return h.reconcile > 0 && h.Fault != deleteAfterWrite && now.WasDeletedSince(h.parent)
 }
 
-// UntriedTarget returns the first of UntriedTargets for a fault on a controller.
+// UntriedTarget returns the most promising target that the fault has not tried yet in this run, or a [run.SkipError] if there is none.
 func UntriedTarget(p *managers.Process, fault string) (string, error) {
 	replica, err := replicaOf(p)
 	if err != nil {
@@ -139,7 +143,8 @@ func UntriedTarget(p *managers.Process, fault string) (string, error) {
 	return "", run.SkipError(fmt.Sprintf("the controller has not %s lately; see docs/kubernetes.md#work-for-the-controller", needs[fault]))
 }
 
-// isSpent reports whether a write is for a parent that a fault has hit already. A new reconcile of it will do if no other parents come.
+// isSpent reports whether a fault should skip w, because an earlier fault has already affected the same parent. If no new parents of that
+// resource have been created recently, a later reconcile of the same parent is acceptable.
 func (g *group) isSpent(history *writes.History, w *writes.Write) bool {
 	parent := w.Reconcile.Parent
 	othersCome := slices.ContainsFunc(history.Objects, func(o *writes.Object) bool {

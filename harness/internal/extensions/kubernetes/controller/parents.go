@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// DeleteParent deletes the oldest parent of the controller that a process is a replica of.
+// DeleteParent deletes the oldest parent object that is safe to delete; see [writes.History.Oldest]. p is any replica of the controller.
 func DeleteParent(ctx context.Context, p *managers.Process) error {
 	const fault = "DeleteParent"
 	replica, err := replicaOf(p)
@@ -40,7 +40,8 @@ func DeleteParent(ctx context.Context, p *managers.Process) error {
 	return nil
 }
 
-// deleteParent deletes a parent through the first API server that can. Its descendants follow once it is gone.
+// deleteParent deletes a parent through the first API server that accepts the request. Its descendants are deleted in the background once
+// it is gone.
 func (g *group) deleteParent(ctx context.Context, parent *writes.Object) (err error) {
 	for _, r := range g.replicas() {
 		server := r.program.Server
@@ -54,8 +55,8 @@ func (g *group) deleteParent(ctx context.Context, parent *writes.Object) (err er
 	return fmt.Errorf("delete %s: %w", parent.Object, err)
 }
 
-// collectGarbage deletes the descendants of a deleted parent until ctx ends, as a cluster's garbage collector would. Otherwise they would
-// be in the way of a new parent with the same name.
+// collectGarbage deletes the descendants of a deleted parent until ctx ends, as Kubernetes' garbage collector would. Otherwise their names
+// would conflict with the children of a new parent of the same name.
 func (g *group) collectGarbage(ctx context.Context, server *kube.Server, parent *writes.Object) {
 	deleted := map[string]record.Deed{parent.UID: parent.Deed}
 	run.Poll(ctx, g.Run.Timing().Election/2, func() {
@@ -64,7 +65,7 @@ func (g *group) collectGarbage(ctx context.Context, server *kube.Server, parent 
 			if _, done := deleted[o.UID]; done || o.UID == "" || !isOrphan {
 				continue
 			}
-			if !server.IsGone(ctx, owner) { // a finalizer keeps it
+			if !server.IsGone(ctx, owner) { // a finalizer still blocks the owner's deletion
 				continue
 			}
 			if err := server.Delete(ctx, o.Deed); err == nil || errors.Is(err, kube.ErrGone) {
@@ -74,7 +75,7 @@ func (g *group) collectGarbage(ctx context.Context, server *kube.Server, parent 
 	})
 }
 
-// DelayCache delays the events of a resource on their way to a controller. It blocks until the first one is held up.
+// DelayCache delays the watch events of a resource on their way to a controller. It blocks until the first event has been delayed.
 func DelayCache(
 	ctx context.Context, p *managers.Process, resource string, delay time.Duration,
 ) (undo func(context.Context) error, err error) {
@@ -98,7 +99,8 @@ func DelayCache(
 	return func(context.Context) error {
 		remove()
 		length := (g.Run.Elapsed() - from).Truncate(time.Second) + time.Second
-		_ = g.Run.Sleep(delay) // the last events are still on their way; a run that is over needs none
+		// Wait until the last delayed events have arrived. Sleep only fails if the run is over, and then they do not matter.
+		_ = g.Run.Sleep(delay)
 		history := writes.Of(g.snapshot())
 		hit := scenario.Hit{
 			Fault: delayCache, Target: resource, At: from,

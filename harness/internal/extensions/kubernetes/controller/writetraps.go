@@ -17,17 +17,17 @@ import (
 
 // writeTrap is a fault that waits for one write of a replica.
 type writeTrap struct {
-	*replica // await sets it
+	*replica // set by await
 	fault    string
 	kind     writes.Kind
-	// steps is its schedule, with a verb for the kind.
+	// steps is a schedule that reproduces the fault, with %s in place of the kind of write.
 	steps string
-	// accepts, if not nil, rules some writes of the kind out.
+	// accepts is an optional filter. The trap ignores the writes for which it returns false.
 	accepts func(*writes.History, *writes.Write) bool
-	// act does the harm while the replica waits for its answer, and returns the event. phrase names the write.
+	// act injects the fault while the replica waits for its response, and returns a description of the event. phrase describes the write.
 	act func(w *writes.Write, phrase string) (event string, err error)
 
-	mu   sync.Mutex // held while it acts
+	mu   sync.Mutex // held while act runs
 	over bool
 	done chan error
 }
@@ -45,7 +45,8 @@ func RefuseWrite(ctx context.Context, p *managers.Process, kind writes.Kind) err
 func LoseWriteResponse(ctx context.Context, p *managers.Process, kind writes.Kind) error {
 	t := &writeTrap{fault: loseResponse, kind: kind, steps: "0s LoseResponse(alpha, 1, %s)"}
 	t.act = func(_ *writes.Write, phrase string) (string, error) {
-		// The error takes an election in etcd. By then the controller's cache shows the write, which a correct retry may rely on.
+		// Real etcd returns this error only after an election, so wait that long. By then the controller's cache shows the write, which a
+		// correct retry may rely on.
 		return "the API server lost the response to one " + phrase, t.group.Run.Sleep(t.group.Run.Timing().Election)
 	}
 	return t.await(ctx, p, kube.Trap{After: t.after})
@@ -64,7 +65,8 @@ func KillAfterWrite(ctx context.Context, p *managers.Process, kind writes.Kind) 
 	return p.Kill(ctx)
 }
 
-// DeleteAfterWrite blocks until the parent of a controller's next write of a kind has been deleted, before the controller has its answer.
+// DeleteAfterWrite waits for the controller's next write of the given kind, and deletes that write's parent object before the controller
+// receives the response.
 func DeleteAfterWrite(ctx context.Context, p *managers.Process, kind writes.Kind) error {
 	t := &writeTrap{fault: deleteAfterWrite, kind: kind, steps: "0s DeleteAfterWrite(1, %s)"}
 	t.accepts = func(h *writes.History, w *writes.Write) bool { return writes.ForDeletion(h, w) >= 0 }
@@ -105,7 +107,8 @@ func (t *writeTrap) await(ctx context.Context, p *managers.Process, hooks kube.T
 // auditLag is how long the audit logs may take to show a write.
 const auditLag = 200 * time.Millisecond
 
-// mayInclude rules most requests out without delaying them.
+// mayInclude is a quick test of whether r could be the write that the trap waits for. It lets most requests pass without waiting for the
+// audit log.
 func (t *writeTrap) mayInclude(r kube.Request) bool {
 	if t.kind.Position > 0 {
 		return r.Resource != "events"
@@ -113,16 +116,18 @@ func (t *writeTrap) mayInclude(r kube.Request) bool {
 	return r.Resource == t.kind.Resource && (r.Verb == t.kind.Verb || r.Verb == "" && t.kind.Verb != writes.Delete)
 }
 
-// before reports whether the trap has acted on a write that the server has yet to see.
+// before is called before a write reaches the API server, and reports whether the trap fired on it.
 func (t *writeTrap) before(r kube.Request) bool {
-	if !t.mayInclude(r) || t.group.Run.Sleep(auditLag) != nil { // the controller may have learned of the parent sooner than we
+	// Wait for the audit log to catch up, because the controller may have seen a new parent before the harness has.
+	if !t.mayInclude(r) || t.group.Run.Sleep(auditLag) != nil {
 		return false
 	}
 	history := writes.Of(t.group.snapshot())
 	return t.fire(history, history.Preview(r.Verb, r.Resource, r.Name, r.Body))
 }
 
-// after reports whether the trap has acted on a write that the server has accepted. One that changed nothing is not in the history.
+// after is called once the API server has accepted a write, and reports whether the trap fired on it. It never fires on a write that
+// changed nothing, since such a write does not appear in the history.
 func (t *writeTrap) after(r kube.Request) (acted bool) {
 	if !t.mayInclude(r) {
 		return false
@@ -142,19 +147,19 @@ func (t *writeTrap) after(r kube.Request) (acted bool) {
 	return acted
 }
 
-// passAfter is after for a fault that leaves the response as it is.
+// passAfter calls after, and always lets the response reach the controller.
 func (t *writeTrap) passAfter(r kube.Request) (lose bool) {
 	t.after(r)
 	return false
 }
 
-// fire acts if the write is the one that the trap waits for, and reports whether it has.
+// fire injects the fault if w is the write that the trap waits for, and reports whether it did.
 func (t *writeTrap) fire(history *writes.History, w *writes.Write) bool {
 	group := t.group
 	if !t.kind.Includes(w) || t.accepts != nil && !t.accepts(history, w) || t.kind.After != "" && group.isSpent(history, w) {
 		return false
 	}
-	if !t.mu.TryLock() { // it is acting on another write
+	if !t.mu.TryLock() { // the trap is already firing on another write
 		return false
 	}
 	defer t.mu.Unlock()

@@ -13,8 +13,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// The API server has two users: the controller, and the harness, whose token the context "work" shares. policy makes the server log the
-// controller's watches and its use of Lease objects, and the changes of both users. Events and reviews change nothing, and are left out.
+// The API server has two users: the controller, and the harness, whose token is also used by the kubeconfig context "work". auditPolicy
+// makes the server log the controller's watches, its use of Lease objects, and the writes of both users. It leaves out Events, token
+// requests and access reviews, which do not change the state that is judged.
 const (
 	controllerUser = "controller"
 	harnessUser    = "stormwatch"
@@ -27,7 +28,7 @@ const (
 {"level":"RequestResponse","users":["controller","stormwatch"],"verbs":["create","update","patch","delete","deletecollection"]}]}`
 )
 
-// pastTense has the past tense of the verbs that change an object.
+// pastTense maps each API verb that changes an object to the value for [record.Deed.Did].
 var pastTense = map[string]string{
 	"create": record.Created, "update": record.Changed, "patch": record.Changed, "delete": record.Deleted,
 	"deletecollection": record.DeletedAll,
@@ -35,15 +36,15 @@ var pastTense = map[string]string{
 
 // AuditEntry is an entry of the audit log: a change of an object, a read of a Lease object, or the start or end of a watch.
 type AuditEntry struct {
-	// Deed lacks its cluster and its time. Did is empty unless the request was a change.
+	// Deed describes the write, without its cluster and times. Its Did is empty unless the request was a write.
 	record.Deed
 	Received, Answered time.Time
 	// Conflict means that the server refused the change, because the object had changed meanwhile.
 	Conflict bool
-	// Watch identifies a watch, and Ended says that this is its end.
+	// Watch is the audit ID of a watch request. Ended means that this entry marks the end of that watch.
 	Watch string
 	Ended bool
-	// Lease is the etcd key of a Lease object; empty for other objects. Holder holds it for Duration, counted from Renewed.
+	// Lease is the etcd key of a Lease object, and empty for other objects. Holder holds that Lease for Duration, counted from Renewed.
 	Lease, Holder string
 	Renewed       time.Time
 	Duration      time.Duration
@@ -64,7 +65,7 @@ type event struct {
 	ResponseStatus                           struct{ Code int }
 	RequestObject, ResponseObject            json.RawMessage
 
-	sent, now object // those two, parsed
+	sent, now object // RequestObject and ResponseObject, parsed
 }
 
 // ParseAuditEntry reads a line of an API server's audit log. ok is false for other lines, for dry runs, and for changes that the server
@@ -95,10 +96,12 @@ func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	e.describeTarget(&d)
 	code := e.ResponseStatus.Code
 	switch {
-	case code == http.StatusConflict && e.Verb != "create": // any replica may make sure that an object exists
+	// A conflict on create is not recorded, since any replica may try to create an object just to make sure that it exists.
+	case code == http.StatusConflict && e.Verb != "create":
 		d.Conflict = true
 		return d, true
-	case code >= http.StatusInternalServerError && e.Verb != "create": // it may still have happened, but is not held against the replica
+	// After a server error, the write may or may not have been applied. Record it as foreign, so that the replica is not blamed for it.
+	case code >= http.StatusInternalServerError && e.Verb != "create":
 		d.Foreign = true
 		return d, d.Did != ""
 	}
@@ -136,7 +139,7 @@ func (e *event) isPartial() bool {
 	return e.returnsOtherObject() || e.kind() == "PartialObjectMetadata" || e.kind() == "Table"
 }
 
-// entry returns what all kinds of entries have in common.
+// entry returns an AuditEntry with the fields that are common to watches, Lease requests and writes.
 func (e *event) entry() AuditEntry {
 	d := AuditEntry{Received: e.RequestReceivedTimestamp, Answered: e.StageTimestamp}
 	d.Did = pastTense[e.Verb]
@@ -144,7 +147,7 @@ func (e *event) entry() AuditEntry {
 
 	kind := e.kind()
 	removes := e.Verb == "delete" || e.now.Metadata.DeletionTimestamp != ""
-	isGone := removes && !e.now.isTerminating() // the response then has the last version, and no new one
+	isGone := removes && !e.now.isTerminating() // the response then shows the object's last version, not a new one
 	if kind != "" && !isGone {
 		d.version, _ = strconv.ParseInt(e.now.Metadata.ResourceVersion, 10, 64)
 	}
@@ -167,12 +170,12 @@ func (e *event) describeLease(d *AuditEntry) {
 	}
 }
 
-// describeTarget fills in what a write was for.
+// describeTarget fills in which object a write addressed, and whether the write had a precondition.
 func (e *event) describeTarget(d *AuditEntry) {
 	ref := e.ObjectRef
 	if ref.Subresource != "" {
 		d.Object += " (" + ref.Subresource + ")"
-	} else if e.ResponseStatus.Code == http.StatusCreated { // by a server-side apply, perhaps
+	} else if e.ResponseStatus.Code == http.StatusCreated { // a server-side apply or an update can create an object too
 		d.Did = record.Created
 	}
 
@@ -184,7 +187,7 @@ func (e *event) describeTarget(d *AuditEntry) {
 	}
 }
 
-// describeResult fills in what the object was like after a write.
+// describeResult fills in the state of the object after a write.
 func (e *event) describeResult(d *AuditEntry) {
 	d.Partial = e.isPartial()
 	stillExists := d.Did != record.Deleted || e.now.isTerminating()

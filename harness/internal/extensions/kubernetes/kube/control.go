@@ -10,21 +10,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// ControlClient is the control client for a controller, and uses only the controller's API server. Its fields match their counterparts in
-// package control.
+// ControlClient is the harness's own client of a controller's API server. It shows when a correct controller could have reached etcd. Its
+// fields have the same meaning as in package control.
 type ControlClient struct {
 	Server         *Server
 	Cluster        string
 	Every, Timeout time.Duration
 	Epoch          func() int
 	Number         int // the controller's number
-	// WrittenKeys are the keys that others write in etcd: ConfigMaps, or none.
+	// WrittenKeys are the etcd keys of the ConfigMaps that the workload writes. There may be none.
 	WrittenKeys []string
 	Recorder    *record.Recorder
 }
 
-// Run runs the control client until ctx ends. Its requests are sequential, like those of a leader election. The API server uses etcd's
-// members in turn, so of parallel requests one would always succeed, and hide a hung member.
+// Run runs the control client until ctx ends. It sends one request at a time, as a leader election does. The API server balances requests
+// across etcd's members, so with parallel requests one would always succeed, and hide a hung member.
 func (c *ControlClient) Run(ctx context.Context) {
 	run.Poll(ctx, c.Every, func() {
 		if c.Epoch() > 0 {
@@ -33,7 +33,8 @@ func (c *ControlClient) Run(ctx context.Context) {
 	})
 }
 
-// check tries what a controller does: it renews a lease, and then reads from the server's cache, which feeds informers.
+// check makes the requests that a controller depends on, and records their results. It renews a Lease, and then reads from the server's
+// watch cache, which feeds informers.
 func (c *ControlClient) check(ctx context.Context) {
 	sent := c.Recorder.Now()
 	requestCtx, cancel := context.WithTimeout(ctx, c.Timeout)

@@ -20,7 +20,8 @@ var (
 	// documentSeparator separates the documents of a YAML file, and crdPattern matches custom resource definitions.
 	documentSeparator = regexp.MustCompile(`(?m)^---.*$`)
 	crdPattern        = regexp.MustCompile(`(?m)^\s*"?kind"?\s*:\s*"?CustomResourceDefinition\b`)
-	// templateAction matches what only a template has. Indented braces may be part of a description.
+	// templateAction matches a line that begins with {{, as in a Helm template. Indented braces do not count, since they may be part of a
+	// description.
 	templateAction = regexp.MustCompile(`(?m)^\{\{`)
 )
 
@@ -28,7 +29,7 @@ const helmHint = "render a Helm chart first: helm template CHART --include-crds 
 
 // CRDFiles returns the readable files with custom resource definitions in a folder and its subfolders.
 func CRDFiles(folder string) []string {
-	files, _ := manifests(folder, map[string]bool{}) // the server's start reports the error
+	files, _ := manifests(folder, map[string]bool{}) // Start reads the folder again, and reports any error
 
 	return slices.DeleteFunc(files, func(file string) bool {
 		content, err := text.ReadFile(file)
@@ -73,7 +74,8 @@ func manifests(path string, visited map[string]bool) (files []string, err error)
 		files = []string{path}
 	}
 	info, err := os.Stat(path)
-	if err != nil && len(visited) > 0 { // a broken link matters only if it is named like a manifest, and reading it says so
+	// Below the top folder, ignore a broken link. If it is named like a manifest, it is returned, and reading it will report the error.
+	if err != nil && len(visited) > 0 {
 		return files, nil
 	}
 	if err != nil || !info.IsDir() {

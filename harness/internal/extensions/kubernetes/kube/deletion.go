@@ -11,10 +11,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// ErrGone means that an object does not exist, or is of a resource that the server's controller has never used.
+// ErrGone means that an object does not exist. It is also returned if this server's controller has never used the object's resource, since
+// its API path is then unknown.
 var ErrGone = errors.New("it is gone")
 
-// locate returns the API path of the object of a write, and how many owners it has now.
+// locate returns the API path of the object that d wrote, and the current number of its owners.
 func (s *Server) locate(ctx context.Context, d record.Deed) (at string, owners int, err error) {
 	s.Proxy.mu.Lock()
 	groups := s.Proxy.groups[d.Resource]
@@ -41,13 +42,14 @@ func (s *Server) locate(ctx context.Context, d record.Deed) (at string, owners i
 	return "", 0, ErrGone
 }
 
-// IsGone reports whether the object of a write is known to exist no more.
+// IsGone reports whether looking up the object that d wrote fails with [ErrGone]. After any other error, it returns false.
 func (s *Server) IsGone(ctx context.Context, d record.Deed) bool {
 	_, _, err := s.locate(ctx, d)
 	return errors.Is(err, ErrGone)
 }
 
-// Delete deletes the object of a write as kubectl does, in the context "work". It spares an object with several owners.
+// Delete deletes the object that d wrote, as the harness's user and with background propagation, like kubectl. It does nothing if the
+// object has several owners.
 func (s *Server) Delete(ctx context.Context, d record.Deed) error {
 	at, owners, err := s.locate(ctx, d)
 	if err != nil || owners > 1 {

@@ -12,10 +12,11 @@ import (
 	"github.com/coreos/go-semver/semver"
 )
 
-// binary is what the API server is called.
+// binary is the file name of the API server.
 const binary = "kube-apiserver"
 
-// Find returns the path of kube-apiserver, searching from dir: the named file or, by default, the places where controller tools install it.
+// Find returns the absolute path of kube-apiserver. If named is set, that file is used, relative to dir. Otherwise Find searches
+// KUBEBUILDER_ASSETS or, if that is unset, dir/bin/k8s, and then the PATH.
 func Find(dir, named string) (string, error) {
 	if named != "" {
 		if !filepath.IsAbs(named) {
@@ -45,11 +46,11 @@ func Find(dir, named string) (string, error) {
 		"and name it with --" + binary)
 }
 
-// version returns the version of a binary that setup-envtest has installed. It names the folder after it, such as 1.36.2-linux-amd64.
+// version returns the version of a binary that setup-envtest has installed, from the name of its folder, such as 1.36.2-linux-amd64.
 func version(place string) semver.Version {
 	folder, _, _ := strings.Cut(filepath.Base(filepath.Dir(place)), "-")
 	if v, err := semver.NewVersion(folder); err == nil {
 		return *v
 	}
-	return semver.Version{} // older than all
+	return semver.Version{} // an unknown version counts as the oldest
 }

@@ -9,17 +9,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// History merges the audit logs of all replicas of a controller. It tells what a single entry cannot: whether a write has changed anything,
-// which write of a reconcile it was, and whether it has undone another replica's. The zero value is ready for concurrent use.
+// History merges the audit logs of all replicas of a controller. It derives what a single entry does not show: whether a write changed
+// anything, which write of a reconcile it was, and whether it undid another replica's write. The zero value is ready for concurrent use.
 type History struct {
 	mu       sync.Mutex
 	closed   bool
-	holders  map[[2]string]int          // replicas, by Lease object and identity
+	holders  map[[2]string]int          // the first replica to hold each Lease under each identity
 	versions []versionTime              // in the order of their versions
 	objects  map[[2]string]*objectState // by resource and name
 	byUID    map[string]*objectState
-	lists    map[string]string // the resources of which any client has created an object, by the path that lists them
-	// flapping has the fields, by resource, that a replica has set back after it had changed them itself.
+	lists    map[string]string // resources of which an object was created, by their list path
+	// flapping holds the fields, by resource and path, that a replica has changed and then itself set back to an earlier value.
 	flapping map[[2]string]bool
 }
 
@@ -34,7 +34,7 @@ type objectState struct {
 	uid, owner string
 	version    int64
 	fields     map[string]*field
-	// touched is when another client last wrote it, and steps counts the replicas' changes of it and its descendants since.
+	// touched is when another client last wrote the object. steps counts the replicas' writes to the object and its descendants since then.
 	touched time.Time
 	steps   int
 }
@@ -43,14 +43,15 @@ type objectState struct {
 type field struct {
 	value   uint64
 	earlier []uint64
-	replica int // the replica that set the value; zero: another client
+	replica int // the replica that set the value, or zero for another client
 	since   time.Time
 }
 
-// existenceField is the field that an object has until it is deleted.
+// existenceField is a pseudo-field that every object has until it is deleted, so that creation and deletion count as changes of a field.
 const existenceField = "existence"
 
-// Add completes a replica's log entry, and reports whether it is a change of an object.
+// Add processes an entry from a replica's audit log, and fills in its Step and Undoes. It reports whether the entry changed an object other
+// than a Lease.
 func (h *History) Add(replica int, d *AuditEntry) (change bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -61,7 +62,8 @@ func (h *History) Add(replica int, d *AuditEntry) (change bool) {
 	name := [2]string{d.Resource, d.Name}
 	o := h.objects[name]
 	if d.releases && o != nil && d.version <= o.version {
-		d.version, d.Finalizers = 0, "" // the answer to the removal of the last finalizer may show the object as it was before
+		// When the last finalizer is removed, the response may show the object as it was before the write. Do not mistake that for a no-op.
+		d.version, d.Finalizers = 0, ""
 	}
 	if h.isNoOp(d) || d.Lease != "" || h.closed || o != nil && d.version != 0 && d.version == o.version {
 		return false
@@ -105,7 +107,9 @@ func (h *History) isNoOp(d *AuditEntry) bool {
 		if d.Did != record.Created && d.Lease == "" {
 			return true
 		}
-		h.versions, i = nil, 0 // these always change something, so etcd has been restored from a backup
+		// A creation or a Lease write always makes a new version. An old version number therefore means that etcd was restored from a
+		// backup, so forget the versions seen so far.
+		h.versions, i = nil, 0
 	}
 	h.versions = slices.Insert(h.versions, i, versionTime{d.version, d.Answered})
 	return false
@@ -122,8 +126,9 @@ func (h *History) root(o *objectState) *objectState {
 	return o
 }
 
-// updateFields updates an object's fields, and sets Undoes if the write has set one back that another replica had changed. That is no
-// undoing if another client has written since, or if the controller does it to its own writes too.
+// updateFields updates an object's fields. It sets d.Undoes if the write restores an earlier value of a field that another replica had
+// changed. That does not count if another client has written in between, or if a replica has been seen to revert its own changes of that
+// field.
 func (h *History) updateFields(replica int, d *AuditEntry, o *objectState) {
 	if d.Partial { // any field may have changed
 		maps.DeleteFunc(o.fields, func(path string, _ *field) bool { return path != existenceField })

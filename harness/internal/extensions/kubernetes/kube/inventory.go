@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Inventory lists the objects of each resource that a client has created. An audit log may lack a write, since a request that fails or is
-// cut short can still take effect.
+// Inventory lists the current objects of every resource of which a client has created an object. The audit logs alone are not enough, since
+// a request that fails or is interrupted can still take effect.
 func (s *Server) Inventory(ctx context.Context, h *History) (found []record.Deed, err error) {
 	lists := h.resources()
 	for _, list := range slices.Sorted(maps.Keys(lists)) {
@@ -22,7 +22,8 @@ func (s *Server) Inventory(ctx context.Context, h *History) (found []record.Deed
 			Kind  string
 			Items []json.RawMessage
 		}
-		if err := s.do(ctx, http.MethodGet, list, "", &all); err != nil && !isNotFound(err) { // its definition may be gone
+		// the resource's CRD may have been deleted
+		if err := s.do(ctx, http.MethodGet, list, "", &all); err != nil && !isNotFound(err) {
 			return nil, err
 		}
 		for _, item := range all.Items {
@@ -48,7 +49,8 @@ func isNotFound(err error) bool {
 	return ok && r.status == http.StatusNotFound
 }
 
-// ResolveKind gives a log entry the kind of its object, which the answer to a deletion usually lacks.
+// ResolveKind replaces the resource name in d.Object with the object's kind, such as ConfigMap. The response to a deletion usually lacks
+// the kind.
 func (s *Server) ResolveKind(ctx context.Context, d *AuditEntry) {
 	name, unnamed := strings.CutPrefix(d.Object, d.Resource)
 	if !unnamed {
@@ -56,7 +58,7 @@ func (s *Server) ResolveKind(ctx context.Context, d *AuditEntry) {
 	}
 	if _, known := s.kinds.Load(d.list); !known {
 		var group struct{ Resources []struct{ Name, Kind string } }
-		_ = s.do(ctx, http.MethodGet, path.Dir(d.list), "", &group) // without an answer, the resource stands in for the kind
+		_ = s.do(ctx, http.MethodGet, path.Dir(d.list), "", &group) // on error, d.Object keeps the resource name
 		for _, r := range group.Resources {
 			s.kinds.Store(path.Dir(d.list)+"/"+r.Name, r.Kind)
 		}

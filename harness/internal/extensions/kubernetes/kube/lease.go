@@ -14,7 +14,7 @@ func LeaseKey(lease string) string { return leasePrefix + lease }
 // LeaseName returns the namespace and name of the Lease object at a key; ok is false for other keys.
 func LeaseName(key string) (name string, ok bool) { return strings.CutPrefix(key, leasePrefix) }
 
-// configMapKey matches the key of a ConfigMapPath in etcd.
+// configMapKey matches the etcd key of a ConfigMap, and captures its namespace and name.
 var configMapKey = regexp.MustCompile(`^/registry/configmaps/([^/]+)/([^/]+)$`)
 
 // ConfigMapPath returns the API path of the ConfigMap at an etcd key, or "" for other keys.

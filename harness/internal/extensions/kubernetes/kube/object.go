@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// object has the fields that matter here, of an object or of the options of a deletion.
+// object holds the fields that this package reads from a request or response body. The body is a Kubernetes object, a list, or
+// DeleteOptions.
 type object struct {
 	Kind     string
 	Metadata struct {
@@ -27,10 +28,10 @@ type object struct {
 		RenewTime            time.Time
 		LeaseDurationSeconds int64
 	}
-	Items         []struct{} // of a deleted collection
+	Items         []struct{} // set in the response to deletecollection
 	Preconditions struct{ ResourceVersion string }
 	DryRun        []string
-	DeleteOptions struct{ DryRun []string } // of an eviction
+	DeleteOptions struct{ DryRun []string } // set in an Eviction request
 }
 
 // owner returns the UID of the object's first owner.
@@ -47,9 +48,10 @@ func (o object) isTerminating() bool {
 	return m.DeletionTimestamp != "" && (len(m.Finalizers) > 0 || m.DeletionGracePeriodSeconds > 0)
 }
 
-// describe fills in what a deed says about an object, and returns the object. If the deed is partial, raw has only metadata.
+// describe parses the object in raw, copies its UID, owner, finalizers, status and hashes to d, and returns it. If d.Partial is set, raw
+// has only metadata.
 func describe(d *record.Deed, raw json.RawMessage) (o object) {
-	_ = json.Unmarshal(raw, &o) // its spec may have another shape
+	_ = json.Unmarshal(raw, &o) // a mismatch in the type of a spec field is harmless
 	m := o.Metadata
 	delete(m.Annotations, annotation)
 	d.UID, d.Owner, d.Finalizers, d.Terminating = m.UID, o.owner(), strings.Join(m.Finalizers, " "), m.DeletionTimestamp != ""
@@ -62,9 +64,10 @@ func describe(d *record.Deed, raw json.RawMessage) (o object) {
 	return o
 }
 
-// hash returns a hash of a part of the object, without the object's own name and UID wherever they occur.
+// hash returns a hash of a part of the object. It first removes the object's name and UID from that part, so that objects which differ only
+// in those get the same hash.
 func (o object) hash(part any) uint64 {
-	sorted, _ := json.Marshal(part) // it was read from JSON
+	sorted, _ := json.Marshal(part) // cannot fail, since part was decoded from JSON
 	hash := fnv.New64a()
 	_, _ = strings.NewReplacer(o.Metadata.UID, "", o.Metadata.Name, "").WriteString(hash, string(sorted))
 	return hash.Sum64()
@@ -73,13 +76,14 @@ func (o object) hash(part any) uint64 {
 // contentHash returns a hash of an object without its metadata and status.
 func contentHash(raw json.RawMessage, o object) uint64 {
 	var fields map[string]any
-	_ = json.Unmarshal(raw, &fields) // o was read from it
+	_ = json.Unmarshal(raw, &fields) // cannot fail, since o was decoded from raw
 	delete(fields, "metadata")
 	delete(fields, "status")
 	return o.hash(fields)
 }
 
-// word matches a phase, or the type or reason of a condition. Longer texts differ between objects, and may quote a secret.
+// word matches a short identifier such as a phase, or the type or reason of a condition. Free text is ignored, since it differs between
+// objects and may quote a secret.
 var word = regexp.MustCompile(`^[A-Za-z][A-Za-z_./-]{0,79}$`)
 
 // statusText returns the value of [record.Deed.Status] for an object.
@@ -90,7 +94,7 @@ func statusText(raw json.RawMessage) string {
 			Conditions           []struct{ Type, Status, Reason string }
 		}
 	}
-	_ = json.Unmarshal(raw, &o) // a field of another shape stays empty
+	_ = json.Unmarshal(raw, &o) // a field of an unexpected type stays empty
 	var phases, conditions []string
 	for _, field := range [][2]string{{"phase", o.Status.Phase}, {"state", o.Status.State}, {"status", o.Status.Status}} {
 		if word.MatchString(field[1]) {
@@ -110,7 +114,7 @@ func statusText(raw json.RawMessage) string {
 	return strings.Join(append(phases, conditions...), ", ")
 }
 
-// removesFinalizers reports whether a merge patch removes all finalizers, or a JSON patch any.
+// removesFinalizers reports whether patch is a merge patch that removes all finalizers, or a JSON patch that removes at least one.
 func removesFinalizers(patch json.RawMessage) bool {
 	isEmpty := func(list json.RawMessage) bool {
 		var names []string
@@ -125,7 +129,7 @@ func removesFinalizers(patch json.RawMessage) bool {
 		Value    json.RawMessage
 	}
 	var operations []operation
-	_ = json.Unmarshal(patch, &operations) // anything else removes none
+	_ = json.Unmarshal(patch, &operations) // if this is no JSON patch either, the result is false
 	return slices.ContainsFunc(operations, func(o operation) bool {
 		return strings.HasPrefix(o.Path, "/metadata/finalizers") && (o.Op == "remove" || o.Op == "replace" && isEmpty(o.Value))
 	})
@@ -142,7 +146,7 @@ func fieldHashes(raw json.RawMessage) map[string]uint64 {
 				continue
 			}
 			hash := fnv.New64a()
-			_ = json.NewEncoder(hash).Encode(value) // it was read from JSON
+			_ = json.NewEncoder(hash).Encode(value) // cannot fail, since value was decoded from JSON
 			hashes[prefix+name] = hash.Sum64()
 		}
 	}

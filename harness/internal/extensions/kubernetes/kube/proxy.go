@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Proxy stands between a controller and its API server, where faults can hit single writes and watches. It passes the rest on unchanged,
-// in the controller's version of HTTP.
+// Proxy sits between a controller and its API server, so that faults can affect individual writes and watches. It forwards all other
+// requests unchanged, using the same HTTP version as the controller.
 type Proxy struct {
 	address      string
 	stop         func()
@@ -20,14 +20,15 @@ type Proxy struct {
 	mu     sync.Mutex // guards the fields below
 	traps  []*Trap
 	lags   []*lag
-	groups map[string][]string // by resource, the paths of the API groups in which the controller has used it
+	groups map[string][]string // for each resource, the API group paths that the controller has used
 }
 
 // Trap is a fault that waits for a write. Either function may be nil. They may be called concurrently, and may block.
 type Trap struct {
 	// Before reports whether to refuse a write.
 	Before func(Request) (refuse bool)
-	// After is called when the server has accepted a write, and before the controller knows. It reports whether to lose the response.
+	// After is called when the server has accepted a write, before the controller gets the response. It reports whether to replace the
+	// response with a timeout error.
 	After func(Request) (lose bool)
 }
 
@@ -52,10 +53,10 @@ func (p *Proxy) close() {
 	p.http2.CloseIdleConnections()
 }
 
-// SetTrap shows the controller's writes to a trap, until remove is called.
+// SetTrap passes each of the controller's writes to t, until remove is called.
 func (p *Proxy) SetTrap(t Trap) (remove func()) { return addTo(p, &p.traps, &t) }
 
-// addTo adds a fault to one of the proxy's lists. Requests that are under way keep the list that they have read.
+// addTo adds a fault to one of the proxy's lists. The list is copied on each change, because requests in flight read it without the lock.
 func addTo[T comparable](p *Proxy, list *[]T, fault T) (remove func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -15,7 +15,7 @@ type lag struct {
 	onEvent  func()
 }
 
-// DelayWatches makes all that the watches of a resource deliver come late, until remove is called. hit is closed at the first event.
+// DelayWatches delays all events on the watches of a resource, until remove is called. hit is closed when the first event is delayed.
 func (p *Proxy) DelayWatches(resource string, delay time.Duration) (hit <-chan struct{}, remove func()) {
 	first := make(chan struct{})
 	return first, addTo(p, &p.lags, &lag{resource, delay, sync.OnceFunc(func() { close(first) })})
@@ -34,8 +34,8 @@ func (p *Proxy) delayEvent(resource string) (delay time.Duration) {
 	return delay
 }
 
-// laggingBody is the body of a watch. It delays bytes, so it works for every encoding. Each piece is late by the same time, and the pauses
-// between them stay: a cache that lags still sees one event after the other.
+// laggingBody wraps the response body of a watch, and delays its bytes, which works for every encoding. Each piece is delayed by the same
+// amount, so the controller still sees the events one at a time and with their original spacing.
 type laggingBody struct {
 	upstream io.ReadCloser
 	pieces   chan piece
@@ -51,7 +51,7 @@ type piece struct {
 	due  time.Time
 }
 
-// maxPieces is how many pieces of a watch wait at most. Further ones wait in the server.
+// maxPieces is how many delayed pieces of a watch are buffered. When the buffer is full, the proxy stops reading from the server.
 const maxPieces = 1024
 
 func newLaggingBody(upstream io.ReadCloser, delay func() time.Duration) *laggingBody {
@@ -98,7 +98,7 @@ func (b *laggingBody) Read(to []byte) (int, error) {
 	return n, nil
 }
 
-// Write is for a watch over a WebSocket, as in Java's fabric8 client.
+// Write forwards the client's data on a watch that was upgraded to a WebSocket, as Java's fabric8 client does.
 func (b *laggingBody) Write(data []byte) (int, error) {
 	if socket, ok := b.upstream.(io.Writer); ok {
 		return socket.Write(data)

@@ -17,7 +17,8 @@ import (
 
 // Request is a request of a controller.
 type Request struct {
-	// Verb is one of package writes. It is empty for a server-side apply, which creates or updates.
+	// Verb is [writes.Create], [writes.Update] or [writes.Delete]. It is empty for a read, and for a server-side apply, which may create or
+	// update.
 	Verb string
 	// Resource may have a subresource, as in pods/status. Name is namespace/name, and only the namespace if the path has no name.
 	Resource, Name string
@@ -30,7 +31,8 @@ type Request struct {
 
 var resourcePath = regexp.MustCompile(`^(/api/[^/]+|/apis/[^/]+/[^/]+)/(watch/)?(.+?)/?$`)
 
-// parseRequest reads a request as the API server does. Resource is empty for a request about none, such as discovery.
+// parseRequest interprets a request's path and method as the API server does. Resource is empty if the request is not for a resource, as in
+// discovery.
 func parseRequest(r *http.Request) Request {
 	match := resourcePath.FindStringSubmatch(r.URL.Path)
 	if match == nil {
@@ -63,7 +65,8 @@ func parseRequest(r *http.Request) Request {
 	return request
 }
 
-// The errors of etcd that the faults of the same name give a program. An API server passes their text on, with the code 500 and no reason.
+// These are the etcd errors that the faults RefuseRequest and LoseResponse produce. A real API server passes such an error's text on, with
+// status 500 and no reason.
 const (
 	refusedMessage = "etcdserver: too many requests"
 	lostMessage    = "etcdserver: request timed out, possibly due to previous leader failure"

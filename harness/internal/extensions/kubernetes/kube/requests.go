@@ -30,7 +30,7 @@ func (s *Server) do(ctx context.Context, method, path, body string, answer any) 
 	request.Header.Set("Authorization", "Bearer "+s.token)
 	request.Header.Set("Content-Type", "application/yaml") // a superset of JSON
 	if method == http.MethodPatch {
-		request.Header.Set("Content-Type", "application/apply-patch+yaml") // which creates an object too
+		request.Header.Set("Content-Type", "application/apply-patch+yaml") // server-side apply, which also creates a missing object
 	}
 	request.Header.Set("Accept", "application/json")
 	if path == "/apis" {
@@ -47,7 +47,7 @@ func (s *Server) do(ctx context.Context, method, path, body string, answer any) 
 		return err
 	case response.StatusCode >= http.StatusBadRequest:
 		var why struct{ Message string }
-		_ = json.Unmarshal(data, &why) // it may be plain text
+		_ = json.Unmarshal(data, &why) // the body may be plain text
 		return statusError{response.StatusCode, cmp.Or(why.Message, strings.TrimSpace(string(data)), response.Status)}
 	case answer == nil:
 		return nil
@@ -55,7 +55,7 @@ func (s *Server) do(ctx context.Context, method, path, body string, answer any) 
 	return json.Unmarshal(data, answer)
 }
 
-// create creates an object, unless another server of the cluster has.
+// create creates an object. It is not an error if the object exists, since another replica's API server may have created it.
 func (s *Server) create(ctx context.Context, path, object string) error {
 	err := s.do(ctx, http.MethodPost, path, object, nil)
 	if r, ok := errors.AsType[statusError](err); ok && r.status == http.StatusConflict {
@@ -98,7 +98,8 @@ func (s *Server) awaitCRDs(ctx context.Context) error {
 	return nil
 }
 
-// serves reports whether the server serves a resource and lists it in discovery, which is updated later. Clients look it up there first.
+// serves reports whether the server serves a resource and also lists it in discovery. Discovery is updated later, and clients consult it
+// before they use a resource.
 func (s *Server) serves(ctx context.Context, path string) bool {
 	var listed struct {
 		Items []struct {

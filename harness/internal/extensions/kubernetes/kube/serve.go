@@ -42,7 +42,7 @@ func serveTLS(handler http.Handler) (address string, stop func(), err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = server.ServeTLS(listener, "", "") // until it is closed
+		_ = server.ServeTLS(listener, "", "") // returns when the server is closed
 	}()
 	return listener.Addr().String(), func() { _ = server.Close(); <-done }, nil
 }
@@ -57,7 +57,8 @@ func forwardTo(upstream string, transport http.RoundTripper) http.Handler {
 	}
 }
 
-// abort ends a request that got no answer. The client sees what it would without a proxy: a broken connection, and no 502.
+// abort handles a request that the API server did not answer. It closes the client's connection instead of sending a 502, so that the
+// client sees the same failure as without a proxy.
 func abort(_ http.ResponseWriter, r *http.Request, _ error) {
 	if r.Context().Err() == nil {
 		_ = r.Context().Value(connectionKey{}).(net.Conn).Close()

@@ -1,10 +1,10 @@
-// Package kube runs Kubernetes' API server between a controller and the etcd under test. Each controller has its own, like each control
-// plane node:
+// Package kube runs Kubernetes' API server between a controller and the etcd under test. Each replica of the controller has its own API
+// server, as each node of a control plane does:
 //
 //	controller ═ link ═► Proxy ──► kube-apiserver ──► etcd
 //	control client, work ────────┘
 //
-// This package reads what the controller does from the server's audit log.
+// The package learns what the controller does from the server's audit log. Begin reading at [Start] and [ParseAuditEntry].
 package kube
 
 import (
@@ -43,38 +43,38 @@ type Server struct {
 	work   workProxy
 
 	url, command string
-	token        string // for the harness and the context "work"; the controller has its own. Both are kept only in private files
+	token        string // the token of the harness and the context "work", but not the controller
 	client       *http.Client
 	onAudit      func(s *Server, line string)
 	onOutput     func(line string)
-	kinds        sync.Map // by the API path that lists the resource
+	kinds        sync.Map // caches each resource's kind, by the API path that lists the resource
 	hung         atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	process *supervisor.Program
 	output  supervisor.Log
-	served  bool // it has served once
+	served  bool // the server has been ready at least once
 	gaveUp  bool // the process has printed givesUp
-	closed  bool // it is not started again
+	closed  bool // End was called, so the process must not be restarted
 }
 
-// Setup says what to run.
+// Setup configures an API server.
 type Setup struct {
 	Binary string   // the file of kube-apiserver
 	CRDs   string   // a folder with custom resource definitions; empty: none
 	Etcd   []string // the endpoints of the cluster
-	Port   int      // where it serves
-	Dir    string   // for its files
+	Port   int      // the loopback port on which the server listens
+	Dir    string   // the directory for the server's files
 	// OnAudit receives each line of the audit log, which [ParseAuditEntry] reads.
 	OnAudit func(s *Server, line string)
 	// Copy receives each line that the server prints. It may be nil.
 	Copy func(line string)
 }
 
-// startTimeout is how long a server may take until it serves. On an idle machine that takes six seconds.
+// startTimeout is how long a server may take to become ready. It takes about six seconds on an idle machine.
 const startTimeout = 2 * time.Minute
 
-// Start starts a server, and blocks until it serves all that the controller needs.
+// Start starts a server, and blocks until it is ready and serves the custom resources in s.CRDs.
 func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 	var crds []crd
 	if s.CRDs != "" {
@@ -88,7 +88,7 @@ func Start(ctx context.Context, s Setup) (_ *Server, err error) {
 	if server.Proxy, err = startProxy(strings.TrimPrefix(server.url, "https://")); err != nil {
 		return nil, err
 	}
-	// While the server hangs, the proxy must not answer pings and handshakes in its place.
+	// Freeze the link while the server is hung. Otherwise the proxy would answer pings and TLS handshakes, and hide the hang.
 	linked, unlink, err := sockets.Forward(server.Link, server.Proxy.address, server.hung.Load)
 	if err != nil {
 		server.Proxy.close()
@@ -121,12 +121,13 @@ func newServer(s Setup) *Server {
 		Kubeconfig: filepath.Join(s.Dir, "kubeconfig"), WorkKubeconfig: filepath.Join(s.Dir, "kubeconfig-work"),
 		url: fmt.Sprintf("https://127.0.0.1:%d", s.Port), token: rand.Text(), onAudit: s.OnAudit,
 		Link: link.Plain(nil), onOutput: s.Copy,
-		// Its certificate is self-signed.
+		// The server's certificate is self-signed.
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 4}},
 	}
 }
 
-// writeFiles writes the files that the server and its clients need, and makes its command. The controller connects to the address linked.
+// writeFiles writes the files that the server and its clients need, and sets s.command. linked is the address to which the controller
+// connects.
 func (s *Server) writeFiles(setup Setup, linked string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -153,7 +154,7 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 		"--token-auth-file="+in("tokens"), "--authorization-mode=AlwaysAllow", "--disable-admission-plugins=ServiceAccount",
 		"--enable-admission-plugins=NamespaceAutoProvision", // nothing else creates namespaces
 		"--audit-policy-file="+in("policy"), "--audit-log-path=-",
-		"--service-cluster-ip-range=10.0.0.0/16", // the work may bring a Service every second
+		"--service-cluster-ip-range=10.0.0.0/16", // large, since the workload may create a Service every second
 		"--service-account-issuer=https://stormwatch", "--service-account-signing-key-file="+in("key.pem"),
 		"--service-account-key-file="+in("key.pem"),
 		"--etcd-compaction-interval=0", // the scenario controls compaction
@@ -167,7 +168,8 @@ func (s *Server) writeFiles(setup Setup, linked string) error {
 		os.WriteFile(s.WorkKubeconfig, config("work", s.url), 0o600))
 }
 
-// givesUp is what a starting server prints if a Service was created while it checked their addresses. It would exit a minute later.
+// givesUp is a log line that shows that a starting server is about to fail. The server prints it if a Service was created while it was
+// checking the Services' IP addresses, and exits a minute later.
 const givesUp = "Shutting down ipallocator-repair-controller"
 
 // run starts the process, and restarts it whenever it exits, like a kubelet. ended is the previous process, if any.
@@ -193,7 +195,7 @@ func (s *Server) run(ended *supervisor.Program) error {
 		<-process.Ended()
 		<-time.After(time.Second)
 		s.mu.Lock()
-		again := s.served && s.process == process // otherwise Kill stopped it
+		again := s.served && s.process == process // false if Kill stopped the process, or if it was never ready
 		s.mu.Unlock()
 		if again {
 			_ = s.run(process)
@@ -275,7 +277,7 @@ func (s *Server) Hang(hangs bool) {
 	}
 }
 
-// End ends the server for good, and blocks until it has fully stopped.
+// End stops the server permanently, and blocks until it has exited.
 func (s *Server) End() {
 	s.mu.Lock()
 	s.closed = true

@@ -11,11 +11,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// annotation is the key with which the harness makes a controller look at an object again.
+// annotation is the key of the annotation that the harness adds to an object to make the controller reconcile it again.
 const annotation = "stormwatch/reconcile"
 
-// Provoke annotates or deletes an object, as the deed says. It blocks until the object is gone, or for as long as
-// wait, and returns the deed with the object as it is then.
+// Provoke deletes the object that d names if d.Did is [record.Deleted], and otherwise annotates it. It then blocks until the object is gone
+// or wait has passed, and returns d with the object's latest state.
 func (s *Server) Provoke(ctx context.Context, d record.Deed, wait time.Duration) (record.Deed, error) {
 	at, _, err := s.locate(ctx, d)
 	switch {
@@ -46,7 +46,8 @@ func (s *Server) Provoke(ctx context.Context, d record.Deed, wait time.Duration)
 	return d, err
 }
 
-// annotate annotates the object at an API path. Its UID keeps the server from creating an object that has just gone.
+// annotate annotates the object at an API path. The request includes the UID, so that the server-side apply cannot recreate an object that
+// was just deleted.
 func (s *Server) annotate(ctx context.Context, at, uid string) error {
 	var o struct{ APIVersion, Kind string }
 	if err := s.do(ctx, http.MethodGet, at, "", &o); err != nil {

@@ -8,7 +8,8 @@ import (
 	"sync/atomic"
 )
 
-// workProxy carries the requests of the context "work", so that a run can end the work without knowing what does it.
+// workProxy forwards the requests of the kubeconfig context "work", which the user's workload uses. A run can thus stop the workload by
+// refusing its writes, without knowing which process sends them.
 type workProxy struct {
 	url   string
 	ended atomic.Bool
@@ -18,7 +19,7 @@ type workProxy struct {
 const workEnded = `{"apiVersion":"v1","kind":"Status","status":"Failure","code":503,"reason":"ServiceUnavailable",` +
 	`"message":"the run is ending, so Stormwatch accepts no more work"}`
 
-// open starts to forward requests to a server. They keep their own token.
+// open starts forwarding requests to the server. It leaves their bearer tokens unchanged.
 func (p *workProxy) open(server string, transport http.RoundTripper) error {
 	forward := forwardTo(strings.TrimPrefix(server, "https://"), transport)
 	address, stop, err := serveTLS(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -34,7 +35,8 @@ func (p *workProxy) open(server string, transport http.RoundTripper) error {
 	return err
 }
 
-// isWork reports whether a request gives the controller more to do. A stand-in for a kubelet or a scheduler only helps it to finish.
+// isWork reports whether a request gives the controller more to do. Reads do not. Neither do status updates and bindings, with which a fake
+// kubelet or scheduler only helps the controller finish.
 func isWork(r *http.Request) bool {
 	last := path.Base(r.URL.Path)
 	return r.Method != http.MethodGet && r.Method != http.MethodHead && last != "status" && last != "binding"

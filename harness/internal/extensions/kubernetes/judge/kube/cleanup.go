@@ -9,8 +9,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// cleanupSkips says why a run cannot show a finalizer that goes although its cleanup has failed. Each reason has its own finding, since a
-// command prints it only if it holds in all runs. A doubt is always printed.
+// cleanupSkips returns verdicts that explain why the run could not detect a controller that removes a finalizer although its cleanup
+// failed. Each reason has a separate Finding, because a command prints a skipped finding only if all of its runs have it. A verdict with
+// [rule.Doubt] is always printed.
 func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
 	history := writes.Of(r)
 	if !history.ParentsHaveFinalizers() {

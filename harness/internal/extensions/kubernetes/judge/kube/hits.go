@@ -15,13 +15,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// A controller starts too slowly for trials. So the faults on its writes, parents and cache share a run, and each hits another parent.
+// A controller starts too slowly to give each fault a run of its own, as trials do. Instead, the faults on its writes, parents and cache
+// share one run, and each affects a different parent object. The parent then identifies the fault that caused a failure.
 
-// hitReport is what those faults have done in a run.
+// hitReport lists the faults that a run has injected into a controller's writes, parents and cache.
 type hitReport struct{ *scenario.Hits }
 
-// TraceHits traces each harm among the verdicts on a controller to its fault, and adds what the faults of a scenario have covered. If the
-// run has passed although they hit nothing, untested says why.
+// TraceHits returns verdicts with the causing fault added to each failure of the end-state check, and with notes on how many faults the
+// scenario injected. If the run passed although no fault found a target, untested gives the reason.
 func TraceHits(r *record.Record, outcome record.Outcome, verdicts []record.Verdict) (traced []record.Verdict, untested string) {
 	h := hitReport{r.Scenario.Hits}
 	verdicts = slices.Concat(verdicts, h.cleanupSkips(r))
@@ -68,10 +69,11 @@ func (h hitReport) notes(hits int) []string {
 	return notes
 }
 
-// causeOf returns the hit on the parent that a failure is about. Of several on that parent, it returns the last one before the failure.
+// causeOf returns the fault that affected the parent object which failure v is about. If several did, it returns the last one before the
+// failure, or else the first.
 func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause scenario.Hit, ok bool) {
 	history := writes.Of(r)
-	parent := history.RootAt(v.At) // harm is dated by a write to its object
+	parent := history.RootAt(v.At) // a violation has the time of a write to the damaged object
 	if v.Rule == rule.Check {
 		parent = h.firstNamedParent(history.Parents())
 	}
@@ -83,14 +85,14 @@ func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause scenario.H
 	return cause, ok
 }
 
-// hitsOn returns the hits that may have harmed a parent, which may be nil.
+// hitsOn returns the faults that affected a parent. It returns none if parent is nil.
 func (h hitReport) hitsOn(parent *writes.Object) []scenario.Hit {
 	isParent := func(uid string) bool { return parent != nil && uid == parent.UID }
 	return slices.DeleteFunc(slices.Clone(h.List), func(hit scenario.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
 }
 
-// firstNamedParent returns the first of some parents whose name or UID the user's check has printed. It returns nil if the check has also
-// printed one that no fault has hit, since it then seems to list healthy parents too.
+// firstNamedParent returns the parent whose name or UID appears first in the output of the user's check. It returns nil if the output also
+// names a parent that no fault affected, since the check then seems to list healthy parents too.
 func (h hitReport) firstNamedParent(parents []*writes.Object) (parent *writes.Object) {
 	first := len(h.CheckOutput)
 	for _, o := range parents {

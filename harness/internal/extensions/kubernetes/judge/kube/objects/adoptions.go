@@ -2,9 +2,9 @@ package objects
 
 import "fmt"
 
-// DeletedInUse returns the objects that a replica deleted without a precondition after another client had adopted them, provided that the
-// controller spared all such objects that were adopted before the first fault. unchecked says why it is unknown whether it spares them;
-// empty if that is known.
+// DeletedInUse finds objects that a replica deleted without a precondition after another client had adopted them by setting an owner
+// reference. That is a violation only if the controller kept all objects of that resource which were adopted before the first fault. If no
+// object could be judged, unchecked gives the reason.
 func (s *Set) DeletedInUse() (harm []Violation, unchecked string) {
 	overlooked := func(o *object) bool {
 		d := o.deleted

@@ -8,33 +8,36 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// An object that is not as it should be may only wait in the controller's queue. So a run ends the work, and lets that queue drain.
+// An object that looks wrong may just be waiting in the controller's work queue. So before judging, a run stops the user's workload and
+// lets that queue drain.
 
 const (
-	// pause is how long a controller without a suspect must make no progress before the run ends.
+	// pause is how long the controller must make no progress before the run ends, if no object looks wrong.
 	pause = 3 * time.Second
-	// IdleTime is how long it must make none to show that it has no backlog.
+	// IdleTime is how long the controller must make no progress before its queue is considered empty.
 	IdleTime = 25 * time.Second
-	// RetryTime is how long it may leave one object alone. Many controllers retry after a minute.
+	// RetryTime is how long a correct controller may wait before it retries an object. Many controllers retry after a minute.
 	RetryTime = 65 * time.Second
-	// DrainTimeout limits the wait for a backlog, since a controller may find work of its own forever.
+	// DrainTimeout limits the wait for the queue to drain, since a controller may keep creating work for itself forever.
 	DrainTimeout = 2 * time.Minute
 )
 
-// family is what has happened to an object and its descendants.
+// family tracks the progress of a top-level object and all of its descendants.
 type family struct {
-	// progress is when a write last did something new. A heartbeat does not, nor a status that cycles, nor the replacement of a child.
+	// progress is the time of the last write that did something new. Repeated writes do not count, such as a heartbeat, a status that
+	// cycles, or the replacement of a child.
 	progress time.Duration
-	// seen has the writes since another client last edited the root.
+	// seen holds the changes made since another client last edited the top-level object.
 	seen map[change]bool
 	// size is the number of objects that have not been deleted, and maxSize the highest so far.
 	size, maxSize int
 }
 
-// change is what tells a new write from a repeated one.
+// change identifies a write for the purpose of detecting repeats. Two writes with an equal change count as the same.
 type change struct{ did, resource, status, finalizers string }
 
-// noteProgress notes a write to an object before the object's status does.
+// noteProgress updates the progress times for a write to o. It must be called before noteStatus, which overwrites the content that isEdit
+// compares with.
 func (s *Set) noteProgress(o *object, w write) {
 	if w.Did == record.Found || w.At > s.end {
 		return
@@ -77,23 +80,25 @@ func (s *Set) lastProgress() time.Duration {
 	return last
 }
 
-// lastProgressFor returns the last progress that an object may have waited behind. That excludes the growth of other resources, since
-// one like CronJob adds children forever.
+// lastProgressFor returns when the controller last did work that could have kept o waiting in its queue. It ignores additional children
+// under top-level objects of other resources, since a resource such as CronJob adds children forever.
 func (s *Set) lastProgressFor(o *object) time.Duration {
 	return max(s.lastSharedProgress(), s.growth[o.root.Resource])
 }
 
-// lastSharedProgress returns the last progress that objects of any resource may have waited behind.
+// lastSharedProgress returns the latest of three times that delay objects of every resource: a replica's last new kind of write, the end of
+// the last fault, and the last change of leader.
 func (s *Set) lastSharedProgress() time.Duration {
 	return slices.Max(append([]time.Duration{s.progress, s.lastHeal}, s.takeovers...))
 }
 
 const backlogRemains = "the controller had not worked off its backlog"
 
-// hasBacklog reports whether the controller was busy to the end, and had not got to some parent. That one is no suspect if the controller
-// completes each spec first, since no parent with its spec has children then.
+// hasBacklog reports whether the controller was still busy at the end of the run, and had not yet written to some parent. The search for
+// missing children can overlook such a parent: if the controller first fills in defaults in each spec, no parent with the original spec
+// ever has children.
 func (s *Set) hasBacklog() bool {
-	parents := map[string]bool{} // their resources
+	parents := map[string]bool{} // the resources of which some object has children
 	for _, o := range s.all {
 		parents[o.Resource] = parents[o.Resource] || len(o.children) > 0
 	}
@@ -107,7 +112,7 @@ func (s *Set) hasBacklog() bool {
 	})
 }
 
-// whyUnsettled returns why the controller may still have meant to work on an object at an instant, or "" if it was done with it.
+// whyUnsettled returns a reason why the controller may not have finished with o at the given time, or "" if it had finished.
 func (s *Set) whyUnsettled(o *object, at time.Duration) string {
 	switch {
 	case s.end-s.lastProgressFor(o) < IdleTime:
@@ -118,16 +123,17 @@ func (s *Set) whyUnsettled(o *object, at time.Duration) string {
 	return ""
 }
 
-// suspect is an object that a search may report, unless the controller still works on it.
+// suspect is an object that looks wrong, and may be reported once the controller has finished with it.
 type suspect struct {
 	*object
 	since time.Duration
-	// passedBy means that nothing but time is needed to judge it.
+	// passedBy means that the evidence from comparable objects is complete, so the verdict only has to wait for the controller's retries.
 	passedBy bool
 }
 
-// YoungestSuspect returns since when the last parent has existed that a fault may have harmed; false if there is none. Judging it takes
-// younger parents.
+// YoungestSuspect considers the parents that lack a child or have a failed status, and that a fault may have damaged. It returns the latest
+// time at which one of them was created or edited, or false if there are none. The workload must go on past that time, because a parent is
+// judged by comparison with younger ones.
 func (s *Set) YoungestSuspect() (since time.Duration, ok bool) {
 	for _, o := range slices.Concat(s.childless(), s.failing()) {
 		if o.since <= s.lastHeal {
@@ -137,10 +143,11 @@ func (s *Set) YoungestSuspect() (since time.Duration, ok bool) {
 	return since, ok
 }
 
-// Drained returns until when a controller must stay as it is before its objects can be judged, if its work has ended at from.
+// Drained returns the time at which the objects can be judged, provided that the controller makes no further progress. from is when the
+// user's workload stopped.
 func (s *Set) Drained(from time.Duration) time.Duration {
 	until := min(max(s.lastProgress(), from)+pause, from+IdleTime)
-	// One failed parent is enough, and their number may grow until the work ends.
+	// Wait for only one failed parent. One is enough for a verdict, and new ones may keep failing until the workload stops.
 	failed := slices.DeleteFunc(s.failing(), func(o suspect) bool { return !o.passedBy })
 	for _, o := range slices.Concat(s.childless(), failed[:min(len(failed), 1)], s.lingering()) {
 		until = max(until, s.lastProgressFor(o.object)+IdleTime)
@@ -151,9 +158,10 @@ func (s *Set) Drained(from time.Duration) time.Duration {
 	return min(until, from+DrainTimeout)
 }
 
-// Stuck returns some objects that can only be judged once an annotation has made the controller look at them again.
+// Stuck returns a few objects with a failed status or a lingering finalizer. They can be judged only after an annotation has made the
+// controller reconcile them again.
 func (s *Set) Stuck() (stuck []record.Deed) {
-	const most = 3 // more would be a new backlog
+	const most = 3 // annotating more objects would fill the controller's queue again
 	for _, all := range [][]suspect{s.failing(), s.lingering()} {
 		all = slices.DeleteFunc(all, func(o suspect) bool { return !o.passedBy || s.whyUnsettled(o.object, s.end) != "" })
 		for _, o := range all[:min(len(all), most)] {

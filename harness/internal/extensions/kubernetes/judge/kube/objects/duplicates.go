@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// childKind is a kind of child of the parents with one spec.
+// childKind is a map key for the children of one resource whose parents have the same spec.
 type childKind struct {
 	spec     uint64
 	resource string
@@ -20,17 +20,17 @@ func (c childCount) max(other childCount) childCount {
 	return childCount{max(c.identical, other.identical), max(c.total, other.total)}
 }
 
-// count returns the children of its resource that a child's parent had once it was created.
+// count returns how many children of o's resource its parent had right after o was created.
 func (o *object) count() childCount { return childCount{len(o.twins), len(o.twins) + o.others} }
 
-// exceeds reports whether a child gave its parent both more identical children and more in total. A parent that skips a spec gets the
-// usual total, but more of its children are alike.
+// exceeds reports whether creating o took its parent over both limits: identical children, and children in total. The first alone is not
+// enough. If the controller skips one of a parent's specs, the parent gets the usual total, but more of its children are identical.
 func (o *object) exceeds(limit childCount) bool {
 	if o.copies <= limit.identical {
 		return false
 	}
 
-	// The parent may get the rest of its children later.
+	// The total may be exceeded only by a later sibling, so look ahead until o is deleted or the parent's spec changes.
 	until := o.deletedAt()
 	for _, p := range o.parent.specs {
 		if o.At < p.to {
@@ -51,14 +51,16 @@ func (o *object) exceeds(limit childCount) bool {
 // reactionTime is how long a controller may take to give a parent the children that a new spec calls for.
 const reactionTime = 2 * time.Second
 
-// correctionTime is how soon a controller deletes a child that it has created by mistake: once its cache shows the others.
+// correctionTime is how soon a controller deletes a child that it created by mistake. It notices the mistake as soon as its cache shows the
+// other children.
 const correctionTime = 5 * time.Second
 
-// Duplicates returns the children beyond the number of identical ones that most older parents with the same spec got, or that any got
-// before the first fault. unchecked says why no child could be compared; empty if one could.
+// Duplicates finds parents that have too many identical children. The expected number comes from parents with the same spec: either the
+// number that most older parents got, or the highest number before the first fault. If no child could be compared, unchecked gives the
+// reason.
 //
-// A controller may also create children on a demand that no object shows. So a surplus counts only if the controller takes it back at once,
-// or if every surplus of its kind came with a fault.
+// A controller may also create children for a reason that no object shows, such as load. So an extra child is a violation only if the
+// controller soon deletes it again, or if all extra children of that kind appeared near a fault.
 func (s *Set) Duplicates() (harm []Violation, unchecked string) {
 	baseline, known := s.baselineCopies()
 	unchecked = "no object got a child after the first fault"
@@ -114,8 +116,8 @@ func (o *object) surplusText() string {
 	return fmt.Sprintf("replica %d created %s, so %s had %d identical children", o.replica, o.Object, o.parent.Object, o.copies)
 }
 
-// exceedsUsual returns how many identical children most older parents had at most, and whether a child is beyond that. These parents must
-// have had the same specs in the same order.
+// exceedsUsual returns n, the peak number of identical children that most older parents had, and whether child o takes its parent above
+// that. It compares only parents in the same namespace that had the same specs in the same order.
 func (s *Set) exceedsUsual(o *object) (n int, exceeds bool) {
 	specs := slices.DeleteFunc(slices.Clone(o.parent.specs), func(p spec) bool { return p.from > o.At })
 	if o.copies == 1 || len(specs) == 0 || slices.ContainsFunc(specs, func(p spec) bool { return p.content == unknown }) {
@@ -141,7 +143,8 @@ func (s *Set) exceedsUsual(o *object) (n int, exceeds bool) {
 	return limit.identical, ok && o.exceeds(limit)
 }
 
-// isTakenBack reports whether a child came with its first twins, and the controller then deleted one that is just like it, but kept n.
+// isTakenBack reports whether the controller itself treated o as a mistake: it created o shortly after the first identical child, soon
+// deleted o or an identical sibling, and kept at least n of them.
 func (o *object) isTakenBack(n int) bool {
 	kept, corrected := 0, false
 	for _, twin := range o.parent.children {
@@ -156,14 +159,16 @@ func (o *object) isTakenBack(n int) bool {
 	return corrected && kept >= n && o.At-o.twins[0].At <= correctionTime
 }
 
-// cameWithFault reports whether a child was created near a fault, and before the controller had been done with its parent for a while.
+// cameWithFault reports whether a fault can explain the creation of child o. That requires o to be created near a fault, and within
+// [Overdue] of the previous identical child or of the latest fault event or takeover.
 func (s *Set) cameWithFault(o *object) bool {
 	last, _ := s.lastUpset(o.At)
 	return s.isNearFault(o.At) && o.At-max(last, o.twins[len(o.twins)-2].At) <= Overdue
 }
 
-// baselineCopies returns the most children that a parent had before the first fault, and the specs that this is known for. A
-// parent that still got children after that fault, without a new spec, may get ever more and does not count.
+// baselineCopies returns, for each spec and resource, the largest number of children that a parent had before the first fault. known holds
+// the specs for which there is such a baseline. A parent that got more children after that fault without a new spec is ignored, since it
+// may keep growing by design.
 func (s *Set) baselineCopies() (most map[childKind]childCount, known map[uint64]bool) {
 	most = map[childKind]childCount{}
 	known = map[uint64]bool{}

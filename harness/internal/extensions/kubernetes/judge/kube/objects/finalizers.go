@@ -10,22 +10,23 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// A finalizer may wait on purpose, as for a volume that is in use, so time alone shows nothing. It has been forgotten if it goes as soon as
-// an annotation makes the controller look at the object, and if other objects lose it without one.
+// A controller may keep a finalizer on purpose, as for a volume that is in use, so a long wait proves nothing. A finalizer counts as
+// forgotten only if the controller removes it as soon as an annotation triggers a reconcile, and removes it from other objects without an
+// annotation.
 
 // ResponseTime is how long an idle controller may take to respond to an annotation or a deletion.
 const ResponseTime = 3 * time.Second
 
-// finalizerHistory is what has become of an object's finalizers.
+// finalizerHistory tracks the finalizers of one object.
 type finalizerHistory struct {
-	finalizers []string // those that it has now
-	// terminating is when it was first seen as deleted; zero if it never was.
+	finalizers []string // the current finalizers
+	// terminating is when the object was first seen with a deletion timestamp, or zero if it never was.
 	terminating time.Duration
-	// released says when it lost a finalizer after that.
+	// released holds the time at which each finalizer was removed from the terminating object.
 	released map[string]time.Duration
 }
 
-// noteFinalizers notes a write to the object.
+// noteFinalizers updates the object's finalizer history with a write.
 func (o *object) noteFinalizers(w write) {
 	if w.UID == "" {
 		return
@@ -40,7 +41,8 @@ func (o *object) noteFinalizers(w write) {
 		}
 		o.terminating, o.released = min(w.At, o.deletedAt()), map[string]time.Duration{}
 	}
-	// A deleted object gets no new finalizer, so the order of the logs does not matter.
+	// Only process removals. Kubernetes adds no finalizer to a deleted object, so the result is right even if the replicas' audit logs are
+	// merged out of order.
 	o.finalizers = slices.DeleteFunc(o.finalizers, func(name string) bool {
 		gone := !slices.Contains(now, name)
 		if gone {
@@ -57,7 +59,7 @@ func (o *object) deletedAt() time.Duration {
 	return o.deleted.At
 }
 
-// isKept reports whether the object has been deleted, and still exists for a finalizer.
+// isKept reports whether the object has been deleted, but still exists because it has a finalizer.
 func (s *Set) isKept(o *object) bool {
 	return o.terminating > 0 && len(o.finalizers) > 0 && (o.found || !s.listed)
 }
@@ -67,7 +69,8 @@ func (s *Set) mayBeHit(o *object) bool {
 	return s.isNearFault(o.terminating) || s.isNearFault(o.terminating+reactionTime)
 }
 
-// waitsWithoutFault reports whether an object of a resource has kept a finalizer for long, although no fault was near.
+// waitsWithoutFault reports whether any deleted object of the resource kept the finalizer for longer than [Overdue], although no fault was
+// near its deletion.
 func (s *Set) waitsWithoutFault(resource, finalizer string) bool {
 	return slices.ContainsFunc(s.all, func(o *object) bool {
 		until, released := o.released[finalizer]
@@ -108,7 +111,8 @@ func (o *object) releasedByAnnotation() (names []string) {
 	return names
 }
 
-// Controls returns objects whose deletion would show that a finalizer, which an annotation has released, needs no annotation as a rule.
+// Controls returns objects to delete as a control experiment, one for each finalizer that was removed only after an annotation and was
+// never seen to be removed promptly. Deleting them shows whether the controller normally removes that finalizer by itself.
 func (s *Set) Controls() (controls []record.Deed) {
 	chosen := map[[2]string]bool{}
 	for _, o := range s.all {
@@ -124,8 +128,8 @@ func (s *Set) Controls() (controls []record.Deed) {
 	return controls
 }
 
-// ForgottenFinalizers returns the deleted objects that kept a finalizer until they got an annotation. unchecked says why no deletion could
-// be judged; empty if one could.
+// ForgottenFinalizers finds deleted objects that kept a finalizer until the harness annotated them. If no deletion could be judged,
+// unchecked gives the reason.
 func (s *Set) ForgottenFinalizers() (harm []Violation, unchecked string) {
 	if !s.listed {
 		return nil, notListed

@@ -1,7 +1,10 @@
 // Package objects follows the Kubernetes objects of a run through the replicas' audit logs, and finds those that ended up wrong.
 //
-// Correct behaviour differs between controllers, so each search compares a controller with itself: with what it did before the
-// first fault, or with what it did for most parents of the same spec.
+// Correct behaviour differs between controllers, so each search compares a controller with itself: with what it did before the first fault,
+// or with what it did for most parents of the same spec. A parent is an object that owns other objects, its children.
+//
+// Begin reading at [Of]. The searches are [Set.Unfinished], [Set.Duplicates], [Set.Failed], [Set.ForgottenFinalizers] and
+// [Set.DeletedInUse].
 package objects
 
 import (
@@ -19,27 +22,27 @@ import (
 // forever is the end of a period that has not ended.
 const forever = time.Duration(math.MaxInt64)
 
-// unknown is the content of an object after a write whose answer did not show it.
+// unknown is the content hash of an object after a write whose response did not include the content.
 const unknown = 0
 
-// notListed is why most searches cannot judge without a listing.
+// notListed is the reason that a search gives if it needs the final list of objects, and the run has none.
 const notListed = "no object was listed at the end"
 
-// minPeers is how many parents must agree on what is usual. They must also be the majority.
+// minPeers is how many parents must have the same outcome for it to count as usual. They must also be the majority.
 const minPeers = 5
 
-// Set has the objects of a run.
+// Set holds the history of every Kubernetes object in a run.
 type Set struct {
 	all []*object // in the order in which they appeared
 	// firstFault and lastHeal are the start of the first fault and the end of the last one. Closing a replica counts as a fault.
 	firstFault, lastHeal time.Duration
 	end, slack           time.Duration
 	listed               bool // the objects were listed at the end
-	// faults are the periods of all faults, and takeovers the instants at which a replica got a lease.
+	// faults are the periods of all faults. takeovers are the times, after the first fault, at which a replica became the leader.
 	faults    []period
 	takeovers []time.Duration
-	// progress is when a replica last made a new kind of write to any family before the listing. growth is when it last added one more
-	// child of a known kind, by the resource of the family's root.
+	// progress is when a replica last made a write that was not a repeat, up to the final listing. growth is when a replica last repeated a
+	// write but thereby added a child, by the resource of the top-level owner.
 	progress time.Duration
 	growth   map[string]time.Duration
 }
@@ -53,45 +56,45 @@ type Violation struct {
 	Text    string
 	// Kind is that of the object's topmost owner, such as Database. Each kind has its own reconciler, and so its own bugs.
 	Kind string
-	// Doubtful means that a correct controller may have done this. Text then completes "not checked, since".
+	// Doubtful means that a correct controller may have done this too. Text is then a reason, to be printed after "not checked, since".
 	Doubtful bool
 }
 
 // object is the history of one object.
 type object struct {
-	write    // the first that showed it; Owner is its first owner now
+	write    // the first write that showed the object; Owner is kept up to date
 	parent   *object
 	children []*object
 	specs    []spec
-	last     write // the latest write of a replica to it or to one of its children
-	// copies is the number of identical children that its parent had when it was created, including itself. A child stops counting when it
-	// is deleted or another client changes it, since it may need a replacement then.
+	last     write // a replica's latest write to a child, or to the object if it has no owner
+	// copies is the number of identical children that the parent had when this object was created, including this object. A child stops
+	// counting when it is deleted or another client changes it, since the controller may then have to replace it.
 	copies   int
 	replaced bool
-	// twins are those children, including the ones that another client has changed.
+	// twins are the identical children that existed then, including this object and those that another client has changed.
 	twins []*object
-	// others is the number of children of the same resource, but with another content, that its parent had then.
+	// others is the number of the parent's children that had the same resource but different content when this object was created.
 	others int
-	// adopted is when another client gave it an owner; zero if none did, or if a replica has seen the object since.
+	// adopted is when another client gave the object an owner. It is zero if none did, or if a replica has written the object since.
 	adopted time.Duration
 	deleted *write
-	found   bool // the listing has it
-	// annotated is the harness's annotation; nil if it got none.
+	found   bool // the object is in the final listing
+	// annotated is the write with which the harness annotated the object, or nil.
 	annotated *write
 
 	statusHistory
 	finalizerHistory
-	root   *object // its topmost owner, or itself
-	family         // only of a root
+	root   *object // the topmost owner, or the object itself
+	family         // used only if the object is a root
 }
 
-// write is a change of an object. replica is zero if the change is foreign.
+// write is a change of an object. replica is the number of the replica that made it, or zero for any other client.
 type write struct {
 	record.Deed
 	replica int
 }
 
-// spec is a period in which an object had one content.
+// spec is a period in which an object's content, apart from metadata and status, did not change.
 type spec struct {
 	content  uint64
 	from, to time.Duration
@@ -117,16 +120,18 @@ func FirstFault(r *record.Record) time.Duration {
 	return first
 }
 
-// Of returns the objects in the record of a run's first replica, which includes the others.
+// Of builds the set of objects from the record of a run's first replica, which includes the records of the other replicas.
 func Of(r *record.Record) *Set { return of(r, true) }
 
-// of is like Of. Unless toListing, the set ends with the record.
+// of implements [Of]. If toListing is true, the set ends at the final listing of objects, and otherwise at the end of the record.
 func of(r *record.Record, toListing bool) *Set {
 	s := &Set{firstFault: FirstFault(r), end: r.End, slack: r.Timing.Slack, growth: map[string]time.Duration{}}
 	var writes []write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
 		for _, d := range m.Deeds {
-			if d.Did != record.Deleted && d.Did != record.Annotated { // a replacement may be created before the deletion is answered
+			// Order most writes by the time of their response. A deletion keeps the time of its request, because a replacement may be
+			// created before the deletion is answered.
+			if d.Did != record.Deleted && d.Did != record.Annotated {
 				d.At = d.Done
 			}
 			if d.Did == record.Found && toListing {
@@ -171,7 +176,8 @@ func (s *Set) replay(writes []write) {
 			continue
 		case w.UID != "" && graph.ByUID(w.UID) == nil:
 			o = &object{write: w, specs: []spec{{w.Content, w.At, forever}}}
-			if w.Did == record.Found { // an item of a list has no kind, so its content differs
+			// The items in a list response have no kind field, so their content hash is not comparable with that of a write.
+			if w.Did == record.Found {
 				o.specs[0].content = unknown
 			}
 			s.all = append(s.all, o)
@@ -186,7 +192,7 @@ func (s *Set) replay(writes []write) {
 		case o == nil:
 			continue
 		case w.Did == record.Found:
-			o.Owner = cmp.Or(o.Owner, w.Owner) // no log may show its adoption
+			o.Owner = cmp.Or(o.Owner, w.Owner) // the adoption may be missing from the audit logs
 		case w.Did == record.Annotated:
 			o.annotated = &w
 		case o.deleted == nil:
@@ -208,7 +214,8 @@ func (s *Set) replay(writes []write) {
 	}
 }
 
-// countTwins compares a new child with those that replicas have created for its parent, including itself.
+// countTwins sets twins, copies and others for a new child. siblings are all children that replicas have created for its parent, including
+// o.
 func (o *object) countTwins(siblings []*object) {
 	for _, sibling := range siblings {
 		if sibling.Resource != o.Resource || sibling.deleted != nil {
@@ -232,7 +239,7 @@ func (o *object) countTwins(siblings []*object) {
 func (o *object) apply(w write) {
 	current := &o.specs[len(o.specs)-1]
 	switch {
-	case w.Did == record.Deleted || w.Terminating: // no log may show the deletion itself
+	case w.Did == record.Deleted || w.Terminating: // the deletion itself may be missing from the audit logs
 		if w.Did != record.Deleted {
 			w.replica = 0
 		}
@@ -241,12 +248,12 @@ func (o *object) apply(w write) {
 	case w.UID == "" && !w.Partial: // the request has failed, and may have been applied
 		o.replaced = true
 		return
-	case w.Partial && w.UID != "" && !w.Foreign: // a controller's client for metadata changes nothing else
+	case w.Partial && w.UID != "" && !w.Foreign: // a replica's metadata-only write leaves the spec unchanged
 	case w.Content != current.content:
 		current.to = w.At
 		o.specs = append(o.specs, spec{w.Content, w.At, forever})
 	}
-	if w.UID == "" { // a subresource shows no owner
+	if w.UID == "" { // the response for a subresource does not show the owner
 		if o.replaced = true; !w.Foreign {
 			o.adopted = 0
 		}
@@ -261,8 +268,9 @@ func (o *object) apply(w write) {
 	o.Owner = w.Owner
 }
 
-// Learning reports whether the searches may soon have more to compare with: a new kind of child or adoption was seen within quiet, or
-// other clients create objects of a kind that has been neither a parent nor a child yet.
+// Learning reports whether the run should wait longer before its first fault, because the baseline is still growing. That is so if a new
+// pair of parent and child resources appeared within the last quiet period, or if other clients create objects of a resource that has been
+// neither a parent nor a child yet.
 func (s *Set) Learning(quiet time.Duration) bool {
 	related, created, seen := map[string]bool{}, map[string]int{}, map[[2]string]bool{}
 	for _, o := range s.all {
@@ -279,15 +287,15 @@ func (s *Set) Learning(quiet time.Duration) bool {
 		seen[pair], related[o.Resource], related[o.parent.Resource] = true, true, true
 	}
 	for resource, n := range created {
-		if !related[resource] && (n > 1 || len(related) == 0) { // a single object may be a setting
+		if !related[resource] && (n > 1 || len(related) == 0) { // a lone object may just be configuration
 			return true
 		}
 	}
 	return false
 }
 
-// lastUpset returns when a fault last began or ended, or a replica took over, up to an instant, and whether a fault was active
-// then. Before the first fault it returns a time long ago.
+// lastUpset returns the latest time up to at when a fault began or ended or a replica became the leader, and whether a fault was active at
+// that point. Before the first fault, it returns a time long before the run.
 func (s *Set) lastUpset(at time.Duration) (last time.Duration, inFault bool) {
 	last = -time.Hour
 	for _, f := range s.faults {
@@ -305,13 +313,14 @@ func (s *Set) lastUpset(at time.Duration) (last time.Duration, inFault bool) {
 	return last, inFault
 }
 
-// isNearFault reports whether a fault may explain what happened at an instant. A takeover and its backlog follow a fault.
+// isNearFault reports whether a fault may explain what happened at the given time. That includes a period after each fault and takeover, in
+// which the controller works through its queue.
 func (s *Set) isNearFault(at time.Duration) bool {
 	last, inFault := s.lastUpset(at)
 	return inFault || at-last <= 2*Overdue
 }
 
-// usual returns the value that at least minPeers votes and more than half of them have.
+// usual returns the value that occurs at least minPeers times in votes and makes up more than half of them, if there is one.
 func usual[T comparable](votes []T) (value T, ok bool) {
 	counts := map[T]int{}
 	for _, v := range votes {
@@ -322,7 +331,7 @@ func usual[T comparable](votes []T) (value T, ok bool) {
 	return value, false
 }
 
-// violation returns harm to an object, and doubt what may be harm.
+// violation returns a definite [Violation] for the object. The method doubt returns one that a correct controller could also cause.
 func (o *object) violation(at time.Duration, format string, args ...any) Violation {
 	return Violation{Cluster: o.Cluster, At: at, Text: fmt.Sprintf(format, args...), Kind: o.root.kind()}
 }

@@ -12,17 +12,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// statusHistory is what other clients have asked of an object, and what has become of it.
+// statusHistory tracks an object's status, and the edits that clients other than the controller have made to it.
 type statusHistory struct {
-	statuses []string // each differs from the one before
-	// request has the contents and metadata that other clients have given it, in order. requested is when they last did.
+	statuses []string // the successive statuses, without consecutive repeats
+	// request concatenates the content and metadata hashes of all edits by other clients, in order. requested is the time of the last edit.
 	request   string
 	requested time.Duration
-	// content and metadata are the latest that an answer has shown.
+	// content and metadata are the hashes from the latest response that showed them.
 	content, metadata uint64
-	// given has what other clients have done to it since its creation, such as the statuses that a kubelet has reported.
+	// given lists what other clients have done to the object: "edited", "deleted", or a status that they wrote, as a kubelet does.
 	given []string
-	// reported means that another client has written its status, and reconciled that a replica has.
+	// reported means that another client has changed the object's status, and reconciled means that a replica has.
 	reported, reconciled bool
 }
 
@@ -38,9 +38,9 @@ func (o *object) status() string {
 	return o.statuses[len(o.statuses)-1]
 }
 
-// noteStatus notes a write to the object.
+// noteStatus updates the object's status history with a write.
 func (o *object) noteStatus(w write) {
-	if w.Did == record.Annotated { // the logs show what follows from it
+	if w.Did == record.Annotated { // the controller's response arrives as separate writes
 		return
 	}
 	given := ""
@@ -68,14 +68,15 @@ func (o *object) noteStatus(w write) {
 	}
 }
 
-// failure matches a phase, a condition or a reason that admits a failure. Other endings, such as Completed or Rejected, are decisions.
+// failure matches a phase, condition or reason that indicates a failure. It does not match states such as Completed or Rejected, which a
+// controller chooses deliberately.
 var failure = regexp.MustCompile(
 	`(?i)fail(ed|ure|ing)|error|abort|degraded|broken|\bstalled|stuck|crash|fatal|unhealthy|alreadyexists`)
 
 // negation matches a name such as NoErrors.
 var negation = regexp.MustCompile(`^No[A-Z]`)
 
-// parseStatus returns the phase and the true conditions of a status, and whether it admits a failure.
+// parseStatus returns the phase and the true conditions of a status, and whether the status indicates a failure.
 func parseStatus(status string) (holds []string, failed bool) {
 	for item := range strings.SplitSeq(status, ", ") {
 		if condition, isFalse := strings.CutPrefix(item, "not "); isFalse {
@@ -97,13 +98,14 @@ func satisfies(status, other string) bool {
 
 func (o *object) hasFailed() bool { _, failed := parseStatus(o.status()); return failed }
 
-// peers are the parents of which other clients have asked the same.
+// peers is a group of parents that other clients have created and edited in the same way, so they should end with the same status.
 type peers struct {
 	all   []*object
-	usual string // the phase and true conditions that most end with; empty if there are none
+	usual string // the phase and true conditions that most of them end with, if any
 }
 
-// peerGroups returns the parents that other clients have created and not deleted, and whose status only the controller writes.
+// peerGroups groups the parents by resource, namespace and history of edits. It includes only parents that another client created, that
+// still exist, and whose status only the controller writes.
 func (s *Set) peerGroups() (groups []*peers) {
 	type key struct {
 		resource, namespace, request string
@@ -124,7 +126,8 @@ func (s *Set) peerGroups() (groups []*peers) {
 	for _, g := range groups {
 		var votes []string
 		for _, o := range g.all {
-			// Faults may have hit most of the parents.
+			// A parent that failed near a fault gets no vote. Otherwise failure would become the usual status if faults affected most
+			// parents.
 			if holds, failed := parseStatus(o.status()); o.reconciled && (!failed || !s.isNearFault(o.progress)) {
 				votes = append(votes, strings.Join(holds, ", "))
 			}
@@ -134,7 +137,8 @@ func (s *Set) peerGroups() (groups []*peers) {
 	return groups
 }
 
-// isPassedBy reports whether both an older and a much younger peer have the usual status. Otherwise age or a quota may explain a parent's.
+// isPassedBy reports whether o lacks the usual status although both an older and a much younger peer have it. Without both, o's age or an
+// exhausted quota could explain the difference.
 func (g *peers) isPassedBy(o *object) bool {
 	older, younger := false, false
 	for _, peer := range g.all {
@@ -164,8 +168,9 @@ func (s *Set) excuse(g *peers, o *object) string {
 
 const mayBeRejected = "it got no child, so the controller may have rejected it"
 
-// outsideCause returns an excuse if other clients have failed one of a parent's descendants, or have not treated them like those of most
-// parents that did well, as when a kubelet never starts a Pod. Otherwise it returns "".
+// outsideCause returns a reason not to blame the controller if other clients may have caused a parent's problem, and otherwise "". That is
+// the case if they gave one of its descendants a failed status, or treated the descendants differently from those of most healthy parents,
+// as when a kubelet never starts a Pod.
 func (s *Set) outsideCause(parent *object, didWell func(root *object) bool) string {
 	type treatment struct{ resource, given string } // given is empty if the descendant was left alone
 	var own []treatment
@@ -198,7 +203,7 @@ func (s *Set) outsideCause(parent *object, didWell func(root *object) bool) stri
 	return ""
 }
 
-// failing returns the parents whose status admits a failure that nothing explains, oldest first.
+// failing returns the parents that have an unexplained failed status, ordered by their last progress.
 func (s *Set) failing() (all []suspect) {
 	for _, g := range s.peerGroups() {
 		for _, o := range g.all {
@@ -211,8 +216,8 @@ func (s *Set) failing() (all []suspect) {
 	return all
 }
 
-// Failed returns the parents that end with a status that admits a failure, even after an annotation, although most parents with the same
-// spec end well. unchecked says why no parent could be compared; empty if one could.
+// Failed finds parents that end with a failed status even after an annotation made the controller retry, although most parents with the
+// same spec succeed. If no parent could be compared, unchecked gives the reason.
 func (s *Set) Failed() (harm []Violation, unchecked string) {
 	if !s.listed {
 		return nil, notListed

@@ -10,11 +10,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Overdue is how much younger a parent must be to show that the controller has passed an older one by.
+// Overdue is how long a parent may wait for the controller. If a parent that is this much younger has been served, the controller has
+// skipped the older one.
 const Overdue = 10 * time.Second
 
-// Unfinished returns the parents that never got a kind of child that every parent with the same spec got before the first fault, although
-// a younger parent got it. unchecked says why no parent could be compared; empty if one could.
+// Unfinished finds parents that never got a required child, although a younger parent did. A kind of child is required if every parent with
+// the same spec got one before the first fault. If no parent could be compared, unchecked gives the reason.
 func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 	required := s.requiredChildren()
 	switch {
@@ -48,7 +49,8 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 		if w := parent.last; w.replica != 0 {
 			text += fmt.Sprintf("\nthe last change for it: replica %d %s %s at %s", w.replica, w.Did, w.Object, record.Stamp(w.At))
 		}
-		first := slices.IndexFunc(parent.specs, func(q spec) bool { // the reconcile that lacks the child may precede an edit
+		// Date the violation by the parent's first spec that required this child, since the faulty reconcile may have come before an edit.
+		first := slices.IndexFunc(parent.specs, func(q spec) bool {
 			return slices.ContainsFunc(required[q.content], func(o *object) bool { return o.Resource == example.Resource })
 		})
 		harm = append(harm, parent.violation(parent.specs[first].from, "%s", text))
@@ -61,7 +63,7 @@ func (s *Set) Unfinished() (harm []Violation, unchecked string) {
 
 // whyChildless returns why a correct controller may give a parent no child of a resource, or "" if nothing recorded explains it.
 func (s *Set) whyChildless(parent *object, resource string) string {
-	if parent.hasFailed() { // Failed judges that
+	if parent.hasFailed() { // Set.Failed judges such a parent
 		return "its status says that it has failed"
 	}
 
@@ -86,8 +88,8 @@ func (s *Set) childless() (all []suspect) {
 	return all
 }
 
-// eachRequiredChild calls f with each spec that a parent got before the last fault ended, and an example of each kind of child that it
-// requires.
+// eachRequiredChild calls f for each combination of a parent, a spec that it got before the last fault ended, and a kind of child that this
+// spec requires. example is an existing child of that kind.
 func (s *Set) eachRequiredChild(required map[uint64][]*object, f func(parent *object, p spec, example *object)) {
 	for _, parent := range s.all {
 		for _, p := range parent.specs {
@@ -130,10 +132,11 @@ func (s *Set) requiredChildren() map[uint64][]*object {
 	return required
 }
 
-// youngerParent returns the first parent that got the same spec much later than an older one and has such a child, and since when.
+// youngerParent returns the first parent that got spec p at least [Overdue] after older did, and that has a child of the resource. at is
+// the time from which it had both the spec and the child.
 //
-// A child that came before that spec may be one that only the earlier spec calls for. So it counts only if the leader had begun with the
-// older parent before its edit too, and has led ever since.
+// A child that was created before the younger parent got that spec may belong to its previous spec. Such a child counts only if older also
+// had a child before it got the spec, and the leader has not changed since older was created.
 func (s *Set) youngerParent(older *object, p spec, resource string) (parent *object, at time.Duration) {
 	begun := len(older.children) > 0 && older.children[0].At < p.from &&
 		!slices.ContainsFunc(s.takeovers, func(at time.Duration) bool { return at > older.At })

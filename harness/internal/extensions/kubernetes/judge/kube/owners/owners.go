@@ -3,7 +3,7 @@ package owners
 
 import "github.com/stormwatch/stormwatch/harness/record"
 
-// Graph holds objects of type T. The caller decides which write begins a new object.
+// Graph indexes objects of type T by UID and by name. The caller decides which write creates a new object, and passes that write to Add.
 type Graph[T any] struct {
 	ownerUID func(*T) string
 	byUID    map[string]*T
@@ -46,7 +46,8 @@ func (g *Graph[T]) Root(object *T) *T {
 	return object
 }
 
-// IsCollectorFinalizer reports whether a finalizer is for the garbage collector, which few runs have.
+// IsCollectorFinalizer reports whether a finalizer belongs to Kubernetes' garbage collector. Most runs have no garbage collector, so such a
+// finalizer is never removed.
 func IsCollectorFinalizer(finalizer string) bool {
 	return finalizer == "orphan" || finalizer == "foregroundDeletion"
 }

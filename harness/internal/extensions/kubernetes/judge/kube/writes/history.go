@@ -13,16 +13,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// History has the writes of all replicas, and the objects that they were for.
+// History holds the writes of all replicas, and the objects that they changed.
 type History struct {
 	Writes  []*Write  // in the order in which they were sent
 	Objects []*Object // in the order in which they appeared
 
-	all   []Write // those of other clients too
+	all   []Write // Writes, plus the writes of other clients
 	graph *owners.Graph[Object]
 
-	parents       map[string]*Object // the latest with each name, without its namespace
-	hasFinalizers bool               // some parent has had one
+	parents       map[string]*Object // the latest parent with each name, ignoring namespaces
+	hasFinalizers bool               // some parent has had a finalizer
 }
 
 // Write is a change that a replica has made, or is about to make.
@@ -30,15 +30,15 @@ type Write struct {
 	record.Deed
 	Replica int
 	Kind    Kind
-	// Reconcile is nil if the write is for no parent.
+	// Reconcile is the reconcile that the write belongs to, or nil if its parent is unknown.
 	Reconcile *Reconcile
-	// IsCleanup means that it changes another object for a parent that is being finalized.
+	// IsCleanup means that the write changes another object on behalf of a deleted parent that still has a finalizer.
 	IsCleanup bool
 
 	object *Object
 }
 
-// Reconcile is the writes for a parent since another client last wrote it.
+// Reconcile groups the controller's writes for a parent, from one write of that parent by another client until the next.
 type Reconcile struct {
 	Parent *Object
 	// Number counts the parent's reconciles from 1.
@@ -48,17 +48,17 @@ type Reconcile struct {
 	writes []*Write
 }
 
-// Object is an object that some client has written. Its Deed is the first write, with the current owner.
+// Object is an object that some client has written. The embedded Deed is its first write, but with Owner kept up to date.
 type Object struct {
 	record.Deed
 
-	reconcile    *Reconcile // the current one; nil unless another client has written the object
+	reconcile    *Reconcile // the current reconcile; nil unless another client has written the object
 	served       bool       // a replica has written it or one of its descendants
 	deleted      bool
-	hasFinalizer bool // it is a parent with a finalizer, other than the garbage collector's
+	hasFinalizer bool // the object is a parent with a finalizer, not counting the garbage collector's
 }
 
-// Of returns the history in the record of a run's first replica, which includes the others.
+// Of builds the history from the record of a run's first replica, which includes the records of the other replicas.
 func Of(r *record.Record) *History {
 	var all []Write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
@@ -100,7 +100,8 @@ func (h *History) add(w *Write) {
 	h.noteParent(w)
 }
 
-// addToReconcile adds a replica's write, and completes its kind if it is for a parent.
+// addToReconcile appends a replica's write to the history. If the write has a parent, it also adds it to that parent's reconcile, and sets
+// After and Nth in its Kind.
 func (h *History) addToReconcile(w *Write) {
 	h.Writes = append(h.Writes, w)
 	parent := h.parentOf(w)
@@ -118,7 +119,8 @@ func (h *History) addToReconcile(w *Write) {
 	}
 }
 
-// beginReconcile notes another client's write. An object that is edited before the controller gets to it is still new to the controller.
+// beginReconcile starts a new reconcile because another client has written the object. If the object is edited before the controller has
+// written anything for it, the reconcile still counts as following its creation.
 func (o *Object) beginReconcile(created bool) {
 	last, next := cmp.Or(o.reconcile, &Reconcile{}), &Reconcile{Parent: o, after: Edited}
 	switch {
@@ -130,7 +132,8 @@ func (o *Object) beginReconcile(created bool) {
 	next.Number, o.reconcile = last.Number+1, next
 }
 
-// RootAt returns the topmost owner of the object whose write was sent or answered at an instant, or that object; nil if there is none.
+// RootAt finds the write that was sent or answered at exactly the given time, and returns the topmost owner of its object, or the object
+// itself if it has no owner. It returns nil if there is no such write.
 func (h *History) RootAt(at time.Duration) *Object {
 	if i := slices.IndexFunc(h.all, func(w Write) bool { return w.At == at || w.Done == at }); i >= 0 {
 		return h.graph.Root(h.all[i].object)
@@ -158,7 +161,7 @@ func (h *History) Preview(verb, resource, name string, body []byte) *Write {
 		uids := uid.FindAllString(string(body), -1)
 		if i := slices.IndexFunc(uids, func(uid string) bool { return h.graph.ByUID(uid) != nil }); i >= 0 && w.Object == "" {
 			w.Owner = uids[i]
-		} else if verb == Create && w.Object == "" { // the path has no name
+		} else if verb == Create && w.Object == "" { // a POST has the object's name only in its body
 			w.Name = path.Join(name, h.nameIn(body))
 		}
 	}
@@ -166,7 +169,7 @@ func (h *History) Preview(verb, resource, name string, body []byte) *Write {
 	return w
 }
 
-// KindName returns the Kubernetes kind of a resource, such as ConfigMap. The resource stands in for an unknown one.
+// KindName returns the Kubernetes kind of a resource, such as ConfigMap for configmaps. If the kind is unknown, it returns the resource.
 func (h *History) KindName(resource string) string {
 	for _, o := range h.Objects {
 		if kind, _, _ := strings.Cut(o.Object, " "); o.Resource == resource && o.UID != "" && !strings.HasSuffix(o.Object, ")") {

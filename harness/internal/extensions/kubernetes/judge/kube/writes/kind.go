@@ -1,7 +1,8 @@
-// Package writes sorts the writes of a Kubernetes controller into kinds, and chooses those that faults should hit.
+// Package writes classifies the writes of a Kubernetes controller into kinds, and chooses the kinds that faults should target. Begin
+// reading at [Kind] and [Of].
 //
-// A parent is an object without an owner that another client has written. A reconcile is the controller's writes for a parent, until
-// another client writes that parent again.
+// A parent is an object without an owner that a client other than the controller has written. A reconcile is the sequence of the
+// controller's writes for a parent, until another client writes that parent again.
 package writes
 
 import (
@@ -13,15 +14,15 @@ import (
 	"strings"
 )
 
-// Kind selects writes. Its text is a verb and a resource as in RBAC, then what had happened to the parent, and then which such write of the
-// reconcile it is: update:stores/status:edited:2.
+// Kind selects a class of writes. Its text form has a verb and a resource as in RBAC, then what last happened to the parent, and then a
+// count. For example, update:stores/status:edited:2 is the second update of a Store's status after its parent was edited.
 type Kind struct {
 	Verb     string // Create, Update or Delete
 	Resource string // with its subresource, if any
-	// After is Created, Edited or Deleted, and Nth counts from 1. If both are zero, the write may be for any parent, or for none.
+	// After is Created, Edited or Deleted, and Nth counts from 1. If both are zero, the kind matches writes regardless of their parent.
 	After string
 	Nth   int
-	// Position, if not zero, selects the write with that record.Deed.Step instead.
+	// Position, if not zero, replaces the other fields. It selects the nth write for a parent; see [record.Deed.Step].
 	Position int
 }
 
@@ -32,7 +33,7 @@ const (
 	Delete = "delete"
 )
 
-// What another client has last done to a parent.
+// The values of Kind.After, which describe another client's last write to the parent.
 const (
 	Created = "created"
 	Edited  = "edited"
@@ -54,7 +55,7 @@ var (
 // IsResource reports whether a text can be the name of a resource.
 func IsResource(text string) bool { return resourceSyntax.MatchString(text) }
 
-// HasVerb reports whether a text is meant as a kind of write, even if Parse rejects it.
+// HasVerb reports whether text starts with a verb and a colon, and so is probably meant as a [Kind], even if Parse rejects it.
 func HasVerb(text string) bool {
 	verb, _, ok := strings.Cut(text, ":")
 	return ok && slices.Contains([]string{Create, Update, Delete, "patch", "apply"}, verb)
@@ -99,5 +100,5 @@ func (k Kind) Includes(w *Write) bool {
 	return k == w.Kind || k == w.Kind.general()
 }
 
-// general returns the kind that includes k's writes for any parent.
+// general returns k with only its verb and resource, which matches such writes for any parent.
 func (k Kind) general() Kind { return Kind{Verb: k.Verb, Resource: k.Resource} }

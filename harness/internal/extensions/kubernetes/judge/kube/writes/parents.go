@@ -9,15 +9,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/owners"
 )
 
-// This file finds the parent of a write. An object in another namespace, or in none, cannot have an owner reference to its parent. It is
-// often named after it, and a finalizer deletes it.
+// This file finds the parent that a write belongs to. Owner references are not enough, because a cluster-scoped object or one in another
+// namespace cannot refer to its parent. Such an object is often named after the parent, and deleted by the parent's finalizer.
 
 func (o *Object) isParent() bool { return o.reconcile != nil && o.Owner == "" }
 
-// isFinalizing reports whether the object is a deleted parent that a finalizer still keeps.
+// isFinalizing reports whether the object is a deleted parent that still has a finalizer.
 func (o *Object) isFinalizing() bool { return o.isParent() && o.deleted && o.hasFinalizer }
 
-// noteParent notes a write, if it is to a parent.
+// noteParent indexes the written object by name and notes its finalizers, if the object is a parent.
 func (h *History) noteParent(w *Write) {
 	o := w.object
 	if !o.isParent() {
@@ -49,8 +49,8 @@ func (h *History) parentOf(w *Write) *Object {
 
 var wordInName = regexp.MustCompile(`[a-z0-9]+`)
 
-// namedIn returns the parent with the longest name that consists of whole words of another name; nil if there is none. The controller must
-// have worked for that parent, or its name may be there by chance.
+// namedIn returns the parent whose name appears in name as whole words, such as "shop" in "backup-shop-1". It prefers the longest match,
+// and returns nil if there is none. To avoid chance matches, it considers only parents for which the controller has written something.
 func (h *History) namedIn(name string) (parent *Object) {
 	words := wordInName.FindAllStringIndex(name, -1)
 	longest := 0
@@ -68,7 +68,7 @@ func (h *History) namedIn(name string) (parent *Object) {
 
 var nameInBody = regexp.MustCompile(`[a-z0-9][a-z0-9.:-]{0,252}`)
 
-// nameIn returns the first text in the body of a request that has a parent's name within it; empty if there is none.
+// nameIn returns the first name-like string in a request's body that contains a parent's name, or "" if there is none.
 func (h *History) nameIn(body []byte) string {
 	for _, name := range nameInBody.FindAllString(string(body), -1) {
 		if h.namedIn(name) != nil {
@@ -95,12 +95,12 @@ func (h *History) onlyFinalizing() (parent *Object) {
 // ParentsHaveFinalizers reports whether any parent has ever had a finalizer.
 func (h *History) ParentsHaveFinalizers() bool { return h.hasFinalizers }
 
-// Parents returns the parents that the controller has worked for.
+// Parents returns the parents for which the controller has made at least one write.
 func (h *History) Parents() []*Object {
 	return slices.DeleteFunc(slices.Clone(h.Objects), func(o *Object) bool { return !o.isParent() || !o.served })
 }
 
-// CleanupKinds returns the kinds of the deletions that finalizers have waited for.
+// CleanupKinds returns the kinds of deletion that the controller has made for parents that were being finalized.
 func (h *History) CleanupKinds() (kinds []Kind) {
 	for _, w := range h.Writes {
 		isCleanupDeletion := w.IsCleanup && w.Kind.Verb == Delete
@@ -111,7 +111,7 @@ func (h *History) CleanupKinds() (kinds []Kind) {
 	return kinds
 }
 
-// WasDeletedSince reports whether a parent from an earlier history of the run has been deleted since then.
+// WasDeletedSince reports whether a parent has been deleted since an earlier History of the same run, from which earlier comes, was built.
 func (h *History) WasDeletedSince(earlier *Object) bool {
 	now := h.graph.ByUID(earlier.UID)
 	return now != nil && now.deleted && !earlier.deleted

@@ -10,13 +10,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// maxNth is how many writes of a reconcile with the same verb and resource count as different kinds.
+// maxNth limits Kind.Nth. Later writes with the same verb and resource in one reconcile are all treated as one kind.
 const maxNth = 3
 
-// A Ranking says how promising a write is for a fault. The lowest rank is the best, and a negative one rules the write out.
+// A Ranking rates a write as the target of a fault. The lowest rank is the best, and a negative rank rules the write out.
 type Ranking func(*History, *Write) int
 
-// ForFailure ranks the writes that may fail. Each has an error path of its own, but repeated writes often share theirs.
+// ForFailure is the [Ranking] for faults that fail a write. It prefers the first write of each verb and resource in a reconcile, because
+// repeated writes often share their error handling.
 func ForFailure(_ *History, w *Write) int {
 	if w.Reconcile == nil {
 		return 1
@@ -24,7 +25,8 @@ func ForFailure(_ *History, w *Write) int {
 	return 2 * (w.Kind.Nth - 1)
 }
 
-// ForKill ranks the writes that another one follows. The first change of a child leaves the most undone, with the least to show for it.
+// ForKill is the [Ranking] for killing the controller after a write. It rules out the last write of a reconcile. It prefers the first write
+// to a child, because a kill at that point leaves the most work unfinished.
 func ForKill(_ *History, w *Write) int {
 	if w.Reconcile == nil || w == w.Reconcile.writes[len(w.Reconcile.writes)-1] {
 		return -1
@@ -36,7 +38,8 @@ func ForKill(_ *History, w *Write) int {
 	return w.Kind.Nth
 }
 
-// ForDeletion ranks the writes after which the parent may be deleted. Those to the parent itself come first, since one may add a finalizer.
+// ForDeletion is the [Ranking] for deleting the parent after a write. It prefers writes to the parent itself, since such a write may add a
+// finalizer.
 func ForDeletion(h *History, w *Write) int {
 	switch {
 	case w.Reconcile == nil || !h.IsExpendable(w.Reconcile.Parent):
@@ -47,8 +50,8 @@ func ForDeletion(h *History, w *Write) int {
 	return 2*w.Kind.Nth - 1
 }
 
-// Kinds returns the kinds of the writes since an instant, the most promising first. Those that were seen only once may never come again,
-// and are last. The seed decides between equals.
+// Kinds returns the kinds of the writes made since the given time, the best-ranked first. Kinds that occurred in only one burst come last,
+// since they may never occur again. The seed breaks ties.
 func (h *History) Kinds(since time.Duration, rank Ranking, seed uint64) (kinds []Kind) {
 	const once = 1000
 	ranks, first, recurs := map[Kind]int{}, map[Kind]time.Duration{}, map[Kind]bool{}
@@ -63,7 +66,7 @@ func (h *History) Kinds(since time.Duration, rank Ranking, seed uint64) (kinds [
 		if _, seen := first[k]; !seen {
 			first[k] = w.At
 		}
-		recurs[k] = w.At-first[k] > time.Second // not only in one burst, as at the start
+		recurs[k] = w.At-first[k] > time.Second // a single burst, as at startup, does not count
 		if w.At < since {
 			continue
 		}
@@ -83,7 +86,8 @@ func (h *History) Kinds(since time.Duration, rank Ranking, seed uint64) (kinds [
 	return kinds
 }
 
-// Resources returns the watched resources that the controller has written since an instant, and then those of their parents.
+// Resources returns the resources that the controller watches and has written since the given time, followed by the watched resources of
+// those writes' parents.
 func (h *History) Resources(since time.Duration, watches []record.Watch) []string {
 	var written, parents, all []string
 	for _, w := range h.Writes {
@@ -104,8 +108,8 @@ func (h *History) Resources(since time.Duration, watches []record.Watch) []strin
 	return all
 }
 
-// IsExpendable reports whether a fault may delete an object: it is a parent that another client has created, and the controller has worked
-// for others like it. A single one may be a setting that all the rest depends on.
+// IsExpendable reports whether a fault may delete o. It must be a parent that another client created, and the controller must also have
+// served another such parent that was created at a different time. A lone parent may be configuration that everything else depends on.
 func (h *History) IsExpendable(o *Object) bool {
 	isWork := func(o *Object) bool { return o.Foreign && o.Did == record.Created && o.Owner == "" && o.served }
 	return isWork(o) && !o.deleted && slices.ContainsFunc(h.Objects, func(other *Object) bool {
