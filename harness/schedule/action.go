@@ -23,7 +23,7 @@ func (a Inject) begin(w *harness.World) (func(), error) {
 	return injected.Heal, nil
 }
 
-// Apply is the action that makes the named clusters the manager's complete set, as a reload of its configuration does. It cannot be undone.
+// Apply is the action that reloads the manager's configuration, so that it manages exactly the named clusters. It cannot be undone.
 type Apply struct{ Names []string }
 
 func (a Apply) String() string { return "Apply(" + strings.Join(a.Names, ", ") + ")" }
@@ -39,7 +39,7 @@ func (a Apply) begin(w *harness.World) (func(), error) {
 	return nil, w.Reload(managed...)
 }
 
-// Rest is the action that stops the load on a cluster. Undoing it resumes the load.
+// Rest is the action that pauses the workload on a cluster. Undoing it resumes the workload.
 type Rest struct{ Cluster string }
 
 func (a Rest) String() string { return "Rest(" + a.Cluster + ")" }
@@ -49,8 +49,8 @@ func (a Rest) Clusters() []string { return []string{a.Cluster} }
 
 func (a Rest) begin(w *harness.World) (func(), error) { return w.Cluster(a.Cluster).BringToRest() }
 
-// Rival is the action that starts a second manager of the same candidate on all clusters; see [harness.World.StartRival]. Undoing it closes
-// that manager. A schedule has one such step at most.
+// Rival is the action that starts a second instance of the manager on all clusters; see [harness.World.StartRival]. Undoing it closes that
+// instance. A schedule can have at most one such step.
 type Rival struct{}
 
 func (Rival) String() string { return "Rival()" }

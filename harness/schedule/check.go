@@ -11,16 +11,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// The largest schedule that Parse accepts.
+// These are the limits of [Parse].
 const (
 	maxClusters  = 30
 	maxSteps     = 20_000
 	maxDuration  = 7 * 24 * time.Hour
-	maxPartBytes = 10_000 // bytes
-	maxErrors    = 20     // then Parse gives up
+	maxPartBytes = 10_000 // the length of one step or other statement
+	maxErrors    = 20     // Parse stops reading after this many errors
 )
 
-// checkSize returns an error for a schedule that no machine can run.
+// checkSize returns an error if the schedule has too many clusters or steps.
 func (s Schedule) checkSize() error {
 	switch {
 	case len(s.Clusters) > maxClusters:
@@ -45,13 +45,14 @@ func (s Schedule) checkMembers() error {
 	var errs []error
 	check := func(line string, m harness.Ref) {
 		size, known := sizes[m.Cluster]
-		number, _ := strconv.Atoi(strings.TrimPrefix(m.Member, "m")) // zero for a role
+		number, _ := strconv.Atoi(strings.TrimPrefix(m.Member, "m")) // zero for a role such as "leader"
 		if known && number > size && len(errs) < maxErrors {
 			errs = append(errs, fmt.Errorf("%s: there is no member %s; the last member of %s is m%d", line, m, m.Cluster, size))
 		}
 	}
 
-	for _, m := range s.Watch { // the manager starts before any step adds a member
+	// Check the watch lines against the initial cluster sizes, because the manager starts before any step adds a member.
+	for _, m := range s.Watch {
 		check("watch "+m.String(), m)
 	}
 	for _, step := range s.Steps {

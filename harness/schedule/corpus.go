@@ -24,7 +24,7 @@ import (
 //	}
 func Corpus(t *testing.T, files fs.FS, run func(t *testing.T, s Schedule)) {
 	t.Helper()
-	names, err := fs.Glob(files, "*.txt") // sorted
+	names, err := fs.Glob(files, "*.txt") // Glob returns the names sorted
 	switch {
 	case err != nil:
 		t.Fatalf("read the corpus: %v", err)

@@ -15,8 +15,9 @@ const defaultStart = 5 * time.Second
 // is read. If that bound is longer, the result says that failover was not tested.
 const defaultHold = 90 * time.Second
 
-// needsUntil reports whether [Parse] supplies an until. Without one, a fault that lasts until the end would be healed as soon as the last
-// step has happened, and any manager would pass. A load pause needs one only if it would otherwise take no time at all.
+// needsUntil reports whether [Parse] must supply a default for [Schedule.Until]. A fault without "for" lasts until the run ends. If the run
+// ended with the last step, such a fault might be healed at once, and any manager would pass. A load pause needs the default only if it
+// would otherwise take no time at all.
 func (s Schedule) needsUntil() bool {
 	if s.Until > 0 || s.Trial != "" || s.Run.Fails != "" {
 		return false

@@ -26,13 +26,16 @@ import (
 //	seed NUMBER
 //	fails ORACLE
 //
-// The last six may appear once each; the last four describe the run that the schedule was saved from (see [Run]). A comment may also end a
-// line. The text may be copied from anywhere: leading "> ", code fences and colour codes are ignored. tls makes a cluster serve
-// clients over TLS, and auth enables authentication (see [harness.Spec]). An action is a fault, Apply(CLUSTER, …), Rest(CLUSTER), Rival()
-// or Close(). A step starts at 5 s by default. The default clusters are alpha and beta, with three members each and whatever TLS or
-// authentication the faults need. Without a watch line, the manager is attached to the member that the first fault names, or else to the
-// leader of the first cluster. Keywords, actions, roles and options may be in any letter case, and a time may be written as "30 s" or
-// "2 minutes".
+// The last six may appear once each. The last four describe the run that the schedule was saved from; see [Run]. A comment may also end a
+// line. Keywords, actions, roles and options may be in any letter case, and a time may be written as "30 s" or "2 minutes". Leading "> ",
+// code fences and color codes are ignored, so the text can be pasted from anywhere.
+//
+// tls makes a cluster serve clients over TLS, and auth enables authentication; see [harness.Spec]. An action is a fault, Apply(CLUSTER, …),
+// Rest(CLUSTER), Rival() or Close().
+//
+// A step starts at 5 s by default. The default clusters are alpha and beta, with three members each and whatever TLS or authentication the
+// faults need. Without a watch line, the manager is attached to the member that the first fault names, or else to the leader of the first
+// cluster.
 //
 // A fault without "for" lasts until the end. If the text has no until line, Parse sets [Schedule.Until] so that such a fault stays active
 // for 90 s after the last step. It does not do that for a trial, or if a fails line shows that the schedule was saved from a run.
@@ -102,13 +105,15 @@ func parse(input string) (Schedule, error) {
 	}
 	s.sort()
 	s.setDefaults()
-	if s.Run.Fails != "" { // releases have saved failures with steps on members that never exist, and those files must still open
+	// A failure that an earlier release saved may name members that never exist. It must still open, so skip the check of members.
+	if s.Run.Fails != "" {
 		return s, s.checkSteps()
 	}
 	return s, s.Check()
 }
 
-// withInvisible adds to the error of a line that one of its words has an invisible character. They are not dropped: a key may have one.
+// withInvisible adds a hint to a line's error if the line contains an invisible character. The parser does not remove such characters,
+// because an etcd key may contain one.
 func withInvisible(err error, words []string) error {
 	if what := text.Invisible(strings.Join(words, " ")); what != "" {
 		return fmt.Errorf("it has %s: %w", what, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// parseStep parses the step that follows those of s, with the action last or first.
+// parseStep parses the next step of s. The action may come before or after the times.
 func (s *Schedule) parseStep(words []string) (step Step, err error) {
 	if isNumber(words[0]) {
 		words = append([]string{"at"}, words...)
@@ -55,10 +55,10 @@ func (s *Schedule) parseStep(words []string) (step Step, err error) {
 	return step, err
 }
 
-// isNumber reports whether a word starts like a time. No action does.
+// isNumber reports whether a word starts like a number, and so is part of a time and not an action.
 func isNumber(word string) bool { return strings.Contains("0123456789.,+-", word[:1]) }
 
-// isUnit reports whether a word is a unit of time, such as the second word of "30 s". No action is.
+// isUnit reports whether a word is a unit of time, such as the second word of "30 s".
 func isUnit(word string) bool {
 	_, err := text.ParseDuration("1 " + word)
 	return err == nil
@@ -106,7 +106,7 @@ func parseLength(word string) (time.Duration, error) {
 // otherActions are the actions that are not faults.
 var otherActions = []string{"Apply", "Close", "Rest", "Rival"}
 
-// isTimingWord reports whether a word is one with which people try to time a step, although only "for" and "at" do that.
+// isTimingWord reports whether word is one that users mistakenly write to time a step, such as "after". Only "for" and "at" are valid.
 func isTimingWord(word string) bool {
 	return slices.Contains([]string{"after", "heal", "sleep", "then", "until", "wait"}, strings.ToLower(word))
 }

@@ -7,11 +7,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
-// dependsOn reports whether a task must wait for an earlier one that is still under way. The end of a fault that only blocks or delays
-// something waits for nothing but its own beginning, since any other task may be waiting for it.
+// dependsOn reports whether t must wait for an earlier task that is still running. Healing a fault that only blocks or delays something
+// waits for nothing but that fault's injection, because any other task may be blocked by the fault.
 //
-// A fault waits for a rebuild of its cluster, whose outcome it would make unpredictable, and a restart for another that may concern the
-// same member. A reload waits for a program that is starting, and no step begins while the rival starts.
+// A fault waits for a rebuild of its cluster, such as a restore, because it would make the outcome unpredictable. A restart waits for
+// another restart that may concern the same member. A reload waits for a program that is starting. No step begins while the second manager
+// starts.
 func (t *task) dependsOn(earlier *task) bool {
 	switch {
 	case t.Step == earlier.Step:

@@ -9,10 +9,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Scenario turns the schedule into a scenario. Each step begins and ends at its time, even while an earlier one is still under way, unless
-// it depends on that one. A step that is impossible, for example because its member is down, is left out and reported as not tested. If
-// the engine or the manager does not support a step at all, the run counts as skipped, unless it fails. If no step is possible, the run is
-// not judged, since nothing happened to the manager.
+// Scenario turns the schedule into a scenario. Each step begins and ends at its scheduled time, unless it depends on an earlier step that
+// is still in progress.
+//
+// A step that is impossible, for example because its member is down, is left out and reported as not tested. If the engine or the manager
+// does not support a step at all, the run counts as skipped, unless it fails. If no step is possible, the run is not judged.
 func (s Schedule) Scenario(name string) harness.Scenario {
 	if s.Trial != "" {
 		return harness.Scenario{Name: name, Summary: "a trial", Clusters: s.Clusters, Body: s.runTrial, Trial: true}

@@ -29,16 +29,17 @@ import (
 type Schedule struct {
 	// About describes the schedule, line by line.
 	About []string
-	// Clusters are the clusters of the world.
+	// Clusters are the etcd clusters that the run starts.
 	Clusters []harness.Spec
 	// Watch lists the members that the manager is attached to at its start, at most one per cluster.
 	Watch []harness.Ref
 	// Steps are sorted by start time.
 	Steps []Step
-	// Until is the minimum length of the run. Zero: until the last step has ended. [Parse] supplies it if a fault has no "for".
+	// Until is the minimum length of the run. If it is zero, the schedule ends with its last step. [Parse] sets it if a fault has no "for".
 	Until time.Duration
-	// Trial makes the schedule a trial (see [harness.Scenario.Trial]), whose first step begins before the manager starts ("startup") or
-	// after ("running"). A second step hits the recovery from the first. Empty: it is no trial.
+	// Trial, if it is not empty, makes the schedule a trial: a short run with one or two faults; see [harness.Scenario.Trial]. With
+	// "startup" the first fault begins before the manager starts, and with "running" afterwards. A second fault hits the manager's recovery
+	// from the first.
 	Trial string
 	// Run is the run that the schedule was saved from.
 	Run Run
@@ -76,10 +77,10 @@ func (r Run) seed() string {
 	return strconv.FormatUint(r.Seed, 10)
 }
 
-// Step is one thing that happens.
+// Step is an action with its start time and duration.
 type Step struct {
 	At time.Duration
-	// For is how long the step lasts. Zero: until the end, unless the action cannot be undone.
+	// For is how long the step lasts. Zero means until the end of the schedule. An action that cannot be undone has no duration.
 	For    time.Duration
 	Action Action
 }

@@ -17,7 +17,7 @@ const (
 	whileRunning = "running"
 )
 
-// setTrialDefaults gives a trial one member, and lets its faults begin at once.
+// setTrialDefaults gives a trial without clusters one single-member cluster, and makes faults without a start time begin at once.
 func (s *Schedule) setTrialDefaults() {
 	if len(s.Clusters) == 0 {
 		s.Clusters = []harness.Spec{{Name: "alpha", Members: 1}}

@@ -13,7 +13,7 @@ import (
 // pendingCall is a call whose answer a client waits for. The zero value records nothing.
 type pendingCall struct {
 	wire *Wire
-	id   int // the call's index in the delivery log
+	id   int // the call's ID in the delivery log
 }
 
 // beginCall records that a client has started to wait for a response. Lock and Campaign calls are ignored, because they block by design.

@@ -16,7 +16,7 @@ type drawer struct {
 	s     schedule.Schedule
 	// keepQuorum means that a step which may cost a quorum is left out.
 	keepQuorum bool
-	// at is the instant of the next incident. The storm is over at limit.
+	// at is the start time of the next incident. No incident starts after limit.
 	at, limit time.Duration
 	// usedIncidents holds the indexes of the incidents drawn so far.
 	usedIncidents map[int]bool
@@ -46,27 +46,27 @@ func weightedIndex(share uint64, weights []int) int {
 // pick draws an item of a list.
 func pick[T any](d *drawer, list []T) T { return list[d.IntN(len(list))] }
 
-// between draws a time, in whole hundredths of a second.
+// between draws a duration from low to high, in whole hundredths of a second.
 func (d *drawer) between(low, high time.Duration) time.Duration {
 	const unit = 10 * time.Millisecond
 	low, high = low/unit, high/unit
 	return (low + time.Duration(d.Int64N(int64(max(1, high-low+1))))) * unit
 }
 
-// The lengths of steps. Their names say what they are longer than.
+// These are the classes of step lengths, from shortest to longest; see lengthOf.
 const (
-	spanBrief      = iota // shorter than an election
-	spanDetection         // about as long as it takes to notice a member that has fallen behind
-	spanRecovery          // as long as a recovery from a hung leader
-	spanKeepAlive         // longer than a dead connection is kept
-	spanQuarantine        // longer than a member is avoided
-	spanLease             // longer than a lease and a refresh
+	spanBrief      = iota // up to two election timeouts
+	spanDetection         // about as long as a manager needs to notice that a member has fallen behind
+	spanRecovery          // about as long as a recovery from a hung leader
+	spanKeepAlive         // longer than gRPC keepalive needs to detect a dead connection
+	spanQuarantine        // longer than a manager typically avoids a member that failed
+	spanLease             // longer than a lease's TTL
 )
 
 // length draws how long a step lasts.
 func (d *drawer) length() time.Duration { return d.lengthOf(d.weighted(10, 10, 20, 35, 15, 10)) }
 
-// lengthOf draws a length of this sort.
+// lengthOf draws a step length from the class span, which is one of the span constants.
 func (d *drawer) lengthOf(span int) time.Duration {
 	t := d.space.timing()
 	switch span {
@@ -84,7 +84,7 @@ func (d *drawer) lengthOf(span int) time.Duration {
 	return d.between(t.LeaseTTL, t.LeaseTTL+t.Refresh)
 }
 
-// gap draws the time between two things that belong together.
+// gap draws a short pause between two related steps or incidents. The pause may be zero.
 func (d *drawer) gap() time.Duration {
 	t := d.space.timing()
 	switch d.weighted(20, 40, 40) {
@@ -96,8 +96,8 @@ func (d *drawer) gap() time.Duration {
 	return d.between(3*t.Election, 10*t.Election)
 }
 
-// advance advances the time of the next incident, usually far enough that the manager must have recovered from all earlier ones. Bounds are
-// generous while faults overlap, so a single fault exposes bugs best.
+// advance moves the start of the next incident forward, usually past the end of all earlier steps. The checks are more lenient while faults
+// overlap, so separate faults expose more bugs.
 func (d *drawer) advance() {
 	t := d.space.timing()
 	if d.chance(25) {
@@ -142,7 +142,8 @@ func (d *drawer) add(at, length time.Duration, action schedule.Action) bool {
 			return false
 		case inject.Fault.Once():
 			length = 0
-		case length == 0: // it took the place of a fault that has no length
+		// The caller passed no length because it expected an instantaneous fault, but this fault needs one.
+		case length == 0:
 			length = d.length()
 		}
 	}
@@ -164,7 +165,7 @@ func sortSteps(steps []schedule.Step) []schedule.Step {
 	return steps
 }
 
-// subset draws clusters for an Apply.
+// subset returns the cluster names for an Apply step, in random order. It usually omits the cluster named without.
 func (d *drawer) subset(without string) []string {
 	names := d.shuffled()
 	if len(names) > 1 && d.chance(60) {

@@ -12,13 +12,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// methods are the requests whose answers or errors matter to a manager, in the order of their weights.
+// methods lists the gRPC methods whose responses matter to a manager. A method that is listed twice is drawn twice as often.
 var methods = []string{
 	"Range", "Range", "LeaseGrant", "LeaseGrant", "Txn", "Txn", "Put", "MemberList", "LeaseTimeToLive", "LeaseRevoke",
 	"Authenticate",
 }
 
-// fault draws a fault of this kind on a cluster. If the kind takes a member, it uses on, or [drawer.member] if on is empty.
+// fault draws a fault of kind k on a cluster. If the kind needs a member, it uses the member named on, or draws one if on is empty.
 func (d *drawer) fault(k kinds.Kind, cluster string, on string) fault.Fault {
 	if on == "" {
 		on = d.member(k, cluster)
@@ -44,7 +44,7 @@ func (d *drawer) fault(k kinds.Kind, cluster string, on string) fault.Fault {
 	return mustParseFault(k.Name, words...)
 }
 
-// requestFaults are the faults at one request that any schedule may have, each with a method that many managers use.
+// requestFaults lists the faults that hit a single request, each paired with a method that many managers use.
 var requestFaults = [][2]string{
 	{"RefuseRequest", "Put"},
 	{"RefuseRequest", "LeaseGrant"},
@@ -56,8 +56,8 @@ var requestFaults = [][2]string{
 	{"CompactWatch", "Watch"},
 }
 
-// drawRequestFault sometimes adds a fault at one request, before another step, whose recovery causes requests. It draws last, so that a
-// seed keeps its other steps.
+// drawRequestFault sometimes adds a fault that hits a single request. The fault starts together with another step, because recovering from
+// that step makes the manager send requests. It is drawn last, so that it does not affect the seed's other steps.
 func (d *drawer) drawRequestFault() {
 	allowed := slices.DeleteFunc(slices.Clone(requestFaults), func(f [2]string) bool { return !d.space.hasFault(f[0]) })
 	if len(allowed) == 0 || len(d.s.Steps) > 0 && !d.chance(20) {
@@ -74,13 +74,13 @@ func (d *drawer) drawRequestFault() {
 func mustParseFault(name string, words ...string) fault.Fault {
 	f, err := fault.Parse(name + "(" + strings.Join(words, ", ") + ")")
 	if err != nil {
-		panic(fmt.Sprintf("draw: %v", err)) // a test draws every kind
+		panic(fmt.Sprintf("draw: %v", err)) // unreachable, since a test draws every kind of fault
 	}
 	return f
 }
 
-// member draws a member of a cluster for a kind of fault: more often by its role than by its name, since a fault on the member that leads
-// or is watched hurts most.
+// member draws the member that a fault of kind k hits. It prefers roles to names, because a fault on the leader or on the member that
+// serves the manager's watch is the hardest test.
 func (d *drawer) member(k kinds.Kind, cluster string) string {
 	if k.Name == "MoveLeader" {
 		return harness.RoleFollower // a leader does not move its leadership to itself
@@ -107,7 +107,8 @@ func (d *drawer) groups(cluster string) (group, others string) {
 		names = append(names, fmt.Sprintf("%s/m%d", cluster, i+1))
 	}
 	if size < 2 {
-		names = append(names, cluster+"/m2") // the step is drawn only if another step adds this member
+		// A partition needs two members. The step is kept only if another step adds m2 to the cluster.
+		names = append(names, cluster+"/m2")
 	}
 	first := 1 + d.IntN(len(names)-1)
 	rest := names[first:]

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// incident is a few steps that belong together. Each begins at d.at.
+// incident is a pattern of a few related steps, with the weight by which it is drawn. draw adds the steps, starting at d.at.
 type incident struct {
 	weight int
 	draw   func(d *drawer, cluster string)
@@ -36,8 +36,8 @@ var incidents = []incident{
 	{17, slowMember},
 }
 
-// incident draws an incident on a cluster. To cover every incident with few seeds, it rarely repeats one within a schedule, and spreads the
-// first incidents of consecutive seeds evenly over the weights, in steps of the golden ratio.
+// incident draws an incident on a cluster. Two rules help a few seeds to cover every incident. An incident is rarely repeated within a
+// schedule. And the first incident comes from the seed times the golden ratio, which spreads consecutive seeds evenly over the table.
 func (d *drawer) incident(cluster string) {
 	var weights []int
 	for i, one := range incidents {
@@ -76,7 +76,7 @@ func (d *drawer) inject(at, length time.Duration, name, cluster, on string) bool
 	return d.add(at, length, schedule.Inject{Fault: d.fault(kinds.Of(name), cluster, on)})
 }
 
-// anyFault is one fault.
+// anyFault adds a single fault of a random kind.
 func anyFault(d *drawer, cluster string) {
 	for range 3 {
 		if k := d.kind(); d.inject(d.at, d.length(), k.Name, cluster, "") {
@@ -85,8 +85,8 @@ func anyFault(d *drawer, cluster string) {
 	}
 }
 
-// hungLeader is a member, usually the watched leader, that is no longer in charge and does not say so. Half of the time nothing else is
-// wrong for as long as that lasts. Otherwise the member that the manager moved to gets a fault too.
+// hungLeader adds a fault that silently stops a member from making progress, usually the member that serves the manager's watch. Half of
+// the time nothing else happens meanwhile. Otherwise a compaction or further faults may follow.
 func hungLeader(d *drawer, cluster string) {
 	name := pick(d, []string{
 		"HangDisk", "HangDisk", "HangDisk", "HangDisk", "Isolate", "Isolate", "Isolate", "Freeze", "HangApply",
@@ -101,7 +101,7 @@ func hungLeader(d *drawer, cluster string) {
 	}
 	t := d.space.timing()
 	if d.chance(50) {
-		// before the manager has left the member: it then resumes at a revision that is compacted
+		// Compact before the manager has failed over, so that it resumes its watch at a compacted revision.
 		d.inject(d.at+d.between(2*t.Election, 8*t.Election), 0, "Compact", cluster, "")
 	}
 	for at := d.at; d.chance(50); {
@@ -110,7 +110,7 @@ func hungLeader(d *drawer, cluster string) {
 	}
 }
 
-// faultOnAllMembers is the same fault on every member at once, usually with a compaction or another fault meanwhile.
+// faultOnAllMembers adds the same fault on every member at once, usually with a compaction or another fault meanwhile.
 func faultOnAllMembers(d *drawer, cluster string) {
 	name := pick(d, []string{
 		"Reset", "Reset", "Reset", "Blackhole", "Blackhole", "Refuse", "HalfOpen", "DropWatchCreate", "Freeze",
@@ -129,7 +129,7 @@ func faultOnAllMembers(d *drawer, cluster string) {
 	}
 }
 
-// outage is a long time in which the manager can reach no member, usually with a compaction meanwhile. Then nothing is wrong for a while.
+// outage adds a long period in which the manager can reach no member, usually with a compaction. A period without faults follows.
 func outage(d *drawer, cluster string) {
 	name := pick(d, []string{"Blackhole", "Blackhole", "Refuse", "Reset"})
 	length := d.lengthOf(spanQuarantine)
@@ -142,7 +142,8 @@ func outage(d *drawer, cluster string) {
 	d.at += length + d.between(15*d.space.timing().Election, 25*d.space.timing().Election)
 }
 
-// slowMember is a watched member that is a little slow, or ignores progress requests, while nothing else is wrong: no reason to leave it.
+// slowMember makes the watched member slightly slow, or makes it ignore progress requests. Neither is a reason for the manager to fail
+// over.
 func slowMember(d *drawer, cluster string) {
 	t := d.space.timing()
 	length := d.lengthOf(spanKeepAlive)
@@ -156,7 +157,7 @@ func slowMember(d *drawer, cluster string) {
 	d.at += length
 }
 
-// faultWhileIdle is a fault while nothing is written, usually one that ends a watch, and then nothing but silence.
+// faultWhileIdle pauses the workload and adds a fault during the pause, usually one that ends a watch.
 func faultWhileIdle(d *drawer, cluster string) {
 	length := d.lengthOf(spanKeepAlive + d.weighted(70, 25, 5))
 	at := d.at + d.between(0, length/3)
@@ -174,8 +175,8 @@ func faultWhileIdle(d *drawer, cluster string) {
 	d.at += length
 }
 
-// reloadList is a new configuration with the same clusters in another order, with fewer of them, or with some that come back. Sometimes it
-// is repeated many times with no real change.
+// reloadList adds reloads that reorder the clusters, or remove one and add it back. Sometimes it instead adds ten quick reloads that change
+// only the order.
 func reloadList(d *drawer, cluster string) {
 	if len(d.s.Clusters) == 1 {
 		return
@@ -215,14 +216,14 @@ func removeDuringFault(d *drawer, cluster string) {
 	d.add(at+d.length(), 0, schedule.Apply{Names: d.shuffled()})
 }
 
-// leaseDisruption disrupts the manager's lease, or the requests that maintain it, for longer than its TTL. Usually one member stays
-// healthy. The manager may then be told to drop the cluster while leases that it has lost track of are still alive.
+// leaseDisruption disrupts the manager's lease, or the requests that maintain it, for up to a TTL or longer. Usually one member stays
+// healthy. Sometimes a reload then removes the cluster while leases that the manager has lost track of are still alive.
 func leaseDisruption(d *drawer, cluster string) {
 	t := d.space.timing()
 	at := d.at + d.between(0, t.Refresh)
 	length := d.lengthOf(spanQuarantine + d.weighted(50, 50))
 	if d.chance(70) {
-		// so that the manager must write its keys again
+		// Remove the manager's keys, so that it must write them again during the fault.
 		d.inject(at+d.between(0, length/4), 0, pick(d, []string{"LoseLease", "LoseLease", "DeleteKeys"}), cluster, "")
 	}
 	members := d.Perm(d.size(cluster))
@@ -251,7 +252,7 @@ func leaseDisruption(d *drawer, cluster string) {
 	}
 }
 
-// flapping is a short fault that keeps coming back.
+// flapping adds the same short fault three to six times in a row.
 func flapping(d *drawer, cluster string) {
 	k := d.kind()
 	on := d.member(k, cluster)
@@ -263,7 +264,7 @@ func flapping(d *drawer, cluster string) {
 	}
 }
 
-// staggeredRecovery is a cluster whose members are lost together and come back one after another.
+// staggeredRecovery makes all members of a cluster fail together, and recover one after another.
 func staggeredRecovery(d *drawer, cluster string) {
 	name := pick(d, []string{"Kill", "Kill", "Freeze", "Blackhole", "HangDisk", "FailDisk", "Isolate"})
 	length := d.lengthOf(spanRecovery + d.weighted(30, 30, 20, 20))
@@ -273,8 +274,8 @@ func staggeredRecovery(d *drawer, cluster string) {
 	}
 }
 
-// twoManagers runs a second manager for a while, and cuts off or delays one of the two. The second starts while nothing is wrong; otherwise
-// there would be no telling whether it has started.
+// twoManagers runs a second manager for a while, and cuts off or delays one of the two. The second manager starts while no fault is active,
+// because otherwise the harness could not require it to start successfully.
 func twoManagers(d *drawer, cluster string) {
 	t := d.space.timing()
 	d.at = max(d.at, d.s.End()+10*t.Election)
@@ -285,8 +286,8 @@ func twoManagers(d *drawer, cluster string) {
 	case 0:
 		d.inject(at, length, "BlackholeManager", cluster, "")
 	case 1:
-		// Responses are late but within the request timeout, so an owner that counts its TTL from the response trusts its lease for too
-		// long.
+		// Responses arrive late but within the request timeout. A lock holder that counts its TTL from the response, and not from the
+		// request, then trusts its lease for too long.
 		late := d.between(t.RequestTimeout/5, t.RequestTimeout*2/5)
 		d.add(at, length, schedule.Inject{Fault: mustParseFault("DelayManager", cluster, "1", late.String())})
 		d.inject(at+length/3, length, "BlackholeManager", cluster, "")
@@ -317,7 +318,7 @@ func elections(d *drawer, cluster string) {
 	d.at += d.between(10*t.Election, 20*t.Election)
 }
 
-// membership is a membership change, followed by the loss of an existing member.
+// membership adds one to three membership changes, and then a fault on the watched member.
 func membership(d *drawer, cluster string) {
 	t := d.space.timing()
 	at := d.at
@@ -333,7 +334,7 @@ func membership(d *drawer, cluster string) {
 		harness.RoleWatched)
 }
 
-// credentials is a change of certificates or tokens, with a loss of the connections that still have the old ones.
+// credentials changes certificates, passwords or tokens, and then cuts the connections that were made with the old ones.
 func credentials(d *drawer, cluster string) {
 	name := pick(d, []string{
 		"RotateCertificates", "RotateCertificates", "ChangePassword", "ExpireTokens", "ExpireTokens",
@@ -352,7 +353,7 @@ func credentials(d *drawer, cluster string) {
 	}
 }
 
-// restoreFromBackup is a cluster that goes back to a backup.
+// restoreFromBackup takes a backup of a cluster, and later restores the cluster from it.
 func restoreFromBackup(d *drawer, cluster string) {
 	if !d.inject(d.at, 0, "Backup", cluster, "") {
 		return

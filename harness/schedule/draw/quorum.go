@@ -15,11 +15,12 @@ import (
 // A member that joins later is not counted.
 func keepsQuorum(s schedule.Schedule) bool {
 	for _, c := range s.Clusters {
-		members := make([][]string, len(s.Steps)) // by step
+		members := make([][]string, len(s.Steps)) // the members that each step disables
 		for i, step := range s.Steps {
 			members[i] = disabledMembers(step, i, c)
 		}
-		for _, begun := range s.Steps { // a quorum is lost when a step begins
+		// A quorum can be lost only when a step begins, so it is enough to check those instants.
+		for _, begun := range s.Steps {
 			disabled := map[string]bool{}
 			for i, step := range s.Steps {
 				if step.At == begun.At || step.At < begun.At && begun.At < rejoinTime(step) {
@@ -44,8 +45,8 @@ func rejoinTime(step schedule.Step) time.Duration {
 	return step.At + step.For
 }
 
-// disabledMembers returns the members that a step takes out of a cluster's quorum. A role could be any member, so the step's index serves
-// as its name.
+// disabledMembers returns the members that a step takes out of a cluster's quorum. A role such as "leader" could be any member, so it is
+// counted as a distinct member, named after the step's index.
 func disabledMembers(step schedule.Step, number int, c harness.Spec) []string {
 	inject, ok := step.Action.(schedule.Inject)
 	if !ok || inject.Fault.Clusters()[0] != c.Name {

@@ -8,14 +8,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/reload"
 )
 
-// pairInterval is the distance between two seeds that begin with a pair of [reload.Pairs]. See severalInterval for why it is no incident.
+// Every pairInterval-th seed begins with a reload that makes one of the pairs of changes in [reload.Pairs].
 const pairInterval = 10
 
 // beginsWithReloadPair is true for every tenth seed, none of which is a trial or begins with a stale member.
 func beginsWithReloadPair(seed uint64) bool { return seed%pairInterval == 8 }
 
-// drawReloadPair draws a reload of two clusters beside a third that is kept. The seeds take the pairs in turn. Afterwards the manager has
-// all clusters, for the incidents that follow. It draws nothing for a program that cannot be reloaded.
+// drawReloadPair draws a reload that changes two clusters and leaves a third unchanged. Successive seeds take the pairs of changes in turn.
+// Afterwards the manager manages all clusters again, for the incidents that follow. Nothing is drawn for a program that cannot be reloaded.
 func (d *drawer) drawReloadPair() {
 	if len(d.space.Told) > 0 {
 		return

@@ -10,14 +10,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// severalInterval is the distance between two seeds that begin with several clusters. An incident with a weight would change the schedule
-// of every seed, and would seldom get the clusters that it needs.
+// Every severalInterval-th seed begins with a stale member in one of several clusters. This is not an ordinary weighted incident, because
+// few random schedules have the clusters that it needs, and a new weight would change the schedule of every seed.
 const severalInterval = 5
 
 // beginsWithSeveralClusters is true for every fifth seed, none of which is a trial.
 func beginsWithSeveralClusters(seed uint64) bool { return seed%severalInterval == 2 }
 
-// The circumstances of the cluster whose member goes stale. They are the bits of a counter, so 40 consecutive seeds have every combination.
+// These flags describe the circumstances in which a member goes stale: another cluster is down, or a reload has changed or added the
+// member's cluster. They are read from a counter, so 40 consecutive seeds cover every combination.
 const (
 	otherIsDown = 1 << iota
 	wasChanged
@@ -38,7 +39,8 @@ func (d *drawer) drawStaleAmongSeveral() {
 
 	if canReload && circumstances&wasAdded != 0 {
 		kept := others
-		if d.chance(30) { // a reload may also break a cluster that it leaves alone
+		// Sometimes the reload adds the other clusters instead, because a reload can also break a cluster that it does not change.
+		if d.chance(30) {
 			kept = []string{cluster}
 		}
 		d.add(d.at, 0, schedule.Apply{Names: kept})
@@ -58,7 +60,7 @@ func (d *drawer) drawStaleAmongSeveral() {
 		d.at += notice
 	}
 
-	// Most of these leave the member connected and answering, so that the manager's last defence has to work.
+	// Most of these faults leave the member connected and responsive, so the manager must detect the staleness itself.
 	name := pick(d, []string{"HangDisk", "HangDisk", "HangDisk", "HangDisk", "WithholdEvents", "WithholdEvents", "Freeze", "Isolate"})
 	d.inject(d.at, length, name, cluster, harness.RoleWatched)
 	d.at += length + d.lengthOf(spanRecovery)

@@ -7,14 +7,15 @@ import (
 )
 
 const (
-	// stretchMargin is by how much a stretched fault outlasts the limit.
+	// stretchMargin is how much longer than [Space.Limit] an extended fault lasts.
 	stretchMargin = 10 * time.Second
-	// maxStretched is how many faults of a schedule are stretched, and maxStretch by how much in all.
+	// maxStretched limits how many faults of a schedule are extended, and maxStretch limits the total time that is added.
 	maxStretched = 3
 	maxStretch   = 30 * time.Minute
 )
 
-// stretch makes the longest sort of faults outlast a slow manager's limit. It draws nothing, and all steps keep their order.
+// stretch extends the faults that last at least a lease TTL, so that they outlast the recovery limit of a slow manager. It uses no random
+// numbers, and all steps keep their order.
 func (d *drawer) stretch() {
 	long := d.space.timing().LeaseTTL
 	needed := (d.space.Limit + stretchMargin).Round(time.Second)
@@ -26,7 +27,8 @@ func (d *drawer) stretch() {
 	for _, step := range d.s.Steps {
 		_, isFault := step.Action.(schedule.Inject)
 		end := step.At + step.For
-		missing := needed - (end - d.lastChangeBefore(end)) // each change starts the limit again
+		// The manager's time to recover starts again whenever any step begins or ends, so count from the last such change.
+		missing := needed - (end - d.lastChangeBefore(end))
 		isLongFault := isFault && step.For >= long
 		if isLongFault && missing > 0 && left > 0 {
 			d.insertTime(end, missing)
@@ -47,7 +49,7 @@ func (d *drawer) lastChangeBefore(at time.Duration) (last time.Duration) {
 	return last
 }
 
-// insertTime postpones every start and end of a step from an instant on.
+// insertTime delays by length every start and end of a step that happens at or after the time at.
 func (d *drawer) insertTime(at, length time.Duration) {
 	for i, s := range d.s.Steps {
 		switch {

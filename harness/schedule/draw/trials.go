@@ -7,10 +7,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// isTrial is true for every 25th seed, but not for the round numbers with which soaks begin.
+// isTrial reports whether a seed gives a trial, a short run with a single fault. That holds for every 25th seed, but never for a round
+// number, with which a range of seeds tends to begin.
 func isTrial(seed uint64) bool { return seed%25 == 24 }
 
-// trialFault is a fault that only a trial can judge, when it begins, and a method that many managers use, if it takes one.
+// trialFault describes a fault that can be judged only in a trial. when is "startup" or "running". method is the gRPC method that the fault
+// hits, if it needs one.
 type trialFault struct{ name, when, method string }
 
 var trialFaults = []trialFault{
@@ -21,7 +23,7 @@ var trialFaults = []trialFault{
 	{"HoldWrite", "running", "CompareAndPut"},
 }
 
-// drawTrial makes the schedule a trial, and reports whether the space has one.
+// drawTrial makes the schedule a trial. It returns false if the space allows none of trialFaults.
 func (d *drawer) drawTrial() bool {
 	allowed := slices.DeleteFunc(slices.Clone(trialFaults), func(f trialFault) bool { return !d.space.hasFault(f.name) })
 	if len(allowed) == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// Cause says when a failure became inevitable.
+// Cause describes the moment at which a failure became inevitable.
 type Cause struct {
 	// From is the earliest instant, on the schedule's clock, from which healing everything no longer prevents the failure. It is accurate
 	// to 100 ms. Zero if no healing prevents it.
@@ -26,15 +26,15 @@ const epsilon = time.Millisecond
 
 // cause finds the earliest instant from which healing everything no longer prevents the failure of the best schedule.
 //
-// Healing at T is replayed: the steps that began before T happen, and all of them end at T at the latest. Irreversible steps stay in
-// effect. The run lasts as long as the full schedule. Whether that prevents the failure may change more than once with T: a manager may be
-// saved by a heal at 10 s and not at 8 s. So the search begins at the end and goes back from one edge, the start or end of a step, to the
-// edge before, until healing prevents the failure. Between those two edges it assumes that there is one change, and bisects. Both sides of
-// the result were run: the failure happens if everything is healed at From, and does not 100 ms before or, if From is just after the start
-// of a step, without that step.
+// To test a time T, cause runs the schedule with only the steps that begin before T, and heals them all at T. Irreversible steps stay in
+// effect, and the run keeps its full length.
+//
+// The result need not be monotonic in T: healing at 10 s may save a manager although healing at 8 s does not. So the search walks backwards
+// over the starts and ends of steps until healing prevents the failure, and bisects only within that last interval. Both sides of the
+// result have been run: the failure happens if everything is healed at From, and not if it is healed up to 100 ms earlier.
 func (sr *search) cause() Cause {
 	sr.unlimited = true
-	late := sr.best.End() + epsilon // everything has ended by then, so the failure happens
+	late := sr.best.End() + epsilon // healing at this time changes nothing, so the failure still happens
 	early := time.Duration(-1)
 	for _, edge := range slices.Backward(edges(sr.best)) {
 		if !sr.stillFails(healedAt(sr.best, edge)) {

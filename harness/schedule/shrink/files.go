@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
 )
 
-// annotate adds the run and the comments that the shrunk schedule needs as a standalone file.
+// annotate adds the settings of the failed run and a description of the failure to s, so that s can be saved as a standalone file.
 func (f Found) annotate(s schedule.Schedule) schedule.Schedule {
 	r := f.Result
 	s.Run = schedule.Run{Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, ZeroSeed: r.Seed == 0, Fails: f.Oracle}
@@ -47,10 +47,10 @@ var testText string
 
 var testTemplate = template.Must(template.New("test").Parse(testText))
 
-// GoTest returns a test file that reruns the schedule. The user has to fill in the candidate, which cannot be named here.
+// GoTest returns the source of a Go test that reruns the schedule. The user has to fill in the candidate, which is the manager to test.
 func (f Found) GoTest() []byte { return f.goTest("schedules", f.baseName()) }
 
-// goTest is [Found.GoTest] for the folder of a package, and files with a base name.
+// goTest implements [Found.GoTest]. pkg is the Go package that the test belongs to, and base is the base name of the failure's files.
 func (f Found) goTest(pkg, base string) []byte {
 	engine, etcd, _ := strings.Cut(f.Result.Engine, " ")
 	call := map[string]string{
@@ -90,7 +90,8 @@ func (f Found) Write(dir string) (file string, err error) {
 		return "", err
 	}
 	pkg := "schedules"
-	if existing, _ := build.ImportDir(dir, 0); existing.Name != "" { // a folder holds only one package
+	// A directory can hold only one package, so use the name of any package that is already there.
+	if existing, _ := build.ImportDir(dir, 0); existing.Name != "" {
 		pkg = existing.Name
 	}
 	text := []byte(f.Schedule.String())

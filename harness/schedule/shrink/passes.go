@@ -10,8 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// dropSteps leaves out steps: all, then halves, quarters and so on, then adjacent pairs, then single ones. Afterwards no single step can be
-// left out.
+// dropSteps tries to remove steps: first all of them, then halves, quarters and so on, then adjacent pairs, and finally single steps.
+// Afterwards removing any single step makes the failure disappear, unless the search was stopped.
 func (sr *search) dropSteps() {
 	none := withoutSteps(sr.best, 0, len(sr.best.Steps))
 	none.Until = max(none.Until, minRunLength)
@@ -44,17 +44,17 @@ func (sr *search) dropWindows(size, stride int) {
 		if i < 0 {
 			return
 		}
-		from += i * stride // the next step has moved to this index
+		from += i * stride // continue at the step that has taken the place of the removed ones
 	}
 }
 
-// withoutSteps returns the schedule without the steps from an index up to another.
+// withoutSteps returns a copy of the schedule without Steps[from:to].
 func withoutSteps(s schedule.Schedule, from, to int) schedule.Schedule {
 	s.Steps = slices.Delete(slices.Clone(s.Steps), from, to)
 	return s
 }
 
-// dropClusters leaves out clusters, with the steps on them.
+// dropClusters tries to remove each cluster, together with its steps.
 func (sr *search) dropClusters() {
 	for i := len(sr.best.Clusters) - 1; i >= 0; i-- {
 		if len(sr.best.Clusters) > 1 {
@@ -86,7 +86,7 @@ func withoutCluster(s schedule.Schedule, name string) schedule.Schedule {
 	return s
 }
 
-// simplifyClusters leaves out placements of the watch, members, TLS and authentication.
+// simplifyClusters tries to remove watch lines, to reduce the number of members, and to turn off TLS and authentication.
 func (sr *search) simplifyClusters() {
 	for i := len(sr.best.Watch) - 1; i >= 0 && len(sr.best.Watch) > 1; i-- {
 		s := sr.best

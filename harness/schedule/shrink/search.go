@@ -8,25 +8,26 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// search is the shrinking of one schedule.
+// search holds the state of shrinking one schedule.
 type search struct {
 	Shrinker
 	ctx context.Context
-	// fails reports whether a run fails as the first one did.
+	// fails reports whether a run fails in the same way as the original schedule.
 	fails func(*harness.Result) bool
 	// cache caches the outcomes of schedules, keyed by their text.
 	cache map[string]*outcome
-	// tries counts the schedules whose outcome was asked for. Those that were only run ahead do not count, so tries does not depend on
-	// AtOnce.
+	// tries counts the schedules whose outcome the search has used. Schedules that were only run speculatively do not count, so tries does
+	// not depend on AtOnce.
 	tries int
-	// limited means that a schedule was not tried because of the limit. unlimited lifts it.
+	// limited means that a schedule was skipped because Limit was reached. unlimited disables Limit, for the search for the cause.
 	limited, unlimited bool
-	// best is the smallest schedule so far that fails, result its result.
+	// best is the smallest failing schedule so far, and result is the result of running it.
 	best   schedule.Schedule
 	result *harness.Result
 }
 
-// outcome is the outcome of running a schedule. result is nil if the check did not fail, or once it has been taken.
+// outcome is the cached outcome of running a schedule. result is nil if the schedule did not fail, or once tryCandidate has used it.
+// counted means that the schedule is included in search.tries.
 type outcome struct {
 	fails   bool
 	result  *harness.Result
@@ -62,14 +63,13 @@ func (sr *search) tryCandidate(candidate schedule.Schedule) bool {
 	return took
 }
 
-// stillFails reports whether a schedule fails. Unlike smaller, it changes nothing.
+// stillFails reports whether a schedule fails. Unlike tryCandidate, it does not make the schedule the new best.
 func (sr *search) stillFails(s schedule.Schedule) bool {
 	o := sr.evaluate(s)
 	sr.reportProgress(false)
 	return o != nil && o.fails
 }
 
-// reportProgress reports the progress.
 func (sr *search) reportProgress(smaller bool) {
 	if sr.Progress != nil {
 		sr.Progress(Progress{Tries: sr.tries, Best: sr.best, Smaller: smaller, Cause: sr.unlimited})
@@ -98,7 +98,8 @@ func (sr *search) evaluate(s schedule.Schedule) *outcome {
 	return o
 }
 
-// validText returns the text of a schedule, or false if it cannot be run. Runs parse that text, so anything it omits is lost.
+// validText returns the text of a schedule. It returns false if the schedule is invalid or does not survive printing and parsing, because
+// runs receive the schedule as text.
 func validText(s schedule.Schedule) (string, bool) {
 	if len(s.Clusters) == 0 || len(s.Watch) == 0 {
 		return "", false
@@ -108,7 +109,7 @@ func validText(s schedule.Schedule) (string, bool) {
 	return text, err == nil && read.Check() == nil && read.String() == text
 }
 
-// prefetch runs the first schedules whose outcomes are not known, up to AtOnce of them. It blocks until they are done.
+// prefetch runs the first AtOnce candidates concurrently and caches their outcomes, skipping those already cached. It waits for the runs.
 func (sr *search) prefetch(candidates ...schedule.Schedule) {
 	if sr.stopped() {
 		return

@@ -4,9 +4,8 @@
 //	                       ▲                                              │
 //	                       └──────────── until nothing gets smaller ──────┘
 //
-// Each candidate is run, and kept if the same check reports the same finding. The idea comes from QuickCheck and delta debugging: big cuts
-// come first, and the order is fixed, so the same runs give the same result. [Found] has the small schedule, its [Cause], and what to write
-// into files.
+// Each smaller schedule is run, and is kept if the same check still reports the same finding. As in QuickCheck and delta debugging, large
+// reductions are tried first. The order is fixed, so the same runs give the same result. Start reading at [Shrinker.Shrink].
 //
 // This package serves the harness. Programs and tests rarely import it.
 package shrink
@@ -23,21 +22,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// Try runs a schedule. An error means that the run could not be completed. It blocks until the run is over, and returns when ctx ends.
+// Try runs a schedule, and blocks until the run is over or ctx ends. An error means that the run could not be completed.
 type Try func(ctx context.Context, s schedule.Schedule) (*harness.Result, error)
 
-// Shrinker shrinks schedules. Only Try is needed.
+// Shrinker shrinks schedules. Try is the only required field.
 type Shrinker struct {
 	Try Try
-	// AtOnce is the maximum number of concurrent runs. The result does not depend on it, nor does the number of tries. Zero: one.
+	// AtOnce is the maximum number of concurrent runs, by default 1. It affects neither the result nor the number of tries.
 	AtOnce int
-	// Limit is the maximum number of schedules tried while shrinking. The search for the cause is not limited; it takes a few dozen at
-	// most. Zero: 400.
+	// Limit is the maximum number of schedules to try while shrinking, by default 400. It does not apply to the search for the cause, which
+	// takes a few dozen runs at most.
 	Limit int
-	// Confirm is how many further runs of a candidate must fail too. It is useful where two runs of one schedule may differ, as they do
-	// without the replay build. Zero: none.
+	// Confirm is how many more times a smaller schedule must fail before it is kept, by default 0. It helps where two runs of one schedule
+	// may differ, as they can without a replay build.
 	Confirm int
-	// Match narrows the failures of the check that count, for example to those with one diagnosis. Nil: all count.
+	// Match selects which failures of the check count, for example only those with a certain diagnosis. If it is nil, all failures count.
 	Match func(record.Verdict) bool
 	// Progress is called after each schedule that was tried, by one goroutine at a time. It may be nil.
 	Progress func(Progress)
@@ -45,18 +44,18 @@ type Shrinker struct {
 
 // Progress is how far a Shrinker has come.
 type Progress struct {
-	// Tries is how many schedules it has tried.
+	// Tries is how many schedules have been tried so far.
 	Tries int
-	// Best is the smallest schedule so far. Smaller says that the last try has made it smaller.
+	// Best is the smallest failing schedule so far. Smaller reports whether the last try improved it.
 	Best    schedule.Schedule
 	Smaller bool
 	// Cause means that shrinking is done and the search for the cause has begun.
 	Cause bool
 }
 
-// Found is a small schedule that fails.
+// Found is the result of shrinking: a small schedule that still fails.
 type Found struct {
-	// Schedule is ready to be saved: About says what failed and why, and Run says how to run it.
+	// Schedule is ready to be saved. Its About field describes the failure, and its Run field holds the settings that reproduce it.
 	Schedule schedule.Schedule
 	// Oracle is the check that fails. Finding is set if that check distinguishes several findings.
 	Oracle, Finding string
@@ -73,7 +72,7 @@ type Found struct {
 
 // DoesNotFailError means that the schedule to be shrunk does not fail, or that only other checks fail.
 type DoesNotFailError struct {
-	// Oracle is the check that should have failed; empty: any.
+	// Oracle is the name of the check that should have failed, or "" for any check.
 	Oracle string
 	// Others are the checks that did fail.
 	Others []string

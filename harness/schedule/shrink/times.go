@@ -90,7 +90,7 @@ func stepEnd(step schedule.Step, run time.Duration) time.Duration {
 func (sr *search) minimize(
 	least time.Duration, of func(schedule.Schedule) time.Duration, with func(schedule.Schedule, time.Duration) schedule.Schedule,
 ) {
-	// with changes the schedule as it is now, whatever the value is by then.
+	// set always starts from the current best schedule, which changes as the search finds smaller values.
 	set := func(to time.Duration) schedule.Schedule { return with(sr.best, to) }
 	if now := of(sr.best); now <= least || !sr.tryCandidate(set(max(least, roundDown(now)))) {
 		return
@@ -103,7 +103,8 @@ func (sr *search) minimize(
 	from, to := 0, len(values)
 	for mid := 0; from < to && !sr.stopped(); mid = (from + to) / 2 {
 		likely := []schedule.Schedule{set(values[mid])}
-		for _, next := range []int{(from + mid) / 2, (mid + 1 + to) / 2} { // for either outcome of the first
+		// Also run the next value of the bisection speculatively, for either outcome at mid.
+		for _, next := range []int{(from + mid) / 2, (mid + 1 + to) / 2} {
 			if next != mid && next < to {
 				likely = append(likely, set(values[next]))
 			}
