@@ -8,8 +8,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
-// rereads returns a measurement's Rereads. Each key at which a read began stands for one part of the client's data, which weighs as much as
-// the largest such read. So a read of all prefixes counts as one, in however many pages, and that of a small prefix counts little.
+// rereads returns how many times the manager read its whole data set during a span, or -1 if its traffic was not seen. The data set is
+// divided into parts, one for each key at which a read started, weighted by the most values that such a read returned. Reading every part
+// once gives 1, however many pages it takes. Rereading a prefix that holds a tenth of the values gives 0.1.
 func rereads(log *delivery.Log, during trouble.Span) float64 {
 	if log == nil || len(log.Updates) == 0 {
 		return -1
@@ -33,14 +34,15 @@ func rereads(log *delivery.Log, during trouble.Span) float64 {
 	return float64(again) / float64(max(1, all))
 }
 
-// dataReads returns the reads up to an instant that loaded the values of keys that the client follows. If it reads whole ranges, those of
-// single keys are probes or concern its own keys, and are left out.
+// dataReads returns the reads, up to the time until, that loaded values of keys that the manager follows. If the manager reads whole
+// ranges, its reads of single keys are left out, because those are probes or concern its own keys.
 func dataReads(log *delivery.Log, until time.Duration) []delivery.Update {
 	followed := log.Followed()
 	var ranges, singles []delivery.Update
 	for _, u := range log.Updates {
 		overlaps := func(r delivery.Range) bool { return r.Has(u.Key) || u.Has(r.Key) }
-		isFollowed := len(followed) == 0 || slices.ContainsFunc(followed, overlaps) // a slow poller may not be recognized yet
+		// If no keys are known to be followed, count every read. The manager may poll too rarely for its keys to have been recognized yet.
+		isFollowed := len(followed) == 0 || slices.ContainsFunc(followed, overlaps)
 		switch {
 		case u.Values == 0 || u.At > until || !isFollowed:
 		case u.End == "":

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
-// Setting is a value for one interval of a timing, by the names that [Intervals] returns.
+// Setting overrides one interval of a run's timing. Name is one of the names that [Intervals] returns.
 type Setting struct {
 	Name  string
 	Value time.Duration
@@ -21,7 +21,7 @@ func (s Setting) String() string { return s.Name + "=" + s.Value.String() }
 // interval is an interval that a setting can replace.
 type interval struct {
 	name, about string
-	// etcd finds an interval that is etcd's or the workload's, manager one that is the manager's own. One of them is nil.
+	// Exactly one accessor is set: etcd for an interval of etcd or the workload, and manager for an interval of the manager.
 	etcd    func(*bound.Timing) *time.Duration
 	manager func(*bound.Manager) *time.Duration
 }
@@ -90,7 +90,7 @@ func (s Setting) apply(t bound.Timing, m harness.Candidate) (bound.Timing, error
 	return t, names.Unknown("interval", s.Name, all)
 }
 
-// validate returns the errors of a timing, in one line, after the setting that led to them.
+// validate checks a timing to which the setting has been applied. It returns a one-line error that begins with the setting.
 func (s Setting) validate(t bound.Timing) error {
 	if err := t.Check(); err != nil {
 		return fmt.Errorf("%s: %s", s, strings.ReplaceAll(err.Error(), "\n", "; "))

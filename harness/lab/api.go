@@ -25,7 +25,7 @@ type faultRequest struct {
 	Fault string `json:"fault"`
 }
 
-// Heal is the body of POST /api/heal. The zero value means every fault in force.
+// Heal is the body of POST /api/heal, and selects the faults to heal. The zero value selects every active fault.
 type Heal struct {
 	// ID is the id of one fault.
 	ID int `json:"id,omitempty"`
@@ -172,7 +172,8 @@ func (s *session) faultOptions(c *harness.Cluster, member string) []faultOption 
 		if (d.On == fault.OnCluster) != (on.Member == "") || !s.supports(d, on.Cluster) {
 			continue
 		}
-		if kinds.Of(d.Name).Is(kinds.InProcess) { // no default path fits a client
+		// These faults need a failpoint path in the manager's own code, for which there is no sensible default.
+		if kinds.Of(d.Name).Is(kinds.InProcess) {
 			continue
 		}
 		if f, err := fault.Usual(d.Name, on, others); err == nil {
@@ -192,7 +193,7 @@ func (s *session) supports(d fault.Description, cluster string) bool {
 	return false
 }
 
-// getSchedule answers with what was done so far, as a schedule.
+// getSchedule responds with the session's faults so far, as a schedule.
 func (s *session) getSchedule(w http.ResponseWriter, _ *http.Request) {
 	text := s.schedule(s.snapshot()).String()
 	writeJSON(w, http.StatusOK, struct {
@@ -200,8 +201,8 @@ func (s *session) getSchedule(w http.ResponseWriter, _ *http.Request) {
 	}{text})
 }
 
-// failpoints wraps failpoint's handler for this session's fault points. It validates terms first, since failpoint accepts any terms, even
-// ones that kill the process.
+// failpoints wraps the HTTP handler of package failpoint. It validates the terms first, because that handler accepts any terms, even ones
+// that kill the process.
 func (s *session) failpoints() http.Handler {
 	handler := &failpoint.HttpHandler{}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -240,7 +241,7 @@ func (s *session) failpoints() http.Handler {
 	})
 }
 
-// trackFailpoint tracks the failpoints to switch off at the end.
+// trackFailpoint records whether a failpoint is enabled through the API, so that it can be disabled when the session ends.
 func (s *session) trackFailpoint(path string, on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -251,7 +252,7 @@ func (s *session) trackFailpoint(path string, on bool) {
 	}
 }
 
-// readJSON decodes a request's JSON body. If it is invalid, read responds with an error and returns false.
+// readJSON decodes a request's JSON body. If the body is invalid, it responds with an error and returns false.
 func readJSON(w http.ResponseWriter, r *http.Request, into any) bool {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		writeError(w, http.StatusUnsupportedMediaType, errors.New("want a body in JSON, with Content-Type: application/json"))
@@ -288,7 +289,7 @@ func httpStatus(err error) int {
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(v) // the caller has gone
+	_ = json.NewEncoder(w).Encode(v) // a write error only means that the HTTP client has disconnected
 }
 
 // writeError writes an error response.

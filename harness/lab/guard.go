@@ -20,9 +20,9 @@ import (
 //   - It presents the token, if there is one. Without a token, only callers on this machine can reach the server.
 type guard struct {
 	token string
-	host  string // the host of the address to listen on
+	host  string // the host part of the listen address
 	port  int
-	local bool // only this machine can reach it
+	local bool // the server listens on loopback only
 	names []string
 }
 
@@ -62,7 +62,7 @@ func (g *guard) address() string {
 	return net.JoinHostPort(host, strconv.Itoa(g.port))
 }
 
-// wrap calls next for the requests that may pass.
+// wrap returns a handler that passes admitted requests to next, and rejects all others.
 func (g *guard) wrap(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
@@ -86,8 +86,8 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 	})
 }
 
-// isOwnHost reports whether a request's host belongs to this server: an IP address, which another site cannot rebind, or one of the
-// server's names. Loopback may use any port, since the local end of a tunnel has its own.
+// isOwnHost reports whether a request's Host header names this server, by an IP address (which DNS rebinding cannot fake) or by one of the
+// server's names. A loopback host may have any port, because the request may come through an SSH tunnel.
 func (g *guard) isOwnHost(hostport string) bool {
 	host, port, err := net.SplitHostPort(hostport)
 	if err != nil {
@@ -115,7 +115,7 @@ func sameOrigin(r *http.Request) bool {
 	case "", "same-origin", "none":
 		return true
 	}
-	// A link on another page may lead to the live page.
+	// The only cross-site request that is allowed is following a link to the live page.
 	return r.Method == http.MethodGet && r.URL.Path == "/" && r.Header.Get("Sec-Fetch-Mode") == "navigate"
 }
 

@@ -25,7 +25,7 @@ var controls = template.Must(template.New("controls").Parse(`
 {{end}}{{if .State.Faults}}<form data-post="api/heal"><button>Heal all</button></form>{{end}}
 </div>`))
 
-// getPage answers with the page of the session so far.
+// getPage responds with the live HTML report of the session.
 func (s *session) getPage(w http.ResponseWriter, _ *http.Request) {
 	var offers []faultOption
 	for _, c := range s.world.Clusters() {
@@ -43,8 +43,9 @@ func (s *session) getPage(w http.ResponseWriter, _ *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.Header().Set("Content-Security-Policy", "frame-ancestors 'none'") // the page has the rest of its policy
+	w.Header().Set("Content-Security-Policy", "frame-ancestors 'none'") // the rest of the policy is in the page itself
 	r := s.snapshot()
 	runs := []report.Run{report.NewRun(r, s.schedule(r).String())}
-	_ = page.Write(w, runs, page.Options{Title: "Stormwatch lab", Live: template.HTML(live.String())}) // the caller has gone
+	// A write error only means that the HTTP client has disconnected.
+	_ = page.Write(w, runs, page.Options{Title: "Stormwatch lab", Live: template.HTML(live.String())})
 }

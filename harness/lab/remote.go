@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
 )
 
-// ViewFormat is the name of the format in which a manager says what it believes.
+// ViewFormat is the name of the JSON format in which a manager reports its views.
 const ViewFormat = views.Format
 
 type (
@@ -21,13 +21,15 @@ type (
 	ClusterView = views.Cluster
 )
 
-// Promises describe a manager in another process, which the lab cannot inspect.
+// Promises are what the user declares about a manager in another process, which the lab cannot inspect.
 type Promises struct {
-	// Within are the limits that it promises. Empty: derived from the timing of a manager without a probe.
+	// Within holds the user's limits on staleness and recovery. If it is empty, they are derived for a manager that does not probe its
+	// watch.
 	Within harness.Limits
-	// Poll is how often it reads, if it polls instead of watching. Zero: it watches.
+	// Poll is the manager's polling interval, or zero if it watches.
 	Poll time.Duration
-	// Kinds are the kinds of facts that it shows. Empty: all of its workload.
+	// Kinds are the kinds of entries that the manager's view contains. If it is empty, the view contains every kind that the workload
+	// writes.
 	Kinds []string
 }
 

@@ -12,12 +12,13 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// Merge adds up the results in the directories of one soak's shards, or of one soak. Notes say what is missing. The error is a [FileError]
-// if results cannot be read or are broken, and another error if the directories are not of the same soak or a seed has two runs that
-// differ.
+// Merge summarizes the results of one soak, from its directory or from the directories of its shards. The notes describe what is missing.
+// The error is a [FileError] if results cannot be read or are damaged. Merge also fails if the directories belong to different soaks, or if
+// a seed has two runs that differ.
 func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	t := newTally()
-	var all, present []Params // a shard that was stopped before its first run is as good as missing
+	// present omits the shards that were stopped before their first run, so that they are reported as missing.
+	var all, present []Params
 	var unfinished []string
 	var speed Speed
 	for _, dir := range dirs {
@@ -64,12 +65,13 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	return s, append(notes, s.missingNotes(all[0].withoutShard())...), nil
 }
 
-// readDir adds the lines of the soak in a directory. elapsed is how long it has been running, in milliseconds.
+// readDir adds the lines of the soak in a directory. elapsed is the soak's running time in milliseconds, and torn means that the last line
+// was incomplete.
 func (t *tally) readDir(dir string) (elapsed float64, torn bool, err error) {
 	name := filepath.Join(dir, linesFile)
 	file, err := os.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
-		return 0, false, nil // it was stopped before it began
+		return 0, false, nil // the soak was stopped before it created its results file
 	}
 	if err != nil {
 		return 0, false, &FileError{File: name, Err: err}
@@ -82,10 +84,11 @@ func (t *tally) readDir(dir string) (elapsed float64, torn bool, err error) {
 	return elapsed, torn, err
 }
 
-// missingShards returns the first shards that no present one covers. The given ones may split a soak in several ways, as 0/2 and 1/4 do.
+// missingShards returns up to 16 shards whose seeds no shard in present covers. The shards may have different denominators, such as 0/2 and
+// 1/4.
 func missingShards(all, present []Params) (missing []Shard) {
 	const most = 16
-	of := uint64(1) // the least common multiple
+	of := uint64(1) // the least common multiple of all shard counts
 	for _, p := range all {
 		for step := of; of%p.Shard.count() != 0; {
 			of += step

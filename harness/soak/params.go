@@ -20,19 +20,21 @@ type Params struct {
 	// First and Last are the first and the last seed.
 	First uint64 `json:"first_seed"`
 	Last  uint64 `json:"last_seed"`
-	// For is the soak's running time, including the search for causes and excluding pauses. Zero: until the last seed. It may change on
-	// resume.
+	// For limits the soak's running time, including the search for causes and excluding pauses. If it is zero, the soak runs until the last
+	// seed. It may change on resume.
 	For    Length `json:"for,omitempty"`
 	Engine string `json:"engine"`
-	// Manager is the manager that is tested. Workload is the workload that it is run with; empty: each schedule draws one.
+	// Manager is the manager under test. Workload is the name of its workload; if it is empty, each schedule draws one.
 	Manager  string `json:"manager"`
 	Workload string `json:"workload,omitempty"`
 	Shard    Shard  `json:"shard"`
-	// Program is the name of the program that Manager describes with flags; empty for a built-in manager.
+	// Program is the name of the manager if that is an external program, which Manager describes by its flags. It is empty for a built-in
+	// manager.
 	Program string `json:"program,omitempty"`
-	// Digest identifies a program that a file describes, wherever that file is. It does not depend on the program's secrets.
+	// Digest identifies a program that is described by a file, so that shards match even if the file has different paths. It does not
+	// depend on the program's secrets.
 	Digest string `json:"digest,omitempty"`
-	// Within has the values of --within, separated by spaces. Empty: the manager's own limits.
+	// Within holds the values of --within, separated by spaces. If it is empty, the manager's own limits apply.
 	Within string `json:"within,omitempty"`
 	// Against is the commit or the path of the old build, and Known the path of the known failures; empty if there is none. They may change
 	// on resume.
@@ -43,17 +45,17 @@ type Params struct {
 // savedParams are the contents of the parameters' file.
 type savedParams struct {
 	Params
-	// Unfinished is set from each start of the soak until it ends by itself, so that even a kill leaves it set.
+	// Unfinished is set whenever the soak starts, and cleared when it completes, so it stays set if the process is killed.
 	Unfinished bool `json:"unfinished,omitempty"`
 }
 
-// Length is a duration whose text is like 1h30m.
+// Length is a duration that is encoded as text, such as "1h30m0s".
 type Length time.Duration
 
-// MarshalText returns the text.
+// MarshalText implements [encoding.TextMarshaler].
 func (l Length) MarshalText() ([]byte, error) { return []byte(time.Duration(l).String()), nil }
 
-// UnmarshalText reads the text.
+// UnmarshalText implements [encoding.TextUnmarshaler].
 func (l *Length) UnmarshalText(text []byte) error {
 	d, err := time.ParseDuration(string(text))
 	*l = Length(d)
@@ -174,9 +176,9 @@ func versionError(version int) error {
 	return fmt.Errorf("it has version %d, but this program reads %d", version, Version)
 }
 
-// write keeps the parameters in a directory. It does not change whether the soak is unfinished.
+// write saves the parameters in a directory. It preserves the Unfinished flag.
 func (p Params) write(dir string) error {
-	saved, _ := readSaved(dir) // a new soak has none
+	saved, _ := readSaved(dir) // a new soak has no file yet
 	saved.Params = p
 	return saved.save(dir)
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Results returns the runs by seed, as far as their lines describe them: with their failed verdicts, and without records. After
-// [Summary.Compare], the known failures are marked. A summary that was read from JSON has only copies of each group's first failure.
+// Results returns the runs in seed order, with their failed verdicts but without records. After [Summary.Compare], the known failures are
+// marked. A summary that was read from JSON lacks the individual runs, so each group's first failure is then repeated once per run.
 func (s *Summary) Results() []*harness.Result {
 	if s.results == nil {
 		return s.resultsOfGroups()
 	}
 
 	results := make([]*harness.Result, len(s.results))
-	cases := s.cases // in the same order
+	cases := s.cases // sorted by seed, like s.results
 	for i, r := range s.results {
 		for ; len(cases) > 0 && cases[0].group.Seed == r.Seed; cases = cases[1:] {
 			r.Verdicts = append(r.Verdicts, cases[0].verdict())
@@ -30,7 +30,8 @@ func (s *Summary) Results() []*harness.Result {
 
 func (s *Summary) resultsOfGroups() (results []*harness.Result) {
 	var groups []Group
-	for _, g := range slices.Concat(s.NewFailures, s.Diagnoses, s.Failures) { // the narrowest first
+	// The most specific groups come first, so that they win over duplicates in the later lists.
+	for _, g := range slices.Concat(s.NewFailures, s.Diagnoses, s.Failures) {
 		if !slices.ContainsFunc(groups, func(other Group) bool { return keyAndProblem(other) == keyAndProblem(g) }) {
 			groups = append(groups, g)
 		}
@@ -47,8 +48,8 @@ func (s *Summary) resultsOfGroups() (results []*harness.Result) {
 	return results
 }
 
-// resultOf returns a line's run, without the verdicts that are in the summary's cases. A pass keeps no command, since a night
-// has very many.
+// resultOf converts a line into a result, without the verdicts that Summary.cases holds. To save memory in a long soak, a run that passed
+// does not keep the command that repeats it.
 func resultOf(l Line) harness.Result {
 	r := harness.Result{
 		Scenario: "schedule", Engine: l.Engine, Manager: l.Manager, Workload: l.Workload, Seed: l.Seed, Outcome: l.Outcome, Cause: l.Cause,
@@ -69,7 +70,7 @@ func resultOf(l Line) harness.Result {
 
 func bySeed(a, b harness.Result) int { return cmp.Compare(a.Seed, b.Seed) }
 
-// verdict returns the failure. Its evidence ends with what shrinking has found.
+// verdict returns the failure as a verdict, with the cause and the shrunk file appended to its evidence.
 func (c failureCase) verdict() record.Verdict {
 	v := c.failure.verdict()
 	v.Known = c.known
