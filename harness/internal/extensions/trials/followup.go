@@ -9,14 +9,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
-// The code that replaces a lease or a watch does not run without a fault. A trial in which the client recovers shows its requests, and a
-// follow-up trial makes one of them fail:
+// A client's code for replacing a lease or a watch runs only after a fault, so healthy runs do not show its requests. A trial in which the
+// client recovers does show them. A follow-up trial then repeats the first fault, and makes one of those requests fail:
 //
 //	   the first fault         the second fault hits a request
 //	─────────┼───── the client recovers ─────┼─────── the limit ───────►
 
-// learnRecovery records how the client has recovered, if the trial can have follow-ups. A client that has regained everything counts as
-// recovered even if it has leaked a watch or a lease. Otherwise one known leak would hide every bug in the error paths of that recovery.
+// learnRecovery records the requests with which the client recovered, if the trial's fault is one that follow-up trials build on. A client
+// that has regained everything counts as recovered even if it has leaked a watch or a lease. Otherwise one known leak would hide every bug
+// in the error paths of that recovery.
 func (r *Run) learnRecovery() {
 	t := r.trialRecord()
 	if r.hasTwoFaults() || !slices.Contains(trial.FirstFaults, t.Fault) {
@@ -29,22 +30,24 @@ func (r *Run) learnRecovery() {
 
 	fault := r.world.Faults()[0]
 	recovered := &trial.Recovered{Name: fault.Name, Expression: fault.Text, Cluster: fault.Cluster}
-	if !t.Exited { // the requests of a start have trials of their own
+	// A client that exited has recovered by starting again, and its startup requests already have their own trials.
+	if !t.Exited {
 		recovered.Requests = r.recoveryRequests(r.world.Cluster(recovered.Cluster), t.Hit)
 	}
 
 	r.run.Recorder.UpdateTrial(func(t *trial.Record) { t.Recovered = recovered })
 }
 
-// recoveryRequests returns the requests to a cluster since a hit. Of those that the client makes anyway, it keeps only the ones that can
-// replace what was lost.
+// recoveryRequests returns the kinds of request that the client has sent to c since the fault. It leaves out the requests that the client
+// also makes in healthy runs, unless they can replace the lost watch or lease.
 func (r *Run) recoveryRequests(c *cluster.Cluster, hit trial.Hit) (sites []trial.Site) {
 	for _, s := range cluster.Requests(c).Stats() {
 		wasHit := hit.Manager == 0 || hit.Manager == s.Manager
 		if !wasHit || s.Last < hit.HitAt {
 			continue
 		}
-		if s.Method == "LeaseKeepAlive" { // the next renewal is still that of the old lease
+		// Leave out renewals. The first one after the fault would still be for the old lease, and is not part of the recovery.
+		if s.Method == "LeaseKeepAlive" {
 			continue
 		}
 
@@ -57,7 +60,7 @@ func (r *Run) recoveryRequests(c *cluster.Cluster, hit trial.Hit) (sites []trial
 	return sites
 }
 
-// canReplace reports whether requests can help to replace a lost watch or lease.
+// canReplace reports whether the requests that s counts can help to replace a lost watch or lease.
 func canReplace(s intercept.Stats, lost request.Kind) bool {
 	switch {
 	case s.Kind == lost:
@@ -71,8 +74,8 @@ func canReplace(s intercept.Stats, lost request.Kind) bool {
 
 func (r *Run) hasTwoFaults() bool { return r.trialRecord().Injecting != trial.Only }
 
-// awaitFirstRecovery blocks until the second fault has hit, or the client has recovered from the first without that request, or its time
-// for that is up.
+// awaitFirstRecovery is for a trial with two faults. It blocks until the second fault has hit its request, or the client has recovered from
+// the first fault without making that request, or the recovery limit has passed.
 func (r *Run) awaitFirstRecovery() {
 	firstHasHit := func() bool { return r.trialRecord().Event != "" }
 	if !r.await(r.Length, firstHasHit) {

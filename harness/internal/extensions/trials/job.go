@@ -14,22 +14,25 @@ import (
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-// A job does its work and exits, see harness.Exec.Job. A trial judges it by how it ends:
+// A job is a program that does its work and exits; see harness.Exec.Job. A trial judges it by how it ends. The right column names the
+// requirement that fails:
 //
 //	the job, with a fault ─┬─ status 0 ─────────────────────────────────────► the user's check    "end state"
 //	                       ├─ another status, or killed ─► reruns ─┬─ 0 ────► the user's check    "second run"
 //	                       │                                       └─ fail ─► the user's check    "recovery"
 //	                       └─ a crash or a hang, in any run                                       "no crash"
 //
-// Each has its own name, so that a user can accept a job that wants manual recovery, and still see a false success.
+// The requirements have separate names so that a user can accept that a job needs manual recovery, and still be warned if it falsely
+// reports success.
 
-// JobExample is the schedule of a trial of a job, for messages.
+// JobExample is an example of a schedule for a job's trial, for use in error messages.
 const JobExample = "'trial startup; RefuseRequest(alpha, 1, Put)'"
 
-// blockedAfter is how much longer than a healthy run a rerun takes before it counts as waiting.
+// blockedAfter is how much longer than a healthy run a rerun may take before the harness assumes that it is waiting for a lock.
 const blockedAfter = 3 * time.Second
 
-// hungAfter is how much longer than a healthy run a job must be silent to count as hung, and not just as slower than the user's limit.
+// hungAfter is how much longer than a whole healthy run a job must go without a request to count as hung. A job that is silent for less
+// time has merely missed the user limit.
 const hungAfter = 10 * time.Second
 
 // jobRun is a healthy run or a trial of a job.
@@ -39,11 +42,12 @@ type jobRun struct {
 	record  trial.JobRecord
 	log     jobLog
 	secrets redact.Secrets
-	// firstExit is when the first process had ended.
+	// firstExit is when the job's first process ended.
 	firstExit time.Duration
-	// silence is how long a process that has used its time went without a request, after the fault.
+	// silence is how long a process that timed out had gone without a request, not counting the time of the fault.
 	silence time.Duration
-	// isTimeUp means that the reruns have used their time, and hasWorked that one has succeeded with as many writes as a healthy run.
+	// isTimeUp means that the time for reruns is over. hasWorked means that a rerun has succeeded with at least as many writes as a healthy
+	// run.
 	isTimeUp, hasWorked bool
 }
 
@@ -80,7 +84,7 @@ func (j *jobRun) checkAlone() {
 	j.CheckPassesAlone = skip == "" && result.Failure == ""
 }
 
-// runHealthy runs the job without a fault, and fills the profile in. Any failure is a usage error.
+// runHealthy runs the job without a fault, and records what it does in the profile. Any failure is a usage error.
 func (j *jobRun) runHealthy() {
 	began := j.run.Elapsed()
 	exit := j.runProcess()
@@ -112,7 +116,7 @@ func (j *jobRun) failUsage(format string, args ...any) {
 	j.run.Abort(run.Usage(fmt.Errorf(format, args...)))
 }
 
-// runWithFault runs the job, again if it fails, and records the verdicts.
+// runWithFault runs the job with the trial's fault, reruns it if it fails, and records the verdicts.
 func (j *jobRun) runWithFault() {
 	if len(j.world.Faults()) != 1 || !slices.Contains(trial.JobFaults, j.lastFault().Name) {
 		j.failUsage("a trial of a job begins at startup, with one of %s, such as %s", strings.Join(trial.JobFaults, ", "), JobExample)
@@ -135,7 +139,7 @@ func (j *jobRun) runWithFault() {
 	}
 }
 
-// announceWait tells the user what a run does, and for how long it may go on.
+// announceWait logs a progress message that says what the run is waiting for, and for how much longer.
 func (j *jobRun) announceWait(what string, left time.Duration) {
 	text := fmt.Sprintf("%s for up to %v more", what, left.Round(time.Second))
 	if j.Repeat {
@@ -147,7 +151,7 @@ func (j *jobRun) announceWait(what string, left time.Duration) {
 	j.run.Log.Named(run.ProgressLogger).Info(text)
 }
 
-// retryTime returns for how long the job is rerun.
+// retryTime returns for how long after its first exit a failing job is rerun.
 func (j *jobRun) retryTime() time.Duration {
 	if limit, promised := j.world.Limit(j.lastFault().Name); promised {
 		return limit
@@ -155,7 +159,8 @@ func (j *jobRun) retryTime() time.Duration {
 	return RecoveryLimit
 }
 
-// limit returns how long a process may take. After a fault it may start over, and wait for a lease that it has abandoned.
+// limit returns how long one process of the job may run. In a trial, that is the length of a healthy run plus the recovery limit, because
+// the job may start over, or wait for a lease that it has abandoned.
 func (j *jobRun) limit() time.Duration {
 	if j.Healthy {
 		return j.managers.Kind.Exec.Ready
@@ -192,11 +197,12 @@ func (j *jobRun) isKillDue() bool {
 	return !j.isRerun() && j.isHit() && strings.HasPrefix(j.lastFault().Name, "KillJob")
 }
 
-// awaitExit blocks until the process is to be ended. Its limit counts from its start, the end of the fault, or the last revocation.
+// awaitExit blocks until the process exits, is due to be killed by the fault, or exceeds its limit. The limit counts from the latest of its
+// start, the end of the fault, and the last lease revocation.
 func (j *jobRun) awaitExit() {
 	began := j.run.Elapsed()
 	from := began
-	silentUntil := began // until its first request, it cannot be waiting for a lease
+	silentUntil := began // before its first request, the job cannot be waiting for a lock
 	announced := false
 
 	for !j.await(j.sampleInterval(), func() bool { return j.job.HasExited() || j.isKillDue() }) {
@@ -235,7 +241,7 @@ func (j *jobRun) faultEnd() time.Duration {
 // endFault blocks until the fault is over, and reports whether it has hit the job.
 func (j *jobRun) endFault() bool {
 	fault := j.world.Faults()[0]
-	j.await(j.run.Timing().Election, j.isHit) // a quick job is gone before its refused connection is noticed
+	j.await(j.run.Timing().Election, j.isHit) // a fast job may exit before the trap notices its refused connection
 	j.world.HealAll()
 	if !j.await(RecoveryLimit, func() bool { return !fault.Lingers() }) {
 		j.fail("%s has not ended", fault.Text)
@@ -250,10 +256,11 @@ func (j *jobRun) endFault() bool {
 	return j.isHit()
 }
 
-// checkUntilExpiry repeats a check that fails, for as long as there are leases that would expire soon.
+// checkUntilExpiry runs the user's check, and returns its failure, if any. While the check fails and the job has leases that would soon
+// expire, it revokes them and tries again.
 func (j *jobRun) checkUntilExpiry() (failure string) {
 	for {
-		leases := j.dueLeases() // one may expire during the check
+		leases := j.dueLeases() // list them first, since one may expire during the check
 		failure = j.check()
 		if failure == "" || !j.revokeNext(leases) {
 			return failure
@@ -261,7 +268,7 @@ func (j *jobRun) checkUntilExpiry() (failure string) {
 	}
 }
 
-// check runs the user's check once. It returns how that has failed; empty if it has passed, or there is none.
+// check runs the user's check once, and returns a description of its failure. It returns "" if the check passed, or if there is none.
 func (j *jobRun) check() (failure string) {
 	if !j.world.HasCheck {
 		return ""
@@ -277,7 +284,8 @@ func (j *jobRun) check() (failure string) {
 	case j.Healthy && result.Broken:
 		j.failUsage("the check cannot be run: %s", result.Failure)
 	case j.Healthy:
-	case result.Broken, result.Unfinished && len(j.shortLeases()) == 0: // otherwise it may have waited for a lock
+	// A check that timed out while the job still has leases may have been waiting for a lock, so that counts as an ordinary failure.
+	case result.Broken, result.Unfinished && len(j.shortLeases()) == 0:
 		j.fail("the check did not finish, so the state is unknown: %s", result.Failure)
 	}
 

@@ -18,11 +18,11 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// A revocation stands for the wait until a lease expires. So it is the last resort, takes the shortest leases first, and spares those that
-// no operator would wait for.
+// Instead of waiting for a job's leases to expire, a trial revokes them. It does so only when necessary, starts with the shortest TTL, and
+// never revokes a lease that is too long for an operator to wait for.
 //
-// Leases are revoked when the check fails, when a rerun fails, and when a rerun takes blockedAfter longer than usual from its first
-// request. What has failed is then repeated. The TTL decides whether a lease may go:
+// Leases are revoked when the check fails, when a rerun fails, and when a rerun takes blockedAfter longer than a healthy run, counted from
+// its first request. Whatever failed is then repeated. The TTL decides whether a lease may be revoked:
 //
 //   - Up to the user's limit, or up to delivery.MaxLease without one: it is revoked when needed.
 //   - Longer than the user's limit, but at most MaxLease: reruns first try with the lease in place. If needed, it is revoked at the limit
@@ -64,7 +64,7 @@ func (j *jobRun) leases() (leases []jobLease) {
 	return leases
 }
 
-// within returns the limit that the user has stated, or zero.
+// within returns the user limit, or zero if the user has set none.
 func (j *jobRun) within() time.Duration {
 	fault := ""
 	if !j.Healthy {
@@ -78,15 +78,15 @@ func (j *jobRun) within() time.Duration {
 
 func (j *jobRun) longestShortTTL() time.Duration { return max(delivery.MaxLease, j.within()) }
 
-// shortLeases returns the leases that an operator would wait for.
+// shortLeases returns the job's leases whose TTL is short enough that an operator would wait for them to expire.
 func (j *jobRun) shortLeases() []jobLease {
 	return slices.DeleteFunc(j.leases(), func(l jobLease) bool { return l.TTL > j.longestShortTTL() })
 }
 
 func (j *jobRun) outlastsLimit(l jobLease) bool { return j.within() > 0 && l.TTL > j.within() }
 
-// isDue reports whether a short lease may be revoked now. One that outlasts the user's limit would still be there during the reruns, and
-// the job may rely on that.
+// isDue reports whether a short lease may be revoked now. A lease whose TTL exceeds the user limit is kept until the reruns have timed out
+// or one has done the work. In production it would still exist during the reruns, and the job may rely on that.
 func (j *jobRun) isDue(l jobLease) bool {
 	isWaiting := j.isRerun() && !j.isTimeUp && !j.hasWorked
 	return !isWaiting || !j.outlastsLimit(l)
@@ -96,7 +96,8 @@ func (j *jobRun) dueLeases() []jobLease {
 	return slices.DeleteFunc(j.shortLeases(), func(l jobLease) bool { return !j.isDue(l) })
 }
 
-// logLongLeases adds the first run's leases that were too long to revoke to the story, since one may be the lock that explains it.
+// logLongLeases adds to the failure's story the leases of the first run that were too long to revoke. One of them may be a lock that
+// explains the failure.
 func (j *jobRun) logLongLeases() {
 	const maxShown = 3
 	left := slices.DeleteFunc(j.leases(), func(l jobLease) bool { return !j.isOfFirstRun(l) || l.TTL <= j.longestShortTTL() })
@@ -115,7 +116,7 @@ func (j *jobRun) logLongLeases() {
 	}
 }
 
-// keyOf returns one of a lease's keys as a story shows it, or "" if it has none.
+// keyOf returns one of the keys attached to a lease, formatted for output and without secrets, or "" if the lease has no keys.
 func (j *jobRun) keyOf(l jobLease) (key string) {
 	j.request(l.cluster, func(ctx context.Context, d engine.Direct) error {
 		response, err := d.TimeToLive(ctx, clientv3.LeaseID(l.ID), clientv3.WithAttachedKeys())
@@ -127,12 +128,13 @@ func (j *jobRun) keyOf(l jobLease) (key string) {
 	return key
 }
 
-// leasesUnusedSince returns the due leases that were neither granted nor renewed since an instant.
+// leasesUnusedSince returns the leases that may be revoked now, and that were neither granted nor renewed since the given time.
 func (j *jobRun) leasesUnusedSince(at time.Duration) []jobLease {
 	return slices.DeleteFunc(j.dueLeases(), func(l jobLease) bool { return max(l.Granted, l.Renewed) >= at })
 }
 
-// forgetLeasesSince keeps the leases of the setup or the check from counting as the job's.
+// forgetLeasesSince stops tracking the leases granted since the given time, so that those of the setup command or the check do not count as
+// the job's.
 func (j *jobRun) forgetLeasesSince(at time.Duration) {
 	for _, c := range j.managers.Clusters {
 		for _, l := range cluster.Requests(c).Leases() {
@@ -145,8 +147,8 @@ func (j *jobRun) forgetLeasesSince(at time.Duration) {
 
 func (j *jobRun) isOfFirstRun(l jobLease) bool { return l.Granted <= j.firstExit }
 
-// revokeNext revokes the leases with the shortest TTL, and reports whether there were any. While the first run has leases, it goes by
-// their TTLs, since each rerun may add a shorter one.
+// revokeNext revokes the leases with the shortest TTL, and reports whether there were any. If the first run still has leases, it revokes
+// all up to the shortest TTL among those. Otherwise each rerun could add a shorter lease, and the first run's lock would never be revoked.
 func (j *jobRun) revokeNext(leases []jobLease) bool {
 	if len(leases) == 0 {
 		return false
@@ -174,7 +176,8 @@ func (j *jobRun) revokeNext(leases []jobLease) bool {
 	return true
 }
 
-// request makes a request of the harness. A lease that is gone is no error.
+// request calls do with the harness's own client of c, and aborts the run if it fails. It ignores the error for a lease that no longer
+// exists.
 func (j *jobRun) request(c *cluster.Cluster, do func(context.Context, engine.Direct) error) {
 	ctx, cancel := context.WithTimeout(j.run.Context, j.run.Bounds().LostLeader())
 	defer cancel()

@@ -18,16 +18,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// jobLog has what each run of a job has done. It keeps no values, which may be secret. It is safe for concurrent use.
+// jobLog records the requests and exits of each run of a job. It stores no values, since they may be secret. It is safe for concurrent use.
 type jobLog struct {
-	clusters int // how many the job was given; it does not change
+	clusters int // the number of clusters that the job was given; constant
 
 	mu    sync.Mutex
 	runs  []*runLog
 	steps int
-	// running means that the job has a process. Other requests are those of the check.
+	// running means that a process of the job is running. Requests at other times come from the user's check, and are not logged.
 	running bool
-	// lastRequest is when the job last sent one, other than a renewal.
+	// lastRequest is the time of the last request other than a lease renewal.
 	lastRequest time.Duration
 }
 
@@ -35,16 +35,17 @@ type jobLog struct {
 type runLog struct {
 	began   time.Duration
 	events  []*event
-	revoked bool // leases were revoked during or after it
+	revoked bool // leases were revoked during or after this run
 }
 
-// event is a request if it has a step, and otherwise a complete line.
+// event is an entry in a job's log. If its Step is not zero, it is a request that still has to be formatted. Otherwise its StoryLine is
+// ready to print.
 type event struct {
 	record.StoryLine
 	cluster string
 	request request.Request
 	wrote   bool
-	// secret means that the key holds a secret.
+	// secret means that the request's key contains a secret.
 	secret bool
 }
 
@@ -59,7 +60,8 @@ func (l *jobLog) beginRun(at time.Duration) {
 	l.running = true
 }
 
-// add adds an event to the current run, which is its actor if byJob is set.
+// add appends an event to the current run. If byJob is set, it names that run as the event's actor, and drops the event if the job is not
+// running.
 func (l *jobLog) add(e *event, byJob bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,8 +110,8 @@ func (l *jobLog) addExit(exit programs.JobExit) {
 	l.running = false
 }
 
-// observe logs the requests to a cluster, each with etcd's own result, which a fault may keep from the job.
-// Faults name the request that they hit, so they get its kind without secrets.
+// observe logs the requests to a cluster, each with etcd's real result, even if a fault keeps that result from the job. It also removes
+// secrets from the key in each call's Kind, because faults print that key in their messages.
 func (l *jobLog) observe(c *cluster.Cluster, hideSecrets func(string) string) {
 	cluster.Requests(c).Observe(func(call *intercept.Call, trapped bool) {
 		e := &event{cluster: c.Name(), request: call.Request}
@@ -132,7 +134,7 @@ func (l *jobLog) observe(c *cluster.Cluster, hideSecrets func(string) string) {
 
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if err == nil || ctx.Err() == nil { // otherwise the job has not waited for it
+			if err == nil || ctx.Err() == nil { // if the job canceled the request, it has no result
 				e.Result = explore.DescribeResult(response, err)
 			}
 			e.wrote = err == nil && isChange(e.request.Class(), response)
@@ -167,7 +169,7 @@ func isChange(class request.Class, response any) bool {
 	return class == request.Write
 }
 
-// hasRequest reports whether the last run has sent one.
+// hasRequest reports whether the latest run of the job has sent a request.
 func (l *jobLog) hasRequest() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// A rerun may find the lock that the first run has left, so one failed rerun proves nothing. After each rerun, the first rule that applies
-// decides:
+// A rerun of a job may be blocked by a lock that the first run left behind, so one failed rerun proves nothing. After each rerun, the first
+// of these rules that applies decides what happens:
 //
 //  1. It exits with 0, and the check passes: the trial passes, with a note if an earlier rerun exited with 0 too soon.
 //  2. The first run has left a lease that will be revoked: the reruns go on, until one has run without that lease.
@@ -24,29 +24,33 @@ import (
 //  8. Otherwise the job is run again, after a pause.
 
 const (
-	// minPause is the shortest pause between reruns. Later ones take a quarter of the time so far.
+	// minPause is the shortest pause between reruns. Later pauses last a quarter of the time since the first exit.
 	minPause = 2 * time.Second
-	// minRetryTime is how long a failing job is rerun although the check might pass: once its lock is gone, it may do its work twice.
+	// minRetryTime is how long a failing job is rerun before a passing check may end the trial. The reruns must go on for a while, because
+	// once its lock is gone, the job may wrongly do its work a second time.
 	minRetryTime = 15 * time.Second
-	// maxIdleReruns is how many reruns in a row may change nothing, once a trial may stop early.
+	// maxIdleReruns is how many consecutive reruns must succeed without a write before a trial may stop early; see rule 7 above.
 	maxIdleReruns = 2
 )
 
-// rerun is what is known after the job was run again.
+// rerun describes one run of a job after the first.
 type rerun struct {
 	exit   programs.JobExit
-	waited time.Duration // from the first exit to its start
+	waited time.Duration // from the exit of the first run to the start of this rerun
 	writes int
-	// mayBeLocked means that the first run had leases left at its start, and canUnlock that one of them may be revoked now.
+	// mayBeLocked means that leases of the first run still existed when this rerun started. canUnlock means that one of them may be revoked
+	// now.
 	mayBeLocked, canUnlock bool
 }
 
-// isIdle reports whether a rerun claimed success and changed nothing, although no lease was in its way.
+// isIdle reports whether the rerun exited with status 0 without writing anything, although no lease of the first run could have blocked it.
 func (r rerun) isIdle() bool { return r.exit.Succeeded && r.writes == 0 && !r.mayBeLocked }
 
-// rerunUntilDecided runs the job again, until waiting cannot help any more. It returns the exit that counts, and the check's failure.
+// rerunUntilDecided reruns the job until one of the rules above decides the trial. It returns the exit to report, and the check's failure,
+// if any.
 func (j *jobRun) rerunUntilDecided() (exit programs.JobExit, failure string) {
-	var falseSuccess *programs.JobExit // the last that has written, which explains more than a later exit
+	// falseSuccess is the last rerun that wrote to etcd and exited with status 0. It explains a failure better than a later exit does.
+	var falseSuccess *programs.JobExit
 	idle := 0
 	for {
 		r := j.runAgain()
@@ -93,10 +97,10 @@ func (j *jobRun) runAgain() rerun {
 	return r
 }
 
-// noteTime notes whether the reruns have used their time.
+// noteTime sets isTimeUp if the time for reruns is over.
 func (j *jobRun) noteTime() { j.isTimeUp = j.run.Elapsed()-j.firstExit >= j.retryTime() }
 
-// needsCheck reports whether a check that passes would end the trial.
+// needsCheck reports whether to run the user's check after rerun r. That is only useful if a passing check would end the trial.
 func (j *jobRun) needsCheck(r rerun) bool {
 	if r.exit.Succeeded {
 		return true
@@ -105,7 +109,7 @@ func (j *jobRun) needsCheck(r rerun) bool {
 	return hasWaited && !r.mayBeLocked
 }
 
-// isFinal reports whether a rerun's failure, or that of its check, stands.
+// isFinal reports whether the failure of rerun r, or of the check after it, is the trial's verdict, so that no further rerun is needed.
 func (j *jobRun) isFinal(r rerun) bool {
 	if r.mayBeLocked {
 		return false
@@ -116,9 +120,9 @@ func (j *jobRun) isFinal(r rerun) bool {
 	return r.waited >= j.retryTime()
 }
 
-// makeWay prepares the next rerun.
+// makeWay prepares for the next rerun by revoking leases that may block it, or by pausing.
 func (j *jobRun) makeWay(r rerun) {
-	if !r.exit.Succeeded { // after a success, checkRerun has revoked leases
+	if !r.exit.Succeeded { // after a success, checkRerun has already revoked leases
 		j.revokeNext(j.dueLeases())
 	}
 	if !r.canUnlock {
@@ -126,7 +130,8 @@ func (j *jobRun) makeWay(r rerun) {
 	}
 }
 
-// checkRerun returns the check's failure after a rerun. If that may have met a lock, the longer leases stay for the next one.
+// checkRerun runs the user's check after a rerun, and returns its failure. If the rerun may have been blocked by a lock, it revokes only
+// the shortest leases, so that the next rerun still sees the longer ones.
 func (j *jobRun) checkRerun(canUnlock bool) (failure string) {
 	if !canUnlock {
 		return j.checkUntilExpiry()

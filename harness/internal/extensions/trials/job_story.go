@@ -10,11 +10,11 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// contextLines is how many lines a long run shows around its start, its end, its fault and its first repeated write.
+// contextLines is how many lines the story of a long run shows around its start, its end, its fault and its first repeated write.
 const contextLines = 5
 
-// story returns the log of a trial with a fault. It shows the first two runs, the first rerun that has written, the first with a
-// revocation, and the last.
+// story returns the step-by-step account of a trial that is printed with its failure. It shows the first two runs of the job, the first
+// rerun that wrote to etcd, the first run with a lease revocation, and the last run.
 func (l *jobLog) story(fault Fault, hideSecrets func(string) string) (lines []record.StoryLine) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -45,7 +45,7 @@ func (l *jobLog) story(fault Fault, hideSecrets func(string) string) (lines []re
 	return lines
 }
 
-// place names a cluster at the end of a phrase, unless it is the only one.
+// place returns " in " and the cluster's name, for the end of a phrase. It returns "" if the job has only one cluster.
 func (l *jobLog) place(cluster string) string {
 	if l.clusters < 2 {
 		return ""
@@ -53,12 +53,12 @@ func (l *jobLog) place(cluster string) string {
 	return " in " + cluster
 }
 
-// storyWriter puts events into words.
+// storyWriter formats the events of a job's log as lines of a story.
 type storyWriter struct {
 	fault       string
 	hideSecrets func(string) string
 	place       func(cluster string) string
-	writes      map[string]*event // the last write with each action
+	writes      map[string]*event // the last write with each StoryLine.Action
 }
 
 func (w *storyWriter) linesOf(r *runLog) []record.StoryLine {
@@ -97,7 +97,7 @@ func (w *storyWriter) lineOf(e *event) record.StoryLine {
 	line.Result = cmp.Or(w.hideSecrets(e.Result), "no response")
 	switch {
 	case !e.Fault:
-	case w.fault == "KillJob": // the exit has the fault
+	case w.fault == "KillJob": // the line for the job's exit is marked as the fault instead
 		line.Fault = false
 	case w.fault == "KillJobBefore":
 		line.Fault = false
@@ -112,7 +112,8 @@ func (w *storyWriter) lineOf(e *event) record.StoryLine {
 	return line
 }
 
-// abridge replaces each long series of requests that are far from the lines at some indexes with their number.
+// abridge shortens a story. It keeps the lines near the given indexes and all lines that are not requests, and replaces each long stretch
+// of other lines with a count.
 func abridge(lines []record.StoryLine, indexes ...int) (short []record.StoryLine) {
 	isShown := func(i int) bool {
 		return lines[i].Step == 0 || slices.ContainsFunc(indexes, func(at int) bool { return max(at-i, i-at) <= contextLines })

@@ -38,7 +38,7 @@ func (j *jobRun) rejectHangOrCrash(exit programs.JobExit) {
 	j.reject(v)
 }
 
-// describeTimeout says how long a job was given, and quotes its output.
+// describeTimeout describes how much time the job was given, and quotes its output.
 func (j *jobRun) describeTimeout(exit programs.JobExit) string {
 	const tenth = time.Second / 10
 	limit := "a limit"
@@ -50,10 +50,11 @@ func (j *jobRun) describeTimeout(exit programs.JobExit) string {
 		j.Length.Round(tenth), limit, (j.limit() - j.Length).Round(tenth), j.silence.Round(tenth), exit.Description)
 }
 
-// mayBeOnlySlow reports whether it was the user's limit that ended the job, and the job had not been silent for long.
+// mayBeOnlySlow reports whether a job that timed out may just have been slow: it exceeded a user limit, and had sent a request fairly
+// recently.
 func (j *jobRun) mayBeOnlySlow() bool { return j.within() > 0 && j.silence < j.Length+hungAfter }
 
-// judge records the verdicts on a job that has neither hung nor crashed. failure is that of the check, if any.
+// judge records the verdicts on a job that has neither hung nor crashed. failure describes how the user's check failed, or is empty.
 func (j *jobRun) judge(exit programs.JobExit, failure string) {
 	j.run.Recorder.Check(run.Expectation(run.NoCrash, "", record.Passed, "the job has neither hung nor crashed"))
 	if !j.record.Checked {
@@ -90,7 +91,7 @@ func (j *jobRun) judge(exit programs.JobExit, failure string) {
 	j.reject(v)
 }
 
-// reject ends the run with a failure, and its story.
+// reject ends the run with v as a failure, and attaches the story of the trial.
 func (j *jobRun) reject(v record.Verdict) {
 	v.Outcome = record.Failed
 	j.logLongLeases()

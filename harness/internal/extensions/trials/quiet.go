@@ -8,16 +8,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
-// A program that ignores a failed read or a compaction lacks its data until the next change, which in production may take days. The load
-// would repair it within a second, so a trial keeps that range quiet:
+// A program that ignores a failed read or a compaction lacks its data until the next update, which in production may take days. The
+// workload would hide that bug within a second, so a trial keeps the affected range quiet, that is, without updates:
 //
 //	   the fault hits       it reads again, or its probe succeeds
 //	─────────┼─────── quiet ─────────────────┼─────── updates are required ───────►
 
-// ProbeItem counts the probes that succeed.
+// ProbeItem is the item of a trial's state that counts the instances whose last probe succeeded.
 var ProbeItem = trial.Item{Fact: trial.Probes}
 
-// needsQuietStart reports whether a read of the start is going to fail. A watch that opens before it must not deliver the same keys.
+// needsQuietStart reports whether the workload must pause while the client starts, because the fault will fail one of its startup reads.
+// Otherwise a watch that the client opened earlier could deliver the keys that the read missed.
 func (r *Run) needsQuietStart() bool {
 	if len(r.world.Faults()) == 0 {
 		return false
@@ -25,7 +26,7 @@ func (r *Run) needsQuietStart() bool {
 	return r.AllowsQuiet && r.world.Faults()[0].Name == "StallRead"
 }
 
-// QuietAllKeys keeps every cluster quiet, and blocks until the workload has created its keys.
+// QuietAllKeys stops the updates of all keys in every cluster until resume is called. It blocks until the workload has created its keys.
 func (r *Run) QuietAllKeys() (resume func()) {
 	var resumes []func()
 	for _, c := range r.managers.Clusters {
@@ -42,8 +43,8 @@ func (r *Run) QuietAllKeys() (resume func()) {
 	}
 }
 
-// awaitEndOfQuiet blocks while the fault keeps a range quiet, and then lets the updates continue. It returns false if the client's time
-// is up first.
+// awaitEndOfQuiet handles a fault that has stopped the updates of a range. It blocks until the client has read the range again or passes
+// its probes, and then resumes the updates. It returns false if the recovery limit passes first.
 func (r *Run) awaitEndOfQuiet() bool {
 	t := r.trialRecord()
 	if t.Quiet == nil {
@@ -69,7 +70,7 @@ func (r *Run) awaitEndOfQuiet() bool {
 			t.CatchUp = max(0, min(quiet, t.Limit)-t.Deferred)
 		}
 	})
-	r.extendLimit(quiet.Truncate(time.Second)) // it could get no update so far
+	r.extendLimit(quiet.Truncate(time.Second)) // the client could not receive any update until now
 	return true
 }
 

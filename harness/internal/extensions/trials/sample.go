@@ -22,7 +22,7 @@ func (r *Run) startSampling() (stop func()) {
 	return cancel
 }
 
-// sample records the managers' state, and what the client has done about the request that the fault hit.
+// sample records the managers' current state, and whether the client has retried the request that the fault hit.
 func (r *Run) sample() {
 	t := r.trialRecord()
 	state, known := stateOf(r.managers, max(t.From, r.managers.LastExit()))
@@ -51,7 +51,7 @@ func (r *Run) sample() {
 	})
 }
 
-// requestsAfter returns the kinds of request that a client has made since it was hit.
+// requestsAfter returns the statistics for each kind of request that the affected client has sent since the fault hit.
 func (r *Run) requestsAfter(hit trial.Hit) []intercept.Stats {
 	var later []intercept.Stats
 	for _, c := range r.managers.Clusters {

@@ -13,10 +13,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// settling is how long after the start a request may still be part of it.
+// settling is how long after the client is ready a request still counts as part of its startup.
 const settling = 2 * time.Second
 
-// sitesOf returns where faults can hit the managers of a healthy run. ready is when they had started.
+// sitesOf returns the kinds of request that the managers made in a healthy run, as targets for faults. ready is when the managers had
+// finished starting.
 func sitesOf(g *managers.Group, ready time.Duration) (sites []trial.Site) {
 	for _, c := range g.Clusters {
 		all, watches, updated := cluster.Requests(c).Stats(), cluster.Requests(c).Watches(), updatedKeys(g, c)
@@ -40,7 +41,7 @@ func sitesOf(g *managers.Group, ready time.Duration) (sites []trial.Site) {
 	return sites
 }
 
-// updatedKeys returns the keys of a cluster that a manager follows, and that the load has written.
+// updatedKeys returns the keys in a cluster that the workload has written, and that a manager watches or polls.
 func updatedKeys(g *managers.Group, c *cluster.Cluster) (keys []string) {
 	followed := g.Followed(c)
 	g.Run.Recorder.Look(func(r *record.Record) {

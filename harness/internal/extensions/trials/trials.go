@@ -1,4 +1,5 @@
-// Package trials drives one run of a series: a healthy run, or a trial of a service or a job. Package series decides which are made.
+// Package trials drives one run of a series: either a healthy run, or a trial, which injects a fault into one request of a service or a
+// job. Package series decides which runs are made. Begin reading at [Run.Play].
 //
 // An interceptor in each member counts requests by kind, and can hand one to a fault (package intercept). Healthy runs yield a baseline and
 // a plan (package trial). Each trial records the client's state, and one check compares that with the baseline (oracle/trials.go). A job
@@ -17,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// World is all that a trial asks of harness.World.
+// World holds the functions and settings of harness.World that a trial needs. This package cannot import harness.
 type World struct {
 	// Faults returns the faults that were injected so far, in that order.
 	Faults func() []Fault
@@ -29,49 +30,50 @@ type World struct {
 	StartRival func()
 	// HealAll heals all faults that are active.
 	HealAll func()
-	// AwaitRecovery blocks until the managers have recovered, their time is up, or done holds.
+	// AwaitRecovery blocks until the managers have recovered, the recovery limit has passed, or done returns true.
 	AwaitRecovery func(done func() bool)
 
 	// HasCheck means that the user has given a check of the end state.
 	HasCheck bool
-	// AwaitCheck repeats that check until it passes, cannot be run, or still fails at the deadline, which counts from the run's start.
-	// skip says why the check does not apply; empty if it does.
+	// AwaitCheck repeats the user's check until it passes, cannot be run, or still fails at the deadline, which counts from the run's
+	// start. If the check does not apply, skip gives the reason.
 	AwaitCheck func(deadline time.Duration) (last program.CheckResult, skip run.SkipError)
-	// CheckEndState runs that check, if there is one, and records its verdict.
+	// CheckEndState runs the user's check, if there is one, and records its verdict.
 	CheckEndState func()
 
-	// Limit returns how soon the client promises to recover from the named fault, if it does.
+	// Limit returns the user limit for recovering from the named fault, and whether the user has set one.
 	Limit func(fault string) (limit time.Duration, promised bool)
-	// LimitsByFault holds the promises that name a fault.
+	// LimitsByFault holds the user limits that were set for specific faults.
 	LimitsByFault map[string]time.Duration
 }
 
 // Fault is a fault that was injected.
 type Fault struct {
-	Name    string // its kind, such as RefuseRequest
+	Name    string // the kind of fault, such as RefuseRequest
 	Text    string // as in a schedule, with its arguments
 	Cluster string
-	// Lingers reports whether the fault has yet to end. It may be nil.
+	// Lingers reports whether the fault is still active. It may be nil.
 	Lingers func() bool
 }
 
 // Profile is what healthy runs have shown about a client.
 type Profile struct {
-	// Setup is what was found out about the client, which a fault at startup may keep from ever being ready.
+	// Setup is what the harness found out about the client while starting it. Trials reuse it, because a fault during startup may keep the
+	// client from ever becoming ready.
 	Setup *managers.Setup
 	// Baseline is the state that the client has to get back to.
 	Baseline trial.Baseline
 	// Sites are the requests that a fault can hit.
 	Sites []trial.Site
-	// Startup is how long a manager took to make each kind of request of its start, and Length how long the whole run took.
+	// Startup is how long a manager took to send all of its startup requests, and Length is how long the whole run took.
 	Startup, Length time.Duration
-	// AllowsQuiet means that the probe succeeds without any update, so a trial may keep a range quiet.
+	// AllowsQuiet means that the user's probe succeeds even if no key is updated, so a trial may stop the updates of a range.
 	AllowsQuiet bool
 	// Job is what one healthy run of a job has sent. It is nil in a trial.
 	Job *trial.JobTraffic
 	// Writes counts the requests with which a job changed etcd.
 	Writes int
-	// Survived are the runtime faults that a job printed although it succeeded.
+	// Survived are the output lines with runtime errors that a job printed although it succeeded.
 	Survived []string
 	// CheckPassesAlone means that the user's check has passed without the job.
 	CheckPassesAlone bool
@@ -79,12 +81,12 @@ type Profile struct {
 
 // Run is one run of a series. Its other methods may be called only during [Run.Play].
 type Run struct {
-	// Healthy means that the run has no fault, and fills the profile in. A trial only reads it.
+	// Healthy means that the run has no fault, and writes the Profile. A trial only reads the Profile.
 	Healthy bool
 	*Profile
-	SkipCheck bool // the user's check fails without a fault
+	SkipCheck bool // skip the user's check, since it fails even without a fault
 	Repeat    bool // the same trial has just failed
-	// WithoutJob means that a healthy run has only the user's check.
+	// WithoutJob means that this healthy run only executes the user's check, and does not start the job.
 	WithoutJob bool
 	// MayStopEarly reports whether another trial of the job has already shown a "second run" failure.
 	MayStopEarly func() bool
@@ -96,7 +98,7 @@ type Run struct {
 	limitIncludesStart bool            // the time to start has been added to the trial's limit
 }
 
-// StartManager calls [managers.Group.Start], and records when.
+// StartManager calls [managers.Group.Start], and records the time of the call.
 func (r *Run) StartManager() (*managers.Manager, []*cluster.Cluster, error) {
 	r.starts = append(r.starts, r.run.Elapsed())
 	return r.managers.Start()

@@ -15,7 +15,7 @@ import (
 // baseline is what a client does on some clusters without a fault. Trials on such clusters are judged against it.
 type baseline struct {
 	clusters []engine.Spec
-	// aborted is the result of a run that ended early. If it is not nil, the fields below are incomplete.
+	// aborted is the result of a run that kept the baseline from being measured. If it is not nil, the fields below are incomplete.
 	aborted *Result
 
 	profile *trials.Profile
@@ -23,7 +23,8 @@ type baseline struct {
 	job *trial.JobPlan
 	// control is the result of a trial without a fault.
 	control *Result
-	// unchecked has the items that only some of the runs had, and unsteadySites counts such kinds of request.
+	// unchecked holds the items that trials cannot require, because only some of the runs without a fault had them. unsteadySites counts
+	// the kinds of request that only one healthy run made.
 	unchecked     []trial.Item
 	unsteadySites int
 }
@@ -68,17 +69,18 @@ func (s *series) measureBaseline(clusters []engine.Spec, prefix string) *baselin
 	return b
 }
 
-// endedEarly reports whether a trial without a fault has not shown what the client reaches.
+// endedEarly reports whether the control trial, which has no fault, ended before it could show which state the client reaches.
 func endedEarly(control *Result) bool {
 	if control.Outcome == record.NotJudged || trialOf(control).From == 0 {
 		return true
 	}
 
-	crashed := func(v record.Verdict) bool { return v.Oracle == run.NoCrash.String() && v.Rule != rule.BusyLoop } // a paced loop goes on
+	// A busy loop is no reason to stop, because the harness slows the loop down and the run goes on.
+	crashed := func(v record.Verdict) bool { return v.Oracle == run.NoCrash.String() && v.Rule != rule.BusyLoop }
 	return slices.ContainsFunc(control.Failed(), crashed)
 }
 
-// keepCommon keeps what both healthy runs have shown.
+// keepCommon sets the profile to what both healthy runs have in common.
 func (b *baseline) keepCommon(first, second trials.Profile) {
 	b.profile = &trials.Profile{
 		Setup:    first.Setup,
@@ -96,7 +98,8 @@ func (b *baseline) keepCommon(first, second trials.Profile) {
 	b.unchecked = trial.UnsteadyViews(first.Baseline, second.Baseline)
 }
 
-// dropUnreached drops as few items as it takes for the control trial to pass, starting with those that it lacked last.
+// dropUnreached removes from the baseline the items that the client did not reach even in the control trial, which has no fault. It goes
+// backwards through the samples, and stops as soon as that trial would pass.
 func (b *baseline) dropUnreached() {
 	var dropped []trial.Item
 	isDropped := func(g trial.Gap) bool { return slices.Contains(dropped, g.Item) }
@@ -115,7 +118,7 @@ func (b *baseline) dropUnreached() {
 	b.unchecked = append(b.unchecked, dropped...)
 }
 
-// checkFailures returns the failures of the user's check without a fault.
+// checkFailures returns the failures of the user's check in the control trial, which has no fault.
 func (b *baseline) checkFailures() []record.Verdict {
 	return slices.DeleteFunc(b.control.Failed(), func(v record.Verdict) bool { return v.Rule != rule.Check })
 }

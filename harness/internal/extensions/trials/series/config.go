@@ -10,26 +10,26 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials"
 )
 
-// Config is all that a series needs of package harness.
+// Config holds everything that a series needs from package harness, which this package cannot import.
 type Config struct {
 	Scenario Scenario
 	// Trials makes the scenario of a trial from its schedule. It is nil if Scenario is itself a trial.
 	Trials func(schedule string) (Scenario, error)
-	// RunWithoutFault only starts the client. RunQuiet also leaves all keys without updates, for as long as a read may stall.
+	// RunWithoutFault only starts the client. RunQuiet also stops all updates, for as long as a stalled read may take.
 	RunWithoutFault, RunQuiet RunFunc
 	// NotJudged returns the result of a run that could not be made.
 	NotJudged func(cause error) *Result
 
 	Kind managers.Kind
-	// NamedClusters are those in a program's command.
+	// NamedClusters are the clusters that a program's command names in placeholders.
 	NamedClusters []string
 	// HasCheck means that the user has given a check of the end state.
 	HasCheck bool
-	// Limit and LimitsByFault are how soon the client promises to recover; zero if it does not.
+	// Limit and LimitsByFault are the user limits for recovery. Limit is zero if the user has set none.
 	Limit         time.Duration
 	LimitsByFault map[string]time.Duration
 
-	// MaxTrials limits the number of trials. Zero: the default.
+	// MaxTrials limits the number of trials. Zero selects the default, and a negative value means no limit.
 	MaxTrials int
 	Virtual   bool // the runs are in virtual time
 	Host      trials.Host[*Result]
@@ -42,5 +42,5 @@ type Scenario struct {
 	Run      RunFunc
 }
 
-// RunFunc makes an ordinary run that t drives. Its logs are named after the series and part.
+// RunFunc executes one run under the control of t. part is appended to the series' name to name the run's logs.
 type RunFunc func(part string, clusters []engine.Spec, t *trials.Run) *Result

@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// confirmMembers is the size of the clusters that confirm a failure. One member is cheaper, but a client may recover through another.
+// confirmMembers is the size of the clusters on which a failure is confirmed. Trials first run with one member, which is cheaper, but a
+// correct client may need another member to recover.
 const confirmMembers = 3
 
 // enlarge returns the clusters with at least confirmMembers each.
@@ -24,7 +25,8 @@ func enlarge(clusters []engine.Spec) []engine.Spec {
 	return clusters
 }
 
-// confirm returns the result of a trial whose first attempt has failed. A schedule of the user keeps its clusters.
+// confirm reruns a trial whose first attempt failed, and returns its final result. It uses clusters of three members if possible, but does
+// not change the clusters of a schedule that the user wrote.
 func (s *series) confirm(a attempt, first *Result) *Result {
 	a.repeat = true
 	if s.isSingle() || slices.Equal(a.baseline.clusters, enlarge(a.baseline.clusters)) {
@@ -47,7 +49,7 @@ func (s *series) confirm(a attempt, first *Result) *Result {
 	switch {
 	case confirms(first, second):
 		return second
-	case second.Outcome == record.Failed: // in another way, which has to repeat too
+	case second.Outcome == record.Failed: // a different failure, which must be confirmed in turn
 		return s.repeat(a, second)
 	case second.Outcome != record.Passed:
 		return unconfirmed(first, second.Cause)
@@ -60,7 +62,7 @@ func (s *series) confirm(a attempt, first *Result) *Result {
 	return second
 }
 
-// repeat makes a failed attempt again, and returns a failure only if both have it.
+// repeat runs a failed attempt again on the same clusters, and returns a failure only if both runs show it.
 func (s *series) repeat(a attempt, first *Result) *Result {
 	a.name += "-again"
 	second := s.runAttempt(a)
@@ -79,7 +81,7 @@ func (s *series) repeat(a attempt, first *Result) *Result {
 	return second
 }
 
-// confirms reports whether one run of a trial has the failure that another would be reported for.
+// confirms reports whether run one also shows the first failure of run other, which is the failure that would be reported.
 func confirms(one, other *Result) bool {
 	if one.Outcome != record.Failed || other.Outcome != record.Failed {
 		return false
@@ -94,7 +96,8 @@ func confirms(one, other *Result) bool {
 	return slices.ContainsFunc(one.Failed(), func(v record.Verdict) bool { return v.Oracle == reported.Oracle && v.Rule == reported.Rule })
 }
 
-// couldRepeat reports whether a second run, with baseline b, has required what the first one failed for.
+// couldRepeat reports whether the second run could have failed as the first did. It could not if its baseline b does not require the item
+// that the first run lacked, or if the user's check fails there even without a fault.
 func couldRepeat(first, second *Result, b *baseline) bool {
 	switch first.Failed()[0].Rule {
 	case rule.Check:
@@ -106,7 +109,7 @@ func couldRepeat(first, second *Result, b *baseline) bool {
 	return true
 }
 
-// unconfirmed returns a copy of a failed attempt that is not judged.
+// unconfirmed returns a copy of a failed attempt's result with the outcome NotJudged, because the failure could not be confirmed.
 func unconfirmed(failed *Result, why string) *Result {
 	r := *failed
 	r.withdraw(record.NotJudged, fmt.Sprintf("it failed once (%s), which could not be confirmed: %s", reasonOf(failed), why))
@@ -123,8 +126,8 @@ func reasonOf(r *Result) string {
 	return rank.Headline(r.Cause)
 }
 
-// needsOneMember reports whether the client is a job that does not work with three members, like a script that takes {alpha} for one URL.
-// It cannot recover through another member either.
+// needsOneMember reports whether the client is a job that fails with three members even without a fault, like a script that treats {alpha}
+// as a single URL. Such a job could not recover through another member anyway.
 func (s *series) needsOneMember() bool {
 	if !s.Kind.Exec.Job {
 		return false

@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// checkWithoutJob reports whether the check of a job passes although the job has not run. It comes before all other runs, which may leave
-// files outside their folders. Any failure is ignored: the healthy runs report what is wrong.
+// checkWithoutJob reports whether the user's check passes even if the job has not run. It must precede all other runs, since they may leave
+// files behind that affect the check. It ignores errors, which the healthy runs will report.
 func (s *series) checkWithoutJob() (passes bool) {
 	if !s.Kind.Exec.Job || !s.HasCheck {
 		return false
@@ -24,10 +24,12 @@ func (s *series) checkWithoutJob() (passes bool) {
 	return profile.CheckPassesAlone
 }
 
-// learnJob completes a baseline from the healthy runs of a job. They are judged like a trial, so it needs no other control.
+// learnJob completes a baseline from the healthy runs of a job. A job needs no separate control trial, because its healthy runs are judged
+// in the same way as a trial.
 func (b *baseline) learnJob(profiles [2]trials.Profile, results [2]*Result) {
 	for _, r := range results {
-		if r.Usage && r.Stalled != nil { // the job's own timeouts may have run out
+		// After a scheduling delay, the job's own timeouts may have expired, so its failure is not the user's mistake.
+		if r.Usage && r.Stalled != nil {
 			r.Usage = false
 			r.Cause = fmt.Sprintf("%v; meanwhile %s", r.Stalled, r.Cause)
 		}
@@ -50,8 +52,9 @@ func (b *baseline) learnJob(profiles [2]trials.Profile, results [2]*Result) {
 	}
 }
 
-// byPosition returns an attempt at the same request of a job that does not name its key. The healthy runs may have agreed on a key by
-// chance, such as one with the time of day.
+// byPosition returns a variant of a job's attempt that selects the request by its position, such as the third Put, instead of by its key.
+// It is the fallback if the key never appears: the two healthy runs may have used the same key by chance, such as one that contains the
+// time of day.
 func (s *series) byPosition(a attempt) (_ attempt, ok bool) {
 	i := slices.Index(s.steps, a.step)
 	if s.baseline.job == nil || s.isSingle() || i < 0 {
@@ -85,7 +88,8 @@ func stoppedEarly(r *Result) bool {
 	return job != nil && job.StoppedEarly
 }
 
-// jobNotes returns what the trials of a job have not looked for, and how often it got over a fault only with help.
+// jobNotes returns notes on what the trials of a job did not test, and on how often the job needed a rerun or a lease revocation to get
+// past a fault.
 func (t *tally) jobNotes() []string {
 	if t.baseline.job == nil {
 		return nil
@@ -124,9 +128,9 @@ func (t *tally) jobNotes() []string {
 	return notes
 }
 
-// untriedNotes names the requests of a job that have got no trial, and the trials that were left out.
+// untriedNotes returns notes that list the job's requests that no trial targeted, and the trials that exceeded the limit on their number.
 func (t *tally) untriedNotes() (notes []string) {
-	if len(t.trials) == 1 && t.trials[0].Schedule == "" { // the user has chosen it
+	if len(t.trials) == 1 && t.trials[0].Schedule == "" { // the user asked for this single trial
 		return nil
 	}
 

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// progressInterval is how often the user is told how far the trials of a job have got.
+	// progressInterval is how often the progress of a job's trials is logged.
 	progressInterval = 30 * time.Second
-	// longTrial outlasts every fault of a job.
+	// longTrial is longer than any fault in a job's trial. A trial that overruns by this much is probably failing.
 	longTrial = 25 * time.Second
 )
 
 // pace measures how long trials take. It is safe for concurrent use.
 type pace struct {
 	mu       sync.Mutex
-	running  []time.Time // when each began, the oldest first
+	running  []time.Time // the start times of the running trials, oldest first
 	passes   int
 	passTime time.Duration
 }
@@ -48,8 +48,9 @@ func (p *pace) measure(trial func() *Result) *Result {
 	return r
 }
 
-// estimate returns how long some rounds of trials take if they pass, and how much longer if those fail that are late already. A failure
-// takes the limit twice, since it is confirmed. healthy is the length of a run without a fault.
+// estimate returns how long the given number of rounds of trials will take if all pass. extra is the additional time if the trials that are
+// already overdue fail. A failure takes twice the limit, since it is confirmed by a second run. healthy is the length of a run without a
+// fault.
 func (p *pace) estimate(rounds int, healthy, limit time.Duration) (passing, extra time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

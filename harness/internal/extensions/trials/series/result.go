@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Result is the result of a run or of the whole series. Its fields are those of a harness.Result that differ between them.
+// Result is the result of one run, or of the whole series. It has those fields of harness.Result that vary from run to run.
 type Result struct {
 	Outcome  record.Outcome
 	Cause    string
@@ -38,7 +38,7 @@ func (r *Result) hasFailed(requirement run.Requirement) bool {
 	return slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Oracle == requirement.String() })
 }
 
-// withdraw replaces the verdicts with an outcome that says nothing about the client.
+// withdraw discards the verdicts, and sets an outcome that neither passes nor fails the client, such as NotJudged.
 func (r *Result) withdraw(outcome record.Outcome, cause string) {
 	r.Outcome = outcome
 	r.Cause = cause

@@ -21,21 +21,21 @@ import (
 type tally struct {
 	baseline *baseline
 	trials   []*Result
-	omitted  int // the trials beyond the limit
+	omitted  int // the number of trials left out because of MaxTrials
 	// unrecovered has the faults whose follow-up trials cannot run, because the client did not recover from them.
 	unrecovered []string
-	// checkPassesAlone means that the check of a job has passed without that job.
+	// checkPassesAlone means that the user's check passes even if the job has not run.
 	checkPassesAlone bool
 }
 
 const (
-	// maxListed is how many trials a problem or a kind of note names.
+	// maxListed is how many trials are named in the report of one problem, or in one kind of note.
 	maxListed = 3
-	// slowRecovery is how much longer than without a fault a recovery takes to deserve a note.
+	// slowRecovery is the threshold for a note on a slow recovery. It is measured beyond the time that the client needs without a fault.
 	slowRecovery = 15 * time.Second
 )
 
-// set enters the result of trial i, and makes its failures name the trial.
+// set stores the result of trial i, and adds the trial's schedule and fault to each of its failures.
 func (t *tally) set(i int, r *Result) {
 	t.trials[i] = r
 	r.Digest = r.Record.Digest()
@@ -48,7 +48,7 @@ func (t *tally) set(i int, r *Result) {
 		}
 
 		v.Trial = r.Schedule
-		if isRecovery(*v) || event == "" { // a recovery names the event already
+		if isRecovery(*v) || event == "" { // the evidence of a failed recovery already names the fault
 			continue
 		}
 
@@ -101,7 +101,7 @@ func (t *tally) result() *Result {
 	}
 
 	for _, one := range t.trials {
-		if one.Schedule != "" { // otherwise it is the scenario itself
+		if one.Schedule != "" { // a trial without a schedule is the scenario itself
 			r.Trials = append(r.Trials, listEntry(*one))
 		}
 	}
@@ -109,7 +109,7 @@ func (t *tally) result() *Result {
 	return &r
 }
 
-// listEntry returns a trial as [Result.Trials] has it. Records are large, so only a trial that needs attention keeps its own.
+// listEntry returns a copy of r for [Result.Trials]. Records are large, so only a trial that failed or was not judged keeps its record.
 func listEntry(r Result) *Result {
 	if r.Outcome == record.Passed || r.Outcome == record.NotAsked {
 		r.Record = nil
@@ -152,7 +152,7 @@ func (t *tally) judge(r *Result) (worst *Result) {
 	if misses := t.misses(); len(misses) > 0 {
 		r.Cause = stepAndCause(misses[0])
 	}
-	if job := t.baseline.job; job != nil { // no other scenario tests it
+	if job := t.baseline.job; job != nil { // no other scenario tests a job, so it must not just be skipped
 		r.Outcome = record.NotJudged
 		r.Cause += "; its requests without a fault: " + cmp.Or(listFirst(job.Requests(), maxListedRequests), "none")
 	}
@@ -180,7 +180,8 @@ func (t *tally) failures() (all []failure) {
 	for _, v := range t.baseline.checkFailures() {
 		all = append(all, failure{v, t.baseline.control})
 	}
-	// A job might have passed by its limit. The failure that let its trial stop early is among the others.
+	// Leave out the trials that stopped early, since the job might have passed before the limit. The confirmed failure that allowed them to
+	// stop is reported anyway.
 	for _, r := range slices.DeleteFunc(t.with(record.Failed), stoppedEarly) {
 		for _, v := range r.Failed() {
 			all = append(all, failure{v, r})
@@ -199,7 +200,7 @@ func problemVerdicts(failures []failure) (verdicts []record.Verdict) {
 			if other.consequence() == p.Worst.consequence() {
 				sentence = "The same after " + cmp.Or(trialOf(other.of).Event, "“"+other.Trial+"”") + "."
 			}
-			if !strings.Contains(v.Symptom, sentence) { // the trials of two instances read alike
+			if !strings.Contains(v.Symptom, sentence) { // trials on different instances produce the same sentence
 				v.Symptom += "\n" + sentence
 			}
 		}
@@ -261,7 +262,7 @@ func (t *tally) followUpNotes() []string {
 	return []string{"not tested: a second fault during the recovery from " + faults + ", since the client did not recover from the first"}
 }
 
-// missNotes names the trials that hit nothing, and counts the requests that got none.
+// missNotes returns notes that name the trials whose fault hit no request, and count the kinds of request that got no trial.
 func (t *tally) missNotes() []string {
 	notes := causeNotes("tested nothing", t.misses())
 	if n := t.baseline.unsteadySites; n > 0 {
@@ -272,7 +273,8 @@ func (t *tally) missNotes() []string {
 	return notes
 }
 
-// causeNotes names the first few of some trials with their causes, and counts the others.
+// causeNotes returns a note with the cause for each of the first few trials, and one that counts the rest. predicate is a phrase such as
+// "tested nothing".
 func causeNotes(predicate string, trials []*Result) (notes []string) {
 	for _, r := range trials[:min(len(trials), maxListed)] {
 		notes = append(notes, predicate+": "+stepAndCause(r))
@@ -292,7 +294,7 @@ func stepAndCause(r *Result) string {
 	return reasonOf(r)
 }
 
-// exitNotes say how often the client exited in all trials together, and whether it gave up its start.
+// exitNotes returns notes on how often the client exited across all trials, and on whether it exited during startup.
 func (t *tally) exitNotes() (notes []string) {
 	var events []string
 	exits := 0
@@ -326,7 +328,7 @@ func (t *tally) passNotes() (notes []string) {
 
 	usual := max(t.baseline.control.Recovery, 0)
 	for _, r := range passes[:min(len(passes), maxListed)] {
-		// An abandoned lease takes its TTL to go, and a restart its backoff.
+		// Do not call a recovery slow because of an abandoned lease that had to expire, or because of the backoff before a restart.
 		hit := trialOf(r)
 		at, _ := hit.Recovery(r.Record.End, trial.Gap.IsExcess)
 		if took := at - hit.From; took > usual+slowRecovery && hit.Exits == 0 {

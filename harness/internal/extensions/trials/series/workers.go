@@ -10,7 +10,7 @@ import (
 // trialsAtOnce is how many trials a Go test runs at once in real time.
 const trialsAtOnce = 4
 
-// OwnHost returns the host of a series in a Go test. No command runs that, so it has workers of its own.
+// OwnHost returns the host for a series that runs in a Go test. There is no command to borrow workers from, so the host has its own pool.
 func OwnHost() trials.Host[*Result] {
 	borrowed := make(chan struct{}, trialsAtOnce-1)
 	borrow := func(ctx context.Context) (func(), error) {
@@ -25,8 +25,8 @@ func OwnHost() trials.Host[*Result] {
 	return trials.Host[*Result]{Workers: trialsAtOnce, Borrow: borrow, RunEnded: func() {}, Checkpoint: func(*Result) {}}
 }
 
-// forEach calls f for 0 to n-1, with at most s.atOnce calls at a time. The caller's own worker takes part, so it never has to wait for a
-// free one, and f may call forEach too.
+// forEach calls f for 0 to n-1, with at most s.atOnce calls at a time. The calling goroutine makes calls too, so forEach makes progress
+// even if no other worker is free, and f may itself call forEach.
 func (s *series) forEach(n int, f func(i int)) {
 	jobs := make(chan int, n)
 	for i := range n {

@@ -17,14 +17,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// A held write waits so long for the rival to take the lock, and then for the rival's own write.
+// HoldWrite waits up to takeoverTimeout for the rival to take the lock, and then up to writeTimeout for the rival's own write.
 const (
 	takeoverTimeout = 30 * time.Second
 	writeTimeout    = 5 * time.Second
 )
 
-// HoldWrite holds a write and revokes the manager's leases. It applies the write once the rival has the lock and has made the same kind of
-// write, even if the manager has given up: a request that is on its way cannot be taken back.
+// HoldWrite simulates a leader's write that arrives after the leader has lost its lock. It holds back the write and revokes the manager's
+// leases. Once the rival has the lock and has made the same kind of write, it applies the held write. It does so even if the manager has
+// canceled the request, since a request in flight cannot be recalled.
 func (t *Trap) HoldWrite() {
 	if t.run().Bare {
 		t.holdUntilHealed()
@@ -62,7 +63,7 @@ func (t *Trap) leads(manager int) bool {
 	})
 }
 
-// eachLease makes a request about each lease of a manager. It stops when ctx ends.
+// eachLease calls do for each lease of a manager, with the harness's own client. It ignores errors.
 func (t *Trap) eachLease(ctx context.Context, manager int, do func(context.Context, engine.Direct, clientv3.LeaseID) error) {
 	for _, l := range t.requests().Leases() {
 		if l.Manager == manager { // the request fails only if the lease is gone, or ctx has ended
@@ -113,10 +114,12 @@ func wrote(txn *pb.TxnResponse) bool {
 	})
 }
 
-// findHarm says which of some keys a revision has removed, or taken from its lease; empty if none.
+// findHarm describes how the write at the given revision damaged one of the rival's keys, by deleting it or changing its lease. It returns
+// "" if there was no damage.
 func (t *Trap) findHarm(ctx context.Context, keys [][]byte, revision int64) (harm string) {
 	for _, key := range keys {
-		_, _ = cluster.Read(ctx, t.Cluster, func(ctx context.Context, d engine.Direct) error { // a doubt goes in the client's favour
+		// if the read fails, assume no damage
+		_, _ = cluster.Read(ctx, t.Cluster, func(ctx context.Context, d engine.Direct) error {
 			at := func(revision int64) clientv3.Op { return clientv3.OpGet(string(key), clientv3.WithRev(revision)) }
 			both, err := d.Txn(ctx).Then(at(revision-1), at(revision)).Commit()
 			if err != nil {

@@ -8,13 +8,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
-// refusalTime outlasts the usual loop of a few attempts.
+// refusalTime is how long RefuseFrom refuses requests. It is long enough to exhaust a typical loop of a few retries.
 const refusalTime = 20 * time.Second
 
 // IsForJob reports whether the trap's run is a trial of a job.
 func (t *Trap) IsForJob() bool { return t.trialRecord().IsOfJob() }
 
-// KillJob applies a write, and never answers it. The trial kills the job once it sees the hit.
+// KillJob applies a write, and never answers it. The trial sees that the trap has fired, and kills the job.
 func (t *Trap) KillJob() {
 	healed := t.untilHealed()
 	t.catch(func(c intercept.Call) (any, error) {
@@ -37,7 +37,7 @@ func (t *Trap) KillJobBefore() {
 	})
 }
 
-// RefuseFrom refuses a read or a write, and all later requests but watches, for refusalTime or until all faults are healed.
+// RefuseFrom refuses the trap's request, and then every request except watches, for refusalTime or until all faults are healed.
 func (t *Trap) RefuseFrom() {
 	seen := 0
 	isFirst := func(intercept.Call) bool {

@@ -13,10 +13,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
-// grant counts as the request that a lost lease has hit, since the client has to repeat it.
+// grant is recorded as the request that a lease fault has hit, because the client must repeat LeaseGrant to recover.
 var grant = request.Kind{Method: "LeaseGrant"}
 
-// LoseLeaseBeforeWrite revokes the lease that a write uses, and then hands the write to etcd. Writes without a lease pass.
+// LoseLeaseBeforeWrite revokes the lease that a write uses, and then passes the write on to etcd. It ignores writes without a lease.
 func (t *Trap) LoseLeaseBeforeWrite() {
 	healed := t.untilHealed()
 	hasLease := func(c intercept.Call) bool { return c.Lease != 0 }
@@ -36,7 +36,8 @@ func (t *Trap) LoseLeaseBeforeWrite() {
 	})
 }
 
-// RecordLeaseLoss records the hit of LoseLease, which waits for no request. Outside a trial it does nothing.
+// RecordLeaseLoss records in the trial that the fault LoseLease has happened. That fault needs no trap, since it does not wait for a
+// request. Outside a trial, RecordLeaseLoss does nothing.
 func RecordLeaseLoss(c *cluster.Cluster) {
 	r := cluster.Requests(c).Run
 	hit := trial.Hit{Event: "etcd revoked its leases", Kind: grant, HitAt: r.Elapsed()}

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// outage is longer than the usual dial timeout of 5 s.
+// outage is how long RefuseConnections refuses connections. It is longer than the common dial timeout of 5 s.
 const outage = 7 * time.Second
 
 // RefuseConnections makes all members refuse the manager's new connections, until some seconds after its first attempt.
@@ -19,7 +19,7 @@ func (t *Trap) RefuseConnections() {
 	var enabled []*point.Thrown
 	for _, m := range t.Cluster.Members() {
 		one, err := t.run().Board.Throw(cluster.Path(m, point.ClientAccept.Of(t.Manager)), point.Decision{Kind: point.Refuse}.Terms())
-		if err == nil { // otherwise the world is closed
+		if err == nil { // an error means that the run is over
 			enabled = append(enabled, one)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 )
 
-// InjectPair injects the two faults of a trial, of which the second is a trap. A client may recover at once, so that trap is set in
-// advance, and lets all requests pass until the first fault has hit. c is any cluster of the run.
+// InjectPair injects the two faults of a follow-up trial. The second fault is a trap, and is injected first, because the client may begin
+// to recover immediately. That trap ignores all requests until the first fault has hit. c is any cluster of the run.
 func InjectPair(c *cluster.Cluster, injectFirst, injectSecond func()) {
 	recorder := cluster.Requests(c).Run.Recorder
 

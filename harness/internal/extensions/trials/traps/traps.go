@@ -1,4 +1,5 @@
-// Package traps implements the faults that hit one request of one manager. Each waits for its request, and ends by itself.
+// Package traps implements the faults that hit one request of one manager. Each fault waits for its request, and then ends by itself. Begin
+// reading at [Trap] and [Trap.Refuse].
 package traps
 
 import (
@@ -19,21 +20,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Trap is a fault that waits for a request. Call one of its methods that set it, once.
+// Trap is a fault that waits for a request. To set the trap, call exactly one of its fault methods, such as [Trap.Refuse].
 type Trap struct {
 	// Name is the name of the fault.
 	Name    string
 	Cluster *cluster.Cluster
 	Manager int
 	Kind    request.Kind
-	// Skip is how many such requests pass before the fault hits one, if it can count them.
+	// Skip is how many matching requests pass before the fault hits one. Some faults, such as those on watches, ignore it.
 	Skip int
 
 	position trial.Position
 	over     atomic.Bool
 }
 
-// New returns the trap of the fault that is being injected.
+// New returns a trap for the fault that is being injected. It has no effect until one of its fault methods is called.
 func New(name string, c *cluster.Cluster, manager int, kind request.Kind) *Trap {
 	t := &Trap{Name: name, Cluster: c, Manager: manager, Kind: kind}
 	if r := t.trialRecord(); r != nil {
@@ -43,7 +44,7 @@ func New(name string, c *cluster.Cluster, manager int, kind request.Kind) *Trap 
 	return t
 }
 
-// trialRecord returns the record of the trial so far; nil if the run is none.
+// trialRecord returns the trial's record so far, or nil if the run is not a trial.
 func (t *Trap) trialRecord() *trial.Record {
 	return run.FromRecord(t.run().Recorder, func(r *record.Record) *trial.Record { return r.Trial })
 }
@@ -54,7 +55,8 @@ func (t *Trap) run() *run.Run                 { return t.requests().Run }
 // IsActive reports whether the trap still waits for its request, or is dealing with it.
 func (t *Trap) IsActive() bool { return !t.over.Load() }
 
-// IsJudged reports whether the trap's run can judge any fault: it is a trial, or a test with assertions of its own.
+// IsJudged reports whether anything in this run will judge the fault's effect. That is so in a trial, and in a Go test with its own
+// assertions.
 func (t *Trap) IsJudged() bool {
 	return t.run().Bare || t.trialRecord() != nil
 }
@@ -76,8 +78,8 @@ func (t *Trap) Stall() {
 	})
 }
 
-// keepQuiet stops the updates of a range, if the run is a trial that allows it. The trial lets them continue after its last
-// fault, whose request may need an update to come.
+// keepQuiet stops the workload's updates of a range, if the run is a trial that allows it. It does nothing for the first of two faults,
+// because the client may need an update before it sends the request that the second fault waits for.
 func (t *Trap) keepQuiet(keys delivery.Range) {
 	allowed := run.FromRecord(t.run().Recorder, func(r *record.Record) bool { return r.Trial != nil && r.Trial.AllowsQuiet })
 	if !allowed || t.position == trial.First {
@@ -89,7 +91,8 @@ func (t *Trap) keepQuiet(keys delivery.Range) {
 	t.run().Recorder.UpdateTrial(func(r *trial.Record) { r.Quiet = &keys })
 }
 
-// answer sets a trap whose action needs nothing but the request. event has a verb for the request's phrase.
+// answer sets a trap that records the hit, and then lets action answer the request. event is a format with one %s for the request's
+// description.
 func (t *Trap) answer(event string, action intercept.Action) {
 	t.catch(func(c intercept.Call) (any, error) {
 		t.recordHit(c.Kind, event, t.phrase(c.Kind))
@@ -97,13 +100,14 @@ func (t *Trap) answer(event string, action intercept.Action) {
 	})
 }
 
-// catch hands the request to an action. The trap ends when that returns, or when all faults are healed before the request has come.
+// catch sets a trap that passes the matching request to action. The trap ends when action returns, or when all faults are healed before the
+// request arrives.
 func (t *Trap) catch(action intercept.Action) {
 	var seen atomic.Int64
 	t.catchIf(func(intercept.Call) bool { return seen.Add(1) > int64(t.Skip) }, t.phrase(t.Kind), action)
 }
 
-// phrase names the trap's request in a sentence.
+// phrase describes a request of the given kind for use in a message. If the trap skips requests, it includes the request's number.
 func (t *Trap) phrase(kind request.Kind) string {
 	if t.Skip == 0 {
 		return kind.Phrase()
@@ -114,7 +118,7 @@ func (t *Trap) phrase(kind request.Kind) string {
 	return fmt.Sprintf("%s (number %d)", kind.Phrase(), t.Skip+1)
 }
 
-// client names the trap's manager in a sentence.
+// client returns what messages call the trap's manager, such as "client 1" or "the job".
 func (t *Trap) client() string {
 	if t.Manager == 1 && t.IsForJob() {
 		return "the job"
@@ -122,7 +126,7 @@ func (t *Trap) client() string {
 	return fmt.Sprintf("client %d", t.Manager)
 }
 
-// catchIf is catch for a request that meets a condition. phrase names such a request.
+// catchIf is like catch, but only for a request that meets condition. phrase describes such a request in the message if none arrives.
 func (t *Trap) catchIf(condition func(intercept.Call) bool, phrase string, action intercept.Action) {
 	mayHit := func(c intercept.Call) bool { return t.isArmed() && condition(c) }
 	remove := t.requests().TrapIf(t.Manager, t.Kind, mayHit, func(c intercept.Call) (any, error) {
@@ -137,7 +141,8 @@ func (t *Trap) catchIf(condition func(intercept.Call) bool, phrase string, actio
 	})
 }
 
-// holdUntilHealed holds a write, or the response to a read. Meanwhile a test does what the workload or the rival would do in a trial.
+// holdUntilHealed holds back a write, or the response to a read, until all faults are healed. It is for Go tests, which meanwhile play the
+// part that the workload or the rival has in a trial.
 func (t *Trap) holdUntilHealed() {
 	healed := t.untilHealed()
 	t.answer("etcd held one %s", func(c intercept.Call) (any, error) {
@@ -164,7 +169,8 @@ func (t *Trap) CompactWatch() {
 	})
 }
 
-// onWatch calls act with the oldest watch of the trap's kind, as soon as there is one. A second fault waits for a new one.
+// onWatch calls act with the oldest watch of the trap's kind, as soon as there is one. If the trap is a trial's second fault, it ignores
+// the watches that are already open.
 func (t *Trap) onWatch(event string, act func(context.Context, *intercept.Watch) error) {
 	phrase := t.Kind.Phrase()
 	var old []*intercept.Watch
@@ -227,7 +233,7 @@ func (t *Trap) awaitFor(ctx context.Context, timeout time.Duration, holds func()
 	return t.await(ctx, holds)
 }
 
-// recordHit records what happens to a request.
+// recordHit records in the trial that the fault has hit a request of the given kind. format and args describe the event.
 func (t *Trap) recordHit(kind request.Kind, format string, args ...any) {
 	event := fmt.Sprintf(format, args...)
 	t.run().Note("%s: %s", t.client(), event)

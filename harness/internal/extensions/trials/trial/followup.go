@@ -7,17 +7,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
-// Position is the place of a fault in its trial.
+// Position says whether a fault is the only one in its trial, or the first or second of two.
 type Position int
 
-// A trial has only one fault, or a second one that hits the recovery from the first.
+// A trial has either one fault, or two, of which the second hits the client's recovery from the first.
 const (
 	Only Position = iota
 	First
 	Second
 )
 
-// The names of the faults that a trial with two may have.
+// FirstFaults and SecondFaults are the names of the faults that may come first and second in a trial with two faults.
 var (
 	FirstFaults  = []string{"LoseLease", "EndWatch", "CompactWatch"}
 	SecondFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "EndWatch", "CompactWatch", "LoseLeaseBeforeWrite"}
@@ -25,16 +25,17 @@ var (
 
 // Recovered is how a client has recovered from one of [FirstFaults].
 type Recovered struct {
-	// Name, Expression and Cluster are those of the fault.
+	// Name, Expression and Cluster describe the fault. Expression is its text in a schedule.
 	Name, Expression, Cluster string
-	// Requests are those with which it has recovered.
+	// Requests are the kinds of request that the client made to recover.
 	Requests []Site
 }
 
-// FollowUps returns the trials that build on recoveries, for a client with some sites. Each recovery gets its turn before any gets the
-// next.
+// FollowUps returns the trials that inject a second fault during one of the given recoveries. sites are the client's requests in healthy
+// runs. The trials are interleaved, so that each recovery gets one before any gets a second.
 func FollowUps(recoveries []Recovered, sites []Site) (trials []Trial) {
-	// One lost connection ends all watches, so the recoveries from one kind of fault may share their requests.
+	// Plan each second fault only once for each kind of first fault. One lost connection ends all watches, so the recoveries from different
+	// EndWatch faults often consist of the same requests.
 	type pair struct{ firstName, second string }
 	planned := map[pair]bool{}
 
@@ -69,7 +70,7 @@ func (r Recovered) secondFaults(sites []Site) (faults []string) {
 			faults = append(faults, s.fault("RefuseRequest"))
 		}
 
-		isRegistration := s.Leased && !s.IsRoutine(sites) // a routine write needs no first fault
+		isRegistration := s.Leased && !s.IsRoutine(sites) // a routine write is tested without a first fault
 		if isRegistration && r.Name == "LoseLease" {
 			faults = append(faults, s.fault("LoseLeaseBeforeWrite"))
 		}
@@ -89,7 +90,7 @@ func leasedWriteTrials(cluster string, sites []Site) (trials []Trial) {
 	return trials
 }
 
-// IsRoutine reports whether the instance makes this kind of request once it runs, according to the sites of healthy runs.
+// IsRoutine reports whether the instance also makes this kind of request in healthy runs, after its startup.
 func (s Site) IsRoutine(healthy []Site) bool {
 	for _, other := range healthy {
 		sameClient := other.Cluster == s.Cluster && other.Manager == s.Manager
@@ -102,7 +103,7 @@ func (s Site) IsRoutine(healthy []Site) bool {
 	return false
 }
 
-// fault returns the expression of the named fault at the site.
+// fault returns the schedule expression that injects the named fault at the site.
 func (s Site) fault(name string) string {
 	return fmt.Sprintf("%s(%s, %d, %s)", name, s.Cluster, s.Manager, s.Kind)
 }

@@ -16,13 +16,13 @@ type JobRecord struct {
 	// Runs counts the job's processes. Failing means that the last one exited with a status other than 0.
 	Runs    int
 	Failing bool
-	// Revoked means that leases were revoked, in place of the wait for their expiry.
+	// Revoked means that the harness revoked leases instead of waiting for them to expire.
 	Revoked bool
-	// LongLock means that one of them had a key, and outlasted the user's limit.
+	// LongLock means that a revoked lease had a key attached, and a TTL longer than the user limit.
 	LongLock bool
 	// EarlySuccess means that a rerun exited with status 0 while the check failed.
 	EarlySuccess bool
-	// StoppedEarly means that the trial has failed before its limit, since its reruns changed nothing.
+	// StoppedEarly means that the trial was failed before its limit had passed, since its reruns changed nothing.
 	StoppedEarly bool
 }
 
@@ -34,11 +34,11 @@ var JobFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "RefuseCo
 
 // JobTraffic is what a job sends without a fault.
 type JobTraffic struct {
-	// Clusters are those that it connects to.
+	// Clusters are the clusters that the job connects to.
 	Clusters []string
 	// Requests has the site of each request, in order.
 	Requests []Site
-	// Secret has the sites whose key holds a secret, which no trial may name.
+	// Secret holds the sites whose key contains a secret. A trial's schedule must not name such a key.
 	Secret map[Site]bool
 }
 
@@ -46,24 +46,24 @@ type JobTraffic struct {
 type JobPlan struct {
 	// Trials are sorted, the most promising first.
 	Trials []Trial
-	// Sites are those that both healthy runs had equally often.
+	// Sites are the kinds of request that both healthy runs made equally often.
 	Sites []Site
 
 	targets  []target
 	unsteady []string // the methods that one healthy run used more often than the other
 }
 
-// target is one request of a job. Its site has no key if that differs between runs, or holds a secret.
+// target is one request of a job that a fault can hit. Its Site has no key if the key differs between runs, or contains a secret.
 type target struct {
 	Site
-	// ordinal counts the requests of its site, and position those of its method, from 1.
+	// ordinal is the request's number among those of the same Site, and position among those of the same method. Both count from 1.
 	ordinal, position int
 }
 
 func (t target) String() string { return request.WithOrdinal(t.Kind.String(), t.ordinal) }
 
-// PlanJob plans trials for each position at which both healthy runs had a request. A trial names the key too if it can, since requests
-// that are sent in parallel change their positions.
+// PlanJob plans trials for each request that a job made in both healthy runs. A trial selects its request by key if possible, and otherwise
+// by position, which is less reliable if the job sends requests in parallel.
 func PlanJob(first, second JobTraffic) *JobPlan {
 	p := &JobPlan{}
 	for _, c := range first.Clusters {
@@ -74,8 +74,8 @@ func PlanJob(first, second JobTraffic) *JobPlan {
 
 	p.findTargets(first, second)
 
-	// A loop over many keys must not use up the trials before the step that follows it. So similar requests form a group, the groups take
-	// turns, and each begins with its first and its last request.
+	// The number of trials is limited, and a loop over many keys must not use them all up. So requests with the same method and top-level
+	// prefix form a group, the groups take turns, and each group begins with its first and its last request.
 	sizes := map[Site]int{}
 	for _, t := range p.targets {
 		sizes[t.group()]++
@@ -104,7 +104,7 @@ func (p *JobPlan) findTargets(first, second JobTraffic) {
 		position := seen[method]
 
 		switch {
-		case s.isRenewal() && position > 1: // their number depends on the job's speed
+		case s.isRenewal() && position > 1: // the number of renewals depends on the job's speed
 		case inFirst[s] == inSecond[s] && !first.Secret[s]:
 			p.targets = append(p.targets, target{s, seen[s], position})
 			if seen[s] == 1 {
@@ -149,7 +149,7 @@ func (s Site) withoutKey() Site {
 	return s
 }
 
-// group returns the site with only the top folder of its key.
+// group returns the site with its key reduced to the first path segment, so that similar requests compare equal.
 func (s Site) group() Site {
 	folder, _, nested := strings.Cut(strings.TrimPrefix(s.Kind.Key, "/"), "/")
 	if !nested {
@@ -160,7 +160,8 @@ func (s Site) group() Site {
 	return s
 }
 
-// trials returns the trials of a request that is depth steps from the nearer end of its group.
+// trials returns the trials for one request. depth is the request's distance from the start or the end of its group, whichever is nearer. A
+// greater depth gives the trials a lower priority.
 func (t target) trials(depth int) (trials []Trial) {
 	var faults []string
 	switch t.Kind.Class() {
@@ -188,10 +189,10 @@ func (t target) trials(depth int) (trials []Trial) {
 	return trials
 }
 
-// firstTrialLead is how many requests of a group get their first trial, for each one that gets its others.
+// firstTrialLead favors breadth over depth. A group's requests get their first kind of fault 16 times as fast as they get the other kinds.
 const firstTrialLead = 16
 
-// Requests names the job's requests as a schedule does.
+// Requests returns the job's requests in the notation of a schedule.
 func (p *JobPlan) Requests() (names []string) {
 	for _, t := range p.targets {
 		names = append(names, t.String())
@@ -200,7 +201,7 @@ func (p *JobPlan) Requests() (names []string) {
 	return names
 }
 
-// Untried names the requests that none of the first n trials hits.
+// Untried returns descriptions of the requests that none of the first n trials targets.
 func (p *JobPlan) Untried(n int) (names []string) {
 	tried := map[target]bool{}
 	for _, t := range p.Trials[:n] {

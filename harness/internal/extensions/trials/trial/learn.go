@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Learn returns the baseline of one healthy run, from the states of its steady phase. They count proof from the start of that phase. late
-// is the last state again, with only the proof of the second half.
+// Learn returns the baseline of one healthy run. states are its samples after startup, which count events such as renewals since the end of
+// the startup. late is a final sample that counts only the events in the second half of that period.
 func Learn(states []State, late State) Baseline {
 	middle, last := states[len(states)/2], states[len(states)-1]
 	lowest := func(item Item) int {
@@ -21,9 +21,10 @@ func Learn(states []State, late State) Baseline {
 		switch item.Fact {
 		case Leaders, Watches, Keys:
 			n = lowest(item)
-		case LiveKeys, RenewedKeys: // a key that comes and goes, such as the lock of a job, is not required
+		case LiveKeys, RenewedKeys: // a short-lived key, such as a task's lock, is not required
 			n = min(n, lowest(Item{Keys, item.Cluster, item.Name}))
-		case Writes: // one write may be the last step of the start
+		// Require a write only if it occurred in both halves, since a single write may just be the last step of the startup.
+		case Writes:
 			n = min(middle[item], late[item])
 		case AllWatches, RenewedLeases:
 			n = 0
@@ -33,7 +34,8 @@ func Learn(states []State, late State) Baseline {
 		}
 	}
 	for _, item := range []Item{{Fact: Leaders}, {Fact: AllWatches}, {Fact: RenewedLeases}} {
-		// A count that still rises has no known peak. The first renewal of a lease may come late, which is no rise.
+		// Set an upper limit only if the count stopped rising in the first half. A count of 1 is accepted anyway, because the first renewal
+		// of a lease may come late.
 		if most := highest(states, item); most > 0 && (most == highest(states[:len(states)/2], item) || most == 1) {
 			b.Most[item] = most
 		}
@@ -63,7 +65,8 @@ func Common(a, b Baseline) Baseline {
 	return both
 }
 
-// UnsteadyViews returns the views that were current in only one of two healthy runs. A key or a write that only one had is normal.
+// UnsteadyViews returns the [Views] items that only one of two healthy runs had. Other items are not reported, since it is normal for keys
+// and writes to vary between runs.
 func UnsteadyViews(a, b Baseline) (views []Item) {
 	for _, pair := range [][2]State{{a.Least, b.Least}, {b.Least, a.Least}} {
 		for item := range pair[0] {

@@ -8,31 +8,33 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
-// Site is a kind of request that one instance makes, while it starts or once it runs.
+// Site is a target for a fault: a kind of request that one instance makes, either during its startup or afterwards.
 type Site struct {
 	Cluster string
 	Manager int
 	Kind    request.Kind
 	Startup bool
-	// Followed means that the request is about a key that gets updates. BeforeWatch means that it reads one, and watches it later.
+	// Followed means that the request covers a key that the workload updates. BeforeWatch means that the request reads such a key, and the
+	// client watches it later.
 	Followed, BeforeWatch bool
-	// Leased means that it puts a key under a lease.
+	// Leased means that the request puts a key with a lease.
 	Leased bool
 }
 
-// Trial is one fault as an expression, or two with a semicolon between them.
+// Trial is a planned trial. Its Fault is a schedule expression, or two of them separated by a semicolon.
 type Trial struct {
 	Fault   string
 	Startup bool
-	// ByPosition is the fault of a job without its key; empty if Fault has none.
+	// ByPosition is a variant of a job's Fault that selects the request by position instead of by key. It is empty if Fault names no key.
 	ByPosition string
 
-	target target // of a job
-	// rank is the promise of its kind of fault, and round counts the earlier trials of that rank. Lower is better.
+	target target // the request that the fault hits; only for a job
+	// rank is the priority of the trial's kind of fault, and round counts the earlier trials with that rank. Lower values run first.
 	rank, round int
 }
 
-// The ranks of faults, by how many bugs each has found in real programs for its time.
+// The priorities of the kinds of fault, highest first. They are ordered by how many bugs each has found in real programs, relative to its
+// running time.
 const (
 	rankGap = iota
 	rankRefusalAtStartup
@@ -45,7 +47,8 @@ const (
 	rankOtherStall
 )
 
-// Plan returns the trials for the sites of a client, the most promising first. Each kind of fault gets its turn before any gets the next.
+// Plan returns the trials for a client's sites, the most promising first. They are interleaved, so that each kind of fault gets one trial
+// before any gets a second.
 func Plan(sites []Site, b Baseline, rival bool) (trials []Trial) {
 	rounds := map[int]int{}
 	add := func(rank int, startup bool, format string, args ...any) {
@@ -89,7 +92,8 @@ func Plan(sites []Site, b Baseline, rival bool) (trials []Trial) {
 			hit(rankHeldWrite, "HoldWrite")
 		}
 	}
-	// A program may read hundreds of keys as it starts, and those stalls find little.
+	// Stalling a read of keys that get no updates rarely finds a bug, and a program may make hundreds of such reads at startup. So those
+	// trials get only every fourth turn.
 	turn := func(t Trial) int {
 		if t.rank == rankOtherStall {
 			return 4 * t.round

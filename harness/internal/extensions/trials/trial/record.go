@@ -16,18 +16,20 @@ type Record struct {
 	Job *JobRecord
 	// Limit is how long the client has to recover.
 	Limit time.Duration
-	// Grace is the part of Limit that goes beyond the user's limit, because a recovery takes time to prove.
+	// Grace is the part of Limit that is added to the user limit, because it takes the harness some time to observe a recovery.
 	Grace time.Duration
-	// Deferred is the part of Limit before the user's limit counts: the time to start, and the time without updates.
+	// Deferred is the part of Limit that passes before the user limit starts to count: the client's startup time, and the time in which
+	// updates were stopped.
 	Deferred time.Duration
-	// CatchUp is how much of the user's limit the client used while there were no updates.
+	// CatchUp is how much of the user limit the client used up while updates were stopped.
 	CatchUp time.Duration
-	// AllowsQuiet means that a failed read or a compaction stops the updates of its range. Quiet is that range, until they continue.
+	// AllowsQuiet means that after a failed read or a compaction, the workload stops updating the affected range. Quiet is that range,
+	// until the updates resume.
 	AllowsQuiet bool
 	Quiet       *delivery.Range
 	// Injecting is the position of the fault that was injected last.
 	Injecting Position
-	// Hit is that of the last fault so far. SecondHit means that this is the second, and Event then names both.
+	// Hit describes the latest fault that has hit. SecondHit means that it is the second of two faults, and Event then describes both.
 	Hit
 	SecondHit bool
 	// From is when the fault ended, or when a trial without one began to wait; zero until then. Samples has each change of the client's
@@ -36,42 +38,46 @@ type Record struct {
 	Samples []Sample
 	// Repeated means that the client has made another request of the kind that the fault hit.
 	Repeated bool
-	// RepeatedEarlier means that it has repeated a kind of request from before the fault, other than a renewal. It may be starting over.
+	// RepeatedEarlier means that since the fault, the client has repeated a kind of request that it had made before, other than a lease
+	// renewal. That suggests that it is starting over.
 	RepeatedEarlier bool
 	// WithoutLease has the instances that have lost a lease to LoseLease, and have not requested one since.
 	WithoutLease []int
-	// Exited means that a program has exited by itself at any time, or that Go code has returned.
+	// Exited means that a program has exited by itself at some point, or that a manager written in Go has returned.
 	Exited bool
 	// Exits counts how often the client exited while it was starting.
 	Exits int
-	// Untested says why the trial tests nothing; empty if it does.
+	// Untested is the reason why the trial tested nothing, or empty if it tested something.
 	Untested string
-	// Recovered is nil unless the client has recovered, apart from any leak, and the trial can have follow-ups.
+	// Recovered describes the client's recovery, for planning follow-up trials. It is nil if the client did not recover, or if the fault is
+	// not in [FirstFaults]. A leaked watch or lease does not prevent it.
 	Recovered *Recovered
 }
 
-// Hit is what a fault has done.
+// Hit describes what a trial's fault did.
 type Hit struct {
-	// Fault is the fault's name, and Event completes "After": "etcd refused one Put of /a". Both are empty if there is no fault.
+	// Fault is the fault's name. Event describes it in words that can follow "After", such as "etcd refused one Put of /a". Fault is empty
+	// if there is no fault.
 	Fault, Event string
-	// Manager, Kind and HitAt say whose request it has hit, if any, and when.
+	// Manager and Kind identify the request that the fault hit, if any, and HitAt is the time of the hit.
 	Manager int
 	Kind    request.Kind
 	HitAt   time.Duration
-	// Changed is the key that it has changed for the last time, and ChangedAt when that write was acknowledged.
+	// Changed is the last write that ChangeAfterRead allowed before it stopped the workload, and ChangedAt is when etcd acknowledged that
+	// write.
 	Changed   delivery.Write
 	ChangedAt time.Duration
-	// Harm says what a write that it has delayed did to the rival, as the end of a sentence; empty if nothing.
+	// Harm describes the damage that a write delayed by HoldWrite did, such as "removed the rival's key /a". It is empty if there was none.
 	Harm string
 }
 
-// Sample is the state from an instant on.
+// Sample is the client's state from time At until the next sample.
 type Sample struct {
 	At    time.Duration
 	State State
 }
 
-// AddSample adds a state, unless it is that of the last sample.
+// AddSample appends a sample, unless the state is the same as in the last one.
 func (r *Record) AddSample(at time.Duration, s State) {
 	if n := len(r.Samples); n == 0 || !maps.Equal(s, r.Samples[n-1].State) {
 		r.Samples = append(r.Samples, Sample{At: at, State: s})
@@ -81,8 +87,8 @@ func (r *Record) AddSample(at time.Duration, s State) {
 // Hold is how long a state has to last to count as a recovery.
 const Hold = time.Second
 
-// Recovery returns from when on the client has had a state without gaps for Hold, up to an instant. The gaps that ignore selects do not
-// count; it may be nil.
+// Recovery returns the start of the first period in which the client matched its baseline for at least [Hold], looking no further than end.
+// If ignore is not nil, the gaps for which it returns true do not count.
 func (r *Record) Recovery(end time.Duration, ignore func(Gap) bool) (at time.Duration, ok bool) {
 	at = -1
 	for _, s := range r.Samples {
@@ -102,8 +108,8 @@ func (r *Record) Recovery(end time.Duration, ignore func(Gap) bool) (at time.Dur
 // Bound returns the limit that [Record.Took] must meet.
 func (r *Record) Bound() time.Duration { return r.Limit - r.Grace - r.Deferred }
 
-// Took returns how long a client that has recovered by end needed for it. If that exceeds the user's limit, it leaves out what the limit
-// does not cover: the deferred time, and the wait for a periodic task.
+// Took returns how long the client took to recover, given that it did so by end. If that exceeds [Record.Bound], Took subtracts the time
+// that the user limit does not cover: Deferred, and the wait for a periodic event such as a lease renewal.
 func (r *Record) Took(end time.Duration) time.Duration {
 	at, _ := r.Recovery(end, nil)
 	if whole := max(at-r.From, r.CatchUp); whole <= r.Bound() {
@@ -114,7 +120,8 @@ func (r *Record) Took(end time.Duration) time.Duration {
 	return max(at-r.From-r.Deferred, r.CatchUp)
 }
 
-// LastGaps returns the gaps that a client had when its time was up. One that came and went counts if it lasted half as long as any other.
+// LastGaps returns the ways in which the client differed from its baseline in the last 10 s before the limit. It leaves out a gap that
+// lasted less than half as long as the longest one.
 func (r *Record) LastGaps() (gaps []Gap) {
 	const window = 10 * time.Second
 	end, lasted, longest := r.From+r.Limit, map[Item]time.Duration{}, time.Duration(0)
@@ -136,5 +143,6 @@ func (r *Record) LastGaps() (gaps []Gap) {
 	return slices.DeleteFunc(gaps, func(g Gap) bool { return 2*lasted[g.Item] < longest })
 }
 
-// NoOtherKey is the Untested of a trial that needs a second key in a range. It leaves nothing untested that could happen to the client.
+// NoOtherKey is the value of Record.Untested for a trial that needs a second key in a range that has only one. It does not count as missing
+// coverage, since that fault could not happen to the client in production either.
 const NoOtherKey = "the range has no other key"

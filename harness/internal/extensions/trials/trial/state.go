@@ -1,5 +1,5 @@
-// Package trial holds the data of trials. A trial is a short run with one fault, after which a client has to get back to the state that it
-// had in healthy runs.
+// Package trial holds the data types of trials. A trial is a short run with one fault, after which a client has to get back to the state
+// that it had in healthy runs. Begin reading at [Baseline] and [Plan].
 //
 //	two healthy runs ──► Baseline ──► a trial without a fault drops what it does not reach
 //	        └──────────► Plan ──────► one trial for each kind of request and fault ──► Record ──► FollowUps
@@ -13,26 +13,27 @@ import (
 	"strings"
 )
 
-// Fact is a kind of thing that a client has, or does.
+// Fact is a category of things that a trial counts about a client, such as its open watches. It is unrelated to the entries of a view.
 type Fact int
 
-// The facts, the most telling first. Those marked as proof count only if they happened after the fault.
+// The facts, in the order in which failures report them. Those marked "new" count only events that happened after the fault.
 const (
-	Leaders       Fact = iota // claims to a lock
+	Leaders       Fact = iota // claims to hold a lock
 	Watches                   // open watches of a range
-	Change                    // proof: instances that have received the key that a fault has changed
-	Updates                   // proof: instances that have received an update of a range
-	Keys                      // keys under its leases
-	LiveKeys                  // proof: those whose lease was granted or renewed
-	RenewedKeys               // proof: those whose lease was renewed
-	Probes                    // proof: instances whose last probe has succeeded
-	Views                     // proof: instances that show current values
-	Writes                    // proof: 1 if a kind of write has succeeded
-	AllWatches                // open watches
-	RenewedLeases             // leases that it has recently renewed
+	Change                    // new: instances that have received the key that the fault changed
+	Updates                   // new: instances that have received an update of a range
+	Keys                      // keys attached to the client's leases
+	LiveKeys                  // new: leased keys whose lease was granted or renewed
+	RenewedKeys               // new: leased keys whose lease was renewed
+	Probes                    // new: instances whose last probe succeeded
+	Views                     // new: instances whose view shows current values
+	Writes                    // new: 1 if a kind of write has succeeded
+	AllWatches                // open watches of any range
+	RenewedLeases             // leases that the client has recently renewed
 )
 
-// Item is a fact about a key, a range or a kind of request, which Name gives. Instances are not told apart, since they may swap roles.
+// Item is one thing that a trial counts, such as the watches of /shop/* in one cluster. Name is a key, a range or a kind of request. The
+// counts of all instances are added up, since instances may swap roles.
 type Item struct {
 	Fact          Fact
 	Cluster, Name string
@@ -42,7 +43,7 @@ func (i Item) compare(other Item) int {
 	return cmp.Or(cmp.Compare(i.Fact, other.Fact), cmp.Compare(i.Cluster, other.Cluster), cmp.Compare(i.Name, other.Name))
 }
 
-// IsSlow reports whether the item only comes with the client's next heartbeat.
+// IsSlow reports whether the item appears only with the client's next periodic action, such as a lease renewal or a heartbeat write.
 func (i Item) IsSlow() bool { return i.Fact == LiveKeys || i.Fact == RenewedKeys || i.Fact == Writes }
 
 // NeedsUpdates reports whether a correct client may lack the item while no key changes.
@@ -60,10 +61,11 @@ type Gap struct {
 	Has, Limit int
 }
 
-// Gaps returns how a state differs from the baseline, the most telling first.
+// Gaps returns the items for which s is outside the baseline's limits, ordered by [Fact].
 func (b Baseline) Gaps(s State) (gaps []Gap) {
 	for item, least := range b.Least {
-		// A client that gets the updates of a range in another way, or with fewer watches, has lost nothing.
+		// A missing watch does not count if the client still receives the updates of that range, for example by polling or with fewer
+		// watches.
 		updates := Item{Updates, item.Cluster, item.Name}
 		waived := item.Fact == Watches && b.Least[updates] > 0 && s[updates] >= b.Least[updates]
 		if s[item] < least && !waived {
@@ -88,7 +90,7 @@ func (b Baseline) Without(drop func(Item) bool) Baseline {
 	return rest
 }
 
-// IsExcess reports whether the client has too many.
+// IsExcess reports whether the client has too many of the item, and not too few.
 func (g Gap) IsExcess() bool { return g.Has > g.Limit }
 
 // IsPeriodic reports whether the gap may last until the client's next heartbeat, or the end of an abandoned lease.
@@ -103,7 +105,7 @@ var nouns = [...]string{
 // String names the item: "watch of /shop/*".
 func (i Item) String() string { return strings.Replace(nouns[i.Fact], "%s", cmp.Or(i.Name, "…"), 1) }
 
-// String completes "it": "had no watch of /shop/*".
+// String describes the gap as a predicate for the subject "it", such as "had no watch of /shop/*".
 func (g Gap) String() string {
 	switch {
 	case g.IsExcess() && g.Fact == Leaders:
