@@ -17,7 +17,7 @@ import (
 type Registry struct {
 	client *clientv3.Client
 	prefix string
-	// Changed is called after each change with all instances by name and their etcd revision. Nil: it is not called.
+	// Changed, if not nil, is called after each change with all instances by name and their etcd revision.
 	Changed func(instances map[string]string, revision int64)
 
 	mu        sync.Mutex

@@ -51,14 +51,15 @@ func apiserver() harness.Candidate {
 		Workloads: []*harness.Workload{pods()}, Timing: reflectorTiming,
 		New: func(s harness.Setup) (harness.Manager, error) {
 			klog.SetLogger(logr.Discard())
-			// After an error, these handlers wait for a time taken outside the bubble, which is decades away in virtual time.
+			// These handlers rate-limit errors against a timestamp taken outside the synctest bubble, so in virtual time they would sleep
+			// for decades.
 			utilruntime.ErrorHandlers = nil
 			return harness.Mirror{FollowTarget: inform}.New(s)
 		},
 	}
 }
 
-// The keepalive of kube-apiserver's clients (factory.newETCD3Client).
+// These are the keepalive settings of kube-apiserver's etcd clients; see factory.newETCD3Client.
 const keepAliveTime, keepAliveTimeout = 30 * time.Second, 10 * time.Second
 
 // reflectorTiming is the timing of a library that only watches, plus keepalive and the maximum backoff of client-go's reflectors.

@@ -16,7 +16,7 @@ func plain(bound.Manager) bound.Manager { return bound.Manager{} }
 // pause is how long an adapter waits to retry after a library gives up. These libraries leave retries to the caller.
 const pause = time.Second
 
-// library describes a library that follows keys through a given client, and may give up.
+// library returns the candidate for a library that follows keys through a given etcd client. follow is called again whenever it returns.
 func library(
 	name, summary string, keys *harness.Workload, follow func(context.Context, *clientv3.Client, func(harness.Facts)) error,
 ) harness.Candidate {
@@ -28,8 +28,8 @@ func library(
 	}
 }
 
-// retry calls follow until ctx ends, with a pause after each call. In the pauses the view keeps its facts and shows the error. Views have
-// no revision and no health status, since most of these libraries report neither.
+// retry calls follow until ctx ends, with a pause after each call. During a pause, the published view keeps its entries and shows the
+// error. Views have no revision and no health status, because most of these libraries report neither.
 func retry(ctx context.Context, publish func(harness.View), follow func(context.Context, func(harness.Facts)) error) error {
 	var last harness.Facts
 	for {

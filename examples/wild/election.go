@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// leader is the kind of fact: the value most recently proclaimed by the election's leader.
+	// leader is the kind of the view's only entry, which holds the value most recently proclaimed by the election's leader.
 	leader = "leader"
 	// electionPrefix is the election's prefix, as it is given to concurrency.NewElection.
 	electionPrefix = "/election"

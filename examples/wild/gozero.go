@@ -36,7 +36,8 @@ func addresses() *harness.Workload {
 func subscribe(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 	made := make(chan error, 1)
 	var sub *discov.Subscriber
-	go func() { // NewSubscriber blocks until it has read the instances, and has no context
+	// NewSubscriber blocks until it has read the instances and takes no context, so call it in a goroutine.
+	go func() {
 		var err error
 		sub, err = discov.NewSubscriber(slices.Clone(target.Endpoints), "/services")
 		made <- err
@@ -49,7 +50,8 @@ func subscribe(ctx context.Context, target harness.Target, publish func(harness.
 	case <-ctx.Done():
 		return nil
 	}
-	var one sync.Mutex // the listener is called from another goroutine, and an older view must not be published after a newer one
+	// The listener runs on another goroutine. The mutex keeps an older view from being published after a newer one.
+	var one sync.Mutex
 	show := func() {
 		one.Lock()
 		defer one.Unlock()

@@ -104,7 +104,7 @@ func leased() *harness.Workload {
 		write: writeLeased,
 	}
 	w := r.workload()
-	w.Kinds[0].Every = 20 // writes are this rare when they wait for a reader's lease
+	w.Kinds[0].Every = 20 // one write per 20 load intervals, because a write may wait for a reader's lease
 	return w
 }
 

@@ -20,8 +20,8 @@ func catalogue() cli.Catalogue {
 	}
 }
 
-// catalogueScenarios returns the scenarios that these libraries run through, in catalogue order. They cover leader, member and watch
-// faults. The rest would take too long: each adds half a minute to this module's tests, since every library runs it, go-zero in real time.
+// catalogueScenarios returns the standard scenarios that these libraries run through, which cover leader, member and watch faults. The
+// other scenarios are left out, because each would add half a minute to this module's tests.
 func catalogueScenarios() []harness.Scenario {
 	names := []string{
 		"leader-moved", "leader-killed", "leader-isolated", "hung-leader-disk", "slow-leader-disk",

@@ -19,7 +19,7 @@ func mirrorSyncer() harness.Candidate {
 	return library("mirror", "go.etcd.io/etcd/client/v3/mirror, Syncer.SyncBase and Syncer.SyncUpdates", services.Workload(), mirrorAll)
 }
 
-// mirrorAll mirrors the instances of the workload services until the updates end.
+// mirrorAll mirrors the keys under /services/ until the stream of updates ends.
 func mirrorAll(ctx context.Context, client *clientv3.Client, show func(harness.Facts)) error {
 	const prefix = "/services/"
 	syncer := mirror.NewSyncer(client, prefix, 0)

@@ -79,7 +79,7 @@ func resolve(ctx context.Context, client *clientv3.Client, show func(harness.Fac
 
 // channel is a resolver's view of a gRPC channel: it receives the addresses.
 type channel struct {
-	gresolver.ClientConn // the methods that this resolver does not call
+	gresolver.ClientConn // nil; embedded only for the methods that this resolver never calls
 	show                 func(harness.Facts)
 }
 

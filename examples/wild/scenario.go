@@ -49,8 +49,8 @@ func extraScenarios() []harness.Scenario {
 	return list
 }
 
-// strike adapts a catalogue scenario so that nothing disturbs the library before the fault. The catalogue closes the links of the other
-// members to put the watch on the leader. Here all links are open, and the leadership moves to where the watch is.
+// strike returns a variant of a standard scenario in which nothing disturbs the library before the fault. The standard scenario puts the
+// watch on the leader by blocking the other members at startup. This variant instead moves the leadership to the member that has the watch.
 func strike(name, what string, f func(harness.Referrer) harness.Fault) harness.Scenario {
 	return harness.Scenario{
 		Name:     name + "-where-it-watches",
@@ -85,7 +85,8 @@ func ownerLosesLease(w *harness.World) {
 	w.StartRival()
 
 	w.Inject(fault.LoseLease(alpha))
-	w.Sleep(w.Timing().LeaseTTL + w.Bounds().Failover()) // an owner has a TTL to notice, and the rival may lose its lease too
+	// The owner may take a TTL to notice the loss, and the second manager may have lost its lease too.
+	w.Sleep(w.Timing().LeaseTTL + w.Bounds().Failover())
 	w.RequireOwner(alpha)
 }
 
@@ -125,7 +126,7 @@ func cutOffTwiceWithoutQuorum(w *harness.World) {
 		back := cutOff(w, alpha)
 		w.Sleep(w.Timing().Election)
 		back()
-		w.Sleep(w.Bounds().Election()) // long enough to connect again, after gRPC's pause
+		w.Sleep(w.Bounds().Election()) // long enough for gRPC to reconnect after its backoff
 	}
 	for _, isolated := range apart {
 		isolated.Heal()

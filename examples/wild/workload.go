@@ -10,13 +10,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// instance is the kind of fact: an instance of a service, by name. Its value is its address.
+// instance is the kind of a view's entries. Each entry maps the name of a service instance to its address.
 const instance = "instance"
 
 // address returns a new address for an instance. It begins with the instance's name, since some libraries show addresses and nothing else.
 func address(name string, stamp int64) string { return fmt.Sprintf("%s.%d:8080", name, stamp) }
 
-// facts returns the facts that follow from the addresses of instances, by name.
+// facts converts a map from instance name to address into the entries of a view.
 func facts(addresses map[string]string) harness.Facts {
 	all := harness.Facts{}
 	for name, address := range addresses {
@@ -41,7 +41,7 @@ type registry struct {
 	name, summary, prefix string
 	// value returns the value of an instance's key.
 	value func(name, address string) string
-	// write writes a key through the ledger. Nil: Ledger.Write does.
+	// write writes a key and records the commit. If it is nil, Ledger.Write is used.
 	write func(ctx context.Context, l *harness.Ledger, s harness.Subject, value string, op clientv3.Op) error
 }
 
@@ -66,7 +66,7 @@ func (r registry) workload() *harness.Workload {
 // stay says how an instance behaves.
 type stay struct {
 	updates bool // it announces a new address at each load interval
-	period  int  // load intervals it is present, then absent; zero: always present
+	period  int  // present for this many load intervals, then absent for as many; 0 means always present
 }
 
 func (r registry) program(name string, s stay) harness.Program {

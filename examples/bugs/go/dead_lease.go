@@ -7,7 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// deadLease takes a lock whenever it is free. The bug: it goes on asking for the lock with a lease that has expired.
+// deadLease takes a lock whenever it is free. The bug: it keeps trying to take the lock with a lease that has expired.
 func deadLease(e *etcd, bug bool) {
 	var s session
 	lost := func() {

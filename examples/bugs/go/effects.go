@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// serve answers GET /KEY on $PORT, in the background. An empty value is not found.
+// serve starts an HTTP server on $PORT that responds to GET /KEY with lookup's value, or with 404 if that value is empty.
 func serve(lookup func(key string) string) {
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if value := lookup(r.URL.Path); value != "" {
@@ -21,7 +21,7 @@ func serve(lookup func(key string) string) {
 	go func() { log.Fatal(http.ListenAndServe("127.0.0.1:"+os.Getenv("PORT"), handler)) }()
 }
 
-// work does the leader's work in the background, up to the time that was last given to until.
+// work starts a goroutine that logs the leader's work twice a second, until the deadline most recently passed to the returned function.
 func work() (until func(time.Time)) {
 	var end atomic.Pointer[time.Time]
 	end.Store(&time.Time{})

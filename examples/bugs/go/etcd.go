@@ -21,12 +21,12 @@ const (
 
 var errSilent = errors.New("the watch is silent")
 
-// etcd is what the programs share: a client that talks to one member at a time, and the settings that it has read.
+// etcd is the helper that all programs share. It has a client that uses one member at a time, and the settings read so far.
 type etcd struct {
-	members  []string // the first is in use
+	members  []string // the endpoints, of which the first is in use
 	client   *clientv3.Client
 	settings map[string]string
-	revision int64                   // of the settings
+	revision int64                   // the revision that settings reflects
 	changed  func(key, value string) // if set, follow calls it after each event; the value of a deleted key is empty
 }
 
@@ -71,12 +71,12 @@ func (e *etcd) read(ctx context.Context) error {
 	return nil
 }
 
-// watch opens a watch for the updates that the settings lack.
+// watch opens a watch that starts just after the revision of the cached settings.
 func (e *etcd) watch(ctx context.Context) clientv3.WatchChan {
 	return e.client.Watch(clientv3.WithRequireLeader(ctx), prefix, clientv3.WithPrefix(), clientv3.WithRev(e.revision+1))
 }
 
-// follow applies updates until the watch fails, or has been silent for the limit.
+// follow applies updates to the settings until the watch fails, or has delivered nothing for the duration limit.
 func (e *etcd) follow(limit time.Duration) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -108,7 +108,7 @@ type session struct {
 	written bool
 }
 
-// keep renews the session's lease, or takes one if it has none. If the lease is gone, it calls lost.
+// keep renews the session's lease, or grants a new lease if it has none. If the lease has expired, it calls lost.
 func (e *etcd) keep(ctx context.Context, s *session, seconds int64, lost func()) error {
 	if s.lease != clientv3.NoLease {
 		if _, err := e.client.KeepAliveOnce(ctx, s.lease); !errors.Is(err, rpctypes.ErrLeaseNotFound) {
@@ -136,7 +136,7 @@ func (e *etcd) register(ctx context.Context, s *session) error {
 	return err
 }
 
-// lock tries to take the lock with the session's lease, unless the session has it.
+// lock tries to take the lock with the session's lease, unless the session already holds the lock.
 func (e *etcd) lock(ctx context.Context, s *session) error {
 	const key = "/locks/shop"
 	if s.written {

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// leaksWatches reads the settings, waits for a change, and reads them again. The bug: the watch of each wait stays open.
+// leaksWatches reads the settings, waits for a change, and reads them again. The bug: it never cancels the watch that it opens for each
+// wait.
 func leaksWatches(e *etcd, bug bool) {
 	e.repeat(0, func(ctx context.Context) error {
 		if err := e.read(ctx); err != nil {

@@ -1,4 +1,5 @@
-// Command go holds the Go programs of the benchmark. Its arguments are NAME bug|fixed URL,URL,...
+// Command go holds small etcd clients that each have one known bug, which Stormwatch should find. Its arguments are NAME bug|fixed
+// URL,URL,...
 package main
 
 import (

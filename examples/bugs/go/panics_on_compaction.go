@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// panicsOnCompaction follows the settings, and resumes where it was. The bug: it panics if that revision has been compacted.
+// panicsOnCompaction watches the settings, and resumes from its last revision. The bug: it panics if that revision has been compacted.
 func panicsOnCompaction(e *etcd, bug bool) {
 	e.repeat(0, func(ctx context.Context) error {
 		if e.revision == 0 {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// registersOnce registers itself. The bug: its renewals end with the lease, and it never registers again.
+// registersOnce registers itself under a lease. The bug: once that lease has expired, it never registers again.
 func registersOnce(e *etcd, bug bool) {
 	var s session
 	ended := false

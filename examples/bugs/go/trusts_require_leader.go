@@ -5,8 +5,8 @@ import (
 	"math"
 )
 
-// trustsRequireLeader follows the settings. The bug: it leaves it to clientv3 and WithRequireLeader to notice a bad member, and a leader
-// whose disk hangs still has a leader.
+// trustsRequireLeader watches the settings. The bug: it relies on WithRequireLeader to detect a bad member. A leader whose disk hangs still
+// considers itself the leader, so the watch stays open but silent.
 func trustsRequireLeader(e *etcd, bug bool) {
 	e.repeat(0, func(ctx context.Context) error {
 		limit := silence

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// ttlInNanoseconds registers itself. The bug: it passes a time.Duration where etcd expects seconds, so its key outlives it by centuries.
+// ttlInNanoseconds registers itself under a lease. The bug: it passes a time.Duration where etcd expects seconds, so its key remains for
+// centuries after the process dies.
 func ttlInNanoseconds(e *etcd, bug bool) {
 	seconds := int64(ttl.Seconds())
 	if bug {

@@ -8,12 +8,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// winsWithoutKey queues for an election, and works once nobody is before it. The bug: a lease that expires does not end the wait, so it
-// is out of the queue, and then wins without a key.
+// winsWithoutKey campaigns in an election, and starts to work once no older candidate is left. The bug: it keeps waiting after its lease
+// has expired and its key is gone, so it later acts as the leader without a key.
 func winsWithoutKey(e *etcd, bug bool) {
 	const election = "/election/shop/"
 	var s session
-	var queued int64 // the revision that created its key
+	var queued int64 // the create revision of this candidate's key
 	elected := false
 	workUntil := work()
 	lost := func() {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// worksWhileCutOff works while it holds a lock. The bug: it stops only when etcd says that its lease is gone, which etcd cannot do while
-// the two are cut off from each other.
+// worksWhileCutOff works while it holds a lock. The bug: it stops only when etcd reports that its lease has expired, so it keeps working
+// while it cannot reach etcd.
 func worksWhileCutOff(e *etcd, bug bool) {
 	var s session
 	workUntil := work()

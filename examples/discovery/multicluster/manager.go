@@ -28,8 +28,8 @@ func New(prefix string) *Manager {
 	return m
 }
 
-// Apply makes configs, by name, the complete set of clusters. It waits for no cluster to answer. If a config is invalid, Apply leaves
-// that cluster as it was, applies the others, and returns an error.
+// Apply replaces the set of clusters with configs, which is keyed by cluster name. It does not wait for any cluster to respond. If a config
+// is invalid, Apply leaves that cluster as it was, applies the others, and returns an error.
 func (m *Manager) Apply(configs map[string]guard.Config) error {
 	m.reload <- struct{}{}
 	defer func() { <-m.reload }()
@@ -113,7 +113,7 @@ func update(old *cluster, config guard.Config, prefix string) (*cluster, error) 
 		if sameConnection(old.config, config) {
 			return old, nil
 		}
-		config.Predecessor = old.client // makes the histories of both watches comparable
+		config.Predecessor = old.client // so that snapshot can compare History across both watches
 	}
 	client, err := guard.Open(config)
 	if err != nil {
@@ -121,7 +121,8 @@ func update(old *cluster, config guard.Config, prefix string) (*cluster, error) 
 	}
 
 	if old != nil {
-		old.watch.Close() // otherwise a reader could still get something newer than the inherited snapshot
+		// Stop the old watch first. Otherwise a reader could see newer data from it than the new cluster inherits.
+		old.watch.Close()
 		c.inherited = old.snapshot()
 	}
 	c.client = client

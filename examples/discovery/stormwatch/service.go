@@ -13,7 +13,7 @@ import (
 
 func entry(name, addr string) (key, value string) { return prefix + name, addr }
 
-// startService is the service's whole adapter, for the ready-made tests and for the scenarios.
+// startService starts the service for the harness. The ready-made tests of package contract and the scenarios both use it.
 func startService(p contract.Process) (values func() []string, stop func() error, err error) {
 	c := p.Config
 	cluster := guard.Config{
@@ -31,9 +31,9 @@ func registered() harness.Candidate {
 	c := contract.NewCache("service", entry, startService)
 	c.Summary = "a service with a guarded watch, and its own key under a lease"
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
-		t := bound.Production().Manager // guard's defaults, on every engine
+		t := bound.Production().Manager // the service uses guard's default timeouts on every engine
 		t.IdleUnreported = true
-		t.LeaseTTL = 10 * time.Second // so that it must keep a key
+		t.LeaseTTL = 10 * time.Second // a TTL makes the harness check that the service keeps its key
 		t.Refresh = t.LeaseTTL / 5
 		return t
 	}

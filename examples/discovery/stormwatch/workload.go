@@ -23,7 +23,7 @@ func deployments() *harness.Workload {
 	}
 }
 
-// facts derives the facts from all keys and their values.
+// facts returns the entries that a view must contain, given all keys and their values.
 func facts(values map[string]string) harness.Facts {
 	all := harness.Facts{}
 	for key, value := range values {

@@ -27,11 +27,12 @@ func set(c kubernetes.Interface, name, key string, value any) {
 	_, _ = c.CoreV1().ConfigMaps(namespace).Apply(ctx, object, apply)
 }
 
-// reconcile leads, and calls create for each new parent until it has succeeded. Then it marks the parent as done.
+// reconcile runs a leader-elected controller that calls create for each new parent ConfigMap until it succeeds, and then labels the parent
+// as done.
 func reconcile(create func(parent *corev1.ConfigMap) error) {
 	go createParents()
 	notDone, _ := labels.Parse("!done")
-	done := map[types.UID]bool{} // the cache lags
+	done := map[types.UID]bool{} // remembered here too, because the informer's cache shows the label late
 	election{lease: "leader"}.lead(func() {
 		parents, _ := cache.Core().V1().ConfigMaps().Lister().List(notDone)
 		for _, parent := range parents {
@@ -51,7 +52,7 @@ func ignoreExisting(err error) error {
 	return err
 }
 
-// unfinished takes a parent's first child as proof of the second, which follows without a pause.
+// unfinished creates two children for each parent. Its mistake is to assume that if the first child exists, the second does too.
 func unfinished() {
 	reconcile(func(parent *corev1.ConfigMap) error {
 		_, err := client.CoreV1().Secrets(namespace).Create(ctx, &corev1.Secret{ObjectMeta: childOf(parent)}, metav1.CreateOptions{})
@@ -63,7 +64,7 @@ func unfinished() {
 	})
 }
 
-// duplicates lets the server name a child, and remembers it only in a second write.
+// duplicates creates a child for each parent. Its mistake is to use a generated name, so a retry creates a second child.
 func duplicates() {
 	reconcile(func(parent *corev1.ConfigMap) error {
 		child := &corev1.Secret{ObjectMeta: childOf(parent)}
@@ -75,7 +76,8 @@ func duplicates() {
 	})
 }
 
-// counts creates a child for each parent that has none in its cache.
+// counts creates a child for each parent that has none in the informer's cache. Its mistake is to use a generated name, so a stale cache
+// leads to duplicates.
 func counts() {
 	go createParents()
 	election{lease: "leader"}.lead(func() {
@@ -92,12 +94,14 @@ func counts() {
 	})
 }
 
-// copies copies a rising setting a moment after reading it, without a fence. A former leader copies an old value.
+// copies reads a setting that keeps increasing, and copies it a moment later. Its mistake is to have no fence (see package fence), so a
+// former leader overwrites the copy with an old value.
 func copies() {
 	go every(4*time.Second, func() { set(work, "setting", "limit", time.Now().Unix()) })
 	var setting *corev1.ConfigMap
 	election{lease: "leader", unfenced: !*fixed}.lead(func() {
-		earlier := setting // reading first leaves an old value to copy wherever the leader is suspended, even in a request
+		// Copy the value from the previous round, so that the leader holds an old value no matter where it is suspended.
+		earlier := setting
 		setting, _ = cache.Core().V1().ConfigMaps().Lister().ConfigMaps(namespace).Get("setting")
 		if earlier != nil {
 			set(client, "copy", "limit", earlier.Data["limit"])
@@ -106,7 +110,7 @@ func copies() {
 	})
 }
 
-// drains keeps working for a while after it has released or lost its lease.
+// drains is a controller whose mistake is to keep working for a while after it has released or lost its lease.
 func drains() {
 	e := election{lease: "leader", unfenced: true}
 	if !*fixed {
@@ -121,7 +125,8 @@ func campaigns() {
 	e.lead(func() { set(client, "ticks", "at", time.Now()) })
 }
 
-// shards has a Lease for each of two shards, and prefers its own. Its mistake is to work on both if it holds either.
+// shards has a Lease for each of two shards, and each replica prefers one shard. Its mistake is to work on both shards if it holds either
+// Lease.
 func shards() {
 	for shard := 1; shard <= 2; shard++ {
 		go func() {
@@ -131,7 +136,8 @@ func shards() {
 			began := time.Now()
 			election{lease: fmt.Sprint("shard-", shard)}.lead(func() {
 				set(client, fmt.Sprint("shard-", shard), "at", time.Now())
-				if !*fixed && time.Since(began) > 30*time.Second { // both contend for it by now, and neither has taken over
+				// Start the mistake only after 30 s, when both replicas compete for each Lease and each holds its preferred one.
+				if !*fixed && time.Since(began) > 30*time.Second {
 					set(client, fmt.Sprint("shard-", 3-shard), "at", time.Now())
 				}
 			})
@@ -140,7 +146,7 @@ func shards() {
 	select {}
 }
 
-// heartbeat renews a Lease of its own beside the election, and has no fence.
+// heartbeat renews a per-replica Lease in addition to the election's Lease. Its mistake is to have no fence (see package fence).
 func heartbeat() {
 	name := fmt.Sprint("replica-", *number)
 	go every(time.Second, func() {
@@ -150,10 +156,12 @@ func heartbeat() {
 	election{lease: "leader", unfenced: !*fixed}.lead(func() { set(client, "ticks", "at", time.Now()) })
 }
 
-// applies has every replica write the same ConfigMap and try its deletion. Fixed, neither changes anything.
+// applies has the mistake that every replica, not only the leader, writes and deletes the same ConfigMap. With --fixed, all replicas write
+// the same value, and the deletion is a dry run.
 func applies() {
 	go every(time.Second, func() {
-		limit, options := *number, metav1.DeleteOptions{} // with equal values, a replica just behind the other would change nothing
+		// Each replica writes its own number. With equal values, the second replica's write would change nothing.
+		limit, options := *number, metav1.DeleteOptions{}
 		if *fixed {
 			limit, options.DryRun = 1, []string{metav1.DryRunAll}
 		}
@@ -163,8 +171,9 @@ func applies() {
 	election{lease: "leader"}.lead(func() { set(client, "ticks", "at", time.Now()) })
 }
 
-// collects deletes the Secrets that its cache shows without an owner after 16 s. Another client adopts every second one after 12 s. It
-// drains, so that its deletions outlast a fault.
+// collects deletes the Secrets that its cache shows without an owner after 16 s, while another client adopts half of them after 12 s. Its
+// mistake is to delete without a precondition, so a stale cache makes it delete adopted Secrets. It keeps running after losing its lease,
+// so that delayed deletions are still sent.
 func collects() {
 	secrets := work.CoreV1().Secrets(namespace)
 	go every(2*time.Second, func() {

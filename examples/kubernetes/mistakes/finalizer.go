@@ -66,7 +66,7 @@ func createAndDeleteParents() {
 	}
 }
 
-// checkGrants is the check for leaks. It fails if a Secret has outlived its parent, and prints that parent's name.
+// checkGrants verifies the controller named leaks. It fails if a Secret has outlived its parent, and prints that parent's name.
 func checkGrants() {
 	secrets, err := work.CoreV1().Secrets(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {

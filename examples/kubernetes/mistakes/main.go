@@ -1,5 +1,6 @@
-// Command mistakes is a set of small controllers, each with one mistake unless --fixed is given. Each gives itself work through the context
-// "work": it creates ConfigMaps as parents. `make test-kubernetes` checks what Stormwatch says about them.
+// Command mistakes is a set of small controllers, each with one mistake unless --fixed is given. Each controller generates its own load
+// through the kubeconfig context "work", mostly by creating ConfigMaps, which are called parents. `make test-kubernetes` checks what
+// Stormwatch reports about them.
 package main
 
 import (
@@ -68,9 +69,9 @@ func configOf(context string) *rest.Config {
 type election struct {
 	lease     string
 	unfenced  bool
-	drain     time.Duration // how long it keeps working once it has stopped leading
-	again     bool          // it campaigns again instead of exiting, and never releases the lease
-	stopsWork bool          // its work ends with the election's context
+	drain     time.Duration // how long the controller keeps working after it has stopped leading
+	again     bool          // after losing, campaign again instead of exiting; never release the lease
+	stopsWork bool          // stop working when the election's context ends
 }
 
 // lead calls task repeatedly once this replica holds the lease. By default it exits when it has lost the lease, and releases it on SIGTERM.

@@ -1,6 +1,6 @@
 // Package contracts runs unmodified libraries through the ready-made tests of package contract. The results and their causes are in
 // docs/track-record/contracts.md.
 //
-// Each test accepts its failures with Options.Known. To see their stories, name it with -run and add -v. Otherwise it also checks that the
-// page is right about it.
+// Each test accepts its known failures with Options.Known. To see the report of those failures, select the test with -run and add -v.
+// Otherwise the test also checks that the page above describes its results correctly.
 package contracts
