@@ -1,10 +1,11 @@
-// Package chaosfault describes the faults of etcdtest.Chaos, for the command explain and the manual.
+// Package chaosfault holds the descriptions of the faults of etcdtest.Chaos, which "stormwatch explain" and the manual print. They are all
+// in [Groups].
 package chaosfault
 
-// Fault is a kind of fault, by the name that it has in a run.
+// Fault is the name of a kind of fault, as a run prints it, and a description of its effect.
 type Fault struct{ Name, Effect string }
 
-// Group is faults that belong together. Condition says what each of them needs, if anything.
+// Group is a set of related faults. Condition is a sentence on what they all require, if anything.
 type Group struct {
 	Title, Condition string
 	Faults           []Fault

@@ -7,14 +7,17 @@ import (
 	"time"
 )
 
-// The clock moves a little between steps, or else keys and versions that are made from the time would collide.
+// The virtual clock advances a little between steps. Otherwise keys and versions that the code under test derives from the time would
+// collide.
 const (
-	// tick is the time between two steps. It divides the usual durations, so a caller's timer fires when the race wakes too. If the caller
-	// then waits for a mutex, the race is not asleep, and can serve the holder.
+	// tick is the virtual time between two steps. Common timer durations are multiples of it, so a caller's timer fires at a moment when
+	// the race wakes up too. That matters if the caller then blocks on a mutex, which stops the virtual clock: a sleeping race would never
+	// wake up to serve the mutex's holder.
 	tick = 10 * time.Microsecond
-	// startTicks pass between the starts of two callers.
+	// startTicks is the number of ticks between the starts of two callers.
 	startTicks = 100
-	// unexploredTime lets a lease expire while a caller polls for it without a pause.
+	// unexploredTime is the time between steps once the run has passed maxSteps. It is longer than a tick, so that a lease can expire even
+	// while a caller polls for that in a tight loop.
 	unexploredTime = 10 * time.Millisecond
 )
 
@@ -26,8 +29,8 @@ func (r *race) stepTime() time.Duration {
 	return tick
 }
 
-// pause blocks until nothing can run, and lets d pass. It returns false without that if a mutex stops the clock, or a waiting request would
-// lose more than half of its timeout.
+// pause blocks until all goroutines are idle, and then lets d of virtual time pass. It returns false without letting time pass if a
+// goroutine is blocked on a mutex, which stops the clock, or if a waiting request would use up more than half of its timeout.
 func (r *race) pause(d time.Duration) bool {
 	if !r.settle() {
 		r.run.locked(func() { r.run.noteGap(Mutex, r.waiting...) })
@@ -47,7 +50,8 @@ func (r *race) pause(d time.Duration) bool {
 	return true
 }
 
-// settle blocks until nothing can run, and reports whether the clock can move then. If it cannot, the waits of awaitDeadline end first.
+// settle blocks until all goroutines are idle, and reports whether the virtual clock can advance. If a mutex keeps the clock from
+// advancing, settle first releases the goroutines in awaitDeadline, since one of them may hold that mutex.
 func (r *race) settle() bool {
 	for !r.Bubble.Settle() {
 		select {
@@ -59,7 +63,8 @@ func (r *race) settle() bool {
 	return true
 }
 
-// awaitDeadline blocks until a context ends, or a mutex stops the clock. The caller may hold that mutex.
+// awaitDeadline blocks until ctx ends, or until a goroutine that is blocked on a mutex stops the virtual clock. The deadline could then
+// never arrive, and the goroutine that called awaitDeadline may be holding that mutex.
 func (r *race) awaitDeadline(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -67,7 +72,8 @@ func (r *race) awaitDeadline(ctx context.Context) {
 	}
 }
 
-// gather gives the other callers a moment after one has woken. Timers of the same length are as far apart as the starts of their callers.
+// gather lets a little time pass after one caller has woken up, so that the others can send their requests too. Callers start startTicks
+// apart, so their timers of equal length also fire that far apart.
 func (r *race) gather() {
 	for range len(r.callers) * startTicks {
 		waits := false
@@ -84,8 +90,8 @@ func (r *race) gather() {
 	}
 }
 
-// starveWaiters lets a millisecond of real time pass. A sync.Mutex favours a goroutine that has waited for that long, so without this the
-// order of the callers would depend on the machine's speed.
+// starveWaiters spins for a millisecond of real time. A sync.Mutex switches to first-come, first-served order once a goroutine has waited
+// that long. Without the wait, the order in which callers get a mutex would depend on the machine's speed.
 func starveWaiters() {
 	for began := wallClock(); wallClock()-began <= time.Millisecond; {
 	}
@@ -93,11 +99,12 @@ func starveWaiters() {
 
 func wallClock() time.Duration {
 	var now syscall.Timeval
-	_ = syscall.Gettimeofday(&now) // it fails only for a bad address
+	_ = syscall.Gettimeofday(&now) // fails only for an invalid pointer
 	return time.Duration(now.Nano())
 }
 
-// awaitChange lets time pass until a request arrives, a caller returns, or the deadlines are worth another look.
+// awaitChange lets virtual time pass until a request arrives or a caller returns. It waits at most a second, so that the race can check its
+// deadline.
 func (r *race) awaitChange() {
 	select {
 	case <-r.changed:

@@ -6,15 +6,16 @@ import (
 	"slices"
 )
 
-// cursor follows a plan through the steps of a run, and collects the choices that come after it.
+// cursor follows a plan through the steps of a run. Once the plan is used up, it collects the choices that other runs could make instead of
+// the default.
 type cursor struct {
-	remaining Plan // stays as it is once the run has left the plan
-	steps     int  // how many are over
+	remaining Plan // the deviations still to be made; never emptied if the run diverges
+	steps     int  // the number of completed steps
 	history   uint64
 	further   []Deviation
 }
 
-// take returns the index of the choice that the plan makes at this step, or -1 if it makes none of these.
+// take returns the index in choices of the plan's deviation for this step, or -1 if the plan has none among them.
 func (c *cursor) take(choices []string) int {
 	if len(c.remaining) == 0 {
 		return -1
@@ -32,7 +33,8 @@ func (c *cursor) take(choices []string) int {
 	return i
 }
 
-// offer collects choices for other runs. An earlier run has collected those before the plan's last deviation.
+// offer collects choices for later runs to explore. It ignores the choices before the plan's last deviation, since an earlier run has
+// already collected them.
 func (c *cursor) offer(choices []string) {
 	if len(c.remaining) > 0 {
 		return
@@ -42,7 +44,8 @@ func (c *cursor) offer(choices []string) {
 	}
 }
 
-// choose takes one of the choices, or else offers them all.
+// choose returns the index of the choice that the plan makes at this step. If there is none, it offers all choices to later runs, and
+// returns -1.
 func (c *cursor) choose(choices []string) int {
 	i := c.take(choices)
 	if i < 0 {
@@ -51,7 +54,7 @@ func (c *cursor) choose(choices []string) int {
 	return i
 }
 
-// advance ends a step. Its key is not part of the history, since keys may be random.
+// advance ends a step, and adds its caller and method to the history hash. The request's key is left out, since keys may be random.
 func (c *cursor) advance(caller, method string) {
 	hash := fnv.New64a()
 	fmt.Fprint(hash, c.history, caller, method)

@@ -18,11 +18,11 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// retryTime is how long clientv3 repeats a read that fails at once: a hundred times, with pauses of 25 ms.
+// retryTime is how long clientv3 retries a read that keeps failing immediately: a hundred times, with pauses of 25 ms.
 const retryTime = 2500 * time.Millisecond
 
-// Refusal returns the error with which a client's interceptor refuses a request. wait is called if a read's caller has to wait for the end
-// of its context: see [SkipRetries].
+// Refusal returns the error with which a client-side interceptor refuses a request. For a read, [SkipRetries] may later call wait to block
+// until the request's context ends.
 func Refusal(r request.Request, wait func(context.Context)) error {
 	if !r.Writes() {
 		return &readTimeout{wait}
@@ -31,7 +31,8 @@ func Refusal(r request.Request, wait func(context.Context)) error {
 	return status.Convert(err).Err()
 }
 
-// LoseResponse sends a request in a client's interceptor, and returns the error for its lost response, whatever etcd has answered.
+// LoseResponse calls send, discards etcd's response, and returns the error that a client gets when a response is lost. It is for
+// client-side interceptors.
 func LoseResponse(ctx context.Context, send func() error) error {
 	_, err := intercept.LoseResponse(intercept.Call{Apply: func(context.Context) (any, error) { return nil, send() }})
 	if ctx.Err() != nil {
@@ -40,16 +41,18 @@ func LoseResponse(ctx context.Context, send func() error) error {
 	return err
 }
 
-// readTimeout is etcd's timeout, for a read that a plan has refused.
+// readTimeout is etcd's timeout error, marked so that [SkipRetries] recognizes it as an injected fault on a read.
 type readTimeout struct{ wait func(context.Context) }
 
 func (*readTimeout) Error() string              { return rpctypes.ErrGRPCTimeout.Error() }
 func (*readTimeout) Unwrap() error              { return rpctypes.ErrGRPCTimeout }
 func (*readTimeout) GRPCStatus() *status.Status { return status.Convert(rpctypes.ErrGRPCTimeout) }
 
-// SkipRetries is an interceptor that belongs between clientv3's and those of its user. clientv3 retries a read that times out a hundred
-// times, and then returns ErrTimeout. So that one fault can fail a read, it gets that error, which has no gRPC status and is not retried.
-// A read whose deadline would come during those retries ends with that deadline.
+// SkipRetries is an interceptor that lets a single injected fault fail a read. It must be chained after clientv3's retry interceptor, and
+// before the user's.
+//
+// clientv3 retries a read that times out a hundred times, and then returns ErrTimeout. SkipRetries returns ErrTimeout at once, which has no
+// gRPC status and so is not retried. If the read's deadline would have expired during those retries, it waits for the deadline instead.
 func SkipRetries(
 	ctx context.Context, method string, body, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
@@ -61,14 +64,15 @@ func SkipRetries(
 
 	deadline, hasDeadline := ctx.Deadline()
 	isShort := hasDeadline && time.Until(deadline) < retryTime
-	if !isShort || method == pb.KV_Txn_FullMethodName { // clientv3 repeats no transaction
+	if !isShort || method == pb.KV_Txn_FullMethodName { // clientv3 never retries a transaction
 		return rpctypes.ErrTimeout
 	}
 	timeout.wait(ctx)
 	return cmp.Or(ctx.Err(), context.DeadlineExceeded)
 }
 
-// clientRetries reports whether the calling goroutine is in a method of clientv3, and in its interceptor, which a user can replace.
+// clientRetries reports whether clientv3 would retry the current request. That requires both clientv3's retry wrapper and its interceptor
+// on the stack, since a user can bypass the first or replace the second.
 func clientRetries() bool {
 	frames := goroutine.Current().Frames
 	calls := func(name string) bool {

@@ -27,9 +27,9 @@ const (
 	Lost Fault = "lost"
 	// Expired revokes the caller's leases before the request.
 	Expired Fault = "expired"
-	// Delayed answers a write with a timeout, and applies it at a later step, by default after the last.
+	// Delayed answers a write with a timeout, but applies it at a later step. By default, that is after the race's last step.
 	Delayed Fault = "delayed"
-	// Killed keeps this request and all later ones of the caller from etcd.
+	// Killed simulates the caller's death: neither this request nor any later one of that caller reaches etcd.
 	Killed Fault = "killed"
 )
 
@@ -48,7 +48,7 @@ func (f Fault) canHit(c *call) bool {
 	case Expired:
 		return len(c.caller.allLeases()) > 0
 	}
-	return !c.isWatch() // clientv3 hides a failure to create a watch
+	return !c.isWatch() // clientv3 would retry a failed watch without telling the caller
 }
 
 func (c *call) isWatch() bool { return c.method == pb.Watch_Watch_FullMethodName }
@@ -62,7 +62,7 @@ func (c *call) describe() request.Request {
 
 func (c *call) isWrite() bool { return c.describe().Writes() }
 
-// chooseFault returns the plan's fault for a call. The caller holds r.mu.
+// chooseFault returns the fault that the plan injects into c, or noFault. r.mu must be held.
 func (r *Run) chooseFault(c *call) Fault {
 	var choices []string
 	for _, f := range r.faults {
@@ -83,7 +83,7 @@ func (r *Run) chooseFault(c *call) Fault {
 	return fault
 }
 
-// perform carries out a call under a fault, and returns the error that its caller gets.
+// perform sends a request with the given fault applied, and returns the error that its caller gets.
 func (r *Run) perform(ctx context.Context, c *call, fault Fault, send func() error) error {
 	if err := r.dropIfDead(c); err != nil {
 		return err
@@ -101,7 +101,7 @@ func (r *Run) perform(ctx context.Context, c *call, fault Fault, send func() err
 	return send()
 }
 
-// delay makes a copy of a write wait for another step.
+// delay queues a copy of a write, to be applied at a later step.
 func (r *Run) delay(c *call) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -113,24 +113,26 @@ func (r *Run) delay(c *call) {
 	c.caller.race.waiting = append(c.caller.race.waiting, &late)
 }
 
-// faultContext marks the requests that a fault makes itself.
+// faultContext marks the requests that a fault sends itself, so that the interceptor lets them pass.
 var faultContext = context.WithValue(context.Background(), faultKey{}, true)
 
 type faultKey struct{}
 
 func (r *race) applyLate(c *call) {
 	err := r.Connect(c.conn).Invoke(faultContext, c.method, c.request, c.response)
-	if errors.Is(err, rpctypes.ErrGRPCUserEmpty) { // only the caller's connection has its login
+	// The cluster requires authentication, and only the caller's own connection is logged in.
+	if errors.Is(err, rpctypes.ErrGRPCUserEmpty) {
 		err = c.conn.Invoke(faultContext, c.method, c.request, c.response)
 	}
 	r.run.locked(func() { c.result = DescribeResult(c.response, err) })
 }
 
-// Go cannot kill a goroutine, and a test would take a result that is never set for a success. So a dead caller gets errors, and some time
-// to return them.
+// Go cannot kill a goroutine, and if a killed caller just blocked forever, a test could mistake its unset result for a success. So the
+// requests of a killed caller fail, and it has deathGrace to return.
 const (
 	deathGrace = time.Minute
-	// quickDrops is how many of its requests fail at once. Later ones take a second, so that a loop without a pause lets time pass.
+	// quickDrops is how many requests of a killed caller fail immediately. Later ones take a second each, so that a tight retry loop cannot
+	// keep virtual time from advancing.
 	quickDrops = 100
 )
 

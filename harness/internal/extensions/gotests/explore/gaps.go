@@ -12,22 +12,23 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// Gap is something in a run that no plan can change.
+// Gap is a limit to the search's coverage: something that happened in a run, and whose order or outcome no plan can control.
 type Gap int
 
-// The gaps, in the order of a summary.
+// The kinds of gap, in the order in which a summary lists them.
 const (
-	TooLong     Gap = iota // a request came after the steps that are explored
-	Mutex                  // a goroutine waited for one
-	Handover               // a caller woke another, and not through etcd
-	NoCaller               // a request during a race had no caller
-	AfterRace              // a worker made a request after the race
-	KeyOrder               // a step had the key that another step had in the run that found the plan
-	NewKey                 // a step had a key that that run did not have
+	TooLong     Gap = iota // a request came after the last step that is explored
+	Mutex                  // a goroutine blocked on a mutex
+	Handover               // a caller woke another caller without going through etcd
+	NoCaller               // a request during a race came from no caller's goroutine
+	AfterRace              // a background goroutine made a request after the race
+	KeyOrder               // keys came in a different order than in the run that found the plan
+	NewKey                 // a step used a key that the run that found the plan did not use
 	Unreachable            // a request reached no cluster
 )
 
-// Gaps returns those of the run so far, each with one request and its line. That is empty for a mutex while no request waited.
+// Gaps returns the gaps found so far, each with an example request and its source line. The example is empty for a [Mutex] gap during which
+// no request was waiting.
 func (r *Run) Gaps() map[Gap]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -38,7 +39,7 @@ func (r *Run) Gaps() map[Gap]string {
 	return gaps
 }
 
-// noteGap records a gap, with the first of the calls as its example. The caller holds r.mu.
+// noteGap records a gap, with the first of the calls as its example. r.mu must be held.
 func (r *Run) noteGap(gap Gap, calls ...*call) {
 	if r.finished || r.gaps[gap] != "" {
 		return
@@ -54,13 +55,13 @@ func (r *Run) noteGap(gap Gap, calls ...*call) {
 	r.gaps[gap] = example
 }
 
-// Finish marks the end of the test's body. The requests of its cleanup are no gaps.
+// Finish marks the end of the test's body. Later requests come from the test's cleanup, and are not reported as gaps.
 func (r *Run) Finish() {
 	r.locked(func() { r.finished = true })
 }
 
-// unorderedGap returns the gap for a request that is no step, from a goroutine with this label. It returns false for the test's setup and
-// assertions, and for a dead caller. The caller holds r.mu.
+// unorderedGap returns the gap to report for a request that the race does not schedule, from a goroutine with the given label. It returns
+// false for the test's own setup and assertions, and for a killed caller. r.mu must be held.
 func (r *Run) unorderedGap(label string) (Gap, bool) {
 	if c := r.callers[label]; c != nil {
 		return AfterRace, c.race != r.race && !c.isDead()
@@ -71,8 +72,8 @@ func (r *Run) unorderedGap(label string) (Gap, bool) {
 	return AfterRace, len(r.callers) > 0 && label != bodyLabel
 }
 
-// noteUnordered records a request of the calling goroutine that is no step. It ignores renewals, and what clientv3 sends by itself. The
-// caller holds r.mu.
+// noteUnordered records a gap for a request of the current goroutine that the race does not schedule. It ignores lease renewals, and
+// requests that clientv3 sends on its own. r.mu must be held.
 func (r *Run) noteUnordered(c *call) {
 	gap, ok := r.unorderedGap(goroutine.Label(callerLabel))
 	if !ok || c.isRenewal() || r.gaps[gap] != "" {
@@ -83,10 +84,10 @@ func (r *Run) noteUnordered(c *call) {
 	}
 }
 
-// noteUnorderedWatch records a watch of clientv3 if it is no step. It ignores one that clientv3 resumes, for which no goroutine waits. The
-// caller holds r.mu.
+// noteUnorderedWatch records a gap for a clientv3 watch that the race does not schedule. It ignores a watch that clientv3 resumes on its
+// own, which it recognizes because no goroutine is blocked in Watch. r.mu must be held.
 func (r *Run) noteUnorderedWatch(c *call, w *watcher) {
-	if w.conn != nil { // it was announced
+	if w.conn != nil { // followedWatcher has recorded who called Watch
 		if gap, ok := r.unorderedGap(w.label); ok {
 			c.site = w.site
 			r.noteGap(gap, c)
@@ -96,7 +97,7 @@ func (r *Run) noteUnorderedWatch(c *call, w *watcher) {
 	if c.caller != nil || len(r.callers) == 0 {
 		return
 	}
-	if r.Deviates() && goroutine.Crowded() { // a dump in each run would cost too much
+	if r.Deviates() && goroutine.Crowded() { // a dump of many goroutines is too slow to take in every run
 		return
 	}
 
@@ -108,7 +109,8 @@ func (r *Run) noteUnorderedWatch(c *call, w *watcher) {
 	}
 }
 
-// noteHandover records a request that another caller's step has set off, although etcd has answered nothing else. The caller holds r.mu.
+// noteHandover records a [Handover] gap if c was sent right after another caller's step, although etcd has delivered nothing to c's caller
+// and no time has passed. The other caller must then have woken it directly. r.mu must be held.
 func (r *Run) noteHandover(c *call) {
 	step := r.quietStep
 	if step == nil || step.caller == c.caller {
@@ -119,10 +121,11 @@ func (r *Run) noteHandover(c *call) {
 	}
 }
 
-// noteKeys compares a step with the same one in the run that found the plan. The caller holds r.mu.
+// noteKeys records a gap if a step has different keys than the same step had in the run that found the plan. r.mu must be held.
 func (r *Run) noteKeys(c *call) {
 	name := c.String()
-	for _, l := range r.leases { // the keys of locks and elections end with an ID, which differs between runs
+	// Remove lease IDs from the name. The keys of locks and elections end with one, and it differs between runs.
+	for _, l := range r.leases {
 		name = strings.ReplaceAll(name, strconv.FormatInt(l.id, 16), "")
 	}
 	step := len(r.requests)
@@ -145,7 +148,7 @@ func (r *Run) noteKeys(c *call) {
 	}
 }
 
-// noteReach records whether a request that was sent has reached a cluster. The caller holds r.mu.
+// noteReach records whether a request that was sent has reached a cluster. r.mu must be held.
 func (r *Run) noteReach(c *call, err error) {
 	answered := err == nil && c.response != nil
 	if answered || c.isConnected() {
@@ -155,7 +158,8 @@ func (r *Run) noteReach(c *call, err error) {
 	}
 }
 
-// isConnected reports whether a call's client has a connection to a cluster, or lacks it only because of the test's own fault.
+// isConnected reports whether the call's client is connected to a test cluster. A broken connection counts too if the test has injected a
+// fault of its own.
 func (c *call) isConnected() bool {
 	env := c.caller.race.Env
 	if !env.IsCluster(c.conn) {

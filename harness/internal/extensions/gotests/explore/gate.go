@@ -12,19 +12,19 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// call is a request of a caller.
+// call is one request to etcd, which waits for its step if a caller of the race made it.
 type call struct {
 	caller   *caller
-	conn     *grpc.ClientConn // nil if it bypasses the faults
-	method   string           // gRPC's full name
+	conn     *grpc.ClientConn // nil for a request from AwaitStep, which gets no faults
+	method   string           // the full gRPC method name
 	request  any
 	response any // what the response is read into; nil on a stream
 	site     func() string
 
-	due     time.Time // when half of its timeout is over; zero without one
-	arrival int       // the number of steps before it arrived
+	due     time.Time // when half of the request's timeout has passed; zero if it has none
+	arrival int       // the number of steps completed when the request arrived
 	watcher uint64    // for a watch, the goroutine that waits for its creation
-	late    bool      // it is a write that has timed out for its caller
+	late    bool      // a Delayed write, whose caller has already got a timeout
 	fault   chan Fault
 	result  string
 }
@@ -34,12 +34,13 @@ var etcdMethodRE = regexp.MustCompile(`^/(etcdserverpb|v3lockpb|v3electionpb)\.`
 // IsEtcdMethod reports whether the full name of a gRPC method is one of etcd's.
 func IsEtcdMethod(method string) bool { return etcdMethodRE.MatchString(method) }
 
-// DialOptions make a client hold each request of a caller until its step.
+// DialOptions returns the options that make a client hold back each request of a caller until the race schedules it.
 func (r *Run) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(r.interceptUnary), grpc.WithChainStreamInterceptor(r.interceptStream)}
 }
 
-// currentCaller returns the caller that has started the calling goroutine, or nil.
+// currentCaller returns the caller to which the current goroutine belongs, or nil. Goroutines inherit their caller through a profiler
+// label.
 func (r *Run) currentCaller() *caller {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -57,7 +58,8 @@ func (r *Run) interceptUnary(
 	return r.pass(ctx, c, send)
 }
 
-// AwaitStep makes a step of a request that bypasses the clients and the faults, if a caller makes it.
+// AwaitStep blocks until the race schedules request as a step. It is for requests that do not go through a gRPC client, and get no faults.
+// It returns at once if the current goroutine belongs to no caller.
 func (r *Run) AwaitStep(request any) {
 	c := &call{caller: r.currentCaller(), request: request, site: goroutine.CallSite(), result: "ok"}
 	if r.enqueue(context.Background(), c) {
@@ -65,13 +67,13 @@ func (r *Run) AwaitStep(request any) {
 	}
 }
 
-// pass blocks until the call's step, and then sends it or lets it fail.
+// pass blocks until the race schedules the call, and then sends it or applies the step's fault.
 func (r *Run) pass(ctx context.Context, c *call, send func() error) error {
 	fault := noFault
 	if ctx.Err() == nil && r.enqueue(ctx, c) {
 		select {
 		case fault = <-c.fault:
-		case <-ctx.Done(): // gRPC sends nothing then
+		case <-ctx.Done(): // send will fail without reaching etcd
 			r.locked(func() { c.caller.race.remove(c) })
 		}
 	}
@@ -101,7 +103,8 @@ func (r *Run) noteResult(c *call, err error) {
 	}
 }
 
-// enqueue makes a call wait for its step. It returns false if it has no caller, or one without more steps.
+// enqueue adds a call to the race's waiting requests. It returns false if the call is not to be scheduled, because it has no caller, its
+// caller was killed, or its caller's race is over.
 func (r *Run) enqueue(ctx context.Context, c *call) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -137,7 +140,7 @@ func (r *Run) interceptStream(
 	return &stream{ClientStream: s, ctx: ctx, run: r, conn: cc, method: method}, nil
 }
 
-// stream makes steps of the messages that a caller waits for. Renewals in the background are no steps.
+// stream wraps a gRPC stream, and schedules the messages that a caller waits for as steps. Background lease renewals are not scheduled.
 type stream struct {
 	grpc.ClientStream
 	ctx    context.Context
@@ -146,7 +149,7 @@ type stream struct {
 	method string
 }
 
-// SendMsg sends a message, at its step if it has one.
+// SendMsg sends a message. If the message counts as a step, SendMsg first waits until the race schedules it.
 func (s *stream) SendMsg(m any) error {
 	send := func() error { return s.ClientStream.SendMsg(m) }
 	c := &call{conn: s.conn, method: s.method, request: m, site: goroutine.CallSite()}
@@ -172,7 +175,7 @@ func (s *stream) SendMsg(m any) error {
 	return s.run.pass(s.ctx, c, send)
 }
 
-// RecvMsg receives a message, which may wake any caller.
+// RecvMsg receives a message. The message may wake any caller, so the next request must not be reported as a [Handover].
 func (s *stream) RecvMsg(m any) error {
 	defer s.run.locked(func() { s.run.quietStep = nil })
 	return s.ClientStream.RecvMsg(m)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// lease is a lease, and a client that has granted or used it.
+// lease is a lease ID together with a connection on which that lease was granted or used.
 type lease struct {
 	id   int64
 	conn *grpc.ClientConn
@@ -22,7 +22,7 @@ func addLease(leases []lease, l lease) []lease {
 	return append(leases, l)
 }
 
-// noteLeases adds the leases in a message to those of the run, and of the call's caller if it has one. The caller holds r.mu.
+// noteLeases adds the leases in a message to those of the run, and of the call's caller if it has one. r.mu must be held.
 func (r *Run) noteLeases(c *call, message any) {
 	var id int64
 	switch m := message.(type) {
@@ -48,8 +48,8 @@ func (r *Run) noteLeases(c *call, message any) {
 	}
 }
 
-// allLeases returns the leases that a caller has granted or used, and those that its clients had before the race, unless another caller
-// has used them. The run's mu is held.
+// allLeases returns the leases that belong to a caller: those that it has granted or used, and those that its clients had before the race,
+// unless another caller has used them. The run's mu must be held.
 func (c *caller) allLeases() []lease {
 	all := slices.Clone(c.leases)
 	for _, l := range c.race.earlierLeases {

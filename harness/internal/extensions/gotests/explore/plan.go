@@ -1,12 +1,12 @@
-// Package explore runs callers under each order of their requests to etcd, and each fault at one of them. It is the bounded search of CHESS
-// (Musuvathi and Qadeer, 2007), with requests as the steps.
+// Package explore runs concurrent functions, called callers, under different orders of their requests to etcd, and with faults on those
+// requests. It is the bounded search of CHESS (Musuvathi and Qadeer, 2007), with requests as the steps. Begin reading at [Run.Race].
 //
 //	caller A ──► clientv3 ──► gate ─┐                       Queue ──► Plan ──► Run
 //	caller B ──► clientv3 ──► gate ─┴─ one at a time ─► etcd  ▲                 │
 //	                                                          └─ other choices ─┘
 //
-// By default a caller continues until it returns or waits, and etcd serves each request. A plan lists the deviations from that. Each choice
-// that a run passes after its last deviation gives a plan with one more.
+// By default, a caller keeps running until it returns or blocks, and etcd serves each request. A [Plan] lists the deviations from that
+// default. Each choice that a run encounters after its last deviation yields a new plan with one more deviation.
 package explore
 
 import (
@@ -23,12 +23,13 @@ import (
 type Deviation struct {
 	// Step counts from 1.
 	Step int
-	// Choice is a [Fault], or says who goes next: the caller "B", its second waiting request "B2", or its delayed write "B-late". With
-	// "B-first", B starts before the others, and with "C-start2", C starts second.
+	// Choice is a [Fault], or names the request that goes next: "B" for caller B's request, "B2" for its second waiting request, or
+	// "B-late" for its delayed write. It can also set the order of starts: with "B-first", B starts before the others, and with "C-start2",
+	// C starts second.
 	Choice string
 
-	history  uint64   // the hash of the steps before it, in the run that found it; zero if unknown
-	requests []string // those of that run; nil if unknown
+	history  uint64   // the hash of the earlier steps, in the run that found it; zero if unknown
+	requests []string // the requests of the run that found it; nil if unknown
 }
 
 func (d Deviation) isFault() bool { return slices.Contains(allFaults, Fault(d.Choice)) }
@@ -59,7 +60,7 @@ func ParsePlan(text string) (p Plan, ok bool) {
 		if match == nil {
 			return nil, false
 		}
-		step, _ := strconv.Atoi(match[2]) // digits
+		step, _ := strconv.Atoi(match[2]) // cannot fail, since the pattern allows only up to 9 digits
 		p = append(p, Deviation{Step: step, Choice: match[1]})
 	}
 	return p, true
@@ -86,9 +87,9 @@ func (p Plan) isSimplerThan(other Plan) bool {
 
 // Queue holds the plans that have yet to run, the simplest first.
 type Queue struct {
-	// Deviations and Faults bound each plan. Runs is how many more plans Pop may return.
+	// Deviations and Faults are the most that one plan may have. Runs is how many more plans Pop may return.
 	Deviations, Faults, Runs int
-	// Cut is how many deviations the simplest plan has that was dropped because of Runs. Zero: none was.
+	// Cut is the number of deviations in the simplest plan that was dropped because of Runs, or zero if no plan was dropped.
 	Cut int
 
 	plans []Plan

@@ -17,60 +17,62 @@ import (
 )
 
 const (
-	maxCallers = 26 // each has a letter
+	maxCallers = 26 // callers are named A to Z
 	// callerLabel is the profiler label of a caller's goroutines. Its value is the caller's name and a number, such as "A0".
 	callerLabel = "etcdtest"
-	// bodyLabel is its value after a race for the test's body, and for the goroutines that it then starts. It has no name.
+	// bodyLabel is the value of callerLabel for the test's body after a race, and for the goroutines that it starts from then on.
 	bodyLabel = "0"
-	// stepFactor times the steps that are explored is how many a run may have.
+	// stepFactor limits the length of a run. After stepFactor times maxSteps steps, the race fails as hung.
 	stepFactor = 50
 )
 
 // ErrExited means that a caller has ended its goroutine, as a failed require does.
 var ErrExited = errors.New("a caller called runtime.Goexit")
 
-// Env is what a race needs of its test.
+// Env is what a race needs from the test that runs it.
 type Env struct {
 	Bubble goroutine.Bubble
 	// Deadline is when all callers must have returned.
 	Deadline time.Time
-	// Connect returns another connection to the cluster of a caller's connection. Faults use it, since the caller may close its own.
+	// Connect returns a separate connection to the same cluster as like. Faults use it, since the caller may have closed its own
+	// connection.
 	Connect func(like *grpc.ClientConn) *grpc.ClientConn
 	// IsCluster reports whether a connection has the endpoint of a cluster.
 	IsCluster func(*grpc.ClientConn) bool
 	// HasInjected reports whether the test has injected a fault itself.
 	HasInjected func() bool
-	// Revoke revokes a lease in the cluster of a connection, without a login. The lease may be gone already.
+	// Revoke revokes a lease in the cluster that conn leads to, without needing to log in. It is not an error if the lease is already gone.
 	Revoke func(conn *grpc.ClientConn, lease int64) error
 }
 
-// race is one call of Race.
+// race is the state of one call of [Run.Race]. It acts as the scheduler of the callers' requests.
 type race struct {
 	Env
 	run     *Run
 	began   time.Time
 	callers []*caller
-	changed chan struct{} // gets a value when a request arrives or a caller returns
+	changed chan struct{} // signaled when a request arrives or a caller returns
 
 	clockStopped  chan struct{} // see awaitDeadline
-	earlierLeases []lease       // from before the race
+	earlierLeases []lease       // the leases that existed before the race
 
 	waiting []*call
 	current int // the index of the caller whose turn it is
-	turn    int // how many steps it has had in a row
+	turn    int // how many consecutive steps the current caller has had
 	err     error
 }
 
+// caller is one of the functions passed to [Run.Race], together with the goroutines that it starts.
 type caller struct {
 	race  *race
 	index int
 	name  string
 
-	conns    map[*grpc.ClientConn]bool // those of its requests
-	leases   []lease                   // those that it has granted or used
+	conns    map[*grpc.ClientConn]bool // the connections on which it has sent requests
+	leases   []lease                   // the leases that it has granted or used
 	returned bool
 	diedAt   time.Time
-	dropped  int // its requests since it died
+	dropped  int // the number of its requests since it was killed
 }
 
 func (c *caller) isDead() bool { return !c.diedAt.IsZero() }
@@ -79,8 +81,8 @@ func (c *caller) hasNoRequest() bool {
 	return !slices.ContainsFunc(c.race.waiting, func(waiting *call) bool { return waiting.caller == c })
 }
 
-// Race calls each function in its own goroutine, and lets their requests through one at a time until all have returned. The error says
-// why one has not. It must be called in a bubble.
+// Race calls each function in its own goroutine, and lets their requests through one at a time until all have returned. It returns an error
+// if a function hangs, panics or exits its goroutine. It must be called in a synctest bubble.
 func (r *Run) Race(env Env, functions []func()) error {
 	race, err := r.newRace(env, len(functions))
 	if err != nil {
@@ -120,8 +122,8 @@ func (r *Run) newRace(env Env, callers int) (*race, error) {
 	return r.race, nil
 }
 
-// start runs each caller up to its first request. If one does not get there, an earlier one may have taken a mutex, so then the order of
-// their starts is a choice too.
+// start starts the callers one after another, and lets each run up to its first request. If one does not get that far, an earlier caller
+// may hold a mutex that it needs. The order of the starts then matters, so other orders are offered to later runs.
 func (r *race) start(functions []func()) {
 	order, choices := r.startOrder()
 	for _, c := range order {
@@ -135,14 +137,15 @@ func (r *race) start(functions []func()) {
 		r.run.cursor.offer(choices[0])
 	}
 
-	// The later places matter only if several callers wait.
+	// The order after the first caller matters only if several callers are blocked.
 	blocked := slices.DeleteFunc(order, func(c *caller) bool { return c.returned || !c.hasNoRequest() })
 	if len(blocked) > 1 {
 		r.run.cursor.offer(slices.Concat(choices[1:]...))
 	}
 }
 
-// startOrder returns the callers in the order that the plan starts them, and the other choices for each place after its last deviation.
+// startOrder returns the callers in the order in which the plan starts them. choices lists, for each position in that order after the
+// plan's last deviation, the other callers that could start there.
 func (r *race) startOrder() (order []*caller, choices [][]string) {
 	r.run.mu.Lock()
 	defer r.run.mu.Unlock()
@@ -209,7 +212,7 @@ func (r *race) notify() {
 	}
 }
 
-// isOver reports whether the race has ended, with an error unless each live caller has returned.
+// isOver reports whether the race has ended. The error is nil if it ended because every caller that was not killed has returned.
 func (r *race) isOver() (bool, error) {
 	r.run.mu.Lock()
 	defer r.run.mu.Unlock()
@@ -217,7 +220,7 @@ func (r *race) isOver() (bool, error) {
 	case r.err != nil:
 		return true, r.err
 	case !slices.ContainsFunc(r.callers, (*caller).isAwaited):
-		// A goroutine that has outlived its caller still gets its steps, unless it never pauses.
+		// Keep serving a goroutine that has outlived its caller, but only up to maxSteps, since it may send requests forever.
 		hasRequest := slices.ContainsFunc(r.waiting, func(c *call) bool { return !c.late })
 		return !hasRequest || r.run.cursor.steps > r.run.maxSteps, nil
 	case !time.Now().Before(r.Deadline):
@@ -228,7 +231,7 @@ func (r *race) isOver() (bool, error) {
 	return false, nil
 }
 
-// end applies the delayed writes, and serves all requests from now on.
+// end applies the delayed writes, and releases the waiting requests. Later requests are not held back.
 func (r *race) end() {
 	var left []*call
 	r.run.locked(func() {

@@ -12,7 +12,7 @@ type Run struct {
 	faults   []Fault
 	maxSteps int
 
-	mu      sync.Mutex // guards the fields below, and those of its races, callers and calls. Nothing waits while it holds mu
+	mu      sync.Mutex // guards the fields below, and all races, callers and calls; never held while blocking
 	cursor  cursor
 	callers map[string]*caller // by their label
 	race    *race              // nil outside Race
@@ -24,12 +24,12 @@ type Run struct {
 
 	gaps      map[Gap]string
 	requests  []string // the method and keys of each step
-	quietStep *event   // the last step; nil once etcd has answered a watch or another caller
+	quietStep *event   // the last step; nil once etcd has answered a stream or another caller
 	reached   bool
 	finished  bool
 }
 
-// NewRun returns a run that offers these faults, and other choices, during its first maxSteps steps.
+// NewRun returns a run that follows plan. It explores the given faults and other orders of requests only during its first maxSteps steps.
 func NewRun(plan Plan, faults []Fault, maxSteps int) *Run {
 	return &Run{
 		plan: plan, faults: faults, maxSteps: maxSteps, cursor: cursor{remaining: plan},
@@ -60,7 +60,7 @@ func (r *Run) Steps() int {
 	return r.cursor.steps
 }
 
-// CheckPlan returns an error if a run that is over has not made all its deviations.
+// CheckPlan returns an error if the finished run did not make all of the deviations in its plan.
 func (r *Run) CheckPlan() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -72,7 +72,8 @@ func (r *Run) CheckPlan() error {
 		r.cursor.remaining[:1])
 }
 
-// FurtherPlans returns the run's plan with each deviation that it could have made after its last.
+// FurtherPlans returns the plans to explore next. Each is the run's plan plus one deviation that the run could have made after its last
+// one.
 func (r *Run) FurtherPlans() []Plan {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,10 +6,11 @@ import (
 	"strconv"
 )
 
-// maxTurn is how many steps in a row a caller gets while others wait. It may be polling for one of them.
+// maxTurn is how many consecutive steps a caller gets while others are waiting. Without a limit, a caller that polls for another caller's
+// write would run forever.
 const maxTurn = 20
 
-// step lets one request through, or makes a fault happen to it. It returns false if no request waits.
+// step lets one waiting request through, or injects a fault into it. It returns false if no request is waiting, apart from delayed writes.
 func (r *race) step() bool {
 	c, fault := r.choose()
 	switch {
@@ -37,7 +38,9 @@ func (r *race) choose() (*call, Fault) {
 	c := r.waiting[r.run.cursor.choose(names[1:])+1]
 	fault := r.run.chooseFault(c)
 	r.run.recordStep(c, fault)
-	if fault != Expired { // which comes before the request, so that others can act in between
+	// The fault Expired is a step of its own. The request stays in the queue, so that other callers can act between the expiry and the
+	// request.
+	if fault != Expired {
 		r.remove(c)
 	}
 	if c.caller.index != r.current && !c.late {
@@ -48,7 +51,8 @@ func (r *race) choose() (*call, Fault) {
 	return c, fault
 }
 
-// sortWaiting puts the default choice first, and returns the name of each. The order does not depend on Go's scheduler.
+// sortWaiting sorts the waiting requests with the default choice first, and returns the name that each has in a plan. The order does not
+// depend on Go's scheduler.
 func (r *race) sortWaiting() (names []string) {
 	first := r.current
 	if r.turn >= maxTurn {

@@ -18,18 +18,18 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// event is a line of a run's story: a step, or the end of a caller.
+// event is one line of a run's printed history: either a step, or the end of a caller.
 type event struct {
 	at     time.Time
 	caller *caller
-	text   string // how the caller has ended
+	text   string // how the caller ended; empty for a step
 
 	step  int
 	call  *call
 	fault Fault
 }
 
-// recordStep ends a step. The caller holds r.mu.
+// recordStep ends a step. r.mu must be held.
 func (r *Run) recordStep(c *call, fault Fault) {
 	r.cursor.advance(c.caller.name, c.method)
 	step := event{at: time.Now(), caller: c.caller, step: r.cursor.steps, call: c, fault: fault}
@@ -43,8 +43,8 @@ func (r *Run) recordStep(c *call, fault Fault) {
 	}
 }
 
-// Story returns the steps so far, one per line. Of those after the explored ones, it shows only the last. It shows no values, which may be
-// secret.
+// Story returns the steps so far, one per line. If the run has more than maxSteps steps, it leaves out the middle. It shows no values,
+// since they may be secret.
 func (r *Run) Story() string {
 	const lastSteps, longPause = 5, 20 * time.Millisecond
 	r.mu.Lock()
@@ -129,7 +129,7 @@ func (c *call) String() string {
 	return method + " " + described.Keys.String()
 }
 
-// DescribeResult says in a few words how a request has ended. It shows no values.
+// DescribeResult summarizes the result of a request in a few words. It shows no values, since they may be secret.
 func DescribeResult(response any, err error) string {
 	if err != nil {
 		return status.Convert(err).Message()
@@ -137,7 +137,7 @@ func DescribeResult(response any, err error) string {
 	switch r := response.(type) {
 	case *pb.RangeResponse:
 		keys := format.Plural(len(r.GetKvs()), "key", "keys")
-		if len(r.GetKvs()) == 0 && r.GetCount() > 0 { // it asks only for the count, or a filter has removed the keys
+		if len(r.GetKvs()) == 0 && r.GetCount() > 0 { // a count-only read, or one whose filter removed all keys
 			keys += fmt.Sprint(" of ", r.GetCount())
 		}
 		return fmt.Sprintf("%s, revision %d", keys, r.GetHeader().GetRevision())
@@ -158,7 +158,8 @@ func DescribeResult(response any, err error) string {
 	return "ok"
 }
 
-// hangError says where the callers wait that have not returned, and who has. The caller holds the run's mu.
+// hangError returns an error that lists where each unfinished caller is blocked, and which callers have returned or died. The run's mu must
+// be held.
 func (r *race) hangError(after string) error {
 	var lines []string
 	for _, g := range goroutine.InBubble(r.Bubble.ID) {
@@ -175,7 +176,7 @@ func (r *race) hangError(after string) error {
 	return errors.New(strings.Join(append(lines, r.run.departures()...), "\n"))
 }
 
-// Departures says of each caller that has returned or died, after which step.
+// Departures returns one line for each caller that has returned or died, with the step of its last fault, if any.
 func (r *Run) Departures() []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -183,7 +184,7 @@ func (r *Run) Departures() []string {
 }
 
 func (r *Run) departures() (lines []string) {
-	faults := map[*caller]int{} // the step of each one's last fault
+	faults := map[*caller]int{} // the step of each caller's last fault
 	for _, e := range r.events {
 		switch {
 		case e.fault == Killed:
@@ -200,5 +201,5 @@ func (r *Run) departures() (lines []string) {
 	return lines
 }
 
-// CallerOf returns the name of the caller that has started a goroutine, or "".
+// CallerOf returns the name of the caller to which a goroutine belongs, or "" if there is none.
 func CallerOf(g goroutine.Info) string { return strings.TrimRight(g.Label(callerLabel), "0123456789") }

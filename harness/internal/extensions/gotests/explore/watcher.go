@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// clientv3 sends the requests for watches from a goroutine that all users of a stream share, the sender, while each waits in Watch.
+// clientv3 does not send a watch request from the goroutine that calls Watch. That goroutine blocks in WatchFunction, while a goroutine
+// that the whole stream shares, the sender, sends the request from senderFunction. This file finds the caller behind such a request.
 const (
 	WatchFunction  = "go.etcd.io/etcd/client/v3.(*watcher).Watch"
 	senderFunction = "go.etcd.io/etcd/client/v3.(*watchGRPCStream).run"
@@ -20,23 +21,24 @@ const (
 
 // watchers is what a run knows about the calls of Watch.
 type watchers struct {
-	announced []*watcher            // on followed clients, until their request is sent; the oldest first
-	served    map[uint64][]*watcher // by the ID of their sender; the oldest first
+	announced []*watcher            // calls through a followedWatcher, until their request is sent; oldest first
+	served    map[uint64][]*watcher // calls whose request was sent, by the sender's goroutine ID; oldest first
 }
 
 // watcher is a call of Watch.
 type watcher struct {
-	id     uint64  // of its goroutine
-	caller *caller // nil if it has none
+	id     uint64  // the ID of the goroutine that called Watch
+	caller *caller // nil if that goroutine belongs to no caller
 	site   func() string
 
-	conn  *grpc.ClientConn // only if it was announced, like key and label
+	conn  *grpc.ClientConn // conn, label and key are set only by a followedWatcher
 	label string
 	key   string
-	line  int // where it waits in Watch; only if it was found in a dump
+	line  int // the line in Watch at which it is blocked; set only from a goroutine dump
 }
 
-// Follow makes a client announce each call of its Watch, which otherwise has to be found in a dump.
+// Follow wraps a client's Watcher so that each call of Watch announces itself to the run. Otherwise the run has to search a goroutine dump
+// for the caller of a watch.
 func (r *Run) Follow(client *clientv3.Client) {
 	client.Watcher = followedWatcher{Watcher: client.Watcher, run: r, conn: client.ActiveConnection()}
 }
@@ -62,7 +64,7 @@ func (all *watchers) withdraw(w *watcher) {
 	all.announced = slices.DeleteFunc(all.announced, func(other *watcher) bool { return other == w })
 }
 
-// takeAnnounced returns the watcher that has announced a request, or nil.
+// takeAnnounced removes and returns the oldest announced call of Watch with the same connection and key as c, or nil if there is none.
 func (all *watchers) takeAnnounced(c *call) *watcher {
 	key := string(c.request.(*pb.WatchCreateRequest).GetKey())
 	for _, w := range all.announced {
@@ -74,14 +76,15 @@ func (all *watchers) takeAnnounced(c *call) *watcher {
 	return nil
 }
 
-// findWatcher sets the caller of a request for a watch, if it has one.
+// findWatcher determines which caller, if any, has requested the watch that c creates, and stores it in c.
 func (r *Run) findWatcher(c *call) {
 	sender := goroutine.Current()
-	if !sender.Calls(senderFunction) { // the code uses gRPC itself
+	if !sender.Calls(senderFunction) { // the code under test uses the gRPC stream directly
 		c.caller = r.currentCaller()
 		return
 	}
-	goroutine.Yield() // the previous watcher of the stream has its answer, but may still be in Watch
+	// Let the stream's previous call of Watch return. It has its response, but a goroutine dump could still show it as waiting.
+	goroutine.Yield()
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,13 +105,14 @@ func (r *Run) findWatcher(c *call) {
 	r.noteUnorderedWatch(c, w)
 }
 
-// searchWatcher returns the watcher of a request that was not announced. The sender calls it, and holds r.mu.
+// searchWatcher finds the call of Watch behind a request that was not announced. It runs in the sender's goroutine. r.mu must be held.
 func (r *Run) searchWatcher(sender goroutine.Info) *watcher {
 	if r.race == nil {
 		return new(watcher)
 	}
 
-	// The first request is of the call that has started the sender, and passed on its label. A dump adds only the line.
+	// A stream's first request comes from the call of Watch that started the sender, and the sender has inherited that caller's label. A
+	// goroutine dump is needed only to find the source line.
 	opener := r.callers[goroutine.Label(callerLabel)]
 	served := r.watchers.served[sender.ID]
 	if len(served) == 0 {
@@ -127,7 +131,8 @@ func (r *Run) searchWatcher(sender goroutine.Info) *watcher {
 		return new(watcher)
 	}
 
-	// A dump does not show the stream of a call. Its opener is the likeliest, unless others use it too: then they take turns.
+	// A goroutine dump does not show which stream a call of Watch uses, so guess. Prefer the caller that opened the stream. If several
+	// callers have used the stream, prefer the one that was served longest ago.
 	shared := slices.ContainsFunc(served, func(w *watcher) bool { return w.caller != opener })
 	rank := map[*caller]int{opener: -1}
 	if shared {
@@ -136,12 +141,13 @@ func (r *Run) searchWatcher(sender goroutine.Info) *watcher {
 		}
 	}
 	return slices.MinFunc(candidates, func(a, b *watcher) int {
-		// A call that has handed over its request waits further down than one that has not.
+		// A call that has already passed its request to the sender is blocked at a later line of Watch, so it comes first.
 		return cmp.Or(cmp.Compare(b.line, a.line), cmp.Compare(rank[a.caller], rank[b.caller]))
 	})
 }
 
-// unservedWatchers returns the calls of Watch by live callers that have no waiting or announced request. The caller holds r.mu.
+// unservedWatchers searches a goroutine dump for calls of Watch by live callers. It leaves out the calls that were announced, or whose
+// request is already waiting for its step. r.mu must be held.
 func (r *Run) unservedWatchers() (found []*watcher) {
 	served := map[uint64]bool{}
 	for _, c := range r.race.waiting {
