@@ -54,7 +54,7 @@ type cluster struct {
 // Supports reports whether the failpoint n is available. The wal-save and apply failpoints require that fsync calls can be intercepted.
 func (c *cluster) Supports(n point.Name) bool { return c.Cluster.Supports(n) && c.Lacks(n) == nil }
 
-// Lacks returns why a fault point is unavailable on this machine, or nil if it is available.
+// Lacks returns why a failpoint is unavailable on this machine, or nil if it is available.
 func (c *cluster) Lacks(n point.Name) error {
 	if why := c.interceptErr.Load(); why != nil && (n == point.WALSave || n == point.Apply) {
 		return *why

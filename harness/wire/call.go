@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
-// pendingCall is a call whose answer a client waits for. The zero value records nothing.
+// pendingCall is a call whose response a client waits for. The zero value records nothing.
 type pendingCall struct {
 	wire *Wire
 	id   int // the call's ID in the delivery log
