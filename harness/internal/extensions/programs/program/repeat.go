@@ -47,7 +47,7 @@ type commandRunner struct {
 	program      *Program
 	command, dir string
 	env          []string
-	hosts        []string // hosts that the command must reach without an HTTP proxy
+	hosts        []string           // hosts that the command must reach without an HTTP proxy
 	timeout      time.Duration      // of one run
 	runner       *supervisor.Runner // nil before the first run, and after an error
 }
