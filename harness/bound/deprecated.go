@@ -2,92 +2,92 @@ package bound
 
 import "time"
 
-// HungLeader is Failover.
+// HungLeader returns [Bounds.Failover].
 //
-// Deprecated: the same bound applies after every change.
+// Deprecated: The same failover bound, [Bounds.Regain], applies to every kind of fault.
 func (b Bounds) HungLeader() time.Duration { return b.Failover() }
 
-// IsolatedLeader is Failover.
+// IsolatedLeader returns [Bounds.Failover].
 //
-// Deprecated: the same bound applies after every change.
+// Deprecated: The same failover bound, [Bounds.Regain], applies to every kind of fault.
 func (b Bounds) IsolatedLeader() time.Duration { return b.Failover() }
 
-// SilentLeader is Failover.
+// SilentLeader returns [Bounds.Failover].
 //
-// Deprecated: the same bound applies after every change.
+// Deprecated: The same failover bound, [Bounds.Regain], applies to every kind of fault.
 func (b Bounds) SilentLeader() time.Duration { return b.Failover() }
 
-// SilentMember is Failover.
+// SilentMember returns [Bounds.Failover].
 //
-// Deprecated: the same bound applies after every change.
+// Deprecated: The same failover bound, [Bounds.Regain], applies to every kind of fault.
 func (b Bounds) SilentMember() time.Duration { return b.Failover() }
 
-// StaleMember is Failover for a manager whose every probe compares all keys.
+// StaleMember returns [Bounds.Failover] minus Timing.CompareInterval.
 //
-// Deprecated: the same bound applies after every change.
+// Deprecated: The same failover bound, [Bounds.Regain], applies to every kind of fault.
 func (b Bounds) StaleMember() time.Duration { return b.Failover() - b.Timing.CompareInterval }
 
-// Withheld is Failover.
+// Withheld returns [Bounds.Failover].
 //
-// Deprecated: the same bound applies after every change.
+// Deprecated: The same failover bound, [Bounds.Regain], applies to every kind of fault.
 func (b Bounds) Withheld() time.Duration { return b.Failover() }
 
-// Restored is Failover.
+// Restored returns [Bounds.Failover].
 //
-// Deprecated: the same bound applies after every change.
+// Deprecated: The same failover bound, [Bounds.Regain], applies to every kind of fault.
 func (b Bounds) Restored() time.Duration { return b.Failover() }
 
-// Several is three times Failover.
+// Several returns three times [Bounds.Failover].
 //
-// Deprecated: several faults in force have one bound.
+// Deprecated: Overlapping faults have the same failover bound as a single fault, [Bounds.Regain].
 func (b Bounds) Several() time.Duration { return 3 * b.Failover() }
 
-// Slow is ten delays.
+// Slow returns ten times the delay.
 //
-// Deprecated: slowness is now measured.
+// Deprecated: The harness measures how much a fault slows etcd, and needs no estimate.
 func (b Bounds) Slow(delay time.Duration) time.Duration { return 10 * delay }
 
-// SlowDisk is ten delays.
+// SlowDisk returns ten times the delay.
 //
-// Deprecated: slowness is now measured.
+// Deprecated: The harness measures how much a fault slows etcd, and needs no estimate.
 func (b Bounds) SlowDisk(delay time.Duration) time.Duration { return 10 * delay }
 
-// SlowWrite is ten delays.
+// SlowWrite returns ten times the delay.
 //
-// Deprecated: slowness is now measured.
+// Deprecated: The harness measures how much a fault slows etcd, and needs no estimate.
 func (b Bounds) SlowWrite(delay time.Duration) time.Duration { return 10 * delay }
 
-// ReadRound is ten delays.
+// ReadRound returns ten times the delay.
 //
-// Deprecated: slowness is now measured.
+// Deprecated: The harness measures how much a fault slows etcd, and needs no estimate.
 func (b Bounds) ReadRound(delay time.Duration) time.Duration { return 10 * delay }
 
-// ReadHold is ten delays.
+// ReadHold returns ten times the delay.
 //
-// Deprecated: slowness is now measured.
+// Deprecated: The harness measures how much a fault slows etcd, and needs no estimate.
 func (b Bounds) ReadHold(delay time.Duration) time.Duration { return 10 * delay }
 
-// Login is ten delays.
+// Login returns ten times the delay.
 //
-// Deprecated: slowness is now measured.
+// Deprecated: The harness measures how much a fault slows etcd, and needs no estimate.
 func (b Bounds) Login(delay time.Duration) time.Duration { return 10 * delay }
 
-// Queued is ten delays.
+// Queued returns ten times the delay.
 //
-// Deprecated: slowness is now measured.
+// Deprecated: The harness measures how much a fault slows etcd, and needs no estimate.
 func (b Bounds) Queued(delay time.Duration) time.Duration { return 10 * delay }
 
-// Reopened is ten delays.
+// Reopened returns ten times the delay.
 //
-// Deprecated: slowness is now measured.
+// Deprecated: The harness measures how much a fault slows etcd, and needs no estimate.
 func (b Bounds) Reopened(delay time.Duration) time.Duration { return 10 * delay }
 
-// IdleEarly is zero: a watch is idle no earlier than its idle timeout after its last answer.
+// IdleEarly returns how much too early an idle timeout may fire, which is zero.
 //
-// Deprecated: no longer used.
+// Deprecated: The harness does not use this bound.
 func (b Bounds) IdleEarly() time.Duration { return 0 }
 
-// Farewell is zero: a client closes its connections without waiting for a member that reads nothing.
+// Farewell returns how long a client may wait for a hung member when it closes a connection, which is zero.
 //
-// Deprecated: no longer used.
+// Deprecated: The harness does not use this bound.
 func (b Bounds) Farewell() time.Duration { return 0 }

@@ -2,13 +2,14 @@ package bound
 
 import "time"
 
-// Term is one part of a bound: a description and a duration.
+// Term is one summand of a bound. What describes it, and Long is its duration.
 type Term struct {
 	What string
 	Long time.Duration
 }
 
-// Terms returns the parts of the allowance "T", which is [Bounds.Regain] with one silent member. It returns nil for any other name.
+// Terms returns the summands of the named failover bound. It knows only the default bound, Regain(1), whose name is "T", and returns nil
+// for any other name. It ignores Timing.Within.
 func (b Bounds) Terms(allowance string) []Term {
 	if allowance != "T" {
 		return nil
