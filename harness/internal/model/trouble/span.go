@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// Span is a period, with its reason if it has one. It excludes its first instant and includes its last: a fault does not excuse what was
-// already wrong when it began, and a recovery at the very end of an excuse is in time.
+// Span is the period (From, To], with an optional reason. It excludes From, so that a fault does not excuse a violation that already
+// existed when the fault began. It includes To, so that a recovery exactly at a deadline is in time.
 type Span struct {
 	From, To time.Duration
 	Why      string
 }
 
-// Length returns how long it lasts.
+// Length returns the duration of the span.
 func (s Span) Length() time.Duration { return s.To - s.From }
 
-// Spans are disjoint spans in order.
+// Spans is a list of disjoint spans in chronological order.
 type Spans []Span
 
-// Union joins spans that overlap or touch. They keep the first reason.
+// Union merges the spans that overlap or touch. A merged span keeps the Why of its earliest part.
 func Union(all ...[]Span) (joined Spans) {
 	sorted := slices.Concat(all...)
 	slices.SortStableFunc(sorted, func(a, b Span) int { return cmp.Compare(a.From, b.From) })
@@ -34,7 +34,7 @@ func Union(all ...[]Span) (joined Spans) {
 	return joined
 }
 
-// At returns the span that holds an instant.
+// At returns the span that contains the given time, or false if there is none.
 func (s Spans) At(at time.Duration) (Span, bool) {
 	i := sort.Search(len(s), func(i int) bool { return s[i].To >= at })
 	if i == len(s) || s[i].From >= at {
@@ -43,7 +43,7 @@ func (s Spans) At(at time.Duration) (Span, bool) {
 	return s[i], true
 }
 
-// Contains reports whether one of the spans contains an instant.
+// Contains reports whether one of the spans contains the given time.
 func (s Spans) Contains(at time.Duration) bool {
 	_, held := s.At(at)
 	return held
@@ -55,7 +55,7 @@ func (s Spans) Overlaps(whole Span) bool {
 	return len(left) != 1 || left[0] != whole
 }
 
-// Without returns the parts of whole that are in none of them.
+// Without returns the parts of whole that no span of s covers. Note the order: it subtracts s from whole.
 func (s Spans) Without(whole Span) (left []Span) {
 	for _, one := range s {
 		if one.To <= whole.From || one.From >= whole.To {
