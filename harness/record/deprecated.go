@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 )
 
-// Deprecated: use [Said], [TargetChange] and [Record.SaidAt].
+// Deprecated: Use [Said] instead of Claim, and [TargetChange] instead of Move.
 type (
 	Claim = Said
 	Move  = TargetChange
@@ -22,37 +22,37 @@ const (
 
 // ClaimAt is [Record.SaidAt].
 //
-// Deprecated: the name suggests a claim of ownership.
+// Deprecated: Use [Record.SaidAt].
 func (r *Record) ClaimAt(t Tenure, at time.Duration) Said { return r.SaidAt(t, at) }
 
 // Reached returns nothing.
 //
-// Deprecated: situations are not told apart.
+// Deprecated: The record does not track which situations a run has reached.
 func (r *Record) Reached() []string { return nil }
 
 // Severed returns false.
 //
-// Deprecated: several faults in force have one bound, whatever they do together.
+// Deprecated: Overlapping faults have the same failover bound as a single fault, even if together they cut the manager off.
 func (r *Record) Severed(string, time.Duration) bool { return false }
 
 // Tardy returns false.
 //
-// Deprecated: a leader that is too slow for a manager's requests counts as [LostReach].
+// Deprecated: A leader that is too slow for the manager's requests counts as an outage; see [LostReach].
 func (r *Record) Tardy(string, time.Duration) bool { return false }
 
 // Delivers does nothing.
 //
-// Deprecated: [Record.ToldAt] says when an update reached the manager.
+// Deprecated: Use [Record.ToldAt] to find out when an update reached the manager.
 func (w *OpenWatch) Delivers(int64) {}
 
-// Kind is the name of the fault.
+// Kind returns the name of the fault.
 //
-// Deprecated: it is a field.
+// Deprecated: Use the field Name.
 func (f Fault) Kind() string { return f.Name }
 
-// Told is UpdateDeliveryLog.
+// Told is like [Recorder.UpdateDeliveryLog].
 //
-// Deprecated: only the harness writes the log.
+// Deprecated: Only the harness should write to the delivery log.
 func (r *Recorder) Told(cluster string, f func(*told.Log)) {
 	r.UpdateDeliveryLog(cluster, func(l *delivery.Log) { f((*told.Log)(l)) })
 }

@@ -7,11 +7,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
-// Work is a sign that a program acted as the holder of its lock, at some instant from From to To: a line of its output that is the holder's
-// work, or a run of the command that says whether it leads. Lines that come in quick succession are recorded once.
+// Work is evidence that a program acted as the holder of its lock at some time between From and To. Either the program printed a line that
+// matches --works, or the --leads command succeeded. Lines that come in quick succession are recorded once.
 type Work struct {
 	From, To time.Duration
-	// Line is the line that it printed. Empty: the command succeeded.
+	// Line is the line that the program printed. It is empty if the evidence is a successful run of the --leads command.
 	Line string
 }
 
@@ -20,20 +20,20 @@ func (r *Recorder) Work(w Work) {
 	r.update(func(_ time.Duration, rec *Record) { rec.Work = append(rec.Work, w) })
 }
 
-// Lock is the lock of programs that are judged by their [Work]. Its holder has the oldest key under a lease from Key up to End. An empty
-// End means Key alone.
+// Lock is the key range of the lock that the programs under test compete for; see [Work]. The range is from Key up to End, or only Key if
+// End is empty. The lock belongs to whoever has the oldest leased key in the range.
 type Lock struct {
 	Cluster, Key, End string
-	// From is when it was found. Its keys are observed from then on.
+	// From is when the harness discovered the lock, and began to observe its keys.
 	From time.Duration
 }
 
 func (l Lock) keys() delivery.Range { return delivery.Range{Key: l.Key, End: l.End} }
 
-// String names the lock's keys.
+// String formats the lock's key range.
 func (l Lock) String() string { return l.keys().String() }
 
-// Lock sets [Run.Lock] and its From. The managers contend for no other lock.
+// Lock records l as [Run.Lock], with the current time as its From. It also makes l the only lock in [Run.Things].
 func (r *Recorder) Lock(l Lock) {
 	r.update(func(at time.Duration, rec *Record) {
 		l.From = at
@@ -41,14 +41,15 @@ func (r *Recorder) Lock(l Lock) {
 	})
 }
 
-// Turn is a period in which a key held [Run.Lock]; To is negative while it lasts. Manager was granted the key's lease; zero if unknown.
+// Turn is a period in which one key held [Run.Lock]. To is negative while the key still holds it. Manager is the number of the manager that
+// was granted the key's lease, or zero if that is unknown.
 type Turn struct {
 	Key      string
 	Manager  int
 	From, To time.Duration
 }
 
-// Turns returns who has held [Run.Lock] according to etcd, in order.
+// Turns returns the successive holders of [Run.Lock] in chronological order, as derived from the keys in etcd.
 func (r *Record) Turns() (turns []Turn) {
 	grantee := map[int64]int{}
 	for _, l := range r.Leases {
@@ -66,7 +67,8 @@ func (r *Record) Turns() (turns []Turn) {
 				from, waits = max(from, older.To), waits || older.To < 0
 			}
 		}
-		// If a key and its predecessor were gone at the same look, it may have held the lock in between.
+		// The harness polls the keys. If one poll finds both this key and the key before it in the queue gone, this key may have held the
+		// lock briefly in between, so it gets a turn.
 		if !waits && from <= r.Ended(h.To)+r.Timing.Observe {
 			turns = append(turns, Turn{Key: h.Key, Manager: grantee[h.Lease], From: min(from, r.Ended(h.To)), To: h.To})
 		}
@@ -75,7 +77,8 @@ func (r *Record) Turns() (turns []Turn) {
 	return turns
 }
 
-// heldUntil returns until when the manager held the lock from an instant on. That is the instant itself if it did not hold it then.
+// heldUntil returns when the manager lost the lock that it held at the given time, or [delivery.Never] if it still holds it. It returns at
+// if the manager did not hold the lock then.
 func (r *Record) heldUntil(turns []Turn, at time.Duration) time.Duration {
 	for _, t := range turns {
 		switch {

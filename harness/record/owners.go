@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Ownership is a period in which a manager claimed to hold a lock: from the first to the last instant at which the
-// claim was seen. To is negative while the claim lasts.
+// Ownership is a claim: a period in which a manager claimed to hold the lock Thing. From and To are the first and the last time at which
+// the harness saw the claim. To is negative while the claim lasts.
 type Ownership struct {
 	Cluster string
 	Thing   Subject
@@ -17,17 +17,18 @@ type Ownership struct {
 	Lease int64
 	From  time.Duration
 	To    time.Duration
-	// Until is the last instant for which the manager claims the lock unless it hears from the cluster again. Negative: it names none.
+	// Until is when the claim expires unless the manager gets another response from the cluster. It is negative if the claim has no expiry.
 	Until time.Duration
-	// Granted means that the manager did not report this itself: a replica of a Kubernetes controller holds a Lease object, as its API
-	// server noted.
+	// Granted means that the manager did not report this claim itself. The manager is a replica of a Kubernetes controller, and the API
+	// server's log shows that it holds a Lease object.
 	Granted bool
 }
 
-// OwnedUntil is the end of a claim: the last instant at which it was seen, or its Until, whichever is first.
+// OwnedUntil returns the end of a claim: the last time at which the harness saw it, or its expiry if that is earlier.
 func (r *Record) OwnedUntil(o Ownership) time.Duration {
 	to := r.Ended(o.To)
-	if o.To < 0 && r.ManagerClose >= 0 && !o.Granted { // a Lease object outlives its holder
+	// Closing a manager ends the claims that it reported. A Lease object, however, stays valid after its holder is gone.
+	if o.To < 0 && r.ManagerClose >= 0 && !o.Granted {
 		to = min(to, r.ManagerClose)
 	}
 	if o.Until >= 0 {
@@ -36,39 +37,40 @@ func (r *Record) OwnedUntil(o Ownership) time.Duration {
 	return to
 }
 
-// Holding is a period in which an owner's or waiter's key existed in a cluster, as read from the most up-to-date member. To is negative
-// while the key exists.
+// Holding is a period in which the key of a lock's holder or waiter existed, according to the most up-to-date member of the cluster. To is
+// negative while the key exists.
 type Holding struct {
 	Cluster string
 	Key     string
 	Lease   int64
 	From    time.Duration
 	To      time.Duration
-	// Created is the revision at which the key was created. Gone is a revision at which it no longer existed, and Member the member that
-	// showed it.
+	// Created is the revision at which the key was created. Gone is a revision at which the key no longer existed, and Member is the member
+	// from which the harness read that.
 	Created, Gone int64
 	Member        string
 }
 
-// Lease is a lease that a cluster granted to a manager, and when the manager got the response. Without a response it is not recorded.
+// Lease is a lease that a cluster granted to a manager. At is when the manager got the response. A lease whose response never reached the
+// manager is not recorded.
 type Lease struct {
 	Cluster string
 	ID      int64
 	Manager int
 	At      time.Duration
-	// Renewed is when a renewal was last confirmed to the manager.
+	// Renewed is when the manager last received the response to a renewal. Before the first renewal, it equals At.
 	Renewed time.Duration
-	// Returned means that the manager has asked to revoke it. If that request is not carried out, the lease expires.
+	// Returned means that the manager has sent a request to revoke the lease. If that request fails, the lease stays until it expires.
 	Returned bool
 }
 
-// Taken is a key that a fault may have deleted at an instant, alone or with its lease. Its owner is not notified.
+// Taken records that a fault may have deleted a manager's key, either directly or by revoking its lease. etcd does not notify the manager.
 type Taken struct {
 	Cluster, Key string
 	At           time.Duration
 }
 
-// TakesKeys records that a fault is about to take keys from their owners.
+// TakesKeys records that a fault is about to delete the given keys of managers, or to revoke their leases.
 func (r *Recorder) TakesKeys(cluster string, keys ...string) {
 	r.update(func(at time.Duration, rec *Record) {
 		for _, key := range keys {
@@ -77,9 +79,9 @@ func (r *Recorder) TakesKeys(cluster string, keys ...string) {
 	})
 }
 
-// resolveClaimKeys completes the claims of managers that name only the prefix of a lock. Each claim rests on the manager's longest-lived
-// key under that prefix that is not under another manager's lease. On an external cluster the owners of keys are unknown, so it rests on
-// the oldest surviving key, which the others wait for.
+// resolveClaimKeys fills in the Key and Lease of each claim for which the manager reported only the lock's prefix. It chooses the key under
+// that prefix that survived longest, ignoring keys under another manager's lease. On an external cluster the harness does not know who was
+// granted a lease, so it chooses the oldest surviving key, which is the one that holds an etcd lock.
 func resolveClaimKeys(managers ...*Record) {
 	grantee := map[Lease]int{}
 	for _, l := range managers[0].Leases {
@@ -94,7 +96,7 @@ func resolveClaimKeys(managers ...*Record) {
 	}
 }
 
-// resolveClaimKey completes one claim. grantee has the number of the manager that got each lease.
+// resolveClaimKey fills in the Key and Lease of one claim. grantee maps each lease to the number of the manager that was granted it.
 func (r *Record) resolveClaimKey(o *Ownership, grantee map[Lease]int) {
 	prefix := o.Key
 	settled := o.From + r.Bounds().Calm() // the harness has seen the claim's key by then
@@ -108,7 +110,7 @@ func (r *Record) resolveClaimKey(o *Ownership, grantee map[Lease]int) {
 
 		lasts := r.Ended(h.To)
 		if r.Beside > 0 && lasts > settled {
-			lasts = math.MaxInt64 - time.Duration(h.Created) // the oldest wins
+			lasts = math.MaxInt64 - time.Duration(h.Created) // rank the oldest key highest
 		}
 		seenInTime := h.From <= settled
 		isLastResort := longest < 0 && h.From <= r.OwnedUntil(*o)
@@ -119,8 +121,8 @@ func (r *Record) resolveClaimKey(o *Ownership, grantee map[Lease]int) {
 	}
 }
 
-// Owns records that the manager claims a lock from now on. The caller sets all fields except To and From; for a granted claim it sets From
-// too.
+// Owns records that the manager claims a lock from now on. It sets o.To, and also o.From unless o.Granted is set. The caller sets the other
+// fields.
 func (r *Recorder) Owns(o Ownership) *OpenOwnership {
 	open := &OpenOwnership{recorder: r, index: -1}
 	r.update(func(at time.Duration, rec *Record) {
@@ -133,18 +135,20 @@ func (r *Recorder) Owns(o Ownership) *OpenOwnership {
 	return open
 }
 
-// OpenOwnership is a recorded claim.
+// OpenOwnership is a handle for updating a claim that [Recorder.Owns] has recorded.
 type OpenOwnership struct {
 	recorder *Recorder
 	index    int
 }
 
-// Until records for how long the manager claims the lock unless it hears from the cluster again; negative: it does not say.
+// Until records when the claim expires unless the manager gets another response from the cluster. A negative time means that the claim has
+// no expiry.
 func (o *OpenOwnership) Until(until time.Duration) {
 	o.change(func(own *Ownership) { own.Until = until })
 }
 
-// End records that the claim was seen for the last time at an instant. It may have been made just before it was recorded.
+// End ends the claim at the time when the harness last saw it. That time may be slightly before the claim was recorded, in which case the
+// claim gets a length of zero.
 func (o *OpenOwnership) End(at time.Duration) {
 	o.change(func(own *Ownership) { own.To = max(at, own.From) })
 }
@@ -194,7 +198,8 @@ func (r *Recorder) Returns(cluster string, id int64) {
 
 func (r *Recorder) lease(cluster string, id int64, change func(l *Lease, at time.Duration)) {
 	r.update(func(at time.Duration, rec *Record) {
-		for i, l := range slices.Backward(rec.Leases) { // a client that chooses its IDs may be granted the same one again
+		// Search backwards for the latest grant, because a client that chooses its own lease IDs may use the same ID again.
+		for i, l := range slices.Backward(rec.Leases) {
 			if l.Cluster == cluster && l.ID == id {
 				change(&rec.Leases[i], at)
 				return

@@ -5,18 +5,22 @@ import (
 	"time"
 )
 
-// maxPrompted is how much traffic of each kind one prompt can explain: ten operations, each tried on three members. A retry loop that runs
-// while a probe hangs sends more.
+// maxPrompted is how many dials, watches or requests can be attributed to one query of the harness. It allows for ten operations that are
+// each tried on three members. The cap keeps a hanging probe from excusing a retry loop that runs at the same time.
 const maxPrompted = 30
 
-// prompt is a request of the harness to a program, with how much traffic of each kind it has explained.
+// A prompt is a query that the harness sends to a program, such as a probe. explained counts the etcd traffic that has been attributed to
+// the query.
 type prompt struct {
-	until     time.Duration // negative while the program has yet to answer
+	until     time.Duration // when the attribution ends; negative while the program has not responded
 	explained Traffic
 }
 
-// Prompt notes that the harness sends a program a request, such as a probe. Until the returned function is called, and for the time that it
-// is given, traffic counts as [Record.Prompted]. That holds for every manager, since a standby may forward the request.
+// Prompt records that the harness is sending a query, such as a probe, to a program. The etcd traffic that follows counts as
+// [Record.Prompted], because the query may have caused it. That applies to the traffic of every manager, since a standby may forward the
+// query.
+//
+// Call answered when the program has responded. Traffic is then attributed to the query for the duration after, and no longer.
 func (r *Recorder) Prompt() (answered func(after time.Duration)) {
 	p := &prompt{until: -1}
 	r.update(func(at time.Duration, _ *Record) {
@@ -27,7 +31,8 @@ func (r *Recorder) Prompt() (answered func(after time.Duration)) {
 
 func (p *prompt) isOver(at time.Duration) bool { return p.until >= 0 && p.until <= at }
 
-// countPrompted counts something that was sent, if a prompt explains it. The caller holds r.mu.
+// countPrompted adds one dial, watch or request to [Record.Prompted] if it can be attributed to a query of the harness. The caller holds
+// r.mu.
 func (r *Recorder) countPrompted(at time.Duration, cluster string, what Sending) {
 	i := slices.IndexFunc(r.prompts, func(p *prompt) bool { return !p.isOver(at) && p.explained.Of(what) < maxPrompted })
 	if i < 0 {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// History is how often a cluster had been restored from a backup by an instant.
+// History returns how many times the cluster had been restored from a backup by the given time; see [Commit].
 func (r *Record) History(cluster string, at time.Duration) (n int) {
 	for _, s := range r.Restores {
 		if s.Cluster == cluster && s.At <= at {
@@ -16,7 +16,8 @@ func (r *Record) History(cluster string, at time.Duration) (n int) {
 	return n
 }
 
-// subjects are the subjects of a cluster that were written so far or are among the facts, of the kinds that the manager shows, in order.
+// subjects returns, in sorted order, the subjects that a restore of the cluster affects: those with a commit so far, and those in facts,
+// the contents of the backup. It omits the kinds that the manager does not show.
 func (r *Record) subjects(cluster string, facts map[Subject]string) []Subject {
 	all := map[Subject]bool{}
 	for _, c := range r.Commits {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// LeaderAt is the member that a majority of the cluster followed at an instant; empty if there was none.
+// LeaderAt returns the member that a majority of the cluster followed at the given time, or "" if there was no leader.
 func (r *Record) LeaderAt(cluster string, at time.Duration) string {
 	leader := ""
 	for _, l := range r.Leaders {
@@ -28,13 +28,14 @@ func (r *Record) WatchesAt(cluster string, at time.Duration) []Watch {
 	return open
 }
 
-// Moved returns the watches with which the manager moved to another member between from and to. A new watch is a move if a watch on its key
-// was open at from and closed meanwhile, and the new member had no watch on that key at from. Reopening on the same member is not a move,
-// nor is adding a watch while the others stay open.
+// Moved returns the watches with which the manager moved to another member between from and to. A watch counts as a move if an earlier
+// watch on its key was closed in that period, and its member did not already serve that key at from. Reopening a watch on the same member
+// is not a move, nor is adding a watch while the others stay open.
 func (r *Record) Moved(cluster string, from, to time.Duration) []Watch {
-	at, left := map[string][]string{}, map[string]bool{} // by key
+	// For each key, at lists the members that served a watch at from, and left is true if one of those watches was closed by to.
+	at, left := map[string][]string{}, map[string]bool{}
 	for _, w := range r.Watches {
-		// A watch that was closed at the first instant was open before it.
+		// A watch that was closed exactly at from still counts as open at the start of the period.
 		if w.Cluster == cluster && w.Opened < from && (w.Closed < 0 || w.Closed >= from) {
 			at[w.Key] = append(at[w.Key], w.Member)
 			left[w.Key] = left[w.Key] || w.Closed >= 0 && w.Closed <= to
@@ -45,13 +46,13 @@ func (r *Record) Moved(cluster string, from, to time.Duration) []Watch {
 	})
 }
 
-// Situation says in one sentence, for failed verdicts, who led a cluster at an instant, on which members the manager's watches were, and
-// which faults were in force.
+// Situation returns a sentence for a failed verdict. It names the cluster's leader, the members that served the manager's watches, and the
+// faults that were active at the given time.
 func (r *Record) Situation(cluster string, at time.Duration) string {
 	return fmt.Sprintf("at %s %s%s", Stamp(at), r.Places(cluster, at), r.InForce(at))
 }
 
-// InForce names the faults that were in force at an instant, to end a sentence.
+// InForce returns a clause such as ", Kill(m1) in force" for each fault that was active at the given time, for appending to a sentence.
 func (r *Record) InForce(at time.Duration) (faults string) {
 	for _, f := range r.FaultsAt(at) {
 		faults += ", " + f.Text + " in force"
@@ -59,10 +60,10 @@ func (r *Record) InForce(at time.Duration) (faults string) {
 	return faults
 }
 
-// InForce reports whether the fault was in force at an instant.
+// InForce reports whether the fault was active at the given time.
 func (f Fault) InForce(at time.Duration) bool { return f.From <= at && (f.To < 0 || f.To > at) }
 
-// FaultsAt returns the faults that were in force at an instant, in the order in which they began.
+// FaultsAt returns the faults that were active at the given time, in the order in which they began.
 func (r *Record) FaultsAt(at time.Duration) []Fault {
 	var list []Fault
 	for _, f := range r.Faults {
@@ -73,7 +74,8 @@ func (r *Record) FaultsAt(at time.Duration) []Fault {
 	return list
 }
 
-// Places says who led a cluster at an instant and on which members the manager's watches were, if it had any by then.
+// Places returns a phrase such as "alpha/m1 led, the watch was on alpha/m2" for the given time. It mentions watches only if the manager had
+// opened one by then.
 func (r *Record) Places(cluster string, at time.Duration) string {
 	leader := r.LeaderAt(cluster, at)
 	if leader == "" {
@@ -81,7 +83,8 @@ func (r *Record) Places(cluster string, at time.Duration) string {
 	} else {
 		leader = cluster + "/" + leader
 	}
-	if r.Replica { // "leader" alone would mean the replica that holds the lease
+	// A Kubernetes controller has a leader of its own, so make clear that this is the leader of etcd.
+	if r.Replica {
 		return leader + " led etcd"
 	}
 	watched := ""
@@ -98,8 +101,9 @@ func (r *Record) Places(cluster string, at time.Duration) string {
 	return leader + " led" + watched
 }
 
-// WatchedAt returns the members that served a watch of the manager at an instant. If none did, it returns the last member to serve one,
-// unless the manager could hear that it closed the watch.
+// WatchedAt returns the members that served the manager's watches at the given time. If no watch was open, the manager may still have been
+// waiting on its last watch, because a fault kept it from learning that the member had closed that watch. In that case WatchedAt returns
+// that member.
 func (r *Record) WatchedAt(cluster string, at time.Duration) []string {
 	var members []string
 	for _, w := range r.WatchesAt(cluster, at) {
@@ -127,12 +131,13 @@ func (r *Record) WatchedAt(cluster string, at time.Duration) []string {
 	return nil
 }
 
-// Stamp prints an instant as transcripts do, in seconds with three decimals.
+// Stamp formats a time as transcripts do, in seconds with three decimals.
 func Stamp(at time.Duration) string {
 	return fmt.Sprintf("%.3fs", at.Round(time.Millisecond).Seconds())
 }
 
-// Showed says in one sentence, for failed verdicts, what the manager showed of a subject at an instant, and since when.
+// Showed returns a sentence for a failed verdict, which states the view's value of a subject at the given time, and since when the view had
+// that value.
 func (r *Record) Showed(cluster string, s Subject, at time.Duration) string {
 	t, ok := r.TenureAt(cluster, at)
 	if !ok {

@@ -6,8 +6,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/repeats"
 )
 
-// foldRepeats leaves out all but the first and the last line of each series of repeats, and adds its length to the last. Watches, errors,
-// lines of output and stalls can repeat. Any other event, such as a fault or a stall of another length, ends a series, and so does a pause.
+// foldRepeats shortens each series of repeated lines to its first and last line, and appends the count to the last. Only lines with a
+// pattern can be folded, such as those about watches, errors, a program's output and stalls. A series ends at a pause, or at a line without
+// a pattern, such as the start of a fault.
 func foldRepeats(all []line) (shown []line) {
 	timeline := make([]repeats.Line, len(all))
 	for i, l := range all {
@@ -33,7 +34,8 @@ func foldRepeats(all []line) (shown []line) {
 	return shown
 }
 
-// markFrequent makes the lines foldable that come often, even if they differ by a number.
+// markFrequent gives a pattern to the lines that occur often, so that foldRepeats can fold them. Lines that differ only in a number get the
+// same pattern.
 func (l lines) markFrequent() {
 	patterns := repeats.Patterns(l, func(one line) string { return one.Text })
 	counts := map[string]int{}

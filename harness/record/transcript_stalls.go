@@ -10,7 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
-// stallLines say when each manager's views were staler than a calm cluster allows.
+// stallLines returns the transcript lines for the stalls of all managers: the periods in which a view exceeded the steady-state staleness
+// limit.
 func (r *Record) stallLines() lines {
 	l := r.ownStallLines()
 	for _, other := range r.Others {
@@ -27,9 +28,11 @@ func (r *Record) ownStallLines() (l lines) {
 			continue
 		}
 
-		var model trouble.Stall // the last stall that was no repeat
+		// model is the last stall that is printed in full. Later stalls of about the same length are folded as its repeats.
+		var model trouble.Stall
 		for _, s := range r.viewHistory(t).stallsUntilCaughtUp() {
-			// A new view lacks every update so far. That is no stall while it may still be starting, and their age is not the view's.
+			// A new view lacks all earlier updates. That is not a stall if the view catches up within the startup bound. Even if it takes
+			// longer, the age of those updates is not printed, because they may be much older than the view.
 			isNewView := s.From == t.From
 			if isNewView && s.To <= t.From+r.StartBound(t.Cluster) {
 				continue
@@ -58,8 +61,9 @@ func (r *Record) ownStallLines() (l lines) {
 	return l
 }
 
-// stallsUntilCaughtUp returns the stalls, each extended until the view has next shown an update that it lacked. A stall also ends when the
-// steady-state limit rises, as it does while the control client is late too, but the view has not caught up then.
+// stallsUntilCaughtUp returns the view's stalls, each extended until the view next showed a missing update. The extension is needed because
+// a stall also ends when the steady-state limit rises, as it does while the control client is delayed too. Printing "view caught up" at
+// that time would be false.
 func (v viewHistory) stallsUntilCaughtUp() (stalls []trouble.Stall) {
 	for _, s := range v.stalls {
 		if !s.Dropped {

@@ -6,14 +6,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 )
 
-// StartTrial records that the run is a trial, or one of the healthy runs before it.
+// StartTrial records that the run is a trial, a short run in which a single request goes wrong, or one of the fault-free runs that precede
+// the trials.
 func (r *Recorder) StartTrial(t trial.Record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.run.Trial = &t
 }
 
-// UpdateTrial calls change with [Run.Trial], unless the run is no trial or the record is finished. Copies of the record stay as they are.
+// UpdateTrial calls change to modify [Run.Trial]. It does nothing if the run is not a trial, or if the record is finished. Earlier copies
+// of the record are not affected.
 func (r *Recorder) UpdateTrial(change func(*trial.Record)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Who names the manager in evidence, such as "manager 1" or "replica 2".
+// Who returns the manager's name for use in verdicts, such as "manager 1" or "replica 2".
 func (r *Record) Who() string {
 	if r.Replica {
 		return fmt.Sprint("replica ", r.Manager)
@@ -19,31 +19,32 @@ type Deed struct {
 	Cluster string
 	// At is the earliest instant at which the replica may have sent the request, and Done is when the server answered.
 	At, Done time.Duration
-	Did      string // such as Changed
+	Did      string // the kind of write, such as Changed
 	Object   string // such as "ConfigMap default/limit"
 	// Foreign means that the change does not count as the replica's work: another client made it, or any replica may make it.
 	Foreign bool
 	// Resource and Name, such as "configmaps" and "default/limit", identify the object.
 	Resource, Name string
-	// UID, Owner and Content describe the object after the change, if the answer had it. Owner is the UID of its first owner. Two objects
-	// have the same Content if they differ only in name, metadata and status.
+	// UID, Owner and Content describe the object after the change, if the API server's response included it. Owner is the UID in its first
+	// owner reference. Content is a hash that is equal for objects that differ only in name, metadata and status.
 	UID, Owner string
 	Content    uint64
-	// Partial means that the answer lacked Content and Status. It had only metadata or, if UID is empty, a subresource such as scale.
+	// Partial means that Content and Status are unknown, because the response had only the object's metadata or, if UID is empty, a
+	// subresource such as scale.
 	Partial bool
 	// Metadata is a hash of the object's labels and annotations.
 	Metadata uint64
 	// Status has the object's phase and conditions, such as "phase Running, Ready, not Synced (Timeout)".
 	Status string
-	// Finalizers are separated by spaces. Terminating means that the object has been deleted.
+	// Finalizers lists the object's finalizers, separated by spaces. Terminating means that the object is marked for deletion.
 	Finalizers  string
 	Terminating bool
-	// Checked means that the request required a certain version of the object.
+	// Checked means that the write was conditional on a certain version of the object.
 	Checked bool
-	// Step is the position of a replica's change in a reconcile. It counts the replicas' changes of an object and its descendants since
-	// another client last wrote that object. Zero: no other client has.
+	// Step is the position of this write within a reconcile. It counts the replicas' writes to an object and its descendants since another
+	// client last wrote that object. It is zero if no other client has written the object.
 	Step int
-	// Undoes is a field, such as "spec.replicas", that the change has set back after another replica had changed it.
+	// Undoes names a field, such as "spec.replicas", that this write set back to an earlier value after another replica had changed it.
 	Undoes string
 }
 
@@ -54,7 +55,8 @@ const (
 	Deleted    = "deleted"
 	DeletedAll = "deleted all"
 	Found      = "found" // no change: the object existed at the end of the run
-	// Annotated means that the harness has made the controller look at a stuck object. The deed describes the object a moment later.
+	// Annotated means that the harness annotated a stuck object, to make the controller reconcile it. The Deed describes the object shortly
+	// afterwards.
 	Annotated = "annotated"
 )
 
