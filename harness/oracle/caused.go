@@ -8,16 +8,20 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// The harness decides how often a manager is probed and how many updates it gets, so the traffic that these cause is added to its budget.
+// The harness decides how often it probes a manager and how many updates it writes. The manager is not to blame for the etcd traffic that
+// this causes, so this file estimates that traffic, and the gentleness check adds it to the manager's budget.
 
-// maxPerUpdate is how much traffic of a kind one update can explain. A busy loop sends more.
+// maxPerUpdate is the largest number of dials or requests that can be attributed to one update. The cap keeps updates from excusing a busy
+// loop.
 const maxPerUpdate = 8
 
-// causedTraffic returns, for each second, how much of what was sent is explained by the harness's prompts and updates.
+// causedTraffic returns, for each second, how much of the manager's traffic can be attributed to the harness's queries and updates. sent is
+// the total for each second.
 func (t *tenure) causedTraffic(what trafficKind, sent []int) []int {
 	caused := make([]int, len(sent))
 	copy(caused, t.perSecond(t.Prompted, what))
-	if what.Sending == record.Watches { // their budget has one for each update
+	// The budget for watches already allows one new watch per update, so updates must not be counted again.
+	if what.Sending == record.Watches {
 		return caused
 	}
 	own := make([]int, len(sent))
@@ -26,7 +30,8 @@ func (t *tenure) causedTraffic(what trafficKind, sent []int) []int {
 	}
 	updates := t.updatesPerSecond(len(sent))
 	cost := t.updateCost(own, updates)
-	// Each update explains its cost once. The manager may get to it late: within T, or after a fault, when it catches up.
+	// Each update earns a credit of cost, which the manager's traffic uses up, oldest first. The manager may react to an update late, so a
+	// credit stays valid for one failover bound. No credit expires during a fault or a recovery, while the manager may be catching up.
 	credit, oldest, keep := make([]float64, len(sent)), 0, int(t.Bounds().Regain(1)/time.Second)
 	for s := range sent {
 		credit[s] = cost * float64(updates[s])
@@ -47,8 +52,8 @@ func (t *tenure) causedTraffic(what trafficKind, sent []int) []int {
 	return caused
 }
 
-// updateCost returns how much traffic an update may cause: twice what the manager sends per update in a typical second without a fault. So
-// a manager that keeps its connections gets no dials for updates, and its retries stand out as before.
+// updateCost returns how much traffic can be attributed to one update: twice the median that the manager sent per update in the seconds
+// without a fault, up to maxPerUpdate. For example, a manager that normally does not dial after an update gets no extra dials.
 func (t *tenure) updateCost(sent, updates []int) float64 {
 	var ratios []float64
 	for s, n := range updates {

@@ -18,7 +18,7 @@ import (
 //  1. record.Record.Deadline is when the manager's time to start or recover ends. Each new outage postpones it, without limit.
 //  2. recoveryDeadline is Deadline, capped at one startup time or recovery period after the wait began. Most waits count from it.
 //  3. updateDeadline ends the wait for the view to show an update. It is Deadline, capped at maxPostponements failover bounds after
-//     recoveryDeadline, plus the time to deliver an update.
+//     recoveryDeadline, plus a load interval and the steady-state staleness limit.
 //
 // The last two apply afterwards, while the run waits to see whether a recovery lasts; see lasting.go:
 //
@@ -59,7 +59,8 @@ func (t *tenure) updateDeadline(w evidence.Wait) time.Duration {
 	if !probes.ViewFails(t.Record) {
 		margin = t.CalmAt(t.cluster, t.End) + t.Timing.Load
 	}
-	if !t.Timing.Virtual() { // a control read that is still in flight may yet reveal an outage
+	// In real time, a control read that is still in flight may yet reveal an outage, so wait until that read has ended.
+	if !t.Timing.Virtual() {
 		margin = max(margin, trouble.ControlTimeout(t.Timing))
 	}
 	deadline := t.Deadline(t.cluster, w.From)
@@ -75,7 +76,8 @@ func (t *tenure) updateDeadline(w evidence.Wait) time.Duration {
 	return deadline + margin
 }
 
-// derivedDeadline returns the deadline of a recovery without the user's limit.
+// derivedDeadline returns when the failover bound of the recovery r ends. If r has a user limit, it uses the default bound instead.
+// Otherwise it uses r.Limit, which outages may have extended, but at most maxPostponements default bounds.
 func (t *tenure) derivedDeadline(r trouble.Recovery) time.Duration {
 	if r.Bound == record.Promised {
 		return r.From + trouble.WithoutUserLimit(t.Timing).Regain(1)
@@ -83,14 +85,16 @@ func (t *tenure) derivedDeadline(r trouble.Recovery) time.Duration {
 	return r.From + min(r.Limit, maxPostponements*t.Bounds().Regain(1))
 }
 
-// holdLimit returns when a run stops following a view that keeps stalling.
+// holdLimit returns when the run stops waiting for a view that keeps stalling. In virtual time, there is normally no limit until a stall
+// has ended after the cutoff, and then the wait ends at once.
 func (t *tenure) holdLimit(r trouble.Recovery, w evidence.Wait) time.Duration {
 	overtime := t.Bounds().Overtime()
 	deadline := max(t.derivedDeadline(r), min(r.From+r.Limit, t.recoveryDeadline(w)))
 	cutoff := cmp.Or(w.Until, deadline+overtime)
 
 	switch {
-	case t.inOutage(): // unless the control client is only reconnecting, no view can recover
+	// No view can recover during an outage. Wait only long enough to see whether the control client was merely reconnecting.
+	case t.inOutage():
 		return w.From + trouble.ControlTimeout(t.Timing)
 	case r.Tolerated && !t.Timing.Virtual():
 		return w.From

@@ -29,17 +29,17 @@ var rejectionPatterns = []rejectionPattern{
 var transientError = regexp.MustCompile(
 	`(?i)unavailable|deadline.?exceeded|cancell?ed|timed out|no leader|leader changed|too many requests`)
 
-// etcdError matches the fixed words of an error of etcd.
+// etcdError extracts the constant part of an etcd error message, without any names or numbers that follow it.
 var etcdError = regexp.MustCompile(`etcdserver: (?:mvcc: )?([a-z]+(?: [a-z]+)*)|(no leader)`)
 
-// firstError is the error that started a manager's trouble.
+// firstError is the error that probably set off a manager's failure.
 type firstError struct {
-	text string // with its instant; empty if there was no error
-	kind string // for [record.Verdict.Trigger]; empty if the error is not one of etcd
+	text string // the error and its time; empty if there was no error
+	kind string // for [record.Verdict.Trigger]; empty if the error did not come from etcd
 }
 
-// firstError returns the error that started a manager's trouble between two instants. It prefers the first refusal, even if a program only
-// printed it, and falls back to the view's first error.
+// firstError returns the error between since and at that probably set off a failure. It prefers an error that matches rejectionPatterns and
+// is not transient, whether the view showed it or the program only printed it. Otherwise it returns the view's first error.
 func (m *manager) firstError(cluster string, since, at time.Duration) (first firstError) {
 	type line struct {
 		at   time.Duration

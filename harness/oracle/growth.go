@@ -12,18 +12,20 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// growth returns a violation if leases piled up, and one for each key whose old values did.
+// growth returns a violation if the manager accumulated unused leases, and one for each key of which it accumulated old values.
 func (t *tenure) growth() (wrong []violation) {
 	log := t.DeliveryLog(t.cluster)
 	if log == nil {
 		return nil
 	}
 	calm := func(at time.Duration) bool {
-		// A program's first tenure begins only once it can be judged, which a pile may have brought about.
+		// A program's first tenure begins only once the harness can judge it, and the accumulating leases may be what made that possible.
+		// The time before the first tenure therefore counts too.
 		hasBegun := t.From <= at || t.From == t.Tenures[0].From
 		return hasBegun && at <= t.To && !t.disrupted.Contains(at)
 	}
-	// The number of leases levels off after one TTL, so the rule is about how many there are, and not about a rise.
+	// Unused leases expire, so even a leak levels off after one TTL. The rule therefore limits how many are alive at once, and not how fast
+	// their number grows.
 	if pile := log.LeasePile(calm); pile != nil {
 		last := pile[len(pile)-1]
 		wrong = append(wrong, violation{rule: rule.GrowingLeases, cluster: t.cluster, at: last.From, text: fmt.Sprintf(
@@ -40,12 +42,14 @@ func (t *tenure) growth() (wrong []violation) {
 	return wrong
 }
 
-// minOldValues is how many old values of a key are a pile.
+// minOldValues is how many old values of one key a program must list, besides the current value, before that counts as a leak.
 const minOldValues = 4
 
-// oldValues returns the longest list of a key's values that a reload has cleared, and the list after it. A list that only grows may be an
-// audit log, and one that drops values without a reload is a bounded history. But if a reload alone clears it, the program shows one
-// state of etcd in two ways, and so contradicts itself.
+// oldValues detects a program that keeps the old values of a key by mistake. It returns the longest list of values that a probe showed
+// before the program reloaded the key, and the list afterwards.
+//
+// Listing old values is not always a bug. A list that only grows may be an audit log, and a list that sheds values without a reload is a
+// bounded history. But if only a reload clears the list, the program's output depends on whether it watched or read the key.
 func (t *tenure) oldValues(log *delivery.Log, key string) (before, after delivery.Listing, ok bool) {
 	all, began := log.Listings[key], time.Duration(0)
 	for i := 1; i < len(all); i++ {
@@ -56,7 +60,7 @@ func (t *tenure) oldValues(log *delivery.Log, key string) (before, after deliver
 		switch {
 		case a.From < t.From || b.To > t.To:
 		case a.Count < 2 || b.Count == 0 || b.Oldest <= a.Oldest:
-		case t.deletedDuring(key, span{From: began, To: b.To}): // a history may end with its key
+		case t.deletedDuring(key, span{From: began, To: b.To}): // deleting a key may rightly clear its history
 		case b.Oldest < a.Newest || !reloaded(log, key, span{From: a.From - t.Bounds().Usual(), To: b.To}):
 			return before, after, false
 		case a.Count > max(minOldValues, before.Count, b.Count):
@@ -74,7 +78,7 @@ func (t *tenure) deletedDuring(key string, s span) bool {
 	})
 }
 
-// reloaded reports whether a client both read a key and began to watch it within a period.
+// reloaded reports whether the manager both read the key and began to watch it during the span.
 func reloaded(log *delivery.Log, key string, s span) bool {
 	read := func(u delivery.Update) bool {
 		return u.Source == delivery.Read && u.Has(key) && between(u.At, s.From, s.To)

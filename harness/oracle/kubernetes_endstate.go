@@ -13,18 +13,20 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// EndState requires that a Kubernetes controller harms no object. Compared with what it does for other objects, it:
+// EndState requires that faults do not make a Kubernetes controller damage its objects. The check learns what is normal from how the
+// controller treats comparable objects. A parent is an object for which the controller creates other objects, its children. The controller
+// must not:
 //
-//   - gives no parent more identical children,
-//   - deletes no object that another client has adopted,
-//   - leaves no parent without one of its children, or with a status that says it has failed,
-//   - forgets no finalizer.
+//   - create more identical children for one parent than for the others,
+//   - delete an object that another client has adopted,
+//   - leave a parent without one of its children, or with a status that reports a failure,
+//   - fail to remove a finalizer.
 //
-// And a replica that has lost its lease does not undo a write of the new leader.
+// In addition, a replica that has lost its lease must not undo a write of the new leader.
 type EndState struct{}
 
-// judge judges all replicas together. It returns a verdict for each kind of harm that it found or could not look for, failures first.
-// Harm to different kinds of parent gets separate verdicts.
+// judge judges all replicas together. It returns a verdict for each kind of damage that it found or could not look for, with the failures
+// first. Each kind of parent object gets a separate verdict.
 func (o EndState) judge(m *manager) []record.Verdict {
 	var failures, skips []record.Verdict
 	var checked []string
@@ -71,8 +73,8 @@ func (o EndState) judge(m *manager) []record.Verdict {
 	return append(failures, skips...)
 }
 
-// revertingWrites returns the writes that have undone the leader's while their replica worked without the lease. Such a write counts even
-// if it may have been sent in time.
+// revertingWrites returns the writes with which a former leader undid a write of the new leader. Such a write counts even if the former
+// leader may have sent it while it still held the lease.
 func revertingWrites(managers []*manager) (harm []objects.Violation) {
 	for _, l := range lateWrites(managers, ownerships(managers)) {
 		for _, d := range l.writer.Deeds {
@@ -91,14 +93,14 @@ func revertingWrites(managers []*manager) (harm []objects.Violation) {
 }
 
 const (
-	// quietTime is how long a controller must do nothing new to count as finished.
+	// quietTime is how long a controller must do nothing new before the harness assumes that it has finished.
 	quietTime = 5 * time.Second
-	// warmUpTimeout is how long it may take to show how it treats its objects without a fault.
+	// warmUpTimeout is the longest time for which the harness observes the controller's normal behaviour before the first fault.
 	warmUpTimeout = 30 * time.Second
 )
 
-// needs waits for a baseline before the first fault. After the last one, it waits for parents to compare a suspect with, and then for
-// the controller to work off its backlog.
+// needs implements [needer]. Before the first fault, it waits until the controller has shown its normal behaviour. After the last fault, it
+// waits for newer parent objects with which to compare any parent that may be damaged, and then for the controller to finish its backlog.
 func (o EndState) needs(m *manager, w evidence.Wait) []evidence.Need {
 	switch {
 	case !o.applies(m):

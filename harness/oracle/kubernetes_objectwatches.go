@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// judgeObjectWatches returns the verdict on a Kubernetes controller's watches. If ok is false, its view is judged instead.
+// judgeObjectWatches judges whether a Kubernetes controller replaced its dead watches on the API server. ok is false if it has no verdict,
+// in which case the caller judges the view as usual.
 func (o Freshness) judgeObjectWatches(m *manager) (v record.Verdict, ok bool) {
 	if len(m.ObjectWatches) == 0 {
 		return v, false
@@ -34,7 +35,8 @@ func (m *manager) isStrandedBy(f record.Fault) bool {
 	return f.Scope.Strands && f.Scope.Manager == m.Manager
 }
 
-// deadWatches returns a violation for each watch that a leader did not replace in time, while it kept a dead connection open.
+// deadWatches returns a violation for each watch whose connection to the API server went silent, and that the leading replica did not
+// replace in time.
 func (m *manager) deadWatches() (wrong []violation) {
 	resource := func(w record.Watch) string { name, _, _ := strings.Cut(w.Key, " "); return name }
 	for _, f := range m.Faults {
@@ -60,7 +62,8 @@ func (m *manager) deadWatches() (wrong []violation) {
 	return wrong
 }
 
-// A replica may open the same watch maxWatches times within watchWindow. client-go pauses for at least 0.8 s between two attempts.
+// A replica may open the same watch at most maxWatches times within watchWindow. That is generous, since client-go pauses for at least 0.8
+// s between two attempts.
 const (
 	maxWatches  = 50
 	watchWindow = 10 * time.Second

@@ -16,8 +16,8 @@ import (
 // maxObjectFlags limits how many --any-replica flags the evidence suggests.
 const maxObjectFlags = 5
 
-// lateWriteViolations returns a violation for each period in which a replica of a Kubernetes controller changed objects although another
-// one had taken the lease, or its own had run out.
+// lateWriteViolations returns a violation for each period in which a replica of a Kubernetes controller changed objects after another
+// replica had taken the lease, or after its own lease had ended.
 func lateWriteViolations(managers []*manager, all []*ownership) (wrong []violation) {
 	for _, l := range lateWrites(managers, all) {
 		wrong = append(wrong, l.violation())
@@ -25,12 +25,14 @@ func lateWriteViolations(managers []*manager, all []*ownership) (wrong []violati
 	return wrong
 }
 
-// lateWrites returns the replicas' writes without the lease, grouped by the lease that they have ignored.
+// lateWrites returns the writes that replicas made without holding the lease, grouped by the replica and by the takeover or expiry that the
+// writes followed.
 func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
 	return lateAmong(managers, all, func(m *manager) []record.Deed { return m.Deeds })
 }
 
-// lateConflictsNote describes a former leader's attempts to write without the lease, which lost a conflict; "" if there were none.
+// lateConflictsNote describes the writes that a former leader attempted without the lease, and that failed only because of a conflict. It
+// returns "" if there were none.
 func lateConflictsNote(managers []*manager, all []*ownership) string {
 	var latest lateWriteGroup
 	attempts := map[*manager]int{}
@@ -52,10 +54,10 @@ func lateConflictsNote(managers []*manager, all []*ownership) string {
 		latest.writer.Who(), last.Object, latest.text, format.Plural(attempts[latest.writer], "attempt", "attempts"))
 }
 
-// lateAmong is [lateWrites] for any list of each replica's writes.
+// lateAmong is like [lateWrites], but examines the writes that writesOf returns for each replica.
 func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []record.Deed) (found []lateWriteGroup) {
 	var keys []string
-	grants := map[string][]*ownership{} // by key, in the order in which they began
+	grants := map[string][]*ownership{} // the claims to each Lease object, in chronological order
 	for _, o := range all {
 		if o.Granted && grants[o.Key] == nil {
 			keys = append(keys, o.Key)
@@ -70,7 +72,8 @@ func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []
 		slices.SortStableFunc(writes, func(a, b record.Deed) int { return cmp.Compare(a.At, b.At) })
 		for _, d := range writes {
 			now, first := lateWriteGroup{}, true
-			for _, key := range keys { // with several leases, any of the object's may cover the work
+			// Several Lease objects may entitle the replica to this write. Use the one by which the write was least late.
+			for _, key := range keys {
 				if l := m.lateWrite(grants[key], d); shards.covers(key, d) && (first || l.delay < now.delay) {
 					now, first = l, false
 				}
@@ -93,15 +96,15 @@ func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []
 // runningAt reports whether the manager had not been closed by an instant.
 func (m *manager) runningAt(at time.Duration) bool { return m.ManagerClose < 0 || at <= m.ManagerClose }
 
-// noWorkReason returns why the run cannot show whether a replica keeps working after losing its lease: no replica had work after the
-// takeover. It returns "" if there was work, or no takeover.
+// noWorkReason returns an explanation if no replica wrote anything after the lease changed hands. Such a run cannot show whether a replica
+// keeps working after it loses the lease. It returns "" if a replica did write, or if there was no takeover.
 func noWorkReason(managers []*manager, all []*ownership) string {
 	var taken *ownership
 	first := map[string]*ownership{} // by key
 	for _, o := range all {
 		switch {
 		case !o.Granted:
-			return "" // the program reports when it works
+			return "" // the manager reports its claims itself, so no writes are needed
 		case first[o.Key] == nil:
 			first[o.Key] = o
 		case taken == nil && o.owner != first[o.Key].owner:
@@ -118,17 +121,18 @@ func noWorkReason(managers []*manager, all []*ownership) string {
 		record.Stamp(taken.From))
 }
 
-// lateWriteGroup describes writes that came too late.
+// lateWriteGroup is a series of writes that one replica made without the lease. delay is how late the last of them was.
 type lateWriteGroup struct {
 	writer *manager
-	since  *ownership // the lease that another replica had taken, or the writer's expired lease
-	own    *ownership // the writer's last lease; nil if it has never led
+	since  *ownership // the claim of the replica that took over, or else the writer's own claim that had ended
+	own    *ownership // the writer's last claim; nil if the writer has never led
 	delay  time.Duration
 	text   string
 	writes []record.Deed
 }
 
-// lateWrite returns how late a replica's write was, given who held the lease.
+// lateWrite returns how long after losing the lease the replica made the write d. grants are the claims to one Lease object. The delay is
+// zero or negative if the replica still held the lease.
 func (m *manager) lateWrite(grants []*ownership, d record.Deed) lateWriteGroup {
 	var own, other *ownership
 	for _, o := range grants {
@@ -140,7 +144,8 @@ func (m *manager) lateWrite(grants []*ownership, d record.Deed) lateWriteGroup {
 			other = o
 		}
 	}
-	ended := time.Duration(0) // a replica leads until its lease expires, even if another took it earlier
+	// A replica may act as the leader until its own lease expires, even if another replica took the Lease object earlier.
+	ended := time.Duration(0)
 	if own != nil {
 		ended = own.to
 	}
@@ -160,8 +165,9 @@ func (m *manager) lateWrite(grants []*ownership, d record.Deed) lateWriteGroup {
 // released reports whether a replica gave its Lease object up before it expired.
 func (o *ownership) released() bool { return 0 <= o.To && o.To <= o.Until }
 
-// writerWasPaused reports whether the writer was paused during its last lease, and stopped in time for client-go's election. That gives up
-// RenewDeadline after it wakes up, and requires it to be shorter than the lease.
+// writerWasPaused reports whether a fault suspended the writer before its lease ended, and the late writes stopped within one lease
+// duration after it resumed. client-go's leader election behaves that way: it steps down only RenewDeadline after resuming, and
+// RenewDeadline is always shorter than the lease duration.
 func (l lateWriteGroup) writerWasPaused() bool {
 	m := l.writer
 	return l.own != nil && !l.own.released() && slices.ContainsFunc(m.Faults, func(f record.Fault) bool {

@@ -2,13 +2,14 @@ package oracle
 
 import "github.com/stormwatch/stormwatch/harness/internal/model/check"
 
-// optional is a check that only some runs have a verdict of.
+// An optional check applies only to some runs. In other runs it produces no verdict at all, not even a skipped one.
 type optional interface{ applies(*manager) bool }
 
-// isJudgedBy reports whether the run has a verdict of a check. A trial is too short for any check but its own.
+// isJudgedBy reports whether the run gets a verdict from the check o. A trial gets one only from [Recovery], because it is too short for
+// the other checks.
 func (m *manager) isJudgedBy(o Oracle) bool {
 	if m.Trial != nil {
-		return o == Recovery{} && m.Trial.Job == nil // a job is judged by its exit
+		return o == Recovery{} && m.Trial.Job == nil // a job is judged separately, when it exits
 	}
 	return m.hasEvidenceFor(o)
 }
@@ -18,7 +19,8 @@ func (m *manager) hasEvidenceFor(o Oracle) bool {
 	return !isOptional || one.applies(m)
 }
 
-// The checks of controllers and of trials begin here, so that no other run enters their files.
+// The Name and applies methods of EndState and Recovery are here because every run calls them. This way, a run to which those checks do not
+// apply executes no code in kubernetes_endstate.go or trials.go.
 
 // Name is "end state".
 func (EndState) Name() string { return check.EndState }

@@ -10,12 +10,12 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// overwrites returns a violation for each lost update: the manager wrote back the newest value that it knew, without a comparison, and the
-// workload had changed the key meanwhile. These are no lost updates:
+// overwrites returns a violation for each lost update: the manager wrote back the newest value of a key that it knew, without a comparison,
+// although the workload had changed the key meanwhile. These cases do not count:
 //
-//   - It had received a newer value, so it chose the old one.
-//   - It keeps putting a value that it read once, as the owner of a key does.
-//   - It takes locks. They may protect the key from every writer but the workload, which takes none.
+//   - The manager had already received a newer value, so it chose the old one on purpose.
+//   - The manager keeps putting a value that it read once, as the owner of a key does.
+//   - The manager takes locks. Those may protect the key from every real writer, but the workload does not take them.
 func (t *tenure) overwrites() (wrong []violation) {
 	log := t.DeliveryLog(t.cluster)
 	if log == nil || len(log.Locks) > 0 {
@@ -46,7 +46,8 @@ func (t *tenure) overwrites() (wrong []violation) {
 	return wrong
 }
 
-// editedKeys returns the keys in which three puts in a row were each based on another value.
+// editedKeys returns the keys that the manager updates by read-modify-write. It recognizes them by three consecutive puts that were each
+// based on a different value than the put before.
 func editedKeys(puts []delivery.WriteBack) map[string]bool {
 	edited, last, streak := map[string]bool{}, map[string]string{}, map[string]int{}
 	for _, put := range puts {
@@ -59,8 +60,8 @@ func editedKeys(puts []delivery.WriteBack) map[string]bool {
 	return edited
 }
 
-// commitsSinceBase returns the commits of a key that came before a put, from the one that the put is based on. It returns none if a
-// restore came after that one, since revisions cannot be compared then.
+// commitsSinceBase returns the commits of the key that preceded a put, starting with the commit whose value the put was based on. It
+// returns nil if the cluster was restored after that commit, because revisions cannot be compared across a restore.
 func (t *tenure) commitsSinceBase(put delivery.WriteBack) (since []record.Commit) {
 	history := t.History(t.cluster, put.Sent)
 	for _, c := range t.Commits {

@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// contenders returns the first tenure of the cluster for each other contender for the lock. A standby that takes over may do what the
-// holder did before it.
+// contenders returns, for each other instance that competes for the same lock, its first tenure of this cluster. The checks use their
+// behaviour as a baseline, because a standby that takes over may do whatever the previous holder did.
 func (t *tenure) contenders() (others []*tenure) {
 	for _, m := range t.all {
 		i := slices.IndexFunc(m.tenures, func(other *tenure) bool { return other.cluster == t.cluster })
@@ -30,7 +30,8 @@ func checkUnlockedWork(managers []*manager) (wrong []violation) {
 	turns := managers[0].Turns()
 	for _, m := range managers {
 		holding := m.holderSpans(turns)
-		// A tenure leaves out the time in which the program was suspended, and the moment after it in which earlier output may arrive.
+		// Only work within a tenure counts. That excludes the time in which the program was suspended, and the moment afterwards in which
+		// its earlier output may still arrive.
 		for _, t := range m.tenures {
 			if t.cluster != m.Lock.Cluster {
 				continue
@@ -51,7 +52,8 @@ func checkUnlockedWork(managers []*manager) (wrong []violation) {
 	return wrong
 }
 
-// holderSpans returns when the manager may act as the holder of the lock. The harness sees each change a little late.
+// holderSpans returns the periods in which the manager may act as the holder of the lock. They are slightly longer than its real turns,
+// because the harness sees each change of the holder a little late.
 func (m *manager) holderSpans(turns []record.Turn) spans {
 	b, lock := m.Bounds(), m.Lock
 	held := append(m.leaderless(lock.Cluster), span{To: lock.From + b.Calm()})
@@ -63,12 +65,14 @@ func (m *manager) holderSpans(turns []record.Turn) spans {
 		if slices.ContainsFunc(m.Taken, func(k record.Taken) bool {
 			return k.Cluster == lock.Cluster && k.Key == t.Key && between(k.At, t.From, to)
 		}) {
-			to += max(b.Told(), b.Timing.LeaseTTL) // it learns of the loss at its next renewal
+			// A fault deleted the key, and the holder finds that out only at its next renewal or when its lease would expire.
+			to += max(b.Told(), b.Timing.LeaseTTL)
 		}
 		held = append(held, span{From: t.From - b.Calm(), To: to})
 	}
 	if log := m.DeliveryLog(lock.Cluster); log != nil {
-		for _, put := range log.LockPuts { // a short turn may fall between two looks at the keys
+		// The harness polls the lock's keys, and can miss a short turn. So each put of a lock key also counts as a turn.
+		for _, put := range log.LockPuts {
 			if (delivery.Range{Key: lock.Key, End: lock.End}).Has(put.Key) {
 				held = append(held, span{From: put.At - b.Calm(), To: put.At + b.Calm()})
 			}
@@ -80,7 +84,8 @@ func (m *manager) holderSpans(turns []record.Turn) spans {
 // unlockedViolation returns the violation for work that the manager did in one period without the lock.
 func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) violation {
 	first, last := work[0], work[len(work)-1]
-	own, other := record.Turn{From: -1}, record.Turn{From: -1} // its last turn, and the first of another instance since then
+	// own is the manager's last turn before this work. other is the first turn of the instance that held the lock most recently after that.
+	own, other := record.Turn{From: -1}, record.Turn{From: -1}
 	holder := 0
 	for _, t := range turns {
 		if t.From <= last.From && last.From <= m.Ended(t.To) {
@@ -133,7 +138,8 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 	}
 }
 
-// unleasedLockKey returns a key of the lock that existed at an instant, and whose lease the manager had removed; empty if there is none.
+// unleasedLockKey returns a lock key that existed at the given time, and that the manager had detached from its lease. It returns "" if
+// there is none.
 func (m *manager) unleasedLockKey(at time.Duration) string {
 	log := m.DeliveryLog(m.Lock.Cluster)
 	for _, h := range m.Holdings {
@@ -147,8 +153,8 @@ func (m *manager) unleasedLockKey(at time.Duration) string {
 	return ""
 }
 
-// silentAsStandby reports whether the manager has had a key in the lock's queue, and lost it before it first worked. Then its work is not
-// something that it does as a standby.
+// silentAsStandby reports whether the manager had a key in the lock's queue, and lost it, before it did any work. That proves that the
+// manager does not do this work while it merely waits for the lock, so the user's --works or --leads is not to blame.
 func (m *manager) silentAsStandby(firstWork time.Duration) bool {
 	return m.Work[0].From == firstWork && slices.ContainsFunc(m.Holdings, func(h record.Holding) bool {
 		return h.Cluster == m.Lock.Cluster && between(h.To, 0, firstWork) && slices.ContainsFunc(m.Leases, func(l record.Lease) bool {

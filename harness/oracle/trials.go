@@ -12,9 +12,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Recovery judges a trial, and is the only check that does. After the trial's fault, the client must get back to what it had in healthy
-// runs, for a second: updates of each range, its leased keys and their renewals, its regular writes, a current probe or view, and its
-// leaders. It must then have no more watches or renewed leases than it had there. A delayed write must not harm its rival's keys.
+// Recovery is the only check of a trial, a short run in which a single request goes wrong. After that fault, the manager must return to the
+// behaviour that it showed in fault-free runs, and keep it up for a second. That covers receiving updates of each key range, keeping and
+// renewing its leased keys, its regular writes, a current probe or view, and having its leaders.
+//
+// The manager must then have no more watches or renewed leases than in the fault-free runs. In addition, a write that the fault delayed
+// must not damage the keys of another instance.
 type Recovery struct{}
 
 // judge returns the verdict on all managers.
@@ -60,10 +63,11 @@ func (o Recovery) verdict(m *manager) record.Verdict {
 	return v
 }
 
-// implies reports whether one gap makes it needless to name a later one.
+// implies reports whether the gaps a and b concern the same named item, such as a key, so that the verdict needs to mention only a.
 func implies(a, b trial.Gap) bool { return a.Name == b.Name && a.Name != "" }
 
-// needs waits until the client has recovered. A recovery that begins just in time gets the second that it takes to count.
+// needs implements [needer]. It keeps the trial going until the manager has recovered or its limit has expired. A recovery counts only once
+// it has lasted for trial.Hold, so one that begins just before the limit gets that much more time.
 func (Recovery) needs(m *manager, _ evidence.Wait) []evidence.Need {
 	t := m.Trial
 	if t == nil || t.From == 0 || t.Harm+t.Untested != "" {
