@@ -12,16 +12,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// printLock names a program's lock.
+// printLock prints which lock a program was seen to take, if a run has found one.
 func printLock(out io.Writer, results []*harness.Result) {
 	if v, ok := verdictByRule(results, rule.LockFound); ok {
 		fmt.Fprintln(out, v.Evidence)
 	}
 }
 
-// printUnchecked prints a line for each kind of thing that the runs did not test, and one with the flags that would test more of a program.
+// printUnchecked prints a "not tested" line for each check that the runs did not exercise. It then suggests flags that would test more of
+// the program p, which may be nil.
 func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result) {
-	printed := map[string]bool{} // by check, since the names of keys may differ from run to run
+	// Lines are deduplicated by check and not by text, because the names of keys may differ from run to run.
+	printed := map[string]bool{}
 	for _, r := range results {
 		for _, v := range r.Verdicts {
 			kind := v.Oracle
@@ -31,7 +33,8 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 				kind = programs.BypassMessage
 			case v.Finding == rule.LeftOut:
 				kind = v.Evidence
-			case v.Cluster != "": // it is about this run, not about the client
+			// A verdict that names a cluster applies only to this scenario, so its line names the scenario.
+			case v.Cluster != "":
 				kind = r.Scenario + " " + v.Cluster + " " + v.Oracle
 				line = "in " + r.Scenario + ", " + line
 			}
@@ -53,7 +56,7 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 	}
 }
 
-// verdictByRule returns the first verdict with a rule.
+// verdictByRule returns the first verdict in results whose Rule is name.
 func verdictByRule(results []*harness.Result, name string) (record.Verdict, bool) {
 	for _, r := range results {
 		for _, v := range r.Verdicts {

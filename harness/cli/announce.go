@@ -15,10 +15,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
-// A command prints what it tests before it starts, unless the command line says so already. Otherwise a Go manager could pass in
-// place of the user's program, and a file from someone else could run commands unnoticed.
+// The functions in this file print what a command is about to test, unless the command line makes that obvious. Without these lines, a user
+// could mistake a Go manager's pass for a pass of their own program, or run commands from someone else's file without noticing.
 
-// announceFallback prints that a manager of the catalogue is tested for lack of a program, and why.
+// announceFallback prints which Go manager is tested, and why, if the user has chosen neither a program nor a manager.
 func (f *clientFlags) announceFallback(cmd *cobra.Command, client runner.Client) {
 	if client.Program != nil || cmd.Flags().Changed("manager") {
 		return
@@ -68,17 +68,18 @@ func announceProject(out io.Writer, p *config.Program) {
 	fmt.Fprintln(out, "webhooks are not tested")
 }
 
-// announceSaved prints the client that a schedule or a soak has chosen.
+// announceSaved prints which client will run because a saved file names it. source describes that file: a schedule or soak.json.
 func announceSaved(out io.Writer, source string, client runner.Client) {
 	switch {
 	case client.Program == nil:
 		fmt.Fprintf(out, "testing the Go manager %s, which %s names\n", client.Name, source)
-	case !client.HasFile(): // a saved file runs only with --file
+	// A program from a YAML file runs only if the user passes --file, so it needs no announcement.
+	case !client.HasFile():
 		fmt.Fprintf(out, "%s will run: %s\n", source, client)
 	}
 }
 
-// announceCommands prints what a program's file will run, without secrets.
+// announceCommands prints the commands in a program's YAML file, with secrets hidden.
 func announceCommands(out io.Writer, p *config.Program) {
 	fmt.Fprintf(out, "%s will run:\n", p.File)
 	secrets := p.Placeholders().Secrets()

@@ -19,13 +19,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// series is one row of the table: what is measured, where, and how often.
+// series is one row of bench's table: the measurements of one fault with one client on one engine, over many seeds.
 type series struct {
 	bench.Series
 	engine runner.Engine
 	client runner.Client
 	runs   int // how many seeds are to be measured
-	// wrongViews has the first failure of each check that found wrong data, which the times do not show.
+	// wrongViews holds the first failure of each check that found wrong data in the view. The recovery times would not reveal these
+	// failures.
 	wrongViews []wrongView
 }
 
@@ -98,8 +99,8 @@ func (b *benchmark) runsOn(e runner.Engine) int {
 	return cmp.Or(b.runs, runsInRealTime)
 }
 
-// chosenManagers returns a program's candidate, or those named by --manager. The default is all without a known bug, or all if each has
-// one.
+// chosenManagers returns the clients to measure: the user's program, if there is one, and the managers that --manager names. Without
+// either, it returns the managers that have no known bug and support the workload, or the whole catalogue if there are none.
 func (b *benchmark) chosenManagers() ([]harness.Candidate, error) {
 	var list []harness.Candidate
 	if b.client.Program != nil {

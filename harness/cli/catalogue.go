@@ -18,13 +18,14 @@ type Catalogue struct {
 	Candidates []harness.Candidate
 	// Scenarios are the scenarios that run can execute. With none, try and bench still work.
 	Scenarios []harness.Scenario
-	// Workloads are the workloads for a program started with --exec, the default first. Empty: the candidates' workloads.
+	// Workloads are the workloads for a program started with --exec. The first is the default. If empty, the candidates' workloads are
+	// used.
 	Workloads []*harness.Workload
-	// ForPrograms names the default scenarios for --exec, where runs take real time. Empty: all.
+	// ForPrograms names the scenarios that run by default with --exec, where runs take real time. If empty, all scenarios run.
 	ForPrograms []string
-	// ForControllers names the default scenarios for --kubernetes. Empty: ForPrograms.
+	// ForControllers names the scenarios that run by default with --kubernetes. If empty, ForPrograms applies.
 	ForControllers []string
-	// ForProbes names the scenarios that join the default ones if a program has both --probe and --write.
+	// ForProbes names the scenarios that are added to the defaults if a program has both --probe and --write.
 	ForProbes []string
 
 	keys *keys.Loader
@@ -114,7 +115,8 @@ func (c Catalogue) scenario(name string) (harness.Scenario, error) {
 	return harness.Scenario{}, names.Unknown("scenario", name, all)
 }
 
-// selectScenarios finds the scenarios that a user names, each once. No name means all that need no program.
+// selectScenarios returns the scenarios with the wanted names, without duplicates. If wanted is empty, it returns all scenarios that do not
+// need a separate program.
 func (c Catalogue) selectScenarios(wanted []string) ([]harness.Scenario, error) {
 	if len(wanted) == 0 {
 		wanted = c.inProcessScenarios()
@@ -128,7 +130,7 @@ func (c Catalogue) selectScenarios(wanted []string) ([]harness.Scenario, error) 
 	return selection.Find(c.Scenarios, wanted)
 }
 
-// The manual's name for what several scenarios do, and where to go from there.
+// The manual discusses the "stale leader" so prominently that users may try it as the name of a scenario. The hint tells them what to run.
 const (
 	staleLeader     = "stale-leader"
 	staleLeaderHint = "run hung-leader-disk to test a client with one, or make one by hand: docs/stale-leader.md"
@@ -149,7 +151,7 @@ func (c Catalogue) workloads() []*harness.Workload {
 	return list
 }
 
-// checkWorkload returns an error unless a candidate can be run with the named workload. An empty name means the candidate's usual one.
+// checkWorkload returns an error unless a candidate supports the named workload. An empty name means the candidate's default workload.
 func checkWorkload(m harness.Candidate, name string) error {
 	all := workloadNames(m)
 	if name == "" || slices.Contains(all, name) {

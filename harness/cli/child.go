@@ -7,8 +7,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
-// Child carries out runs in a process that [Execute] has started for them; it then ends the process and does not return. In every other
-// process it returns at once. [Main] calls it. A test that calls [Execute] must call it first in TestMain, with the same catalogue:
+// Child is the entry point of the child processes in which [Execute] executes its runs. In such a process, Child executes the runs and
+// exits. In any other process it returns at once. [Main] calls Child. A test that calls [Execute] must call Child first in TestMain, with
+// the same catalogue:
 //
 //	func TestMain(m *testing.M) {
 //		cli.Child(catalogue)

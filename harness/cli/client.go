@@ -19,8 +19,8 @@ type clientFlags struct {
 	file         string
 	program      config.Program
 	programFlags []string // the names of the program's flags
-	knownFile    string   // what the key known names, even if the command does not use it
-	// optional is set if the command works without one client: a lab needs none, and bench then measures several.
+	knownFile    string // the file named by the YAML key "known", even if this command ignores that key
+	// optional is set for commands that do not need exactly one client. A lab can run without a client, and bench can measure several.
 	optional bool
 }
 
@@ -45,11 +45,12 @@ func (f *clientFlags) addProgram(cmd *cobra.Command) {
 	cmd.MarkFlagsMutuallyExclusive("manager", "exec")
 }
 
-// jobCommands are the commands that can test a job.
+// jobCommands are the commands that can test a job (--job), which is a program that does its work and exits.
 var jobCommands = []string{"run", "try", "replay"}
 
-// resolve returns the client that the parsed flags and the file choose. It is a program if either describes one. Each command calls it
-// once, before it uses --within, --known or --workload, which the file may set.
+// resolve returns the client that the flags and the YAML file select. The client is a program if either of them describes one, and
+// otherwise a Go manager. Each command calls resolve once, before it uses --within, --known or --workload, because the file may set those
+// flags.
 func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
 	client, err := f.client(cmd)
 	if err != nil {
@@ -93,7 +94,7 @@ func (c Catalogue) candidateFor(client runner.Client) (harness.Candidate, error)
 	return c.candidate(client.Name)
 }
 
-// managerLine returns the text for a schedule's manager line, or "" if it would span several lines.
+// managerLine returns the client as it is written on the "manager" line of a saved schedule, or "" if that text would span several lines.
 func managerLine(client runner.Client) string {
 	if text := client.String(); !strings.Contains(text, "\n") {
 		return text

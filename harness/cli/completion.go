@@ -7,9 +7,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// Shell completion.
+// This file sets up shell completion.
 
-// describeCompletion replaces the help of cobra's command completion, whose texts cannot be wrapped.
+// describeCompletion replaces the help texts of cobra's built-in completion command, because cobra's own texts cannot be wrapped.
 func describeCompletion(cmd *cobra.Command) {
 	const hint = " Add the example to your shell's startup file. bash needs the package bash-completion, and zsh needs compinit."
 	cmd.Use, cmd.Short, cmd.DisableFlagsInUseLine = "completion SHELL", "Print the script that completes commands in a shell", true
@@ -45,7 +45,8 @@ func addFlagCompletions(c Catalogue, cmd *cobra.Command) {
 		"fault": mapSlice(fault.All(), func(d fault.Description) cobra.Completion { return cobra.CompletionWithDesc(d.Name, d.About) }),
 	} {
 		if cmd.Flags().Lookup(name) != nil {
-			_ = cmd.RegisterFlagCompletionFunc(name, completeWith(list...)) // the flag exists, and has no completion yet
+			// Registration fails only if the flag is missing or already has a completion, and neither is the case here.
+			_ = cmd.RegisterFlagCompletionFunc(name, completeWith(list...))
 		}
 	}
 }

@@ -34,7 +34,8 @@ func defaultFile() string {
 
 func hasDefaultFile() bool { return defaultFile() != "" }
 
-// readFile reads the file that applies to the command, if any, says so, and sets the flags of the test from it.
+// readFile reads the YAML file that --file names, or else the current folder's stormwatch.yaml, and prints which file is used. It applies
+// the file's settings, such as within, to the flags that the user has not given. It returns nil if no file applies.
 func (f *clientFlags) readFile(cmd *cobra.Command) (*config.File, error) {
 	flags, out := cmd.Flags(), cmd.ErrOrStderr()
 	var found []string
@@ -42,7 +43,8 @@ func (f *clientFlags) readFile(cmd *cobra.Command) (*config.File, error) {
 		found = config.FilesIn(".")
 	}
 	if len(found) > 0 {
-		// These commands are run in folders from other people, and the file holds a command.
+		// Users run replay and soak --resume in folders that they got from other people. The file contains commands, so it must not be used
+		// without an explicit --file.
 		if cmd.Name() == "replay" || isResume(cmd) && (flags.Changed("exec") || flags.Changed("manager") || !f.beginsSoak(cmd)) {
 			fmt.Fprintf(out, "ignoring %s: replay and soak --resume use it only with --file %[1]s\n", found[0])
 			return nil, nil
@@ -74,7 +76,7 @@ func (f *clientFlags) readFile(cmd *cobra.Command) (*config.File, error) {
 	return file, file.SetFlags(flags)
 }
 
-// fileClient returns the program of a file, with the flags applied.
+// fileClient returns the program that a YAML file describes. Flags on the command line override the file's settings.
 func (f *clientFlags) fileClient(cmd *cobra.Command, file *config.File) (runner.Client, error) {
 	given := cmd.Flags().Changed
 	p, err := file.Program.Override(f.program, given)

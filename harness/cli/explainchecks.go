@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
-// explainedChecks are all that a verdict can name: the checks, and what a scenario can require besides.
+// explainedChecks lists every name that can appear in a verdict: the checks, and the requirements that scenarios set.
 var explainedChecks = check.Rows(check.Oracle, check.Requirement)
 
 func checkNames() []string {

@@ -21,7 +21,8 @@ const (
 	jsonObjectUsage = "write the result to this `file` as one JSON object; - means stdout"
 )
 
-// withinFlag is the value of the flag --within, the limits that override a candidate's own. The flag may be repeated.
+// withinFlag is the value of --within: the user's limits on staleness and recovery, which override a candidate's own. The flag may be
+// repeated.
 type withinFlag struct{ limits harness.Limits }
 
 // Set adds one value of the flag: "30s" is a limit for every fault, "HangDisk=30s" one for a single fault.

@@ -11,19 +11,20 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// gate is what a command with --against has found. [Execute] prints its verdict, since only the exit status decides that.
+// gate collects the summary of a command with --against, which serves as a CI gate that fails only on new problems. [Execute] prints the
+// summary, because whether the gate passed follows from the final exit status.
 type gate struct {
-	baseline string   // in words; empty if the command has none
-	notes    []string // what limits the comparison
+	baseline string // a description of the baseline; empty without --against
+	notes    []string // caveats about the comparison
 	counts   string
-	// startsOnce means that the candidate has StartsOnce, so that no run judges its Close.
+	// startsOnce is set if the candidate has StartsOnce. No run then judges the manager's Close, and the summary points that out.
 	startsOnce bool
 	details    func(markdown io.Writer) // the rest of the job summary; nil if the runs have not begun
 }
 
 var gateOutcomes = map[int]string{exitPassed: "passed", exitFailed: "FAILED", exitUsage: "could not run", exitNotJudged: "is undecided"}
 
-// describeBaseline names an old build, given the hash of its commit or its absolute path.
+// describeBaseline returns a phrase that names the baseline. id is the hash of its commit, or the absolute path of its binary.
 func describeBaseline(id string) string {
 	if filepath.IsAbs(id) {
 		return "the program " + id
@@ -31,7 +32,8 @@ func describeBaseline(id string) string {
 	return fmt.Sprintf("commit %.*s", against.ShortHash, id)
 }
 
-// printVerdict prints the last line of the output, and the job summary, which begins with it.
+// printVerdict prints whether the gate passed, as the last line of the output. It also writes the GitHub job summary, with that line as its
+// heading.
 func (g *gate) printVerdict(cmd *cobra.Command, code int) {
 	verdict := fmt.Sprintf("The gate %s against %s%s.", gateOutcomes[code], g.baseline, g.counts)
 	if code == exitNotJudged && cmd.Context().Err() != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// In a workflow of GitHub Actions a command also shows its results where people look first, without a flag:
+// Under GitHub Actions, a command also reports its results in GitHub's user interface. No flag is needed for that:
 //
 //	the error of the command ──► ::error, ::warning   ──► annotations of the workflow run
 //	its problems and table   ──► GITHUB_STEP_SUMMARY  ──► the summary of the job
@@ -35,7 +35,7 @@ type finding struct {
 
 func (f finding) Unwrap() error { return f.error }
 
-// findingOf returns the finding of a run that was skipped or not judged.
+// findingOf returns the error, with its GitHub annotation, for a run that was skipped or not judged.
 func findingOf(r *harness.Result) finding {
 	text := withRerunCommand(terminal.OutcomeText(r.Outcome)+": "+r.Cause, r.Again)
 	if r.Usage {
@@ -44,7 +44,8 @@ func findingOf(r *harness.Result) finding {
 	return finding{errNotJudged, runTitle(r), text}
 }
 
-// problemFinding returns the finding of a problem. Its title is the diagnosis or, if there is none, the worst run.
+// problemFinding returns the error, with its GitHub annotation, for a problem. The annotation's title is the diagnosis, or the name of the
+// worst run if there is no diagnosis.
 func problemFinding(p *problem) finding {
 	d := rank.Describe(p.Verdict)
 	title := d.Title
@@ -109,7 +110,7 @@ func annotate(out io.Writer, err error, text string) {
 	}
 }
 
-// The characters that end a message or a property.
+// These functions escape the characters that would end the message or a property of a GitHub workflow command.
 var (
 	escapeMessage  = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace
 	escapeProperty = strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C").Replace

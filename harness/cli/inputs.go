@@ -11,10 +11,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
 )
 
-// inputFlags name a file that is read, in every command that has them. Those of the program and the engine are part of a testbed.
+// inputFlags are the flags that name an input file, which no output may overwrite. The input files of the program and of the engine are
+// listed separately, in testbed.inputs.
 var inputFlags = []string{"file", "known", "token-file", "cacert", "cert", "key", "password-file", "results"}
 
-// commandInputs returns the files of a command's inputFlags, and the folder's stormwatch.yaml even if this command ignores it.
+// commandInputs returns the files that a command's inputFlags name. It includes the folder's stormwatch.yaml, even if this command ignores
+// that file.
 func commandInputs(cmd *cobra.Command) []string {
 	files := config.FilesIn(".")
 	for _, name := range inputFlags {
@@ -37,7 +39,7 @@ func programInputs(p *config.Program) []string {
 		files = append(files, kube.CRDFiles(p.Path(complete.CRDs))...)
 	}
 	if p.Kubernetes {
-		binary, _ := kube.Find(p.Dir, p.APIServer) // the run reports the error
+		binary, _ := kube.Find(p.Dir, p.APIServer) // if the binary is missing, the run reports that later
 		files = append(files, binary)
 	}
 
@@ -62,6 +64,6 @@ func statStdin(cmd *cobra.Command) fs.FileInfo {
 		return nil
 	}
 
-	info, _ := file.Stat() // it may be closed
+	info, _ := file.Stat() // if standard input is closed, info is nil
 	return info
 }

@@ -13,7 +13,7 @@ import (
 const knownHelp = "A --known file has one problem per line, such as \"stale-watch\", or \"hung-leader-disk: stale-watch\" for one " +
 	"scenario or schedule. Comments start with #. docs/reference/known-failures.md has all forms.\n\n"
 
-// readKnownLines reads the file of known failures; no name means that there is none.
+// readKnownLines returns the lines of the --known file, or nil if name is empty.
 func readKnownLines(name string) ([]string, error) {
 	if name == "" {
 		return nil, nil
@@ -25,7 +25,8 @@ func readKnownLines(name string) ([]string, error) {
 	return known.ReadLines(strings.NewReader(saved))
 }
 
-// warnUnknownNames warns about each misspelt name in the lines. Such a line accepts nothing, and is no reason to lose a night's soak.
+// warnUnknownNames prints a warning for each misspelt name in the lines of a --known file. A misspelt line cannot hide a failure, so it is
+// not worth aborting a nightly soak for.
 func warnUnknownNames(out io.Writer, lines, scenarios []string) {
 	for _, e := range known.Parse(lines) {
 		if err := e.Validate(scenarios); err != nil {

@@ -16,7 +16,8 @@ const (
 	verdictLink = "if a verdict looks wrong: docs/troubleshooting.md#i-think-that-the-verdict-is-wrong"
 )
 
-// printLinks prints the link for each kind of trouble that the runs had. program means that the client is a separate process.
+// printLinks prints a link to the troubleshooting guide for each kind of bad outcome among the results. program is set if the client is a
+// separate process.
 func printLinks(out io.Writer, program bool, results ...*harness.Result) {
 	printIf := func(link string, applies func(*harness.Result) bool) {
 		if slices.ContainsFunc(results, applies) {

@@ -48,7 +48,8 @@ func newList(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if results == "-" { // the standard output is for the objects alone
+			// With --json -, standard output must contain only JSON.
+			if results == "-" {
 				out = io.Discard
 			}
 			w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
@@ -72,7 +73,7 @@ func newList(c Catalogue) *cobra.Command {
 	return list
 }
 
-// listEntry is an entry of a list, for people and for programs.
+// listEntry is one entry of a list. text is printed, and object is written to --json.
 type listEntry struct {
 	text   string
 	object any
@@ -83,7 +84,7 @@ func (c Catalogue) listScenarios() (list []listEntry) {
 		Name     string `json:"name"`
 		Summary  string `json:"summary"`
 		Incident string `json:"incident,omitempty"`
-		// DefaultFor has the kinds of client whose default scenarios include this one.
+		// DefaultFor lists the kinds of client that run this scenario by default: "programs", "probes" or "controllers".
 		DefaultFor []string `json:"default_for,omitempty"`
 	}
 	isNameTaken := slices.Contains(c.scenarioNames(), selection.PullRequest)
@@ -102,8 +103,8 @@ func (c Catalogue) listScenarios() (list []listEntry) {
 	return list
 }
 
-// defaultFor returns the kinds of client for which [Catalogue.defaultScenarios] may choose a scenario. It returns none if the catalogue
-// makes no choice.
+// defaultFor returns the kinds of client that may run a scenario by default; see [Catalogue.defaultScenarios]. It returns nil if the
+// catalogue sets neither ForPrograms nor ForControllers.
 func (c Catalogue) defaultFor(s harness.Scenario) (clients []string) {
 	if len(c.ForPrograms)+len(c.ForControllers) == 0 {
 		return nil
@@ -120,7 +121,7 @@ func (c Catalogue) defaultFor(s harness.Scenario) (clients []string) {
 	return clients
 }
 
-// defaultMark returns the mark of a default scenario, with what a program needs to get it.
+// defaultMark returns the label that list prints before a default scenario, such as "[default for programs with a lock] ".
 func defaultMark(s harness.Scenario, clients []string) string {
 	if len(clients) == 0 {
 		return ""

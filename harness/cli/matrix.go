@@ -18,28 +18,28 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// matrix runs each of some scenarios with each of some managers.
+// matrix holds the state of the matrix command, which runs every chosen scenario with every chosen manager.
 type matrix struct {
 	catalogue Catalogue
 	scenarios []harness.Scenario
 	managers  []harness.Candidate
-	workload  string // empty: each manager's usual one
+	workload  string // if empty, each manager uses its default workload
 	seed      uint64
 	limit     time.Duration
-	full      bool // no run is brief
-	strict    bool // every scenario must catch a manager
+	full      bool // use full-length runs instead of brief ones
+	strict    bool // require every scenario to catch a manager with a known bug
 	saveFlags saveFlags
-	// cells are the results, by scenario and manager; nil if missing.
+	// cells holds the results, indexed by scenario and then by manager. A cell is nil if its run did not finish.
 	cells [][]*matrixCell
 	// unjudged are the results of the runs that could not be judged.
 	unjudged []*harness.Result
 }
 
-// matrixCell is one cell of a matrix.
+// matrixCell is the result of one scenario with one manager.
 type matrixCell struct {
 	*harness.Result
-	// killedBy is the check that failed, empty if none did. If several failed, it is the one that the manager names in Caught, else the
-	// first.
+	// killedBy is the check that failed, or empty if none did. If several failed, it is the check in the candidate's Caught field if that
+	// is among them, and otherwise the first.
 	killedBy string
 }
 
@@ -80,7 +80,7 @@ func newMatrix(c Catalogue) *cobra.Command {
 	return cmd
 }
 
-// choose finds the named scenarios and managers; no name means all.
+// choose looks up the named scenarios and managers. An empty list selects all of them.
 func (m *matrix) choose(scenarios, managers []string) error {
 	if len(scenarios) == 0 {
 		scenarios = m.catalogue.inProcessScenarios()
@@ -159,7 +159,8 @@ func (m *matrix) runAt(_ runner.Engine, i int) run {
 	}}
 }
 
-// catchingCheck returns the check that counts as having caught a manager; empty if none did.
+// catchingCheck returns the failed check to show for a run, or "" if none failed. It prefers the check that is expected to catch the
+// manager.
 func catchingCheck(r *harness.Result, c harness.Candidate) string {
 	failed := r.Failed()
 	switch {
@@ -179,7 +180,7 @@ func (c *matrixCell) String() string {
 	return terminal.OutcomeText(c.Outcome)
 }
 
-// MarshalJSON writes the result as run does, and the check that caught the manager, or null, as killed_by.
+// MarshalJSON encodes the result in the format of run --json, and adds the field killed_by: the check that caught the manager, or null.
 func (c *matrixCell) MarshalJSON() ([]byte, error) {
 	result, err := c.Result.MarshalJSON()
 	killer := []byte("null")
@@ -195,7 +196,8 @@ func (m *matrix) outcome() error {
 	return errors.Join(append(wrong, resultsError(m.unjudged))...)
 }
 
-// violations returns what is wrong with the managers and, with --strict, with the scenarios.
+// violations returns a message for each manager that did not fail or pass as expected. With --strict, it adds one for each scenario that
+// caught no manager.
 func (m *matrix) violations() (list []string) {
 	for i, c := range m.managers {
 		list = append(list, m.managerViolations(i, c)...)
@@ -206,8 +208,8 @@ func (m *matrix) violations() (list []string) {
 	return list
 }
 
-// managerViolations returns the problems in a manager's column. A manager with a known bug must be caught by its check, which is only
-// required if all scenarios ran. Any other manager must pass.
+// managerViolations returns a message for each unexpected outcome of manager i. A manager without a known bug must pass every scenario. A
+// manager with a known bug must fail its expected check at least once, but only if all scenarios ran.
 func (m *matrix) managerViolations(i int, c harness.Candidate) []string {
 	var list []string
 	ran, caught := 0, false
@@ -228,8 +230,8 @@ func (m *matrix) managerViolations(i int, c harness.Candidate) []string {
 	return list
 }
 
-// scenarioViolations returns a message for each scenario that catches no manager with the expected check. Managers that most scenarios
-// catch do not count.
+// scenarioViolations returns a message for each scenario in which no manager failed its expected check. A manager that fails in more than
+// two thirds of the scenarios does not count, because catching it does not show that this scenario is needed.
 func (m *matrix) scenarioViolations() (list []string) {
 	catches := map[string]bool{}
 	for i, c := range m.managers {
@@ -244,7 +246,7 @@ func (m *matrix) scenarioViolations() (list []string) {
 		}
 	}
 	for i, s := range m.scenarios {
-		// No manager passes a scenario that the virtual engine skips.
+		// Requiring a pass exempts the scenarios that the virtual engine skips for every manager.
 		passed := slices.ContainsFunc(m.cells[i], func(one *matrixCell) bool { return one != nil && one.Outcome == record.Passed })
 		if ran := !slices.Contains(m.cells[i], nil); ran && passed && !catches[s.Name] {
 			list = append(list, s.Name+" should catch a manager that passes most scenarios, but does not")

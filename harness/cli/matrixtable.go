@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// The cells of the printed matrix in which no check failed.
+// The symbols for cells of the printed matrix in which no check failed.
 const (
 	cellPassed    = "."
 	cellSkipped   = "-"
@@ -19,8 +19,8 @@ const (
 	cellMissing   = " "
 )
 
-// print prints the matrix: a row for each scenario, a column for each manager, with a letter for each check. Below it come the names of
-// the columns and letters, and what is wrong.
+// print prints the matrix, with a row for each scenario and a column for each manager. A letter in a cell stands for the check that failed.
+// The legends of the columns and letters follow, and then any unexpected outcomes.
 func (m *matrix) print(out io.Writer) {
 	letters := m.letters()
 	m.table(letters).Text(out, 1)
@@ -35,7 +35,7 @@ func (m *matrix) print(out io.Writer) {
 	}
 }
 
-// markdown prints the matrix for the summary of a job.
+// markdown prints the matrix as Markdown, for the GitHub job summary.
 func (m *matrix) markdown(out io.Writer) {
 	letters := m.letters()
 	fmt.Fprintf(out, "## Stormwatch: %d scenarios with %d managers\n\n", len(m.scenarios), len(m.managers))

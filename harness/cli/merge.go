@@ -92,11 +92,12 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 	return errors.Join(outcomeErr, incomplete, plotOut.draw(drawing))
 }
 
-// baselinesOf names the old builds of some shards; empty if they have none.
+// baselinesOf describes the baselines that the soaks in dirs were compared with. It returns "" if none of them used --against.
 func baselinesOf(dirs []string) string {
 	var names []string
 	for _, dir := range dirs {
-		if params, _ := soak.ReadParams(dir); params.Against != "" { // Merge reports the error
+		// The error is ignored here, because soak.Merge reports it later.
+		if params, _ := soak.ReadParams(dir); params.Against != "" {
 			names = append(names, describeBaseline(params.Against))
 		}
 	}
@@ -104,7 +105,7 @@ func baselinesOf(dirs []string) string {
 	return strings.Join(slices.Compact(names), " and ")
 }
 
-// checkComplete returns an error if too much is missing for a pass to mean anything.
+// checkComplete returns an error if a soak has no runs, lacks a shard or is unfinished, since a pass would then be misleading.
 func checkComplete(s *soak.Summary) error {
 	switch {
 	case s.Schedules == 0:

@@ -40,12 +40,12 @@ type outputs struct {
 	newDirs []string
 }
 
-// newOutputs returns the outputs of a command, none of which is open yet. They never replace these inputs, or its commandInputs.
+// newOutputs returns an empty set of output files for a command. It will refuse to open any of inputs, or any file from commandInputs.
 func newOutputs(cmd *cobra.Command, inputs ...string) outputs {
 	return outputs{inputs: append(commandInputs(cmd), inputs...), stdin: statStdin(cmd)}
 }
 
-// makeDir creates a directory and its parents, so that files can be opened there. close removes those that have stayed empty.
+// makeDir creates a directory and its parents. The close method later removes the new directories that are still empty.
 func (o *outputs) makeDir(dir string) error {
 	for path := filepath.Clean(dir); path != filepath.Dir(path); path = filepath.Dir(path) {
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
@@ -95,7 +95,7 @@ func (o *outputs) close(err *error) {
 		*err = errors.Join(*err, f.finish())
 	}
 	for _, dir := range o.newDirs {
-		_ = os.Remove(dir) // it fails unless the directory is empty
+		_ = os.Remove(dir) // Remove deletes only an empty directory, which is the intent
 	}
 }
 
@@ -105,7 +105,7 @@ type jsonOutput struct{ io.Writer }
 // write writes an object as one line.
 func (o *jsonOutput) write(object any) error { return o.encode(object, "") }
 
-// writeIndented writes the only object, indented for readability.
+// writeIndented writes an object as indented JSON, for commands whose output is a single object.
 func (o *jsonOutput) writeIndented(object any) error { return o.encode(object, "  ") }
 
 func (o *jsonOutput) encode(object any, indent string) error {
@@ -120,15 +120,16 @@ func (o *jsonOutput) encode(object any, indent string) error {
 	return nil
 }
 
-// withSchedule returns a copy of a result for --json, with the text of its schedule. The result itself must not change, because the
-// other outputs take a result with a schedule for a trial.
+// withSchedule returns a copy of a result for --json, with the text of its schedule added. It must not change r itself, because the other
+// outputs treat any result that has a schedule as a trial.
 func withSchedule(r *harness.Result, schedule string) *harness.Result {
 	line := *r
 	line.Schedule = schedule
 	return &line
 }
 
-// openJSON opens the output of --json. out is where the table goes.
+// openJSON opens the output of --json. It also returns the writer for the human-readable output, which is standard error if the JSON goes
+// to standard output.
 func (o *outputs) openJSON(c *cobra.Command, name string) (results *jsonOutput, out io.Writer, err error) {
 	switch name {
 	case "":

@@ -22,7 +22,8 @@ func (p *plainFlag) add(f *pflag.FlagSet) {
 		"in virtual time, skip compiling a replay build; a seed may then not replay exactly, and a mutex or a busy loop may stop the clock")
 }
 
-// allowsBuild reports whether this program may make a replay build of itself, and needs one.
+// allowsBuild reports whether this program should compile a replay build of itself. It should not if the user has turned that off, or if it
+// already is a replay build.
 func (p *plainFlag) allowsBuild() bool {
 	return !p.plain && os.Getenv(runner.PlainEnv) == "" && !replay.Built()
 }
@@ -38,9 +39,9 @@ func (p *plainFlag) worker(ctx context.Context, c Catalogue, engines []runner.En
 	return w
 }
 
-// replayBinary returns the path of a replay build of this program. It returns "" if the build fails. A failure prints a warning, unless
-// ctx has ended, which the command reports itself. The build takes seconds, or minutes the first time, when the Go runtime and everything
-// above it is compiled. purpose completes the announcement.
+// replayBinary compiles a replay build of this program and returns its path. If the build fails, it prints a warning and returns "". If ctx
+// ends, it returns "" silently. The build takes seconds, or minutes the first time, when the patched Go runtime and all packages are
+// compiled. purpose completes the message "recompiling this program so that ...".
 func replayBinary(ctx context.Context, stderr io.Writer, purpose string) string {
 	if ctx.Err() != nil {
 		return ""

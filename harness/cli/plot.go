@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report/chart"
 )
 
-// plotFile is the file that a flag --plot names. The zero value draws nothing.
+// plotFile is the file that --plot names. The zero value draws nothing.
 type plotFile struct {
 	file   *outFile
 	format string
@@ -20,7 +20,7 @@ func plotFormatsHelp() string {
 	return "the name must end in ." + strings.Join(chart.Formats(), " or .")
 }
 
-// openPlot opens the file of --plot. No name means no plot. Any error is a usage error.
+// openPlot opens the file of --plot, or returns the zero plotFile if name is empty. Any error is a usage error.
 func (o *outputs) openPlot(name string) (plotFile, error) {
 	if name == "" {
 		return plotFile{}, nil

@@ -39,7 +39,7 @@ func (p printer) problems(results []*harness.Result) []*problem {
 	return problems.Of(results)
 }
 
-// counts counts the runs by outcome, and their problems.
+// counts returns the last line of the output, with the number of runs for each outcome and the number of problems.
 func (p printer) counts(results []*harness.Result) string {
 	if p.external {
 		return outcomeCounts(results)

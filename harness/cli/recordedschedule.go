@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// recordedSchedule returns the faults, pauses, reloads and rival of a run as a schedule. A scenario can do more than that, so the schedule
-// may have another outcome.
+// recordedSchedule converts the record of a run into a schedule with the same faults, load pauses, configuration reloads and second
+// manager. A scenario can do things that a schedule cannot express, so the schedule may have a different outcome.
 func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Schedule, error) {
 	offset := func(at time.Duration) time.Duration { return max(0, at-r.ManagerReady).Round(time.Millisecond) }
 	end := r.Ended(r.ManagerClose)
@@ -27,7 +27,8 @@ func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Sched
 		s.Steps = append(s.Steps, step)
 	}
 
-	ready := r.ManagerReady - time.Nanosecond // the first fault may close the watch at once
+	// Look up the watched members just before the manager was ready, because the first fault may close a watch at that very instant.
+	ready := r.ManagerReady - time.Nanosecond
 	for _, c := range clusters {
 		watched := r.WatchedAt(c.Name, ready)
 		if len(watched) != 1 {
@@ -51,7 +52,8 @@ func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Sched
 
 	var busyUntil time.Duration
 	for _, recorded := range r.Faults {
-		if recorded.From < busyUntil { // a part of another fault, such as one restart of a rolling restart
+		// Skip a fault that is part of an earlier one, such as one restart of a rolling restart.
+		if recorded.From < busyUntil {
 			continue
 		}
 
@@ -75,7 +77,8 @@ func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Sched
 	return schedule.Parse(s.String()) // sorts and checks the steps
 }
 
-// withLeaderRoles replaces the names of the leaders at an instant with their role, since another run may elect other members.
+// withLeaderRoles replaces, in text, the name of each member that led its cluster at the given time with "CLUSTER/leader". Another run may
+// elect different members.
 func withLeaderRoles(r *record.Record, text string, at time.Duration) string {
 	for _, c := range r.Clusters {
 		if leader := r.LeaderAt(c.Name, at); leader != "" {

@@ -49,7 +49,7 @@ func printComparison(out io.Writer, results []*harness.Result, fails string) {
 	}
 }
 
-// comparison says in words whether a check has failed again.
+// comparison returns a phrase, such as "passes now", that tells whether the check named oracle failed again in r.
 func comparison(r *harness.Result, oracle string) string {
 	switch r.Outcome {
 	case record.Passed:

@@ -27,11 +27,12 @@ func rerunCommand(s runner.Spec, words ...string) string {
 	return commandLine(s, slices.Concat(words, engine, clientArgs(s.Client, words), workload, seed)...)
 }
 
-// clientArgs returns the flags that select a client after these words, in the current folder.
+// clientArgs returns the flags that select client in a command that begins with words and runs in the current folder. The flags depend on
+// whether that command would pick up the folder's stormwatch.yaml by itself.
 func clientArgs(client runner.Client, words []string) []string {
 	args := client.Args()
 	switch {
-	case slices.Index(words, "replay") == 0: // it never looks for a file
+	case slices.Index(words, "replay") == 0: // replay never picks up stormwatch.yaml, so it needs all the flags
 	case client.Implied.File:
 		return args[2:] // without --file and its value
 	case client.Program != nil && !client.HasFile() && hasDefaultFile():
@@ -40,7 +41,7 @@ func clientArgs(client runner.Client, words []string) []string {
 	return args
 }
 
-// commandLine returns a command line for this program, adding the remaining flags that affect the run.
+// commandLine returns a shell command that runs this program with words. It appends --brief and --within as the spec requires.
 func commandLine(s runner.Spec, words ...string) string {
 	words = append(selfCommand(), words...)
 	if s.Brief {
@@ -83,9 +84,9 @@ var goRunPath = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]|[/\\][0-9a-f]
 // path of its main package.
 func selfCommandFor(invoked, self, path string) []string {
 	if goRunPath.MatchString(self) {
-		// go test builds there too. No command starts a test binary again, so we name the package under test.
+		// A test binary has the same kind of path. No command can start a test binary again, so name the package under test instead.
 		path = strings.TrimSuffix(path, ".test")
-		if path == "" || path == "command-line-arguments" { // go run main.go
+		if path == "" || path == "command-line-arguments" { // built from a list of files, as in go run main.go
 			path = "."
 		}
 		return []string{"go", "run", path}

@@ -23,7 +23,8 @@ const placeholderHelp = "Placeholders in the commands, --env and --view:\n" +
 	"{number}\t1 for the first instance, 2 for its rival\n" +
 	"{kubeconfig}\twith --kubernetes, the kubeconfig file\n\n"
 
-// stormwatchPackage is the command whose managers are all built in. Any other catalogue may have the user's own, under any name.
+// stormwatchPackage is the import path of the stock stormwatch command, all of whose managers are built in. A user's own command may reuse
+// the names of those managers, so only the import path tells the two apart.
 const stormwatchPackage = "github.com/stormwatch/stormwatch/cmd/stormwatch"
 
 func isBuiltInCommand() bool { return strings.TrimSuffix(mainPackage(), ".test") == stormwatchPackage }
@@ -60,7 +61,8 @@ func newRun(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p.repeats = !a.seeds.given // a range names exactly the seeds to run
+			// With --seeds, the user has named exactly the seeds to run, so no further seeds are tried.
+			p.repeats = !a.seeds.given
 			p.wholeCatalogue = len(names) == 0 && client.Program == nil
 			p.builtIn = client.Program == nil && isBuiltInCommand()
 			a.clientFlags.announceFallback(cmd, client)

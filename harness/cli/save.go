@@ -22,7 +22,7 @@ type saveFlags struct {
 	page, title, runs, junit string
 	// appendRuns appends to the --record file instead of replacing it.
 	appendRuns bool
-	// baseline names the old build; empty if there is none.
+	// baseline describes the older build that --against names, or is empty without that flag.
 	baseline string
 }
 
@@ -40,25 +40,26 @@ func (s *saveFlags) addJUnit(f *pflag.FlagSet) {
 	f.StringVar(&s.junit, "junit", "", "write the outcomes to this `file` as JUnit XML, for CI")
 }
 
-// maxFullRecords is how many runs a page can show in full. The saver holds full records for that many runs, and for as many later ones
-// with a new failure or no verdict. For the rest it holds only the outcome, a few megabytes per thousand runs.
+// maxFullRecords is the number of runs that an HTML report can show in full. The saver keeps the records of the first maxFullRecords runs,
+// and of up to as many later runs that have a new failure or no verdict. For other runs it keeps only the outcome, which takes a few
+// megabytes per thousand runs.
 const maxFullRecords = 200
 
 // saver saves the runs of a command. A nil saver saves nothing. Its methods are safe for concurrent use.
 type saver struct {
-	page     io.Writer // nil: no page
-	title    string    // of the page; empty: the usual one
-	runs     *outFile  // nil: no JSON
-	junit    *outFile  // nil: no JUnit XML
-	baseline string    // empty: no old build
+	page     io.Writer // the HTML report, or nil
+	title    string // the report's heading; empty for the default
+	runs     *outFile // the --record file, or nil
+	junit    *outFile // the --junit file, or nil
+	baseline string // a description of the baseline; empty without --against
 
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	cases        junit.Report
-	summary      string // of the page; empty: the usual one
+	summary      string // the HTML report's summary line; empty for the default
 	count        int
-	pageRuns     []report.Run // for the page
-	extraRecords int          // how many later runs kept their full record
-	writeErr     error        // the first error of writing runs
+	pageRuns     []report.Run // the runs that the HTML report will show
+	extraRecords int // the number of runs after the first maxFullRecords that kept their record
+	writeErr     error // the first error from writing the --record file
 }
 
 // open opens the files that the flags name. Any error is a usage error.
@@ -104,14 +105,14 @@ func (s *saveFlags) open(o *outputs) (*saver, error) {
 // needsRecords reports whether any output needs the runs' records.
 func (s *saver) needsRecords() bool { return s != nil && (s.page != nil || s.runs != nil) }
 
-// hasOutcome reports whether a run belongs in the output files: all do, unless a usage error ended them before any cluster had a leader.
-// So the run of a program that never became ready does.
+// hasOutcome reports whether a run belongs in the output files. Every run does, unless a usage error ended it before any cluster had
+// elected a leader. For example, the run of a program that never became ready is included, because its clusters had started.
 func hasOutcome(r *harness.Result) bool {
 	return !r.Usage || r.Record != nil && len(r.Record.Leaders) > 0
 }
 
-// save saves a run that has an outcome. schedule is the text of its schedule, empty for a scenario; inevitable may be nil. Call it before
-// dropping the record.
+// save adds a run to the output files, unless hasOutcome rejects it. schedule is the text of the run's schedule, or empty for a scenario.
+// inevitable may be nil. The caller must not clear r.Record before this call.
 func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inevitable) {
 	if s == nil || !hasOutcome(r) {
 		return
@@ -148,7 +149,8 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 	s.pageRuns = append(s.pageRuns, run)
 }
 
-// replace sets what the page and the JUnit XML will show. pageRuns gets the runs that were saved for the page.
+// replace overrides the contents of the HTML report and the JUnit XML. pageRuns receives the runs saved so far, and returns those that the
+// report will show.
 func (s *saver) replace(summary string, cases junit.Report, pageRuns func(saved []report.Run) []report.Run) {
 	if s == nil {
 		return

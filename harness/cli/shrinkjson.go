@@ -10,7 +10,7 @@ import (
 // shrinkResultFormat is the format of the object that shrink --json writes.
 const shrinkResultFormat = "stormwatch.shrunk/1"
 
-// shrinkResult is what shrink found, as an object. Times are in milliseconds. docs/reference/file-formats.md documents it.
+// shrinkResult is the object that shrink --json writes. Times are in milliseconds. docs/reference/file-formats.md documents the fields.
 type shrinkResult struct {
 	Format   string `json:"format"`
 	Schedule string `json:"schedule"`
@@ -21,7 +21,7 @@ type shrinkResult struct {
 	Oracle   string `json:"oracle"`
 	Evidence string `json:"evidence"`
 	Tries    int    `json:"tries"`
-	// Limited and Interrupted say that the schedule may not be as small as it could be.
+	// Limited is set if shrinking reached --tries, and Interrupted if the user stopped it. In either case a smaller schedule may exist.
 	Limited     bool         `json:"limited"`
 	Interrupted bool         `json:"interrupted"`
 	Cause       *shrinkCause `json:"cause"`

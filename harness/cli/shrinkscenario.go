@@ -79,7 +79,7 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 	return err
 }
 
-// checkShrinkable returns an error unless a scenario's run has the failure to shrink.
+// checkShrinkable returns an error unless the run r has failed. With --oracle, it must have failed that check.
 func (f *shrinkFlags) checkShrinkable(c Catalogue, r *harness.Result) error {
 	switch {
 	case r.Usage:

@@ -70,7 +70,8 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 	if err != nil {
 		return nil, s, err
 	}
-	saved, _ := runner.ParseClient(s.Run.Manager) // a saved program never runs, so its flags may be invalid
+	// The error is ignored because a program that the schedule names is never started from here, so its flags need not be valid.
+	saved, _ := runner.ParseClient(s.Run.Manager)
 	flags := cmd.Flags()
 	if saved.Program != nil && !flags.Changed("exec") && !flags.Changed("manager") && !client.HasFile() {
 		// A schedule may come from someone else, so never run its commands without consent.
@@ -94,7 +95,9 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 			fmt.Fprintf(out, "warning: the schedule was made with %s, but %s is tested\n", redact.HideArgs(saved.Args()),
 				client.Program.File)
 		}
-		if name == "shrink" || !isInlineSchedule(argument) || t.displayName != scheduleName { // its folder may be someone else's
+		// Unless the user has typed the schedule, it may have come with someone else's stormwatch.yaml, so show that file's commands.
+		// shrink always shows them.
+		if name == "shrink" || !isInlineSchedule(argument) || t.displayName != scheduleName {
 			announceCommands(out, client.Program)
 		}
 	default:
@@ -102,7 +105,8 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 	}
 	warnIgnoredLengths(cmd.ErrOrStderr(), s)
 	warnPlaceholders(cmd, client, c.clustersOf(p.tasks)...)
-	p.inputs = append(p.inputs, argument) // if there is no such file, the argument is the schedule itself
+	// Protect the schedule's file from being overwritten. If the argument is the schedule itself, it matches no file and does no harm.
+	p.inputs = append(p.inputs, argument)
 	p.defaultManager = s.Run.Manager == "" && !chosen
 	return p, s, nil
 }
@@ -129,7 +133,7 @@ func warnIgnoredLengths(out io.Writer, s schedule.Schedule) {
 	}
 }
 
-// lastingAlternatives says, for a fault that ends by itself, what to write for a similar one of a chosen length.
+// lastingAlternatives holds advice for users who add "for" to a fault that ends by itself. The key is the fault's name.
 var lastingAlternatives = map[string]string{
 	"Restart":    "to keep the member down for that long, write Kill",
 	"Defragment": "its second argument sets its length",
@@ -148,7 +152,8 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 		if err != nil {
 			return fail(fmt.Errorf("read the schedule from standard input: %w", err))
 		}
-		written, again = read, read // the input cannot be read a second time, so the command to run again contains it
+		// Standard input cannot be read twice, so the command that repeats the run contains the schedule's text.
+		written, again = read, read
 	} else if read, err := text.ReadFile(argument); err == nil {
 		fromFile = true
 		name, written = strings.TrimSuffix(filepath.Base(argument), filepath.Ext(argument)), read
@@ -178,7 +183,8 @@ func scheduleRef(s schedule.Schedule) runner.ScenarioRef {
 	fails := s.Run.Fails
 	s.About = nil
 	s.Run = schedule.Run{}
-	if s.Check() != nil { // it names a member that never exists, which only a saved failure may do
+	// Only a schedule with a "fails" line may name a member that never exists. Keep that line if the schedule is invalid without it.
+	if s.Check() != nil {
 		s.Run.Fails = fails
 	}
 	return runner.ScenarioRef{Name: scheduleName, Schedule: s.String()}

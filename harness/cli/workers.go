@@ -8,13 +8,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// The numbers of etcd members that the runs of soak and bench rarely exceed.
+// Estimates of the most etcd members in one run of soak and of bench. They are used to compute how many runs fit into memory.
 const (
 	soakMembers  = 6
 	benchMembers = 3
 )
 
-// fitWorkers returns the value of --workers with which the keys of --keys fit into memory on each engine.
+// fitWorkers returns a number of parallel runs at which the data of --keys fits into memory on every engine. members is the number of etcd
+// members per run, and given is the value of --workers. Zero means the engine's default.
 func (c Catalogue) fitWorkers(engines []runner.Engine, members, given int) (int, error) {
 	workers := given
 	for _, e := range engines {
@@ -29,7 +30,7 @@ func (c Catalogue) fitWorkers(engines []runner.Engine, members, given int) (int,
 	return workers, nil
 }
 
-// mostMembers returns how many etcd members the largest of some runs has.
+// mostMembers returns the largest number of etcd members that any of the tasks needs.
 func (c Catalogue) mostMembers(tasks []run) (most int) {
 	for _, t := range tasks {
 		members := 0
