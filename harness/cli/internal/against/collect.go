@@ -11,20 +11,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// maxMisses is how many runs in a row may have no verdict before the comparison gives up.
+// maxMisses is the number of consecutive runs without a verdict after which a comparison gives up.
 const maxMisses = 3
 
-// collector makes the runs of one comparison.
+// collector executes the runs of both builds that one comparison needs.
 type collector struct {
 	*comparison
 	build   *Build
 	subject Subject
-	// ownSeed and oldSeed are the next seeds. misses counts the runs without a verdict since the last with one.
+	// ownSeed and oldSeed are the next seeds for the current build and for the baseline. misses counts consecutive runs without a verdict.
 	ownSeed, oldSeed uint64
 	misses           int
 }
 
-// collect runs both builds with further seeds, until nothing can be new or the proof is complete.
+// collect runs both builds with further seeds, and adds the runs to c. It stops when no failure can still be new, when the remaining
+// failures are proved to be new, or when a build gives no verdict.
 func (b *Build) collect(ctx context.Context, s Subject, c *comparison) {
 	runs := collector{comparison: c, build: b, subject: s, ownSeed: s.Spec.Seed + 1, oldSeed: s.Spec.Seed + uint64(len(c.old))}
 	isProving := false
@@ -39,7 +40,9 @@ func (b *Build) collect(ctx context.Context, s Subject, c *comparison) {
 		case len(c.old) < quickProof.oldRuns:
 			runs.runOld(ctx)
 		case c.needs == fullProof && !isProving && slices.ContainsFunc(suspects, isRepeated):
-			defer b.lockProof(s, suspects)() // another worker's proof may settle this too
+			// A full proof takes dozens of runs, so only one worker attempts it at a time. If another worker completes its proof first,
+			// this comparison needs only a quick one.
+			defer b.lockProof(s, suspects)()
 			isProving = true
 		case slices.ContainsFunc(suspects, needsRerun):
 			runs.runOwn(suspects)
@@ -51,7 +54,8 @@ func (b *Build) collect(ctx context.Context, s Subject, c *comparison) {
 		}
 	}
 
-	if ctx.Err() != nil { // neither build is to blame for the runs without a verdict
+	// After an interrupt, runs lack a verdict through no fault of either build, so replace any reason that blames one.
+	if ctx.Err() != nil {
 		c.undecided = "The comparison was interrupted"
 	}
 }
@@ -88,7 +92,7 @@ func (c *collector) runOld(ctx context.Context) {
 	}
 }
 
-// giveUp records why the old build has no verdict.
+// giveUp ends the comparison because the baseline gave no verdict, and records the reason. last is the baseline's last run.
 func (c *collector) giveUp(last sample, err error) {
 	cause := rank.Headline(last.Cause)
 	switch {
@@ -103,8 +107,9 @@ func (c *collector) giveUp(last sample, err error) {
 	c.undecided = fmt.Sprintf("The old build %s was not judged: %s", c.build.Name, cause)
 }
 
-// claim returns what a full proof of a failure settles. In a gate, that is the whole result. A soak gives chance thousands of tries, so
-// there it is only that problem.
+// claim returns the key under which the full proof of a failure is remembered. Later failures with the same key need only a quick proof.
+// Outside a soak, one proved failure already fails the command, so all failures share the key "". A soak has thousands of runs in which a
+// quick proof could succeed by chance, so there each problem has its own key.
 func (s Subject) claim(failure record.Verdict) string {
 	if s.IsSoak {
 		return problemOf(failure)
@@ -112,7 +117,8 @@ func (s Subject) claim(failure record.Verdict) string {
 	return ""
 }
 
-// proofFor returns the proof that a comparison needs now.
+// proofFor returns quickProof if there are suspect failures and the claim of each has already had a full proof. Otherwise it returns
+// fullProof.
 func (b *Build) proofFor(s Subject, c *comparison) proof {
 	c.needs = fullProof
 	suspects := c.suspects()
@@ -122,7 +128,7 @@ func (b *Build) proofFor(s Subject, c *comparison) proof {
 	return quickProof
 }
 
-// lockProof waits until no other worker is proving the first open claim of some failures.
+// lockProof locks the first unproved claim among the failures, and so waits for any other worker that is proving it.
 func (b *Build) lockProof(s Subject, failures []record.Verdict) (unlock func()) {
 	open := slices.IndexFunc(failures, func(v record.Verdict) bool { return b.provenIn(s.claim(v)) == "" })
 	lock, _ := b.proofLocks.LoadOrStore(s.claim(failures[max(open, 0)]), new(sync.Mutex))
@@ -130,7 +136,7 @@ func (b *Build) lockProof(s Subject, failures []record.Verdict) (unlock func()) 
 	return lock.(*sync.Mutex).Unlock
 }
 
-// noteProof remembers the new problems of a comparison that is complete, if they have had a full proof.
+// noteProof records the new problems of a finished comparison as proved, if the comparison used a full proof.
 func (b *Build) noteProof(s Subject, c *comparison) {
 	if c.needs != fullProof {
 		return

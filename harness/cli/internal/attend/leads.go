@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// awaitLeader blocks until a program's Leads has succeeded, so that a wrong command or prefix is not taken for a vacant lock.
+// awaitLeader blocks until the --leads command of some program succeeds and the lock has a key in etcd. It returns an error if that does
+// not happen in time. Without this test, a wrong command or prefix would look like a lock that nobody holds.
 func (sess *Session) awaitLeader(ctx context.Context) error {
 	if sess.Programs[0].Leads == "" {
 		return nil
@@ -54,7 +55,8 @@ func (sess *Session) hasHolder() bool {
 	return sess.holder().Key != ""
 }
 
-// holder returns a claim with the oldest key of the lock. Its key is empty if there is none. The caller holds sess.mu.
+// holder returns a claim for the oldest key under the lock's prefix, which is the key that holds the lock. The claim's Key is empty if
+// there is no such key. The caller holds sess.mu.
 func (sess *Session) holder() observe.Claim {
 	lock := sess.Locks[0]
 	claim, oldest := observe.Claim{Thing: lock.Subject}, int64(0)
@@ -66,8 +68,8 @@ func (sess *Session) holder() observe.Claim {
 	return claim
 }
 
-// claimsFunc returns the function that says what a program owns. A command does not name its key, so its claim rests on the key that held
-// the lock when it began.
+// claimsFunc returns a function that reports which locks a program claims to hold. A --leads command does not reveal the program's key, so
+// the function attributes to the program the key that held the lock when the claim began.
 func (sess *Session) claimsFunc(index int) func(string) ([]observe.Claim, time.Duration) {
 	p := sess.programs[index]
 	if p.Exec.Leads == "" {
@@ -95,16 +97,17 @@ func (sess *Session) claimsFunc(index int) func(string) ([]observe.Claim, time.D
 	}
 }
 
-// keyChoice chooses the key on which an unbroken claim rests.
+// keyChoice tracks which lock key is attributed to a program while its --leads command keeps succeeding.
 type keyChoice struct {
 	claim   observe.Claim
-	samples int // for how many looks another key has held the lock, without another program claiming it
+	samples int // consecutive samples in which another key held the lock and no other program claimed it
 }
 
-// next returns the claim, given the lock's current holder, and whether no other program leads. A program can lose its key and take the lock
-// again between two runs of its command, so a new key that no other program claims soon is its own.
+// next returns the key to attribute to the program. holder is the lock's current key, and alone is set if no other program claims the lock.
+// A program can lose its key and acquire the lock again between two runs of its command. So if no other program claims a new key within a
+// few samples, next attributes that key to this program.
 func (k *keyChoice) next(holder observe.Claim, alone bool) observe.Claim {
-	const patience = 3 // the new holder's command needs time to answer
+	const patience = 3 // samples to wait, since another program's --leads needs time to report the new key
 	if k.samples++; holder.Key == "" || holder == k.claim || !alone {
 		k.samples = 0
 	}

@@ -19,7 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// How many reads of a member pass between asking it for the leader, and between checking the member list and looking for missed events.
+// On every readsForStatus-th read of a member, the session also requests its status, to learn the leader. On every readsForCheck-th read,
+// it refreshes the member list and looks for events that the watches missed.
 const (
 	readsForStatus = 5
 	readsForCheck  = 60
@@ -28,16 +29,16 @@ const (
 // members tracks the members that are queried, each named by its endpoint's host and port. sess.mu guards all fields.
 type members struct {
 	config       clientv3.Config
-	discovered   map[uint64]string // by ID, endpoints from the member list that the user did not name
-	names        map[uint64]string // by the ID that each member reports
+	discovered   map[uint64]string // by member ID, endpoints from the member list that the user did not name
+	names        map[uint64]string // each member's name, by the ID in its responses
 	reads        map[string]int
-	lastAnswer   map[string]time.Duration // when each last answered
+	lastAnswer   map[string]time.Duration // when each member last answered
 	reportedDown map[string]bool          // members already reported as unresponsive
 	lastErr      map[string]error         // each member's last error, until it answers again
 	leader       record.Leader
-	statusDenied bool // the user may not ask who leads
+	statusDenied bool // etcd has refused a status request for lack of permission
 	beliefs      map[string]record.Belief
-	leases       map[int64]bool // owners' leases whose TTL is known
+	leases       map[int64]bool // the leases of lock keys whose TTL has been fetched
 }
 
 func newMembers() members {
@@ -75,7 +76,8 @@ func host(endpoint string) string {
 	return strings.TrimSuffix(endpoint, ":2379")
 }
 
-// pollMember makes the small read that proves a member can answer for the cluster, and occasionally makes further requests.
+// pollMember sends a member a small linearizable read, which succeeds only if the member can reach a quorum. Every few reads, it also
+// refreshes the leader, the member list and the lease TTLs, and looks for missed events.
 func (sess *Session) pollMember(ctx context.Context, member string, client *clientv3.Client) error {
 	before := sess.highestRevision()
 	kv := pb.NewKVClient(client.ActiveConnection())
@@ -111,7 +113,8 @@ func (sess *Session) pollMember(ctx context.Context, member string, client *clie
 	return nil
 }
 
-// learnTTL derives the bounds from the longest TTL of an owner's lease, which only etcd knows.
+// learnTTL fetches from etcd the TTL of each lock key's lease that it has not seen before. It raises the session's lease TTL to the longest
+// one, because the time limits for locks depend on it.
 func (sess *Session) learnTTL(ctx context.Context, leases pb.LeaseClient) {
 	sess.mu.Lock()
 	var unknown []int64
@@ -155,7 +158,8 @@ func (sess *Session) reportStatusDenied() {
 	}
 }
 
-// recordLeader records which leader a member follows. The member has just answered a read that needs a quorum, so it follows the true one.
+// recordLeader records the leader that a member reports. The member has just answered a linearizable read, so that leader is not a stale
+// one.
 func (sess *Session) recordLeader(member string, status *pb.StatusResponse) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -182,14 +186,14 @@ func (sess *Session) discover(ctx context.Context, client *clientv3.Client) {
 		sess.fail(errors.New("--discover: this version of etcd shows the member list only to administrators; name all endpoints instead"))
 	}
 	if err != nil {
-		return // retried later
+		return // a later poll tries again
 	}
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	sess.members.setMemberList(list.Members)
 }
 
-// setMemberList stores the member list.
+// setMemberList sets m.discovered to the members in list whose endpoints the user did not name.
 func (m *members) setMemberList(list []*pb.Member) {
 	m.discovered = map[uint64]string{}
 	for _, one := range list {
@@ -199,7 +203,8 @@ func (m *members) setMemberList(list []*pb.Member) {
 	}
 }
 
-// recordAnswer records an answer from an endpoint. The member may have been found at another address before its own endpoint answered.
+// recordAnswer records that the member with this ID answered at the endpoint called name. If the member was also discovered at another
+// address, the endpoint that the user named takes precedence.
 func (m *members) recordAnswer(name string, id uint64, at time.Duration) {
 	delete(m.lastErr, name)
 	m.lastAnswer[name] = at
@@ -219,7 +224,8 @@ func (m *members) statusChange(name string, now time.Duration) (what string) {
 		what = name + " answers again"
 	case why == nil || m.reportedDown[name] || now-m.lastAnswer[name] <= maxSilence:
 		return ""
-	case m.reads[name] == 0: // it may be mistyped
+	// An endpoint that has never answered may be mistyped, so it gets a different message.
+	case m.reads[name] == 0:
 		what = fmt.Sprintf("one endpoint has not answered yet: %v", why)
 	default:
 		what = fmt.Sprintf("one member does not answer: %v", why)
@@ -247,13 +253,14 @@ func (sess *Session) handleError(member string, err error) {
 			sess.readKey()))
 	case errors.Is(err, rpctypes.ErrUserEmpty):
 		sess.fail(errors.New("the cluster requires authentication: use --user"))
-	case errors.Is(err, rpctypes.ErrAuthFailed) && sess.highestRevision().revision == 0: // later, a password change may be in progress
+	// A wrong password is fatal only before the first answer. Later, it may mean that the password is being rotated.
+	case errors.Is(err, rpctypes.ErrAuthFailed) && sess.highestRevision().revision == 0:
 		sess.fail(fmt.Errorf("the cluster does not know the user %q with this password", user))
 	}
 }
 
-// known returns the known members. While a named endpoint has not answered, a discovered member may be the same server, so it counts only
-// after answering a few times.
+// known returns the names of the cluster's members. As long as an endpoint that the user named has not answered, a discovered member may be
+// the same server under another address. Until then, a discovered member is included only after it has answered several times.
 func (m *members) known() []string {
 	var all []string
 	for _, endpoint := range m.config.Endpoints {

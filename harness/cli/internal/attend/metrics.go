@@ -11,7 +11,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// The metrics. Alerts should compare the first two: a stale view is not the program's fault if no client could see newer data.
+// The Prometheus metrics of --metrics. An alert should compare viewAge with knowableAge, because a stale view is not the program's fault if
+// no client could have read newer data.
 var (
 	viewAge      = metric("view_age_seconds", "Age of the oldest update that the program does not show yet.", "program")
 	knowableAge  = metric("knowable_age_seconds", "Age of the newest data that a client could have read.")
@@ -42,7 +43,8 @@ func (sess *Session) Collect(to chan<- prometheus.Metric) {
 	}
 	gauge(allowedAge, sess.Within.Seconds())
 	old := sess.Now() - sess.lastRead
-	if old < 2*time.Second { // it reads once a second
+	// The control client reads once a second, so a last read that is this recent means that current data is available.
+	if old < 2*time.Second {
 		old = 0
 	}
 	gauge(knowableAge, old.Seconds())
@@ -90,7 +92,7 @@ func (sess *Session) Serve(address string) (stop func(), err error) {
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		_ = server.Serve(listener) // it returns when it is closed
+		_ = server.Serve(listener) // Serve always returns an error once stop closes the server
 	}()
 	return func() { _ = server.Close(); <-served }, nil
 }

@@ -24,10 +24,10 @@ type monitor struct {
 // hasSucceeded reports whether a probe has ever succeeded.
 func (m *monitor) hasSucceeded() bool { return m.probes > m.failed }
 
-// failingFor returns for how long no probe has succeeded; zero without a probe.
+// failingFor returns the time from the last successful probe to the latest probe. It is zero if no probe has run.
 func (m *monitor) failingFor() time.Duration { return m.last.To - m.lastSuccess }
 
-// Probe forwards a probe to each window in which it began.
+// Probe counts a probe, and records it in each window that was open when the probe began.
 func (m *monitor) Probe(p record.Probe) {
 	a := m.session
 	a.mu.Lock()
@@ -46,13 +46,14 @@ func (m *monitor) Probe(p record.Probe) {
 	})
 }
 
-// Written returns how often the key has been written at most, and whether it has been deleted since.
+// Written returns the number of attempts to write the key, and whether the key has been deleted.
 func (m *monitor) Written(t cluster.Template) (writes int, deleted bool) {
 	a := m.session
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	_, exists := a.state.keys[t.Key]
-	return int(a.writes.Load()), !exists && m.hasSucceeded() // before the first answer, the key may not have been written yet
+	// Until a probe has succeeded, a missing key may simply not have been written yet.
+	return int(a.writes.Load()), !exists && m.hasSucceeded()
 }
 
 // awaitProbes blocks until the probe of each program has succeeded. If the programs have a lock, one is enough, since the probe of a

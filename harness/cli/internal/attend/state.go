@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// keyKinds has the one kind of facts that is compared: keys.
+// keyKinds lists the kinds of view entries that attend compares. There is only one: a plain etcd key.
 var keyKinds = []record.Kind{{Name: "key"}}
 
 func subject(key string) record.Subject { return record.Subject{Kind: keyKinds[0].Name, Name: key} }
@@ -29,20 +29,20 @@ func subject(key string) record.Subject { return record.Subject{Kind: keyKinds[0
 // sess.mu guards all fields but salt.
 type clusterState struct {
 	salt       []byte
-	loaded     chan struct{} // closed when the keys were read
-	generation int           // how many times they were read; the watches restart each time
+	loaded     chan struct{} // closed once the keys have been read
+	generation int // incremented whenever the keys must be read again, which restarts the watches
 	keys       map[string]entry
 	next       map[string]int64 // by prefix, the first revision not yet seen
 
 	cluster      uint64
-	revision     int64            // the highest that any member has shown
-	reads        []revisionSample // the latest, each with the revision that it showed
+	revision     int64 // the highest revision that any member has reported
+	reads        []revisionSample // recent control reads, each with the revision that it returned
 	loading      bool
-	unknownSince time.Time      // up to when all writes were known, before the keys had to be reloaded
-	missed       revisionSample // seen by a read but not yet by a watch; zero: nothing
+	unknownSince time.Time // during a reload, the time from which writes may have been missed
+	missed       revisionSample // a revision that a read has seen and no watch has delivered yet; zero if none
 }
 
-// entry is an existing key. Its value is kept in the form used in records.
+// entry is the state of an existing key. Its value has already been passed through recordedValue.
 type entry struct {
 	value          string
 	lease, created int64
@@ -60,7 +60,7 @@ func newClusterState() clusterState {
 	return clusterState{salt: salt, loaded: make(chan struct{}), generation: 1}
 }
 
-// generation changes when the watches must restart.
+// generation returns a number that changes whenever the watches must restart.
 func (sess *Session) generation() int {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -73,15 +73,16 @@ func (sess *Session) highestRevision() revisionSample {
 	return revisionSample{time.Now(), sess.state.revision, sess.state.generation}
 }
 
-// handleHeader processes the response header of a quorum read, given what was known when it was sent. A lower revision or a different
-// cluster invalidates the known state.
+// handleHeader processes the response header of a linearizable read. before is the highest revision known when the read was sent. A lower
+// revision or a different cluster ID means that the cluster was restored or replaced, so the keys are read again. The same happens if the
+// watches have missed a write.
 func (sess *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, client *clientv3.Client) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	t := &sess.state
 	switch {
 	case before.generation != t.generation:
-		return // the answer predates the reload
+		return // the read was sent before the state was last invalidated
 	case t.cluster != 0 && h.ClusterId != t.cluster:
 		sess.invalidate(fmt.Sprintf("another cluster answers, with the id %x instead of %x", h.ClusterId, t.cluster))
 	case h.Revision < before.revision:
@@ -106,7 +107,7 @@ func (sess *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, c
 	}
 }
 
-// invalidate discards the known state and starts over. The caller holds sess.mu.
+// invalidate discards the known state, so that the keys are read again, and reports why to the user. The caller holds sess.mu.
 func (sess *Session) invalidate(why string) {
 	t := &sess.state
 	select {
@@ -117,7 +118,7 @@ func (sess *Session) invalidate(why string) {
 				t.unknownSince = at
 			}
 		}
-	default: // already starting over
+	default: // a reload is already pending
 	}
 	t.generation++
 	t.cluster, t.revision, t.reads, t.missed = 0, 0, nil, revisionSample{}
@@ -135,7 +136,7 @@ func (sess *Session) load(client *clientv3.Client) {
 	t := &sess.state
 	if t.loading = false; err != nil {
 		sess.tasks.Go(func() { sess.handleError("the keys", err) })
-		return // the next answer triggers a retry
+		return // the next successful control read tries again
 	}
 	t.keys, t.next = held, map[string]int64{}
 	for _, prefix := range sess.prefixes {
@@ -183,7 +184,8 @@ func (sess *Session) resumeRevision(ctx context.Context, prefix string) int64 {
 	return sess.state.next[prefix]
 }
 
-// handleWatch processes a watch response, unless another watch delivered it first.
+// handleWatch applies a watch response from a member. Every member is watched, so it skips the events that another member has already
+// delivered.
 func (sess *Session) handleWatch(member, prefix string, resp clientv3.WatchResponse) {
 	if err := resp.Err(); err != nil && resp.CompactRevision == 0 {
 		sess.handleError(member, err)
@@ -232,7 +234,8 @@ func (sess *Session) commit(key string, revision int64) record.Commit {
 	return record.Commit{Cluster: sess.Cluster, Subject: subject(key), Value: sess.state.keys[key].value, Revision: revision}
 }
 
-// earliestCommit returns the earliest time at which a revision can have been committed: when the last read that did not see it was sent.
+// earliestCommit returns the earliest time at which a revision can have been committed, which is when the last read that returned a lower
+// revision was sent.
 func (sess *Session) earliestCommit(revision int64) (at time.Time) {
 	for _, r := range sess.state.reads {
 		if r.revision < revision && r.at.After(at) {
@@ -242,7 +245,8 @@ func (sess *Session) earliestCommit(revision int64) (at time.Time) {
 	return at
 }
 
-// checkMissedEvents asks the member for writes that the watches should have delivered, up to a revision. Zero means no limit.
+// checkMissedEvents queries a member for keys that were modified after the last event that the watches delivered, up to revision upTo. If
+// upTo is zero, there is no upper limit. It records the first such revision in state.missed.
 func (sess *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo int64) {
 	complete := true
 	for _, prefix := range sess.prefixes {
@@ -269,7 +273,7 @@ func (sess *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo
 	}
 }
 
-// isCompared reports whether the programs should show a key.
+// isCompared reports whether a key is expected in the programs' views.
 func (sess *Session) isCompared(key string) bool {
 	if sess.ProbeView {
 		return key == sess.ViewPrefixes[0]
@@ -277,7 +281,7 @@ func (sess *Session) isCompared(key string) bool {
 	return slices.ContainsFunc(sess.ViewPrefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// facts returns the facts for the keys that a program shows.
+// facts converts the keys and values that a program reports into view entries. It drops the keys that are not compared.
 func (sess *Session) facts(keys map[string]string) cluster.Facts {
 	facts := cluster.Facts{}
 	for key, value := range keys {
@@ -288,7 +292,8 @@ func (sess *Session) facts(keys map[string]string) cluster.Facts {
 	return facts
 }
 
-// replacementChars matches the U+FFFD that programs show for bytes that JSON cannot hold. Some show one per byte, others one per sequence.
+// replacementChars matches a run of U+FFFD, which programs substitute for invalid UTF-8 in JSON. Some emit one per invalid byte and others
+// one per invalid sequence, so runs are collapsed before values are compared.
 var replacementChars = regexp.MustCompile("\uFFFD+")
 
 // recordedValue returns a key's value as recorded. Values may be secrets, so by default this is a hash with a secret salt.

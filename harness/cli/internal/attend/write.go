@@ -15,20 +15,20 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// writer writes the key that the user has allowed. It goes through one member, and after an error through the next one, perhaps with other
-// credentials.
+// writer writes the key of --write. It uses one member at a time. After an error it reconnects, possibly to another member, with the
+// current credentials.
 type writer struct {
 	session *Session
 	cluster.Template
-	n       int // how often it has tried
+	n       int // the number of write attempts so far
 	client  *clientv3.Client
-	foreign bool             // another client's key: it is not deleted and gets no lease
-	lease   clientv3.LeaseID // removes the key if we cannot delete it
-	refused bool             // the cluster takes no writes
+	foreign bool // the key already existed without a lease, so the writer neither leases nor deletes it
+	lease   clientv3.LeaseID // makes the key expire if the session cannot delete it
+	refused bool // the cluster is out of space, and that has been reported
 }
 
-// writeLeaseTTL is how many seconds a key may outlive a killed session. The key gets a new lease after a third of that, so no renewals are
-// needed.
+// writeLeaseTTL is the TTL of the written key's lease in seconds, and so how long the key may outlive a killed session. The writer moves
+// the key to a new lease after a third of the TTL, so it needs no keep-alives.
 const writeLeaseTTL = 180
 
 // write writes the key once a second, and deletes it at the end.
@@ -47,7 +47,7 @@ func (sess *Session) write(ctx context.Context) {
 	})
 	if w.client != nil && !w.foreign {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), sess.Timing.RequestTimeout)
-		_, _ = w.client.Delete(last, w.Key) // or its lease ends
+		_, _ = w.client.Delete(last, w.Key) // if this fails, the key expires with its lease
 		cancel()
 	}
 	w.disconnect()
@@ -72,7 +72,8 @@ func (w *writer) put(ctx context.Context) (err error) {
 	return err
 }
 
-// value returns the value of the current write. {n} starts over only if a probe has to find it.
+// value returns the value for the current write. Normally {n} is the number of the write. If a probe has to print the value, {n} is left to
+// Template.Fill, whose counter wraps around.
 func (w *writer) value() string {
 	t := w.Template
 	if !w.session.ProbeView {
@@ -81,13 +82,15 @@ func (w *writer) value() string {
 	return t.Fill(w.n - 1)
 }
 
-// connect connects to a member and finds out who owns the key. A key left by an earlier session has a lease.
+// connect connects to a member, and finds out whether the key belongs to someone else. A key without a lease does, since an earlier session
+// would have attached one.
 func (w *writer) connect(ctx context.Context) (err error) {
 	w.session.mu.Lock()
 	config := w.session.members.config
 	w.session.mu.Unlock()
 	config.Endpoints = []string{config.Endpoints[w.n%len(config.Endpoints)]}
-	config.DialTimeout = w.session.Timing.RequestTimeout // a login to a member that applies nothing would hang
+	// clientv3.New authenticates, which would hang without a timeout on a member that has stopped applying entries.
+	config.DialTimeout = w.session.Timing.RequestTimeout
 	if w.client, err = clientv3.New(config); err != nil {
 		return err
 	}

@@ -13,12 +13,12 @@ import (
 
 // decoder stores YAML values in options.
 type decoder struct {
-	lines    []string // of the file
-	size     int      // of the text so far; an alias counts each time it is used
+	lines    []string // the lines of the file
+	size     int // the bytes of text decoded so far; an alias counts each time it is used
 	warnings []string // each begins with a line number
 }
 
-// warn records a warning. Like an error, it must not show a value.
+// warn records a warning about a line. The message must not contain a value from the file, which may be a secret.
 func (d *decoder) warn(line int, format string, args ...any) {
 	if warning := fmt.Sprintf("%d: %s", line, fmt.Sprintf(format, args...)); len(d.warnings) < maxWarnings &&
 		!slices.Contains(d.warnings, warning) {
@@ -42,7 +42,7 @@ func (d *decoder) decode(o option, n *yaml.Node) (err error) {
 			break
 		}
 		*v, err = d.text(o.name, n)
-		*v = strings.TrimRight(*v, "\n") // a block ends with a line break
+		*v = strings.TrimRight(*v, "\n") // a YAML block scalar ends with a line break
 		if symbol := unexpanded(*v); symbol != "" && slices.Contains(pathKeys, o.name) {
 			d.warn(n.Line, "%s: %s is not expanded here; write a path that starts from this file's folder, or use --%[1]s", o.name, symbol)
 		}
@@ -50,7 +50,7 @@ func (d *decoder) decode(o option, n *yaml.Node) (err error) {
 		n = resolveAlias(n)
 		if o.name == "restart" && slices.Contains(restartPolicies, n.Value) {
 			*v = true
-		} else if n.Value == "true" || n.Value == "false" { // also in quotes
+		} else if n.Value == "true" || n.Value == "false" { // accept these words even if they are quoted
 			*v = n.Value == "true"
 		} else if n.Kind != yaml.ScalarNode || n.Decode(v) != nil {
 			return lineError(n.Line, "%s: want true or false", o.name)
@@ -70,7 +70,7 @@ func (d *decoder) decode(o option, n *yaml.Node) (err error) {
 	return err
 }
 
-// restartPolicies are the values with which Compose restarts a service.
+// restartPolicies are Docker Compose's values for restarting a service. The key restart accepts them as true.
 var restartPolicies = []string{"always", "on-failure", "unless-stopped"}
 
 func tooLargeError(line int, key string) error {
@@ -148,7 +148,8 @@ func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
 	entries, lines := map[string]string{}, map[string]int{}
 	for _, e := range list {
 		line := e.key.Line
-		if e.inBraces && isNull(e.value) && e.value.Value == "" { // it may be the rest of a secret
+		// In {A: x,y}, YAML reads y as a key without a value. It may be the rest of a secret, so the error must not name it.
+		if e.inBraces && isNull(e.value) && e.value.Value == "" {
 			return nil, lineError(line, "%s: an entry has no value; want NAME: VALUE, and if it has a comma, %s", key, quoteHint)
 		}
 		name, err := d.text(key, e.key)
@@ -172,7 +173,8 @@ func (d *decoder) mapping(key string, n *yaml.Node) (map[string]string, error) {
 	return entries, nil
 }
 
-// entryNameParsers has a function for each mapping, which checks the name of an entry and returns it in its shortest form.
+// entryNameParsers holds a function for each of the mappings env and files. The function validates an entry's name and returns it in
+// canonical form.
 var entryNameParsers = map[string]func(string) (string, error){"env": parseVariableName, "files": parseFileName}
 
 func parseFileName(name string) (string, error) {

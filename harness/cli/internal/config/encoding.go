@@ -25,6 +25,6 @@ func toUTF8(content string) (converted string, line int) {
 // versionDirective matches the beginning of a file up to the end of its %YAML directive.
 var versionDirective = regexp.MustCompile(`\A((?:[ \t]*(?:[#%].*)?\n)*%YAML[ \t]+1\.)2\b`)
 
-// asVersion11 changes %YAML 1.2 to 1.1, the only version that the parser accepts. They differ in the types of values, and here each key
-// decides its type.
+// asVersion11 rewrites a %YAML 1.2 directive to 1.1, the only version that the parser accepts. That is safe because the versions differ in
+// how they infer the types of values, and this package takes each value's type from its key.
 func asVersion11(content string) string { return versionDirective.ReplaceAllString(content, "${1}1") }

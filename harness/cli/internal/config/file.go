@@ -29,10 +29,10 @@ type File struct {
 
 	within          []string
 	known, workload string
-	lines           map[string]int // by key
+	lines           map[string]int // the line number of each key
 }
 
-// testOptions returns the keys that describe the program's test. Commands define their flags.
+// testOptions returns the keys that describe how to test the program, and not the program itself. Their flags are defined by the commands.
 func (f *File) testOptions() []option {
 	return []option{{name: "within", value: &f.within}, {name: "known", value: &f.known}, {name: "workload", value: &f.workload}}
 }
@@ -68,7 +68,7 @@ func Read(name string) (*File, error) {
 }
 
 func readText(name string) (string, error) {
-	info, err := os.Stat(name) // opening a pipe may block
+	info, err := os.Stat(name) // before Open, which could block on a pipe
 	switch {
 	case err != nil:
 		return "", err
@@ -123,7 +123,8 @@ func (f *File) decode(content string) error {
 		key, line := e.key.Value, e.key.Line
 		i := slices.IndexFunc(options, func(o option) bool { return o.name == key })
 		switch {
-		case strings.HasPrefix(key, "x-"): // as in Compose, a place for anchors
+		// As in Docker Compose, a key that begins with x- is ignored, so that users have a place to define anchors.
+		case strings.HasPrefix(key, "x-"):
 			continue
 		case !printableKey.MatchString(key):
 			return lineError(line, "this is not a key; %s", want)
@@ -146,7 +147,7 @@ func (f *File) decode(content string) error {
 	return nil
 }
 
-// composeKeys has advice for the keys of Compose that do not exist here.
+// composeKeys holds advice for keys that users may copy from a Docker Compose file, but that stormwatch.yaml does not have.
 var composeKeys = map[string]string{
 	"command":           "use exec",
 	"entrypoint":        "use exec",
@@ -163,7 +164,7 @@ var composeKeys = map[string]string{
 // Known returns the path of the file of known failures, or "".
 func (f *File) Known() string { return f.known }
 
-// HasProgram reports whether the file has a key that describes a program, and not only its test.
+// HasProgram reports whether the file describes a program. It returns false if the file has only the keys within, known and workload.
 func (f *File) HasProgram() bool {
 	return slices.ContainsFunc(f.Program.options(), func(o option) bool { return f.lines[o.name] > 0 })
 }
@@ -196,8 +197,8 @@ func (f *File) UnusedKeys(flags *pflag.FlagSet) (keys []string) {
 	return keys
 }
 
-// Override returns p with the settings of over whose flags were given. A list replaces the list, and a variable only that variable.
-// Relative paths in over start from the current folder.
+// Override returns a copy of p that takes from over each setting whose flag was given. A list replaces p's whole list, while --env replaces
+// only the variables that it names. Relative paths in over start from the current folder.
 func (p Program) Override(over Program, given func(flag string) bool) (Program, error) {
 	for _, o := range over.options() {
 		if args := o.args(); given(o.name) && len(args) > 0 {
@@ -231,7 +232,8 @@ func (p Program) Override(over Program, given func(flag string) bool) (Program, 
 	return p, nil
 }
 
-// Path returns a path of the description as seen from the current folder. An empty path and "-", for standard input, stay as they are.
+// Path converts a path that is relative to p.Dir into one that works from the current folder. It returns "", "-" (standard input) and
+// absolute paths unchanged.
 func (p Program) Path(path string) string {
 	if p.Dir == "" || path == "" || path == "-" || filepath.IsAbs(path) {
 		return path

@@ -25,7 +25,7 @@ var similarName = regexp.MustCompile(`(?i)^\.?storm[-_]?watch([-_. ].*)?\.ya?ml(
 
 // NearbyFile returns a file that the user may expect commands to find, or "": one with a similar name, or one in a parent folder.
 func NearbyFile() string {
-	entries, _ := os.ReadDir(".") // it is only a hint
+	entries, _ := os.ReadDir(".") // errors are ignored, since the result is only a hint
 	for _, e := range entries {
 		if similarName.MatchString(e.Name()) {
 			return e.Name()

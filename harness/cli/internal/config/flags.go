@@ -34,8 +34,8 @@ func (p *Program) AddFlags(flags *pflag.FlagSet) {
 	}
 }
 
-// Args returns the flags that describe p, including secrets. It begins with --exec, and omits the other fields that are zero. Files, Dir
-// and File have no flag.
+// Args returns the command-line flags that describe p, including secrets. The list always begins with --exec, and omits other settings that
+// are zero. It cannot express Files, Dir and File, which have no flags.
 func (p Program) Args() []string {
 	var args []string
 	if p.Command == "" {
@@ -83,7 +83,8 @@ func (o option) zeroArg() string {
 	return "--" + o.name + "="
 }
 
-// values returns the option's value as text, with an item for each use of its flag. A zero value and a boolean have none.
+// values returns the option's value as text, with one item for each occurrence of its flag. It returns nothing for a zero value or a
+// boolean.
 func (o option) values() (values []string) {
 	switch v := o.value.(type) {
 	case *string:

@@ -9,8 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// blameInvisible returns an error that names an invisible character, if the file does not have the error err without it. Otherwise it
-// returns err.
+// blameInvisible checks whether an invisible character, such as a no-break space, caused the decoding error err. If err goes away without
+// such characters, it returns an error that names the character and its line. Otherwise it returns err.
 func blameInvisible(content string, err error) error {
 	content, _ = toUTF8(content)
 	if text.Invisible(content) == "" {
@@ -31,10 +31,11 @@ func blameInvisible(content string, err error) error {
 	return lineError(at+1, "the line has %s; remove it, or type a plain space instead", text.Invisible(lines[at]))
 }
 
-// yamlComment matches a comment, which only a plain space or a tab sets off.
+// yamlComment matches a YAML comment. The # must begin the line or follow ASCII white space.
 var yamlComment = regexp.MustCompile(`(^|\s)#.*`)
 
-// warnAboutInvisible warns about the invisible characters of a valid file. They stay, since a value may need them.
+// warnAboutInvisible warns about each line of a valid file that has an invisible character. The characters are not removed, since a value
+// may need them.
 func (d *decoder) warnAboutInvisible() {
 	for i, line := range d.lines {
 		if what := text.Invisible(yamlComment.ReplaceAllString(line, "")); what != "" {

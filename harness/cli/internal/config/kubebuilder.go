@@ -24,8 +24,9 @@ func (p Program) IsKubebuilder() bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// WithProjectDefaults returns the program with the settings that a kubebuilder project needs and the user has not given, and their flags.
-// Its webhooks are turned off, since it exits without their certificates.
+// WithProjectDefaults returns the program with the defaults for a kubebuilder project applied, and the flags that those defaults correspond
+// to. It sets the CRD directory, and turns webhooks off because the controller would exit without their certificates. Settings that the
+// user has given are kept.
 func (p Program) WithProjectDefaults() (_ Program, flags []string) {
 	if !p.IsKubebuilder() {
 		return p, nil

@@ -12,11 +12,11 @@ type entry struct {
 	inBraces   bool
 }
 
-// maxMergeDepth limits a chain of merges, which may be a cycle.
+// maxMergeDepth limits the depth of nested YAML merge keys (<<), so that a cycle ends with an error.
 const maxMergeDepth = 32
 
-// entries returns the entries of a mapping, followed by those that << merges into it. Its own keys win, and then those of the first
-// mapping that has them.
+// entries returns the entries of a mapping, followed by those that the merge key << adds. If a key occurs more than once, the mapping's own
+// entry wins, and otherwise the entry from the first merged mapping.
 func (d *decoder) entries(n *yaml.Node, depth int) (list []entry, err error) {
 	var sources []*yaml.Node
 	seen := map[string]bool{}

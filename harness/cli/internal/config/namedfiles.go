@@ -11,7 +11,7 @@ import (
 var (
 	// shellWord matches a word with its quotes, or one side of NAME=VALUE.
 	shellWord = regexp.MustCompile(`(?:'[^']*'|"[^"]*"|\\.|[^\s'"=;&|<>()])+`)
-	// bareWord matches a word inside quotes too, as in sh -c '…', and an item of a list.
+	// bareWord matches a word regardless of quotes, so it also finds the words inside sh -c '…'. Commas and colons separate words too.
 	bareWord = regexp.MustCompile(`[^\s'"=;&|<>(),:@]+`)
 
 	quoteRemover = strings.NewReplacer(`'`, "", `"`, "", `\`, "")

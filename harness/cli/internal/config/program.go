@@ -1,7 +1,7 @@
 // Package config holds the user's description of a program, and reads it from flags or from stormwatch.yaml.
 //
-// A setting is a field of [harness.Exec] or [Program], and a row of the options. The flag, the key of the file and [Program.Args] all come
-// from that row.
+// Each setting is a field of [harness.Exec] or [Program], and has a row in the table that Program.options returns. The flag, the YAML key
+// and [Program.Args] are all derived from that row, so begin reading there.
 package config
 
 import (
@@ -15,9 +15,9 @@ import (
 
 // Program describes a program under test, as the user typed it. It includes secrets, so it must not be printed or saved as it is.
 type Program struct {
-	// Exec lacks Workloads and Within, which the command adds. Relative paths start from its Dir.
+	// Exec's Workloads and Within are unset here, because the command adds them later. Relative paths start from Exec.Dir.
 	harness.Exec
-	// Keys, Owns and Write describe its workload.
+	// Keys, Owns and Write are the values of --keys, --owns and --write, from which the program's workload is built.
 	Keys        string
 	Owns, Write []string
 
@@ -27,7 +27,7 @@ type Program struct {
 	Overrides []string `json:"-"`
 }
 
-// Placeholders returns the description with the methods that examine its commands.
+// Placeholders returns p as a [program.Exec], whose methods inspect the placeholders in the commands, such as {alpha}.
 func (p Program) Placeholders() program.Exec { return program.ExecOf(p.Exec) }
 
 // Digest returns a short hash of the settings. It leaves out secrets, since a weak one could be guessed from its hash.
@@ -45,7 +45,7 @@ type option struct {
 	name string
 	// value points to the field: a string, bool, duration, []string, commaList or map[string]string.
 	value any
-	// usage is the flag's help text. Empty: the setting is only a key.
+	// usage is the flag's help text. If it is empty, the setting has no flag and exists only as a YAML key.
 	usage string
 }
 

@@ -41,7 +41,8 @@ func (d *decoder) command(key string, n *yaml.Node) (string, error) {
 			return "", err
 		}
 	}
-	switch { // the health checks of Compose begin with CMD or CMD-SHELL
+	// Accept the syntax of Docker Compose's health checks, which begin with CMD or CMD-SHELL.
+	switch {
 	case len(words) == 2 && words[0] == "CMD-SHELL":
 		return d.joinLines(resolveAlias(items[1])), nil
 	case len(words) > 1 && words[0] == "CMD":
@@ -51,7 +52,8 @@ func (d *decoder) command(key string, n *yaml.Node) (string, error) {
 		return "", lineError(n.Line, "%s: want a list with the program and one item per argument, or text; if the text begins with [, %s",
 			key, quoteHint)
 	}
-	isScript := false // an argument after -c is for another shell, which expands it
+	// An argument after -c is a script for another shell, which does expand variables, so it needs no warning.
+	isScript := false
 	for i, word := range words {
 		if symbol := unexpanded(word); symbol != "" && !isScript {
 			d.warn(items[i].Line, "%s: %s is not expanded in a list; write the command as text, which a shell runs", key, symbol)
@@ -64,10 +66,10 @@ func (d *decoder) command(key string, n *yaml.Node) (string, error) {
 
 var scriptFlag = regexp.MustCompile(`^-[a-z]*c$`)
 
-// joinLines returns a command without the backslashes that continue its lines. YAML has turned the line break after them into a space,
-// which they would make part of the next argument.
+// joinLines returns a command without the backslashes that were meant to continue its lines. YAML has already folded the line break after
+// each one into a space. The shell would read "\ " as an escaped space, and make it part of the next argument.
 func (d *decoder) joinLines(n *yaml.Node) string {
-	value := strings.TrimRight(n.Value, "\n") // a block ends with a line break
+	value := strings.TrimRight(n.Value, "\n") // a YAML block scalar ends with a line break
 	if n.Style&yaml.DoubleQuotedStyle != 0 || n.Line > len(d.lines) {
 		return value // in double quotes, YAML joins such lines itself
 	}
@@ -75,7 +77,7 @@ func (d *decoder) joinLines(n *yaml.Node) string {
 	if first := []rune(d.lines[n.Line-1]); n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) == 0 {
 		source = string(first[min(n.Column-1, len(first)):]) + source
 	}
-	// These styles have no escapes, so the value has the backslashes of the source, in the same order.
+	// The remaining scalar styles have no escapes, so the nth backslash in the value is the nth backslash in the source.
 	parts, typed := strings.Split(value, `\`), strings.Split(source, `\`)
 	var joined strings.Builder
 	escaped := false
@@ -95,7 +97,8 @@ func (d *decoder) joinLines(n *yaml.Node) string {
 
 var (
 	lineEnd = regexp.MustCompile(`^[ \t]*\n`)
-	// expansion matches what a shell or Compose would replace, and lowerVariable what may also be part of a password.
+	// expansion matches text that a shell or Docker Compose would expand, such as $HOME or ${x}. lowerVariable also matches $name, which
+	// could just as well be part of a password, and so counts only if that variable is set.
 	expansion     = regexp.MustCompile(`\$([{($]|[A-Z_][A-Z0-9_]*\b)`)
 	lowerVariable = regexp.MustCompile(`\$(\w+)`)
 	homeFolder    = regexp.MustCompile(`^~$|(^|[:=])~[\w.-]*/`)

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// parse returns the documents of a text that are not empty. It does not expand aliases.
+// parse returns the non-empty YAML documents in content. It does not expand aliases.
 func parse(content string) (documents []*yaml.Node, err error) {
 	d := yaml.NewDecoder(strings.NewReader(content))
 	for {
@@ -28,7 +28,8 @@ func parse(content string) (documents []*yaml.Node, err error) {
 }
 
 var (
-	// errorNoise matches the parts of the parser's error that are not the problem: a line number, and a name that may be a secret.
+	// errorNoise matches the parts of the parser's error message that must be dropped: the line number, which is often wrong, and an
+	// anchor's name, which may be a secret.
 	errorNoise = regexp.MustCompile(`^yaml: (line \d+: )?| '.*' referenced$`)
 	topKey     = regexp.MustCompile(`^\t*([\w-]{1,60}):(\s|$)`)
 	tabIndent  = regexp.MustCompile(`^[ -]*\t`)
@@ -36,8 +37,9 @@ var (
 	continued = regexp.MustCompile(`\\\s*(\s#.*)?\n`)
 )
 
-// syntaxError explains the parser's error. The parser often names the line where the enclosing mapping begins, so the faulty line is
-// taken to be the last of the fewest lines that have the same problem.
+// syntaxError turns the YAML parser's error into one with the right line and some advice. The parser often names the line where the
+// enclosing mapping begins. So syntaxError searches for the shortest prefix of the file that gives the same error, and blames its last
+// line.
 func syntaxError(content string, err error) error {
 	problem := func(err error) string { return errorNoise.ReplaceAllString(err.Error(), "") }
 	lines := slices.Collect(strings.Lines(content))

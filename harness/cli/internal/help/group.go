@@ -11,14 +11,14 @@ import (
 // Group is a heading of the help, and the commands or flags below it.
 type Group struct {
 	Title string
-	// Names are separated by spaces. A command shows the flags that it has, in this order.
+	// Names lists the commands or flags in the order to print, separated by spaces. Flags that a command lacks are skipped.
 	Names string
 	// Note is a sentence above the flags.
 	Note string
 }
 
-// HiddenTitle is the title of the groups that the help leaves out, since they serve this project. They are not hidden from cobra, so
-// shells still complete them.
+// HiddenTitle is the title of the groups that the help omits, because only Stormwatch's own development uses them. They are not marked as
+// hidden in cobra, so shells still complete them.
 const HiddenTitle = "Hidden"
 
 // Flags returns the flags of the group that a command has.

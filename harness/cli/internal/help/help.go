@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 )
 
-// The width of the help: for a pipe or a file, and the range in which it follows the terminal. Longer lines are hard to read.
+// Help is defaultWidth columns wide in a pipe or a file. On a terminal it follows the terminal's width, within minWidth and maxWidth.
 const (
 	defaultWidth = 80
 	minWidth     = 40
@@ -61,7 +61,7 @@ func Wrap(text string) string {
 	return strings.Join(fill(strings.Fields(text), "", "", defaultWidth), "\n")
 }
 
-// helpText collects the blocks of a help, which empty lines separate.
+// helpText collects the blocks of a command's help, which are printed with empty lines between them.
 type helpText struct {
 	width  int
 	blocks []string
@@ -133,7 +133,8 @@ func (h *helpText) flags(cmd *cobra.Command, groups []Group) {
 	}
 }
 
-// FlagRow describes a flag. A description that states the default is more exact than the flag's initial value.
+// FlagRow returns the row of the help for a flag. It appends the flag's default value, unless that is zero or the description already
+// states a default.
 func FlagRow(f *pflag.Flag) Row {
 	placeholder, text := pflag.UnquoteUsage(f)
 	name := "--" + f.Name
@@ -179,7 +180,8 @@ func (h *helpText) commandLines(text string) (lines []string) {
 		if hasComment {
 			lines = append(lines, fill(splitWords(comment), "  # ", "  # ", h.width)...)
 		}
-		var parts []string // a flag stays with its value
+		// Group each flag with its value, so that no line break separates them.
+		var parts []string
 		for _, word := range splitWords(line) {
 			if last := len(parts) - 1; last >= 0 && strings.HasPrefix(parts[last], "-") && !strings.HasPrefix(word, "-") {
 				parts[last] += " " + word

@@ -10,10 +10,11 @@ import (
 	"github.com/stormwatch/stormwatch/internal/memory"
 )
 
-// What keys cost in memory, in bytes. The figures are rounded up from those in docs/track-record/measurements.md.
+// These constants estimate how many bytes of memory the keys of --keys need. The figures are rounded up from the measurements in
+// docs/track-record/measurements.md.
 const (
-	perFileByte   = 15 // while the file is read
-	perKeptByte   = 4  // of a key or a value, in the command's own process
+	perFileByte   = 15 // per byte of the file, while it is parsed
+	perKeptByte   = 4 // per byte of keys and values, kept in the parent process
 	perRun        = 100 << 20
 	perRunByte    = 4
 	perMemberByte = 3
@@ -43,8 +44,9 @@ func (d demand) String() string {
 
 func gigabytes(n int64) string { return fmt.Sprintf("%.1f GB", float64(n)/(1<<30)) }
 
-// Workers returns how many runs with a number of members to start at once, given the value of --workers. Zero, as in that flag, means the
-// engine's default. It is an error if not even one run fits. The need is an estimate, so a number that the user gave only gets a warning.
+// Workers returns how many runs, each with the given number of etcd members, should execute in parallel so that the keys fit into memory.
+// given is the value of --workers. Zero means the engine's default, both there and in the result. The memory need is only an estimate, so
+// an explicit --workers is kept, with a warning. Otherwise Workers returns an error if not even one run fits.
 func (l *Loader) Workers(e runner.Engine, members, given int) (int, error) {
 	d := l.tightestDemand(e.Kind, int64(members))
 	switch {
@@ -70,7 +72,8 @@ func (l *Loader) CheckRoom(engine runner.EngineKind, members int) error {
 	return fmt.Errorf("--keys: with %s, %s; %s", format.Plural(members, "etcd member", "etcd members"), d, d.advice)
 }
 
-// tightestDemand returns the demand that allows the fewest runs. A limit of each process bounds their number too, since trials share one.
+// tightestDemand returns the memory limit that allows the fewest parallel runs. It includes per-process limits such as ulimit -d, because
+// parallel trials share one process.
 func (l *Loader) tightestDemand(engine runner.EngineKind, members int64) demand {
 	none := demand{need: 1, room: memory.Unlimited}
 	if l == nil {

@@ -34,11 +34,12 @@ type keysParser struct {
 	savedKeys
 	content string
 	start   int // the offset of the current object
-	// missing is how many keys the last export lacks because of its limit. The next export may be the next page.
+	// missing is the number of keys that the last export left out because of --limit. The next export in the file may supply them.
 	missing int64
-	// exported counts the entries of all exports: valued those with a value, and paths those whose encoded key begins with a slash.
+	// exported counts the entries in all exports. valued counts those that have a value, and paths those whose key begins with a slash
+	// before base64 decoding.
 	exported, valued, paths int
-	// logged means that the last object was a line of etcdctl's log.
+	// logged is set if the last object was a log line of etcdctl.
 	logged bool
 }
 
@@ -65,7 +66,8 @@ func parseKeys(content string) (*savedKeys, error) {
 			return nil, p.errorAt(len(content)-1, "the file is cut off: %v", err)
 		case err != nil:
 			return nil, p.errorAt(p.start, "it is not a JSON object")
-		case object.isLogLine(): // 2>&1 and docker exec -t mix warnings into an export that succeeds
+		// Skip log lines. With 2>&1 or docker exec -t, etcdctl's warnings end up in the output of a successful export.
+		case object.isLogLine():
 		case strings.HasPrefix(string(object["kvs"]), "[") || strings.Contains(string(object["header"]), `"revision"`):
 			err = p.addExport(object)
 		default:
@@ -86,10 +88,12 @@ func (o jsonObject) isLogLine() bool {
 
 var commentRE = regexp.MustCompile(`^(//|/\*|#)`)
 
-// syntaxError returns the error for the current object, which is no JSON. It names what people add when they edit a file by hand.
+// syntaxError returns the error for a current object that is not valid JSON. It recognizes comments and trailing commas, which people add
+// when they edit a file by hand.
 func (p *keysParser) syntaxError(cause error) error {
 	offset := p.start
-	err := json.Unmarshal([]byte(p.content[p.start:]), new(json.RawMessage)) // a decoder's offset is not exact after its first object
+	// Parse the object again by itself, because a Decoder's error offset is inexact after its first object.
+	err := json.Unmarshal([]byte(p.content[p.start:]), new(json.RawMessage))
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		offset += int(syntax.Offset) - 1
 	}
@@ -125,7 +129,8 @@ func (p *keysParser) add(key, value string, leased bool) error {
 	return nil
 }
 
-// otherOutputs are objects that people save by mistake, and whose fields would pass for keys.
+// otherOutputs describes JSON objects that people save by mistake in place of an export. Without this list, their fields would be loaded as
+// keys. required and optional are space-separated field names.
 var otherOutputs = []struct{ required, optional, cause string }{
 	{"code message", "error details", "it is an error message of etcd's JSON API, so the export failed"},
 	{"code error", "details", "it is an error message of etcd's JSON API, so the export failed"},
@@ -185,7 +190,9 @@ func (p *keysParser) addExport(object jsonObject) error {
 	var number json.Number
 	_ = json.Unmarshal(object["count"], &number) // a file that was written by hand has no count
 	count, _ := number.Int64()
-	if p.missing > 0 && count != p.missing && count != p.missing+1 { // a page may begin with the last key of the previous one
+	// After a truncated export, this one must be the next page. Its count may be one higher, since a page may repeat the last key of the
+	// previous page.
+	if p.missing > 0 && count != p.missing && count != p.missing+1 {
 		return p.incomplete()
 	}
 	if p.missing = 0; string(object["more"]) == "true" {
@@ -220,16 +227,18 @@ func (p *keysParser) incomplete() error {
 	return fmt.Errorf(`the export is incomplete ("more":true), and lacks %d of its keys: save it without --limit`, p.missing)
 }
 
-// check returns an error for what only the whole file shows.
+// check returns an error for the mistakes that can be detected only after the whole file has been read.
 func (p *keysParser) check() error {
 	switch {
 	case p.missing > 0:
 		return p.incomplete()
 	case len(p.Values) == 0:
 		return errors.New("it has no keys")
-	case p.exported > 0 && p.paths == p.exported: // a path such as /app/key happens to be valid base64
+	// Keys that the user has already decoded can get this far, because a path such as /app/key happens to be valid base64.
+	case p.exported > 0 && p.paths == p.exported:
 		return errors.New(`the keys in "kvs" are paths, not base64: do not decode them`)
-	case p.valued == 0 && p.exported >= len(p.Values) && len(p.Leased) < len(p.Values): // the keys of locks have no values
+	// No values suggests --keys-only. An export of only leased keys is exempt, because lock keys really have no values.
+	case p.valued == 0 && p.exported >= len(p.Values) && len(p.Leased) < len(p.Values):
 		return errors.New(`no key has a value: save it without --keys-only, or write empty values as {"/shop/flag": ""}`)
 	}
 	return nil

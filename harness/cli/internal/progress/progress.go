@@ -1,4 +1,4 @@
-// Package progress shows how far a command has got while it runs.
+// Package progress shows the progress of a command while it runs. Begin reading at [Display].
 package progress
 
 import (
@@ -18,22 +18,22 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// Display shows which runs are under way. On a terminal it overwrites one line each second and prints a line for each run that is done;
-// elsewhere it only prints the lines. With a status, see newStatus, only what did not pass gets a line.
+// Display shows which runs are in progress, and prints a line for each run that ends. On a terminal it also keeps a status line, which it
+// overwrites every second. A display with a status function prints no line for uneventful runs; see [Display.End].
 type Display struct {
-	// Engine is that of the runs that begin from now on. It decides how long a run may take before the display calls it slow.
+	// Engine is the engine of the runs that begin from now on. It determines how long a run may take before the display reports it as slow.
 	Engine runner.EngineKind
 
 	out      io.Writer
 	terminal bool
 	colour   bool
-	total    int // zero: unknown
+	total    int // the number of runs, or zero if that is unknown
 	began    time.Time
 	// status, if not nil, is shown before the active runs, and replaces the lines for runs that pass. If the output is not a terminal, it
 	// is printed periodically.
 	status  func(done int) string
-	stop    chan struct{} // ends the goroutine of tick; nil if there is none
-	stopped chan struct{} // closed by that goroutine at its end
+	stop    chan struct{} // closed to end the tick goroutine; nil if there is none
+	stopped chan struct{} // closed when the tick goroutine has ended
 
 	mu     sync.Mutex // guards the fields below, and out
 	done   int
@@ -44,7 +44,7 @@ type Display struct {
 // New starts a progress display for total runs. The caller must close it.
 func New(out io.Writer, total int) *Display { return newStatus(out, total, nil) }
 
-// NewCounter is like New, but a run that ends with brief set gets no line even without a terminal. The count is printed periodically.
+// NewCounter is like New, but prints no line for an uneventful run even if out is not a terminal. It prints the count periodically instead.
 func NewCounter(out io.Writer, total int) *Display {
 	began := time.Now()
 	return newStatus(out, total, func(int) string { return fmt.Sprintf("%.0fs", time.Since(began).Seconds()) })
@@ -61,7 +61,7 @@ const statusInterval = 30 * time.Second
 
 // newStatus starts a progress display for many runs. It shows what status returns for the number of runs done.
 func newStatus(out io.Writer, total int, status func(done int) string) *Display {
-	out = terminal.Unescaped(out) // the display has colours, and moves the cursor
+	out = terminal.Unescaped(out) // the display writes its own escape sequences, for colours and the cursor
 	p := &Display{
 		Engine:   runner.Virtual,
 		out:      out,
@@ -102,7 +102,7 @@ func (p *Display) Begin(name string) (end func()) {
 	}
 }
 
-// A run is unusually slow after this long by the wall clock.
+// A run is reported as slow once it has taken this much wall-clock time.
 const (
 	slowInVirtualTime = 30 * time.Second
 	slowInRealTime    = 5 * time.Minute
@@ -169,7 +169,8 @@ func (p *Display) count() string {
 	return fmt.Sprintf("[%d/%d]", p.done, p.total)
 }
 
-// Show sets how many runs are done and what is under way. Without a terminal it prints that as a line, if line is set.
+// Show sets the number of finished runs, and the text now that describes the current work. If the output is not a terminal, Show prints the
+// text only if line is set.
 func (p *Display) Show(done int, now string, line bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -181,7 +182,7 @@ func (p *Display) Show(done int, now string, line bool) {
 	}
 }
 
-// Skip counts a run that was done before.
+// Skip adds one to the count without printing a line. It is used for a run from before a resume, and for a compiled package.
 func (p *Display) Skip() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -202,7 +203,8 @@ func (p *Display) Write(lines []byte) (int, error) {
 	return len(lines), nil
 }
 
-// Notify prints news of a run. Every run of a program has the same warnings, so it prints only the first of each kind.
+// Notify prints a message about the named run. Every run of a program gives the same warnings, so only the first warning of each kind is
+// printed.
 func (p *Display) Notify(name, what string) {
 	warning, isWarning := strings.CutPrefix(what, runner.Warns)
 	if !isWarning {
@@ -240,7 +242,7 @@ func (p *Display) tick(every time.Duration) {
 	}
 }
 
-// maxLineWidth is the maximum length of the line. A longer one would wrap on a narrow terminal and could not be overwritten.
+// maxLineWidth is the maximum length of the status line. A longer line would wrap on a narrow terminal, and could not be overwritten.
 const maxLineWidth = 79
 
 // line returns the progress line. The caller holds p.mu.
@@ -255,7 +257,7 @@ func (p *Display) line() string {
 	return format.Text(text + strings.Join(p.active, ", "))
 }
 
-// rewrite overwrites the line. The caller holds p.mu.
+// rewrite redraws the status line, if the output is a terminal. The caller holds p.mu.
 func (p *Display) rewrite() {
 	if !p.terminal {
 		return
@@ -267,7 +269,7 @@ func (p *Display) rewrite() {
 	fmt.Fprint(p.out, "\r\x1b[K", line)
 }
 
-// clear removes the line. The caller holds p.mu.
+// clear erases the status line, if the output is a terminal. The caller holds p.mu.
 func (p *Display) clear() {
 	if p.terminal {
 		fmt.Fprint(p.out, "\r\x1b[K")

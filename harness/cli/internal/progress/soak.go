@@ -21,8 +21,8 @@ import (
 type Soak struct {
 	*Display
 	Known    known.List
-	duration time.Duration // zero: the soak ends with its last seed
-	total    int           // zero: it ends when its time is up
+	duration time.Duration // the value of --for; if zero, the soak ends with its last seed
+	total    int // the number of seeds that the soak may run
 
 	mu               sync.Mutex // guards the fields below
 	priorRuns        int        // the number of runs before the resume
@@ -41,7 +41,7 @@ func NewSoak(out io.Writer, p soak.Params) *Soak {
 	return s
 }
 
-// Resumed counts a run from before the resume.
+// Resumed counts a run that was completed before the soak was resumed.
 func (s *Soak) Resumed(l soak.Line) {
 	s.Skip()
 	s.mu.Lock()
@@ -71,7 +71,9 @@ func (s *Soak) Done(l soak.Line) {
 	r.Known = l.Outcome == record.Failed && rank.IsKnown(r.Verdicts)
 
 	outcome := Outcome(r)
-	if !isSurelyNew { // only the summary knows the causes
+	// Print FAILED in capitals only for a failure that is certainly new. A --known entry may accept a failure by its cause, which is found
+	// later.
+	if !isSurelyNew {
 		outcome = strings.ToLower(outcome)
 	}
 	passed := l.Outcome == record.Passed || l.Outcome == record.NotAsked
@@ -88,7 +90,8 @@ func (s *Soak) count(l soak.Line) {
 	}
 }
 
-// BeginExplain shows a search for a failure's cause until end is called. end prints a message if time ran out.
+// BeginExplain shows that the cause of a failure is being searched for, until the caller calls end. end prints a message if the soak's time
+// ran out first.
 func (s *Soak) BeginExplain(ctx context.Context, seed uint64, failure string) (end func()) {
 	failed := fmt.Sprintf("seed %d failed %s: ", seed, failure)
 	if ctx.Err() == nil {

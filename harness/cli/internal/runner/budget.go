@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// Budget limits how many worlds the children of a command run at once. Each child has one worker, and borrows more for its trials:
+// Budget is a semaphore that limits how many runs and trials execute at once across all child processes of a command. Each slot is called a
+// worker. A child holds one worker, and borrows more from the parent to run trials in parallel:
 //
 //	child ── Borrow ──► parent, which waits for a free worker
 //	child ◄─ a byte ─── parent
@@ -54,7 +55,7 @@ func (l *lender) lend() {
 		}
 		defer l.budget.Release()
 
-		_, _ = l.grants.Write([]byte{0}) // if the child is gone, close ends the loan
+		_, _ = l.grants.Write([]byte{0}) // if the child has died, lender.close ends the loan
 		select {
 		case <-l.returns:
 		case <-l.ctx.Done():
@@ -77,7 +78,8 @@ func borrow(ctx context.Context, send func(childMessage), grants io.Reader) (fun
 	release := func() { send(childMessage{Return: true}) }
 
 	granted := make(chan struct{})
-	go func() { // a request cannot be withdrawn, so this ends with the grant or with the process
+	// A request cannot be withdrawn. If ctx ends first, this goroutine still waits for the grant, and then returns the worker at once.
+	go func() {
 		if _, err := grants.Read(make([]byte, 1)); err != nil {
 			return
 		}

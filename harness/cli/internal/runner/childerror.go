@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-// outOfMemory matches the last words of a Go runtime that was refused memory.
+// outOfMemory matches the fatal error that the Go runtime prints when it cannot allocate memory.
 var outOfMemory = regexp.MustCompile(`(?m)^fatal error: .*(out of memory|cannot allocate memory)`)
 
 // childError makes the error for a child that ended without a result, from how the process ended and what it printed.
@@ -42,6 +42,7 @@ func panicText(output string) string {
 		output = output[begins:]
 	}
 	const maxLen = 1500
-	output = redact.Hide(output[:min(len(output), 2*maxLen)]) // the cut must not divide a URL before its password is found
+	// Redact before the final truncation, which could cut a URL so that its password is no longer recognized.
+	output = redact.Hide(output[:min(len(output), 2*maxLen)])
 	return output[:min(len(output), maxLen)]
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// EngineKind says how members run.
+// EngineKind selects how etcd members run: in virtual time, embedded in the process in real time, or as separate processes.
 type EngineKind string
 
 // The kinds of engines, as --engine names them.
@@ -27,7 +27,8 @@ const (
 	Process  EngineKind = "process"
 )
 
-// AllEngines is the text for the engines that need nothing but this program. bothEngines is an older name for it.
+// AllEngines is the value of --engine that selects the virtual and the embedded engine, which need no etcd binary. bothEngines is an older
+// name for it.
 const (
 	AllEngines  = "all"
 	bothEngines = "both"
@@ -36,9 +37,10 @@ const (
 // Engine selects the engine of a run.
 type Engine struct {
 	Kind EngineKind
-	// Version is a released etcd, and Binary the absolute path of one. A [Process] engine has one of the two, and the others have neither.
+	// Version is a released version of etcd, and Binary is the absolute path of an etcd binary. A [Process] engine sets exactly one of
+	// them, and other engines set neither.
 	Version, Binary string `json:",omitempty"`
-	// APIServers means that each run starts API servers too.
+	// APIServers is set if each run also starts Kubernetes API servers.
 	APIServers bool `json:",omitempty"`
 }
 
@@ -88,8 +90,8 @@ func (e Engine) Args() []string {
 	return args
 }
 
-// embeddedRunsPerCPU is how many embedded worlds one processor can run at the same time without missing their timeouts. Two API servers
-// double the cost of a world.
+// embeddedRunsPerCPU is the number of runs on the embedded engine that one processor can sustain without missing timeouts. A run with
+// Kubernetes API servers counts as two.
 const embeddedRunsPerCPU = 3
 
 // Parallelism returns the number of parallel runs: one per processor if a run keeps a processor busy, more if it mostly waits. It follows
@@ -104,12 +106,12 @@ func (e Engine) Parallelism() int {
 	return runtime.GOMAXPROCS(0)
 }
 
-// Etcd returns the etcd of a [Process] engine. A released version must have been built.
+// Etcd returns the process engine for e, whose Kind must be [Process]. If e names a released version, that version must already be built.
 func (e Engine) Etcd() process.Engine {
 	if e.Binary != "" {
 		return process.Engine{Binary: e.Binary, Version: e.Binary}
 	}
-	store, _ := binaries.UserStore() // the build has found it
+	store, _ := binaries.UserStore() // cannot fail, since building the version has used the store
 	return process.Engine{Binary: store.Path(e.Version), Version: e.Version}
 }
 

@@ -10,14 +10,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// maxRestarts is how many new processes a series gets for trials that crash. Its trials might have other schedules in each.
+// maxRestarts limits how often a scenario is restarted in a new process after one of its trials has crashed. Each process may choose
+// different trials, so without a limit the restarts might never end.
 const maxRestarts = 100
 
-// runPastCrashes is runChild, but a trial of the first spec that ends the process gets that verdict, and a new process runs the others.
+// runPastCrashes is like runChild, but survives a crash in a trial of the first spec. It records the crash as that trial's verdict, and
+// runs the scenario again in a new process, which skips that trial.
 func (w Worker) runPastCrashes(ctx context.Context, specs []Spec, notify func(what string)) (childAnswers, error) {
 	s := specs[0]
 	restarts := ctx
-	if s.Limit > 0 { // the user's limit is for the whole series
+	// The user's --limit covers all trials together, so it applies across the restarts.
+	if s.Limit > 0 {
 		var cancel context.CancelFunc
 		restarts, cancel = context.WithTimeoutCause(ctx, s.Limit, &timeoutError{s.Limit})
 		defer cancel()
@@ -37,7 +40,8 @@ func (w Worker) runPastCrashes(ctx context.Context, specs []Spec, notify func(wh
 			crashes := map[string]record.Verdict{answers.trial: crash.Verdict}
 			maps.Copy(crashes, s.Crashes)
 			s.Crashes = crashes
-		case s.Workers > 1: // several trials were running
+		// Several trials were running, so it is unknown which one crashed. Run them one at a time to find out.
+		case s.Workers > 1:
 			s.Workers = 1
 		default:
 			return answers, err
@@ -47,7 +51,8 @@ func (w Worker) runPastCrashes(ctx context.Context, specs []Spec, notify func(wh
 	return answers, err
 }
 
-// describeFaults returns a line for each fault in a trial's schedule. The record of what it hit has ended with the process.
+// describeFaults returns a line that explains each fault in a trial's schedule. It is for a crashed trial, whose record was lost with its
+// process.
 func describeFaults(schedule string) (lines string) {
 	for _, d := range fault.All() {
 		if strings.Contains(schedule, " "+d.Name+"(") {

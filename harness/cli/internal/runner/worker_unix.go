@@ -22,5 +22,5 @@ func keepPipe() {
 	syscall.CloseOnExec(childGrantsFD)
 }
 
-// stopGroup asks a child, and whatever it has started in its group, to end.
+// stopGroup sends SIGTERM to a child's process group.
 func stopGroup(p *os.Process) error { return syscall.Kill(-p.Pid, syscall.SIGTERM) }

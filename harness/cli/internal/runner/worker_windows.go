@@ -10,7 +10,7 @@ func ownGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }
 
-// keepPipe has nothing to do: on Windows a process inherits only the handles that it is given.
+// keepPipe does nothing on Windows, where a process inherits only the handles that it is given.
 func keepPipe() {}
 
 // stopGroup ends a child.

@@ -6,7 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// TextWriter is what commands print to. Their output quotes programs, keys and files, which must not control a terminal or a CI system.
+// TextWriter escapes control sequences in the text written to it. Commands print through it, because their output quotes programs, keys and
+// files, and such text must not be able to control a terminal or a CI system.
 type TextWriter struct{ To io.Writer }
 
 func (w TextWriter) Write(b []byte) (int, error) {
@@ -16,7 +17,7 @@ func (w TextWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// JSONWriter is a TextWriter for JSON.
+// JSONWriter is like TextWriter, but escapes in a way that keeps JSON valid.
 type JSONWriter struct{ To io.Writer }
 
 func (w JSONWriter) Write(b []byte) (int, error) {
