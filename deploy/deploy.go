@@ -1,4 +1,5 @@
-// Package deploy embeds the files of this folder that the command needs. Go cannot embed them from another folder.
+// Package deploy embeds the files in this folder that the stormwatch command needs. It exists because go:embed cannot reach files outside a
+// package's own folder.
 package deploy
 
 import (
@@ -9,5 +10,5 @@ import (
 //go:embed haproxy.cfg
 var haproxy string
 
-// HAProxy returns haproxy.cfg, a configuration that moves any client away from a bad member of etcd. See docs/failover.md.
-func HAProxy() string { return strings.ReplaceAll(haproxy, "\r\n", "\n") } // Git may have converted the file
+// HAProxy returns haproxy.cfg, an HAProxy configuration that moves clients away from an unhealthy etcd member. See docs/failover.md.
+func HAProxy() string { return strings.ReplaceAll(haproxy, "\r\n", "\n") } // Git may have checked the file out with CRLF

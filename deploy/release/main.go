@@ -1,4 +1,4 @@
-// Release builds the release files, for users without Go: make release.
+// Release builds the archives and container images of a release, for users who do not have Go. Run it with make release.
 //
 //	go build ──► the program, for each platform ──► stormwatch-VERSION-OS-ARCH.tar.gz
 //	                                           └──► stormwatch-VERSION-image-ARCH.tar, which docker load takes
@@ -35,14 +35,14 @@ func main() {
 	}
 }
 
-// release writes all files to a directory, with their checksums.
+// release writes the release files for every platform to dir, along with SHA256SUMS.
 func release(dir string) (err error) {
 	work, err := os.MkdirTemp("", "stormwatch-release-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	// Users without Go cannot compile the replay build that soak, shrink and replay want.
+	// Ship a replay build. The soak, shrink and replay commands need one, and users without Go cannot compile it themselves.
 	overlay, err := replay.Write(work)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ type file struct {
 // checksum returns the line of the file in SHA256SUMS.
 func (f file) checksum() string { return fmt.Sprintf("%x  %s\n", sha256.Sum256(f.content), f.name) }
 
-// pack makes the files of a release from a program: an archive, and on Linux an image.
+// pack returns the release files for one compiled binary: an archive, and for Linux also a container image.
 func pack(program, goos, goarch string) ([]file, error) {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
@@ -150,7 +150,7 @@ func gzipBytes(content []byte) []byte {
 	return b.Bytes()
 }
 
-// must is for writes to memory, which fail only if the program is wrong.
+// must panics if err is not nil. It is used for writes to memory, which can fail only through a bug.
 func must(err error) {
 	if err != nil {
 		panic(err)

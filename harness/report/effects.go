@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// Probes are Count probes of a program that all succeeded, or all failed. Error says why the first of them failed.
+// Probes summarizes Count runs of a program's --probe command that all succeeded or all failed. Error is the error of the first one, or
+// empty if they succeeded.
 type Probes struct {
 	From  float64 `json:"from_ms"`
 	To    float64 `json:"to_ms"`
@@ -23,8 +24,8 @@ type Outage struct {
 	To   float64 `json:"to_ms"`
 }
 
-// Work is a period in which a program acted as the holder of its lock. Line is the first line of work that it printed. Empty: the command
-// that says whether it leads succeeded.
+// Work is a period in which a program acted as the holder of its lock. Line is the first line of its output that matched --works. If Line
+// is empty, the evidence is that the --leads command succeeded.
 type Work struct {
 	From float64 `json:"from_ms"`
 	To   float64 `json:"to_ms"`
@@ -32,21 +33,23 @@ type Work struct {
 }
 
 const (
-	// maxSeries limits a manager's entries of probes, and those of its work.
+	// maxSeries limits how many [Probes] entries, and how many [Work] entries, are saved for one manager.
 	maxSeries = 500
-	// seriesPause is the longest pause within a series.
+	// seriesPause is the longest gap between two events that are still merged into one series.
 	seriesPause = time.Second
 )
 
-// series is a number of events that either all have a text, or all have none. text is that of the first.
+// series is a group of consecutive probes, or of signs of work, that is saved as one entry. Either all of its events have a text, such as
+// an error, or none has. text is the first event's text.
 type series struct {
 	from, to time.Duration
 	count    int
 	text     string
 }
 
-// condense returns events as at most maxSeries series, in the order of their starts. If exclusive is set, an event of the other kind ends
-// a series. Only if there would be too many does it join series across such events and longer pauses.
+// condense merges events into at most maxSeries series, ordered by start time. Events with a text are never merged with events without one.
+// If exclusive is set, an event of the other kind also ends a series, as a failed probe ends a series of successes. If that leaves too many
+// series, condense merges across such events, and across ever longer gaps.
 func condense(events []series, exclusive bool) []series {
 	slices.SortStableFunc(events, func(a, b series) int { return cmp.Compare(a.from, b.from) })
 	all := joinSeries(events, seriesPause, exclusive)
@@ -57,7 +60,7 @@ func condense(events []series, exclusive bool) []series {
 }
 
 func joinSeries(events []series, pause time.Duration, exclusive bool) (all []series) {
-	latest := map[bool]int{} // the index of the latest series with a text, and without one
+	latest := map[bool]int{} // the index of the latest series, keyed by whether it has a text
 	for _, e := range events {
 		i, ok := latest[e.text != ""]
 		if !ok || e.from-all[i].to > pause || exclusive && i < len(all)-1 {

@@ -8,12 +8,12 @@ import (
 
 // Manager describes a manager of the matrix.
 type Manager struct {
-	// Name is its name, Summary one sentence, and Caught the check that names its mistake; empty if no mistake is known.
+	// Summary describes the manager in one sentence. Caught is the check that should catch its known bug, or empty if it has none.
 	Name, Summary, Caught string
 }
 
-// ManagersTable writes a table in Markdown: a row for each manager with a known mistake, with what it forgot, the check that must catch it,
-// and in how many scenarios that check and others did. all are the managers of the matrix.
+// ManagersTable writes a Markdown table with a row for each manager in all that has a known bug. A row gives the bug, the check that should
+// catch it, the scenarios in which that check did, and the number of scenarios in which another check did.
 func (m Matrix) ManagersTable(to io.Writer, all []Manager) {
 	fmt.Fprintf(to, "| manager | its mistake | the oracle that names it | caught by it in | caught by others in |\n| "+
 		"--- | --- | --- | --- | --- |\n")
@@ -35,7 +35,7 @@ func (m Matrix) ManagersTable(to io.Writer, all []Manager) {
 	}
 }
 
-// shortList names up to three, and says how many more there are.
+// shortList formats up to three names, followed by the number of remaining ones.
 func shortList(names []string) string {
 	const most = 3
 	if len(names) == 0 {

@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// migrate fills in the fields that older releases did not write. This file is the only code that derives facts from the harness's own
-// sentences. They are the sentences of those releases, so they do not follow today's wording.
+// migrate fills in the fields that older releases did not write. It has to derive some of them from the text of verdicts, which no code
+// outside this file may do. The phrases that it matches are those of the older releases, so do not update them to today's wording.
 func (r *Run) migrate() {
 	for i := range r.Verdicts {
 		if v := &r.Verdicts[i]; v.Rule == "" {
@@ -32,7 +32,8 @@ func (r *Run) migrate() {
 	}
 }
 
-// oldRule returns the rule and the trigger of a verdict that has only evidence. A failure's own words stand in for both.
+// oldRule derives the Rule and Trigger of a verdict from an older release, which saved only the evidence. For a failure, it uses the
+// normalized text of the evidence and of the first error in their place.
 func oldRule(v record.Verdict, external bool) (name, trigger string) {
 	isCheck := slices.Contains(check.Names(check.Oracle), v.Oracle)
 	switch {
@@ -59,11 +60,11 @@ func oldRule(v record.Verdict, external bool) (name, trigger string) {
 	return "", ""
 }
 
-// oldErrorPattern finds the error that a failure began with.
+// oldErrorPattern matches the line in an older release's evidence that quotes the error with which the failure began.
 var oldErrorPattern = regexp.MustCompile(`\n(?:it began with the manager's|\w+ \d+'s|its) error at \S+: (.*)`)
 
-// fixedWords returns the start of a text without the name of the cluster, and without words that contain a digit: members, times,
-// durations, revisions. Nor does it matter whether a failure lasted to the end.
+// fixedWords normalizes the first line of a failure's text, so that the same failure gives the same words in every run. It drops the
+// cluster's name, the mention that the failure lasted to the end, and all words with a digit, such as members, times and revisions.
 func fixedWords(text, cluster string) string {
 	text = strings.Replace(rank.Headline(text), " to the end at ", " to ", 1)
 	words := strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(" ,:()[]", r) })

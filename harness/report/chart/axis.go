@@ -8,16 +8,16 @@ import (
 	"gonum.org/v1/plot"
 )
 
-// minSeconds is the earliest start of a duration axis. Shorter values are drawn there.
+// minSeconds is the lowest value on a duration axis. Shorter durations are drawn at this value.
 const minSeconds = 0.01
 
-// maxLabelChars is how many characters fit on a duration axis, if each label takes as many as the longest.
+// maxLabelChars is the number of label characters that fit along a duration axis. Each label is counted as being as long as the longest.
 const maxLabelChars = 33
 
 // offScale is the coordinate of a recovery that did not happen.
 var offScale = math.Inf(1)
 
-// durationAxis is a logarithmic axis of seconds. At its far end, apart from the numbers, is a place for the values that are [offScale].
+// durationAxis is a logarithmic axis of seconds. Beyond its last number, it has a separate position for values that are [offScale].
 type durationAxis struct {
 	ticks         []plot.Tick
 	offScaleLabel string // empty if no value is off the scale
@@ -45,7 +45,7 @@ func (a *durationAxis) first() float64 { return a.ticks[0].Value }
 
 func (a *durationAxis) last() float64 { return a.ticks[len(a.ticks)-1].Value }
 
-// at returns the value at a share of the way from the first number to the last.
+// at returns the value at a fraction of the axis's length, where 0 is the first tick and 1 is the last.
 func (a *durationAxis) at(share float64) float64 {
 	return a.first() * math.Pow(a.last()/a.first(), share)
 }
@@ -58,7 +58,8 @@ func (a *durationAxis) place(value float64) float64 {
 	return max(value, minSeconds)
 }
 
-// apply sets the range and the ticks of a plot's axis. The margins keep all shapes and labels inside, so the points do not shift the axis.
+// apply sets the range and the ticks of a plot's axis. It adds margins that keep all shapes and labels inside the plot. Otherwise gonum
+// would pad each panel differently, and the axes would not line up.
 func (a *durationAxis) apply(to *plot.Axis) {
 	ticks := append(plot.ConstantTicks{}, a.ticks...)
 	to.Min = a.at(-0.05)

@@ -5,9 +5,9 @@
 //	Sweep        how recoveries depend on an interval
 //	Soak         the results of a soak: recoveries, bounds, failures
 //
-// Each function turns its results into panels, which a shared painter draws.
+// Each of these functions turns its results into panels, which picture.write lays out and draws. Begin reading at [Recoveries].
 //
-// This package serves the harness. Programs and tests rarely import it.
+// The stormwatch command uses this package. Other programs and tests rarely need it.
 package chart
 
 import (
@@ -118,8 +118,8 @@ func textStyle() draw.TextStyle {
 	return style
 }
 
-// roomFor returns the width to reserve for a text. Some SVG viewers ignore the length that [svgCanvas] sets, so it allows for a wider font
-// such as DejaVu Sans.
+// roomFor returns the width to reserve for a text. It adds 18%, because some SVG viewers ignore the text length that [svgCanvas] sets, and
+// use a wider font such as DejaVu Sans.
 func roomFor(text string) vg.Length { return 1.18 * textStyle().Width(text) }
 
 // writeLine writes a text that begins at x and is centred on the height y.

@@ -8,7 +8,7 @@ import (
 // sampleWidth is the width of the line or shape before a name in a legend.
 const sampleWidth = 6 * vg.Millimeter
 
-// legend holds the series that a picture names, line by line.
+// legend holds the series that a picture's legend lists, with one slice for each line of the legend.
 type legend [][]series
 
 // newLegend lists each series that has points once, in lines of at most the given width.

@@ -7,7 +7,7 @@ import (
 	"gonum.org/v1/plot/vg/draw"
 )
 
-// indent sets the names of rows off from the title of their panel.
+// indent is how far the names of rows are indented from the title of their panel.
 const indent = 2 * gap
 
 // panel is a part of a picture: points and lines over a horizontal axis. If it has rows, a point's Y is the number of its row.
@@ -18,10 +18,10 @@ type panel struct {
 	xAxis, yAxis *durationAxis // nil for a linear axis from zero
 }
 
-// row is a name at the left and figures at the right.
+// row holds the two texts beside a row of a panel: a name on the left, and figures on the right.
 type row struct{ name, figures string }
 
-// series are points of one kind, which the legend names.
+// series is a set of points that share a style and an entry in the legend.
 type series struct {
 	name string
 	style
@@ -46,7 +46,7 @@ func (p panel) height() vg.Length {
 		return 17 * rowHeight
 	}
 
-	lines := len(p.rows) + 2 // the title and the ticks
+	lines := len(p.rows) + 2 // two more lines, for the title and the tick labels
 	if p.x != "" {
 		lines++
 	}
@@ -158,7 +158,7 @@ func setRange(axis *plot.Axis, durations *durationAxis) {
 		return
 	}
 	axis.Min = 0
-	axis.Max *= 1.05 // nothing lies on the edge
+	axis.Max *= 1.05 // leave a margin, so that no point lies on the edge
 }
 
 // rule is a faint line along a row, which leads the eye from its name to its figures.

@@ -35,13 +35,13 @@ func groupSeries(list []*bench.Series) (titles []string, groups map[string][]*be
 	return titles, groups
 }
 
-// tail is the quantile by which a picture shows the slow recoveries.
+// tail is the quantile that a picture uses to show the slowest recoveries, such as the p99.
 type tail struct {
 	name  string
 	share float64
 }
 
-// tailOf returns the p99 if every series with measurements has enough for that, and otherwise the maximum.
+// tailOf returns the p99 if every series with measurements has enough runs for a 99th percentile. Otherwise it returns the maximum.
 func tailOf(list []*bench.Series) tail {
 	for _, s := range list {
 		runs := len(s.Summary().Took)
@@ -52,9 +52,10 @@ func tailOf(list []*bench.Series) tail {
 	return tail{"p99", 0.99}
 }
 
-// Recoveries writes a picture of the recoveries of some series in one of the [Formats]: a panel for each case and engine, with a row for
-// each manager that has every recovery, their median and p99, and what the fault allows. Below 100 runs, the maximum replaces the p99. The
-// panels share one axis, with the runs that never recovered at its right edge. Series without measurements are left out.
+// Recoveries draws the recovery times that bench measured, in one of the [Formats]. The picture has a panel for each case and engine, and
+// in it a row for each manager. A row shows every recovery, the median, the p99 and the failover bound. If any series has fewer than 100
+// runs, the maximum replaces the p99. The panels share one axis, with the runs that never recovered at its right edge. Series without
+// measurements are left out.
 func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 	var panels []panel
 	titles, groups := groupSeries(list)
@@ -76,7 +77,7 @@ func Recoveries(to io.Writer, format string, list []*bench.Series) error {
 	return nil
 }
 
-// casePanel has a row for each series.
+// casePanel returns the panel for one case and engine, with a row for each series.
 func casePanel(title string, list []*bench.Series, slow tail) panel {
 	p := panel{title: title}
 	var each, median, slowest, bound, never plotter.XYs
@@ -110,7 +111,8 @@ func casePanel(title string, list []*bench.Series, slow tail) panel {
 	return p
 }
 
-// describeRecoveries returns the text of a row. If most runs have not recovered, it has their staleness instead of quantiles.
+// describeRecoveries returns the figures that are printed beside a row. If most runs never recovered, it gives their staleness in place of
+// the quantiles.
 func describeRecoveries(sum bench.Summary, slow tail) string {
 	never := fmt.Sprintf("never in %d of %d runs", sum.Never, len(sum.Took))
 	half, _ := sum.Took.Quantile(0.5)
@@ -128,7 +130,7 @@ func describeRecoveries(sum bench.Summary, slow tail) string {
 	return fmt.Sprintf("median %s, %s %s, bound %s", inSeconds(half), slow.name, inSeconds(most), inSeconds(sum.Bound))
 }
 
-// addPoint adds a point for a length of time, unless it never ended.
+// addPoint appends a point for the duration took in row y. It appends nothing if took is bench.Never.
 func addPoint(points plotter.XYs, took time.Duration, y float64) plotter.XYs {
 	if took == bench.Never {
 		return points

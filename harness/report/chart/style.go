@@ -11,7 +11,7 @@ import (
 type style struct {
 	shade color.Color
 	shape draw.GlyphDrawer
-	line  []vg.Length // its dashes, see solid
+	line  []vg.Length // the line's dash pattern, such as solid; nil for no line
 }
 
 // Blue, vermilion and the other hues come from the Okabe-Ito palette, which colour-blind people can tell apart. The shapes carry the same
@@ -41,7 +41,7 @@ func (s style) glyphStyle() draw.GlyphStyle {
 	return draw.GlyphStyle{Color: s.shade, Shape: s.shape, Radius: 1.1 * vg.Millimeter}
 }
 
-// barGlyph is a vertical stroke. It reads as a limit, where a dot or a cross would read as a measurement.
+// barGlyph is a vertical stroke that marks a limit. A dot or a cross would look like another measurement.
 type barGlyph struct{}
 
 // DrawGlyph implements [draw.GlyphDrawer].

@@ -19,11 +19,11 @@ func newCanvas(width, height vg.Length, format string) (vg.CanvasWriterTo, error
 	return draw.NewFormattedCanvas(width, height, format)
 }
 
-// svgCanvas gives each text the length that it has in the layout. Unlike PNG and PDF, an SVG file leaves the font to the viewer, and a
-// wider font would run over the edge.
+// svgCanvas is an SVG canvas that fixes the width of each text with a textLength attribute. Unlike PNG and PDF, an SVG file leaves the
+// choice of font to the viewer, and a wider font would otherwise run over the edge.
 type svgCanvas struct {
 	*vgsvg.Canvas
-	lengths []vg.Length // of the texts, in the order of the file
+	lengths []vg.Length // the width of each text, in the order in which they were drawn
 }
 
 // FillString implements [vg.Canvas].

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 )
 
-// palette are the colours and shapes of managers.
+// palette holds a colour and a shape for each manager in a sweep.
 var palette = []style{
 	{shade: blue, shape: draw.CircleGlyph{}},
 	{shade: color.RGBA{0xe6, 0x9f, 0x00, 0xff}, shape: draw.BoxGlyph{}},
@@ -24,9 +24,10 @@ var palette = []style{
 	{shade: vermilion, shape: draw.CrossGlyph{}},
 }
 
-// Sweep writes a picture of a sweep in one of the [Formats]: a panel for each case, with the median and the p99 of each manager over the
-// values of the interval, and the bound. The panels share one vertical axis, with the quantiles that never recovered at its top edge.
-// Below 100 runs, the maximum replaces the p99. Every series must have a Set.
+// Sweep draws the results of bench --sweep, in one of the [Formats]. The picture has a panel for each case, which plots each manager's
+// median, p99 and failover bound against the swept interval. The panels share one vertical axis, and a quantile that falls on a run that
+// never recovered is drawn at its top edge. If any series has fewer than 100 runs, the maximum replaces the p99. Every series must have a
+// Set.
 func Sweep(to io.Writer, format string, list []*bench.Series) error {
 	var panels []panel
 	var managers []string

@@ -5,7 +5,7 @@
 //	    testcase "hung-leader, seed 1"  one run
 //	      failure, error or skipped     why it did not pass: a verdict failed, it could not be judged, it is known or did not apply
 //
-// This package serves the harness. Programs and tests rarely import it.
+// Begin reading at [Report]. The stormwatch command uses this package. Other programs and tests rarely need it.
 package junit
 
 import (
@@ -24,8 +24,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/reseed"
 )
 
-// Report is a document that runs are added to. The zero value is an empty one. It keeps only what the document needs of each run, not its
-// record.
+// Report is a JUnit XML document that runs are added to. The zero value is an empty document. A Report does not keep the runs' records.
 type Report struct {
 	// Note is written as the output of each suite.
 	Note string
@@ -37,7 +36,8 @@ type Report struct {
 // Add adds a run as a case of the suite of its manager and engine.
 func (r *Report) Add(run report.Run) { r.AddAs(nameOf(run), run) }
 
-// AddAs is Add for a case that is not named after its run, such as a problem that another seed shows each night.
+// AddAs is like Add, but gives the test case the name caseName. A soak uses it to name a case after a problem, since the seed that shows
+// the problem changes from night to night.
 func (r *Report) AddAs(caseName string, run report.Run) {
 	name := fmt.Sprintf("%s on %s", run.Manager, run.Engine)
 	i := slices.IndexFunc(r.suites, func(s *suite) bool { return s.Name == name })
@@ -70,7 +70,7 @@ func (r *Report) AddAs(caseName string, run report.Run) {
 	r.count(c)
 }
 
-// Write writes the document. It returns an error if w does.
+// Write writes the document to w.
 func (r *Report) Write(w io.Writer) error {
 	for _, s := range r.suites {
 		s.Output = r.Note
@@ -91,10 +91,11 @@ func (r *Report) Write(w io.Writer) error {
 	return nil
 }
 
-// nameOf returns a run's name within its suite. CI systems follow a case from one build to the next by its name, so the name contains
-// nothing that changes.
+// nameOf returns the name of a run's test case. CI systems track a case from one build to the next by its name, so the name must not
+// contain anything that varies between builds.
 func nameOf(run report.Run) string {
-	if run.Engine == rank.External { // its scenario is its start time
+	// A run of the attend command has its start time as its scenario name, which would differ in every build.
+	if run.Engine == rank.External {
 		return run.Workload
 	}
 	name := fmt.Sprintf("%s, seed %d", run.Scenario, reruns(run).FirstSeed())
@@ -122,7 +123,7 @@ func failures(run report.Run) []record.Verdict {
 	return slices.DeleteFunc(slices.Clone(run.Verdicts), func(v record.Verdict) bool { return v.Outcome != record.Failed })
 }
 
-// knownFailure has the names of a run's failures as its message.
+// knownFailure returns the skipped element for a run whose failures are all known. Its message names the failures.
 func knownFailure(run report.Run) *outcome {
 	message := rank.ByStatus(failures(run))
 	if why := rank.Untested(run.Verdicts); why != "" {
@@ -131,14 +132,15 @@ func knownFailure(run report.Run) *outcome {
 	return &outcome{Message: message, Text: failure(run).Text}
 }
 
-// failure has the worst problem as its message. Its text has the diagnoses, the failed verdicts, and how to reproduce them. Known failures
-// beside a new one are only named.
+// failure returns the failure element for a run. Its message is the worst problem. Its text has the diagnoses, the failed verdicts, and the
+// command that reproduces them. If the run has a new failure, its known failures are listed only by name.
 func failure(run report.Run) *outcome {
 	var out outcome
 	var text strings.Builder
 	var failed, accepted []record.Verdict
 	for _, v := range failures(run) {
-		v.Excess = 0 // it is not saved, and a saved run must give the same document
+		// Excess is not saved by --record. Clear it, so that a run gives the same document before and after it is saved.
+		v.Excess = 0
 		if v.Known && !rank.IsKnown(run.Verdicts) {
 			accepted = append(accepted, v)
 		} else {
@@ -148,7 +150,8 @@ func failure(run report.Run) *outcome {
 	problems := rank.Problems([]report.Run{run}, func(report.Run) []record.Verdict { return failed })
 	if len(problems) > 0 {
 		out.Type, out.Message = problems[0].Verdict.Oracle, message(problems[0].Verdict)
-		run.Again = cmp.Or(problems[0].Verdict.Again, run.Again) // the run's may be that of a known trial
+		// Prefer the problem's own command, because the run's command may repeat a trial whose failure is known.
+		run.Again = cmp.Or(problems[0].Verdict.Again, run.Again)
 	}
 	if len(problems) > 1 {
 		out.Message += fmt.Sprintf(" (and %d more)", len(problems)-1)
@@ -178,7 +181,7 @@ func failure(run report.Run) *outcome {
 	return &out
 }
 
-// rerunLine is the line with the command that repeats a run, if there is one.
+// rerunLine returns a line with the command that repeats a run, or "" if there is no such command.
 func rerunLine(run report.Run) string {
 	if run.Again == "" {
 		return ""
@@ -186,14 +189,14 @@ func rerunLine(run report.Run) string {
 	return "\nagain: " + run.Again
 }
 
-// firstLine is the first line of a text. A message is an attribute, in which line breaks are lost.
+// firstLine returns the first line of a text. Messages are cut to one line because XML attributes do not preserve line breaks.
 func firstLine(text string) string {
 	line, _, _ := strings.Cut(text, "\n")
 	return line
 }
 
-// document, suite, testCase and outcome are the elements. Their names and attributes are the ones that Ant and Maven write, and that
-// Jenkins, GitLab and others read.
+// document, suite, testCase and outcome are the elements of JUnit XML. Their names and attributes are the ones that Ant and Maven write,
+// and that Jenkins, GitLab and others read.
 type document struct {
 	XMLName xml.Name `xml:"testsuites"`
 	Name    string   `xml:"name,attr"`
@@ -208,11 +211,11 @@ type suite struct {
 	Output string     `xml:"system-out,omitempty"`
 
 	class string
-	names map[string]int // how many cases have the name
+	names map[string]int // the number of test cases with each name
 }
 
-// unique adds a number to a duplicate name, since CI systems merge cases with the same name. A failure may have been shrunk for several
-// checks.
+// unique appends a number to a name that the suite already has, since CI systems merge test cases with the same name. Duplicates occur when
+// one failed run is shrunk once for each of several checks.
 func (s *suite) unique(name string) string {
 	s.names[name]++
 	if n := s.names[name]; n > 1 {
@@ -237,7 +240,7 @@ type outcome struct {
 	Text    string `xml:",chardata"`
 }
 
-// counts are how many cases there are, and how long they took by the wall clock.
+// counts holds the number of test cases with each outcome, and their total wall-clock time.
 type counts struct {
 	Tests    int     `xml:"tests,attr"`
 	Failures int     `xml:"failures,attr"`

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/reseed"
 )
 
-// details are what the script shows of a run that is opened.
+// details is the data that the page's script displays when the reader opens a run.
 type details struct {
 	Title    string           `json:"title"`
 	Problems []problem        `json:"problems"`
@@ -30,7 +30,7 @@ type details struct {
 	Trials   []details        `json:"trials,omitempty"`
 }
 
-// dataOf is the JSON of all details, for a script element of a page.
+// dataOf returns the details of all runs as JSON that is safe to embed in a script element.
 func dataOf(runs []report.Run, live bool) (string, error) {
 	list := make([]details, len(runs))
 	for i, r := range runs {
@@ -42,7 +42,7 @@ func dataOf(runs []report.Run, live bool) (string, error) {
 	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false) // the pictures have many brackets
+	e.SetEscapeHTML(false) // escaping every < and > in the SVG would bloat the page
 	if err := e.Encode(list); err != nil {
 		return "", err
 	}
@@ -50,7 +50,7 @@ func dataOf(runs []report.Run, live bool) (string, error) {
 	return strings.NewReplacer("</", `<\/`, "<!", `\u003c!`).Replace(strings.TrimSpace(b.String())), nil
 }
 
-// How much of a live run its picture holds, and how much it shows at first, in milliseconds.
+// The timeline of a run in progress holds the last liveHistory milliseconds, and initially shows the last liveWindow.
 const (
 	liveHistory = 30 * 60_000
 	liveWindow  = 60_000
@@ -116,7 +116,8 @@ func detailsOf(r report.Run, id string, live bool) (details, error) {
 		d.Words = []string{}
 		return d, nil
 	}
-	if r.Record == nil || firstFailedTrial(r) >= 0 { // that trial has the picture
+	// If a trial failed, the run's record is that trial's. The timeline then appears under the trial, and is not repeated here.
+	if r.Record == nil || firstFailedTrial(r) >= 0 {
 		return d, nil
 	}
 

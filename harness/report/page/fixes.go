@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 )
 
-// fix is a section with the full text of a fix. The reader of a page may not have Stormwatch, so the page cannot refer to its commands.
+// fix is a section of the page with the full text of a problem's fix. The text is included because the reader may not have Stormwatch
+// installed, and so cannot run stormwatch explain.
 type fix struct {
 	ID, Title string
 	Text      template.HTML
@@ -17,7 +18,7 @@ type fix struct {
 
 func fixID(name string) string { return "fix-" + name }
 
-// fixesOf returns the fixes of some problems, and then their remedy.
+// fixesOf returns the fix for each problem with a diagnosis. It adds the section on HAProxy if that helps with any of the problems.
 func fixesOf(problems []problem) (list []fix) {
 	for _, p := range problems {
 		if d, ok := diagnosis.Find(p.Name); ok {

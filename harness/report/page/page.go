@@ -1,4 +1,4 @@
-// Package page makes a page of runs: one HTML file that needs no network, for people to look at.
+// Package page writes the HTML report of a set of runs. The report is a single file that needs no network. Begin reading at [Write].
 //
 //	[]report.Run ──► their problems, and a table of all runs, sorted and filtered
 //	             ├─► each run: its lanes (package lanes), its verdicts, how to run it again, its transcript
@@ -7,7 +7,7 @@
 // A content security policy allows only the page's own style sheet and script, by their hashes. The data of all runs is JSON in one script
 // element, and a run's elements are built when the reader opens it, so a page of fifty runs loads quickly.
 //
-// This package serves the harness. Programs and tests rarely import it.
+// The stormwatch command uses this package. Other programs and tests rarely need it.
 package page
 
 import (
@@ -41,18 +41,18 @@ type Options struct {
 	Title string
 	// Summary follows the heading. Empty: a count of the runs and problems, or what happened in the only run.
 	Summary string
-	// Live is shown above the runs on the page of a live run, which the server renders for each request. The page reloads once a second,
-	// and posts each form in Live as JSON to the address in its data-post. Elements that may change need an id. Empty: the page is static,
-	// and loads nothing.
+	// Live is HTML to show above the runs, for a run in progress whose page a server renders on each request. Such a page refreshes itself
+	// once a second. It submits each form in Live as JSON to the URL in the form's data-post attribute. Elements that may change need an
+	// id. If Live is empty, the page is static and makes no requests.
 	Live template.HTML
 	// Most limits how many runs the page shows. Runs that failed or were not judged come first, and the page says what it omits. Zero: 200.
 	Most int
 }
 
-// Write writes the page of runs, grouped by what happened in them: first the new failures, worst first, then the known ones, and
-// then the others. The page begins with the diagnoses and, for a single run, with what happened in it, in plain words. It opens on the run
-// of the first problem, and ends with the text of each fix. The same runs always give the same page. Write returns an error if w does, or
-// if a run cannot be written as JSON.
+// Write writes the HTML report of runs. The runs are grouped by what happened in them: first the new failures, worst first, then the known
+// failures, and then the rest. The page begins with the diagnoses and, for a single run, a plain summary. It opens on the run of the first
+// problem, and ends with the text of each fix. The same runs always give the same page. Write returns an error if writing to w fails, or if
+// a run cannot be encoded as JSON.
 func Write(w io.Writer, runs []report.Run, o Options) error {
 	title, about := "Stormwatch", ""
 	if len(runs) == 1 {
@@ -64,7 +64,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 	}
 	problems, groups := problemsOf(withoutShrunk(runs)...), groupByCause(selectRuns(runs, o.Most))
 	if len(problems) > 0 {
-		problems[0].moveRunToTop(groups) // the page opens on its first run
+		problems[0].moveRunToTop(groups) // the browser shows the topmost run first
 	}
 	selected := slices.Concat(groups...)
 	data, err := dataOf(selected, o.Live != "")
@@ -101,7 +101,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 	return nil
 }
 
-// hash is how a content security policy names the content of an element.
+// hash returns the hash by which a content security policy allows an inline style or script with this content.
 func hash(content string) string {
 	sum := sha256.Sum256([]byte(content))
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"

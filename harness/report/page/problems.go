@@ -13,25 +13,26 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// problem is a bug of a client.
+// problem is one bug of the client, in the form in which the page displays it.
 type problem struct {
 	rank.Description
-	Name  string `json:"name,omitempty"` // of its diagnosis; empty if it has none
-	Seen  string `json:"-"`              // its runs, if there are several to choose from
+	Name  string `json:"name,omitempty"` // the name of its diagnosis; empty if it has none
+	Seen  string `json:"-"` // the runs that showed it, if the page has several runs
 	Trial string `json:"-"`              // the schedule of the trial that has shown it, if any
-	Again string `json:"-"`              // the command that repeats it, if there are several runs
-	// Status is one of [rank.Statuses]. It is empty if all problems are new, and there is no old build.
+	Again string `json:"-"` // the command that repeats it, if the page has several runs
+	// Status is one of [rank.Statuses], such as new or known. It is empty if all problems are new and no run was compared with a baseline.
 	Status string `json:"status,omitempty"`
-	// Remedies follow the fix.
+	// Remedies are workarounds that need no change to the code. They are shown after the fix.
 	Remedies []remedy `json:"remedies,omitempty"`
-	// Story follows the symptom of a job, and Details follow the story.
+	// Story is the sequence of events that led to a job's failure. The page shows the symptom, then Story, and then Details.
 	Story   []record.StoryLine `json:"story,omitempty"`
 	Details string             `json:"details,omitempty"`
 
 	worst report.Run
 }
 
-// withoutShrunk leaves out the runs that only repeat another with a shorter schedule.
+// withoutShrunk drops the runs of shrunk schedules, so that a failure is not counted twice. If none of the remaining runs failed or was not
+// judged, it returns all runs.
 func withoutShrunk(runs []report.Run) []report.Run {
 	originals := slices.DeleteFunc(slices.Clone(runs), func(r report.Run) bool { return r.Inevitable != nil })
 	if !slices.ContainsFunc(originals, needsAttention) {
@@ -40,7 +41,8 @@ func withoutShrunk(runs []report.Run) []report.Run {
 	return originals
 }
 
-// problemsOf returns the problems of some runs, the new ones first. It returns none if they would only repeat the verdicts of a single run.
+// problemsOf returns the problems in the runs, with the new ones first. For a single run it returns none unless they add something to the
+// run's verdicts, such as a diagnosis or a status.
 func problemsOf(runs ...report.Run) []problem {
 	list := []problem{}
 	all := rank.Problems(runs, failures)
@@ -63,7 +65,7 @@ func problemsOf(runs ...report.Run) []problem {
 	}
 
 	for _, p := range all {
-		p.Verdict.Evidence = rank.Headline(p.Verdict.Evidence) // the run's verdicts have the rest
+		p.Verdict.Evidence = rank.Headline(p.Verdict.Evidence) // the full evidence is shown with the run's verdicts
 		one := problem{Description: rank.Describe(p.Verdict), Name: p.Verdict.Diagnosis, Trial: p.Verdict.Trial, worst: p.Worst}
 		if len(p.Verdict.Story) > 0 {
 			one.Title = "The" + strings.TrimPrefix(one.Title, "the")
@@ -71,7 +73,8 @@ func problemsOf(runs ...report.Run) []problem {
 			one.Story = p.Verdict.Story
 		}
 		if d, ok := diagnosis.For(p.Verdict); ok {
-			one.Fix = d.Fix // without the command that explains it
+			// Use the bare fix. The description from package rank also refers to the explain command, which the reader may not have.
+			one.Fix = d.Fix
 			one.Remedies = remediesOf(p, runName)
 		}
 		if len(runs) > 1 {
@@ -86,7 +89,7 @@ func problemsOf(runs ...report.Run) []problem {
 	return list
 }
 
-// remedy is a ready-made fix of a problem.
+// remedy is a workaround for a problem that needs no change to the client's code, such as HAProxy.
 type remedy struct {
 	Name   string `json:"name"`
 	Label  string `json:"label"`
@@ -126,7 +129,8 @@ func moveToTop[T any](list []T, i int) {
 func failures(r report.Run) (list []record.Verdict) {
 	for _, v := range r.Verdicts {
 		if r.Outcome == record.Failed && v.Outcome == record.Failed {
-			v.Excess = 0 // it is not saved, and a saved run must give the same page
+			// Excess is not saved by --record. Clear it, so that a run gives the same page before and after it is saved.
+			v.Excess = 0
 			list = append(list, v)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// selectRuns returns up to most runs for a page. It prefers new failures, then others that need attention, then runs with a record.
+// selectRuns returns at most limit runs to show on a page. It prefers new failures, then known failures and unjudged runs, and then runs
+// that have a record.
 func selectRuns(runs []report.Run, limit int) []report.Run {
 	if len(runs) <= limit {
 		return runs
@@ -31,7 +32,7 @@ func selectRuns(runs []report.Run, limit int) []report.Run {
 	return slices.SortedStableFunc(slices.Values(runs), func(a, b report.Run) int { return priority(a) - priority(b) })[:limit]
 }
 
-// needsAttention reports whether a run needs attention: it failed, or could not be judged.
+// needsAttention reports whether a run failed or could not be judged.
 func needsAttention(r report.Run) bool {
 	return r.Outcome == record.Failed || r.Outcome == record.NotJudged
 }
@@ -51,11 +52,11 @@ func groupByCause(runs []report.Run) [][]report.Run {
 	return rank.ByCause(runs, func(r report.Run) rank.Run { return rank.Run{Outcome: r.Outcome, Cause: r.Cause, Verdicts: r.Verdicts} })
 }
 
-// summary counts the runs by their outcomes. For a single run it says what happened.
+// summary returns the line below the page's heading. It counts the runs by outcome or, for a single run, describes what happened.
 func summary(runs []report.Run) string {
 	if len(runs) == 1 {
 		if runs[0].Job && runs[0].Outcome == record.Failed {
-			return "" // its problems say it
+			return "" // the list of problems already describes a job's failure
 		}
 		return lanes.Sentence(runs[0])
 	}
@@ -107,7 +108,7 @@ func omittedNote(runs, selected []report.Run) string {
 		len(selected), len(runs), all, len(selected)-all)
 }
 
-// filter is a filter of the table: the values from which the reader chooses.
+// filter is a control above the table of runs, with the values that the reader can filter by.
 type filter struct {
 	Name, Label string
 	Values      []string

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// causeGroup is a group of runs with the same cause: what happened, and a row for each run.
+// causeGroup is a section of the table for runs with the same cause. Happened is its heading.
 type causeGroup struct {
 	Count, Happened string
 	Rows            []row
@@ -27,7 +27,7 @@ type row struct {
 	RecoveryKey, BoundKey                   float64
 }
 
-// outcomes are the outcomes of runs in the order in which a reader wants them, with the sign of each.
+// outcomes lists the outcomes of runs, the most important first, each with the symbol that marks it in the table.
 var outcomes = []struct {
 	outcome record.Outcome
 	mark    string
@@ -64,7 +64,7 @@ func table(groups [][]report.Run) []causeGroup {
 	return list
 }
 
-// heading says what happened in the first of the runs of one cause.
+// heading returns the heading for a group of runs with the same cause, given its first run.
 func heading(r report.Run) string {
 	i := rank.FirstFailure(r.Verdicts)
 	if i < 0 {
@@ -82,8 +82,8 @@ func heading(r report.Run) string {
 	return text
 }
 
-// setRecovery fills in the longest recovery and its bound. Runs without one are sorted before all others, and runs that did not
-// recover last. For those it shows how long the run waited.
+// setRecovery fills in a row's longest recovery and its bound, with their sort keys. A run without a measured recovery sorts before all
+// others. A run that never recovered sorts last, and shows how long the harness waited, as in ">30s".
 func (rw *row) setRecovery(r report.Run) {
 	if rw.RecoveryKey, rw.BoundKey = -1, -1; r.Bound <= 0 {
 		return
@@ -104,5 +104,5 @@ func failedOracles(r report.Run) (list []string) {
 	return list
 }
 
-// id names a run on its page.
+// id returns the HTML id of the run with index i.
 func id(i int) string { return fmt.Sprintf("run-%d", i+1) }

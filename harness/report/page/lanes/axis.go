@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// tickSteps are the distances between two ticks of the axis, in milliseconds.
+// tickSteps are the possible distances between ticks on the time axis, in milliseconds.
 var tickSteps = []float64{
 	1, 2, 5, 10, 20, 50, 100, 200, 500, 1e3, 2e3, 5e3, 10e3, 15e3, 30e3, 60e3, 120e3, 300e3, 600e3, 900e3, 1800e3, 3600e3, 7200e3, 14400e3,
 	43200e3, 86400e3,
@@ -14,7 +14,7 @@ var tickSteps = []float64{
 // tickWidth is how many pixels a tick needs for its label.
 const tickWidth = 72
 
-// axis draws the ticks at the top and their lines through all lanes. The script draws them again after each zoom.
+// axis returns the SVG for the ticks at the top, and for their grid lines through all lanes. lanes.js redraws them after each zoom.
 func (c *canvas) axis(height int) string {
 	step := tickSteps[len(tickSteps)-1]
 	for _, s := range tickSteps {

@@ -34,7 +34,8 @@ func sceneOf(run report.Run) scene {
 	return s
 }
 
-// maxFullClusters is the largest number of clusters whose lanes are all drawn. With more, a quiet cluster has only its staleness.
+// maxFullClusters is the most clusters for which all lanes are drawn. If a run has more, a cluster without faults or violations gets only
+// its staleness lane.
 const maxFullClusters = 3
 
 func (cl *clusterLanes) fold() {
@@ -47,7 +48,7 @@ func (cl *clusterLanes) fold() {
 	}
 }
 
-// managersOf are the managers of a run by their numbers. A single manager has no number.
+// managersOf returns all managers of a run, numbered from 1. If the run has only one manager, its Number is zero.
 func managersOf(r *report.Record) (all []report.Other) {
 	if len(r.Others) == 0 {
 		return []report.Other{{Managed: r.Managed}}
@@ -60,7 +61,8 @@ func marksOf(run report.Run) (marks []mark) {
 	for _, manager := range managersOf(run.Record) {
 		number := manager.Number
 		if number == 1 {
-			number = 0 // its violations may also concern the run as a whole
+			// The first manager's list also holds violations that concern the whole run, so its marks are not tied to a manager.
+			number = 0
 		}
 		for _, v := range manager.Violations {
 			i := slices.IndexFunc(marks, func(m mark) bool { return m.at == v.At && m.cluster == v.Cluster && m.manager == number })
@@ -106,7 +108,8 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 	cl.quiet = len(cl.faults) == 0 && len(cl.violations) == 0
 	for _, m := range managers {
 		lanes := cl.lanesFor(m, end)
-		if r.Replicas && len(r.Commits) == 0 { // the age of a cache that is not shown is unknown
+		// If the run recorded no commits, the staleness of a controller's cache is unknown, so draw no curve.
+		if r.Replicas && len(r.Commits) == 0 {
 			lanes.curve = nil
 		}
 		lanes.name, lanes.viewless = managerName(r, m.Number), r.Viewless
@@ -124,14 +127,14 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 	return cl
 }
 
-// hasCluster reports whether a manager had a cluster.
+// hasCluster reports whether the manager with this number managed the cluster at any time.
 func hasCluster(managers []report.Other, number int, cluster string) bool {
 	return slices.ContainsFunc(managers, func(m report.Other) bool {
 		return max(m.Number, 1) == number && slices.ContainsFunc(m.Staleness, func(s report.Staleness) bool { return s.Cluster == cluster })
 	})
 }
 
-// summary is what is written beside the name of a cluster.
+// summary returns the note beside a cluster's name, which lists its faults.
 func (cl clusterLanes) summary() string {
 	var faults []string
 	for _, h := range cl.faults {
@@ -156,7 +159,7 @@ func endOr(to, end float64) float64 {
 	return to
 }
 
-// memberOf builds the lane of a member: its roles from what it believed and whom a majority followed.
+// memberOf builds the lane of a member, with its roles, the faults on it, and the managers' watches on it.
 func memberOf(r *report.Record, managers []report.Other, cluster, name string, end float64) memberLane {
 	m := memberLane{name: name}
 	edges := []float64{end}
@@ -190,7 +193,8 @@ func memberOf(r *report.Record, managers []report.Other, cluster, name string, e
 	return m
 }
 
-// roleOf returns a member's role in a period in which nothing changed. It has no words if nothing is known of the member yet.
+// roleOf returns a member's role during a period in which the role did not change. The segment's text is empty if nothing is known about
+// the member yet.
 func roleOf(r *report.Record, beliefs []report.Belief, cluster, name string, during span) segment {
 	leader := ""
 	for _, l := range r.Leaders {
@@ -217,11 +221,12 @@ func roleOf(r *report.Record, beliefs []report.Belief, cluster, name string, dur
 	return segment{span: during, class: roleFollower, text: "follows", short: "follows"}
 }
 
-// mergeSpans joins spans that touch each other.
+// mergeSpans merges spans that overlap or touch.
 func mergeSpans(spans []span) (joined []span) {
 	var all []trouble.Span
 	for _, s := range spans {
-		all = append(all, trouble.Span{From: time.Duration(s.from * 1e6), To: time.Duration(s.to * 1e6)}) // in milliseconds
+		// spans are in milliseconds
+		all = append(all, trouble.Span{From: time.Duration(s.from * 1e6), To: time.Duration(s.to * 1e6)})
 	}
 	for _, s := range trouble.Union(all) {
 		joined = append(joined, span{float64(s.From) / 1e6, float64(s.To) / 1e6})

@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// lanesFor builds the lanes of a manager in the cluster, whose members are known.
+// lanesFor builds a manager's lanes for this cluster. cl.members must already be filled in.
 func (cl *clusterLanes) lanesFor(manager report.Other, end float64) managerLanes {
 	m := managerLanes{number: manager.Number}
 	var tenures []span
@@ -22,7 +22,7 @@ func (cl *clusterLanes) lanesFor(manager report.Other, end float64) managerLanes
 			m.tooStale = append(m.tooStale, w.span)
 		}
 	}
-	m.tooStale = mergeSpans(m.tooStale) // several checks may have found the same
+	m.tooStale = mergeSpans(m.tooStale) // several checks may have reported the same period
 	for _, w := range manager.Watches {
 		if w.Cluster == cl.name {
 			m.addWatch(w, cl.members, end)
@@ -51,7 +51,8 @@ func (cl *clusterLanes) lanesFor(manager report.Other, end float64) managerLanes
 	}
 	m.keys = keysOf(manager.Keys, cl.name, tenures, end)
 	m.stuck = stuckSpans(m.changes, m.curve)
-	if hasProbes(manager) && len(m.tooStale) == 0 { // probes only sample the view, so it always seems stuck between them
+	// Probes only sample the view, so it always seems stuck between two probes. Show that only if a check found the view too stale.
+	if hasProbes(manager) && len(m.tooStale) == 0 {
 		m.stuck = nil
 	}
 	return m
@@ -72,7 +73,7 @@ func (m *managerLanes) addWatch(w report.Watch, members []memberLane, end float6
 	}
 }
 
-// placeWatch adds a watch to a lane of its key: the first one on which none is open at that time.
+// placeWatch adds a watch to the first lane for its key that has no other watch open at that time, or to a new lane. It returns that lane.
 func (m *managerLanes) placeWatch(key string, watch watchSpan) *watchLane {
 	i := slices.IndexFunc(m.watches, func(l watchLane) bool { return l.key == key && l.watches[len(l.watches)-1].to <= watch.from })
 	if i < 0 {
@@ -90,8 +91,8 @@ func (m *managerLanes) addHealth(claim string, during span) {
 	}
 }
 
-// keysOf returns when the manager's own keys were present or missing in a cluster, and when other clients' keys were gone. It is empty if
-// the manager keeps no keys there and no others were gone. Own keys count only while the manager has the cluster.
+// keysOf returns the segments of the "own keys" lane: when the manager's own keys were present or missing in a cluster, and when keys of
+// other clients had disappeared. Own keys are shown only during tenures, the periods in which the manager managed the cluster.
 func keysOf(all []report.Keys, cluster string, tenures []span, end float64) (list []segment) {
 	samples := slices.DeleteFunc(slices.Clone(all), func(k report.Keys) bool { return k.Cluster != cluster })
 	for i, k := range samples {

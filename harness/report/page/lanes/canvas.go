@@ -12,33 +12,33 @@ import (
 
 // The dimensions of a picture, in pixels.
 const (
-	gutter        = 136 // the names of the lanes, at the left
+	gutter        = 136 // the width of the column of lane names, at the left
 	rightPad      = 14
 	axisHeight    = 26
-	headHeight    = 24 // the name of a cluster
-	titleHeight   = 20 // the name of a manager, if there are several
-	markHeight    = 18 // the labels of failures, below the names of the faults
+	headHeight    = 24 // the row with a cluster's name
+	titleHeight   = 20 // the row with a manager's name, if there are several managers
+	markHeight    = 18 // the row with the labels of failures, below a cluster's name
 	laneGap       = 4
-	charWidth     = 6.3 // the width of a letter, on average
-	markCharWidth = 7   // of a mark, which is bold
+	charWidth     = 6.3 // the average width of a character
+	markCharWidth = 7 // the same for the bold text of a mark
 	baseline      = 4   // from the middle of a line of text to its baseline
 	labelPad      = 3   // from the left end of a band to its label
 )
 
-// canvas collects the elements of a picture. A picture has layers: shapes that stretch with the time axis go in scaled, with instants in
-// milliseconds as horizontal coordinates, so that a zoom changes one transformation. Texts must not be stretched: they go in pinned, and
-// the script moves each of them.
+// canvas collects the SVG elements of a picture in three layers. fixed holds what a zoom does not affect, such as the lane names. scaled
+// holds the shapes that stretch with the time axis. Their x coordinates are in milliseconds, so a zoom changes only one transform. pinned
+// holds the texts that are tied to a time. They must not be stretched, so lanes.js moves each of them.
 type canvas struct {
 	view
 	id                    string
 	fixed, scaled, pinned strings.Builder
-	y                     int             // where the next lane begins
-	begin, end            float64         // the first instant that the picture has, and the end of the run
+	y                     int // the y coordinate of the next lane
+	begin, end            float64 // the earliest time that the picture contains, and the end of the run
 	patterns              map[string]bool // the patterns that are used
 	pins                  map[int][]span  // the pixels occupied by pinned texts, by y coordinate
 }
 
-// view is the time that a picture shows, and its width in pixels.
+// view is the time range that a picture shows, and the picture's width in pixels.
 type view struct{ from, to, width float64 }
 
 // scale is how many pixels a millisecond takes.
@@ -51,7 +51,7 @@ func (v view) x(at float64) float64 { return gutter + (at-v.from)*v.scale() }
 func number(n float64) string {
 	n = math.Round(n*10) / 10
 	if n == 0 {
-		n = 0 // not -0
+		n = 0 // turn -0 into 0
 	}
 	return strconv.FormatFloat(n, 'f', -1, 64)
 }
@@ -59,12 +59,12 @@ func number(n float64) string {
 // escape escapes text for SVG.
 func escape(text string) string { return html.EscapeString(text) }
 
-// band draws a rectangle from one instant to another. tip is what the script shows when the pointer is on it; it may be empty.
+// band draws a rectangle from one instant to another. tip is its tooltip, and may be empty.
 func (c *canvas) band(class string, from, to float64, y, height int, tip string) {
 	c.rect(class, "", from, to, y, height, tip)
 }
 
-// hatched draws a band with one of the patterns, see patterns.
+// hatched is like band, but fills the rectangle with the named entry of patterns.
 func (c *canvas) hatched(class, pattern string, from, to float64, y, height int, tip string) {
 	c.patterns[pattern] = true
 	c.rect(class, fmt.Sprintf(` fill="url(#%s-%s)"`, c.id, pattern), from, to, y, height, tip)
@@ -88,8 +88,8 @@ func (c *canvas) path(class, d, attrs string) {
 	}
 }
 
-// pin draws a text that begins at an instant, or ends there if it would leave the picture. If it overlaps another text, it is hidden until
-// a zoom separates them. The script does the same after each zoom.
+// pin draws a text that begins at an instant, or ends there if it would otherwise run off the picture. A text that overlaps another is
+// hidden until a zoom separates them. lanes.js repeats this layout after each zoom.
 func (c *canvas) pin(class string, at float64, y int, text string) {
 	if at < c.begin {
 		return
@@ -108,8 +108,8 @@ func (c *canvas) pin(class string, at float64, y int, text string) {
 	fmt.Fprintf(&c.pinned, `<text class="%s" data-t="%s" x="%s" y="%d"%s>%s</text>`, class, number(at), number(x), y, attrs, escape(text))
 }
 
-// label writes a text inside a band, truncated to fit. If too little would be left, it writes the short text, provided that fits. The
-// script does the same after each zoom.
+// label writes the text long inside a band, truncated to fit. If too little of it would remain, label writes short instead, provided that
+// it fits. lanes.js repeats this choice after each zoom.
 func (c *canvas) label(class string, from, to float64, y int, long, short string) {
 	if to < c.begin {
 		return
@@ -120,7 +120,7 @@ func (c *canvas) label(class string, from, to float64, y int, long, short string
 		class, number(from), number(to), escape(long), escape(short), number(x+labelPad), y, escape(fitText(long, short, room)))
 }
 
-// minLabelChars is how many letters of a long text are worth more than the short one.
+// minLabelChars is the length at or below which a truncated label is not worth showing, so that its short form is used.
 const minLabelChars = 12
 
 func fitText(long, short string, room float64) string {
@@ -152,8 +152,8 @@ func (c *canvas) lane(height int) int {
 	return y
 }
 
-// strokes returns a path of vertical strokes that start at y and are high pixels long, each relative to the previous one. Strokes at the
-// same rounded instant are merged.
+// strokes returns an SVG path with a vertical stroke at each instant. The strokes start at y and are high pixels long. Instants that round
+// to the same millisecond share one stroke.
 func strokes(instants []float64, y, high int) string {
 	var d strings.Builder
 	last := -1.0
@@ -169,7 +169,7 @@ func strokes(instants []float64, y, high int) string {
 	return d.String()
 }
 
-// since returns the instants within the picture.
+// since returns the sorted instants without those before c.begin, which the picture does not contain.
 func (c *canvas) since(instants []float64) []float64 {
 	i, _ := slices.BinarySearch(instants, c.begin)
 	return instants[i:]

@@ -6,13 +6,13 @@ import (
 )
 
 const (
-	claimHeight   = 14 // the upper part of a row: the claim of a manager
-	keyHeight     = 4  // the lower part: whether a key existed
+	claimHeight   = 14 // the upper part of a row, which shows when a manager claimed the lock
+	keyHeight     = 4 // the lower part of a row, which shows when its key existed
 	ownKeysHeight = 16
 )
 
-// lock draws the lane of a lock: the claims of each manager, and below each the key on which it rests. So two owners appear one under the
-// other, and a claim without its key has nothing under it.
+// lock draws the lane of a lock. Each manager gets a row with its claims, and below them a thin bar for the time that its key existed in
+// etcd. Two simultaneous holders thus appear one above the other, and a claim without a key has no bar under it.
 func (c *canvas) lock(t lockLane) {
 	for i, row := range t.rows {
 		height := claimHeight + keyHeight + 1
@@ -40,7 +40,7 @@ func (c *canvas) lock(t lockLane) {
 	}
 }
 
-// labels are the texts on a row of claims: who claims, and when that is wrong.
+// labels returns the texts for one row of a lock's lane. They name the holder, or the violation while there is one.
 func (l lockLane) labels(row lockRow) []segment {
 	var edges []float64
 	for _, claim := range row.claims {

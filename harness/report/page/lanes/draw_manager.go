@@ -12,11 +12,11 @@ const (
 	watchHeight  = 18
 	healthHeight = 16
 	updateHeight = 30
-	seenHeight   = 16 // the lower half of that, for an additional manager
+	seenHeight   = 16 // the lower part of updateHeight, for the updates that the view showed
 	strokeHeight = 12
 	curveHeight  = 84
-	quietHeight  = 44 // the curve of a cluster in which nothing happened
-	curveGap     = 12 // above a curve
+	quietHeight  = 44 // the staleness curve of a cluster without faults or violations
+	curveGap     = 12 // the free space above a staleness curve
 )
 
 // watch draws the lane of a key's watches: a bar for each member that served one, and why the watch was reopened.
@@ -43,7 +43,7 @@ func (c *canvas) watch(w watchLane) {
 	}
 }
 
-// managerFaults draws the faults of the manager itself.
+// managerFaults draws the lane for faults that affect the manager's own process.
 func (c *canvas) managerFaults(faults []faultSpan) {
 	if len(faults) == 0 {
 		return
@@ -69,8 +69,8 @@ func (c *canvas) health(claims []segment) {
 	}
 }
 
-// committed draws the committed updates of a cluster upwards, so that the updates that a view showed can hang below them. They are drawn
-// once, under an id, and shown again for each additional manager.
+// committed draws a stroke for each commit in a cluster, above the line from which the view's updates hang. The first call defines the
+// strokes under id. If again is set, as it is for further managers, the SVG only refers to that id.
 func (c *canvas) committed(instants []float64, id string, again bool) {
 	y := c.y
 	c.y += updateHeight - seenHeight
@@ -83,7 +83,7 @@ func (c *canvas) committed(instants []float64, id string, again bool) {
 		y+1, id, strokes(c.since(instants), 0, strokeHeight))
 }
 
-// updates draws the updates that a view showed downwards from a line, and when it was stuck.
+// updates draws a lane with a stroke for each instant at which an update was seen, and a band for each period in which the view was stuck.
 func (c *canvas) updates(name string, instants []float64, stalls []span) {
 	middle := c.lane(seenHeight)
 	c.name("name", middle+12, name)
@@ -95,8 +95,8 @@ func (c *canvas) updates(name string, instants []float64, stalls []span) {
 	}
 }
 
-// curve draws staleness under its allowance. Anything above the allowance is drawn as a violation. The heights are milliseconds, in a group
-// that is stretched to fit the largest visible value. The script stretches it again after each zoom.
+// curve draws a view's staleness over time, together with its limits, and highlights the violations. The y coordinates are in milliseconds,
+// inside a group that is scaled to fit the largest visible value. lanes.js rescales the group after each zoom.
 func (c *canvas) curve(cl managerLanes, cluster string, height int) {
 	y := c.lane(height)
 	bottom, top := y+height, cl.top(span{c.from, c.to})
@@ -122,7 +122,7 @@ func (c *canvas) curve(cl managerLanes, cluster string, height int) {
 	}
 	dots := simplifyCurve(cl.curve)
 	if i := slices.IndexFunc(dots, func(d dot) bool { return d.at >= c.begin }); i > 1 {
-		dots = dots[i-1:] // from there the curve enters the picture
+		dots = dots[i-1:] // keep one earlier point, so that the curve enters from the left edge
 	}
 	c.path("stale", area(dots), "")
 	for _, o := range cl.tooStale {
@@ -158,7 +158,7 @@ func clipCurve(dots []dot, s span) []dot {
 	return append(list, dot{s.to, staleAt(dots, s.to)})
 }
 
-// peak is the height of a curve.
+// peak returns the largest staleness on a curve.
 func peak(dots []dot) (high float64) {
 	for _, d := range dots {
 		high = max(high, d.stale)
@@ -177,14 +177,15 @@ func (m managerLanes) top(shown span) float64 {
 	return top
 }
 
-// simplifyCurve leaves out the dots that lie on the line between their neighbours, and drops too small to be seen.
+// simplifyCurve returns a curve without the points that lie on, or within half a millisecond of, the line between their neighbours.
 func simplifyCurve(dots []dot) []dot {
 	var out []dot
 	for _, d := range dots {
 		d = dot{math.Round(d.at), math.Round(d.stale)}
 		for len(out) >= 2 {
 			a, b := out[len(out)-2], out[len(out)-1]
-			turns := a.at == d.at && (b.stale-a.stale)*(d.stale-b.stale) < 0 // else the middle of three dots at one instant is redundant
+			// Of three points at the same instant, the middle one matters only if the curve reverses its direction there.
+			turns := a.at == d.at && (b.stale-a.stale)*(d.stale-b.stale) < 0
 			if turns || math.Abs((b.stale-a.stale)*(d.at-a.at)-(d.stale-a.stale)*(b.at-a.at)) > 0.5*(d.at-a.at) {
 				break
 			}
@@ -195,7 +196,7 @@ func simplifyCurve(dots []dot) []dot {
 	return out
 }
 
-// staleAt is the staleness just before an instant, on the line between two dots.
+// staleAt returns the staleness just before an instant, interpolated between two points of the curve.
 func staleAt(dots []dot, at float64) float64 {
 	i, _ := slices.BinarySearchFunc(dots, at, func(d dot, at float64) int { return cmp.Compare(d.at, at) })
 	if i == 0 || i == len(dots) {
@@ -205,7 +206,7 @@ func staleAt(dots []dot, at float64) float64 {
 	return a.stale + (b.stale-a.stale)*(at-a.at)/(b.at-a.at)
 }
 
-// shortTime prints milliseconds as a person would write them.
+// shortTime formats milliseconds compactly, such as "250ms", "1.5s" or "2m05s".
 func shortTime(ms float64) string {
 	switch {
 	case ms < 1000:

@@ -10,12 +10,12 @@ import (
 
 const effectHeight = 18
 
-// effects are what a program's users saw of it: its probes and its work.
+// effects describes a program as its users saw it: whether it answered its probes, and when it did the leader's work.
 type effects struct {
 	probes   []report.Probes
 	outages  []span
-	lines    []report.Work // the periods in which it printed work
-	unlocked []span        // a verdict says that it acted without the lock
+	lines    []report.Work // the periods in which it printed lines that match --works
+	unlocked []span // the periods in which a check found it working without the lock
 }
 
 func (cl *clusterLanes) effectsOf(manager report.Other) effects {
@@ -32,14 +32,15 @@ func (cl *clusterLanes) effectsOf(manager report.Other) effects {
 	return e
 }
 
-// hasProbes and printed report whether a manager has probes, and lines of work.
+// hasProbes reports whether any probes were recorded for a manager.
 func hasProbes(m report.Other) bool { return len(m.Probes) > 0 }
 
 func hasWorkLines(m report.Other) bool {
 	return slices.ContainsFunc(m.Work, func(w report.Work) bool { return w.Line != "" })
 }
 
-// effects draws the lanes of a program's probes and lines of work. The narrowest band is a line, since each has an outline.
+// effects draws the lanes for a program's probes and for its lines of work. Every band has an outline, so even one of zero width is
+// visible.
 func (c *canvas) effects(e effects) {
 	if len(e.probes) > 0 {
 		y := c.lane(effectHeight)
@@ -73,7 +74,7 @@ func (c *canvas) effects(e effects) {
 	}
 }
 
-// heldUntil returns when the first work without the lock begins in a period, or else the period's end.
+// heldUntil returns the time at which the program begins to work without the lock, or the end of s if that is earlier.
 func (e effects) heldUntil(s span) float64 {
 	for _, u := range e.unlocked {
 		if u.to >= s.from {
@@ -83,7 +84,7 @@ func (e effects) heldUntil(s span) float64 {
 	return s.to
 }
 
-// describe says what the lanes show.
+// describe returns sentences that describe the lanes of probes and work, for [Words]. Each begins with the label of.
 func (e effects) describe(of string) (list []string) {
 	if failed, all := e.failures(); all > 0 {
 		text := fmt.Sprintf("%s: %d of %s failed", of, failed, plural(all, "probe"))
@@ -150,7 +151,7 @@ func (s scene) unlockedSummary() (text string) {
 	return text
 }
 
-// probeSummary says how many probes failed in a run that passed. It returns "" if there were no probes.
+// probeSummary returns a phrase on how many probes failed, for a run that passed. It returns "" if there were no probes.
 func (s scene) probeSummary() string {
 	var failed, all int
 	seen := map[int]bool{}

@@ -6,17 +6,18 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// longFault is the length, in milliseconds, from which a fault's end is too far from its start to show both.
+// longFault is the longest fault, in milliseconds, whose start and end [Focus] both keeps in view.
 const longFault = 40_000
 
-// Focus returns the interesting part of a run, in milliseconds: from a little before the first fault to a little after its consequences:
-// the heals of short faults, and the first violation. ok is false if that is most of the run, or nothing happened.
+// Focus returns the time range to zoom to when a run is opened, in milliseconds. The range starts shortly before the first fault. It
+// extends past the reactions to that fault, the ends of short faults, and the first violation. ok is false if nothing happened, or if the
+// range would cover most of the run.
 func Focus(run report.Run) (from, to float64, ok bool) {
 	s := sceneOf(run)
 	from, to = math.Inf(1), math.Inf(-1)
 	reach := func(at float64) { from, to = min(from, at), max(to, at) }
 	for _, cl := range s.clusters {
-		// The views and the owners react to the start of a fault.
+		// react includes a reaction of a view or a lock holder, if it came within longFault after the cluster's first fault.
 		react := func(at float64) {
 			if len(cl.faults) > 0 && at > cl.faults[0].from && at < min(cl.faults[0].from+longFault, s.end) {
 				reach(at)
@@ -46,7 +47,8 @@ func Focus(run report.Run) (from, to float64, ok bool) {
 				reach(h.to)
 			}
 		}
-		if len(cl.violations) > 0 { // it may last very long, and its start is enough
+		// A violation may last until the end of the run, so include only its beginning.
+		if len(cl.violations) > 0 {
 			first := cl.violations[0]
 			reach(first.from)
 			reach(min(first.to, first.from+max(10_000, (first.from-from)/2)))

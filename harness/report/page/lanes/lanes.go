@@ -9,9 +9,10 @@
 //	      seen  ╷╷╷╷╷╷╷                        ╷╷╷╷╷╷╷╷╷╷╷
 //	 staleness  ____________⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋⟋|________      under what is allowed
 //
-// The picture is a separate file or part of a page, where [Script] zooms it. It needs nothing but the run.
+// The picture is either a standalone file or part of an HTML page, where [Script] makes it zoomable. Begin reading at [Draw], which
+// converts the run to a scene (build.go) and draws the scene on a canvas (canvas.go).
 //
-// This package serves the harness. Programs and tests rarely import it.
+// The HTML report uses this package. Other programs and tests rarely need it.
 package lanes
 
 import (
@@ -30,7 +31,8 @@ import (
 //go:embed lanes.css
 var Style string
 
-// Script is the script that zooms a picture and says what is under the pointer. It defines one function, attachLanes, which it describes.
+// Script is the JavaScript that makes a picture zoomable and shows its tooltips. It defines one function, attachLanes, which is documented
+// in the script.
 //
 //go:embed lanes.js
 var Script string
@@ -39,10 +41,10 @@ var Script string
 type Options struct {
 	// ID is the prefix of the picture's element ids, and must be unique on a page. Empty: "lanes".
 	ID string
-	// From and To are the time to show, in milliseconds of the run. To zero: to the end of the run.
+	// From and To are the time range to show, in milliseconds since the start of the run. If To is zero, the range ends with the run.
 	From, To float64
-	// Begin is the earliest instant of the run that the picture has; nothing before it can be zoomed to. Zero: the picture has the whole
-	// run.
+	// Begin is the earliest time that the picture contains, so the reader cannot zoom out to anything before it. If it is zero, the picture
+	// contains the whole run.
 	Begin float64
 	// Width is in pixels. Zero: 1100.
 	Width int
@@ -50,7 +52,7 @@ type Options struct {
 	Standalone bool
 }
 
-// Draw writes the picture of a run. It returns an error only if w does.
+// Draw writes the picture of a run as SVG. It returns an error only if writing to w fails.
 func Draw(w io.Writer, run report.Run, o Options) error {
 	s := sceneOf(run)
 	if o.ID == "" {
@@ -133,7 +135,9 @@ func (c *canvas) manager(cl clusterLanes, m managerLanes, committed string, agai
 		name := "seen ▼"
 		if m.viewless {
 			name = "sent ▼"
-		} else if len(m.delivered) > 0 && len(m.tooStale) > 0 { // it shows whether a stale view is due to the connection or to the program
+		// Also draw the deliveries, which show whether the view was stale because updates never arrived or because the program ignored
+		// them.
+		} else if len(m.delivered) > 0 && len(m.tooStale) > 0 {
 			c.updates("sent ▼", m.delivered, nil)
 		}
 		c.updates(name, m.changes, m.stuck)
@@ -170,8 +174,8 @@ func (c *canvas) mark(m mark, from, to, textAt int) {
 }
 
 var (
-	scriptOnly    = regexp.MustCompile(` data-[a-z]+="[^"]*"|<text[^>]*></text>`) // in a picture without a script
-	classSelector = regexp.MustCompile(`\.([a-z][a-z-]+)`)                        // a class in a selector
+	scriptOnly    = regexp.MustCompile(` data-[a-z]+="[^"]*"|<text[^>]*></text>`) // markup that only lanes.js needs
+	classSelector = regexp.MustCompile(`\.([a-z][a-z-]+)`) // a class name in a CSS selector
 	cssMinifier   = strings.NewReplacer("svg.lanes {", "svg{", "svg.lanes ", "", "\n", "", "\t", "", ": ", ":", "; }", "}", "; ", ";",
 		" { ", "{", " }", "}")
 )
@@ -193,7 +197,7 @@ func standalone(picture string) string {
 	return strings.Replace(picture, "<defs>", "<style>"+cssMinifier.Replace(rules.String())+"</style><defs>", 1)
 }
 
-// write puts the layers together. foot is where the lanes end.
+// write assembles the layers into an SVG document, and writes it to w. foot is the y coordinate at which the lanes end.
 func (c *canvas) write(w io.Writer, run report.Run, s scene, o Options, foot int) error {
 	var b strings.Builder
 	height := c.y

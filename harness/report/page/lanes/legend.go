@@ -7,11 +7,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// Key explains one thing that pictures show: Class is its class in the style sheet of a page, Words is what it means.
+// Key is one entry of the legend. Class is the CSS class of its colour sample, and Words is its explanation.
 type Key struct{ Class, Words string }
 
-// Legend explains what the pictures of runs show, in the order in which they show it. Ownership, probes, work and the cause of a shrunk
-// failure are explained only if one of the runs has them.
+// Legend returns the legend for the pictures of runs, in the order of the lanes. It includes the entries for locks, probes, work and the
+// cause of a shrunk failure only if one of the runs needs them.
 func Legend(runs []report.Run) []Key {
 	keys := []Key{
 		{"leads", "leads: a majority follows it"},
@@ -50,10 +50,10 @@ func anyManager(is func(report.Other) bool, runs ...report.Run) bool {
 	return slices.ContainsFunc(runs, func(r report.Run) bool { return r.Record != nil && slices.ContainsFunc(managersOf(r.Record), is) })
 }
 
-// hasClaims reports whether a manager claimed to own something.
+// hasClaims reports whether a manager ever claimed to hold a lock.
 func hasClaims(m report.Other) bool { return len(m.Claims) > 0 }
 
-// legend draws a short legend under a standalone picture. A page has [Legend].
+// legend draws a short legend under a standalone picture. The HTML report uses [Legend] instead.
 func (c *canvas) legend(run report.Run) {
 	type key struct{ class, pattern, words string }
 	keys := []key{

@@ -15,15 +15,15 @@ type lockLane struct {
 	violations []violation
 }
 
-// lockRow is what one manager claimed, and the keys that its claims rested on.
+// lockRow is one manager's row in a lock's lane: when the manager claimed the lock, and when the keys for those claims existed.
 type lockRow struct {
-	manager int // its number, or unclaimed
+	manager int // the manager's number, or the constant unclaimed
 	name    string
 	claims  []keySpan
 	keys    []keySpan
 }
 
-// unclaimed replaces the manager's number for keys that no claim used.
+// unclaimed is the manager number of the row for lock keys that no manager claimed, such as the keys of waiters.
 const unclaimed = -1
 
 // keySpan is a period in which a manager claimed a lock with a key, or in which a key existed in the cluster.
@@ -32,7 +32,8 @@ type keySpan struct {
 	key, lease string
 }
 
-// appliesTo reports whether w is drawn on a row: the row of a manager that claimed the lock wrongly, or every row if it had no owner.
+// appliesTo reports whether v is drawn on a row. A wrongful claim is drawn on the rows of the managers at fault. A period in which the lock
+// had no holder is drawn on every manager's row.
 func (v violation) appliesTo(row lockRow) bool {
 	return row.manager != unclaimed && (len(v.Managers) == 0 || slices.Contains(v.Managers, max(row.manager, 1)))
 }
@@ -76,7 +77,8 @@ func managerName(r *report.Record, number int) string {
 	word := "manager"
 	if r.Replicas {
 		word = "replica"
-	} else if len(r.Work) > 0 { // as in the evidence
+	// The verdicts call a program with --leads or --works an "instance", so use the same word.
+	} else if len(r.Work) > 0 {
 		word = "instance"
 	}
 	if number == 0 {
@@ -85,7 +87,7 @@ func managerName(r *report.Record, number int) string {
 	return fmt.Sprint(word, " ", number)
 }
 
-// row is the row of a manager, or of unclaimed keys.
+// row returns the row for a manager's number, or for unclaimed. It creates the row if necessary.
 func (l *lockLane) row(manager int) *lockRow {
 	i := slices.IndexFunc(l.rows, func(r lockRow) bool { return r.manager == manager })
 	if i < 0 {

@@ -10,8 +10,8 @@ import (
 
 const (
 	memberHeight   = 22
-	roleHeight     = 14 // the upper part of a member's lane: what it believes itself to be
-	watchBarHeight = 4  // the lower part: whether a watch of the manager sits on it
+	roleHeight     = 14 // the upper part of a member's lane, which shows its role
+	watchBarHeight = 4 // the lower part, which shows when a manager had a watch on the member
 )
 
 // span is a period of time.
@@ -19,19 +19,19 @@ type span struct{ from, to float64 }
 
 func (s span) length() float64 { return s.to - s.from }
 
-// overlap is the time that two spans share. Its length is negative if they share none.
+// overlap returns the intersection of two spans. Its length is negative if they are disjoint.
 func (s span) overlap(other span) span { return span{max(s.from, other.from), min(s.to, other.to)} }
 
 // segment is a labelled period on a lane, such as a member's role or a manager's health report.
 type segment struct {
 	span
-	class string // a class of the style sheet
-	text  string // what it is, in words
+	class string // its CSS class
+	text  string // its label; short is used where this does not fit
 	short string
 }
 
-// splitSegments splits time at the given instants, and calls of for each piece. Equal neighbours are merged, and pieces without words are
-// dropped.
+// splitSegments splits time at the given edges, and calls of to describe each piece. It merges adjacent pieces that have the same text, and
+// drops pieces whose text is empty.
 func splitSegments(edges []float64, of func(span) segment) (list []segment) {
 	slices.Sort(edges)
 	edges = slices.Compact(edges)
@@ -46,7 +46,7 @@ func splitSegments(edges []float64, of func(span) segment) (list []segment) {
 	return list
 }
 
-// The roles.
+// The roles of a member, which are also CSS classes. A stale leader still believes that it leads, although the majority does not follow it.
 const (
 	roleLeader      = "leads"
 	roleStaleLeader = "believes"
@@ -57,13 +57,14 @@ const (
 // faultSpan is a period in which a member or a manager has a fault.
 type faultSpan struct {
 	span
-	fault   string // the fault as an expression
+	fault   string // the fault's text, such as HangDisk(alpha/m1)
 	word    string // the member's state, in a word: "hung"
-	pattern string // the pattern that shows it
+	pattern string // the name of the fill pattern that it is drawn with
 	manager int    // the number of the only manager that it affects; zero if it affects all
 }
 
-// newFaultSpan describes a fault's effect on a member. If it affects only one of several managers, the word says which.
+// newFaultSpan returns the span of a fault. If the run has several managers and the fault affects only one, the span's word names that
+// manager, as in "unreachable for manager 2".
 func newFaultSpan(r *report.Record, f report.Fault, several bool, end float64) faultSpan {
 	h := faultSpan{span: span{f.From, endOr(f.To, end)}, fault: f.Text, word: f.Word, pattern: patternOf(f.Word), manager: f.Manager}
 	if several && f.Manager > 0 {
@@ -101,7 +102,7 @@ func (c *canvas) member(m memberLane) {
 	}
 }
 
-// labels are the texts on a member's lane: a new one where its role changes or a fault begins or ends.
+// labels returns the texts on a member's lane. A new text starts wherever the role changes, or a fault begins or ends.
 func (m memberLane) labels() []segment {
 	edges := make([]float64, 0, 2*len(m.roles)+2*len(m.faults))
 	for _, r := range m.roles {
@@ -113,7 +114,7 @@ func (m memberLane) labels() []segment {
 	return splitSegments(edges, m.segmentAt)
 }
 
-// segmentAt describes a member during a period without changes. A healthy follower gets no words.
+// segmentAt returns the label for a period in which a member's role and faults do not change. A healthy follower gets an empty label.
 func (m memberLane) segmentAt(during span) segment {
 	p := segment{span: during}
 	var words []string

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// patterns distinguish faults without colour: lines, dots and checks. Each is a tile of 8 by 8 pixels, the path in it, and the words of the
-// faults that it shows.
+// patterns are the fill patterns that distinguish faults without relying on colour. Each has a name, the SVG path of its tile of 8 by 8
+// pixels, and the words (see report.Fault.Word) of the faults that are drawn with it.
 var patterns = []struct {
 	name, path string
 	words      []string
@@ -20,18 +20,18 @@ var patterns = []struct {
 	{"frozen", "M0 0L8 8M8 0L0 8", []string{"frozen", "paused"}},
 	// falling lines
 	{"cut", "M-2 -2L10 10M6 -2L10 2M-2 6L2 10", []string{"cut off", "cut off one way", "down"}},
-	// upright lines
+	// vertical lines
 	{"unreachable", "M2 0V8M6 0V8", []string{"unreachable", "half open", "refusing", "reset", "wrongly advertised"}},
 	// a grid
 	{"dead", "M0 2H8M0 6H8M2 0V8M6 0V8", []string{"killed", "dead", "its API server gone"}},
-	// level lines
+	// horizontal lines
 	{"muted", "M0 4H8", []string{
 		"silent", "ignoring new watches", "withholding events", "withholding events of one watch",
 		"not renewing leases", "dropping answers",
 	}},
 	{"other", "M3 3h2v2h-2z", nil},                     // dots
-	{"wrong", "M-2 -2L10 10M6 -2L10 2M-2 6L2 10", nil}, // falling lines: claimed wrongly
-	{"stale", "M-2 -2L10 10M6 -2L10 2M-2 6L2 10", nil}, // falling lines on a tint: a deposed leader
+	{"wrong", "M-2 -2L10 10M6 -2L10 2M-2 6L2 10", nil}, // falling lines, for a lock that is claimed wrongly
+	{"stale", "M-2 -2L10 10M6 -2L10 2M-2 6L2 10", nil}, // falling lines on a tint, for a stale leader
 }
 
 // patternOf is the name of the pattern that shows a fault.
@@ -44,8 +44,9 @@ func patternOf(word string) string {
 	return "other"
 }
 
-// defs are the patterns that are used and the clip of a picture. The patterns lie in the stretched layer, so that each is stretched back.
-// The legend's patterns, whose names begin with key-, are not.
+// defs returns the SVG defs element, with the fill patterns in use and the clip path. The lanes are in a layer that is scaled horizontally,
+// so their patterns get the inverse scale to look undistorted. The legend is not scaled, and has its own copies, whose names begin with
+// key-.
 func (c *canvas) defs(high int) string {
 	var d strings.Builder
 	d.WriteString("<defs>")

@@ -2,18 +2,18 @@ package lanes
 
 import "github.com/stormwatch/stormwatch/harness/report"
 
-// scene is what a picture shows of a run.
+// scene is the content of a picture, arranged in lanes and ready to be drawn. All times are in milliseconds.
 type scene struct {
 	clusters []clusterLanes
 	marks    []mark
 	end      float64
 }
 
-// clusterLanes are the lanes of a cluster: its members, what can be owned there, and a part for each manager.
+// clusterLanes holds the lanes of a cluster: one for each member and each lock, and a group of lanes for each manager.
 type clusterLanes struct {
 	name       string
-	note       string // a short summary
-	quiet      bool   // no fault, and no verdict that something was wrong
+	note       string // the list of faults that is shown beside the name
+	quiet      bool // the cluster had no fault and no violation
 	faults     []faultSpan
 	violations []violation
 	members    []memberLane
@@ -22,16 +22,16 @@ type clusterLanes struct {
 	managers   []managerLanes
 }
 
-// violation is a period in which a verdict says that something was wrong.
+// violation is a period in which a check found a view too stale, or a lock held wrongly or not at all.
 type violation struct {
 	span
 	report.Wrong
 }
 
-// managerLanes are the lanes of what one manager did and showed in a cluster.
+// managerLanes holds the lanes of one manager in one cluster.
 type managerLanes struct {
-	delivered []float64 // when updates reached it
-	viewless  bool      // it has no view, so changes has the deliveries
+	delivered []float64 // the times at which updates from etcd reached the manager
+	viewless  bool // the manager exposes no view, so changes holds the deliveries instead
 	name      string
 	number    int         // zero if there is only one manager
 	faults    []faultSpan // the faults of the manager itself
@@ -39,11 +39,11 @@ type managerLanes struct {
 	keys      []segment
 	watches   []watchLane
 	health    []segment // the manager's health reports
-	changes   []float64 // when its view changed
+	changes   []float64 // the times at which the view changed
 	curve     []dot
 	limits    []limit
-	stuck     []span // the view showed nothing new although something was committed
-	tooStale  []span // a verdict says that the view was staler than allowed
+	stuck     []span // the periods in which the view did not change although there were new commits
+	tooStale  []span // the periods in which a check found the view staler than allowed
 }
 
 // memberLane is the lane of a member.
@@ -65,13 +65,13 @@ type watchLane struct {
 type watchSpan struct {
 	span
 	member string
-	why    string // why it was opened again, or moved; empty for the first
+	why    string // the manager's last error before it opened this watch in place of another, if any
 }
 
-// dot is a point of the curve of staleness.
+// dot is a point on the staleness curve.
 type dot struct{ at, stale float64 }
 
-// limit is how stale the view may be for a time.
+// limit is the staleness allowed during a period. If any is set, the period is unchecked.
 type limit struct {
 	span
 	any bool
@@ -82,7 +82,7 @@ type limit struct {
 // mark is a highlighted instant. cluster is empty if it concerns the whole run.
 type mark struct {
 	at      float64
-	class   string // a class of the style sheet: "violation", "cause"
+	class   string // its CSS class: "violation" or "cause"
 	cluster string
 	manager int      // the manager that it concerns, if there are several
 	oracles []string // the checks that were violated

@@ -2,7 +2,7 @@ package lanes
 
 import "github.com/stormwatch/stormwatch/harness/report"
 
-// addStaleness adds the staleness of a tenure, and what was allowed.
+// addStaleness adds the staleness curve and the limits for one period in which the manager managed the cluster.
 func (m *managerLanes) addStaleness(s report.Staleness) {
 	for _, p := range s.Points {
 		m.curve = append(m.curve, dot{p[0], p[1]})
@@ -15,8 +15,8 @@ func (m *managerLanes) addStaleness(s report.Staleness) {
 // stuckThreshold is how stale a view must become before it counts as stuck, in milliseconds.
 const stuckThreshold = 1000
 
-// stuckSpans returns the periods in which a view was stuck: it showed nothing new and became stale. Each begins with the first update that
-// the view lacked, so that it is as long as the staleness that the verdict gives.
+// stuckSpans returns the periods of at least stuckThreshold in which a view was stale and did not change. Each period begins at the first
+// commit that the view lacked, and not at the view's last change, so that its length matches the staleness in the verdict.
 func stuckSpans(changes []float64, curve []dot) (list []span) {
 	if len(changes) == 0 || len(curve) == 0 {
 		return nil

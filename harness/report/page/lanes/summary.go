@@ -32,8 +32,9 @@ func Title(run report.Run) string {
 	return title
 }
 
-// Sentence says what happened in a run, for a reader who does not know Stormwatch: what its users would have suffered, for how long, and
-// whether they were told. On an external cluster it first says what was wrong there.
+// Sentence summarizes a run for a reader who does not know Stormwatch. It describes what the program's users would have suffered, for how
+// long, and whether the program claimed to be up to date meanwhile. For a run of the attend command, it first describes what was wrong with
+// the cluster.
 func Sentence(run report.Run) string {
 	sentence, passed := impact(run)
 	switch {
@@ -46,7 +47,8 @@ func Sentence(run report.Run) string {
 	return strings.TrimSpace(tried + " " + capitalize(sentence))
 }
 
-// impact returns a sentence, or the rest of one after "All is well" if well is set.
+// impact describes the effect of a run on the program's users. If passed is true, the text is a clause that can follow "All is well: ".
+// Otherwise it is a full sentence.
 func impact(run report.Run) (sentence string, passed bool) {
 	s := sceneOf(run)
 	if run.Outcome == record.NotJudged || run.Outcome == record.NotAsked {
@@ -82,7 +84,8 @@ func impact(run report.Run) (sentence string, passed bool) {
 		return "So far the program's data has been at most " + longTime(worst) + " old.", false
 	case run.Record != nil && len(run.Record.Commits) == 0 && run.Record.Replicas:
 		return "no replica changed an object without the lease.", true
-	case run.Record != nil && len(run.Record.Commits) == 0 && s.lockSummary() != "": // it shows no data
+	// The run has no commits, so there is no staleness to report. Describe the lock instead.
+	case run.Record != nil && len(run.Record.Commits) == 0 && s.lockSummary() != "":
 		return s.lockSummary() + ".", true
 	case worst < 1000 && s.probeSummary() != "":
 		return s.probeSummary(), true
@@ -92,7 +95,8 @@ func impact(run report.Run) (sentence string, passed bool) {
 	return "the program showed old data for at most " + longTime(worst) + ", which is within the limit.", true
 }
 
-// impacts says what users would have suffered, keyed by check or finding: the longest time of each kind.
+// impacts returns a sentence on what users would have suffered for each kind of failure, keyed by the check or finding. Each sentence
+// describes the longest occurrence.
 func (s scene) impacts() map[string]string {
 	harm, oldest, longest, vacant := map[string]string{}, 0.0, 0.0, 0.0
 	for _, cl := range s.clusters {
@@ -129,7 +133,7 @@ func (s scene) impacts() map[string]string {
 	return harm
 }
 
-// lockSummary returns a sentence about the lock with the longest gap between owners, or "" if there is nothing to own.
+// lockSummary returns a phrase about the lock with the longest gap between holders, or "" if no lock was ever claimed.
 func (s scene) lockSummary() (text string) {
 	longest := -1.0
 	for _, cl := range s.clusters {
@@ -173,7 +177,7 @@ func longTime(ms float64) string {
 	return number(n) + " " + unit
 }
 
-// settled is the curve from the instant at which the view was first complete.
+// settled returns the staleness curve from the time at which the view first caught up, which leaves out the manager's startup.
 func (m managerLanes) settled() []dot {
 	for i, d := range m.curve {
 		if d.stale == 0 && i > 0 {

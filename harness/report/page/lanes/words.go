@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// Words says what the picture shows, lane by lane, for readers who do not see it.
+// Words describes a run's picture in sentences, lane by lane, as a text alternative for readers who cannot see it.
 func Words(run report.Run) []string {
 	var list []string
 	for _, cl := range sceneOf(run).clusters {
@@ -48,7 +48,7 @@ func (l lockLane) describe(cluster string) []string {
 	return []string{fmt.Sprintf("%s, %s: %s.", cluster, l.name, strings.Join(parts, "; "))}
 }
 
-// describe says what a manager did and showed in a cluster.
+// describe returns sentences that describe a manager's lanes in a cluster.
 func (m managerLanes) describe(cluster string) (list []string) {
 	of := cluster
 	if m.number > 0 {

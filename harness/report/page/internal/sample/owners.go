@@ -8,7 +8,7 @@ import (
 // The instants of [TwoOwners], in milliseconds.
 const (
 	RivalStarts = 1500
-	KeyGone     = 12_000 // the key of the first manager
+	KeyGone     = 12_000 // when the first manager's lock key disappears
 	RivalOwns   = 12_500
 	GivesUp     = 16_000
 	RivalCloses = 50_000

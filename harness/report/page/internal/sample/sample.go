@@ -1,4 +1,4 @@
-// Package sample makes results of runs by hand, for the tests of the page.
+// Package sample provides hand-written runs for the tests of the HTML report. Begin with [HungLeader].
 package sample
 
 import (
@@ -8,23 +8,23 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 
-// The instants of the sample, in milliseconds.
+// The times of events in the sample runs, in milliseconds.
 const (
 	Start          = 1000
 	Hangs          = 2000
 	Elected        = 3500
-	Stale          = 3500 // from here on the view of the plain manager is stale
+	Stale          = 3500 // when the naive manager's view becomes stale
 	Deadline       = 15_350
 	Heals          = 20_000
-	Moved          = 5000 // when the good manager attaches to another member
+	Moved          = 5000 // when the reference manager moves its watch to another member
 	End            = 60_000
 	Calm           = 150
 	updateInterval = 500
 	otherCluster   = "beta"
 )
 
-// HungLeader is a run of a hung leader disk in which the manager's watch stays on the hung leader of alpha, alpha/m1, until its disk is
-// back; alpha/m2 leads from [Elected] on. Nothing happens to beta.
+// HungLeader returns a failed run in which the disk of alpha's leader, m1, hangs. The manager's watch stays on m1 until the disk recovers,
+// although m2 leads from [Elected] on. Nothing happens to beta.
 func HungLeader() report.Run {
 	r := baseRun("naive")
 	r.Outcome = record.Failed
@@ -58,7 +58,7 @@ func HungLeader() report.Run {
 	return r
 }
 
-// Recovers is the same run with a manager whose watch moves to another member in time.
+// Recovers returns the same scenario as [HungLeader], with a manager that moves its watch to another member in time.
 func Recovers() report.Run {
 	r := baseRun("reference")
 	r.Outcome = record.Passed
@@ -87,7 +87,7 @@ func limits() []report.Limit {
 	}
 }
 
-// baseRun is what all samples share.
+// baseRun returns a run with the clusters, fault and commits that the samples share.
 func baseRun(manager string) report.Run {
 	rec := &report.Record{
 		End: End,
@@ -151,7 +151,7 @@ func Many(n int) []report.Run {
 	return runs
 }
 
-// Long returns n runs as large as the catalogue's average: two and a half minutes of updates, and a long transcript.
+// Long returns n runs of the size of an average built-in scenario: two and a half minutes of updates, and a long transcript.
 func Long(n int) []report.Run {
 	runs := Many(n)
 	for i := range runs {
