@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
-// warnPlaceholders prints a warning if a program's commands seem to have a mistyped placeholder, such as {alhpa}. clusters lists cluster
+// warnPlaceholders prints a warning if a program's commands seem to have a mistyped placeholder, such as {alpah}. clusters lists cluster
 // names that are valid in addition to the default ones.
 func warnPlaceholders(cmd *cobra.Command, client runner.Client, clusters ...string) {
 	if client.Program == nil {
