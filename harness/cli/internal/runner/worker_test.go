@@ -83,6 +83,7 @@ func TestPanicIsNamedAfterTheUsersFunction(t *testing.T) {
 	}
 	r := scriptedWorker(t, script+`'; exit 2`).Run(t.Context(), Spec{Engine: Engine{Kind: Embedded}, Client: Client{Name: "shop"}})
 	require.Equal(t, "crash in shop.(*Cache).run", r.Verdicts[0].Finding)
+	require.Equal(t, "panic: boom", r.Verdicts[0].Panic)
 }
 
 func TestChannelOfAnEarlierRunIsNoCrash(t *testing.T) {
