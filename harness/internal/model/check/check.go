@@ -1,4 +1,5 @@
-// Package check has the name, the rank and the explanation of each check. Package oracle has the code of those that judge every run.
+// Package check holds the name, the rank and the explanation of each check. Begin with [Table]. The code of the checks that judge every run
+// is in package oracle.
 package check
 
 import (
@@ -26,7 +27,7 @@ const (
 	Promises     = "watch promises"
 )
 
-// The names of the requirements, which a scenario checks by itself. Recovery is one too.
+// The names of the requirements, which are conditions that a scenario sets during a run. [Recovery] names both a check and a requirement.
 const (
 	NoCrash   = "no crash"
 	Start     = "start"
@@ -59,8 +60,8 @@ type Kind int
 
 // The kinds.
 const (
-	Oracle      Kind = iota // package oracle judges it
-	Requirement             // a scenario does
+	Oracle      Kind = iota // a check of every run, which package oracle judges
+	Requirement // a condition that a scenario sets
 	Rule                    // a rule whose rank differs from its check's; package rule explains it
 )
 
@@ -69,11 +70,11 @@ type Row struct {
 	Name string
 	Kind Kind
 	Rank Rank
-	// Text is for explain. Its first sentence is the summary, and the manual has the first two.
+	// Text is printed by "stormwatch explain". Its first sentence is the summary, and the manual quotes the first two sentences.
 	Text string
 }
 
-// Table has the checks by the harm of their failure. The worst comes first, also within a rank.
+// Table lists the checks and requirements in order of severity. The worst failure comes first, also within a rank.
 var Table = []Row{
 	{rule.HungApply, Rule, Down, ""},
 	{rule.HungClose, Rule, Down, ""},
@@ -148,12 +149,12 @@ var Table = []Row{
 		"means that the job has repeated a step or has skipped a step. See docs/jobs.md."},
 }
 
-// Rows returns the rows of some kinds.
+// Rows returns the rows of [Table] that have one of the given kinds.
 func Rows(kinds ...Kind) []Row {
 	return slices.DeleteFunc(slices.Clone(Table), func(r Row) bool { return !slices.Contains(kinds, r.Kind) })
 }
 
-// Names returns the names in the rows of some kinds.
+// Names returns the names of the rows of [Table] that have one of the given kinds.
 func Names(kinds ...Kind) (names []string) {
 	for _, r := range Rows(kinds...) {
 		names = append(names, r.Name)

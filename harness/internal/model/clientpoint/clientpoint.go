@@ -1,4 +1,5 @@
-// Package clientpoint switches the failpoints in a client's own code. Unlike the fault points of a world, they belong to the whole process.
+// Package clientpoint switches the pingcap/failpoint failpoints in a manager's own code; see [Enable]. These failpoints are global to the
+// process, unlike the harness's failpoints, which belong to one run.
 package clientpoint
 
 import (
@@ -16,11 +17,11 @@ var ErrNotEvaluated = errors.New("never evaluated while it was on; check its pat
 // ErrCannotTell means that it is unknown whether any code evaluated a failpoint.
 var ErrCannotTell = errors.New("this version of github.com/pingcap/failpoint does not show it")
 
-// stack holds the terms of one failpoint.
+// stack holds the overlapping settings of one failpoint. A setting is a string of failpoint terms, such as "return(1)".
 type stack struct {
-	original string    // the terms before the first Enable; empty: it was off
-	enabled  []*string // the last are in force
-	markers  []*int    // the count of each marker that has been in force
+	original string // the terms before the first Enable; empty if the failpoint was off
+	enabled  []*string // the terms of each Enable that is not yet restored; the last is active
+	markers  []*int // the count of each marker term that was active; see enableMarked
 }
 
 var (
@@ -28,9 +29,9 @@ var (
 	stacks = map[string]*stack{} // by path
 )
 
-// Enable puts terms in force until restore is called. If calls for a path overlap, the latest terms that remain are in force. After the
-// last restore, the failpoint has its original terms again. That restore returns [ErrNotEvaluated] if none of the terms was evaluated,
-// or [ErrCannotTell].
+// Enable sets the terms of the failpoint at path until restore is called. If calls for one path overlap, the latest terms that have not
+// been restored are active. The last restore puts the original terms back. It returns [ErrNotEvaluated] if no code evaluated the failpoint
+// in the meantime, or [ErrCannotTell] if that is unknown.
 func Enable(path, terms string) (restore func() error, err error) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -69,7 +70,7 @@ func (s *stack) remove(path string, terms *string) error {
 	s.enabled = slices.Delete(s.enabled, i, i+1)
 
 	switch {
-	case i < len(s.enabled): // later terms are in force
+	case i < len(s.enabled): // the terms of a later Enable stay active
 		return nil
 	case i > 0:
 		return s.enable(path, *s.enabled[i-1])
@@ -87,19 +88,20 @@ func (s *stack) remove(path string, terms *string) error {
 	return nil
 }
 
-// LeaveBubble sets the failpoints that were switched once more, after a synctest bubble has ended. failpoint.Enable
-// makes a channel that failpoint.Disable reads. If that channel belonged to the bubble, a test's own Disable would crash the process.
+// LeaveBubble must be called after a synctest bubble has ended. It sets each failpoint that [Enable] has touched again, because
+// failpoint.Enable makes a channel that failpoint.Disable reads. If that channel belonged to the bubble, a test's own call of Disable would
+// crash the process.
 func LeaveBubble() {
 	mu.Lock()
 	defer mu.Unlock()
 
 	for path, s := range stacks {
 		terms := currentTerms(path)
-		if len(s.enabled) > 0 { // the bubble was abandoned
+		if len(s.enabled) > 0 { // the bubble ended without calling restore
 			terms = s.original
 		}
-		_ = set(path, "off") // replaces the channel
-		_ = set(path, terms) // the library has accepted them before
+		_ = set(path, "off") // replaces the bubble's channel
+		_ = set(path, terms) // cannot fail, since the library has accepted these terms before
 	}
 	clear(stacks)
 }

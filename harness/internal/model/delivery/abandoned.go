@@ -5,28 +5,31 @@ import (
 	"time"
 )
 
-// AbandonedLease is a lease that has lost its last key, because the client put that key again with the same value under a new lease. A
-// renewal would have done the same. A lease for each job is not abandoned: the client deletes the job's key, or the next key or value
-// differs.
+// AbandonedLease is a lease that lost its last key because the manager put that key again, with the same value, under a new lease. The
+// manager could have renewed the old lease instead. A manager that takes a new lease for each job abandons none, because it deletes the
+// job's key, or the next key or value differs.
 type AbandonedLease struct {
 	Key string
-	// From is when it lost the key, and To when it expires.
+	// From is when the lease lost the key, and To is when the lease expires.
 	From, To time.Duration
-	// Reclaimed means that the client has revoked it since, or used it again.
+	// Reclaimed means that the manager later revoked the lease, or put a key under it again.
 	Reclaimed bool
 }
 
 const (
-	// minPile is how many abandoned leases of one key are a pile. A heartbeat at a third of the TTL leaves two.
+	// minPile is how many abandoned leases of one key must be alive at once to count as a leak. A manager that takes a new lease after each
+	// third of the TTL has only two.
 	minPile = 5
-	// shortIdle is how long a lease may outlive its key without counting: to let it expire is then as good as to revoke it.
+	// shortIdle is how long a lease may outlive its key without counting as a leak. Letting such a lease expire is as good as revoking it.
 	shortIdle = 5 * time.Second
 )
 
-// recordMove notes that the client puts a key, with the value that it has, under a lease.
+// recordMove is called when the manager puts a key again with an unchanged value. If the key moves to a new lease and leaves its old lease
+// empty, recordMove records the old lease as abandoned.
 func (l *Log) recordMove(key string, k *leasedKey, to *lease) {
 	from := k.lease
-	if from == to || to.granted <= k.put || from.ttl == 0 { // a lease that it had at the last put comes from a pool
+	// If the new lease already existed at the key's previous put, the manager is using a pool of leases and abandons none.
+	if from == to || to.granted <= k.put || from.ttl == 0 {
 		return
 	}
 	for _, other := range l.keys {
@@ -40,15 +43,16 @@ func (l *Log) recordMove(key string, k *leasedKey, to *lease) {
 	}
 }
 
-// reclaim notes that the client revokes a lease, or puts a key under it.
+// reclaim marks an abandoned lease as reclaimed. It is called when the manager revokes a lease or puts a key under it.
 func (l *Log) reclaim(one *lease) {
 	if one != nil && one.abandoned > 0 {
 		l.Abandoned[one.abandoned-1].Reclaimed = true
 	}
 }
 
-// LeasePile returns the first pile of abandoned leases that were alive at once, in order; none if there is no pile. Only those count whose
-// instant of abandonment calm accepts. A client that reclaims any lease of a key is taken to reclaim the others later.
+// LeasePile returns the first set of minPile abandoned leases of one key that were alive at the same time, or nil if there is none. A lease
+// counts only if calm returns true for the time at which it was abandoned. If the manager reclaims any lease of a key, LeasePile assumes
+// that it will reclaim that key's other leases too.
 func (l *Log) LeasePile(calm func(time.Duration) bool) []AbandonedLease {
 	reclaims := map[string]bool{}
 	for _, a := range l.Abandoned {

@@ -6,15 +6,16 @@ import (
 	"time"
 )
 
-// Cleanup is an own key that had vanished when the client deleted it or revoked its lease. The client may have abandoned it on purpose, so
-// it is no longer required. It counts as missing until it is put again or replaced; To is Never until then.
+// Cleanup describes an own key that had already vanished from etcd when the manager deleted it or revoked its lease. The manager may have
+// given the key up on purpose, so the key stops being required. It counts as missing from From until it is put again or replaced by a new
+// key; To is [Never] until then.
 type Cleanup struct {
 	Key      string
 	From, To time.Duration
-	lease    lease // as it was at From
+	lease    lease // a copy of the key's lease at From
 }
 
-// SetOwnKeys notes which keys the run checks. The new ones among them may replace keys that were cleaned up.
+// SetOwnKeys sets the own keys that the run checks. A new key among them may replace a key that was cleaned up; see [Cleanup].
 func (l *Log) SetOwnKeys(keys []string) {
 	l.ownKeys = keys
 	for _, key := range keys {
@@ -22,8 +23,8 @@ func (l *Log) SetOwnKeys(keys []string) {
 	}
 }
 
-// release forgets the keys that the client gives up. wasAbsent means that etcd found nothing to delete.
-// A registration that had already vanished becomes a Cleanup. The key of a lock, including a key that is put only if absent, never does.
+// release stops tracking the leased keys for which isGivenUp returns true. wasAbsent means that etcd found nothing to delete. If an own key
+// had already vanished, release records a [Cleanup] for it, unless the key is in [Log.Locks].
 func (l *Log) release(isGivenUp func(key string) bool, wasAbsent bool) {
 	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
 		if !isGivenUp(key) {
@@ -42,7 +43,7 @@ func (l *Log) release(isGivenUp func(key string) bool, wasAbsent bool) {
 	}
 }
 
-// replaceCleanup lets a new, renewed key take the place of one that was cleaned up.
+// replaceCleanup ends an open [Cleanup] if key is a new key, with a renewed lease, that can replace the key that was cleaned up.
 func (l *Log) replaceCleanup(key string) {
 	k := l.keys[key]
 	isRegistration := k != nil && k.required && !Contains(l.Locks, key)

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// ClosedCalls are the calls that one line of code has made on a closed client.
+// ClosedCalls summarizes the calls that one line of the manager's code has made on an etcd client after closing it.
 type ClosedCalls struct {
-	// Site is that line, or empty if the caller is a goroutine of clientv3.
+	// Site is the line of code that made the calls. It is empty if the caller is a goroutine of clientv3.
 	Site string
 	// Closed is when the client was closed, and Last when it was last called.
 	Closed, Last time.Duration
-	// LongestPause is the longest time until a call, from the one before it or from Closed.
+	// LongestPause is the longest gap between two consecutive calls, or between Closed and the first call.
 	LongestPause time.Duration
 }
 
-// RecordClosedCall records a call on a client that was closed at an instant.
+// RecordClosedCall records a call from site on an etcd client that was closed at the time closed.
 func (l *Log) RecordClosedCall(site string, closed time.Duration) {
 	i := slices.IndexFunc(l.ClosedCalls, func(c ClosedCalls) bool { return c.Site == site && c.Closed == closed })
 	if i < 0 {

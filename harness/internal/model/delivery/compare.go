@@ -6,8 +6,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// recordCompares records what the comparisons of a transaction deliver. Testing whether a key has changed polls it, unless the
-// transaction writes that key. The result "unchanged" is as good as a read; after any other result, the client still has to read the key.
+// recordCompares records what the manager learns from the comparisons of a transaction. A comparison that tests whether a key has changed
+// counts as a poll, unless the transaction also writes that key. If the key is unchanged, the manager knows its current state, so that
+// result counts as a delivery. After any other result, the manager still has to read the key.
 func (l *Log) recordCompares(process int, req *pb.TxnRequest, succeeded bool, revision int64) {
 	for _, c := range req.GetCompare() {
 		unchangedIf, ok := testsForChange(c)
@@ -15,7 +16,8 @@ func (l *Log) recordCompares(process int, req *pb.TxnRequest, succeeded bool, re
 			continue
 		}
 		keys := Range{string(c.GetKey()), string(c.GetRangeEnd())}
-		if succeeded == unchangedIf && (succeeded || len(req.GetCompare()) == 1) { // a failure does not say which comparison failed
+		// If a transaction with several comparisons fails, the manager cannot know which comparison failed.
+		if succeeded == unchangedIf && (succeeded || len(req.GetCompare()) == 1) {
 			l.RecordDelivery(process, keys, revision, Read)
 		}
 		if !writesTo(req, keys) {
@@ -24,8 +26,8 @@ func (l *Log) recordCompares(process int, req *pb.TxnRequest, succeeded bool, re
 	}
 }
 
-// testsForChange reports whether a comparison asks if keys have changed, and which outcome means that they have not. One with zero or with
-// the create revision only asks whether a key exists, as a lock does.
+// testsForChange reports whether a comparison tests if keys have changed. unchangedIf is the result that means that they have not. A
+// comparison with zero, or of the create revision, does not count: it only tests whether a key exists, as a lock does.
 func testsForChange(c *pb.Compare) (unchangedIf, ok bool) {
 	known := c.GetVersion()
 	if c.GetTarget() == pb.Compare_MOD {
@@ -37,10 +39,11 @@ func testsForChange(c *pb.Compare) (unchangedIf, ok bool) {
 		known--
 	}
 	unchangedIf = c.GetResult() == pb.Compare_EQUAL || c.GetResult() == pb.Compare_LESS
-	return unchangedIf, known > 0 && (unchangedIf || len(c.GetRangeEnd()) == 0) // only a success holds for every key of a range
+	// For a range, only a successful comparison holds for every key, so success must be the result that means "unchanged".
+	return unchangedIf, known > 0 && (unchangedIf || len(c.GetRangeEnd()) == 0)
 }
 
-// writesTo reports whether either branch of a transaction puts or deletes one of some keys.
+// writesTo reports whether either branch of a transaction puts or deletes a key in the range keys.
 func writesTo(txn *pb.TxnRequest, keys Range) bool {
 	return slices.ContainsFunc(slices.Concat(txn.GetSuccess(), txn.GetFailure()), func(op *pb.RequestOp) bool {
 		if put := op.GetRequestPut(); put != nil {

@@ -9,7 +9,7 @@ type reader struct {
 	keysOnly bool
 }
 
-// watchState counts a reader's open watches, and readState its reads. period is an index into Log.Follows.
+// watchState counts a reader's open watches, and readState counts its reads. In both types, period is an index into Log.Follows.
 type (
 	watchState struct {
 		open, most, period int
@@ -29,16 +29,17 @@ func New() *Log {
 	}
 }
 
-// Advance sets the instant of the next entries, and how many faults have begun by then. learning says that repeated reads are polls, since
-// no fault can have caused them.
+// Advance sets the log's clock, which timestamps the following entries, and the number of faults that have begun so far. While learning is
+// true, repeated reads count as polling, because no fault can have caused them.
 func (l *Log) Advance(now time.Duration, faults int, learning bool) {
 	l.now, l.faults, l.learning = now, faults, learning
 }
 
-// SetProbing sets whether the harness is sending the client a request. Its reads may then serve that request, so they reveal no poll.
+// SetProbing sets whether the harness is currently sending a probe request to the manager. The manager may read from etcd just to answer
+// that request, so those reads do not help to recognize a poll.
 func (l *Log) SetProbing(on bool) { l.probing = on }
 
-// RecordUse notes that the client dials a member, or sends it something.
+// RecordUse records that the manager dials a member or sends it a message. Only the first use after each new fault is added to l.Uses.
 func (l *Log) RecordUse(member string) {
 	if l.used[member] < l.faults {
 		l.Uses = append(l.Uses, Use{member, l.now})
@@ -71,7 +72,7 @@ func (l *Log) RecordWatch(process int, start Start) {
 	}
 }
 
-// RecordWatchEnd notes the end of a watch. lost says that etcd has cancelled it.
+// RecordWatchEnd records the end of a watch. lost means that etcd cancelled the watch, and the manager did not.
 func (l *Log) RecordWatchEnd(process int, keys Range, lost bool) {
 	w := l.watches[reader{Range: keys, process: process}]
 	if w.open--; w.open > 0 {
@@ -83,7 +84,7 @@ func (l *Log) RecordWatchEnd(process int, keys Range, lost bool) {
 	}
 }
 
-// RecordExit notes that a process is gone, and that the processes from heirs on take its place.
+// RecordExit records that a process has exited. The processes whose numbers are heirs or higher take its place.
 func (l *Log) RecordExit(process, heirs int) {
 	for i, f := range l.Follows {
 		if f.Process == process {
@@ -92,16 +93,18 @@ func (l *Log) RecordExit(process, heirs int) {
 	}
 }
 
-// A range is polled from its third read on. Reads within a burst count once, since clients often read several times while they start.
+// A range counts as polled once it has been read minPollReads times. Reads within burstWindow of each other count as one, because clients
+// often read several times while they start.
 const (
 	minPollReads = 3
 	burstWindow  = 250 * time.Millisecond
 )
 
-// recordPoll notes a read of the current state of a range, which returned a page of it.
+// recordPoll counts a read of the current state of the range requested. page is the part of that range that the response covered.
 func (l *Log) recordPoll(process int, requested, page Range, source Source) {
 	l.countRead(reader{requested, process, source == KeysOnly}, page)
-	l.countRead(reader{requested, 0, source == KeysOnly}, page) // a script starts a new process for each poll
+	// Count the read for process 0 (any process) too, because a script may start a new process for each poll.
+	l.countRead(reader{requested, 0, source == KeysOnly}, page)
 }
 
 func (l *Log) countRead(by reader, page Range) {
@@ -117,9 +120,9 @@ func (l *Log) countRead(by reader, page Range) {
 	case r == nil:
 		r = &readState{count: 1, first: l.now, last: l.now}
 		l.reads[by] = r
-	case overdue && l.learning: // that poll is over; it takes three reads to recognize another
+	case overdue && l.learning: // the earlier polling has ended, so start counting reads again
 		*r = readState{count: 1, first: l.now, last: l.now, every: max(r.every, l.now-r.last)}
-	case overdue: // whether a fault has delayed it is for Deliveries to say
+	case overdue: // Deliveries decides later whether a fault delayed this read
 		l.Follows[r.period].Next = len(l.Follows)
 		begin(0)
 	case l.learning && l.now-r.last >= burstWindow:
@@ -133,12 +136,14 @@ func (l *Log) countRead(by reader, page Range) {
 	}
 	if r.count >= minPollReads {
 		f := &l.Follows[r.period]
-		f.Range, f.Every, f.To = page, r.every, l.now+r.every*3/2+time.Second // before a view of that age would be too stale
+		// The next poll is overdue after 1.5 intervals plus a second, which is before a view of that age would be too stale.
+		f.Range, f.Every, f.To = page, r.every, l.now+r.every*3/2+time.Second
 	}
 }
 
-// Settled reports whether the client has done nothing new for a while: it has not watched, read or leased further keys, nor ended a watch
-// for the first time. A poll that was just recognized must also have continued or ended, since a program may read thrice as it starts.
+// Settled reports whether the manager has done nothing new for the duration quiet. New means watching, reading or leasing further keys, or
+// ending a watch for the first time. A poll that was only just recognized must also have continued or ended, because a program may read a
+// range three times while it starts.
 func (l *Log) Settled(quiet time.Duration) bool {
 	for _, r := range l.reads {
 		if r.count == minPollReads && l.Follows[r.period].To > l.now {

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Listing is what one run of a probe has listed of the workload's values of a key.
+// Listing summarizes the values of one workload key that appeared in the output of one run of the user's --probe command.
 type Listing struct {
 	From, To time.Duration
-	// Count is zero if the probe failed or showed no value, or if its output tells the current value from the others.
+	// Count is the number of values listed. It is zero if the probe failed, showed no value, or marked which value is the current one.
 	Count int
-	// Oldest and Newest are numbers of the workload's writes.
+	// Oldest and Newest are the sequence numbers of the workload's writes that produced the oldest and the newest listed value.
 	Oldest, Newest int
 }
 
@@ -21,20 +21,20 @@ func (l *Log) RecordListing(key string, one Listing) {
 	}
 }
 
-// Overlap names the subjects of which a view listed several values side by side, from At on.
+// Overlap names the entries (Subjects) for which a view listed several values at once, from the time At on.
 type Overlap struct {
 	At       time.Duration
 	Subjects []string
 }
 
-// RecordOverlap notes the names of the subjects of which the view lists several values now, in order.
+// RecordOverlap records the sorted names of the entries for which the view currently lists several values.
 func (l *Log) RecordOverlap(subjects []string) {
 	if !slices.Equal(subjects, l.OverlapAt(l.now)) {
 		l.Overlaps = append(l.Overlaps, Overlap{l.now, subjects})
 	}
 }
 
-// OverlapAt returns the names of the subjects of which the view listed several values at an instant.
+// OverlapAt returns the names of the entries for which the view listed several values at the given time.
 func (l *Log) OverlapAt(at time.Duration) []string {
 	for _, o := range slices.Backward(l.Overlaps) {
 		if o.At <= at {

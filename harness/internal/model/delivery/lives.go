@@ -5,12 +5,13 @@ import (
 	"time"
 )
 
-// Life is one process of Go code under a supervisor. Its view is sampled from Ready, when its start returned, until Ended. Both are Never
-// until that has happened.
+// Life is one simulated process of a Go manager that the harness restarts, as a supervisor would. The harness samples the process's view
+// from Ready, when its start function returned, until Ended. Ready and Ended are [Never] until those events happen.
 type Life struct{ Began, Ready, Ended time.Duration }
 
-// VisibleSince returns the instant since which deliveries have gone to the process whose view is sampled at an instant. It is Never while
-// there is no such process, and zero for a client without a supervisor.
+// VisibleSince returns the start time of the process whose view was being sampled at the time at. Earlier deliveries went to other
+// processes, so that view cannot show them. The result is [Never] if no process was ready then, and zero for a manager without a
+// supervisor.
 func (l *Log) VisibleSince(at time.Duration) time.Duration {
 	if len(l.Lives) == 0 {
 		return 0
@@ -23,7 +24,7 @@ func (l *Log) VisibleSince(at time.Duration) time.Duration {
 	return Never
 }
 
-// WasRestarted reports whether a successor of the first process began after one instant, and no later than another.
+// WasRestarted reports whether the manager was restarted in the interval (after, until].
 func (l *Log) WasRestarted(after, until time.Duration) bool {
 	if l == nil || len(l.Lives) == 0 {
 		return false

@@ -38,8 +38,8 @@ func (l *Log) Refusal() string {
 	return ""
 }
 
-// NotJudgedReason says why a client that follows no key with updates and keeps no key cannot be judged, and which flag helps a program.
-// barred says that the harness refuses connections to a member.
+// NotJudgedReason explains why a manager cannot be judged if it neither follows a key that gets updates nor maintains a key. flag is advice
+// for the user of a program, usually a flag to add. barred reports whether the harness refuses connections to a member.
 func (l *Log) NotJudgedReason(barred func(member string) bool) (why, flag string) {
 	if slices.Contains(l.unknownCalls, V2) && l.Heard == 0 {
 		return l.Refusal(), "Switch it to the v3 API"
@@ -51,7 +51,7 @@ func (l *Log) NotJudgedReason(barred func(member string) bool) (why, flag string
 	return why, flag
 }
 
-// missingEvidence says what is missing from the calls that were read.
+// missingEvidence returns the reason and the advice for [Log.NotJudgedReason], based on the calls that the log has decoded.
 func (l *Log) missingEvidence(barred func(member string) bool) (why, flag string) {
 	const probeHint = "If it reads on demand, add --probe with a command that sends it a request"
 	read, dialed := l.Requested(), l.DialedMembers()

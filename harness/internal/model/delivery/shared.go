@@ -11,14 +11,16 @@ import (
 type OwnWrite struct {
 	Value string
 	At    time.Duration
-	// Applied marks a second entry for a put that has an {id}: etcd has confirmed the put.
+	// Applied means that etcd has confirmed the put. Such an entry follows the entry for the attempt, and exists only if the value contains
+	// the {id} of a workload value.
 	Applied bool
 }
 
-// WriteBack is a put that etcd has applied without a comparison, and whose value has the {id} of a value of the workload.
+// WriteBack is an unconditional put by the manager whose value was derived from a workload value, as the {id} in it shows. Such a put may
+// overwrite a newer update.
 type WriteBack struct {
 	Key      string
-	Base     string // the workload's value
+	Base     string // the workload value from which the put was derived
 	Sent     time.Duration
 	Revision int64
 }
@@ -29,7 +31,8 @@ type sharedKey struct {
 	writes []OwnWrite
 }
 
-// Share makes the log keep the client's writes to a key. base returns the workload's value whose {id} is in a value, or "".
+// Share declares that the workload writes key, so the log must keep the manager's writes to it. Given a value that the manager writes, base
+// returns the workload value with the same {id}, or "" if there is none.
 func (l *Log) Share(key string, base func(value string) string) {
 	if l.shared[key] == nil {
 		l.shared[key] = &sharedKey{base: base}

@@ -9,9 +9,10 @@ import (
 type Watch struct {
 	Range
 	Requested, Closed time.Duration
-	// Cancelled means that the client has ended it.
+	// Cancelled means that the manager ended the watch itself.
 	Cancelled bool
-	// Confirmed is when its confirmation arrived, or a later refusal of an empty range on its stream; zero until then.
+	// Confirmed is when etcd's confirmation of the watch arrived, or when etcd later refused a watch of an empty range on the same stream.
+	// It is zero until then.
 	Confirmed time.Duration
 	// Responses are the instants at which events or progress arrived.
 	Responses []time.Duration
@@ -31,7 +32,7 @@ func (l *Log) RecordWatchResponse(index int) {
 // ConfirmWatch records that a confirmation arrived on a watch's stream.
 func (l *Log) ConfirmWatch(index int) { l.Watches[index].Confirmed = l.now }
 
-// EndWatch records that a watch has ended, or will not be created. The first call counts.
+// EndWatch records that a watch has ended, or will not be created. Later calls for the same watch have no effect.
 func (l *Log) EndWatch(index int) { l.Watches[index].Closed = min(l.Watches[index].Closed, l.now) }
 
 // CancelWatch records that the client has ended a watch.
@@ -40,7 +41,7 @@ func (l *Log) CancelWatch(index int) {
 	l.EndWatch(index)
 }
 
-// SilentSince returns when the watch last got a response before an instant, or else when it was requested.
+// SilentSince returns the time of the watch's last response before at. If there was none, it returns when the watch was requested.
 func (w Watch) SilentSince(at time.Duration) time.Duration {
 	before, _ := slices.BinarySearch(w.Responses, at)
 	if before == 0 {
@@ -49,8 +50,8 @@ func (w Watch) SilentSince(at time.Duration) time.Duration {
 	return w.Responses[before-1]
 }
 
-// IsReplaced reports whether a watch had ended by an instant, and another one on its keys had got a response since. Until then its silence
-// lasts: clientv3 resumes a watch on a new stream, and its caller receives nothing of that.
+// IsReplaced reports whether, before the time at, w had ended and another watch of the same range had received a response since. Until such
+// a response, the manager still sees w as silent, because clientv3 resumes a watch on a new stream without notifying its caller.
 func (l *Log) IsReplaced(w Watch, at time.Duration) bool {
 	return slices.ContainsFunc(l.Watches, func(other Watch) bool {
 		if other.Range != w.Range {
@@ -61,13 +62,15 @@ func (l *Log) IsReplaced(w Watch, at time.Duration) bool {
 	})
 }
 
-// Silence is a period in which a watch, and those that resumed it, got no response and were not given up by the client.
+// Silence is a period in which a watch got no response and the manager did not cancel it. The period continues if clientv3 resumes the
+// watch on a new stream.
 type Silence struct {
 	Range
 	From, To time.Duration
 }
 
-// Silences returns those periods, up to an instant. A broken stream does not end one, since clientv3 hides that.
+// Silences returns the silent periods of all watches, up to the time end. A broken stream does not end a silence, because clientv3 hides
+// the break from its caller.
 func (l *Log) Silences(end time.Duration) (all []Silence) {
 	last := map[Range]int{} // the index of the silence that a broken stream has left open
 	for _, w := range l.Watches {
@@ -97,12 +100,13 @@ func (l *Log) Silences(end time.Duration) (all []Silence) {
 // RecordOtherWrite records that a key was written that is not the workload's.
 func (l *Log) RecordOtherWrite() { l.OtherWrites = append(l.OtherWrites, l.now) }
 
-// HasOtherWrite reports whether such a key was written in a period. A watch that began at the next revision is then no longer ahead.
+// HasOtherWrite reports whether a key outside the workload was written between from and to. After such a write, a watch that started at the
+// cluster's next revision is no longer waiting for a future revision.
 func (l *Log) HasOtherWrite(from, to time.Duration) bool {
 	return l != nil && slices.ContainsFunc(l.OtherWrites, func(at time.Duration) bool { return from < at && at < to })
 }
 
-// HasQuietWatch reports whether a watch was open after an instant, and no event on its keys has arrived since.
+// HasQuietWatch reports whether some watch was still open after the time since, and has had no event on its keys from then on.
 func (l *Log) HasQuietWatch(since time.Duration) bool {
 	return slices.ContainsFunc(l.Watches, func(w Watch) bool {
 		isEvent := func(u Update) bool { return u.Source == Event && u.At > since && w.Has(u.Key) }

@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// Wait is a call that has failed, or was not answered at once. It shows that the client tried to act. To is Never while it lasts.
+// Wait is a call by the manager that failed or was not answered immediately. It is evidence that the manager tried to reach etcd. To is
+// [Never] while the call is in progress.
 type Wait struct {
-	Method   string // in lower case, such as "range"; "watch" is the creation of one
+	Method   string // in lower case, such as "range"; "watch" means the creation of a watch
 	From, To time.Duration
 	// Retried means that the client made the same kind of call again right after this one had failed.
 	Failed, Retried bool
-	// Member is where a read of values or a failed request for a watch went, and Keys is what it asked for. Both are zero for other calls,
-	// and if the member is unknown.
+	// Member is the member that received the call, and Keys is the requested range. They are set only for a read of values or a failed
+	// watch request, and only if the member is known.
 	Member string
 	Keys   Range
 
@@ -23,7 +24,8 @@ type Wait struct {
 const (
 	// atOnce is how soon a healthy member answers, and how soon a client that does not pause calls again.
 	atOnce = 100 * time.Millisecond
-	// A client is in a busy loop if it sends for loopTime, and never pauses for minPause, which is just below the shortest usual backoff.
+	// A manager is in a busy loop if it keeps sending for loopTime without ever pausing for minPause. minPause is just below the shortest
+	// common backoff.
 	loopTime, minPause = 500 * time.Millisecond, 80 * time.Millisecond
 )
 
@@ -38,7 +40,8 @@ func (l *Log) BeginCall(method string) (id int) {
 	return l.lastCall
 }
 
-// EndCall notes the end of a call. Of the calls that fail at once, it keeps one a second for each method.
+// EndCall records the end of a call. A call that succeeded immediately is removed from l.Waits. Of the calls that fail immediately, only
+// one per second and method is kept.
 func (l *Log) EndCall(id int, failed bool) {
 	for i, w := range slices.Backward(l.Waits) {
 		if w.id != id {
@@ -79,8 +82,8 @@ func (l *Log) lastFailure(method string) *Wait {
 // streak is a period in which a client sent without a pause.
 type streak struct{ from, to time.Duration }
 
-// RecordSend notes that the client sends something of a kind, and marks a busy loop. held is how long the harness then holds the client
-// back, which is no pause of its own.
+// RecordSend records that the manager sends one kind of traffic, and adds a [BusyLoop] mark if it has been doing so without a pause. held
+// is how long the harness then delays the manager, which does not count as a pause.
 func (l *Log) RecordSend(kind int, held time.Duration) {
 	s, known := l.streaks[kind]
 	if !known || l.now-s.to >= minPause {

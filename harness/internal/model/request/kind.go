@@ -20,8 +20,8 @@ type Kind struct{ Method, Key string }
 // Class is a set of methods that can go wrong in the same ways.
 type Class uint8
 
-// A Swap is a write with a comparison. Lease stands for grants, renewals and revocations. A Snapshot is refused, since clientv3
-// hides its timeout with a retry.
+// The classes. Swap is a write with a comparison. Lease covers grants, renewals and revocations. Snapshot is a class of its own because a
+// fault has to refuse that call: clientv3 would hide a timeout by retrying.
 const (
 	Read Class = 1 << iota
 	Write
@@ -41,7 +41,7 @@ var classes = map[string]Class{
 // Class returns the class of the kind's method.
 func (k Kind) Class() Class { return classes[k.Method] | otherClasses[k.Method] }
 
-// Methods returns the methods of some classes, sorted.
+// Methods returns the sorted names of the methods that belong to any class in c.
 func (c Class) Methods() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(classes)), func(method string) bool { return classes[method]&c == 0 })
 }
@@ -104,7 +104,7 @@ func escape(char string) string {
 	return escaped.String()
 }
 
-// Parse reads a kind whose method is of one of some classes.
+// Parse parses a kind in the format of [Kind.String]. The kind's method must belong to one of the classes in the set of.
 func Parse(text string, of Class) (Kind, error) {
 	method, escaped, _ := strings.Cut(text, ":")
 	key, err := url.PathUnescape(escaped)
@@ -167,8 +167,8 @@ func maskIfDigit(word string) string {
 	return word
 }
 
-// maskBinary replaces all but printable ASCII with *, in those segments of a key that are not text. Binary data may hold a valid character
-// by accident.
+// maskBinary finds the slash-separated segments of a key that contain binary data, and replaces everything but printable ASCII in them with
+// *. Valid non-ASCII characters in such a segment are masked too, because binary data may form one by accident.
 func maskBinary(key string) string {
 	isBinary := func(r rune) bool { return r == utf8.RuneError || !unicode.IsGraphic(r) }
 

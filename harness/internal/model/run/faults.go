@@ -6,8 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// HarmlessLast returns some faults in the order in which to blame them: first those that stop a member's traffic or work, then those that
-// only slow it or lose one kind of message, and last those without any effect.
+// HarmlessLast returns the faults sorted by how likely they are to have caused a failure. Faults that stop a member's traffic or work come
+// first, then faults that only slow a member or lose one kind of message, and last the faults without any effect.
 func HarmlessLast(faults []record.Fault) []record.Fault {
 	return slices.SortedStableFunc(slices.Values(faults), func(a, b record.Fault) int { return gravity(b.Scope) - gravity(a.Scope) })
 }

@@ -5,9 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// OtherClients are the clients that a user connects to a run's clusters, as in the lab.
+// OtherClients describes the etcd clients that a user connects to a run's clusters besides the manager, as with "stormwatch lab".
 type OtherClients struct {
-	// Changed names the first key or lease of the workload or of a manager that they have changed; nil if there is none.
+	// Changed names the first key or lease of the workload or of a manager that one of these clients has changed. It is nil if there is
+	// none.
 	Changed atomic.Pointer[string]
 }
 

@@ -1,4 +1,4 @@
-// Package scenario has the part of a record that says what the scenario asked of the manager.
+// Package scenario defines the part of a record that stores what the scenario required of the manager. Begin with [Record].
 package scenario
 
 import (
@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// Record is what a scenario asked. It is empty in older records.
+// Record stores what a scenario required of the manager. It is empty in records from older releases.
 type Record struct {
 	Requirements []Requirement
 	// Skips are the reasons for which the run is skipped unless it fails, such as a step that the engine does not support.
@@ -16,14 +16,15 @@ type Record struct {
 	SkipUntested bool
 	// IgnoresClose means that the manager need not stop, so neither its Close nor its leftovers are judged.
 	IgnoresClose bool
-	// IgnoresDroppedFacts is set in the part of a record that a requirement is judged by, unless the whole shows that a fact was dropped.
-	// A part cannot show that, since the ledger learns late that a lease has expired.
+	// IgnoresDroppedFacts means that an entry which the view has dropped does not make the view stale. It is set when a requirement is
+	// judged from a prefix of the record, unless the whole record shows a dropped entry. A prefix alone cannot prove a drop, because the
+	// harness records the expiry of a lease with a delay.
 	IgnoresDroppedFacts bool
 	// Hits is nil unless the manager is a Kubernetes controller.
 	Hits *Hits
 }
 
-// IsZero reports whether nothing is on record.
+// IsZero reports whether r has no requirements and no reason to skip the run.
 func (r Record) IsZero() bool { return len(r.Requirements)+len(r.Skips) == 0 && !r.SkipUntested }
 
 // Requirement is what a scenario required of a cluster's view during a fault. Package requirement judges it.
@@ -33,21 +34,24 @@ type Requirement struct {
 	Cluster string
 	Fault   Fault
 
-	// At is when the wait ended. Timing was in force then, and Lengths has the length of each list of the record.
+	// At is when the scenario stopped waiting. Timing and Lengths are the timing and the lengths of the record's lists at that time, so
+	// that the record can be rewound to it.
 	At      time.Duration
 	Timing  bound.Timing
 	Lengths []Length
-	// Check is the index of the verdict that the timeline shows, among the record's Checks. It is negative if there is none.
+	// Check is the index in the record's Checks of the verdict that the timeline shows for this requirement. It is negative if there is
+	// none.
 	Check int
 
 	// Deadline is when a recovery is due if the fault does not concern the cluster.
 	Deadline time.Duration
-	// Since is the instant from which an idle timeout counts. Repeated means that the fault has already caused one.
+	// Since is the time from which the idle timeout is measured. Repeated means that the same fault has already caused an idle timeout.
 	Since    time.Duration
 	Repeated bool
 }
 
-// Length is the length of one of a record's lists. A map of them would draw from the seeded randomness of a replay build.
+// Length is the length of one of a record's lists. The lengths are kept in a slice because, in a replay build, using a map would consume
+// seeded random numbers.
 type Length struct {
 	List string
 	N    int
@@ -56,8 +60,8 @@ type Length struct {
 // Fault is the fault that a requirement is about.
 type Fault struct {
 	Text string
-	// From is when it was injected, and Active when it took effect.
+	// From is when the fault was injected, and Active is when it took effect.
 	From, Active time.Duration
-	// Promised is the user's limit for a recovery from it; zero if there is none.
+	// Promised is the user limit for the recovery from this fault, or zero if there is none.
 	Promised time.Duration
 }

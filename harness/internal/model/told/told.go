@@ -1,4 +1,5 @@
-// Package told holds the type of the released field record.Record.Told, whose import path cannot change. The code is in package delivery.
+// Package told defines the type of record.Record.Told, the log of what etcd delivered to a manager. The package exists only because that
+// released type cannot change its import path. The implementation is in package delivery.
 package told
 
 import (

@@ -2,9 +2,9 @@
 // the functions when it is initialized.
 package unexported
 
-// FixIntervals marks a *harness.Candidate as code whose intervals do not follow a suggested timing.
+// FixIntervals marks a *harness.Candidate as a manager whose intervals are fixed, and so ignore the timing that the harness suggests.
 var FixIntervals func(candidate any)
 
-// SetTerms makes a *harness.Plan enable its fault point with failpoint's terms. The plan's switches must list the decisions that the terms
-// can yield, all at that point.
+// SetTerms makes a *harness.Plan enable its failpoint with terms in the syntax of pingcap/failpoint. The plan's switches must list every
+// decision that the terms can yield, and must all refer to that failpoint.
 var SetTerms func(plan any, terms string)
