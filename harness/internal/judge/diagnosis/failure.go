@@ -13,21 +13,22 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// failure is a failed verdict, with the record of the client that it is about.
+// failure is a failed verdict, together with the record of the manager that it concerns.
 type failure struct {
 	*record.Record
 	v   record.Verdict
-	all []*record.Record // of all clients
-	log *delivery.Log    // of the verdict's cluster; never nil
-	// faultStart is when a fault last began before the failure, and lastChange when one last began or ended.
+	all []*record.Record // the records of all managers in the run
+	log *delivery.Log // the deliveries from the verdict's cluster; never nil
+	// faultStart is the latest start of a fault before the failure. lastChange is the latest start or end of a fault before the failure.
 	faultStart, lastChange time.Duration
-	// violation is the period in which the check was violated; zero if it has none.
+	// violation is the period in which the check was violated. It is zero if the verdict has no such period.
 	violation record.Wrong
 }
 
 func newFailure(r *record.Record, v record.Verdict) *failure {
 	f := &failure{Record: r, v: v, all: append([]*record.Record{r}, r.Others...)}
-	i := slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From == v.At }) // an earlier violation may end at that instant
+	// Prefer the violation that starts at v.At, because an earlier violation may end at the same time.
+	i := slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From == v.At })
 	if i < 0 {
 		i = slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From <= v.At && v.At <= w.To })
 	}
@@ -38,7 +39,8 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 	if len(f.violation.Managers) > 0 {
 		number = f.violation.Managers[0]
 	}
-	if r.Trial != nil && f.fromCheck(check.Recovery) { // it judges all clients together
+	// A trial's recovery verdict covers all managers together, so take the manager's number from the trial.
+	if r.Trial != nil && f.fromCheck(check.Recovery) {
 		number = r.Trial.Manager
 	}
 	if i := slices.IndexFunc(f.all, func(m *record.Record) bool { return m.Manager == number }); i >= 0 {
@@ -61,10 +63,10 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 	return f
 }
 
-// hasRule reports whether the failure is by one of the rules.
+// hasRule reports whether the verdict's Rule is one of the given rules.
 func (f *failure) hasRule(rules ...string) bool { return slices.Contains(rules, f.v.Rule) }
 
-// fromCheck reports whether the failure is of one of the checks.
+// fromCheck reports whether the verdict comes from one of the given checks.
 func (f *failure) fromCheck(checks ...string) bool { return slices.Contains(checks, f.v.Oracle) }
 
 // viewWasStale holds if the client's data was too old, whether or not another cluster had a fault.
@@ -97,14 +99,14 @@ func allClients(f *failure) (all []*failure) {
 	return all
 }
 
-// at returns the failure as if it had been at another instant.
+// at returns a copy of the failure whose time is the given instant.
 func (f *failure) at(instant time.Duration) *failure {
 	then := *f
 	then.v.At = instant
 	return &then
 }
 
-// The following return the parts of the record that are about the failure's cluster.
+// The following methods return the parts of the record that concern the failure's cluster.
 
 func (f *failure) faults() []record.Fault { return f.FaultsOn(f.v.Cluster) }
 func (f *failure) members() []string      { c, _ := f.Cluster(f.v.Cluster); return c.Members }
@@ -126,7 +128,8 @@ func (f *failure) tenureEnd() time.Duration {
 	return f.v.At
 }
 
-// countSent counts the client's traffic of one kind in a period. method selects requests, whatever their protocol; empty: all.
+// countSent counts the manager's traffic of one kind between from and to. If method is not empty, only requests whose lower-case method
+// name contains it are counted. Traffic is recorded per second, so every second that overlaps the period counts in full.
 func (f *failure) countSent(kind record.Sending, method string, from, to time.Duration) (n int) {
 	for _, t := range f.Traffic {
 		at := time.Duration(t.Second) * time.Second
@@ -138,7 +141,7 @@ func (f *failure) countSent(kind record.Sending, method string, from, to time.Du
 	return n
 }
 
-// markTimes returns the instants up to the failure at which the log has a mark, from an instant on.
+// markTimes returns the times of the delivery log's marks of the kind what, between from and the failure.
 func (f *failure) markTimes(what string, from time.Duration) (instants []time.Duration) {
 	for _, m := range f.log.Marks {
 		if m.What == what && from <= m.At && m.At <= f.v.At {
@@ -148,7 +151,7 @@ func (f *failure) markTimes(what string, from time.Duration) (instants []time.Du
 	return instants
 }
 
-// plainly returns a sentence that is the same for every failure.
+// plainly returns a function for [Rule.say] that yields the same sentence for every failure.
 func plainly(sentence string) func(*failure) string { return func(*failure) string { return sentence } }
 
 // headline returns the start of the evidence as a sentence.
@@ -158,7 +161,8 @@ func (f *failure) headline() string {
 		line, _, _ = strings.Cut(line, details)
 	}
 	line = strings.TrimPrefix(line, f.v.Cluster+": ")
-	beginsWithName := strings.HasPrefix(line, f.v.Cluster+"/") || strings.HasPrefix(line, "etcd ") // it keeps its case
+	// The name of a cluster, and the word "etcd", must not be capitalized.
+	beginsWithName := strings.HasPrefix(line, f.v.Cluster+"/") || strings.HasPrefix(line, "etcd ")
 	if beginsWithName || line == "" {
 		return line + "."
 	}
@@ -170,7 +174,7 @@ func rounded(d time.Duration) string {
 	return fmt.Sprint(d.Round(100*time.Millisecond).Seconds(), " s")
 }
 
-// between reports whether an instant lies in a period, with both of its ends.
+// between reports whether from <= at <= to.
 func between(at, from, to time.Duration) bool { return from <= at && at <= to }
 
 func filter[T any](all []T, keep func(T) bool) (kept []T) {

@@ -10,9 +10,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// A manager whose Apply or Close hangs cannot act any more. The failures that follow say nothing about its other code.
+// A manager whose Apply or Close hangs cannot act any more. The failures that follow are consequences of the hang, so they get no diagnosis
+// of their own.
 
-// firstHang returns when the first call began that never returned; Never if all did.
+// firstHang returns the start time of the first Apply or Close call that never returned, or delivery.Never if no call hung.
 func firstHang(r *record.Record, verdicts []record.Verdict) time.Duration {
 	first := delivery.Never
 	for _, v := range verdicts {
@@ -23,7 +24,7 @@ func firstHang(r *record.Record, verdicts []record.Verdict) time.Duration {
 	return first
 }
 
-// callBegan returns when the hung call that is this failure began.
+// callBegan returns the start time of the hung Apply or Close call that this failure reports.
 func (f *failure) callBegan() time.Duration {
 	if f.hasRule(rule.HungClose) {
 		return f.ManagerClose
@@ -34,8 +35,8 @@ func (f *failure) callBegan() time.Duration {
 	return f.ManagerStart
 }
 
-// followsHang reports whether a failure lies wholly after the start of a hung call, and may be its effect. No hang explains wrong data, two
-// owners or a crash.
+// followsHang reports whether the failure may be a consequence of a hung call that started at the time began. The whole failure must lie
+// after that time. Wrong data, two owners of a lock and a crash are never blamed on a hang.
 func (f *failure) followsHang(began time.Duration) bool {
 	if rule.IsHungCall(f.v.Rule) {
 		return began < f.callBegan()

@@ -13,10 +13,10 @@ import (
 
 // This file has the rules for a client's load, its health reports, and its exits.
 
-// busyLoopRate is a number of attempts per second that no backoff allows.
+// busyLoopRate is a rate of attempts per second that a client with any reasonable backoff stays below.
 const busyLoopRate = 15
 
-// budgets has the traffic that each rule of the check "load" limits.
+// budgets maps each traffic rule of the check "gentleness" to the kind of traffic that it limits.
 var budgets = map[string]struct {
 	kind record.Sending
 	noun string
@@ -28,10 +28,11 @@ var budgets = map[string]struct {
 
 var noBackoff = rules{
 	broke(rule.TooManyObjectWatches).when(isController),
-	// Many attempts alone are no proof: a new client dials every member, and each of many watches may have its own backoff.
+	// A high number of attempts does not prove that there is no backoff: a new etcd client dials every member, and each of many watches may
+	// have its own backoff.
 	broke(rule.TooManyDials, rule.TooManyWatches, rule.TooManyRequests).when(retriedAtOnce, exceededAnyBackoff).unless(isController).
 		say(describePeakRate),
-	// Refusals may end too soon for the log to mark a busy loop.
+	// This rule needs no busy-loop mark, because etcd may stop refusing watches before the log would add one.
 	broke(rule.TooManyWatches).when(retriedRefusedWatch, exceededBackoffOfEachWatch).unless(isController).say(describePeakRate),
 }
 
@@ -74,7 +75,8 @@ func retriedRefusedWatch(f *failure) bool {
 	})
 }
 
-// exceededBackoffOfEachWatch allows a backoff for each watch that the client had before the first fault, also if they share a key.
+// exceededBackoffOfEachWatch holds if the peak rate is too high even if every watch that the manager had before the first fault retries
+// with its own backoff. Watches of the same key count separately.
 func exceededBackoffOfEachWatch(f *failure) bool {
 	usual := len(f.WatchesAt(f.v.Cluster, f.Disturbed()-1))
 	return usual > 0 && f.peakRate() >= busyLoopRate*usual
@@ -90,12 +92,14 @@ func (f *failure) hadErrors(at time.Duration) bool {
 
 var closedClient = rules{
 	broke(rule.ClosedClient).say(func(f *failure) string {
-		calls, _, _ := strings.Cut(f.v.Evidence, "; ") // it begins with a file's name, which keeps its case
+		// The evidence begins with a file name, so it must not be capitalized as headline would do.
+		calls, _, _ := strings.Cut(f.v.Evidence, "; ")
 		return calls + "."
 	}),
 }
 
-// No check against etcd shows that the client has mishandled what it got, so a delivered update is another bug.
+// falseHealth does not apply if etcd had delivered the update. A health check against etcd cannot reveal that the manager mishandled data
+// that it received, so that is a different bug.
 var falseHealth = rules{broke(rule.FalseClaim).unless(updateWasDelivered, checkedRecently)}
 
 // checkedRecently holds if the client had just made a linearizable read, which may have been its health check.
@@ -115,10 +119,11 @@ var exitsOnError = rules{
 
 func isProgram(f *failure) bool { return f.Outlives }
 
-// wasSupervised holds with --restart, where only an exit that no fault explains fails.
+// wasSupervised holds if the program ran with --restart. An exit then fails the run only if no fault explains it.
 func wasSupervised(f *failure) bool { return f.v.Trigger == rule.Supervised }
 
-// faultWasRecent allows for a lease that expires after its fault has ended.
+// faultWasRecent holds if the failure happened during a fault or shortly after it. The extra time covers a lease that expires after the
+// fault has ended.
 func faultWasRecent(f *failure) bool {
 	return f.faultStart > 0 && slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
 		return between(f.v.At, fault.From, f.Ended(fault.To)+f.Bounds().Failover())

@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// This file has the rules for a client that acts as the holder of a lock in etcd without being it. What became of its last key decides:
+// This file has the rules for a manager that acts as the holder of a lock without holding it. The diagnosis depends on what happened to the
+// manager's last key for that lock:
 //
 //	it has no lease ────────────────────────────────► lock-without-lease
 //	it held the lock, and expired ──────────────────► lock-held-too-long
@@ -23,15 +24,16 @@ import (
 // suspect is a client that acted as the holder of a lock during the violation.
 type suspect struct {
 	*failure
-	keys []record.Holding // of the lock, from all clients
-	// began is when its claim began, or else the violation.
+	keys []record.Holding // the keys that any manager has had for this lock
+	// began is when the suspect began to claim the lock. If it made no claim, began is the start of the violation.
 	began time.Duration
-	// key is its last key by then, and lease that key's lease; both are zero if it has had none.
+	// key is the suspect's last key for the lock at the time began, and lease is that key's lease. Both are zero if it had no key.
 	key   record.Holding
 	lease record.Lease
 }
 
-// withoutLock begins a rule that is tried on each client that acted without the lock. Of two owners, either may be wrong.
+// withoutLock is the start of a rule that is tried on every manager involved in the violation, because either of two owners may be the
+// wrong one.
 var withoutLock = broke(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners).among(suspects)
 
 func suspects(f *failure) []*failure {
@@ -62,7 +64,7 @@ func (f *failure) isAbout(o record.Ownership) bool {
 	return o.Cluster == f.v.Cluster && o.Thing.String() == f.violation.Thing
 }
 
-// lockKeys returns the keys that the lock of the violation has had, in the order in which they were seen.
+// lockKeys returns all keys that have existed for the lock that the violation concerns, in the order in which the harness saw them.
 func (f *failure) lockKeys() []record.Holding {
 	var prefixes []string
 	for _, m := range f.all {
@@ -91,7 +93,8 @@ func (f *failure) actedIn(from, to time.Duration) bool {
 	return slices.ContainsFunc(f.Owned, func(o record.Ownership) bool { return f.isAbout(o) && o.From <= to && from <= f.OwnedUntil(o) })
 }
 
-// queuedAt reports whether a key that was older than the client's own existed at an instant, and for a while after it.
+// queuedAt reports whether the suspect's key was still waiting in the lock's queue at the time at: an older key with a lease existed then,
+// and for a short while afterwards.
 func (s suspect) queuedAt(at time.Duration) bool {
 	later := at + s.Bounds().Calm()
 	return slices.ContainsFunc(s.keys, func(h record.Holding) bool {
@@ -117,7 +120,8 @@ func lostItsKey(f *failure) bool {
 	return key.Key != "" && between(key.To, 0, f.violation.From+f.Bounds().Calm())
 }
 
-// keyExpired holds if the client's key lasted for as long as its lease did. The response to its last renewal may have been delayed.
+// keyExpired holds if the manager's key vanished because its lease expired, and not because it was deleted earlier. It allows some slack,
+// because the response to the last renewal may have been delayed.
 func keyExpired(f *failure) bool {
 	s := newSuspect(f)
 	return s.key.To >= s.lease.Renewed+s.ttl()-min(s.Timing.RequestTimeout, s.ttl()/2)
@@ -135,12 +139,13 @@ func workedWithItsKey(f *failure) bool { s := newSuspect(f); return s.actedIn(s.
 
 var lockWithoutLease = rules{broke(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners, rule.Ownerless).say(findKeyWithoutLease)}
 
-// findKeyWithoutLease looks for such a key of the lock. It explains a lock without a holder, or else what its own writer did.
+// findKeyWithoutLease looks for a key of the lock that was put without a lease. Such a key can explain why the lock had no owner. For any
+// other failure, it counts only if its writer took part in the violation.
 func findKeyWithoutLease(f *failure) string {
 	ownerless := f.hasRule(rule.Ownerless)
 	at, writers := f.v.At, allClients(f)
 	if !ownerless {
-		at = max(at, f.violation.To) // the harness may see the key only after the first work
+		at = max(at, f.violation.To) // the harness may see the key only after the work has begun
 		writers = filter(writers, tookPartInViolation)
 	}
 
@@ -148,7 +153,7 @@ func findKeyWithoutLease(f *failure) string {
 		for _, writer := range writers {
 			put, removed := writer.log.LeaseRemoved(h.Key, at)
 			isThisKey := h.Lease == 0 || put >= h.From-f.Bounds().Calm()
-			// A client that does not work after such a put has released the lock with it.
+			// A put without a lease may also be a way to release the lock, so it counts only if the manager kept acting as the holder.
 			if removed && isThisKey && writer.actedIn(put+f.Bounds().Calm(), f.End) {
 				return fmt.Sprintf("At %s it put the lock's key %s without a lease.", record.Stamp(put), format.Value(h.Key))
 			}
@@ -167,7 +172,8 @@ var lockHeldTooLong = rules{
 	withoutLock.when(lostItsKey, workedWithItsKey, clockCouldHaveStoppedIt).unless(keyEndedInQueue, startedOver, claimedAfterKeyLoss),
 }
 
-// clockCouldHaveStoppedIt holds if the lease expired, or if the client worked for longer than the lease could have lived.
+// clockCouldHaveStoppedIt holds if a local timer of one TTL would have stopped the manager in time: its lease expired, or it kept working
+// for longer than the lease could have lived.
 func clockCouldHaveStoppedIt(f *failure) bool {
 	s, calm := newSuspect(f), f.Bounds().Calm()
 	outlivedLease := s.lease.Renewed <= s.key.To+calm && s.violation.To > s.lease.Renewed+s.ttl()+calm
@@ -176,7 +182,8 @@ func clockCouldHaveStoppedIt(f *failure) bool {
 
 func claimedAfterKeyLoss(f *failure) bool {
 	s := newSuspect(f)
-	return !s.hasRule(rule.WithoutLock) && s.began > s.key.To // a program makes no claims, and only its work is seen
+	// rule.WithoutLock is about a program, which makes no claims. The harness sees only its work.
+	return !s.hasRule(rule.WithoutLock) && s.began > s.key.To
 }
 
 var expiredWaiter = rules{
@@ -206,12 +213,14 @@ func hadNoKey(f *failure) bool { return newSuspect(f).key.Key == "" || lostItsKe
 // faultMayHaveChangedKeys holds if a fault may have taken the client's key before the harness saw it, or brought an older one back.
 func faultMayHaveChangedKeys(f *failure) bool { return len(f.Taken)+len(f.Restores) > 0 }
 
-// holderIsUnknown holds if the lock had a key without a lease. Only its lease tells whose a key is.
+// holderIsUnknown holds if the lock had a key without a lease. The harness attributes a key to a manager by its lease, so such a key could
+// be anyone's.
 func holderIsUnknown(f *failure) bool {
 	return slices.ContainsFunc(f.lockKeys(), func(h record.Holding) bool { return h.Lease == 0 && f.existed(h, f.violation.From) })
 }
 
-// etcdConfirmedUnseenKey holds for a key that lived for a moment. The harness does not see such a key, but it sees the response.
+// etcdConfirmedUnseenKey holds if etcd confirmed the manager's put of a lock key that the harness never saw. That happens if the key
+// existed only for a moment.
 func etcdConfirmedUnseenKey(f *failure) bool {
 	s := newSuspect(f)
 	return slices.ContainsFunc(s.log.LockPuts, func(p delivery.Put) bool {
@@ -220,7 +229,8 @@ func etcdConfirmedUnseenKey(f *failure) bool {
 	})
 }
 
-// headlineWithHint adds the line of the evidence that says how to excuse a client that has never held the lock, if it has one.
+// headlineWithHint returns the headline, followed by the first line of the evidence that mentions a flag, if there is one. That line
+// explains how to allow a manager to work without ever holding the lock.
 func headlineWithHint(f *failure) string {
 	for _, line := range strings.Split(f.v.Evidence, "\n")[1:] {
 		if strings.Contains(line, " --") {

@@ -12,9 +12,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// This file has what a symptom says beyond the diagnosis.
+// This file has the notes that are added to a failure's symptom in addition to its diagnosis.
 
-// neverConnected says so if a client that lacked data or keys had no contact with the cluster in the whole run. Otherwise it is empty.
+// neverConnected returns a note if the manager lacked data or keys because it had no contact with the cluster during the whole run.
+// Otherwise it returns "".
 func (f *failure) neverConnected() string {
 	hadData := slices.ContainsFunc(f.Views, func(v record.View) bool { return v.Cluster == f.v.Cluster && len(v.Changes) > 0 })
 	contacts := len(f.connections()) + len(f.watches()) + len(f.leases()) + len(f.log.Updates)
@@ -30,7 +31,8 @@ func (f *failure) neverConnected() string {
 	return text
 }
 
-// adapterMistake says how the adapter of a supervised client and its code do not fit together; empty if the record shows no such thing.
+// adapterMistake describes a mistake in the adapter that connects a supervised Go manager to the harness, such as a wrong key or an
+// undeclared poll interval. It returns "" if the record shows no such mistake.
 func (f *failure) adapterMistake() string {
 	if len(f.log.Lives) == 0 || !wasLate(f) {
 		return ""
@@ -79,7 +81,7 @@ func (f *failure) nameRefusedLogin(v *record.Verdict) {
 	}
 }
 
-// nameLimit adds to a verdict how the user can accept a view that was only slow.
+// nameLimit adds advice to a verdict whose view recovered by itself, but too slowly: the user can accept that by setting a longer limit.
 func (f *failure) nameLimit(v *record.Verdict) {
 	faults := f.slowRecoveries()
 	if len(faults) == 0 {
@@ -90,8 +92,8 @@ func (f *failure) nameLimit(v *record.Verdict) {
 	addSentence(v, sentence)
 }
 
-// slowRecoveries returns the kinds of the faults whose default limit the view missed. It returns none unless the view recovered from each
-// while that was in force, and was too stale at no other time.
+// slowRecoveries returns the names of the faults after which the view missed the default failover bound. It returns nil unless the view
+// recovered from each of these faults while the fault was still active, and was too stale at no other time.
 func (f *failure) slowRecoveries() (faults []string) {
 	if !viewWasStale(f) {
 		return nil
@@ -119,15 +121,15 @@ func (f *failure) slowRecoveries() (faults []string) {
 	return faults
 }
 
-// hadFault reports whether the fault that a recovery is from was still in force when the view had recovered.
+// hadFault reports whether the fault behind the recovery r was still active when the view became fresh again.
 func (f *failure) hadFault(r trouble.Recovery) bool {
 	return slices.ContainsFunc(f.FaultsOn(r.Cluster), func(fault record.Fault) bool {
 		return fault.Name == r.Fault && fault.From <= r.From && fault.InForce(r.From+r.Took)
 	})
 }
 
-// addSentence adds a sentence to the first line of a verdict's symptom, since summaries show only that. Without a diagnosis, a test prints
-// only the evidence, so that gets it too.
+// addSentence appends a sentence to the first line of a verdict's symptom, because summaries show only that line. If the verdict has no
+// diagnosis, the sentence is also added to the evidence, because a test then prints only the evidence.
 func addSentence(v *record.Verdict, sentence string) {
 	if v.Symptom != "" {
 		first, rest, _ := strings.Cut(v.Symptom, "\n")

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/reload"
 )
 
-// nameReload adds the reload at which a failure began, if there is one, to its verdict.
+// nameReload adds a sentence to the verdict if the failure began soon after a reload of the manager's configuration.
 func (f *failure) nameReload(v *record.Verdict) {
 	at, exact := f.onset()
 	e, ok := f.lastReload(at)
@@ -26,7 +26,8 @@ func (f *failure) nameReload(v *record.Verdict) {
 	addSentence(v, sentence)
 }
 
-// onset returns when the failure began. exact is false if that is only when a limit ran out, which can be many reloads later.
+// onset returns when the failure began. exact is false if that time is only when a limit ran out, which can be many reloads after the
+// cause.
 func (f *failure) onset() (at time.Duration, exact bool) {
 	if !f.hasRule(rule.Ownerless) {
 		prompt := viewWasStale(f) || f.isLeftover()
@@ -42,7 +43,8 @@ func (f *failure) onset() (at time.Duration, exact bool) {
 			}
 		}
 	}
-	return at + f.Timing.Heartbeat, true // a claim is last seen just before the reload that ends it
+	// Add a heartbeat, because the harness last sees a claim just before the reload that ends it.
+	return at + f.Timing.Heartbeat, true
 }
 
 // lastReload returns the last reload before an instant, unless the client had been closed since.
@@ -52,7 +54,7 @@ func (f *failure) lastReload(at time.Duration) (reload.Event, bool) {
 	}
 
 	for _, e := range slices.Backward(f.Reloads) {
-		// In virtual time, the next reload may come at the instant when a leftover is recorded.
+		// In virtual time, the next reload may happen at the same instant at which a leftover is recorded, and must not be blamed for it.
 		if e.At < at || e.At == at && !f.isLeftover() {
 			return e, true
 		}
@@ -60,7 +62,7 @@ func (f *failure) lastReload(at time.Duration) (reload.Event, bool) {
 	return reload.Event{}, false
 }
 
-// follows reports whether a failure that began at an instant came soon after a reload, and no fault explains it as well.
+// follows reports whether a failure that began at the time at came soon after the reload e, with no fault that could explain it instead.
 func (f *failure) follows(e reload.Event, at time.Duration) bool {
 	if f.v.Oracle == run.Apply.String() {
 		return true
@@ -69,9 +71,11 @@ func (f *failure) follows(e reload.Event, at time.Duration) bool {
 		return slices.ContainsFunc(e.Changes, func(c reload.Change) bool { return c.Kind == reload.Remove })
 	}
 
-	soon := 2 * f.Bounds().Failover() // a limit only starts once the control client is back
+	// The window is generous, because a staleness limit applies again only once the control client has recovered.
+	soon := 2 * f.Bounds().Failover()
 	calmFrom := e.At - soon
-	if e.Affects(f.v.Cluster) { // it ends the faults that made it necessary
+	// A reload that changes this cluster ends the faults that made the reload necessary, so those faults do not count.
+	if e.Affects(f.v.Cluster) {
 		calmFrom = e.At + f.Bounds().Election()
 	}
 	disturbed := slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
@@ -79,7 +83,8 @@ func (f *failure) follows(e reload.Event, at time.Duration) bool {
 		return fault.From <= at && !wasOver
 	})
 
-	if !viewWasStale(f) { // a key or a lock outlives its client
+	// A key or a lock outlives the etcd client that created it by up to one TTL, so its failure shows that much later.
+	if !viewWasStale(f) {
 		soon += f.Timing.LeaseTTL
 	}
 	return !disturbed && at <= e.At+soon

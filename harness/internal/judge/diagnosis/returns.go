@@ -9,17 +9,19 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has the rule for a client that uses all members, and does not leave out the one that has failed it.
+// This file has the rule for a manager that rotates over all members, and so returns to a member that has already failed it.
 
 var returnedToBadMember = when(lackedUpdate, hadWatch, hadHealthyMember).unless(settingWouldHelp).say(findReturnToBadMember)
 
-// settingWouldHelp holds if keepalive or a required leader would cure the failure too. Either is the cheaper fix.
+// settingWouldHelp holds if keepalive or WithRequireLeader would also prevent the failure. Either setting is a cheaper fix than avoiding
+// the member.
 func settingWouldHelp(f *failure) bool {
 	sentence, _, _ := slices.Concat(noKeepalive, noRequireLeader).try(f)
 	return sentence != ""
 }
 
-// findReturnToBadMember looks for a member that had held the client up before, and to which it had gone back.
+// findReturnToBadMember looks for a faulty member that had already made a watch or a call of the manager time out or fail, and that the
+// manager then used again.
 func findReturnToBadMember(f *failure) string {
 	missing, _ := f.missingUpdate()
 	for _, member := range f.members() {
@@ -50,7 +52,8 @@ func callName(call delivery.Wait) string {
 	return "read"
 }
 
-// firstIdleTimeout returns when the client first ended a watch on a member after its idle timeout, from an instant on; Never if it did not.
+// firstIdleTimeout returns the first time, at or after since, at which the manager ended a watch on member after its idle timeout. It
+// returns delivery.Never if there is none.
 func (f *failure) firstIdleTimeout(member string, since time.Duration) time.Duration {
 	first := delivery.Never
 	silence := f.Timing.IdleTimeout - f.Bounds().IdleLate()
@@ -67,7 +70,7 @@ func (f *failure) firstIdleTimeout(member string, since time.Duration) time.Dura
 	return first
 }
 
-// badCalls returns the reads and new watches that failed on a member or outlasted a short timeout there, from an instant on.
+// badCalls returns the reads and watch requests to member, from the time since on, that failed or took longer than shortTimeout.
 func (f *failure) badCalls(member string, since time.Duration) []delivery.Wait {
 	return slices.DeleteFunc(f.waits(since, ""), func(call delivery.Wait) bool {
 		bad := call.Failed || f.lasted(call) > shortTimeout
@@ -84,7 +87,8 @@ func (f *failure) firstBadCall(member string, since time.Duration) time.Duration
 	return first
 }
 
-// watchedAgain reports whether the client opened a watch for a missing update on a member from an instant on, and has had no data since.
+// watchedAgain reports whether the manager opened a watch for the missing update on member between since and the failure, and received no
+// data for that key after this watch ended.
 func (f *failure) watchedAgain(member string, missing record.Commit, since time.Duration) bool {
 	watch, _ := f.lastWatch()
 	received := f.lastReceived(missing)
@@ -94,8 +98,9 @@ func (f *failure) watchedAgain(member string, missing record.Commit, since time.
 	})
 }
 
-// calledAgain returns one of the badCalls after an instant that left the client without a watch for a missing update. If the client had the
-// update already, only a call that it was still waiting for at the failure explains why it did not show it.
+// calledAgain returns a bad call (see badCalls) to member that began at or after the time after, and during which the manager had no watch
+// for the missing update. If the update had already been delivered, the call must still have been waiting at the failure, or it would not
+// explain why the view lacked the update.
 func (f *failure) calledAgain(member string, missing record.Commit, after time.Duration) (delivery.Wait, bool) {
 	since := f.lastReceived(missing)
 	if updateWasDelivered(f) {
@@ -103,10 +108,11 @@ func (f *failure) calledAgain(member string, missing record.Commit, after time.D
 	}
 
 	for _, call := range f.badCalls(member, since) {
-		// Of the watches that are refused together, the log keeps only one.
+		// Any failed watch request counts, whatever its keys, because the log keeps only one of several that are refused together.
 		isOfKey := call.Keys.Has(missing.Key) || call.Method == "watch"
 		isLater := after <= call.From && after < call.To
-		if isOfKey && isLater && !f.watchedKey(missing.Key, call.To-1) { // a watch may follow at once
+		// Look just before the call ended, because a new watch may follow at the same instant.
+		if isOfKey && isLater && !f.watchedKey(missing.Key, call.To-1) {
 			return call, true
 		}
 	}
@@ -121,7 +127,8 @@ func (f *failure) watchedKey(key string, at time.Duration) bool {
 	})
 }
 
-// lastReceived returns when the client last read the key of a missing update, or had an event on its watch, before that update.
+// lastReceived returns the last time, before the missing update was committed, at which the manager read that update's key or got an event
+// on its watch.
 func (f *failure) lastReceived(missing record.Commit) (last time.Duration) {
 	watch, _ := f.lastWatch()
 	for _, u := range f.log.Updates {

@@ -8,14 +8,15 @@ import (
 	"strings"
 )
 
-// A fact is a statement about a failure, which the record confirms or not. The name of its function is the statement.
+// A fact is a predicate on a failure, evaluated from the record. Name its function as a statement, such as lostItsLease, because the name
+// is printed when a rule does not match.
 type fact func(*failure) bool
 
-// A Rule says when a failure gets a diagnosis, and with which sentence:
+// A Rule defines when a failure gets a diagnosis, and which sentence describes the symptom:
 //
 //	broke(rule.OwnKeyLate).when(lostItsLease).unless(askedForLease).say(describeLostLease)
 //
-// Its parts are tried from left to right, and all are optional.
+// The parts are evaluated from left to right, and all are optional.
 type Rule struct {
 	broken         []string
 	subjects       func(*failure) []*failure
@@ -27,7 +28,7 @@ type Rule struct {
 // rules are the alternatives of one diagnosis. The first that fits wins.
 type rules []Rule
 
-// broke begins a rule for failures by any of these rules of the checks.
+// broke begins a rule that matches only verdicts whose Rule field is one of the given names.
 func broke(broken ...string) Rule { return Rule{broken: broken} }
 
 // when begins a rule for failures of any check.
@@ -45,14 +46,15 @@ func (r Rule) when(facts ...fact) Rule {
 	return r
 }
 
-// unless adds facts of which none may hold. Most say that the client may already have the fix.
+// unless adds facts of which none may hold. Most such facts indicate that the manager may already contain the fix.
 func (r Rule) unless(excuses ...fact) Rule {
 	r.excuses = slices.Concat(r.excuses, excuses)
 	return r
 }
 
-// say sets the sentence; the default is the start of the check's evidence. A function whose name begins with "find" first searches the
-// record for the connection, watch or key that shows the bug. If there is none, it returns nothing, and the rule does not fit.
+// say sets the function that describes the symptom. The default is the start of the check's evidence. If the function returns "", the rule
+// does not match. The functions named find... use that: they search the record for the connection, watch or key that shows the bug, and
+// return "" if there is none.
 func (r Rule) say(sentence func(*failure) string) Rule {
 	r.sentence = sentence
 	return r
@@ -64,7 +66,7 @@ func (r Rule) withTrigger(trigger string) Rule {
 	return r
 }
 
-// try returns the rule's sentence if it fits a failure, and otherwise the first thing that was lacking.
+// try returns the rule's sentence if the rule matches f. Otherwise lacking names the first condition that was not met.
 func (r Rule) try(f *failure) (sentence, lacking string) {
 	if len(r.broken) > 0 && !f.hasRule(r.broken...) {
 		return "", fmt.Sprintf("a failure by %q", r.broken)
@@ -103,7 +105,8 @@ func (r Rule) tryFacts(f *failure) (sentence, lacking string) {
 	return sentence, ""
 }
 
-// try returns the sentence and the trigger of the first rule that fits, and what each rule before it lacked.
+// try returns the sentence and the trigger of the first rule that matches f. lacking names the unmet condition of each rule that was tried
+// before.
 func (all rules) try(f *failure) (sentence, trigger string, lacking []string) {
 	for _, r := range all {
 		sentence, lack := r.try(f)

@@ -11,7 +11,7 @@ import (
 
 // This file has the rules for a client's backoff and its idle timeout.
 
-// advisedBackoffCap is the cap that the fix of long-backoff has.
+// advisedBackoffCap is the maximum backoff that the diagnosis long-backoff recommends.
 const advisedBackoffCap = 3 * time.Second
 
 var longBackoff = rules{
@@ -23,8 +23,8 @@ var longBackoff = rules{
 		}),
 }
 
-// startOfStall returns the failure as of when the view first missed its limit. If one of several watches catches up, another violation
-// begins at once, and that may be the worst.
+// startOfStall returns the failure, moved back to the start of the chain of back-to-back violations that it belongs to. If one of several
+// watches catches up, a new violation begins immediately, so the worst violation need not be the first.
 func startOfStall(f *failure) []*failure {
 	start := f.v.At
 	for _, w := range slices.Backward(f.v.Wrong) {
@@ -67,7 +67,8 @@ func (f *failure) dialPauses() (lastDial, longest time.Duration) {
 
 func pausedLongBetweenDials(f *failure) bool {
 	_, longest := f.dialPauses()
-	return longest > max(advisedBackoffCap, f.Timing.BackoffCap)*6/5+time.Second // gRPC adds jitter, and dials are counted by the second
+	// Allow 20% for gRPC's jitter, and one second because dials are counted per second.
+	return longest > max(advisedBackoffCap, f.Timing.BackoffCap)*6/5+time.Second
 }
 
 func dialedSinceLastChange(f *failure) bool {

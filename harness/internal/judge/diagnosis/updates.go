@@ -20,7 +20,7 @@ func mayLackData(f *failure) bool {
 	return hasOldData || wasUnavailable(f) || crashed(f)
 }
 
-// wasStaleOrIncomplete holds if the view lacked an update, however that was found.
+// wasStaleOrIncomplete holds if the view lacked an update, whether a check of staleness or the check "nothing lost" found that.
 func wasStaleOrIncomplete(f *failure) bool {
 	return viewWasStale(f) || f.fromCheck(check.NothingLost)
 }
@@ -30,8 +30,8 @@ func (f *failure) received(since time.Duration) bool {
 	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool { return between(u.At, since, f.v.At) })
 }
 
-// mishandled reports whether the failure can be put down to an error that etcd returned at some instants: the client exited because of it,
-// ran into it again, or had the time and the means to react.
+// mishandled reports whether the failure can be blamed on how the manager handled an error that etcd returned at the given times. That is
+// so if the manager exited right after the error, got the error repeatedly, or had enough time to react and was not blocked.
 func (f *failure) mishandled(errors []time.Duration) bool {
 	if len(errors) == 0 {
 		return false
@@ -44,8 +44,8 @@ func (f *failure) mishandled(errors []time.Duration) bool {
 	return len(errors) > 1 || first+prompt < f.v.At && !f.hindered(first)
 }
 
-// lackedKeys returns a test of whether a call may have been for the keys that the client lacked. Calls for other keys say nothing about
-// how it handles those. A zero range stands for unknown keys.
+// lackedKeys returns a predicate that reports whether a call's range may include the keys that the view lacked. Calls for other keys are
+// irrelevant to the diagnosis. A zero range means that the call's keys are unknown, and so may match.
 func (f *failure) lackedKeys() func(delivery.Range) bool {
 	w, known := f.lastWatch()
 	return func(keys delivery.Range) bool { return !known || keys == delivery.Range{} || overlap(keys, w.Range) }
@@ -79,7 +79,8 @@ func mayLackDataOrKey(f *failure) bool       { return mayLackData(f) || f.hasRul
 func mishandledRefusedToken(f *failure) bool { return f.mishandled(f.tokenRefusals()) }
 func gotDataAfterRefusal(f *failure) bool    { return f.received(slices.Max(f.tokenRefusals())) }
 
-// loggedInAgain also counts a login just before the refusal: that token was too new for its member (etcd #18437).
+// loggedInAgain holds if the manager logged in after its token was first refused. A login just before the refusal counts too, because a
+// member may refuse a token that is too new for it (etcd #18437).
 func loggedInAgain(f *failure) bool {
 	return f.countSent(record.Requests, "authenticate", f.tokenRefusals()[0]-f.Timing.Heartbeat, f.v.At) > 0
 }
@@ -133,7 +134,8 @@ func findWatchAheadOfRestore(f *failure) string {
 	return ""
 }
 
-// newestRevision returns the highest revision of a range that the client had from events before an instant, or from reads before another.
+// newestRevision returns the highest revision of keys that the manager had received. It considers all deliveries before the time events,
+// and also the reads up to the time reads.
 func (f *failure) newestRevision(keys delivery.Range, events, reads time.Duration) (revision int64) {
 	for _, u := range f.log.Updates {
 		inTime := u.At < events || u.Source != delivery.Event && u.At <= reads
@@ -154,7 +156,8 @@ var missedUpdates = rules{
 	broke(rule.MissedUpdates).when(wasStaleOrIncomplete).unless(newWatchSkippedUpdate),
 }
 
-// skippingWatch returns the last watch that began beyond an update that the client lacked, and the revision that the client had then.
+// skippingWatch returns the last watch whose start revision skipped an update that the manager lacked. had is the newest revision that the
+// manager had apart from that watch.
 func (f *failure) skippingWatch() (start delivery.Start, had int64, ok bool) {
 	missing, _ := f.missingUpdate()
 	for _, s := range slices.Backward(f.log.Starts) {
@@ -173,7 +176,8 @@ func (f *failure) skippingWatch() (start delivery.Start, had int64, ok bool) {
 
 func newWatchSkippedUpdate(f *failure) bool { _, _, ok := f.skippingWatch(); return ok }
 
-// triedToReadAfterNewWatch holds for a client that may watch first, and read afterwards.
+// triedToReadAfterNewWatch holds if a read failed or was slow after the new watch had started. The manager may be designed to watch first
+// and read afterwards.
 func triedToReadAfterNewWatch(f *failure) bool {
 	start, _, _ := f.skippingWatch()
 	return f.triedToRead(start.At)
@@ -187,7 +191,7 @@ func findReplayingWatch(f *failure) string {
 		if s.At > f.v.At || s.At+f.Bounds().Usual() <= f.v.At {
 			continue
 		}
-		var last int64 // the revision of what it had received last
+		var last int64 // the revision of the last delivery before the watch started
 		had, replayed := f.newestRevision(s.Range, s.At, s.At), false
 		for _, u := range f.log.Updates {
 			switch event := u.Source == delivery.Event; {
@@ -198,7 +202,8 @@ func findReplayingWatch(f *failure) string {
 				replayed = true
 			}
 		}
-		if replayed && s.Revision < last { // otherwise it resumed where it was, and a read had taken it back
+		// If the watch started at or after the last delivered revision, it resumed correctly, and an earlier read had returned old data.
+		if replayed && s.Revision < last {
 			return fmt.Sprintf("It had revision %d of %s, and its new watch began at %d.", had, s.Range, s.Revision)
 		}
 	}
@@ -207,8 +212,8 @@ func findReplayingWatch(f *failure) string {
 
 func lackedUpdate(f *failure) bool { _, ok := f.missingUpdate(); return ok }
 
-// missingUpdate returns the update that a stale view lacked at the failure. If its subject has been deleted since, that is the deletion,
-// with the subject's key.
+// missingUpdate returns the oldest update that the stale view lacked at the failure. If that update's entry was deleted before the failure,
+// it returns the deletion instead, with Key set to the entry's key.
 func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 	t, ok := f.TenureAt(f.v.Cluster, f.v.At)
 	if !ok || !viewWasStale(f) && !f.hasRule(rule.FalseClaim) {

@@ -1,4 +1,5 @@
-// Package evidence describes what a run waits for. A run names the stage that it is in, and each check answers with what it still needs.
+// Package evidence describes what a run waits for before it moves on. The run passes a [Wait] with its current stage to the checks, and
+// each check returns a [Need] for the evidence that it still lacks.
 package evidence
 
 import (
@@ -17,44 +18,49 @@ const (
 	Owner                 // the scenario waits for every lock to have an owner
 	Takeover              // the locks have owners again
 	Fault                 // a fault stays active
-	Lasting               // the view has been fresh, and has to stay so
-	Overtime              // the verdict on a change may be in, and the run could go on
+	Lasting // the view has become fresh, and must stay fresh
+	Overtime // the recovery from a fault may already be decided, but the run can keep observing
 	End                   // all faults are healed
-	Drain                 // a controller gets no more work
+	Drain // a Kubernetes controller gets no new work, and finishes what it has
 	Recovery              // the fault of a trial has ended
 )
 
-// Wait is one stay of a run in a stage.
+// Wait describes one period that a run spends in a [Stage].
 type Wait struct {
 	Stage Stage
 	// From is when the wait began. For [Update], it is the earliest instant at which the view may count as late.
 	From time.Duration
-	// Cluster is the cluster that the wait is about; empty: all of them.
+	// Cluster is the cluster that the wait concerns. If it is empty, the wait concerns all clusters.
 	Cluster string
-	// Manager is the number of the manager that is to show the [Update], or that is to lose its lock in a [Takeover]; zero: none.
+	// Manager is the number of the manager that must show the update in stage [Update], or that must lose its lock in stage [Takeover].
+	// Zero means none.
 	Manager int
-	// Fault is the fault that the scenario is testing, and Active is when it took effect. Zero: there is none.
+	// Fault is the fault that the scenario is testing, and Active is when it took effect. Both are zero if there is no such fault.
 	Fault  record.Fault
 	Active time.Duration
-	// Until is how long a [Lasting] wait follows a view that keeps stalling. Zero: until the verdict is certain.
+	// Until is the time at which a wait in stage [Lasting] stops following a view that keeps stalling. If it is zero, the wait lasts until
+	// the verdict is certain.
 	Until time.Duration
 }
 
 // Need is evidence that a check still lacks.
 type Need struct {
-	// Check is the name of the check, and What completes "it waits for".
+	// Check is the name of the check. What describes the missing evidence, in a phrase that can follow "it waits for".
 	Check, What string
-	// Until is when the check stops waiting, and judges what there is.
+	// Until is when the check stops waiting, and judges the evidence that it has.
 	Until time.Duration
-	// Untested says what the run has not tested if time runs out. Empty: the lack is evidence too.
+	// Untested describes what the run has not tested if the evidence does not arrive in time. If it is empty, the absence of the evidence
+	// is itself a result.
 	Untested string
-	// Starved is how long the control client has had no answer, if no fault explains that. When time runs out, the machine has stalled.
+	// Starved is how long the control client has had no response without a fault that explains it. If the wait then times out, a scheduling
+	// delay of the machine is blamed.
 	Starved time.Duration
-	// Always means that the run waits even if a check has failed. Fixed implies that, and that no later event can shorten the wait.
+	// Always means that the run waits for this need even if a check has already failed. Fixed implies Always, and also means that no later
+	// event can shorten the wait.
 	Always, Fixed bool
 }
 
-// Last returns the need with the latest deadline; false if all deadlines have come by now.
+// Last returns the need with the latest deadline. pending is false if no deadline is later than now.
 func Last(needs []Need, now time.Duration) (last Need, pending bool) {
 	last.Until = now
 	for _, n := range needs {
@@ -65,7 +71,8 @@ func Last(needs []Need, now time.Duration) (last Need, pending bool) {
 	return last, pending
 }
 
-// NextLook returns when to ask the checks again: after an interval, but not before the fixed needs are over, nor after the last deadline.
+// NextLook returns when to evaluate the checks again. That is normally after interval, or at the last deadline if that is sooner. It is
+// never before the deadline of a Fixed need, since nothing can shorten that wait.
 func NextLook(needs []Need, now, interval time.Duration) time.Duration {
 	last, _ := Last(needs, now)
 	next := min(now+interval, last.Until)

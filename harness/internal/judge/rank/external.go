@@ -15,8 +15,8 @@ const External = "external"
 // advice suggests what to do after a run that may not have affected the programs.
 const advice = "To find out, disturb each member in turn, as docs/reference/game-days.md shows."
 
-// FaultSummary describes which members had faults during an external run, and what it means if the programs passed. faulty reports
-// whether there was such a member. The text is empty for a run that was not judged.
+// FaultSummary describes which members of an external cluster were disrupted during a run, and what a pass of the programs shows. faulty
+// reports whether any member was disrupted. The text is empty for a run that was not judged.
 func FaultSummary(r Run) (text string, faulty bool) {
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool {
 		return v.Oracle == check.Load && v.Outcome == record.Passed
@@ -27,7 +27,8 @@ func FaultSummary(r Run) (text string, faulty bool) {
 	evidence, extent := r.Verdicts[i].Evidence, r.Verdicts[i].Rule
 	each := extent == rule.EachMember || extent == rule.AllAtOnce
 	faulty = extent != rule.NoMember
-	if text = evidence; (each || !faulty) && evidence != "" { // otherwise it begins with the name of a member
+	// Capitalize the evidence, except in the cases in which it begins with the name of a member.
+	if text = evidence; (each || !faulty) && evidence != "" {
 		text = strings.ToUpper(evidence[:1]) + evidence[1:]
 	}
 	switch {

@@ -2,8 +2,8 @@ package rank
 
 import "math"
 
-// Quantile returns the smallest element of a sorted list that is no smaller than the given share, from 0 to 1, of all elements. The list
-// must not be empty.
+// Quantile returns the nearest-rank quantile of a sorted list, which must not be empty. share is between 0 and 1, such as 0.99 for the 99th
+// percentile.
 func Quantile[T any](sorted []T, share float64) T {
 	return sorted[max(int(math.Ceil(share*float64(len(sorted))))-1, 0)]
 }

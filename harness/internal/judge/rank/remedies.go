@@ -6,7 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 )
 
-// HAProxyHelps reports whether that remedy removes any failure of some problems. except has the runs with one that it does not remove.
+// HAProxyHelps reports whether putting HAProxy in front of etcd would prevent at least one failure of the problems. except lists the runs
+// with a failure that it would not prevent.
 func HAProxyHelps[T any](problems ...*Problem[T]) (except []T, helps bool) {
 	for _, p := range problems {
 		for _, f := range p.failures {
@@ -20,7 +21,7 @@ func HAProxyHelps[T any](problems ...*Problem[T]) (except []T, helps bool) {
 	return except, helps
 }
 
-// failure is a run with a problem, and the remedies of its verdict.
+// failure is one occurrence of a problem: the run, and the remedies that its verdict lists.
 type failure[T any] struct {
 	run      T
 	remedies []string

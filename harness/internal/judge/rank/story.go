@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// WithStory returns a text with a story as a table after its first line.
+// WithStory inserts story, the sequence of steps that led to a failure, as a table after the first line of text.
 func WithStory(text string, story []record.StoryLine) string {
 	if len(story) == 0 {
 		return text
@@ -28,7 +28,8 @@ func WithStory(text string, story []record.StoryLine) string {
 		if l.Fault {
 			l.Result = "FAULT: " + l.Result
 		}
-		row := fmt.Sprintf("  %*.0d  %-*s  %-*s  %s", stepWidth, l.Step, actorWidth, l.Actor, actionWidth, l.Action, l.Result) // no step 0
+		// The verb %*.0d prints step 0 as blanks.
+		row := fmt.Sprintf("  %*.0d  %-*s  %-*s  %s", stepWidth, l.Step, actorWidth, l.Actor, actionWidth, l.Action, l.Result)
 		lines = append(lines, strings.TrimRight(row, " "))
 	}
 

@@ -10,10 +10,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// In virtual time, the scenario's next step and its effects have the same instant as the end of a wait. So a requirement notes how long
-// the record's lists were, and what was appended later does not count.
+// In virtual time, the scenario's next step and its effects can have the same timestamp as the end of a wait, so timestamps cannot separate
+// them. A requirement therefore stores the lengths of the record's lists when its wait ends, and anything appended later is ignored.
 
-// EndWait notes in a requirement that its wait ends with the record as it is now.
+// EndWait marks the end of q's wait. It stores the record's current time, timing and list lengths in q.
 func EndWait(q *scenario.Requirement, r *record.Record) {
 	q.At = r.End
 	q.Timing = r.Timing
@@ -70,7 +70,8 @@ func changed[T any](list []T, change func(*T)) []T {
 	return list
 }
 
-// rewind makes a watch what it was at an instant. A short silence is not on record, and then counts as none.
+// rewind restores w to its state at the time at. The record omits short silences, so a watch that was in such a silence is treated as
+// having just received a response.
 func rewind(w *record.Watch, at time.Duration) {
 	if w.Closed > at {
 		w.Closed = -1
