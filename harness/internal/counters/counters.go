@@ -1,5 +1,5 @@
-// Package counters has a minimal workload, one key whose value counts up, and minimal managers that follow it. The tests of the harness use
-// it, since they must not depend on the catalogue.
+// Package counters provides a minimal workload, which is one key whose value counts up, and two minimal managers that follow that key. The
+// harness's own tests use it, because they must not depend on package scenarios. Begin with [Workload].
 package counters
 
 import (
@@ -60,7 +60,7 @@ func Watching() harness.Candidate {
 	}
 }
 
-// Watch is the Follow of Watching: it reads, watches, and reads again when the watch ends.
+// Watch is the function that the manager [Watching] runs. It reads the counter, watches it, and starts over when the watch ends.
 func Watch(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 	for ctx.Err() == nil {
 		values, revision, err := read(ctx, client)

@@ -1,4 +1,4 @@
-// Package etcd groups the packages that run the clusters, and that intercept the requests to them.
+// Package etcd groups the packages that run the etcd clusters and intercept the requests to them. Begin with package cluster.
 //
-// They see the client under test only through its traffic. Code that starts a client or reads its state belongs in ../client.
+// These packages see the manager only through its traffic. Code that starts a manager or reads its state belongs in ../client.
 package etcd

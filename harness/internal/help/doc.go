@@ -1,2 +1,2 @@
-// Package help groups the texts that the command explain and the manual share with the tests of package etcdtest.
+// Package help groups the explanatory texts that "stormwatch explain", the manual and the tests of package etcdtest share.
 package help

@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// GateCounts returns what follows a gate's verdict: how many problems there are, and how many runs passed. noun is what a run is called.
+// GateCounts returns the text that follows the verdict of a comparison with the baseline: how many problems there are, and how many runs
+// passed. noun is the word for a run, such as "scenario".
 func GateCounts(results []*harness.Result, noun string) string {
 	all := rank.Problems(results, func(r *harness.Result) []record.Verdict {
 		if rank.RunStatus(r.Verdicts) == rank.Undecided {
@@ -38,7 +39,8 @@ func GateCounts(results []*harness.Result, noun string) string {
 	}
 
 	first := all[0]
-	if isOld(first) || rank.Status(first.Verdict) == rank.Doubtful { // then the one that keeps most runs from passing
+	// If even the first problem is old or doubtful, recommend the one that fails the most runs.
+	if isOld(first) || rank.Status(first.Verdict) == rank.Doubtful {
 		first = slices.MaxFunc(all, func(a, b *Problem) int { return NumRuns(a) - NumRuns(b) })
 	}
 	return fmt.Sprintf("%s. First fix “%s”", text, rank.FullName(first.Verdict))

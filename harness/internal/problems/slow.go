@@ -10,8 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 )
 
-// SlowNote names the runs that passed only because the client's own timers allow a slow recovery; empty if there are none. setLimits
-// returns the text that sets the limit of some faults to [trouble.Slow]. A limit for all faults would also raise that of a calm cluster.
+// SlowNote returns a note on the runs that passed only because the manager's own timers allow a slow recovery, or "" if there are none.
+// setLimits returns the option with which the user can lower the limit for the given faults to [trouble.Slow]. The option names single
+// faults, because a limit for all faults would also raise the steady-state limit.
 func SlowNote(results []*harness.Result, setLimits func(faults []string) string) string {
 	var slow []*harness.Result
 	var faults []string

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// The runs of a soak have no names, so each problem comes with the evidence and the command of one seed.
+// The runs of a soak have no names, so each problem is printed with the evidence and the command for one example seed.
 
 // OfSoak is like [All], but takes a shrunk failure as the example of each problem that has one.
 func OfSoak(results []*harness.Result) []*Problem {
@@ -22,7 +22,8 @@ func OfSoak(results []*harness.Result) []*Problem {
 	return all
 }
 
-// preferShrunk makes the first shrunk failure of a problem its example. In a soak, only such a failure has a command of its own.
+// preferShrunk makes the first shrunk failure of p its example, if there is one. In a soak, only a shrunk failure has its own command to
+// repeat it (Again).
 func preferShrunk(p *Problem) {
 	for _, r := range p.Runs {
 		for _, v := range failures(r) {
@@ -53,7 +54,7 @@ func PrintSoak(out io.Writer, problems []*Problem) {
 	}
 }
 
-// PrintSoakMarkdown is like PrintSoak, for the summary of a job.
+// PrintSoakMarkdown is like [PrintSoak], but writes Markdown for the summary of a CI job.
 func PrintSoakMarkdown(out io.Writer, problems []*Problem) {
 	for _, p := range problems {
 		if rank.Status(p.Verdict) == rank.Old {

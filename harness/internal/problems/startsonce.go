@@ -17,13 +17,13 @@ func PrintStartsOnceHint(out io.Writer, results []*harness.Result) {
 	}
 }
 
-// StartsOnceHint suggests StartsOnce if nine in ten of several judged runs have a new failure for what is left after Close. Otherwise it is
-// empty.
+// StartsOnceHint suggests setting Candidate.StartsOnce if the manager almost always leaves something behind after Close. That means a new
+// failure of this kind in at least two runs, and in at least 90% of the judged runs. Otherwise it returns "".
 func StartsOnceHint(results []*harness.Result) string {
 	var judged, left int
 	for _, r := range results {
 		hasVerdict := r.Outcome == record.Passed || r.Outcome == record.Failed
-		if !hasVerdict || len(r.Trials) > 0 { // trials look for no leftovers
+		if !hasVerdict || len(r.Trials) > 0 { // trials do not check for leaks
 			continue
 		}
 

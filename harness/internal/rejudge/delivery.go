@@ -39,7 +39,8 @@ func (a agreement) add(r *harness.Result) {
 	}
 }
 
-// print prints the counts. It returns the exit status, which is 1 if a manager with a fresh view was accused.
+// print prints the counts and returns the exit status. The status is 1 if any run was stale according to the deliveries although its view
+// was fresh.
 func (a agreement) print() int {
 	for _, what := range slices.Sorted(maps.Keys(a)) {
 		fmt.Printf("%6d %s\n", a[what], what)

@@ -9,13 +9,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// rejudge returns today's verdicts on a run. tried has, by index, the diagnoses that did not fit.
+// rejudge judges a saved run with the current code. tried maps the index of a failed verdict to the diagnoses that did not match it.
 func rejudge(r *harness.Result) (verdicts []record.Verdict, tried map[int][]string) {
 	j := judge.Record(r.Record)
 	return j.Verdicts, j.Tried
 }
 
-// printWhy prints each failure of a run, the fact that each earlier rule lacked, and the diagnosis that it got.
+// printWhy prints each failure of a run with its diagnosis. For each diagnosis that was tried before, it prints the condition that was not
+// met.
 func printWhy(out io.Writer, r *harness.Result) {
 	verdicts, tried := rejudge(r)
 	for i, v := range verdicts {
@@ -35,7 +36,7 @@ func printWhy(out io.Writer, r *harness.Result) {
 	}
 }
 
-// diagnoses returns the diagnosed failures, each as its check and diagnosis, with its symptom.
+// diagnoses maps each diagnosed failure, in the form "check as diagnosis", to the first line of its symptom.
 func diagnoses(verdicts []record.Verdict) map[string]string {
 	all := map[string]string{}
 	for _, v := range verdicts {

@@ -1,4 +1,5 @@
-// Package binaries builds released versions of etcd with the user's Go toolchain, each once, into the user's cache:
+// Package binaries builds released versions of etcd with the user's Go toolchain, and keeps the binaries in the user's cache directory so
+// that each version is built only once. Begin with [Store.Build].
 //
 //	module proxy ──► go build ──► USER CACHE/stormwatch/etcd/3.5.21
 package binaries
@@ -48,7 +49,7 @@ func Check(version string) error {
 	return nil
 }
 
-// Parse reads a list of versions, separated by commas, as people write them: v3.5.21 is 3.5.21.
+// Parse parses a comma-separated list of etcd versions. A leading "v", as in v3.5.21, is accepted and removed.
 func Parse(list string) (versions []string, err error) {
 	for _, text := range strings.Split(list, ",") {
 		v := strings.TrimPrefix(strings.TrimSpace(text), "v")
@@ -87,7 +88,7 @@ func (s Store) List() ([]string, error) {
 	return versions, nil
 }
 
-// NextMinor returns the newest built release of the next minor version.
+// NextMinor returns the newest release in the store whose minor version is one higher than that of version.
 func (s Store) NextMinor(version string) (string, error) {
 	if err := Check(version); err != nil {
 		return "", err
@@ -143,8 +144,8 @@ func (s Store) Build(ctx context.Context, version string, compiled func()) (path
 	return path, os.Rename(built, path)
 }
 
-// writeModule writes a module whose program is that version of etcd. etcd's own module cannot be built from outside, since it replaces
-// other modules with directories.
+// writeModule writes a small main module that runs the given version of etcd. etcd's own main module cannot be built from the module proxy,
+// because its go.mod replaces other modules with local directories.
 func writeModule(dir, version string) error {
 	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
 		return err
@@ -156,7 +157,7 @@ func writeModule(dir, version string) error {
 		os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o644))
 }
 
-// buildError returns the error for a failed build. The go command lists at length what it did not find, and gives the reason last.
+// buildError turns the go command's error for a failed build into a message that tells the user what to do.
 func buildError(version string, err error) error {
 	if errors.Is(err, gobuild.ErrNoGo) {
 		return fmt.Errorf("etcd %s must be built first: %w; install Go, or download that etcd and name its file with --etcd-binary",
@@ -169,7 +170,7 @@ func buildError(version string, err error) error {
 	return fmt.Errorf("etcd %s could not be built; its modules come from the module proxy (GOPROXY): %w", version, err)
 }
 
-// lock blocks until no other process builds.
+// lock takes the store's file lock, which allows one build at a time across all processes. It blocks until it has the lock or ctx ends.
 func (s Store) lock(ctx context.Context) (release func(), err error) {
 	var lock *fileutil.LockedFile
 	ended := run.PollUntil(ctx, 100*time.Millisecond, func() bool {

@@ -13,7 +13,7 @@ import (
 
 // The users of a cluster with authentication. The manager's user may read and write all keys, and nothing else.
 const (
-	rootUser     = "root" // etcd gives this name its meaning
+	rootUser     = "root" // etcd requires this name for its administrator
 	managerUser  = "manager"
 	userPassword = "secret"
 )
@@ -49,7 +49,7 @@ func (c *Cluster) createUsers(ctx context.Context) error {
 		err := c.requestChange(ctx, step.what, func(ctx context.Context, d engine.Direct) error {
 			err := step.do(ctx, d)
 			if errors.Is(err, rpctypes.ErrUserAlreadyExist) || errors.Is(err, rpctypes.ErrRoleAlreadyExist) {
-				return nil // an earlier attempt was carried out
+				return nil // an earlier attempt succeeded, but its response was lost
 			}
 			return err
 		})
@@ -104,7 +104,7 @@ func (c *Cluster) ChangePassword(ctx context.Context) error {
 	return c.ExpireTokens(ctx)
 }
 
-// requestChange is Ask with an error that says what could not be done.
+// requestChange calls [Cluster.Ask], and prefixes any error with what, a description of the change.
 func (c *Cluster) requestChange(ctx context.Context, what string, do func(context.Context, engine.Direct) error) error {
 	if err := c.Ask(ctx, do); err != nil {
 		return fmt.Errorf("%s: %w", what, err)

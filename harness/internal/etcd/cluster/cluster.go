@@ -1,6 +1,8 @@
-// Package cluster implements the clusters of a run: their members, the workload that writes to them, and the ledger of what was written.
+// Package cluster implements the etcd clusters of a run: their members, the workload that writes to them, and the ledger that records those
+// writes. Begin with [Cluster], [Workload] and [Ledger].
 //
-// Scenarios and programs use the methods, through type aliases in package harness. Only the harness uses the functions.
+// Package harness exposes these types through aliases, so their methods are public API. The package-level functions are for the harness
+// only.
 package cluster
 
 import (
@@ -25,27 +27,27 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Cluster is an etcd cluster of a world.
+// Cluster is one etcd cluster of a run.
 type Cluster struct {
 	run      *run.Run
 	managers Managers
 	name     string
-	servers  engine.Members // nil until they have started
+	servers  engine.Members // nil until the members have started
 	ledger   *Ledger
 	load     *load
-	programs int     // how many programs of the workload run
-	backup   *backup // the last one; nil if there is none. Only the scenario's goroutine uses it
-	auth     bool    // it has users
+	programs int     // the number of workload programs that were started
+	backup   *backup // the latest backup, or nil; used only by the scenario's goroutine
+	auth     bool    // the cluster has users, so authentication can be turned on
 	// initialKeys are the workload's Keys, sorted.
 	initialKeys []string
 	setup       setupState
 	// passwords counts the password changes of the manager's user.
 	passwords atomic.Int64
-	// testClients has a key for each number of AddClient.
+	// testClients is the set of client numbers that were passed to AddClient.
 	testClients sync.Map
 	// broken means that a member has died without a fault, which ends the run.
 	broken atomic.Bool
-	// certificates are for its members and clients; nil if the members serve without TLS.
+	// certificates are the TLS certificates of the members and clients. It is nil if the members serve without TLS.
 	certificates *certs.Certificates
 	requests     *intercept.Requests
 
@@ -59,7 +61,7 @@ type Cluster struct {
 type Member struct {
 	cluster *Cluster
 	name    string
-	// died means that the member ended by itself, because of a fault, and was not started again.
+	// died means that a fault made the member crash, and it has not been restarted since.
 	died atomic.Bool
 	// starts counts how often the member was started after it had stopped.
 	starts atomic.Int64
@@ -67,14 +69,13 @@ type Member struct {
 
 // Managers is what a cluster needs to know about its managers.
 type Managers interface {
-	// OwnKeys are the keys that the managers say must exist in the cluster.
+	// OwnKeys returns the keys that the managers declare that they maintain in the cluster.
 	OwnKeys(*Cluster) []string
-	// Outdated says whether a manager manages the cluster with a TLS configuration or a password that was replaced since it was given to
-	// it.
+	// Outdated reports whether a manager still uses a TLS configuration or a password for the cluster that has been replaced since.
 	Outdated(*Cluster) bool
 }
 
-// New creates a cluster that does not run yet. Its programs follow the engine's own timing.
+// New creates a cluster without starting it. The workload's programs use timing, which is the engine's default and not the manager's.
 func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bound.Timing) *Cluster {
 	c := &Cluster{run: r, managers: managers, name: spec.Name, load: newLoad(timing.Load), auth: spec.Auth, added: spec.Members}
 	c.ledger, c.initialKeys = newLedger(c, w, timing), slices.Sorted(maps.Keys(w.Keys))
@@ -85,7 +86,8 @@ func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bo
 	return c
 }
 
-// Start starts the members, and creates the users. It calls release if a member dies before ctx ends.
+// Start starts the members and, if spec.Auth is set, creates the users. If a member dies during the start, or later without a fault that
+// explains it, Start's callback invalidates the run and calls abort.
 func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec engine.Spec) (err error) {
 	dir := filepath.Join(c.run.Dir, c.name)
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -106,7 +108,7 @@ func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec 
 				abort()
 				return
 			}
-			c.run.Note("%s/%s died: %v", c.name, member, cause) // caused by a fault, so the run continues
+			c.run.Note("%s/%s died: %v", c.name, member, cause) // a fault caused the crash, so the run continues
 			if m, err := Resolve(c, member); err == nil {
 				m.died.Store(true)
 			}
@@ -121,7 +123,7 @@ func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec 
 // Servers returns the cluster as its engine provides it, nil until Start.
 func Servers(c *Cluster) engine.Members { return c.servers }
 
-// AddClient notes that a test of package etcdtest has a client of the cluster with this number.
+// AddClient records that a test of package etcdtest has created a client of the cluster, which has the given client number.
 func AddClient(c *Cluster, number int) { c.testClients.Store(number, nil) }
 
 // HasClient reports whether AddClient was called with a number.
@@ -213,9 +215,11 @@ func (c *Cluster) statuses() ([]*Member, []engine.Status) {
 	return members, statuses
 }
 
-// majorityLeader returns the member that a majority of the members follows, and its term. It need not compare terms to find the leader: two
-// majorities have a member in common, which follows only one leader. Nor could it compare them: etcd reports the term of the last entry
-// that a member has applied, and a member may apply late. The highest term that the leader or one of its followers reports is the leader's.
+// majorityLeader returns the member that a majority of the members follows, and its term. It returns nil if there is none.
+//
+// It does not compare terms to find the leader. That is unnecessary, because two majorities share a member, which follows only one leader.
+// It would also be unreliable, because etcd reports the term of the last entry that a member has applied, and a member may apply late. The
+// leader's term is therefore the highest that it or any of its followers reports.
 func majorityLeader(members []*Member, statuses []engine.Status) (*Member, uint64) {
 	for i, s := range statuses {
 		if !s.Leads() {
@@ -248,8 +252,8 @@ func (c *Cluster) AddMember(ctx context.Context) (*Member, error) {
 	return m, err
 }
 
-// AddLearner is AddMember for a learner, which refuses clients. It is in etcd's member list, and not among Members until promote has made
-// it a voting one.
+// AddLearner is like [Cluster.AddMember], but adds a learner, which refuses client requests. The learner is in etcd's member list at once,
+// but appears in [Cluster.Members] only after promote has made it a voting member.
 func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context) error, err error) {
 	servers, can := c.servers.(engine.Learners)
 	if !can {
@@ -261,7 +265,8 @@ func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context)
 		err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
 			_, err := d.MemberPromote(ctx, m.Status().ID)
 			if errors.Is(err, rpctypes.ErrMemberNotLearner) {
-				return nil // an attempt that timed out was carried out, or a restore has made it a voting member
+				// Either an earlier attempt succeeded although it timed out, or a restore has made the learner a voting member.
+				return nil
 			}
 			return err
 		})
@@ -272,7 +277,7 @@ func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context)
 	}, err
 }
 
-// newMember names the next member.
+// newMember returns a Member with the next unused name. It does not add it to the cluster.
 func (c *Cluster) newMember() *Member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -302,7 +307,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, m *Member) error {
 // Certificates returns the certificates of the cluster's members and clients; nil if the members serve without TLS.
 func (c *Cluster) Certificates() *certs.Certificates { return c.certificates }
 
-// Outdated reports whether a manager manages the cluster with a TLS configuration or a password that was replaced since it was given to it.
+// Outdated reports whether a manager still uses a TLS configuration or a password for the cluster that has been replaced since.
 func (c *Cluster) Outdated() bool { return c.managers.Outdated(c) }
 
 // AttachedMembers returns the members that serve the manager's watches now, in order. Without a watch, it returns the member that got the
@@ -357,11 +362,11 @@ func (m *Member) countRestart() {
 	m.died.Store(false)
 }
 
-// Starts counts how often Restart, Wipe and the Restore of its cluster were called. It lets a fault detect that another fault has restarted
-// a member that it had stopped.
+// Starts returns how often the member has been restarted by Restart, by Wipe, or by a Restore of its cluster. A fault that has stopped the
+// member can use it to detect that another fault has started the member again.
 func (m *Member) Starts() int64 { return m.starts.Load() }
 
-// Died reports whether the member ended by itself, because a fault point made a write fail, and was not started again.
+// Died reports whether the member has crashed because a failpoint made one of its writes fail, and has not been restarted since.
 func (m *Member) Died() bool { return m.died.Load() }
 
 // Wipe removes the member from its cluster, deletes its data and adds it again under its name, see [engine.Lives]. It blocks until the
@@ -387,7 +392,7 @@ func (m *Member) Stranded() bool { return m.cluster.servers.Stranded(m.name) > 0
 // Direct returns a client of the member that bypasses all links. It fails if the member is down.
 func (m *Member) Direct() (engine.Direct, error) { return m.cluster.servers.Direct(m.name) }
 
-// Path is a member's fault point in this world.
+// Path returns the full path of the member's failpoint n in this run.
 func Path(m *Member, n point.Name) point.Path {
 	return m.cluster.run.Board.Path(m.cluster.name, m.name, n)
 }

@@ -9,21 +9,22 @@ import (
 	"strings"
 )
 
-// WithCopies returns a workload in which each of some sorted prefixes has at least size of the Keys, if it has any to copy. It also returns
-// the names of the copies.
+// WithCopies returns a copy of w whose Keys are padded with duplicates under new names, so that each prefix has at least size keys. A
+// prefix without any key stays empty. prefixes must be sorted. copies lists the keys that were added.
 func WithCopies(w *Workload, prefixes []string, size int) (large *Workload, copies []string) {
 	large = new(*w)
 	large.Keys = maps.Clone(w.Keys)
 
-	for _, prefix := range slices.Backward(prefixes) { // an inner prefix comes first, since it also fills those around it
+	// Go backwards so that a nested prefix is filled first, because its copies also count for the prefixes that contain it.
+	for _, prefix := range slices.Backward(prefixes) {
 		copies = append(copies, large.fillPrefix(prefix, size)...)
 	}
 
 	return large, copies
 }
 
-// fillPrefix adds copies to the Keys of a prefix, and returns them. It copies all keys equally often, so that an object with several keys
-// stays whole.
+// fillPrefix adds copies of the Keys under prefix until there are at least size, and returns the new keys. It copies all keys equally
+// often, so that an object that consists of several keys stays complete.
 func (w *Workload) fillPrefix(prefix string, size int) (copies []string) {
 	originals := slices.DeleteFunc(slices.Sorted(maps.Keys(w.Keys)), func(key string) bool { return !strings.HasPrefix(key, prefix) })
 	missing := size - len(originals)
@@ -37,7 +38,8 @@ func (w *Workload) fillPrefix(prefix string, size int) (copies []string) {
 
 			w.Keys[name] = w.Keys[key]
 			copies = append(copies, name)
-			if slices.Contains(w.leased, key) { // a copy of a saved lock must give way too
+			// The copy of a key that had a lease may block a lock just like the original; see savedLocks.
+			if slices.Contains(w.leased, key) {
 				SetLeasedKeys(w, append(slices.Clip(w.leased), name))
 			}
 		}
@@ -46,9 +48,10 @@ func (w *Workload) fillPrefix(prefix string, size int) (copies []string) {
 	return copies
 }
 
-// isInUse reports whether a new key would count as a fact that the workload has not written.
+// isInUse reports whether key lies under the workload's Prefixes. A copy there would show up in views as an entry that the workload never
+// wrote.
 func (w *Workload) isInUse(key string) bool {
-	if len(w.templates) > 0 { // their Prefixes are single keys
+	if len(w.templates) > 0 { // in a workload of templates, each of the Prefixes is one whole key
 		return slices.Contains(w.Prefixes, key)
 	}
 
@@ -56,12 +59,13 @@ func (w *Workload) isInUse(key string) bool {
 }
 
 var (
-	// firstName matches a path up to the end of its first segment, and then that segment's extension with the rest.
+	// firstName splits a path in two: the first segment without its file extension, and the rest. "a.json/b" gives "a" and ".json/b".
 	firstName = regexp.MustCompile(`(?s)^(/*[^/]*?)((?:\.[A-Za-z]+)*(?:/.*)?)$`)
 	hexID     = regexp.MustCompile(`[0-9A-Fa-f]{8}$`)
 )
 
-// copyName returns the path of copy n. It changes the first segment, and keeps its form, since a client may parse it.
+// copyName returns the path for copy number n. It changes only the number at the end of the first segment, because a manager may parse the
+// path. For example, copy 2 of "node07/addr" is "node09/addr".
 func copyName(path string, n int) string {
 	parts := firstName.FindStringSubmatch(path)
 	name := parts[1]

@@ -8,11 +8,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// defaults are the facts that a workload derives before anything is written. A subject with its default is the same as an absent one, so
-// the record has only one form for both: the one that the workload writes first.
+// defaults holds the entries that a workload's Facts function yields before anything has been written. An entry with its default value is
+// equivalent to an absent entry. So the record uses only one of these two forms for each entry: whichever the workload writes first.
 type defaults struct {
 	facts Facts
-	forms sync.Map // by subject: its default, or ""
+	forms sync.Map // for each entry, the form that the record uses: the default value, or "" for absent
 }
 
 func newDefaults(w *Workload) *defaults {
@@ -26,13 +26,13 @@ func newDefaults(w *Workload) *defaults {
 		return nil
 	}
 
-	// Facts may be nil, or rely on some key. Then there are no defaults.
+	// w.Facts may be nil, or may panic because it expects some key. The workload then has no defaults.
 	_ = run.Catch(func() error { return add(w.deriveFacts(maps.Clone(w.Keys))) })
 	_ = run.Catch(func() error { return add(w.Facts(map[string]string{})) })
 	return d
 }
 
-// HasDefaults reports whether a cluster's workload derives facts from absent keys.
+// HasDefaults reports whether the cluster's workload gives some entries a default value while their keys are absent.
 func HasDefaults(c *Cluster) bool { return len(c.ledger.defaults.facts) > 0 }
 
 // recordedValue returns the value that the record gets for a write.
@@ -46,7 +46,7 @@ func (d *defaults) recordedValue(c record.Change) string {
 	return form.(string)
 }
 
-// recordedFacts returns facts without the defaults that the record has as absent subjects.
+// recordedFacts returns facts without the entries that have their default value and that the record represents as absent.
 func (d *defaults) recordedFacts(facts Facts) Facts {
 	if len(d.facts) == 0 {
 		return facts
@@ -60,7 +60,8 @@ func (d *defaults) recordedFacts(facts Facts) Facts {
 	return facts
 }
 
-// restoredFacts is recordedFacts for a backup, which has no facts at all if it has no keys.
+// restoredFacts is like recordedFacts, for the entries of a backup. A backup without keys yields no entries at all, so restoredFacts also
+// adds the defaults that the record represents by their value.
 func (d *defaults) restoredFacts(facts Facts) Facts {
 	facts = d.recordedFacts(facts)
 	for subject, value := range d.facts {

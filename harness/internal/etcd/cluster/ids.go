@@ -12,13 +12,14 @@ import (
 // scientific matches an id as Prometheus and some JSON encoders print it: 7.30000001e+08.
 var scientific = regexp.MustCompile(`^\d\.\d{1,16}[eE]\+?0?8`)
 
-// IDMatch is an {id} in a text: the number of its write, and its byte offsets.
+// IDMatch is an occurrence of a template's {id} number in a text. Write is the index of the write that had this id, and Start and End are
+// byte offsets.
 type IDMatch struct{ Write, Start, End int }
 
 // HasID reports whether the values of a template have an {id}.
 func HasID(t Template) bool { return strings.Contains(t.Value, "{id}") }
 
-// FindIDs returns the ids of the first writes of a template that are anywhere in a text, in the order of the text.
+// FindIDs returns all occurrences in text of the ids of the template's writes number 0 to writes-1, in the order in which they appear.
 func FindIDs(t Template, text string, writes int) (found []IDMatch) {
 	first := strconv.Itoa(t.FirstID)
 	for at := range len(text) {
@@ -48,7 +49,8 @@ func NewestID(t Template, text string, writes int) int {
 	return newest
 }
 
-// baseValue returns the ledger's value with the newest {id} that is in a manager's value; empty if there is none.
+// baseValue returns the workload value from which a manager's value was derived, judging by the newest {id} in it. It returns "" if the
+// value contains no id.
 func baseValue(t Template, value string) string {
 	if i := NewestID(t, value, idsPerKey); HasID(t) && i >= 0 {
 		return views.Normalize(t.Fill(i))

@@ -10,7 +10,7 @@ import (
 // Requests returns the interceptor of the managers' requests to a cluster.
 func Requests(c *Cluster) *intercept.Requests { return c.requests }
 
-// OnHeal registers a function for [Heal]. A fault that ends by itself uses it to stop waiting.
+// OnHeal registers f to be called by [Heal]. A fault that normally ends by itself uses it to stop waiting when the cluster is healed early.
 func OnHeal(c *Cluster, f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,7 +33,8 @@ func TakeHeals(c *Cluster) []func() {
 	return all
 }
 
-// compactAhead makes two revisions and compacts the history up to them, so that no watch can resume where it was.
+// compactAhead creates two new revisions and compacts the history up to the second, so that no watch can resume from the revision that it
+// had reached. It returns the compacted revision.
 func (c *Cluster) compactAhead(ctx context.Context) (revision int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.run.Bounds().LostLeader())
 	defer cancel()

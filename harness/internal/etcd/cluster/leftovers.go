@@ -30,7 +30,7 @@ func RemainingLeases(c *Cluster) (left []string) {
 	return append(left, c.describeReadError("leases", err)...)
 }
 
-// RemainingKeys describes the keys that still exist in the cluster.
+// RemainingKeys describes those of the given keys that still exist in the cluster.
 func RemainingKeys(c *Cluster, keys []string) (left []string) {
 	missing, err := Missing(c.run.Context, c, keys)
 	if err != nil {
@@ -44,7 +44,8 @@ func RemainingKeys(c *Cluster, keys []string) (left []string) {
 	return left
 }
 
-// describeReadError says what could not be read, unless the cluster has no leader, which is not the manager's fault.
+// describeReadError returns a message that what could not be read. It returns nil if err is nil, or if the cluster has no leader, which is
+// not the manager's fault.
 func (c *Cluster) describeReadError(what string, err error) []string {
 	if err == nil || errors.Is(err, errLeaderless) {
 		return nil
@@ -52,8 +53,8 @@ func (c *Cluster) describeReadError(what string, err error) []string {
 	return []string{fmt.Sprintf("%s of %s cannot be read: %v", what, c.name, err)}
 }
 
-// Leases lists the leases that were granted to the managers with an answer, and that they have not tried to revoke. Leases brought back by
-// a restore are excluded, since they may have been abandoned long ago.
+// Leases lists the existing leases that the managers are responsible for: a manager received the response to the grant, and has not tried
+// to revoke the lease. Leases from before the last restore are excluded, because the manager may have given them up long ago.
 func Leases(ctx context.Context, c *Cluster, d engine.Direct) (ids []clientv3.LeaseID, err error) {
 	resp, err := d.Client.Leases(ctx)
 	if err != nil {
@@ -102,8 +103,9 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 	return nil
 }
 
-// Kept returns the keys that the managers must keep in the cluster: their own keys, and the keys of their locks. If the cluster
-// cannot be read, as often before a restore, the latter are those that were last seen. That is an error only if no key is known.
+// Kept returns the keys that the managers must maintain in the cluster: their own keys, and the keys of their locks. If the cluster cannot
+// be read, which is common before a restore, Kept uses the lock keys that were last observed. It returns the read error only if it knows no
+// key at all.
 func (c *Cluster) Kept(ctx context.Context) (keys []string, err error) {
 	keys = c.managers.OwnKeys(c)
 	_, err = Read(ctx, c, func(ctx context.Context, d engine.Direct) error {
@@ -127,7 +129,7 @@ func (c *Cluster) Kept(ctx context.Context) (keys []string, err error) {
 	return keys, nil
 }
 
-// ErrNoKeys means that there is nothing to delete at the moment.
+// ErrNoKeys is the error of [Cluster.DeleteOwnKeys] if the managers currently have no key to delete.
 const ErrNoKeys = run.SkipError("the manager has no keys or locks in the cluster")
 
 // DeleteOwnKeys deletes the managers' own keys and ownership keys in the cluster. It blocks until they are deleted, or ctx ends.

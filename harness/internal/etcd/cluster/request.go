@@ -16,9 +16,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// Ask sends a request from the harness to the cluster, bypassing the links. It tries the leader, then other members, until an attempt
-// succeeds. It returns [ErrLeaseLost] if the lease is gone, and wraps the last attempt's error if ctx ends first. It gives up once a
-// member has died without a fault. A failed attempt may still have taken effect.
+// Ask runs try with a direct client of a member, which bypasses all network faults, and retries until try succeeds. It begins with the
+// leader, and then also uses the other members. It returns [ErrLeaseLost] if the request's lease is gone, and wraps the last attempt's
+// error if ctx ends first. It gives up once a member has died without a fault. A failed attempt may still have taken effect.
 func (c *Cluster) Ask(ctx context.Context, try func(context.Context, engine.Direct) error) error {
 	// Every second attempt goes to a follower, since the leader may carry out a request and be unable to answer. A new leader resets the
 	// count, so that it gets the next attempt.
@@ -40,7 +40,8 @@ func (c *Cluster) Ask(ctx context.Context, try func(context.Context, engine.Dire
 		}
 		pause := c.run.Timing().Heartbeat
 		if errors.Is(rpctypes.Error(last), rpctypes.ErrNoSpace) {
-			pause = c.load.every // each refusal goes through raft, and costs etcd more than a write
+			// Retry less often while the database is full: each refusal goes through raft, and costs etcd more than a write.
+			pause = c.load.every
 		}
 		timer := time.NewTimer(pause)
 		select {
@@ -58,9 +59,9 @@ func (c *Cluster) Ask(ctx context.Context, try func(context.Context, engine.Dire
 	}
 }
 
-// attempt makes attempt number n, counted from zero, through a member. The first two have a timeout of half an election timeout, since the
-// leader may be hung. But a leader may also be slow, and then every short attempt fails. So the timeout of later attempts grows, up to
-// sixteen times as much; they end early when another member becomes leader.
+// attempt makes attempt number n, counted from zero, through the member m. The first two attempts time out after half an election timeout,
+// because the leader may be hung. But every short attempt would fail with a leader that is merely slow. So later timeouts double every
+// second attempt, up to sixteen times the first, and those attempts are cancelled as soon as another member becomes the leader.
 func (c *Cluster) attempt(ctx context.Context, m *Member, n int, try func(context.Context, engine.Direct) error) error {
 	timeout := c.run.Timing().Election / 2
 	if n < 2 {
@@ -72,7 +73,7 @@ func (c *Cluster) attempt(ctx context.Context, m *Member, n int, try func(contex
 	go func() {
 		defer close(ended)
 		defer cancel()
-		// the attempt is over
+		// Cancel the attempt when the leader changes. An error from PollUntil only means that the attempt is already over.
 		_ = run.PollUntil(ctx, c.run.Timing().Heartbeat, func() bool { now := c.currentLeader(); return now != nil && now != before })
 	}()
 	err := m.attempt(ctx, timeout<<min(n/2, 4), try)
@@ -81,9 +82,9 @@ func (c *Cluster) attempt(ctx context.Context, m *Member, n int, try func(contex
 	return err
 }
 
-// memberForAttempt returns the member through which attempt n is made; nil if there is no leader. If no leader has been seen for longer
-// than an election takes, the leader may be a member that runs but does not serve yet, because it must apply entries first. Then the other
-// members are tried.
+// memberForAttempt returns the member to use for attempt n: the leader for even n, and another running member for odd n. It returns nil
+// while an election may be in progress. If there has been no visible leader for longer than an election takes, the leader may be a member
+// that is still applying entries and does not serve yet, so the running members are tried in turn.
 func (c *Cluster) memberForAttempt(n int) *Member {
 	leader := c.currentLeader()
 	hidden := leader == nil && time.Duration(n)*c.run.Timing().Heartbeat > c.run.Bounds().Election()
@@ -108,8 +109,8 @@ func (m *Member) attempt(ctx context.Context, timeout time.Duration, try func(co
 	return try(ctx, d)
 }
 
-// mostApplied returns the member that has applied the most, the leader if several have; nil while there is no leader. It may be another
-// member than the leader, since a leader that applies late stays leader.
+// mostApplied returns the running member with the highest applied index, and prefers the leader in a tie. It returns nil while there is no
+// leader. The result need not be the leader, because a leader that applies entries slowly keeps its leadership.
 func (c *Cluster) mostApplied() *Member {
 	members, statuses := c.statuses()
 	best, _ := majorityLeader(members, statuses)
@@ -144,7 +145,7 @@ const maxOps = 128
 func IsEmpty(ctx context.Context, c *Cluster, r delivery.Range) bool {
 	var found *clientv3.GetResponse
 	_, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
-		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server takes an empty end for no end at all
+		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server treats an empty end as unbounded
 		found, err = d.Get(ctx, max(r.Key, "\x00"), clientv3.WithRange(end), clientv3.WithCountOnly(), clientv3.WithSerializable())
 		return err
 	})

@@ -16,7 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// RewriteKind is the kind of the updates of [Rewrite]. Their values count the writes.
+// RewriteKind is the kind of the entries that [Rewrite] records. The recorded value is a counter of the rewrites, since the key's real
+// value does not change.
 var RewriteKind = record.Kind{Name: "rewrite of"}
 
 // HasConstantValues reports whether a workload changes no values, so that a view cannot show staleness.
@@ -43,12 +44,13 @@ func (c *Cluster) putInitialKeys() error {
 	return nil
 }
 
-// RewritableKey returns the key of a range that Rewrite would update; empty if there is none. It avoids keys that a manager writes, and
-// takes the last one, which a client that reads in pages reaches last. written says that the workload's own programs write in the range.
+// RewritableKey returns the key in r that [Rewrite] would update, or "" if there is none. It prefers keys that no manager writes. Among
+// those it takes the last, which a manager that reads in pages reaches last. written reports whether the workload's programs already write
+// to r.
 func RewritableKey(ctx context.Context, c *Cluster, r delivery.Range) (key string, written bool) {
 	var all *clientv3.GetResponse
 	if _, err := Read(ctx, c, func(ctx context.Context, d engine.Direct) (err error) {
-		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server takes an empty end for no end at all
+		end := cmp.Or(r.End, r.Key+"\x00") // an in-process server treats an empty end as unbounded
 		all, err = d.Get(ctx, max(c.tailStart(r), "\x00"), clientv3.WithRange(end), clientv3.WithSerializable())
 		return err
 	}); err != nil {
@@ -71,9 +73,10 @@ func RewritableKey(ctx context.Context, c *Cluster, r delivery.Range) (key strin
 	return key, written
 }
 
-// tailStart returns the key from which a range holds about a megabyte of the workload's Keys. Reading all of a large range would time out.
+// tailStart returns the key at which roughly the last megabyte of the workload's Keys in r begins. Callers read only from there, because
+// reading all of a large range would time out.
 func (c *Cluster) tailStart(r delivery.Range) string {
-	const perKey = 100 // a read costs time per key, too
+	const perKey = 100 // added to each key's size, because a read also costs time per key
 	size := 0
 	for _, key := range slices.Backward(keysInRange(c.initialKeys, r)) {
 		if size += perKey + len(key) + len(c.ledger.workload.Keys[key]); size > 1<<20 {
@@ -83,11 +86,12 @@ func (c *Cluster) tailStart(r delivery.Range) string {
 	return r.Key
 }
 
-// maxRanges is how many ranges Rewrite updates: the first that have a key. They have to fit into one transaction.
+// maxRanges limits how many ranges Rewrite updates, so that all updates fit into one transaction. The first ranges that have a suitable key
+// are used.
 const maxRanges = 64
 
-// Rewrite starts a load that writes one key of each followed range again, with the value that it has at that moment. That makes a new
-// revision, and nothing that a client's parser could reject.
+// Rewrite starts a workload program that keeps putting one key of each followed range again, with the key's current value. That creates new
+// revisions for the manager to receive, without any value that its parser could reject.
 func Rewrite(c *Cluster, followed func() []delivery.Range) {
 	chosen := map[delivery.Range]string{}
 	program := Program{Name: "rewrite", Run: func(ctx context.Context, l *Ledger) error {
@@ -118,8 +122,8 @@ func Rewrite(c *Cluster, followed func() []delivery.Range) {
 	c.run.Go(func(ctx context.Context) { c.runProgram(ctx, program) })
 }
 
-// rewrite writes those keys again that still exist without a lease, and returns them. etcd itself keeps the values, so a concurrent write
-// of a client is never undone, and an attempt that is carried out twice does no harm.
+// rewrite puts again those of the keys that still exist without a lease, and returns them. It uses WithIgnoreValue, so it never undoes a
+// manager's concurrent write, and an attempt that is executed twice does no harm.
 func (l *Ledger) rewrite(ctx context.Context, keys []string, n int) (done []string) {
 	var ops []clientv3.Op
 	for _, key := range keys {
@@ -127,7 +131,7 @@ func (l *Ledger) rewrite(ctx context.Context, keys []string, n int) (done []stri
 			[]clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(key), ">", 0), clientv3.Compare(clientv3.LeaseValue(key), "=", 0)},
 			[]clientv3.Op{clientv3.OpPut(key, "", clientv3.WithIgnoreValue())}, nil))
 	}
-	_ = l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error { // it fails only when ctx ends
+	_ = l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error { // fails only when the run is ending
 		begun, restores := l.Elapsed(), l.Restores()
 		resp, err := d.Txn(ctx).Then(ops...).Commit()
 		l.mu.Lock()
@@ -152,7 +156,7 @@ func (l *Ledger) rewrite(ctx context.Context, keys []string, n int) (done []stri
 	return done
 }
 
-// SampleRewrittenKey returns one of the keys that Rewrite updates together; none if it updates none.
+// SampleRewrittenKey returns a slice with one of the keys that [Rewrite] last updated, or an empty slice if it updated none.
 func SampleRewrittenKey(c *Cluster) []string {
 	c.ledger.mu.Lock()
 	defer c.ledger.mu.Unlock()

@@ -13,14 +13,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
-// savedLocks deletes the workload's [LeasedKeys] keys when they are in a client's way. Such a key may be a registration that the client
-// needs, or a lock whose owner will never release it. Only the client's requests show which.
+// savedLocks deletes a preloaded key that originally had a lease (see [LeasedKeys]) when it would keep a manager from taking a lock. Such a
+// key may be a registration that the manager needs to see, or a lock whose owner will never release it. Only the manager's requests reveal
+// which, so the key is deleted just before a request that contends for it.
 type savedLocks struct {
 	cluster *Cluster
 
 	mu        sync.Mutex
 	contender delivery.Contender
-	deleted   map[string]int // by key, 1 + the number of restores before its deletion; a restore may bring it back
+	// deleted maps each deleted key to 1 + the number of restores before its deletion, because a later restore may bring the key back.
+	deleted map[string]int
 }
 
 // savedLocksInterceptor returns the interceptor for the cluster's members; nil if no key had a lease.

@@ -9,18 +9,19 @@ import (
 	"github.com/stormwatch/stormwatch/harness/engine"
 )
 
-// setupState is what existed after a program's setup command, without the workload's Keys. It does not change once a manager has started.
+// setupState holds the keys and leases that existed after the user's setup command, except for the workload's Keys. It does not change once
+// a manager has started.
 type setupState struct {
 	keys   map[string]bool
 	leases map[clientv3.LeaseID]bool
 }
 
-// keysPerPage is how many names one request lists.
+// keysPerPage is how many keys ProtectSetup reads with one request.
 const keysPerPage = 1000
 
-// ProtectSetup keeps [Rewrite] away from the keys that exist now, unless they are the workload's Keys, and [Cluster.LoseLeases] from the
-// leases. A program may compare the revision of such a key, so even a write of the same value could disturb it. It adds the values
-// that the setup has written to written.
+// ProtectSetup is called after the user's setup command. It keeps [Rewrite] from updating the keys that exist now, except for the
+// workload's Keys, and keeps [Cluster.LoseLeases] from revoking the leases that exist now. A program may compare the revision of such a
+// key, so even a put of the same value could disturb it. The values that the setup wrote are added to written, under "cluster/key".
 func ProtectSetup(ctx context.Context, c *Cluster, written map[string]string) error {
 	c.setup = setupState{keys: map[string]bool{}, leases: map[clientv3.LeaseID]bool{}}
 

@@ -7,7 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Target is a cluster as given to a manager, see harness.Target. Its configuration is complete.
+// Target is the configuration with which a manager connects to one cluster; see harness.Target. Its clientv3.Config is ready to use.
 type Target struct {
 	Cluster string
 	Members []string // the members behind the endpoints

@@ -16,12 +16,12 @@ import (
 // Template is a key that the user wants written, and the pattern of its values.
 type Template struct {
 	Key, Value string
-	// FirstID is the first value of {id}. Each key has its own million.
+	// FirstID is the value of {id} in the first write. Each key has its own range of one million ids.
 	FirstID int
 }
 
 const (
-	// MaxN is how many numbers {n} goes through. They fit into a byte, for values such as addresses.
+	// MaxN is the highest value of {n}, which cycles from 1 to MaxN. It fits into a byte, so that {n} can be part of an IP address.
 	MaxN = 250
 	// firstID has nine digits: it fits into an int32, and is unlikely to occur by accident.
 	firstID   = 730_000_001
@@ -33,7 +33,7 @@ func (t Template) Fill(i int) string {
 	return strings.NewReplacer("{n}", strconv.Itoa(i%MaxN+1), "{id}", strconv.Itoa(t.FirstID+i%idsPerKey)).Replace(t.Value)
 }
 
-// Subject returns the subject whose value is that of the key.
+// Subject returns the name of the view's entry that holds the value of the template's key.
 func (t Template) Subject() record.Subject { return record.Subject{Kind: keyKind, Name: t.Key} }
 
 // Valid reports whether the template has a key, and its values change.
@@ -42,7 +42,7 @@ func (t Template) Valid() bool { return t.Key != "" && t.Fill(0) != t.Value }
 // TemplateUsage describes a valid template in errors.
 const TemplateUsage = "a key and a value with {id} or {n} in it, such as /app/limit={id}"
 
-// keyKind is the kind of fact in a workload of templates: the value of a key.
+// keyKind is the kind of all entries in a workload of templates. Each entry is the value of one key.
 const keyKind = "key"
 
 // Templates returns the templates of a workload that [FromTemplates] made; none for any other.
@@ -76,7 +76,8 @@ func (t Template) write(ctx context.Context, l *Ledger) error {
 	pace := l.Pace()
 	defer pace.End()
 	for writes := 0; pace.Next(ctx); {
-		if writes > 0 && l.cluster.load.isQuiet(t.Key) { // the first write creates the key
+		// Never skip the first write, which creates the key.
+		if writes > 0 && l.cluster.load.isQuiet(t.Key) {
 			continue
 		}
 
@@ -116,8 +117,8 @@ func (c *Cluster) DeleteKeys() (resume func()) {
 	return resume
 }
 
-// AddRevision makes a revision that changes no fact. A watch can start at the compacted revision itself, so only a later revision lets a
-// compaction remove the last update.
+// AddRevision creates a new revision without changing any entry. A watch can still start at the compacted revision itself, so a compaction
+// can remove the workload's last update only if a later revision exists.
 func AddRevision(c *Cluster) error {
 	ctx, cancel := context.WithTimeout(c.run.Context, c.run.Bounds().LostLeader())
 	defer cancel()

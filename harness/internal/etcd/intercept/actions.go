@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Refuse refuses a request as an overloaded member does, or a renewal as a member does that has just lost its leadership. etcd gives
-// neither error a gRPC status, so both arrive with the code Unknown.
+// Refuse rejects a request with the error of an overloaded member. For a lease renewal, it uses the error of a member that has just lost
+// its leadership. etcd gives neither error a gRPC status, so both arrive with the code Unknown.
 func Refuse(c Call) (any, error) {
 	if c.Method == "LeaseKeepAlive" {
 		return nil, status.Error(codes.Unknown, lease.ErrNotPrimary.Error())
@@ -18,7 +18,7 @@ func Refuse(c Call) (any, error) {
 	return nil, rpctypes.ErrTooManyRequests
 }
 
-// LoseResponse applies a request, and answers as a member does whose leader failed before it learned the outcome.
+// LoseResponse executes a request, but returns the timeout error that a member returns if the leader fails before the outcome is known.
 func LoseResponse(c Call) (any, error) {
 	_, _ = c.Apply(c.Context)
 	return nil, rpctypes.ErrGRPCTimeoutDueToLeaderFail

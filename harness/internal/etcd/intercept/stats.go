@@ -14,9 +14,10 @@ import (
 type Stats struct {
 	request.Request
 	Manager int
-	// First and Last are when one arrived, and Succeeded when the last one arrived that got no error; zero if all did.
+	// First and Last are the arrival times of the first and the last request. Succeeded is the arrival time of the last request that
+	// succeeded, or zero if none did.
 	First, Last, Succeeded time.Duration
-	// Leased means that one of them has put a key under a lease.
+	// Leased means that at least one of the requests tried to put a key under a lease.
 	Leased bool
 }
 
@@ -27,7 +28,8 @@ type Lease struct {
 	TTL, Granted, Renewed time.Duration
 }
 
-// Count starts keeping statistics and leases. sites are the requests of the healthy runs, if there were any.
+// Count starts collecting statistics and tracking leases. sites are the kinds of requests that were seen in earlier runs without a fault,
+// if there were such runs.
 func (r *Requests) Count(sites []trial.Site) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,14 +52,14 @@ func (r *Requests) Leases() []Lease {
 	return slices.Clone(r.leases)
 }
 
-// Forget forgets a lease that no longer exists.
+// Forget stops tracking a lease that has been revoked or has expired.
 func (r *Requests) Forget(id int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.leases = slices.DeleteFunc(r.leases, func(l Lease) bool { return l.ID == id })
 }
 
-// count counts a request, and returns the function that takes its outcome.
+// count adds a request to the statistics. The caller must call end with the request's result.
 func (r *Requests) count(manager int, of Call) (end func(response any, err error)) {
 	now, from := r.Run.Elapsed(), source{manager, of.Kind}
 	r.mu.Lock()
@@ -83,7 +85,7 @@ func (r *Requests) count(manager int, of Call) (end func(response any, err error
 		r.stats[i].Succeeded = max(r.stats[i].Succeeded, now)
 		if grant, ok := response.(*pb.LeaseGrantResponse); ok {
 			const century = 100 * 365 * 24 * 60 * 60
-			ttl := time.Duration(min(grant.GetTTL(), century)) * time.Second // a sum with a larger one could overflow
+			ttl := time.Duration(min(grant.GetTTL(), century)) * time.Second // capped, so that adding it to a time cannot overflow
 			r.leases = append(r.leases, Lease{ID: grant.GetID(), Manager: manager, TTL: ttl, Granted: now})
 		}
 	}

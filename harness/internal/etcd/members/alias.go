@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Alias returns a member's client URL in virtual time with a client's number in it, such as http://client2-m1.alpha:2379. Client 1 has the
-// URL itself. The members' certificate is valid for an alias too.
+// Alias returns a variant of a member's client URL that identifies one client in virtual time, such as http://client2-m1.alpha:2379 for
+// client 2. Client 1 uses the URL unchanged. The members' certificate is also valid for aliases.
 func Alias(url string, client int) string {
 	if client <= 1 {
 		return url
@@ -16,20 +16,21 @@ func Alias(url string, client int) string {
 	return WithTag(url, fmt.Sprintf("client%d-", client))
 }
 
-// WithTag returns a URL whose host name has a prefix.
+// WithTag returns url with tag prepended to its host name.
 func WithTag(url, tag string) string { return strings.Replace(url, "://", "://"+tag, 1) }
 
-// ProcessTag returns a prefix for a member's host name that makes it an alias for a client, and differs for each of its processes.
+// ProcessTag returns a tag for [WithTag] that makes a member's URL an alias for one process of a client, such as "client2p3-".
 func ProcessTag(client, process int) string { return fmt.Sprintf("client%dp%d-", client, process) }
 
 var aliasRE = regexp.MustCompile(`^client(\d)(?:p\d+)?-(.*)`)
 
-// SplitAlias takes the host and port of an [Alias], and returns the member's and the client's number. That is zero for any other address.
+// SplitAlias splits the host:port of an [Alias] into the member's own address and the client's number. If the address is not an alias, it
+// is returned unchanged, and client is zero.
 func SplitAlias(alias string) (address string, client int) {
 	match := aliasRE.FindStringSubmatch(alias)
 	if match == nil {
 		return alias, 0
 	}
-	client, _ = strconv.Atoi(match[1]) // a digit
+	client, _ = strconv.Atoi(match[1]) // cannot fail, since the pattern matches one digit
 	return match[2], client
 }

@@ -12,7 +12,8 @@ import (
 // ErrStopped is the error of a call to a server that is stopping.
 var ErrStopped = status.Error(codes.Unavailable, "the member is down")
 
-// Calls are a server's calls that are under way. They must end before it stops, since etcd panics if one uses a closed database.
+// Calls tracks the gRPC calls that a server is handling. They must end before the server stops, because etcd panics if a call uses a closed
+// database.
 type Calls struct {
 	ctx    context.Context // ends when the server is about to stop
 	cancel context.CancelFunc

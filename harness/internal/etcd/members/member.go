@@ -16,14 +16,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// Host is a member as its engine runs it. It embeds a [Member].
+// Host is the engine-specific implementation of a member. It embeds a [Member].
 type Host interface {
 	Base() *Member
 	String() string
-	// Begin starts the member on its data. serving blocks until it serves. If ctx ends first, the error is [engine.ErrNotServing], and the
-	// member serves as soon as it can.
+	// Begin starts the member with its existing data. The returned function blocks until the member serves. If its ctx ends first, it
+	// returns [engine.ErrNotServing], and the member continues to start.
 	Begin(ctx context.Context) (serving func(ctx context.Context) error, err error)
-	// Runs says whether the member was started and not stopped since.
+	// Runs reports whether the member has been started and not stopped since.
 	Runs() bool
 	// Kill stops the member, if it runs, without a transfer of leadership, and blocks until it has fully stopped. If a server that died
 	// cannot be stopped, the error says so.
@@ -36,16 +36,16 @@ type Host interface {
 
 // Server is a member's etcd while it serves.
 type Server struct {
-	// Status is what the server reports about itself. It does not block.
+	// Status returns what the server reports about itself. It does not block.
 	Status func() engine.Status
-	// Direct is a client of the server that bypasses all links and fault points.
+	// Direct is a client of the server that bypasses all links and failpoints.
 	Direct engine.Direct
 
 	stopped atomic.Bool
 }
 
-// Stopped reports whether the server's member has stopped serving, although the server may still run. It is not a method, since a public
-// type embeds Server.
+// Stopped reports whether s's member has stopped serving, although the server itself may still be running. It is a function because a
+// method would become part of a public type that embeds Server.
 func Stopped(s *Server) bool { return s.stopped.Load() }
 
 // ErrDown is returned for a member that does not run.
@@ -55,11 +55,12 @@ var ErrDown = errors.New("it is down")
 type Member struct {
 	Env           engine.Env
 	Cluster, Name string
-	// Dir is the member's data directory, Address the one at which clients reach it, and PeerURL the one that it advertises to its peers.
+	// Dir is the member's data directory. Address is where clients reach the member, and PeerURL is the URL that it advertises to its
+	// peers.
 	Dir, Address, PeerURL string
 	// IP is what the host name in Address resolves to since the last start; nil if Address has no host name.
 	IP atomic.Pointer[string]
-	// Clients is the link of the member's clients.
+	// Clients is the simulated network link that carries all client connections to the member.
 	Clients *link.Link
 	// Misadvertises makes the member advertise a dead client URL after its next start.
 	Misadvertises atomic.Bool
@@ -78,7 +79,7 @@ func (m *Member) Init(env engine.Env, cluster, name string) {
 	m.Clients = link.ToClients(env.Board, cluster, name)
 }
 
-// Base returns the member without what its engine adds.
+// Base returns m itself. It gives access to the Member that a [Host] embeds.
 func (m *Member) Base() *Member { return m }
 
 func (m *Member) String() string { return m.Cluster + "/" + m.Name }
@@ -96,7 +97,7 @@ func (m *Member) HasAddress(address string) bool {
 // ID returns the member's id in its cluster.
 func (m *Member) ID() types.ID { return types.ID(m.id.Load()) }
 
-// Point returns the path of one of the member's fault points.
+// Point returns the full path of one of the member's failpoints.
 func (m *Member) Point(n point.Name) point.Path { return m.Env.Board.Path(m.Cluster, m.Name, n) }
 
 // setInitialID gives the member the id of a founding member, which etcd derives from the peer URL and the token of the cluster.

@@ -80,8 +80,8 @@ func (c *Cluster[M]) Wipe(ctx context.Context, name string) error {
 	})
 }
 
-// addToMemberList adds a member without data to the member list, and makes it ready to start. A former member still has its old ID at this
-// point.
+// addToMemberList adds a member without data to etcd's member list, and prepares it to start. If m is being added again after a wipe, it
+// still has its old ID when this function is called.
 func (c *Cluster[M]) addToMemberList(ctx context.Context, m M, learner bool) error {
 	members := c.membership()
 	members.Before, members.Learner = m.Base().id.Load(), learner

@@ -6,8 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/certs"
 )
 
-// TLSInfo is etcd's own description of how to serve clients with these certificates. It is empty if c is nil. Clients must present a
-// certificate, but its name does not identify a user.
+// TLSInfo returns etcd's TLS settings for serving clients with the certificates c, or the zero value if c is nil. Clients must present a
+// certificate, but its common name is not used as an etcd user.
 func TLSInfo(c *certs.Certificates) transport.TLSInfo {
 	if c == nil {
 		return transport.TLSInfo{}

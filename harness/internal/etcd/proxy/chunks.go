@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// restoreChunks gives the responses of the JSON API the HTTP chunks that etcd has sent. Some clients parse each chunk as one message, but
-// a reverse proxy makes a chunk of whatever one read returns.
+// restoreChunks makes the proxy split the responses of the JSON API into the same HTTP chunks as etcd does. Some clients parse each chunk
+// as one message, whereas a plain reverse proxy makes a chunk of whatever a single read returns.
 func restoreChunks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasPrefix(r.URL.Path, "/v3") {
@@ -18,7 +18,8 @@ func restoreChunks(next http.Handler) http.Handler {
 		messages := &messageWriter{ResponseWriter: w}
 		next.ServeHTTP(messages, r)
 
-		if len(messages.pending) > 0 { // only the messages of a stream end with a newline
+		// A unary response does not end with a newline, so it is still buffered.
+		if len(messages.pending) > 0 {
 			_, _ = w.Write(messages.pending)
 		}
 	})
@@ -49,8 +50,8 @@ func (w *messageWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// send makes the same calls as etcd's gateway. So after a message that exceeds the server's buffer of 2 kB, the newline is a chunk of its
-// own, as it is with etcd.
+// send writes one message with the same sequence of calls as etcd's gRPC gateway, so that the chunks are identical. For example, after a
+// message that exceeds the server's 2 kB buffer, the newline is a chunk of its own.
 func (w *messageWriter) send(message []byte) error {
 	if _, err := w.ResponseWriter.Write(message); err != nil {
 		return err

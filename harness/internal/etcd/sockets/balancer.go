@@ -13,12 +13,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/wire"
 )
 
-// BalancerFunc opens two addresses of a member for a manager's load balancer. Connections to traffic begin with a header of the PROXY
-// protocol, and are recorded as the manager's. Connections to checks pass the same links, and are not recorded.
+// BalancerFunc opens two addresses of a member for a manager's load balancer. Connections to the address traffic must begin with a PROXY
+// protocol header, and are recorded as the manager's. The address checks is for health checks, which suffer the same faults but are not
+// recorded.
 type BalancerFunc func(member string) (traffic, checks string, err error)
 
-// BalancerEndpoints is [ManagerEndpoints] for a manager behind a load balancer. The member list still leads to the members, as it does in
-// production. onBypass is called for each connection to such an address.
+// BalancerEndpoints is like [ManagerEndpoints], for a manager behind a load balancer. As in production, the URLs in etcd's member list
+// bypass the balancer. onBypass is called for each connection to one of those URLs.
 func BalancerEndpoints[M members.Host](c *members.Cluster[M], manager int, proxiesOf func(M) *Proxies, onBypass func()) BalancerFunc {
 	w := c.Wire(manager)
 	direct := wireEndpoints(c, w, proxiesOf, onBypass)
@@ -34,7 +35,7 @@ func BalancerEndpoints[M members.Host](c *members.Cluster[M], manager int, proxi
 	}
 }
 
-// balancerAddresses adds the addresses for a load balancer to a manager's proxy, unless it has them.
+// balancerAddresses returns the two addresses for the load balancer of w's manager, and opens them on first use.
 func (p *Proxies) balancerAddresses(w *wire.Wire) (traffic, checks string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -77,7 +78,8 @@ func (p *Proxies) connectUnrecorded(own *link.Link, d *managerProxy) (net.Conn, 
 	return own.Wrap(member)
 }
 
-// forwardedConn has the addresses of the connection that a load balancer has accepted. They lead to the process that made it.
+// forwardedConn is a connection from a load balancer that reports the addresses of the original client connection, so that the harness can
+// find the process that made it.
 type forwardedConn struct {
 	net.Conn
 	remote, local net.Addr

@@ -48,7 +48,8 @@ func wireEndpoints[M members.Host](
 			return "", err
 		}
 		address, err := proxiesOf(m).managerAddress(w, onConnect, func(advertised string) string {
-			// A client may follow the member list, so the list must point to its proxies. Dead URLs stay unchanged.
+			// A manager may switch to the endpoints in the member list, so the list must point to this manager's proxies. A URL that
+			// belongs to no member stays unchanged.
 			if own, err := endpoint(c.NameByAddress(strings.TrimPrefix(advertised, scheme))); err == nil {
 				return own
 			}
@@ -59,8 +60,8 @@ func wireEndpoints[M members.Host](
 	return endpoint
 }
 
-// managerAddress returns the address at which the member serves the manager of a wire. advertise returns what the manager is told in place
-// of a client URL in the member list.
+// managerAddress returns the address of the member's proxy for w's manager, and opens that proxy on first use. advertise maps each client
+// URL in the member list to the URL that this manager should see.
 func (p *Proxies) managerAddress(w *wire.Wire, onConnect func(), advertise func(url string) string) (address string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -70,7 +71,8 @@ func (p *Proxies) managerAddress(w *wire.Wire, onConnect func(), advertise func(
 	d := &managerProxy{}
 	d.server, err = proxy.New(proxy.Options{
 		Certificates: p.member.Env.Certificates, Dial: p.dial, Client: w.Interceptors(), RoundTrip: w.RoundTrip, Advertise: advertise,
-		Server: []grpc.ServerOption{grpc.MaxRecvMsgSize(math.MaxInt32)}, // the member refuses large requests, so the wire sees it
+		// Accept requests of any size, so that the member itself refuses a large one and the refusal is recorded.
+		Server: []grpc.ServerOption{grpc.MaxRecvMsgSize(math.MaxInt32)},
 	})
 	if err == nil {
 		d.Proxy, err = listen(AnyPort)
@@ -111,7 +113,7 @@ func (p *Proxies) dial(ctx context.Context, protocol string) (net.Conn, error) {
 	if err != nil || p.member.Env.Certificates == nil {
 		return conn, err
 	}
-	config := p.member.Env.Certificates.Client().Clone() // the current ones: they may have been replaced
+	config := p.member.Env.Certificates.Client().Clone() // fetched on each dial, because certificates can be rotated
 	config.ServerName, _, _ = net.SplitHostPort(to)
 	config.NextProtos = []string{protocol}
 	return tls.Client(conn, config), nil

@@ -16,7 +16,7 @@ import (
 const (
 	// AnyPort is the address of a free loopback port.
 	AnyPort = "127.0.0.1:0"
-	// DeadAddress is a dead address: no service uses the port.
+	// DeadAddress is an address on which nothing listens.
 	DeadAddress = "127.0.0.1:1"
 )
 
@@ -25,8 +25,8 @@ func Dial(ctx context.Context, address string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// connectFunc opens the connection to the member for a caller. It may read from the caller; in still yields everything that the caller
-// sends.
+// connectFunc opens the connection to the member for an accepted connection, caller. It may consume bytes from caller, so the data to
+// forward must be read from in.
 type connectFunc func(caller net.Conn) (member net.Conn, in io.Reader, err error)
 
 // Proxy forwards the connections to one of a member's advertised addresses, each over its link.
@@ -37,7 +37,7 @@ type Proxy struct {
 	running  sync.WaitGroup
 
 	mu       sync.Mutex
-	upstream string // the address on which the member listens, or its socket file; empty while it does not
+	upstream string // the member's real address or socket file; empty while it is not listening
 	callers  map[net.Conn]struct{}
 }
 
@@ -109,7 +109,7 @@ func (p *Proxy) relay(caller net.Conn) error {
 	return nil
 }
 
-// dialTimeout is how long a member may take to accept a connection. It is on this machine.
+// dialTimeout is how long a member may take to accept a connection. Members run on the same machine, so it is rarely reached.
 const dialTimeout = 10 * time.Second
 
 // dialOver opens a connection to an address of the member over a link.
@@ -128,7 +128,8 @@ func (p *Proxy) dialOver(l *link.Link, to func() string) (net.Conn, error) {
 	return l.Wrap(member)
 }
 
-// pump copies both ways until one ends, and then ends the other: by a reset if a link has cut the connection. in is what the caller sends.
+// pump copies data in both directions until one side ends, and then closes the other. If a fault has cut the link, the caller gets a TCP
+// reset. in yields the data that the caller sends.
 func pump(caller net.Conn, in io.Reader, member net.Conn) {
 	var back sync.WaitGroup
 	back.Go(func() {
@@ -157,7 +158,8 @@ func (p *Proxy) close() {
 	p.running.Wait()
 }
 
-// Forward opens a proxy on a free port that forwards connections to an address over a link, until stop. Answers wait while held is true.
+// Forward opens a proxy on a free port that forwards connections over the link l to the address to, until stop is called. Responses are
+// held back while held returns true.
 func Forward(l *link.Link, to string, held func() bool) (address string, stop func(), err error) {
 	p, err := listen(AnyPort)
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package sockets is shared by the engines whose members listen on real sockets.
+// Package sockets puts TCP proxies in front of the members, for the engines whose members listen on real sockets. Every connection passes
+// through a link, which is where network faults are injected. Begin with [Open].
 //
 //	client ──► Proxy ═ link ═► member ◄═ link ═ Proxy ◄── other members
 //	           advertised       listens on        advertised
@@ -22,14 +23,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/wire"
 )
 
-// Proxies are the two proxies in front of a member. They stay open while it is down.
+// Proxies are the two proxies in front of a member, one for clients and one for peers. They stay open while the member is down.
 type Proxies struct {
 	Clients, Peers *Proxy
 	member         *members.Member
 	// anonymous is the link for callers that are not known to be members.
 	anonymous *link.Link
 
-	mu       sync.Mutex            // guards what follows
+	mu       sync.Mutex            // guards the fields below
 	links    map[string]*peerLinks // by the name of the peer
 	managers map[*wire.Wire]*managerProxy
 }
@@ -37,7 +38,8 @@ type Proxies struct {
 // peerLinks are the links between two members: each opens connections to the other.
 type peerLinks struct{ from, to *link.Link }
 
-// IdentifyFunc says which member has made a connection; empty if that is not known. in yields all that the connection sends.
+// IdentifyFunc returns the name of the member that opened a peer connection, or "" if it is unknown. It may consume bytes from the
+// connection, so the data to forward must be read from in.
 type IdentifyFunc func(net.Conn) (name string, in io.Reader, err error)
 
 // Open opens the proxies of a member and gives it their addresses. client chooses the client address; if it is nil or returns "", a free
@@ -81,7 +83,8 @@ func InternalDialer[M members.Host](c *members.Cluster[M], proxiesOf func(M) *Pr
 // fromPeer connects a calling peer over that peer's link.
 func (p *Proxies) fromPeer(c net.Conn, identify IdentifyFunc) (net.Conn, io.Reader, error) {
 	if p.Peers.upstreamAddress() == "" {
-		return nil, nil, link.ErrRefused // identifying the caller takes time, and the peers of a dead member call constantly
+		// Refuse before calling identify, which is slow, because the peers of a dead member redial constantly.
+		return nil, nil, link.ErrRefused
 	}
 	name, in, err := identify(c)
 	if err != nil {

@@ -15,15 +15,17 @@ var snippets string
 
 // declaration is a function, a method, a type or a variable of package snippets.
 type declaration struct {
-	source   string // with its comment
+	source   string // the declaration's source text, including its doc comment
 	isMethod bool
-	// names are the identifiers that it uses alone, and selectors those that it uses after a dot.
+	// names are the unqualified identifiers that the declaration uses, and selectors are the identifiers that it uses after a dot.
 	names, selectors []string
 }
 
-// codeOf returns declarations of package snippets, followed by all that they use, and preceded by their imports.
+// codeOf returns the source of the named declarations in package snippets, followed by every declaration that they depend on. The imports
+// that they need come first.
 func codeOf(names []string) string {
-	file, _ := parser.ParseFile(token.NewFileSet(), "", snippets, parser.ParseComments) // it is compiled too
+	// Parsing cannot fail, because the embedded file is also compiled as a package.
+	file, _ := parser.ParseFile(token.NewFileSet(), "", snippets, parser.ParseComments)
 	all := declarationsOf(file)
 
 	var sources, used []string
@@ -41,7 +43,7 @@ func codeOf(names []string) string {
 	return importsOf(file, used) + "\n\n" + strings.Join(sources, "\n\n")
 }
 
-// helpers returns the names of the declarations that d uses. It tells methods apart by their names alone.
+// helpers returns the names of the declarations that d uses. Methods are matched by name only, without regard to their receiver type.
 func (d declaration) helpers(all map[string]declaration) (helpers []string) {
 	for _, name := range d.names {
 		if other, ok := all[name]; ok && !other.isMethod {
@@ -114,7 +116,8 @@ func packageName(spec *ast.ImportSpec) string {
 	return path.Base(strings.TrimSuffix(importPath, "/v2"))
 }
 
-// sourceOf returns the text of a node with its comment, which may be nil. The positions of a set's first file begin at 1.
+// sourceOf returns the source text of a node, including its doc comment if that is not nil. A token.Pos in the first file of a FileSet is
+// the byte offset plus 1.
 func sourceOf(comment *ast.CommentGroup, node ast.Node) string {
 	start := node.Pos()
 	if comment != nil {

@@ -1,4 +1,5 @@
-// Package promise describes the promises of package contract, for the command explain.
+// Package promise holds the texts that "stormwatch explain" prints for the promises of package contract, which are the properties that its
+// subtests check. Begin with [All].
 package promise
 
 import (
@@ -7,14 +8,14 @@ import (
 	"strings"
 )
 
-// Promise is a promise, by the name of its subtest.
+// Promise describes one property that package contract tests. Name is the name of its subtest.
 type Promise struct {
 	Name, Summary string
 	text          string
 }
 
-// pages has a heading "# NAME, NAME: SUMMARY" for each text. A line "Code: FUNCTION FUNCTION" stands for those functions of package
-// snippets, with all that they use.
+// pages holds the explanations of all promises. Each begins with a heading "# NAME, NAME: SUMMARY". A line "Code: FUNCTION FUNCTION" is
+// replaced by the source of those functions in package snippets, and of everything that they use.
 //
 //go:embed promises.md
 var pages string
