@@ -10,7 +10,8 @@ import (
 // Requests returns the interceptor of the managers' requests to a cluster.
 func Requests(c *Cluster) *intercept.Requests { return c.requests }
 
-// OnHeal registers f to be called by [Heal]. A fault that normally ends by itself uses it to stop waiting when the cluster is healed early.
+// OnHeal registers f to be called by [Heal]. A fault that normally ends by itself uses it to clean up, and to stop waiting for a request
+// that never came.
 func OnHeal(c *Cluster, f func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

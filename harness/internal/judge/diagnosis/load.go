@@ -82,7 +82,7 @@ func exceededBackoffOfEachWatch(f *failure) bool {
 	return usual > 0 && f.peakRate() >= busyLoopRate*usual
 }
 
-// hadErrors reports whether the client may have been getting errors in the second before an instant.
+// hadErrors reports whether the manager may have been getting errors in the second before the time at.
 func (f *failure) hadErrors(at time.Duration) bool {
 	recent := func(t time.Duration) bool { return at-time.Second <= t && t <= at }
 	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool { return fault.InForce(at) }) ||

@@ -47,7 +47,8 @@ func (f *failure) onset() (at time.Duration, exact bool) {
 	return at + f.Timing.Heartbeat, true
 }
 
-// lastReload returns the last reload before an instant, unless the client had been closed since.
+// lastReload returns the last reload of the manager's configuration before the time at. It returns false if there is none, or if the
+// manager was closed before the failure.
 func (f *failure) lastReload(at time.Duration) (reload.Event, bool) {
 	if 0 <= f.ManagerClose && f.ManagerClose < f.v.At {
 		return reload.Event{}, false

@@ -25,7 +25,7 @@ func wasStaleOrIncomplete(f *failure) bool {
 	return viewWasStale(f) || f.fromCheck(check.NothingLost)
 }
 
-// received reports whether the client got data between an instant and the failure.
+// received reports whether etcd delivered any data to the manager between the time since and the failure.
 func (f *failure) received(since time.Duration) bool {
 	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool { return between(u.At, since, f.v.At) })
 }
@@ -51,7 +51,7 @@ func (f *failure) lackedKeys() func(delivery.Range) bool {
 	return func(keys delivery.Range) bool { return !known || keys == delivery.Range{} || overlap(keys, w.Range) }
 }
 
-// readAgain reports whether the client read its keys between an instant and the end of the violation.
+// readAgain reports whether the manager read the keys that its view lacked, between the time since and the end of the violation.
 func (f *failure) readAgain(since time.Duration) bool {
 	isLacked := f.lackedKeys()
 	return slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
@@ -59,7 +59,7 @@ func (f *failure) readAgain(since time.Duration) bool {
 	})
 }
 
-// triedToRead reports whether a read of the client's keys failed or had to wait, between an instant and the failure.
+// triedToRead reports whether a read of the keys that the view lacked failed or was slow, between the time since and the failure.
 func (f *failure) triedToRead(since time.Duration) bool {
 	isLacked := f.lackedKeys()
 	return slices.ContainsFunc(f.waits(since, "range"), func(w delivery.Wait) bool {

@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// External is the engine name for a run that monitors an external cluster. The run's scenario name says when it began.
+// External is the engine name of a run that monitors an external cluster. Such a run uses its start time as its scenario name.
 const External = "external"
 
 // advice suggests what to do after a run that may not have affected the programs.
