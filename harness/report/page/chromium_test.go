@@ -81,7 +81,7 @@ func TestReportPageInBrowser(t *testing.T) {
 	t.Run("shows what trials have covered", func(t *testing.T) {
 		r := sample.HungLeader()
 		r.Verdicts = append(r.Verdicts,
-			record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Trials, Evidence: "9 trials passed"})
+			record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Note, Evidence: "9 trials passed"})
 		p := open(t, b, []report.Run{r}, page.Options{})
 		require.Equal(t, "9 trials passed", text(p, `[data-is="verdicts"] > li:last-child`))
 		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))

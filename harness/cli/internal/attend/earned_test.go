@@ -51,7 +51,7 @@ func TestInputMustLastAsLongAsTimedSession(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for timed, want := range map[bool]record.Outcome{false: record.Passed, true: record.NotJudged} {
 		endsEarly := func(o *attend.Options) {
-			o.Timed = timed
+			o.HasDuration = timed
 			input := o.In.(io.Closer)
 			time.AfterFunc(20*time.Second, func() { _ = input.Close() })
 		}

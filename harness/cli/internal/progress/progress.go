@@ -206,7 +206,7 @@ func (p *Display) Write(lines []byte) (int, error) {
 // Notify prints a message about the named run. Every run of a program gives the same warnings, so only the first warning of each kind is
 // printed.
 func (p *Display) Notify(name, what string) {
-	warning, isWarning := strings.CutPrefix(what, runner.Warns)
+	warning, isWarning := strings.CutPrefix(what, runner.WarningPrefix)
 	if !isWarning {
 		p.Report(name + " " + what)
 		return

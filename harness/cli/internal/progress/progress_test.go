@@ -15,7 +15,7 @@ func TestEachKindOfWarningIsPrintedOnce(t *testing.T) {
 	var out strings.Builder
 	p := New(&out, 2)
 	for _, warning := range []string{"long lease: /a", "long lease: /b", "untested lease: /c"} {
-		p.Notify("a run", runner.Warns+warning)
+		p.Notify("a run", runner.WarningPrefix+warning)
 	}
 	require.Equal(t, "warning: long lease: /a\nwarning: untested lease: /c\n", out.String())
 }

@@ -320,7 +320,7 @@ func (t *tally) passNotes() (notes []string) {
 	passes := t.passes()
 	for _, r := range passes {
 		for _, v := range r.Verdicts {
-			if v.Rule == rule.Trials {
+			if v.Rule == rule.Note {
 				notes = append(notes, v.Evidence)
 			}
 		}
