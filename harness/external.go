@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// failpointWord describes a member whose fault point has terms that the user wrote.
+// failpointWord describes, in messages, a member with a failpoint whose terms the user wrote.
 const failpointWord = "under a failpoint"
 
 // memberNames returns the names of the members by cluster.
@@ -24,15 +24,16 @@ func (w *World) memberNames() map[string][]string {
 	return names
 }
 
-// CheckSwitch returns an error if a fault point that is about to be switched on from outside does not exist in this world, or does not
-// support the terms. It may be called from any goroutine.
+// CheckSwitch returns an error if the failpoint p does not exist in this run, or does not support the terms. It is meant for failpoints
+// that are about to be enabled from outside the scenario. It may be called from any goroutine.
 func (w *World) CheckSwitch(p point.Path, terms string) error {
 	return w.run.Board.CheckSwitch(p, terms, w.memberNames())
 }
 
-// FollowOutside records, as faults, the fault points that were switched on or off externally since the last call. The world calls it at
-// startup. A scenario that allows external switching, for example through failpoint's HTTP handler, must call it repeatedly. The error
-// lists the switches that have no effect in this world, such as a misspelt point. They are not recorded.
+// FollowOutside records as faults the failpoints that were enabled or disabled from outside the scenario since the last call, for example
+// through GO_FAILPOINTS. The harness calls it at startup. A scenario that allows later changes, for example through failpoint's HTTP
+// handler, must call it repeatedly. The error lists the enabled failpoints that have no effect in this run, such as a misspelt one. Those
+// are not recorded.
 func (w *World) FollowOutside() error {
 	invalid := w.run.Board.CheckOutside(w.knownMemberNames())
 
@@ -43,7 +44,8 @@ func (w *World) FollowOutside() error {
 			continue
 		}
 		if err := w.CheckSwitch(s.Path, s.Terms); err != nil {
-			invalid = cmp.Or(invalid, err) // only a switch for a removed member is not listed yet
+			// CheckOutside has already listed the invalid failpoints, except for those of a member that has been removed.
+			invalid = cmp.Or(invalid, err)
 			continue
 		}
 		member := w.Cluster(s.Cluster).Member(s.Member)
@@ -62,7 +64,8 @@ func (w *World) FollowOutside() error {
 	return nil
 }
 
-// knownMemberNames returns memberNames, plus the members in recorded switches. Those were valid, but may have been removed since.
+// knownMemberNames returns the current members by cluster, plus the members that recorded external failpoints refer to. Such a failpoint
+// stays valid even if its member has been removed since.
 func (w *World) knownMemberNames() map[string][]string {
 	names := w.memberNames()
 	for s := range w.externalFaults {
@@ -76,8 +79,8 @@ func (w *World) knownMemberNames() map[string][]string {
 	return names
 }
 
-// externalFaultsSuffix names the fault points that were switched on from outside, for the error of a cluster that did not start, since they
-// may be the cause. It is empty if there are none.
+// externalFaultsSuffix returns a phrase that names the externally enabled failpoints, or "" if there are none. It is added to the error of
+// a cluster that did not start, because those failpoints may be the cause.
 func (w *World) externalFaultsSuffix() string {
 	if on := w.run.Board.Outside(); len(on) > 0 {
 		return fmt.Sprintf(" with %v enabled externally", on)
@@ -85,7 +88,7 @@ func (w *World) externalFaultsSuffix() string {
 	return ""
 }
 
-// externalFault returns the fault for an externally enabled fault point. Its scope covers every decision that the terms can produce.
+// externalFault returns the fault to record for an externally enabled failpoint. Its scope covers every action that the terms can produce.
 func (w *World) externalFault(m *Member, s point.Switch) record.Fault {
 	var switches []Switch
 	for _, d := range s.Decisions() {

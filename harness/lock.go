@@ -8,9 +8,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// RequireOwner blocks until every lock in the cluster is claimed by some manager. If that takes longer than [bound.Bounds.Takeover] and
-// nothing was ever claimed there, the run fails and the scenario ends. Otherwise the "one owner" check decides whether a manager still
-// wanted the lock, and verifies that it has only one owner.
+// RequireOwner blocks until every lock in the cluster is claimed by some manager. If that takes longer than [bound.Bounds.Takeover], and no
+// vacant lock was ever claimed, the run fails and the scenario ends. If a lock was claimed and then abandoned, the "one owner" check
+// decides whether that is a failure. That check also verifies that no lock has two owners.
 func (w *World) RequireOwner(c *Cluster) {
 	since := w.Elapsed()
 	var without []string
@@ -27,23 +27,26 @@ func (w *World) RequireOwner(c *Cluster) {
 		for _, m := range w.managers.Running() {
 			w.must(m.LearnTTL())
 		}
-		if w.managers.LongLeaseReason != "" && w.Timing().LeaseTTL == 0 { // no takeover could be waited for
+		// If the only lease is too long to wait for, the run cannot test a takeover.
+		if w.managers.LongLeaseReason != "" && w.Timing().LeaseTTL == 0 {
 			w.Skip(longLeaseSkip)
 		}
 		w.expect(run.Expectation(run.Owner, c.Name(), record.Passed, "%s has an owner for everything after %s", c, took))
 		return
 	}
 	outcome := record.Failed
-	if w.managers.HasAbandonedLock(c) || w.judgesWork() { // such a program has led before it was ready
+	// A missing owner fails the run here only if the lock was never held. A program with Leads or Works held its lock before it was ready.
+	if w.managers.HasAbandonedLock(c) || w.judgesWork() {
 		outcome = record.NotAsked
 	}
 	w.expect(run.Expectation(run.Owner, c.Name(), outcome, "%s: no client claims %s after %s: %s",
 		c, strings.Join(without, ", "), took, describeCluster(w.run.Recorder, c, w.Elapsed())))
 }
 
-// RequireTakeover is [World.RequireOwner] for a scenario that has cut off, suspended or closed the manager with the number from. It also
+// RequireTakeover is [World.RequireOwner] for a scenario that has cut off, suspended or closed the manager whose number is from. It also
 // blocks until another manager owns one of that manager's locks, for at most [bound.Bounds.Takeover]. Call it before the fault is healed,
-// or the old owner may get its lock back first. Without a takeover the run has tested nothing, and says so; see [Scenario.SkipUntested].
+// or the old owner may get its lock back first. If no takeover happens, the run is reported as having tested nothing; see
+// [Scenario.SkipUntested].
 func (w *World) RequireTakeover(c *Cluster, from int) {
 	wait := w.newWait(evidence.Takeover, c)
 	wait.Manager = from

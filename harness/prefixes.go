@@ -11,14 +11,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// executeWithCopies makes both runs of a scenario with [Scenario.KeysPerPrefix]. A client may read a prefix only as it starts, so the
-// copies have to be there before that.
+// executeWithCopies makes both runs of a scenario with [Scenario.KeysPerPrefix]. One run is not enough, because a client may read a prefix
+// only at startup, so the copied keys must exist before the harness could learn the prefix.
 func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o Options) *Result {
 	size := s.KeysPerPrefix
 
 	var prefixes []string
 	learning := s
-	learning.Name += "-given" // for its logs
+	learning.Name += "-given" // keeps the logs of the two runs apart
 	learning.Body = func(w *World) {
 		if len(w.managers.Workload.Keys) == 0 {
 			advice := run.AdviceIf(c.kind().Separate, ": add --keys")
@@ -35,7 +35,7 @@ func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o
 		return first
 	}
 
-	given, _ := c.workload(o.Workload) // the first run has checked it
+	given, _ := c.workload(o.Workload) // the first run has validated the name
 	large, copies := cluster.WithCopies(given, prefixes, size)
 	if len(copies) == 0 {
 		why := fmt.Sprintf("the client reads no prefix that has some of the given keys, and fewer than %d", size)
@@ -49,7 +49,8 @@ func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o
 
 	added := fmt.Sprintf("%s of the given keys, such as %s", format.Plural(len(copies), "copy", "copies"), format.Value(slices.Min(copies)))
 	if r.Outcome == record.NotJudged {
-		r.Usage = false // the same command line has just worked
+		// The first run has passed with the same arguments, so the user has made no mistake.
+		r.Usage = false
 		r.Cause = fmt.Sprintf("with %s: %s", added, r.Cause)
 	} else {
 		r.addNote("it ran with " + added)

@@ -8,10 +8,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// judgesWork reports whether the program is judged by what it does with its lock: see [Exec.Leads] and [Exec.Works].
+// judgesWork reports whether the harness learns when the program acts as the lock holder from [Exec.Leads] or [Exec.Works].
 func (w *World) judgesWork() bool { return w.managers.Sources().Claims == managers.Work }
 
-// startStandby starts the rival of a program that is judged by its work, and finds the lock that both contend for.
+// startStandby starts the second instance of a program with [Exec.Leads] or [Exec.Works], and finds the lock that both instances compete
+// for.
 func (w *World) startStandby(first *managers.Manager) {
 	w.must(programs.ObserveLock(w.managers, first))
 	rival := w.start()
@@ -23,6 +24,7 @@ func (w *World) startStandby(first *managers.Manager) {
 	found := run.Expectation(run.Owner, lock.Cluster, record.Passed, "the lock is %s in %s", lock, lock.Cluster)
 	found.Rule = rule.LockFound
 	w.expect(found)
-	w.await(w.Bounds().Calm(), func() bool { return len(w.managers.VacantLocks(w.Cluster(lock.Cluster))) == 0 }) // it is observed by then
+	// Wait until the record shows who holds the lock that was just found.
+	w.await(w.Bounds().Calm(), func() bool { return len(w.managers.VacantLocks(w.Cluster(lock.Cluster))) == 0 })
 	w.must(first.LearnTTL())
 }

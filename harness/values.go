@@ -11,9 +11,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// HoldValues pauses a cluster's load, so that no later write repairs an update that the manager loses in the next fault. release blocks
-// until the views show every update, and then lets the load continue. If a check fails first, the scenario ends. Both do nothing for a
-// manager that shows no values.
+// HoldValues pauses a cluster's workload, so that no later write can hide an update that the manager loses in the next fault. release
+// blocks until the views contain every update, and then resumes the workload. If a check fails first, the scenario ends. Neither function
+// does anything for a manager whose view has no values, such as one that is judged by its traffic.
 func (w *World) HoldValues(c *Cluster) (release func()) {
 	if !w.showsValues() {
 		return func() {}
@@ -35,8 +35,9 @@ func (w *World) HoldValues(c *Cluster) (release func()) {
 	}
 }
 
-// holdMissedUpdate pauses the load while a view that shows no updates differs from the cluster. If values repeat, later updates would
-// make a frozen view right again before it is too stale.
+// holdMissedUpdate is for a view that has stopped receiving updates, but does not look too stale. If the workload repeats its values, such
+// a frozen view keeps matching the cluster by accident. holdMissedUpdate pauses the workload while the two differ, so that the staleness
+// can grow beyond its limit.
 func (w *World) holdMissedUpdate(m *managers.Manager, c *Cluster) {
 	allowed := allowedStaleness(m.Recorder, c)
 	isStale := func() bool { return m.Recorder.Age(c.Name()) > allowed }
@@ -45,18 +46,19 @@ func (w *World) holdMissedUpdate(m *managers.Manager, c *Cluster) {
 		return
 	}
 
-	// Right after the update that makes the view wrong, none is under way that makes it right.
+	// Pause right after the view has gone from matching to differing. At that moment, no write is in flight that could make it match again.
 	isComplete := func() bool { return m.Recorder.Complete(c.Name()) }
 	w.await(allowed, isComplete)
 	w.await(allowed, func() bool { return !isComplete() })
 	resume, err := c.BringToRest()
 	if err != nil {
-		return // the load goes on, and the requirement stays undecided
+		return // the workload continues, and the requirement stays undecided
 	}
 
 	w.await(allowed+w.Bounds().Usual(), isComplete)
 	if isStale() && w.hasFailedCheck() {
-		return // another update would look like a recovery
+		// Leave the workload paused, because another update could look like a recovery.
+		return
 	}
 	resume()
 }
