@@ -8,7 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// A scenario begins faults for this long. Each kill takes a lease duration. Other faults wait for the workload to create the next parent.
+// These periods limit how long a controller scenario keeps injecting new faults. Each fault takes a while: after a kill the lease has to
+// expire, and the other faults wait until the workload creates another object for the controller to reconcile.
 const (
 	killPeriod    = 70 * time.Second
 	failingPeriod = 60 * time.Second
@@ -19,8 +20,8 @@ const (
 // cacheLag is long enough for any reconcile to finish on the old data.
 const cacheLag = 3 * time.Second
 
-// begin injects a fault. It returns an error if no untried request is left, and a nil injection if no request matched. The run's result
-// reports such a miss.
+// begin parses and injects a fault whose target may be "untried", which means a kind of request that the fault has not hit yet. It returns
+// an error if no such kind is left. It returns a nil injection if no matching request came, which the run's result reports.
 func begin(w *harness.World, format string, args ...any) (*harness.Injection, error) {
 	f, err := fault.Parse(fmt.Sprintf(format, args...))
 	if err != nil {
@@ -30,11 +31,13 @@ func begin(w *harness.World, format string, args ...any) (*harness.Injection, er
 		return nil, err
 	}
 	injection, _ := w.Begin(f)
-	w.Sleep(0) // ends a run that was interrupted meanwhile
+	// Sleep ends the scenario if the run was interrupted during Begin, whose error is ignored.
+	w.Sleep(0)
 	return injection, nil
 }
 
-// repeat calls try until it has nothing more to try, or a period is over. It returns the error of the first call.
+// repeat calls try until it returns an error, which means that nothing is left to try, or until the period is over. It returns the result
+// of the first call.
 func repeat(w *harness.World, period time.Duration, try func() error) error {
 	end := w.Elapsed() + period
 	first := try()
@@ -44,7 +47,8 @@ func repeat(w *harness.World, period time.Duration, try func() error) error {
 	return first
 }
 
-// failedWrites has one replica and never restarts it, since a new leader would repair what the old one has given up on.
+// failedWrites refuses a controller's writes, or loses their responses, one kind of write at a time. It runs a single replica and never
+// restarts it, because a new leader would redo the work that the old one dropped, and so hide the bug.
 func failedWrites(w *harness.World) {
 	w.StartManager()
 	if err := repeat(w, failingPeriod, func() error {
@@ -72,7 +76,8 @@ func cacheLags(w *harness.World) {
 	}
 }
 
-// parentDeleted kills first, since a restart would repair the harm of the other deletions.
+// parentDeleted deletes objects that a controller reconciles: one while the controller is down, and then others right after it has made a
+// write for them. The kill comes first, because a later restart would clean up after the other deletions, and so hide the bug.
 func parentDeleted(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
@@ -82,7 +87,7 @@ func parentDeleted(w *harness.World) {
 	}
 
 	kill := w.Inject(fault.KillManager(firstManager))
-	_, _ = begin(w, "DeleteParent(alpha)") // the result says so if there is none
+	_, _ = begin(w, "DeleteParent(alpha)") // if there is no such object, the run's result reports that
 	kill.Heal()
 	w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh)
 	w.RequireOwner(alpha)

@@ -28,7 +28,8 @@ func protected() harness.Candidate {
 	return c
 }
 
-// probeInterval returns the argument for Protect. Real time has shorter limits, which three probes at the default interval would use up.
+// probeInterval returns the probe interval for [failover.Protect]. Staleness limits are shorter in real time, and three probes at the
+// default interval would use them up.
 func probeInterval(t bound.Timing) time.Duration {
 	if t.Virtual() {
 		return 0 // the default
@@ -36,20 +37,21 @@ func probeInterval(t bound.Timing) time.Duration {
 	return 500 * time.Millisecond
 }
 
-// naiveManager has the optional methods of the naive manager too, which a wrapper would otherwise hide from the harness.
+// naiveManager is [harness.Manager] plus the optional interfaces that the naive manager implements. A wrapper that embedded only Manager
+// would hide those from the harness.
 type naiveManager interface {
 	harness.Manager
 	harness.Pusher
 	harness.KeyOwner
 }
 
-// protectedManager protects the clients of the manager that it wraps.
+// protectedManager wraps a manager, and applies [failover.Protect] to the configuration of its clients.
 type protectedManager struct {
 	naiveManager
 	interval time.Duration
 }
 
-// Apply passes on the dial options of a protected config. Protect changes no other field.
+// Apply replaces each target's dial options with those from [failover.Protect], which changes no other field of a configuration.
 func (m protectedManager) Apply(ctx context.Context, targets []harness.Target) error {
 	targets = slices.Clone(targets)
 	for i, t := range targets {

@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/reload"
 )
 
-// reloads returns the scenarios that go through the kinds of reload.
+// reloads returns the scenarios that combine the kinds of reload: adding or removing a cluster, and changing its endpoints or its login.
 func reloads() []harness.Scenario {
 	clusters := []harness.Spec{
 		{Name: "alpha", Members: 1},
@@ -46,12 +46,14 @@ func reloads() []harness.Scenario {
 }
 
 func reloadPairs(w *harness.World) {
-	// A client may be unable to revoke a lease with outdated settings, so the removal of a changed cluster is only judged at the end.
-	// Therefore each side of a pair has one cluster that comes and goes, and one that changes. The other of the two is kept.
+	// A client may be unable to revoke a lease with outdated settings, so the removal of a cluster whose settings have changed could only
+	// be judged at the end of the run. To avoid that, each half of a pair of changes has two clusters: a transient one that is added and
+	// removed, and a permanent one whose settings change. A reload touches one of the two, and keeps the other.
 	transient := []*harness.Cluster{w.Cluster("alpha"), w.Cluster("delta")}
 	permanent := []*harness.Cluster{w.Cluster("beta"), w.Cluster("gamma")}
 	w.StartManager()
-	w.Sleep(w.Bounds().Election()) // a removal is not checked right after an election
+	// Wait until the first election is long past, because the leak check for a removed cluster is postponed right after an election.
+	w.Sleep(w.Bounds().Election())
 
 	for _, pair := range reload.Pairs() {
 		plan := reloadPlan{}
@@ -72,7 +74,8 @@ func progressDroppedAfterReload(w *harness.World) {
 	skipWithoutIdleTimeout(w)
 
 	reloadPlan{delta: reload.Add}.apply(w)
-	reloadPlan{delta: reload.Remove}.apply(w) // this must not stop a timer that the clusters share
+	// If the clusters share an idle timer, removing one of them must not stop it.
+	reloadPlan{delta: reload.Remove}.apply(w)
 	reloadPlan{beta: reload.ChangeEndpoints, gamma: reload.ChangeLogin, delta: reload.Add}.apply(w)
 	requireIdleTimeouts(w)
 }
@@ -86,16 +89,18 @@ func ownerReloaded(w *harness.World) {
 
 	reloadWith := func(clusters ...*harness.Cluster) {
 		w.Manage(clusters...)
-		w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh) // a lease that is no longer renewed expires
+		w.Sleep(w.Timing().LeaseTTL + w.Timing().Refresh) // long enough for a lease that is not renewed to expire
 		w.RequireOwner(alpha)
 		w.RequireOwner(beta)
 	}
 	reloadWith(alpha)
 	reloadWith(beta, alpha)
-	w.Inject(fault.AddMember(alpha)) // unlike a new password, this leaves the standby's settings valid
+	// Change the endpoints rather than the password. The standby is not reloaded, and its old settings must keep working.
+	w.Inject(fault.AddMember(alpha))
 	reloadWith(alpha, beta)
 
-	w.CloseRival() // if it has taken over, the first manager must still be competing
+	// If the rival has taken over, the first manager must still be competing for the locks, and get them back now.
+	w.CloseRival()
 	w.RequireOwner(alpha)
 	w.RequireOwner(beta)
 }
@@ -103,17 +108,20 @@ func ownerReloaded(w *harness.World) {
 // reloadPlan is what one reload does to each cluster. Clusters without an entry are kept.
 type reloadPlan map[*harness.Cluster]reload.Kind
 
-// apply makes the old settings of the changed clusters useless, reloads the manager, and requires a fresh view of each cluster that it has.
+// apply changes the endpoints or passwords of the clusters in the plan, so that their old settings stop working. Then it reloads the
+// manager, and requires a fresh view of each managed cluster.
 func (p reloadPlan) apply(w *harness.World) {
 	for _, c := range p.clusters(w, reload.ChangeEndpoints) {
-		cut := w.Inject(fault.BlackholeManager(c, firstManager)) // or it could find the new endpoints in the member list
+		// Cut the manager off, or it could find the new endpoints in the member list without the reload.
+		cut := w.Inject(fault.BlackholeManager(c, firstManager))
 		replaceMembers(w, c)
-		w.Sleep(w.Bounds().Election()) // the old leader is gone, and the reload should meet a healthy cluster
+		w.Sleep(w.Bounds().Election()) // lets the new members elect a leader before the reload
 		cut.Heal()
 	}
 	for _, c := range p.clusters(w, reload.ChangeLogin) {
 		w.Inject(fault.ChangePassword(c))
-		_, heal := onAll(w, c, fault.Reset) // an open watch would keep working
+		// Reset the connections, because an open watch would keep working with the old password.
+		_, heal := onAll(w, c, fault.Reset)
 		heal()
 	}
 
@@ -126,7 +134,7 @@ func (p reloadPlan) apply(w *harness.World) {
 	}
 }
 
-// clusters returns the clusters of one kind, in the world's order.
+// clusters returns the clusters that get the given kind of change, in the scenario's order.
 func (p reloadPlan) clusters(w *harness.World, kind reload.Kind) []*harness.Cluster {
 	return slices.DeleteFunc(w.Clusters(), func(c *harness.Cluster) bool { return p[c] != kind })
 }

@@ -28,7 +28,8 @@ func repetition() []harness.Scenario {
 			Name:     "long-outages",
 			Summary:  "A cluster is unreachable three times, for up to several minutes. The client must return within its bound.",
 			Incident: "TiDB #69047: gRPC's pause between two dials grows to two minutes, unless the client limits it",
-			Clusters: clustersOf(1, "alpha", "beta"), // with more members, one lucky dial would hide the long pauses
+			// Each cluster has one member. With more, one lucky dial would hide gRPC's long pauses between dials.
+			Clusters: clustersOf(1, "alpha", "beta"),
 			GoCode:   true,
 			Backoff:  true,
 			Body:     longOutages,
@@ -65,7 +66,7 @@ func repeatedFailovers(w *harness.World) {
 		lost.RequireCalm("beta")
 
 		lost.Heal()
-		w.Sleep(w.Bounds().Attach()) // the client reconnects to the member
+		w.Sleep(w.Bounds().Attach()) // gives the client time to reconnect to the healed member
 	}
 	w.CheckGrowth(func() {
 		failOver(fault.Reset)
@@ -77,7 +78,8 @@ func longOutages(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
 
-	// By default, gRPC dials about 43, 70, 113, 181 and 291 s into an outage. Each of these ends early in one of its pauses.
+	// With its default backoff, gRPC dials about 43, 70, 113, 181 and 291 s into an outage. Each outage below ends early in one of those
+	// pauses, so a client without a backoff cap reconnects late.
 	outages := []time.Duration{45 * time.Second, 130 * time.Second, 210 * time.Second}
 	if !w.Timing().Virtual() {
 		outages = outages[:1]

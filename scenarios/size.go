@@ -2,7 +2,8 @@ package scenarios
 
 import "github.com/stormwatch/stormwatch/harness"
 
-// size returns the scenario about the amount of data. It is no default, since a program may rightly reject a copy of a key.
+// size returns the scenario with many keys under each prefix. It is not among the defaults for programs, because a correct program may
+// reject the copied keys.
 func size() []harness.Scenario {
 	return []harness.Scenario{{
 		Name:          "large-prefixes",
@@ -17,5 +18,6 @@ func size() []harness.Scenario {
 
 func largePrefixes(w *harness.World) {
 	w.StartManager()
-	w.Sleep(waitBounds(w).Regain(1)) // a refused request has to repeat
+	// Wait long enough for a request that etcd refuses as too large to be retried, and refused again.
+	w.Sleep(waitBounds(w).Regain(1))
 }

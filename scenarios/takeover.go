@@ -8,7 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// currentOwner returns the number of the current owner. In real time, the first manager may have lost ownership while the rival started.
+// currentOwner returns the number of the manager that holds the lock. That is normally the first manager, but in real time it may have lost
+// the lock while the rival started.
 func currentOwner(w *harness.World) int {
 	if snapshot := w.Snapshot(); len(currentClaims(snapshot, firstManager)) == 0 && len(currentClaims(snapshot, rival)) > 0 {
 		return rival
@@ -16,7 +17,7 @@ func currentOwner(w *harness.World) int {
 	return firstManager
 }
 
-// leaseLeft returns the time until the first of a manager's Lease objects expires; false if it holds none.
+// leaseLeft returns the time until the first of a manager's Kubernetes Lease objects expires. held is false if the manager holds none.
 func leaseLeft(w *harness.World, manager int) (left time.Duration, held bool) {
 	snapshot := w.Snapshot()
 	for _, o := range currentClaims(snapshot, manager) {
@@ -27,7 +28,8 @@ func leaseLeft(w *harness.World, manager int) (left time.Duration, held bool) {
 	return left, held
 }
 
-// currentClaims returns what a manager owns in alpha. If replicas contend for some Lease objects, the others are heartbeats, and left out.
+// currentClaims returns the locks that a manager holds in alpha now. If several replicas compete for some Kubernetes Lease objects, only
+// those count as locks. Any other Lease object is taken to be a heartbeat, and is left out.
 func currentClaims(snapshot *record.Record, manager int) (claims []record.Ownership) {
 	var contended []string
 	for _, other := range snapshot.Others {
