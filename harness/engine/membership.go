@@ -30,10 +30,10 @@ type Membership struct {
 // Joined is what a new member must know before it starts: its own id and the cluster's.
 type Joined struct{ ID, ClusterID uint64 }
 
-// Announce adds a new member with this peer URL, which no other member may have, to the member list. The new member asks one of the others
-// for that list when it starts. So Announce blocks until every running member lists it, but waits at most two election timeouts for that.
-// etcd refuses a new member until all members have been connected for five seconds; Announce tries again until etcd accepts it, or ctx
-// ends.
+// Announce adds a new member with this peer URL, which no other member may have, to the member list. etcd refuses a new member until all
+// members have been connected for five seconds, so Announce retries until etcd accepts it or ctx ends. The new member will fetch the list
+// from any of the others when it starts. Announce therefore also waits, for at most two election timeouts, until every running member lists
+// it.
 func (m Membership) Announce(ctx context.Context, peerURL string) (Joined, error) {
 	var joined Joined
 	err := m.change(ctx, "", func(ctx context.Context, d Direct) error {
@@ -46,8 +46,8 @@ func (m Membership) Announce(ctx context.Context, peerURL string) (Joined, error
 			joined = Joined{ID: resp.Member.GetID(), ClusterID: resp.Header.GetClusterId()}
 			return nil
 		}
-		// An attempt that timed out may have been carried out. Then the cluster may have no quorum until the new member runs, so this read
-		// must not need one.
+		// An earlier attempt that timed out may still have added the member, so look for it in the list. In that case the cluster may have
+		// no quorum until the new member runs, so the lookup is a serializable read.
 		if found, findErr := m.find(ctx, d, peerURL); findErr == nil {
 			joined = found
 			return nil
@@ -61,20 +61,20 @@ func (m Membership) Announce(ctx context.Context, peerURL string) (Joined, error
 	return joined, nil
 }
 
-// Expel removes the member of this name and id from the member list. It asks the other members, and blocks until one has done it or ctx
-// ends.
+// Expel removes the member with this name and id from the member list. It sends the request to the other members, and blocks until one of
+// them has carried it out, or ctx ends.
 func (m Membership) Expel(ctx context.Context, name string, id uint64) error {
 	return m.change(ctx, name, func(ctx context.Context, d Direct) error {
 		_, err := d.MemberRemove(ctx, id)
 		if errors.Is(err, rpctypes.ErrMemberNotFound) {
-			return nil // an attempt that timed out was carried out
+			return nil // an earlier attempt that timed out has removed the member
 		}
 		return err
 	})
 }
 
-// change asks the running members, except one that is leaving, until one has carried out the change or ctx ends. It asks members that
-// believe that they lead first. Each attempt has a timeout of two election timeouts, since a member may be hung.
+// change sends a request to each running member in turn, except for the one that is leaving, until it succeeds or ctx ends. Members that
+// believe that they lead come first. Each attempt is limited to two election timeouts, because a member may be hung.
 func (m Membership) change(ctx context.Context, leaving string, request func(context.Context, Direct) error) error {
 	err := errors.New("no other member is running")
 	waitErr := run.PollUntil(ctx, m.Timing.Heartbeat, func() bool {
@@ -100,8 +100,8 @@ func (m Membership) change(ctx context.Context, leaving string, request func(con
 	return nil
 }
 
-// awaitListed waits until every member lists the new one. A member that cannot apply anything would delay it forever, so it waits for two
-// election timeouts at most.
+// awaitListed waits until every running member lists the member with this id. A member that has stopped applying entries never will, so the
+// wait is limited to two election timeouts.
 func (m Membership) awaitListed(ctx context.Context, id uint64) {
 	ctx, cancel := context.WithTimeout(ctx, 2*m.Timing.Election)
 	defer cancel()

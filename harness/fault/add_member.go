@@ -50,14 +50,14 @@ var addLearner = define("AddLearner",
 // with the error "rpc not supported for learner". So a client that takes all endpoints from the member list fails now and then.
 func AddLearner(c *harness.Cluster) Fault { return addLearner.onCluster(c) }
 
-// membershipTimeout returns how long a membership change is retried. etcd refuses it until all members have been connected for five
-// seconds. Then the change is committed, which may take an election, and the new member serves, which may take another one.
+// membershipTimeout returns how long a membership change is retried. etcd refuses a change until all members have been connected for five
+// seconds. Committing the change may then take one election, and starting the new member may take another.
 func membershipTimeout(w *harness.World) time.Duration {
 	return 5*time.Second + 2*w.Bounds().Election()
 }
 
-// checkMembershipChange returns an error if the cluster has lost its quorum, or would lose it through a membership change. The outcome of
-// the change would be unknown.
+// checkMembershipChange returns an error if the cluster has lost its quorum, or would lose it when the given members join and leave.
+// Without a quorum, the harness could not find out whether the change was committed.
 func checkMembershipChange(w *harness.World, c *harness.Cluster, joined, left []string) error {
 	switch {
 	case w.Lost(c, record.LostQuorum):

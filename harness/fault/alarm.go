@@ -45,7 +45,7 @@ type noSpaceAlarm struct {
 	id uint64
 }
 
-// set retries until the cluster has set the alarm, and returns the number of attempts.
+// set raises or disarms the alarm. It retries until the cluster has done so or a timeout expires, and returns the number of attempts.
 func (a noSpaceAlarm) set(ctx context.Context, action pb.AlarmRequest_AlarmAction) (tries int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.world.Bounds().LostLeader())
 	defer cancel()
@@ -72,8 +72,8 @@ func disarmAll(ctx context.Context, w *harness.World, c *harness.Cluster) error 
 	})
 }
 
-// keepDisarmed keeps disarming the alarm until ctx ends. If raising it took several requests, one of them may be applied late: a frozen
-// member forwards it when it resumes.
+// keepDisarmed keeps disarming the alarm until ctx ends. If raising the alarm took several requests, one of them may still be applied after
+// the heal, for example when a frozen member resumes and forwards it.
 func (a noSpaceAlarm) keepDisarmed(ctx context.Context) {
 	ticker := time.NewTicker(a.world.Timing().Load)
 	defer ticker.Stop()

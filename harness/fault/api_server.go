@@ -34,7 +34,7 @@ var halfOpenAPIServer = define("HalfOpenAPIServer",
 		link, err := controller.APILink(process)
 		return harness.Plan{
 			Scope: record.Scope{Manager: on.manager, Strands: true},
-			// client-go needs 45 s: it pings after 30 s of silence, and waits 15 s for the answer.
+			// The bound is a minute because client-go needs 45 s. It pings after 30 s of silence, and waits 15 s for the answer.
 			Allowance: record.Allowance{Name: "dead connection", Recovery: time.Minute},
 			Lingers:   func() bool { return link.Stranded() > 0 },
 			Do: func(context.Context) (func(context.Context) error, error) {
@@ -44,7 +44,8 @@ var halfOpenAPIServer = define("HalfOpenAPIServer",
 		}, err
 	})
 
-// HalfOpenAPIServer is [HalfOpen] for the connections from a controller to its API server. The controller has a minute to watch again.
+// HalfOpenAPIServer is [HalfOpen] for the connections from a Kubernetes controller to its API server. The controller has a minute to reopen
+// its watches.
 func HalfOpenAPIServer(manager int) Fault {
 	return Fault{halfOpenAPIServer, arguments{manager: manager}}
 }

@@ -19,7 +19,8 @@ func BlackholeManager(c *harness.Cluster, manager int) Fault {
 	return Fault{blackholeManager, arguments{cluster: c.Name(), manager: manager}}
 }
 
-// managerSwitches makes switches with the same decision at points of every member, for the connections of one manager.
+// managerSwitches returns switches that apply decision d at the given failpoints of every member, but only to the connections of one
+// manager.
 func managerSwitches(on resolvedArgs, d point.Decision, at ...point.Name) []harness.Switch {
 	var switches []harness.Switch
 	for _, m := range on.cluster.Members() {

@@ -17,7 +17,7 @@ var compact = define("Compact", "the cluster's history is compacted up to now: n
 				ctx, cancel := context.WithTimeout(ctx, w.Bounds().LostLeader())
 				defer cancel()
 				return nil, on.cluster.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
-					now, err := d.Get(ctx, "/") // any key: only the revision counts
+					now, err := d.Get(ctx, "/") // the key does not matter, since only the revision is used
 					if err != nil {
 						return fmt.Errorf("read the revision: %w", err)
 					}
@@ -31,6 +31,6 @@ var compact = define("Compact", "the cluster's history is compacted up to now: n
 		}, checkQuorum(w, on.cluster)
 	})
 
-// Compact compacts the history of a cluster up to its current revision. A watch that resumes at an older one is cancelled with an error
-// that says so, and so is one that has not yet delivered older events. If the history is compacted already, nothing happens.
+// Compact compacts the history of a cluster up to its current revision. etcd cancels a watch that resumes at an older revision, or that has
+// not yet delivered older events. If the history is already compacted, nothing happens.
 func Compact(c *harness.Cluster) Fault { return compact.onCluster(c) }

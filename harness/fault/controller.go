@@ -10,7 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// These faults hit the parents or the cache of a Kubernetes controller.
+// These faults are for a Kubernetes controller. They delete a parent, which is an object that the controller reconciles, or delay the
+// controller's cache.
 var (
 	deleteParent = define("DeleteParent", "the oldest object that a Kubernetes controller has worked for is deleted",
 		func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
@@ -31,11 +32,11 @@ var (
 		})
 )
 
-// DeleteParent deletes the oldest object that a controller has worked for. It needs [harness.Exec.Kubernetes].
+// DeleteParent deletes the oldest object that a Kubernetes controller has reconciled. It needs [harness.Exec.Kubernetes].
 func DeleteParent(c *harness.Cluster) Fault { return deleteParent.onCluster(c) }
 
-// DeleteAfterWrite waits until a controller makes a write of a kind, such as "create:pods", and deletes the object that it was made for
-// before the controller gets its response. It needs [harness.Exec.Kubernetes].
+// DeleteAfterWrite waits until a controller makes a write of the given kind, such as "create:pods". Before the controller gets the
+// response, the fault deletes the object that the controller was reconciling. It needs [harness.Exec.Kubernetes].
 func DeleteAfterWrite(manager int, kind string) Fault {
 	return Fault{deleteAfterWrite, arguments{manager: manager, target: kind}}
 }
@@ -46,7 +47,7 @@ func DelayCache(manager int, resource string, delay time.Duration) Fault {
 	return Fault{delayCache, arguments{manager: manager, target: resource, delay: delay}}
 }
 
-// controllerPlan returns the plan of a fault on one replica.
+// controllerPlan returns the plan of a fault that calls do on the process of one replica of a controller.
 func controllerPlan(
 	w *harness.World, on resolvedArgs, do func(context.Context, *harness.ManagerProcess) (func(context.Context) error, error),
 ) (harness.Plan, error) {
@@ -57,17 +58,18 @@ func controllerPlan(
 	}, err
 }
 
-// writeFault blocks until it has hit a write of a kind.
+// writeFault injects a fault into a controller's next write of the given kind, and blocks until that write has happened.
 type writeFault func(context.Context, *harness.ManagerProcess, writes.Kind) error
 
-// writePlan returns the plan of a fault that is over once it has hit a write.
+// writePlan returns the plan of a fault that hits one write of a controller, and needs no healing.
 func writePlan(w *harness.World, on resolvedArgs, hit writeFault) (harness.Plan, error) {
 	return controllerPlan(w, on, func(ctx context.Context, p *harness.ManagerProcess) (func(context.Context) error, error) {
 		return nil, hit(ctx, p, on.write)
 	})
 }
 
-// resolveTarget replaces the target "untried" of a fault with the one that it stands for now.
+// resolveTarget sets on.write from the target of a fault on a controller. It first replaces the target "untried" with a kind of write, or a
+// resource, that this fault has not hit yet.
 func resolveTarget(w *harness.World, fault string, on *resolvedArgs) error {
 	if on.target == writes.Untried {
 		process, err := w.Process(on.manager)
@@ -78,6 +80,6 @@ func resolveTarget(w *harness.World, fault string, on *resolvedArgs) error {
 			return err
 		}
 	}
-	on.write, _ = writes.Parse(on.target) // a resource is none
+	on.write, _ = writes.Parse(on.target) // Parse fails if the target is a resource, and then write is not used
 	return nil
 }

@@ -28,8 +28,9 @@ const (
 	defaultTerms   = "return(true)"
 )
 
-// Usual returns the named fault with default arguments, targeting the member on or its cluster. A fault between two groups sets on against
-// others; other faults ignore others. It returns an error if the name is unknown, or if the fault needs other members and there are none.
+// Usual returns the named fault with default arguments. It targets the member on, or that member's cluster. For a fault between two groups,
+// on is the first group and others is the second; all other faults ignore others. Usual returns an error if the name is unknown, or if the
+// fault needs a second group and others is empty.
 func Usual(name string, on harness.Ref, others []harness.Ref) (Fault, error) {
 	k, err := findKind(name)
 	if err != nil {

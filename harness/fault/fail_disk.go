@@ -18,11 +18,11 @@ var failDisk = define("FailDisk",
 	})
 
 // FailDisk makes a member's next write to its raft log fail with an I/O error. As in production, etcd logs a fatal message and exits.
-// Inject blocks until then, or until the load would have caused two writes, since an idle member notices nothing. Healing repairs the disk
-// and, if the member died, restarts it with its data.
+// Inject blocks until then. An idle member writes nothing and survives, so Inject waits for only a little more than two load intervals.
+// Healing repairs the disk and, if the member died, restarts it with its data.
 func FailDisk(m harness.Referrer) Fault { return failDisk.onMember(m) }
 
-// planMemberExit returns the plan, without its switches, of a fault that makes a member exit at a write.
+// planMemberExit returns the plan for a fault that makes a member exit at its next write. The caller adds the failpoints.
 func planMemberExit(w *harness.World, m *harness.Member) harness.Plan {
 	return harness.Plan{
 		Scope: downScope(m),
@@ -33,7 +33,7 @@ func planMemberExit(w *harness.World, m *harness.Member) harness.Plan {
 	}
 }
 
-// awaitDeath blocks until the member has exited, for at most two load intervals.
+// awaitDeath blocks until the member has exited, for at most two load intervals plus a margin. Only the end of ctx is an error.
 func awaitDeath(ctx context.Context, w *harness.World, m *harness.Member) error {
 	limited, cancel := context.WithTimeout(ctx, 2*w.Timing().Load+w.Bounds().Calm())
 	defer cancel()

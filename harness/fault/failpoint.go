@@ -24,15 +24,16 @@ var anyFailpoint = define("Failpoint", "a failpoint of a member, or in the clien
 		}}, nil
 	})
 
-// Failpoint switches on a failpoint of github.com/pingcap/failpoint, with terms such as "return(true)". Healing restores the terms that it
-// had before.
+// Failpoint enables a failpoint of github.com/pingcap/failpoint, with terms such as "return(true)". Healing restores the terms that the
+// failpoint had before.
 //
-// The path stormwatch/CLUSTER/MEMBER/POINT names a point of a member of c, in the run that injects the fault. MEMBER may be a role. Package
-// point describes the points and their terms. If the terms can fail a write at wal-save, the fault blocks and heals as [FailDisk] does.
+// A path of the form stormwatch/CLUSTER/MEMBER/POINT names a failpoint of a member of c, in this run only. MEMBER may be a role. Package
+// point describes these failpoints and their terms. If the terms can fail a write at wal-save, the fault blocks and heals as [FailDisk]
+// does.
 //
-// Any other path is in the manager's own code, which must run in this process. If no code evaluates the failpoint while it is on, the run
-// is not judged, unless it fails. The checks count it as a fault on c, but such a failpoint is on for the whole process: inject it once for
-// each cluster that it affects.
+// Any other path names a failpoint in the manager's own code, which must run in this process. If no code evaluates the failpoint while it
+// is enabled, the run is not judged, unless it fails. Such a failpoint is enabled for the whole process, but the checks count it as a fault
+// on c alone. So inject it once for each cluster that it affects.
 func Failpoint(c *harness.Cluster, path, terms string) Fault {
 	member, _ := splitMemberPath(path)
 	return Fault{anyFailpoint, arguments{cluster: c.Name(), member: member, path: path, terms: terms}}
@@ -43,14 +44,15 @@ type (
 	termsParameter struct{}
 )
 
-// term matches the terms that only yield a value. The library accepts some misspelled terms, and then panics where they are evaluated.
+// term matches a failpoint term that is off or returns a value. The harness validates terms itself, because the failpoint library accepts
+// some misspelled terms, and then panics when they are evaluated.
 const term = `(\d{1,9}(\.\d{1,9})?%|\d{1,9}\*)*(off|return(\((true|false|0|-?[1-9]\d{0,17}|"[^"\\\pC]*")?\))?)`
 
 var (
 	termsPattern = regexp.MustCompile(`^` + term + `(->` + term + `)*$`)
 	pathPattern  = regexp.MustCompile(`^[^\\\pC]+$`)
 
-	// An expression escapes the characters at which it, or a schedule, is split.
+	// Spaces, #, commas and semicolons are separators in fault expressions and schedules, so they are escaped in paths and terms.
 	escaper   = strings.NewReplacer(" ", `\x20`, "#", `\x23`, ",", `\x2c`, ";", `\x3b`)
 	unescaper = strings.NewReplacer(`\x20`, " ", `\x23`, "#", `\x2c`, ",", `\x3b`, ";")
 )
@@ -84,7 +86,7 @@ func (termsParameter) print(a arguments) string { return escaper.Replace(a.terms
 func (p termsParameter) parse(text string, into *arguments) error {
 	into.terms = unescaper.Replace(text)
 	if isMemberPath(into.path) {
-		return nil // Parse checks them together with the path
+		return nil // Parse validates a member's terms later, together with the path
 	}
 	return p.check(into.terms)
 }

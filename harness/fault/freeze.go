@@ -12,7 +12,7 @@ var freeze = define("Freeze", "all of the member's peer and client traffic stops
 		return harness.Plan{Switches: switches}, checkRunning(on.member)
 	})
 
-// Freeze stops everything that a member sends and receives, from peers and clients, and closes nothing. A process after SIGSTOP behaves
-// like this, or a virtual machine during a migration. Unlike those, the member keeps its timers: it loses its leader, and after some
-// seconds ends the streams that require one. Their clients learn of that when the fault ends.
+// Freeze blocks all traffic between a member and its peers and clients, and closes no connection. This resembles a process after SIGSTOP,
+// or a virtual machine during a migration, except that the member's timers keep running. So the member loses its leader, and after some
+// seconds ends the streams that require a leader. Their clients learn of that when the fault is healed.
 func Freeze(m harness.Referrer) Fault { return freeze.onMember(m) }

@@ -14,7 +14,8 @@ var halfOpen = define("HalfOpen",
 		scope.Strands = true
 		return harness.Plan{
 			Scope: scope,
-			// The control client reconnects, so it does not see this fault.
+			// The control client makes new connections, so it is not affected by this fault. The fault therefore needs its own failover
+			// bound.
 			Allowance: record.Allowance{Name: "silent cluster", Recovery: w.Bounds().SilentCluster(len(on.member.Cluster().Members()))},
 			Lingers:   on.member.Stranded,
 			Do: func(context.Context) (func(context.Context) error, error) {
@@ -24,8 +25,9 @@ var halfOpen = define("HalfOpen",
 		}, checkRunning(on.member)
 	})
 
-// HalfOpen makes a member's current client connections half-open, as when a firewall or NAT forgets them: all traffic on them is lost
-// permanently, in both directions, and nothing is closed. New connections work. There is nothing to heal. The fault is recorded as active
-// until all these connections are closed, since a client may try one until then. A manager may have only old connections, and cannot know
-// that new ones would work until it gives those up.
+// HalfOpen makes a member's current client connections half-open, as when a firewall or NAT forgets them. All traffic on them is lost
+// permanently, in both directions, and nothing is closed. New connections work, and there is nothing to heal.
+//
+// The record shows the fault as active until all these connections are closed, because a client may still try to use one. A manager that
+// has only such connections cannot know that a new one would work until it gives them up.
 func HalfOpen(m harness.Referrer) Fault { return halfOpen.onMember(m) }

@@ -13,8 +13,8 @@ var isolate = define("Isolate", "the member is cut off from all its peers, in bo
 // Isolate cuts a member off from all its peers, in both directions. Clients still reach it.
 func Isolate(m harness.Referrer) Fault { return isolate.onMember(m) }
 
-// partitionSwitches makes the switches that drop all raft traffic from one group to another, and, if back is set, in the other direction
-// too.
+// partitionSwitches returns the switches that drop all raft traffic from one group to another. If back is set, they drop the traffic in the
+// other direction too.
 func partitionSwitches(from, to []*harness.Member, back bool) []harness.Switch {
 	var switches []harness.Switch
 	for _, a := range from {

@@ -11,8 +11,8 @@ import (
 var misadvertiseMember = define("MisadvertiseMember",
 	"the member restarts and advertises a dead address in the member list; its real address still works",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		// After the heal, wrong reports whether the member list still has the wrong address. known is when a manager must have read the
-		// right one.
+		// After the heal, wrong reports whether the member list still has the wrong address. known is the time by which a manager must have
+		// read the right address from that list.
 		wrong, known := func() bool { return false }, time.Duration(0)
 		// Each restart is a separate fault, so that its effects are recorded for as long as it lasts.
 		restart := func(misadvertised bool) error {
@@ -22,7 +22,7 @@ var misadvertiseMember = define("MisadvertiseMember",
 				wrong = func() bool {
 					return on.member.Starts() == starts && slices.Contains(on.member.Cluster().Members(), on.member)
 				}
-				return nil // takes effect at its next start
+				return nil // the member is down, so the change takes effect at its next start
 			}
 			_, err := w.Begin(step{Restart(on.member), "MisadvertiseMember"})
 			return err

@@ -39,7 +39,7 @@ type (
 	groupParameter struct{ other bool }
 )
 
-// parameters maps the argument words in the table in package kinds to their parameters.
+// parameters maps each word that can appear in kinds.Kind.Arguments to the parameters that it stands for.
 var parameters = map[string][]parameter{
 	"CLUSTER": {clusterParameter{}}, "MEMBER": {memberParameter{}}, "GROUPS": {groupParameter{}, groupParameter{other: true}},
 	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}}, "RESOURCE": {resourceParameter{}},
@@ -262,7 +262,7 @@ func (g groupParameter) clusters(a arguments) []string {
 }
 
 type (
-	// positionParameter is a kind of write of a controller, or its number in a reconcile.
+	// positionParameter selects a write of a Kubernetes controller, either by its kind or by its position within a reconcile.
 	positionParameter struct{}
 	resourceParameter struct{}
 )

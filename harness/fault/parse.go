@@ -47,7 +47,7 @@ func Parse(text string) (Fault, error) {
 // groupPattern matches a group of members.
 var groupPattern = regexp.MustCompile(`\[[^][]*\]`)
 
-// withUsage adds what a parameter expects to its error, unless the error already says so.
+// withUsage appends the parameter's expected format to an error, unless the error already describes it.
 func withUsage(err error, p parameter) error {
 	if strings.Contains(err.Error(), " want ") {
 		return err
@@ -98,7 +98,7 @@ type Description struct {
 	Name, Usage, About string
 	// On is what the fault targets.
 	On Where
-	// Once means that the fault is over as soon as it has happened. TLS and Auth say what its cluster needs.
+	// Once means that the fault is over as soon as it has happened. TLS and Auth mean that its cluster needs TLS or authentication.
 	Once, TLS, Auth bool
 }
 

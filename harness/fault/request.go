@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// These faults hit a manager's next request of a kind, such as Put:/shop/*, and end by themselves.
+// Each of these faults hits the manager's next request of a given kind, such as Put:/shop/*, and then ends by itself.
 var (
 	refuseRequest = defineTrap("RefuseRequest", "one write, grant, renewal or revocation of the client is refused",
 		(*traps.Trap).Refuse)
@@ -56,7 +56,7 @@ func RefuseRequest(c *harness.Cluster, manager int, kind string) Fault {
 	return refuseRequest.atRequest(c, manager, kind)
 }
 
-// LoseResponse applies a manager's next write of a kind, such as "CompareAndPut:/shop/*", and answers it with a timeout.
+// LoseResponse lets etcd apply a manager's next write of a kind, such as "CompareAndPut:/shop/*", but answers the write with a timeout.
 func LoseResponse(c *harness.Cluster, manager int, kind string) Fault {
 	return loseResponse.atRequest(c, manager, kind)
 }
@@ -66,8 +66,8 @@ func StallRead(c *harness.Cluster, manager int, kind string) Fault {
 	return stallRead.atRequest(c, manager, kind)
 }
 
-// EndWatch ends the stream of a manager's watch of a kind, such as "Watch:/shop/*", with an error. Unless the watch requires a
-// leader, it does so by closing the manager's connections to that member.
+// EndWatch ends the stream of a manager's watch of a kind, such as "Watch:/shop/*", with an error. Unless the watch requires a leader, the
+// fault does this by closing the manager's connections to that member.
 func EndWatch(c *harness.Cluster, manager int, kind string) Fault {
 	return endWatch.atRequest(c, manager, kind)
 }
@@ -77,8 +77,8 @@ func CompactWatch(c *harness.Cluster, manager int, kind string) Fault {
 	return compactWatch.atRequest(c, manager, kind)
 }
 
-// ChangeAfterRead changes a key between a manager's read of a kind, such as "Range:/shop/*", and its watch. No key changes again.
-// It needs [harness.Scenario.Trial].
+// ChangeAfterRead changes a key after a manager's read of a kind, such as "Range:/shop/*", and before the manager opens its watch. No key
+// changes after that, so a manager that misses the change stays stale. It needs [harness.Scenario.Trial].
 func ChangeAfterRead(c *harness.Cluster, manager int, kind string) Fault {
 	return changeAfterRead.atRequest(c, manager, kind)
 }
@@ -121,23 +121,25 @@ func RefuseFrom(c *harness.Cluster, manager int, kind string) Fault {
 	return refuseFrom.atRequest(c, manager, kind)
 }
 
-// atRequest makes a fault of this kind, whose last parameter is a kind of request.
+// atRequest returns a fault of this kind that hits the requests described by text, such as "Put:/shop/*".
 func (k *kind) atRequest(c *harness.Cluster, manager int, text string) Fault {
 	a := arguments{cluster: c.Name(), manager: manager}
 	last := k.params[len(k.params)-1]
 	if err := last.parse(text, &a); err != nil {
-		a.target = text // Resolve reports the error
+		// Keep the invalid text, so that Resolve parses it again and reports the error.
+		a.target = text
 	}
 	return Fault{k, a}
 }
 
-// writeFaults are those that can also hit a write of a Kubernetes controller, such as create:pods.
+// writeFaults holds the request faults that can also hit a write of a Kubernetes controller, such as create:pods.
 var writeFaults = map[string]writeFault{"RefuseRequest": controller.RefuseWrite, "LoseResponse": controller.LoseWriteResponse}
 
-// countingFaults are those that can hit a later request than the next, such as Put@2.
+// countingFaults are the faults that can hit a later request than the next one. For example, Put@2 selects the second Put.
 var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "KillJob", "KillJobBefore", "RefuseFrom"}
 
-// defineTrap makes a kind of fault that sets a trap. The record shows it as active until the trap has dealt with its request.
+// defineTrap registers a kind of fault that sets a trap, which intercepts the next matching request. The record shows the fault as active
+// until the trap has handled that request.
 func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 	return define(name, about, func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		if on.target != "" {
@@ -164,11 +166,12 @@ func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 	})
 }
 
-// requestParameter is a kind of request of some classes. The usual method stands in for a missing one.
+// requestParameter is a kind of request, such as Put:/shop/*, that must belong to one of classes. usual is the method that is used in
+// examples, and when no kind is given.
 type requestParameter struct {
 	classes request.Class
 	usual   string
-	// ofControllers means that it may also be a kind of write of a Kubernetes controller.
+	// ofControllers means that the argument may also be a kind of write of a Kubernetes controller.
 	ofControllers bool
 }
 

@@ -11,7 +11,7 @@ var reset = define("Reset", "the member's client connections are cut with a TCP 
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
 			Switches: switchesAt(on.member, point.Decision{Kind: point.Reset}, point.ClientAccept, point.ClientRead, point.ClientWrite),
-			// The switches act when data is sent, so idle connections are cut here.
+			// The failpoints act only when data is sent, so idle connections have to be cut here.
 			Do: func(context.Context) (func(context.Context) error, error) {
 				on.member.CutClients()
 				return nil, nil

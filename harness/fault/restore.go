@@ -18,13 +18,13 @@ var restore = define("Restore",
 // restorePlan returns the plan that kills all members of a cluster, and calls load to restart them from the backup.
 func restorePlan(w *harness.World, name string, c *harness.Cluster, load func(context.Context) error) harness.Plan {
 	return harness.Plan{
-		Scope: record.Scope{Revokes: true}, // a lease that the backup does not have is gone
+		Scope: record.Scope{Revokes: true}, // leases that are not in the backup are lost
 		Do: func(ctx context.Context) (func(context.Context) error, error) {
 			var kills []*harness.Injection
 			endKills := func(context.Context) error {
 				var errs []error
 				for _, k := range kills {
-					errs = append(errs, k.End()) // the members run again, so this only records the end
+					errs = append(errs, k.End()) // the restore has restarted the members, so this only records the end
 				}
 				return errors.Join(errs...)
 			}

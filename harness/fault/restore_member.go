@@ -25,7 +25,7 @@ var restoreMember = define("RestoreMember",
 					return nil, err
 				}
 				select {
-				case <-time.After(w.Timing().Election): // let it acknowledge entries that the image lacks
+				case <-time.After(w.Timing().Election): // lets the member acknowledge entries that the image lacks
 				case <-ctx.Done():
 					return nil, ctx.Err()
 				}

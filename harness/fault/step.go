@@ -1,6 +1,7 @@
 package fault
 
-// step is a fault that another one injects, as LoseQuorum does with Kill. The user's limit for the whole applies to it.
+// step is a fault that is injected as part of a composite fault, as Kill is by LoseQuorum. A user's limit for the composite fault also
+// applies to its steps.
 type step struct {
 	Fault
 	whole string

@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// Unknown returns the error for a name that does not exist. sort says what kind of thing it names, and all are the names that exist; the
-// error suggests the nearest of them.
+// Unknown returns the error for a name that does not exist. sort is what the name should refer to, such as "scenario", and all are the
+// names that exist. The error suggests the nearest of them.
 func Unknown(sort, name string, all []string) error {
 	return fmt.Errorf("no %s is called %.100q; %s", sort, name, Offer(name, all))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
-// Unknown returns the error for a fault that does not exist. It suggests the faults with a similar name, and any similar names among
-// others. If there are none, it says where the faults are listed, since a distant suggestion would test something else.
+// Unknown returns the error for a fault name that does not exist. The error suggests similar names among the faults and among others. If no
+// name is similar, it only points to the list of faults, because a dissimilar fault would test something else.
 func Unknown(name string, others ...string) error {
 	for _, k := range All {
 		others = append(others, k.Name)
