@@ -1,5 +1,5 @@
-// Package client groups the packages that start, observe and stop the client under test. The control client, which runs beside it,
-// belongs here too.
+// Package client groups the packages that start, observe and stop the client under test, and the control client that runs beside it. Begin
+// with package managers.
 //
-// They may use the clusters, the judge and the model, but not package harness.
+// These packages may import the clusters, the judge and the model, but not package harness.
 package client

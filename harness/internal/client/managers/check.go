@@ -24,7 +24,7 @@ type CheckFunc = func(ctx context.Context, cluster string, client *clientv3.Clie
 
 // Check is the user's own invariant: a function, the command of a program, or both.
 type Check struct {
-	first    *Manager // the first that runs
+	first    *Manager // the running manager with the lowest number
 	function CheckFunc
 	targets  []cluster.Target
 	commands []*program.Checker // one for each instance
@@ -49,7 +49,7 @@ func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
 		if g.Kind.Exec.Check != "" {
 			command, err := m.client.newChecker(check.targets)
 			if err != nil {
-				return nil, err // the others have not started a process yet
+				return nil, err // the earlier checkers have started no process yet, so none needs closing
 			}
 			check.commands = append(check.commands, command)
 		}
@@ -57,8 +57,8 @@ func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
 	return check, nil
 }
 
-// ControlTarget returns the running members as the control client reaches them, with the current credentials. Nothing that is sent there is
-// recorded.
+// ControlTarget returns a target with the running members and the current credentials, over the control client's connections. Requests that
+// are sent through it are not recorded.
 func (g *Group) ControlTarget(c *cluster.Cluster, manager int) (t cluster.Target, err error) {
 	t.Cluster, t.DialOptions, t.Logger = c.Name(), cluster.Servers(c).DialOptions(-manager), zap.NewNop()
 	for _, member := range c.Members() {
@@ -100,7 +100,8 @@ func (c *Check) Run(ctx context.Context) (result program.CheckResult) {
 	return result
 }
 
-// call calls the function for one cluster. Requests that it causes are left out of the rate limit and of the detection of polls.
+// call calls the check function for one cluster. The function may query the manager, so the manager's requests during the call count
+// neither towards its request rate, nor as polls.
 func (c *Check) call(ctx context.Context, t cluster.Target) program.CheckResult {
 	ctx, cancel := context.WithTimeout(ctx, program.CheckTimeout)
 	defer cancel()
@@ -135,8 +136,9 @@ func (c *Check) Close() {
 	}
 }
 
-// CatchUpPeriod returns when the last fault ended, and until when a manager may be catching up with its work. That takes longer than a
-// fresh view: a lock may have to change hands, and a retry that doubles its pause may wait for as long as the fault has lasted.
+// CatchUpPeriod returns when the last fault ended, and until when a manager may still be catching up with its work. Catching up takes
+// longer than getting a fresh view. A lock may have to change hands, and a retry with exponential backoff may wait for as long as the fault
+// lasted.
 func CatchUpPeriod(r *record.Record) (from, to time.Duration) {
 	from, length := r.ManagerStart, max(r.Bounds().Overtime(), r.Bounds().Takeover())
 	for _, f := range r.Faults {

@@ -9,24 +9,25 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 )
 
-// Reconciler stands for managers that share a backlog of objects. A run calls its methods in this order, and may leave some out.
+// Reconciler holds the end-of-run steps for the replicas of a Kubernetes controller, which share a backlog of objects. A run calls its
+// methods in this order, and may leave some out.
 type Reconciler interface {
-	// EndFaults returns what the faults have hit. The arguments are fields of its result.
+	// EndFaults returns the writes and objects that the faults have hit. The arguments are copied into the result.
 	EndFaults(inScenario, hasCheck bool) *scenario.Hits
-	// Drain ends their work, calls wait while they do the rest, and records their objects.
+	// Drain stops new work from arriving, calls wait while the replicas finish their backlog, and then records the state of their objects.
 	Drain(wait func())
-	// ExtendCheck goes on with a check that has failed, for as long as they may still retry, or have a backlog.
+	// ExtendCheck keeps repeating a failed user's check for as long as the replicas may still retry, or have a backlog.
 	ExtendCheck(program.CheckResult, AwaitCheckFunc) (program.CheckResult, run.SkipError)
-	// ProvokeStuck makes them look at their stuck objects again. That may repair those, so it comes after the user's check.
+	// ProvokeStuck makes the replicas reconcile their stuck objects again. That may repair the objects, so it comes after the user's check.
 	ProvokeStuck()
-	// EndScenario stops recording their writes.
+	// EndScenario stops recording the replicas' writes.
 	EndScenario()
 }
 
-// AwaitCheckFunc repeats the user's check until a deadline. skip says why the check does not apply; empty if it does.
+// AwaitCheckFunc repeats the user's check until it passes, or until a deadline. If the check does not apply to the run, skip is the reason.
 type AwaitCheckFunc func(deadline time.Duration) (last program.CheckResult, skip run.SkipError)
 
-// Reconciler returns that of the managers; nil if they have none, or none has started.
+// Reconciler returns the end-of-run steps for a Kubernetes controller. It returns nil for other managers, and before the first has started.
 func (g *Group) Reconciler() Reconciler {
 	if len(g.list) == 0 {
 		return nil
@@ -40,7 +41,7 @@ func ClientOf(p *Process) Client { return p.client.Client() }
 // ErrNoAPIServer is the error of a fault that needs a controller.
 const ErrNoAPIServer = run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
 
-// HangAPIServer stops the controller's API server.
+// HangAPIServer freezes the controller's API server. undo resumes it.
 func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) error, err error) {
 	server := p.client.Program.Server
 	if server == nil {

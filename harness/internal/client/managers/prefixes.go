@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
-// ReadPrefixes returns the prefixes that a manager has read or watched in any cluster, sorted. The empty one stands for all keys.
+// ReadPrefixes returns the sorted prefixes that any running manager has read or watched in any cluster. The empty prefix stands for all
+// keys.
 func (g *Group) ReadPrefixes() []string {
 	var ranges []delivery.Range
 	for _, m := range g.Running() {
@@ -31,7 +32,7 @@ func (g *Group) ReadPrefixes() []string {
 	return slices.Sorted(maps.Keys(prefixes))
 }
 
-// readRanges returns the ranges that a client has requested, including those that it has read only during a probe.
+// readRanges returns the key ranges that a client has requested, including those that it read only while the user's probe was running.
 func readRanges(l *delivery.Log) []delivery.Range {
 	ranges := l.Requested()
 	for _, u := range l.Updates {

@@ -9,9 +9,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file has what the lock of a program changes about its keys and leases. programs.FindLock finds that lock.
+// This file adjusts which keys and leases are required of a program that competes for a lock. programs.FindLock finds that lock.
 
-// Lock returns the lock; zero until it is found.
+// Lock returns the lock that the instances of a program compete for. It is zero until the lock has been found.
 func (g *Group) Lock() record.Lock {
 	return run.FromRecord(g.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 }
@@ -30,8 +30,8 @@ func (m *Manager) lastLockPut() (last delivery.Put) {
 	return last
 }
 
-// withoutLock removes the keys that an instance needs only while it holds the lock. If the holder has more keys than a standby, it is
-// unknown which those are, so none remains.
+// withoutLock returns keys without those that an instance needs only while it holds the lock. If the holder keeps more keys than a standby
+// does, the harness cannot tell which keys those are, so the result is empty.
 func (g *Group) withoutLock(c *cluster.Cluster, keys []string) []string {
 	if g.HolderHasMoreKeys.Load() {
 		return nil

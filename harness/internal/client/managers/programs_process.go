@@ -21,8 +21,8 @@ func (g *Group) Process(number int) (*Process, error) {
 	return running[i].client.process()
 }
 
-// Pause stops the whole process, as when its machine is suspended. A paused process can do no harm, so its reports count again only once it
-// resumes.
+// Pause stops the whole process, as when its machine is suspended. A paused process can do no harm, so its views and claims are not
+// recorded until it resumes.
 func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
 	resumeChecks := p.client.suspendChecks()
 	p.client.Program.SetPaused(true)
@@ -30,14 +30,14 @@ func (p *Process) Pause(context.Context) (undo func(context.Context) error, err 
 	return func(context.Context) error {
 		p.client.Program.Process().Resume()
 		p.client.Program.SetPaused(false)
-		err := p.client.run.Sleep(p.client.run.Bounds().Calm()) // its view is on its way
+		err := p.client.run.Sleep(p.client.run.Bounds().Calm()) // gives the program time to report a new view
 		resumeChecks()
 		return err
 	}, nil
 }
 
-// Kill kills the process and everything it started, even while it is starting. undo restarts it and waits until it shows data. If it shows
-// none this time, it has failed. Its time to start does not run while other faults keep it from its clusters.
+// Kill kills the process and everything it started, even while it is starting. undo restarts the program, and waits until it has data. If
+// it gets none in time, the run fails. The time limit is extended while other faults keep the program from reaching its clusters.
 func (p *Process) Kill(context.Context) (undo func(context.Context) error, err error) {
 	resumeChecks := p.client.suspendChecks()
 	p.client.kill()
@@ -56,8 +56,8 @@ func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, e
 	return func(context.Context) error { return disk.HangDisk(false) }, disk.HangDisk(true)
 }
 
-// pauseObserving stops recording the manager's clusters and returns them; resumeObserving undoes that. A manager is not checked while its
-// process is not running.
+// pauseObserving ends the manager's tenure of each of its clusters, and returns those clusters for resumeObserving. It is used so that a
+// manager is not checked while its process is not running.
 func (m *Manager) pauseObserving() (clusters []*cluster.Cluster) {
 	clusters = slices.DeleteFunc(slices.Clone(m.group.Clusters), func(c *cluster.Cluster) bool { return !m.Has(c) })
 	for _, c := range clusters {
@@ -69,7 +69,8 @@ func (m *Manager) pauseObserving() (clusters []*cluster.Cluster) {
 
 func (m *Manager) resumeObserving(clusters []*cluster.Cluster) {
 	for _, c := range clusters {
-		if !m.Has(c) { // a reload may have given it the cluster meanwhile
+		// A reload may already have given the cluster back to the manager.
+		if !m.Has(c) {
 			m.beginTenure(c)
 		}
 	}

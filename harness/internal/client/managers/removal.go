@@ -11,14 +11,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file checks what a manager leaves of a cluster that a reload has removed.
+// This file checks that a manager releases its connections, watches, leases and data when a reload removes a cluster.
 
-// CheckRemoved records what is still left, after waiting up to within, on a cluster that was taken from the manager. If the cluster had a
-// problem, the check is postponed, see checkPostponed.
+// CheckRemoved waits up to within for the manager to release everything in a cluster that a reload has removed, and records what is left as
+// leaks. If the cluster was disrupted around the removal, the check is postponed; see checkPostponed.
 func (m *Manager) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
 	removed := m.run.Elapsed()
 	return m.group.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []record.Leftover {
-		// This is about the time after the removal. If Apply has returned at once, the record has none of it at the first look.
+		// Test this at every poll. closedDuringFault also looks at the time after the removal, which is not in the record yet if Apply
+		// returned at once.
 		if m.group.closedDuringFault(c) {
 			m.unchecked.Store(c, removed)
 			return nil
@@ -27,8 +28,8 @@ func (m *Manager) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
 	})
 }
 
-// checkPostponed makes the postponed checks of some clusters. It is called before a step that would hide what their removal has left:
-// Close, or a reload that adds them again. It blocks only while something is left that no fault explains.
+// checkPostponed performs any leak checks that CheckRemoved has postponed for these clusters. It is called before a step that would hide
+// such leaks, which is Close or a reload that adds the clusters again. It blocks only while there are leftovers that no fault explains.
 func (m *Manager) checkPostponed(clusters []*cluster.Cluster) error {
 	for _, c := range clusters {
 		value, ok := m.unchecked.LoadAndDelete(c)
@@ -48,7 +49,8 @@ func (m *Manager) checkPostponed(clusters []*cluster.Cluster) error {
 }
 
 // leftInUse returns the leftovers of a removed cluster, unless they are only leases, which expire once nothing renews them. If the cluster
-// has had a fault since the check began, it only records a doubt: the fault may hold up the manager's cleanup, or cut what it has leaked.
+// has had a fault since the check began, leftInUse returns nothing, and records any suspected leak as not tested. The fault may have
+// delayed the manager's cleanup, or closed the connections that it leaked.
 func (m *Manager) leftInUse(c *cluster.Cluster, removed, began time.Duration) []record.Leftover {
 	left := m.leftOf(c)
 	if !slices.ContainsFunc(left, func(l record.Leftover) bool { return l.Rule != rule.LeaseLeft }) {
@@ -80,7 +82,7 @@ func usedAfter(r *record.Record, c *cluster.Cluster, at time.Duration) bool {
 	return slices.ContainsFunc(r.Connections, isConnected) || slices.ContainsFunc(r.Traffic, isLater)
 }
 
-// leftOf describes what is left of a cluster that the manager does not have.
+// leftOf describes what the manager has not released in a cluster that it no longer manages.
 func (m *Manager) leftOf(c *cluster.Cluster) []record.Leftover {
 	left := m.group.leftovers(c)
 	if !m.group.Kind.Separate && m.servesRemoved(c) {
@@ -89,7 +91,7 @@ func (m *Manager) leftOf(c *cluster.Cluster) []record.Leftover {
 	return left
 }
 
-// servesRemoved reports whether View returns facts of a cluster that the manager does not have.
+// servesRemoved reports whether View still returns entries for a cluster that was removed from the manager.
 func (m *Manager) servesRemoved(c *cluster.Cluster) bool {
 	var serves bool
 	hung, err := m.call(m.run.Bounds().Look(), func() error {

@@ -13,15 +13,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// An ordinary start finds out how to observe a client, and waits until it is ready. A fault at startup may keep it from ever being ready,
-// so a trial takes all that from a healthy run.
+// In an ordinary run, the manager's start reveals how it can be observed, and the harness waits until it is ready. In a trial, a fault at
+// startup may keep the manager from ever becoming ready. So a trial copies that knowledge from an earlier run without faults.
 
-// Setup is what a run has found out about its managers.
+// Setup is what a run has learned about its managers, in the form that a trial needs.
 type Setup struct {
 	sources  Sources
 	timing   bound.Timing
 	lock     record.Lock
-	followed map[string][]delivery.Range // by cluster
+	followed map[string][]delivery.Range // the key ranges that the managers followed, by cluster
 }
 
 // Setup returns what the run has found out so far.
@@ -33,7 +33,8 @@ func (g *Group) Setup() *Setup {
 	return s
 }
 
-// Adopt makes the run a trial with the setup of a healthy run. Start then returns as soon as a manager has its clusters.
+// Adopt turns the run into a trial that uses the setup of an earlier run without faults. Start then returns as soon as a manager has been
+// given its clusters, without waiting for it to be ready.
 func (g *Group) Adopt(s *Setup) {
 	g.adopted = s
 	g.Run.UpdateTiming(func(t *bound.Timing) { *t = s.timing })
@@ -60,7 +61,8 @@ func (p *Launcher) StartTrial(targets []cluster.Target) error {
 	return err
 }
 
-// onExitWhileStarting is onExit for a program whose start a trial has disturbed. To give up is no failure then, but to crash is.
+// onExitWhileStarting is onExit for a program whose start a trial has disturbed. The program may then exit with an error, and is restarted.
+// A crash, such as a panic, still fails the run.
 func (p *Launcher) onExitWhileStarting(pause time.Duration) (restart bool) {
 	if ended := p.Program.DescribeExit(); program.RuntimeFault.MatchString(ended) {
 		p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed,

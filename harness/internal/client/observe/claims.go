@@ -19,7 +19,7 @@ type Claim struct {
 	Until time.Time
 }
 
-// claimID tells claims apart: a lock that is owned again, under another lease, is another claim.
+// claimID identifies a claim. If a manager acquires the same lock again under another lease, that is a different claim.
 type claimID struct {
 	lock  record.Subject
 	key   string
@@ -29,7 +29,7 @@ type claimID struct {
 type openClaim struct {
 	recorded *record.OpenOwnership
 	lastSeen time.Duration
-	until    time.Duration // negative if the manager does not say
+	until    time.Duration // when the claim expires; negative if it has no expiry
 }
 
 // PushClaims records claims that the manager pushed.
@@ -39,7 +39,7 @@ func (o *Observer) PushClaims(claims []Claim) {
 	o.recordClaims(claims, o.recorder.Now())
 }
 
-// pollClaims calls Claims once and records the answer.
+// pollClaims calls Claims once and records the result, unless the manager pushes its claims.
 func (o *Observer) pollClaims() {
 	if o.manager.Claims == nil || o.manager.PushClaims != nil {
 		return
@@ -56,10 +56,10 @@ func (o *Observer) pollClaims() {
 	o.recordClaims(claims, now)
 }
 
-// recordClaims records how the claims at an instant differ from those before. The caller holds o.mu.
+// recordClaims records how the claims at the time now differ from the previous ones. The caller holds o.mu.
 //
-// For a polled manager, a claim lasts from the first answer that contains it to the last. It may really have lasted longer, but never less.
-// So a clean handover between two managers never looks like an overlap.
+// For a manager that is polled, a claim is recorded from the first poll that returns it to the last. The real claim may have lasted longer,
+// but never shorter. So a clean handover between two managers never looks like an overlap.
 func (o *Observer) recordClaims(claims []Claim, now time.Duration) {
 	if o.stopped {
 		return

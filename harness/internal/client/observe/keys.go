@@ -6,7 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// RecordKeys records which of the keys that must exist in the cluster are missing, the manager's own and others, if that has changed.
+// RecordKeys records which required keys are missing from the cluster, if that has changed since the last call. own are the manager's keys,
+// and others are the keys of other clients, which the manager must not delete.
 func (o *Observer) RecordKeys(own, others, missing []string) {
 	if o.ended() {
 		return

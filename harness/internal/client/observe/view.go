@@ -1,4 +1,5 @@
-// Package observe records what a manager shows for each cluster that it manages: its views, its claims and its own keys.
+// Package observe records a manager's views, the locks that it claims, and its own keys. Begin with [Observer], which does that for one
+// cluster.
 package observe
 
 import (
@@ -17,31 +18,33 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Manager is the observable side of a manager. A nil function means that it lacks the ability.
+// Manager holds the functions through which a manager is observed. A function is nil if the manager does not support it.
 type Manager struct {
 	View func(cluster string) (Sample, bool)
-	// Internal means that View is the harness's own code, as for a program. The manager is then not to blame for how long it takes.
+	// Internal means that View is the harness's own code, as it is for a separate program. A slow call is then not the manager's fault.
 	Internal bool
-	// Push makes it call f with each new view, see [Observer.Push]. These count as what it shows; the calls of View then only check that
-	// the manager answers, and that it does not keep answering with facts that it did not push.
+	// Push makes the manager call f with each new view; see [Observer.Push]. The pushed views are the ones that are recorded. View is then
+	// only called to check that it returns in time, and that its result does not keep differing from the pushed view.
 	Push func(f func(cluster string, v Sample))
-	// Claims returns what it owns, and how long it has been silent. It is not called if PushClaims makes the manager call f whenever its
-	// claims change.
+	// Claims returns the locks that the manager believes it holds, and the age of that information. Claims is not called if PushClaims is
+	// set, which makes the manager call f whenever its claims change.
 	Claims     func(cluster string) (claims []Claim, silent time.Duration)
 	PushClaims func(f func(cluster string, claims []Claim))
-	// Do calls f with the label that marks the manager's goroutines.
+	// Do calls f with the profiler label that marks the manager's goroutines.
 	Do func(f func())
-	// Kinds are the kinds of facts that it shows; others are ignored.
+	// Kinds are the kinds of entries to record. Entries of other kinds are ignored.
 	Kinds []record.Kind
-	// Own are facts that it need not show, since they follow from what managers have written.
+	// Own returns the entries that result from the managers' own writes. Changes to those are not recorded.
 	Own func() cluster.Facts
-	// Ledger exchanges the values that it has written itself for those of the ledger.
+	// Ledger replaces values in a view that a manager has written itself with the workload's committed values, so that the two can be
+	// compared.
 	Ledger func(shown, previous cluster.Facts) cluster.Facts
 	// HasDefaults means that the result of Ledger may change while the view does not.
 	HasDefaults bool
 }
 
-// Sample is one observation of what a manager shows of a cluster: a harness.View, a line of a program, or the deliveries so far.
+// Sample is one observation of a manager's view of a cluster. It comes from a harness.View, from a line of a program's output, or from what
+// etcd has delivered to the manager so far.
 type Sample struct {
 	Facts    cluster.Facts
 	Revision int64
@@ -49,20 +52,20 @@ type Sample struct {
 	Err      error
 }
 
-// Observer records every change of what a manager shows of a cluster, and calls View once every Observe.
+// Observer records every change of a manager's view of one cluster. It polls View at the interval Timing.Observe.
 type Observer struct {
 	run       *run.Run
-	recorder  *record.Recorder // the manager's
+	recorder  *record.Recorder // the recorder of this manager
 	cluster   string
 	manager   Manager
 	stop      context.CancelFunc
-	callStart atomic.Pointer[time.Time] // when the call of View under way began; nil if none is under way
-	keys      *record.Keys              // the result of the last check of the keys; nil before the first
+	callStart atomic.Pointer[time.Time] // when the current call of View began; nil between calls
+	keys      *record.Keys              // the missing keys that were last recorded; nil if none were yet
 
 	mu           sync.Mutex
 	stopped      bool
 	pushed       Sample    // the last view that was pushed
-	differsSince time.Time // since when View has differed from the pushed facts; zero while they match
+	differsSince time.Time // when View began to differ from the pushed view; zero while they match
 	facts        map[record.Subject]string
 	revision     int64
 	absent       bool
@@ -72,7 +75,7 @@ type Observer struct {
 	errAt        time.Duration // when err was last recorded
 }
 
-// Begin starts observing a manager, which is about to be given the cluster.
+// Begin starts observing a manager's view of a cluster. It is called just before the manager is given that cluster.
 func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer {
 	o := &Observer{
 		run: r, recorder: to, cluster: cluster, manager: m, facts: map[record.Subject]string{}, claims: map[claimID]*openClaim{},
@@ -81,14 +84,14 @@ func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer
 	var ctx context.Context
 	ctx, o.stop = context.WithCancel(r.Context)
 	to.Given(cluster)
-	// View is called in its own goroutine, since it may block or panic. One that never returns keeps only that goroutine, and is not called
-	// again.
+	// Poll View in a goroutine that the run does not wait for, because View may block or panic. A call that never returns then blocks only
+	// that goroutine.
 	go m.Do(func() { run.Poll(ctx, r.Timing().Observe, o.pollView) })
 	r.Go(func(context.Context) { run.Poll(ctx, r.Timing().Election, o.checkAnswered) })
 	return o
 }
 
-// End stops recording what the manager shows of the cluster.
+// End stops recording the manager's view of the cluster.
 func (o *Observer) End() {
 	o.checkAnswered()
 	o.mu.Lock()
@@ -112,7 +115,7 @@ func (o *Observer) Push(v Sample) {
 	o.recordView(v, true)
 }
 
-// pollView calls View once and records the answer.
+// pollView calls View once, and records the result.
 func (o *Observer) pollView() {
 	var view Sample
 	var ok bool
@@ -127,7 +130,8 @@ func (o *Observer) pollView() {
 		return
 	}
 	if limit := o.run.Bounds().Look(); took > limit && o.manager.Internal {
-		o.run.ReportDelay(took) // the view is recorded late, so the manager would look slow
+		// The harness itself was slow, and records the view late. Report that as a scheduling delay, so that the manager is not blamed.
+		o.run.ReportDelay(took)
 	} else if took > limit {
 		o.recordProblem(rule.SlowView, false, "View took %v, allowed %v", took, limit)
 	}
@@ -135,8 +139,8 @@ func (o *Observer) pollView() {
 	o.recordRepeatedTimeout()
 }
 
-// checkAnswered records a problem if View has not answered in time. This is recorded again at intervals, so that the record shows for how
-// long no view was seen.
+// checkAnswered records a problem if the current call of View has exceeded its time limit. It is called periodically, so the record shows
+// for how long no view was available.
 func (o *Observer) checkAnswered() {
 	limit := o.run.Bounds().Look()
 	if asked := o.callStart.Load(); asked != nil && time.Since(*asked) > limit && !o.manager.Internal {
@@ -144,15 +148,15 @@ func (o *Observer) checkAnswered() {
 	}
 }
 
-// recordProblem records that View did not answer as it must. unseen says that no view was seen.
+// recordProblem records that a call of View has broken a rule. unseen means that the call has produced no view.
 func (o *Observer) recordProblem(broken string, unseen bool, format string, args ...any) {
 	if !o.ended() {
 		o.recorder.Answer(record.Answer{Cluster: o.cluster, Rule: broken, Problem: fmt.Sprintf(format, args...), Unseen: unseen})
 	}
 }
 
-// handleView records the answer of a call of View. The answer of a manager that pushes may be newer than the last pushed view, since the
-// push may still be on its way; so then the pushed view is recorded.
+// handleView records the result of a call of View. For a manager that pushes its views, View may be ahead of a push that is still in
+// flight. The pushed view is recorded in that case, and v is only compared with it.
 func (o *Observer) handleView(v Sample, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -160,13 +164,14 @@ func (o *Observer) handleView(v Sample, ok bool) {
 	case o.manager.Push == nil || !ok:
 		o.recordView(v, ok)
 		return
-	case o.absent || o.manager.HasDefaults: // otherwise the pushed view was recorded when it came
+	// Push has already recorded the pushed view. Record it again only if the cluster was absent, or if Ledger may now map it differently.
+	case o.absent || o.manager.HasDefaults:
 		o.recordView(o.pushed, true)
 	}
 	o.compare(v)
 }
 
-// compare records a problem if View returns facts that it did not push for longer than calm. The caller holds o.mu.
+// compare records a problem if the entries from View have differed from the pushed ones for longer than Bounds.Calm. The caller holds o.mu.
 func (o *Observer) compare(v Sample) {
 	switch limit := o.run.Bounds().Calm(); {
 	case equalFacts(v.Facts, o.pushed.Facts):
@@ -181,14 +186,15 @@ func (o *Observer) compare(v Sample) {
 	}
 }
 
-// recordView records the difference between a view and the one before. The caller holds o.mu.
+// recordView records how a view differs from the previous one. ok is false if the manager does not manage the cluster. The caller holds
+// o.mu.
 func (o *Observer) recordView(v Sample, ok bool) {
 	if o.stopped {
 		return
 	}
 	rec, name := o.recorder, o.cluster
 	if !ok {
-		v.Facts = nil // facts of a cluster that the manager says it does not manage do not count
+		v.Facts = nil // ignore the entries of a cluster that the manager reports as not managed
 	} else if o.manager.Ledger != nil {
 		v.Facts = o.manager.Ledger(v.Facts, o.facts)
 	}
@@ -207,8 +213,8 @@ func (o *Observer) recordView(v Sample, ok bool) {
 	o.recordError(v.Err)
 }
 
-// changes updates o.facts and returns the differences, sorted by subject. It ignores facts of kinds that the candidate does not show, and
-// facts that managers have written themselves.
+// changes updates o.facts, and returns the entries that changed, sorted by subject. It ignores kinds that the candidate does not declare,
+// and entries that the managers have written themselves.
 func (o *Observer) changes(facts cluster.Facts) []record.Change {
 	var changes []record.Change
 	shown := 0
@@ -223,7 +229,7 @@ func (o *Observer) changes(facts cluster.Facts) []record.Change {
 		}
 	}
 
-	if shown < len(o.facts) { // some are gone
+	if shown < len(o.facts) { // some entries were removed from the view
 		for s := range o.facts {
 			if facts[s] == "" {
 				delete(o.facts, s)
@@ -244,7 +250,8 @@ func (o *Observer) showsKind(name string) bool {
 	return slices.ContainsFunc(o.manager.Kinds, func(k record.Kind) bool { return k.Name == name })
 }
 
-// equalFacts is maps.Equal, but does not compare a map with itself key by key. Many managers answer View with the map that they pushed.
+// equalFacts is maps.Equal with a shortcut for two references to the same map. Many managers return from View the very map that they
+// pushed.
 func equalFacts(a, b cluster.Facts) bool {
 	isSameMap := reflect.ValueOf(a).UnsafePointer() == reflect.ValueOf(b).UnsafePointer()
 	return isSameMap || maps.Equal(a, b)
