@@ -32,7 +32,7 @@ func (g *Group) ReadPrefixes() []string {
 	return slices.Sorted(maps.Keys(prefixes))
 }
 
-// readRanges returns the key ranges that a client has requested, including those that it read only while the user's probe was running.
+// readRanges returns the key ranges that a client has requested, even if it read them only to answer a query from the harness.
 func readRanges(l *delivery.Log) []delivery.Range {
 	ranges := l.Requested()
 	for _, u := range l.Updates {
