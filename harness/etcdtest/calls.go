@@ -10,10 +10,11 @@ import (
 
 const callPrefix = "call-"
 
-// calls counts the searches of each running test. Such tests are never parallel.
+// calls counts how often each running test has called Explore or Chaos. It needs no lock, because such tests are never parallel.
 var calls = map[*testing.T]int{}
 
-// inOwnTest gives a search a test in which the names of its runs are unique: t for the first, and a subtest for each later one.
+// inOwnTest calls search with a test under which the names of its runs are unique. That is t itself for a test's first call of Explore or
+// Chaos, and a subtest named call-2, call-3 and so on for later calls.
 func inOwnTest(t *testing.T, search func(*testing.T)) {
 	t.Helper()
 	calls[t]++

@@ -20,8 +20,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// Instance returns the same cluster for another instance of the code under test. It has endpoints of its own, and faults know its clients
-// by this number: fault.BlackholeManager(etcd.Cluster(), 2) cuts off only etcd.Instance(2). A test begins with instance 1.
+// Instance returns a handle on the same cluster for another instance of the code under test. The handle has its own endpoints, so a fault
+// can target its clients by number: fault.BlackholeManager(etcd.Cluster(), 2) cuts off only etcd.Instance(2). The Cluster that a test
+// begins with is instance 1.
 func (c *Cluster) Instance(number int) *Cluster {
 	c.fixture.t.Helper()
 	if number < 1 || number > point.Managers {
@@ -55,8 +56,9 @@ func (c *Cluster) endpoint(m *harness.Member) (string, error) {
 	return members.Alias(m.Endpoint(), c.client), nil
 }
 
-// Config returns what a client of the given members, or of all, needs now: Endpoints, TLS with [Options.TLS], and Username and Password
-// with [Options.Auth]. Its Logger discards the log. For code that takes PEM files, call etcd.Cluster().Certificates().ClientFiles().
+// Config returns a client configuration for the given members, or for all members if none is given. It sets Endpoints, TLS if [Options.TLS]
+// is set, and Username and Password if [Options.Auth] is set. Its Logger discards the log. For code that takes PEM files, call
+// etcd.Cluster().Certificates().ClientFiles().
 func (c *Cluster) Config(members ...*harness.Member) clientv3.Config {
 	c.fixture.t.Helper()
 	config := anonymousConfig(c.cluster, c.Endpoints(members...)...)
@@ -73,7 +75,7 @@ func anonymousConfig(c *harness.Cluster, endpoints ...string) clientv3.Config {
 	return config
 }
 
-// connectLike returns a new connection to the first endpoint of another.
+// connectLike returns a new connection to the first endpoint of the connection other.
 func (f *fixture) connectLike(other *grpc.ClientConn) *grpc.ClientConn {
 	config := anonymousConfig(f.clusterOf(other), path.Base(other.Target()))
 	return f.newClient(config).ActiveConnection()
@@ -90,7 +92,7 @@ func (c *Cluster) Client(members ...*harness.Member) *clientv3.Client {
 	return c.fixture.newClient(config)
 }
 
-// directLogin returns an interceptor that takes the first login past the faults.
+// directLogin returns an interceptor that sends a client's first login directly to the cluster, where no fault on clients can fail it.
 func (c *Cluster) directLogin() grpc.UnaryClientInterceptor {
 	var done atomic.Bool
 	return func(ctx context.Context, method string, in, out any, cc *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
@@ -104,7 +106,8 @@ func (c *Cluster) directLogin() grpc.UnaryClientInterceptor {
 			if err == nil {
 				out.(*pb.AuthenticateResponse).Token = response.Token
 			}
-			if errors.Is(err, rpctypes.ErrAuthNotEnabled) { // a fault has turned it off
+			// A fault has turned authentication off, so the client needs no token.
+			if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
 				return nil
 			}
 			return err
@@ -113,9 +116,9 @@ func (c *Cluster) directLogin() grpc.UnaryClientInterceptor {
 	}
 }
 
-// DirectClient returns a new client for a test's setup and checks. Its requests bypass the faults on clients, are no steps of Race, and
-// have the rights of root. It has no endpoints or connection. Its reads, writes, watches and leases follow the leader, and wait out an
-// election for up to a minute; its other calls stay with one member. The test need not close it.
+// DirectClient returns a new client for a test's setup and assertions. Its requests bypass the faults on clients, are not ordered by
+// [Cluster.Race], and have the rights of root. It has no endpoints and no gRPC connection. Its reads, writes, watches and leases move to a
+// working member, and wait up to a minute for an election; its other calls always use the same member. The test need not close it.
 func (c *Cluster) DirectClient() *clientv3.Client {
 	c.fixture.t.Helper()
 	router := direct.Router{Cluster: c.cluster}

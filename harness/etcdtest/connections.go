@@ -14,21 +14,22 @@ import (
 
 // connections tracks the gRPC connections of a bubble, so that they can be closed for a library that has no Close.
 type connections struct {
-	all    sync.Map     // the number of requests as an *atomic.Int64, by *grpc.ClientConn
-	open   atomic.Int64 // calls and streams
+	all    sync.Map // maps each *grpc.ClientConn to its number of requests, an *atomic.Int64
+	open   atomic.Int64 // how many calls and streams are in progress
 	frozen atomic.Bool
-	dead   sync.Map // the keys are the tags of disconnect
+	dead   sync.Map // the set of tags that have been passed to disconnect
 
 	bodyOver  atomic.Bool
-	lateCalls atomic.Int64 // since the body is over, or on dead connections
+	lateCalls atomic.Int64 // how many calls were made after the body returned, or on disconnected connections
 }
 
-// quickCalls is how many calls after the body take no time. The others do, or else a loop without a pause would stop the clock.
+// quickCalls is how many calls may take no virtual time after the body has returned or their process has exited. Each further call sleeps
+// briefly, because a retry loop without a pause would otherwise stop virtual time.
 const quickCalls = 1000
 
 var errDisconnected = status.Error(codes.Canceled, "etcdtest: the process has exited")
 
-// begin notes a call or a stream, and returns the counter for its requests.
+// begin records the start of a call or a stream, and returns the request counter of its connection.
 func (c *connections) begin(cc *grpc.ClientConn) *atomic.Int64 {
 	counter, _ := c.all.LoadOrStore(cc, new(atomic.Int64))
 	c.open.Add(1)
@@ -38,7 +39,7 @@ func (c *connections) begin(cc *grpc.ClientConn) *atomic.Int64 {
 	return counter.(*atomic.Int64)
 }
 
-// requests returns the number of requests on some connections.
+// requests returns the total number of requests on the connections that match.
 func (c *connections) requests(matches func(*grpc.ClientConn) bool) (sum int) {
 	for cc, counter := range c.all.Range {
 		if matches(cc.(*grpc.ClientConn)) {
@@ -56,7 +57,8 @@ func (c *connections) dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.interceptUnary), grpc.WithChainStreamInterceptor(c.interceptStream)}
 }
 
-// freeze keeps each call from returning before its own context ends. It reports whether any call or stream is open.
+// freeze makes every call block from now on until its own context ends, so that callers do not see the cluster stop. It reports whether any
+// call or stream is in progress.
 func (c *connections) freeze() (inUse bool) {
 	c.frozen.Store(true)
 	return c.open.Load() > 0
@@ -64,16 +66,17 @@ func (c *connections) freeze() (inUse bool) {
 
 func (c *connections) close() {
 	for cc := range c.all.Range {
-		_ = cc.(*grpc.ClientConn).Close() // its owner may have closed it
+		_ = cc.(*grpc.ClientConn).Close() // fails only if the code under test has already closed it
 	}
 }
 
-// disconnect freezes and closes the connections whose target has a tag, now and later, as if their process had exited.
+// disconnect simulates the exit of a process. It closes the connections whose target contains tag, and makes their present and future calls
+// block until their contexts end. An empty tag matches all connections.
 func (c *connections) disconnect(tag string) {
 	c.dead.Store(tag, nil)
 	for cc := range c.all.Range {
 		if cc := cc.(*grpc.ClientConn); strings.Contains(cc.Target(), tag) {
-			_ = cc.Close() // its owner may have closed it
+			_ = cc.Close() // fails only if the code under test has already closed it
 		}
 	}
 }

@@ -11,13 +11,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// Put writes a key once. It bypasses the faults on clients, and waits out an election. In a caller of Race, it is a step.
+// Put writes a key exactly once, even if it has to retry. It bypasses the faults on clients, and waits for an election to finish. When a
+// caller of [Cluster.Race] calls it, Explore orders it like that caller's other requests.
 func (c *Cluster) Put(key, value string) {
 	c.fixture.t.Helper()
 	c.passPoint("Put", key)
 	c.fixture.awaitTurn(&pb.PutRequest{Key: []byte(key)})
 
-	// An attempt that times out may be applied at any time, so each one is valid only for the revision that the key had.
+	// An attempt that has timed out may still be applied later. So each attempt is conditional on the key's ModRevision, which lets at most
+	// one of them succeed.
 	revision := int64(0)
 	uncertain := false
 	c.request("put", key, func(ctx context.Context, d harness.Direct) error {
@@ -58,7 +60,8 @@ func (c *Cluster) Get(key string) (value string) {
 	return value
 }
 
-// List returns the current values of the keys with a prefix, by their whole keys. The map is never nil. Like Put, it bypasses the faults.
+// List returns the keys that have the given prefix, mapped to their current values. The keys include the prefix, and the map is never nil.
+// Like Put, it bypasses the faults.
 func (c *Cluster) List(prefix string) map[string]string {
 	c.fixture.t.Helper()
 	list := clientv3.OpGet(prefix, clientv3.WithPrefix())
@@ -84,7 +87,8 @@ func (c *Cluster) Delete(key string) {
 	c.passPoint("Delete", key)
 	c.fixture.awaitTurn(&pb.DeleteRangeRequest{Key: []byte(key)})
 
-	// An attempt that times out may be applied at any time, and must then spare a key that was created again.
+	// An attempt that has timed out may still be applied later. So each attempt is conditional on the key's CreateRevision, and cannot
+	// delete a key that has been created again.
 	var created int64
 	c.request("delete", key, func(ctx context.Context, d harness.Direct) error {
 		if created == 0 {
@@ -101,7 +105,8 @@ func (c *Cluster) Delete(key string) {
 	c.fixture.world.Note("the test deleted %s in %s", format.Value(key), c.cluster)
 }
 
-// request repeats an attempt, on one member after another, until it succeeds.
+// request calls attempt on one member after another until it succeeds. It ends the test if that takes more than a minute, unless a fault of
+// Chaos was the reason.
 func (c *Cluster) request(verb, key string, attempt func(context.Context, harness.Direct) error) {
 	c.fixture.t.Helper()
 	if key == "" {
@@ -115,7 +120,8 @@ func (c *Cluster) request(verb, key string, attempt func(context.Context, harnes
 		if err == nil {
 			return
 		}
-		if time.Since(began) < patience || !c.fixture.chaos.DisturbedSince(began) { // Always can make an outage last longer
+		// Keep trying if Chaos had an outage or a delay meanwhile, because a failing check of Always can prolong an outage beyond a minute.
+		if time.Since(began) < patience || !c.fixture.chaos.DisturbedSince(began) {
 			c.fixture.t.Fatalf("etcdtest: %s %s failed for %v: %v", verb, format.Value(key), patience, err)
 		}
 	}

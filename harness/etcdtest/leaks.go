@@ -6,14 +6,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// leaks finds out whether the runs of a test leave goroutines behind. Each that does makes the next look dearer, so of those in a row only
-// the 1st, 2nd, 4th, 8th and so on get one. The others are taken to leak too, which only leaves their clients open.
+// leaks finds out whether the runs of a test leave goroutines behind. Counting goroutines gets slower with each run that leaks, so in a
+// series of leaking runs only the 1st, 2nd, 4th, 8th and so on are counted. The others are assumed to leak too, which only means that their
+// clients are not closed.
 type leaks struct {
-	before goroutine.Census // what is not of this run; nil if it gets no look
+	before goroutine.Census // the goroutines from before this run; nil if this run is not counted
 	inARow uint
 }
 
-// beginRun is called in a bubble before the body.
+// beginRun counts the existing goroutines if this run is to be checked. Call it in the bubble, before the body.
 func (l *leaks) beginRun() {
 	if l.before == nil && bits.OnesCount(l.inARow+1) == 1 {
 		l.before = goroutine.TakeCensus()

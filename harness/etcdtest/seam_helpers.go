@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// testSite returns the line of the test that has called a method of Cluster. As t.Log does, it passes over helpers.
+// testSite returns the file and line at which the test has called a method of Cluster. Like t.Log, it skips functions that have called
+// t.Helper.
 func (f *fixture) testSite() string {
 	frames := goroutine.Callers()
 	helpers := f.helpers()
@@ -20,11 +21,13 @@ func (f *fixture) testSite() string {
 	return goroutine.Site(frames)
 }
 
-// helpers returns the functions that have called t.Helper. Package testing does not export them, so with another Go there may be none.
+// helpers returns the functions that have called t.Helper. It reads unexported fields of package testing, and returns nil if a Go release
+// has changed them.
 func (f *fixture) helpers() map[string]bool {
 	owner := []string{"common"}
 	if f.connections != nil {
-		owner = []string{"common", "parent"} // the t of a bubble keeps them there
+		// The t of a synctest bubble records its helpers in its parent.
+		owner = []string{"common", "parent"}
 	}
 	mu, muErr := inprocess.Field[sync.RWMutex]("helpers", f.t, append(owner, "mu")...)
 	counters, err := inprocess.Field[map[uintptr]struct{}]("helpers", f.t, append(owner, "helperPCs")...)

@@ -20,8 +20,8 @@ func selectedRun(s search.Strategy, test string) (search.Run, bool) {
 	return nil, false
 }
 
-// selectedSubtests returns what a pattern of the flag -run has for the subtests of a test, without anchors. It returns nil if the pattern
-// selects the whole test.
+// selectedSubtests returns the parts of a -run pattern that select direct subtests of test, without anchors. For example,
+// "TestA/^x$|TestA/y" gives x and y for TestA. It returns nil if the pattern selects the whole test.
 func selectedSubtests(pattern, test string) (subtests []string) {
 	names := strings.Split(test, "/")
 	for _, alternative := range splitPattern(pattern, '|') {
@@ -39,7 +39,8 @@ func selectedSubtests(pattern, test string) (subtests []string) {
 }
 
 func matchesName(pattern, name string) bool {
-	matches, _ := regexp.MatchString(strings.ReplaceAll(pattern, " ", "_"), name) // package testing has checked the pattern
+	// package testing has already rejected an invalid pattern
+	matches, _ := regexp.MatchString(strings.ReplaceAll(pattern, " ", "_"), name)
 	return matches
 }
 

@@ -15,16 +15,17 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// stall is a bubble in which nothing can run, and whose clock cannot move.
+// stall is the error for a bubble in which no goroutine can run and virtual time cannot advance. Package synctest does not advance time
+// while a goroutine waits for a mutex, or for something outside the bubble.
 type stall struct {
-	external []goroutine.Info // these wait for a socket or a channel outside the bubble
-	waiters  []goroutine.Info // these wait for a mutex
-	holders  []goroutine.Info // these might release it, if the clock moved
-	// inherited means that the mutex may have stayed locked since an earlier bubble stalled.
+	external []goroutine.Info // the goroutines that wait for a socket or a channel outside the bubble
+	waiters  []goroutine.Info // the goroutines that wait for a mutex
+	holders  []goroutine.Info // the goroutines that might release that mutex if time advanced
+	// inherited means that a goroutine of an earlier, abandoned bubble waits for the same mutex, so an earlier run may have left it locked.
 	inherited bool
 }
 
-// findStall returns nil unless a bubble is stalled now.
+// findStall returns what keeps a bubble from advancing, or nil if one of its goroutines can run or nothing stops its clock.
 func findStall(bubble uint64, idle *idleLines) *stall {
 	var s stall
 	var durable []goroutine.Info
@@ -65,12 +66,13 @@ func mutexOf(g goroutine.Info) string {
 	return g.Callers()[0].Position
 }
 
-// mayRelease reports whether a goroutine may hold the mutex, and continue once time passes. Go does not record who holds a mutex, so any
-// goroutine in the code under test may, or in the package that waits.
+// mayRelease reports whether g might hold the contended mutex, and release it once time advances. Go does not record who holds a mutex. So
+// g counts if it is in the code under test, or in the same library package as a goroutine that waits for the mutex.
 func (s *stall) mayRelease(g goroutine.Info) bool {
 	const race = "github.com/stormwatch/stormwatch/harness/etcdtest.(*Cluster).Race"
 	if g.Calls(race) || strings.HasPrefix(g.State, "sync.WaitGroup") {
-		return false // it waits only for other goroutines
+		// The goroutine waits only for other goroutines, so the passing of time would not wake it.
+		return false
 	}
 	for _, waiter := range s.waiters {
 		folder := path.Dir(waiter.Callers()[0].Position)
@@ -82,14 +84,16 @@ func (s *stall) mayRelease(g goroutine.Info) bool {
 	return g.IsUnderTest()
 }
 
-// idleLines remembers where goroutines waited for a channel when a race began, as the loop over a watch does. One that still waits there
-// does not hold the callers' mutex: in the run without deviations, which began in the same way, they got it.
+// idleLines remembers the stacks at which goroutines were waiting for a channel when Race began, as a loop over a watch does. A goroutine
+// that still waits at such a stack cannot hold the mutex that the callers of Race wait for, because the first run began in the same way,
+// and its callers got the mutex.
 type idleLines struct {
 	known atomic.Bool
 	lines sync.Map
 }
 
-// observe is called before a race with deviations. It looks only once, since all runs begin alike.
+// observe records where goroutines wait. It is called before Race in each run with deviations, but only the first call does anything,
+// because all runs begin alike.
 func (i *idleLines) observe(bubble goroutine.Bubble) {
 	if i.known.Swap(true) {
 		return
@@ -117,7 +121,8 @@ func channelWait(g goroutine.Info) (lines string) {
 	return lines
 }
 
-// patience returns how long the stall must last to count. Something outside the bubble may still answer.
+// patience returns how long, in real time, the stall must last before the bubble is abandoned. It is longer if something outside the bubble
+// might still wake a goroutine.
 func (s *stall) patience() time.Duration {
 	if len(s.external) > 0 || s.isHeldOutside() {
 		return 5 * time.Second
@@ -125,13 +130,14 @@ func (s *stall) patience() time.Duration {
 	return 2 * lookInterval
 }
 
-// isHeldOutside reports whether the mutex was locked outside the bubble. In a replay build, no other stops the clock.
+// isHeldOutside reports whether the mutex was locked outside the bubble. That can be inferred only under stormwatch test, whose patched
+// runtime lets time advance for any mutex that was locked inside.
 func (s *stall) isHeldOutside() bool { return replay.Built() && !s.inherited }
 
 // isDeadlock reports whether the code would hang in real time too.
 func (s *stall) isDeadlock() bool { return s.hasOwnCause() && len(s.holders) == 0 }
 
-// hasOwnCause reports whether only mutexes that this bubble has locked stop it.
+// hasOwnCause reports whether the only cause of the stall is a mutex that was locked in this bubble.
 func (s *stall) hasOwnCause() bool { return len(s.external) == 0 && !s.inherited && !s.isHeldOutside() }
 
 func (s *stall) Error() string {
@@ -152,7 +158,7 @@ func (s *stall) Error() string {
 		"unless an Unlock is missing, one of these holds it:\n%s", describeWaits(s.waiters), describeWaits(s.holders))
 }
 
-// effect names the stall in a few words.
+// effect describes the stall in a few words, for the end of a note.
 func (s *stall) effect() string {
 	if s.isDeadlock() {
 		return "it deadlocks"
@@ -160,7 +166,7 @@ func (s *stall) effect() string {
 	return "its wait stops the clock"
 }
 
-// summary is Error without the advice and the holders.
+// summary returns a short form of the error message, without the advice and the possible holders of the mutex.
 func (s *stall) summary() string {
 	if len(s.external) > 0 {
 		return "a wait for something outside the bubble has stopped the clock\n" + describeWaits(s.external)
@@ -168,7 +174,8 @@ func (s *stall) summary() string {
 	return "a mutex has stopped the clock\n" + describeWaits(s.waiters)
 }
 
-// adviceForPromise is Error for package contract. A process for each run helps only if the mutex has outlived an earlier one.
+// adviceForPromise returns the error message for package contract. It recommends Chaos.Isolate only if an earlier run may have left the
+// mutex locked, because a new process helps only then.
 func (s *stall) adviceForPromise() string {
 	if s.inherited && len(s.external) == 0 {
 		return "an earlier run may have left a mutex locked; if it is global, set Chaos.Isolate\n" + describeWaits(s.waiters)

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// lookInterval is how often, by the wall clock, a bubble is checked for a stall. With the patched runtime, a goroutine that never
-	// waits stretches it to two seconds.
+	// lookInterval is how often, in real time, the watchdog checks whether a bubble is stuck. Under stormwatch test, a busy loop can delay
+	// each check by up to two seconds.
 	lookInterval = 50 * time.Millisecond
-	// longestLook is the most that the time between two looks counts for. The process may have been stopped.
+	// longestLook caps how much the time between two checks counts toward a busy loop, because the whole process may have been suspended.
 	longestLook = 3 * time.Second
 )
 
@@ -56,7 +56,8 @@ func (b *bubble) await() error {
 		}
 
 		if still.work < time.Second && computing {
-			continue // it may only be slow, and a dump would make it slower
+			// The bubble may just be slow, and the stack dump of findStall would slow it further.
+			continue
 		}
 		found := findStall(b.id.Load(), b.idle)
 		if found == nil {
@@ -82,7 +83,8 @@ type workMeter struct {
 
 func newWorkMeter() workMeter { return workMeter{wall: time.Now(), processor: cputime.Used()} }
 
-// lap returns the work since the last lap. Goroutines that are not computing may be in a system call, which takes no processor time.
+// lap returns how long goroutines have worked since the last call. If they are computing, that is the processor time. Otherwise it is the
+// wall time, because they may be in a system call, which uses no processor time.
 func (m *workMeter) lap(computing bool) time.Duration {
 	last := *m
 	*m = newWorkMeter()

@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
-// body returns one run of a promise, or the survey.
+// body returns the function that makes one run of promise p. If the component has not been surveyed yet, the function makes the survey
+// instead, which is a run without faults that only learns how the component behaves.
 func (s *suite) body(p rule) body {
 	return func(t *testing.T, etcd *etcdtest.Cluster, controls search.Controls) {
 		r := newRun(t, etcd, s.settings, controls)

@@ -9,8 +9,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
-// A component that watches the wrong one of its keys notices when all are deleted at once. So keys-deleted also deletes them one by one.
-// Only its owner knows which keys matter, so that gives only notes.
+// A component with several keys may watch the wrong one, and still notice when all of them are deleted at once. So the test of the promise
+// keys-deleted also deletes them one by one. Only the component's author knows which keys matter, so this step adds notes to the results
+// and never fails the test.
 
 // mostDeletions bounds the keys that are deleted one by one.
 const mostDeletions = 8
@@ -33,8 +34,9 @@ func (r *run) leasedKeys(i *instance) (keys []string) {
 	return keys
 }
 
-// deleteEachKey deletes one key of an instance at a time, if it has several. owner returns that instance, or nil. react waits for its
-// reaction, given a check that fails until the key is replaced.
+// deleteEachKey deletes the leased keys of an instance one at a time, if it has several, and restarts the instance before each deletion.
+// owner returns the instance to test, or nil. react waits for the instance's reaction, and gets a check that fails until the key has been
+// replaced.
 func (r *run) deleteEachKey(owner func() *instance, react func(i *instance, key string, replaced check)) {
 	r.violate(noFlood, r.noFlood())
 	r.require(nil)
@@ -48,7 +50,8 @@ func (r *run) deleteEachKey(owner func() *instance, react func(i *instance, key 
 	r.giveOnlyNotes("after a restart")
 	n := 0
 	for ; n < min(count, mostDeletions); n++ {
-		// A new process has its keys in the same order, even if a replaced key gets another name.
+		// Restart the instance, so that n selects the right key. A fresh process has its keys in the same order, whereas a key that was put
+		// back may have another name and sort elsewhere.
 		i.end(byKill)
 		time.Sleep(2*r.TTL + 2*time.Second)
 		r.start(i.number)
@@ -79,7 +82,8 @@ func (r *registration) deleteEach() {
 	newest := func() *instance {
 		all := r.allInstances()
 		i := all[len(all)-1]
-		_ = r.wait(r.Within, chaos.EveryFault, r.listed(i)) // otherwise it has no keys to delete
+		// If the instance does not register in time, it has no keys to delete, which deleteEachKey handles.
+		_ = r.wait(r.Within, chaos.EveryFault, r.listed(i))
 		return i
 	}
 
@@ -115,7 +119,7 @@ func (c *contest) deleteEach() {
 	})
 }
 
-// termOf returns the present state of an instance's term.
+// termOf returns an instance's latest term as the leader or lock holder, after bringing it up to date.
 func (c *contest) termOf(i *instance) term {
 	c.look()
 	c.model.Lock()

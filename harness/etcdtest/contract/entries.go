@@ -26,28 +26,29 @@ func checkEntry(entry entryFunc) error {
 	return nil
 }
 
-// cache is the workload and the model of a cache. It writes the entries that the cache follows, and knows what that should have.
+// cache is the workload of TestCache. It writes the keys that the component follows, and remembers them in order to check what the
+// component holds.
 type cache struct {
 	*run
 	entry    entryFunc
 	own      *instance
-	addsOnly bool // a name gets a further key instead of a new value
+	addsOnly bool // a change writes a new key instead of overwriting the old one
 	ports    atomic.Int64
 
-	// The mutex of the model guards these.
+	// run.model guards the following fields.
 	states []*keyState // in the order of their first writes
 	byKey  map[string]*keyState
-	keys   map[string][]string // by name; several if the key depends on the address
-	parsed map[string][]string // the addresses in each value that the cache has had
+	keys   map[string][]string // the keys of each name; a name has several if its key depends on the address
+	parsed map[string][]string // the addresses found in each string that the component has returned
 }
 
 // keyState is the history of a key.
 type keyState struct {
 	key        string
-	addr       string   // empty while it is deleted
-	addrs      []string // all that it has had
+	addr       string // the current address; empty while the key is deleted
+	addrs      []string // every address that the key has had
 	wasDeleted bool
-	// loadedBy is the component that has had the current value, if any.
+	// loadedBy is the component that was seen to hold the key's current value, or nil.
 	loadedBy *component
 }
 
@@ -67,7 +68,7 @@ func (c *cache) hasSeveralKeys() bool {
 
 func (c *cache) newAddr() string { return fmt.Sprint("10.0.9.9:", 9_999+c.ports.Add(1)) }
 
-// record returns an entry to write, and expects it from now on.
+// record returns the key and value that store addr under name, and from now on expects the cache to hold addr. The caller writes the key.
 func (c *cache) record(name, addr string) (key, value string) {
 	c.model.Lock()
 	defer c.model.Unlock()
@@ -95,7 +96,8 @@ func (c *cache) addrOf(name string) string {
 	return c.byKey[c.keys[name][0]].addr
 }
 
-// forget returns the keys to delete for a name, and expects them to be gone. There are none if the test waives deletions.
+// forget returns the keys of a name, and from now on expects the cache not to hold them. The caller deletes the keys. If the user has
+// waived the promise "deletes", forget does nothing and returns nil.
 func (c *cache) forget(name string) []string {
 	if c.waives(deletes) {
 		return nil
@@ -129,7 +131,7 @@ func (c *cache) remove(names ...string) {
 	}
 }
 
-// content returns the addresses that a component has.
+// content returns the set of addresses that a running cache holds.
 func (c *cache) content(running *component) map[string]bool {
 	values := running.values()
 	c.model.Lock()
@@ -181,19 +183,21 @@ func (c *cache) isCurrent() error {
 	return nil
 }
 
-// look checks that a process keeps each key that it has loaded, until that changes.
+// look checks that no running cache has dropped a key that it had loaded and that has not changed since.
 func (c *cache) look() {
 	for _, i := range c.allInstances() {
 		if running := i.current.Load(); running != nil {
 			has := c.content(running)
-			if i.current.Load() == running { // or it has emptied itself in its stop
+			// Ignore the content if the test has begun to stop the cache meanwhile, because a cache may empty itself when it stops.
+			if i.current.Load() == running {
 				c.checkKept(running, has)
 			}
 		}
 	}
 }
 
-// checkKept allows for a cache that watches before it loads, and then replays older values and deletions.
+// checkKept breaks the promise "steady" if the cache has lost an unchanged key. It accepts an older value, and ignores keys that were ever
+// deleted, because a cache that starts its watch before its load may replay old events.
 func (c *cache) checkKept(running *component, has map[string]bool) {
 	c.model.Lock()
 	defer c.model.Unlock()
@@ -209,7 +213,7 @@ func (c *cache) checkKept(running *component, has map[string]bool) {
 	}
 }
 
-// survey finds out which writes it follows.
+// survey finds out whether the cache follows new keys and changed values when there are no faults.
 func (c *cache) survey() (p chaos.Profile) {
 	isFollowed := func(name string) bool {
 		time.Sleep(time.Second)
@@ -225,7 +229,8 @@ func (c *cache) survey() (p chaos.Profile) {
 	return p
 }
 
-// remarkOnNeighbour writes a key beside the cache's prefix, such as /services2/x, and notes if the cache takes it in.
+// remarkOnNeighbour writes a key just outside the cache's prefix, such as /services2/x for /services/. It adds a note to the results if the
+// cache picks that key up.
 func (c *cache) remarkOnNeighbour() {
 	addr := c.newAddr()
 	key, value := c.entry("x", addr)

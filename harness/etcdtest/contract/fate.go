@@ -8,30 +8,35 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
-// A failure can be put down to an earlier one, so the failures of a test have a fixed order: first those of the scripted runs, then those
-// of each search, and last the violations. A failure's fate depends only on those before it. The searches take turns by the clock, and
-// one that gets ahead of that order has to wait. So neither a verdict nor the choice of runs depends on the speed of the machine.
+// This file decides which promise each failure is blamed on. A failure can be explained by an earlier one, so the failures of a test have a
+// fixed order: first those of the scripted runs, then those of each search, and last the violations of invariants. The decision on a
+// failure depends only on the failures before it.
+//
+// The searches take turns by the wall clock, so one may get ahead of that order. It then waits for the earlier searches. Therefore neither
+// a verdict nor the choice of runs depends on the speed of the machine.
 
-// fate is what a failure means for the test.
+// fate is whether a failure fails the test.
 type fate int
 
 const (
 	fails    fate = iota
-	accepted      // by Options.Known or Options.Waive
-	deferred      // an unfinished search may change it
+	accepted // Options.Known or Options.Waive lists the promise that is blamed
+	deferred // the decision must wait for the search of an earlier promise
 )
 
-// finding is a failure, and the promise that it is put down to. Its numbers are indexes of trials.
+// finding is a failure together with the promise that it is blamed on. Its int fields identify promises by their index in suite.trials.
 type finding struct {
 	search.Failure
-	// run is the promise in whose run it has shown. subject is the one that was checked, which differs only for a violation.
+	// run is the promise whose run had the failure, and subject is the promise that was being checked. They differ only if the run of one
+	// promise has violated an invariant of another.
 	run, subject int
 	blamed       int
-	// breaks is false if the blamed promise was broken or waived before, and only explains the failure.
+	// breaks is true if the failure breaks the blamed promise. It is false if that promise was already broken or waived, and only explains
+	// the failure.
 	breaks bool
 }
 
-// decide returns the finding and the fate of the next failure in a run of promise i. The finding of a deferred one is zero.
+// decide blames a new problem in a run of promise i, and returns the finding and its fate. If the fate is deferred, the finding is zero.
 func decide(trials []trial, i int, problem chaos.Problem) (finding, fate) {
 	b := newBlame(trials)
 	for _, j := range inOrder(trials) {
@@ -62,7 +67,7 @@ func allFindings(trials []trial) []finding {
 // fate returns fails or accepted.
 func (f finding) fate(trials []trial) fate {
 	blamed := trials[f.blamed]
-	// Earlier releases have printed the promise of its run for a deadlock.
+	// For a deadlock, the Known line of earlier releases named the promise whose run deadlocked, and not no-deadlock. Accept that name too.
 	isKnown := blamed.known || f.Problem.Check == chaos.Deadlock && trials[f.run].known
 	if blamed.waived || isKnown && !f.isInexcusable(trials) {
 		return accepted
@@ -70,18 +75,21 @@ func (f finding) fate(trials []trial) fate {
 	return fails
 }
 
-// isInexcusable reports whether the failure has kept other promises from being tested, or is that of the user's own assertion.
+// isInexcusable reports whether Options.Known cannot accept the failure. That is so if it has kept other promises from being tested, or if
+// it comes from the user's own assertion, which leaves the problem without a text.
 func (f finding) isInexcusable(trials []trial) bool {
 	return f.breaks && (trials[f.subject].halts || f.Problem.Text == "")
 }
 
-// decision returns what a run's failure means for its subtest and its search, once it is no longer deferred.
+// decision returns what a failed run means for its subtest and its search. The fate must not be deferred.
 func (f finding) decision(trials []trial, fate fate) search.Decision {
 	blamed := trials[f.blamed]
-	d := search.Decision{Fails: f.breaks && fate == fails} // one that is only explained leaves that to its cause
+	// A failure that another promise only explains does not fail the test. The failure that broke that promise decides.
+	d := search.Decision{Fails: f.breaks && fate == fails}
 
-	// The runs that are like it could show another bug, which matters less in a promise that is broken anyway. A busy loop costs a
-	// second or more in each run, so it prunes any search unless it is waived.
+	// Pruning leaves out the runs that resemble this one, although they could show another bug. That is acceptable if the searched promise
+	// is itself the one to blame. A busy loop costs a second or more of real time in each run, so it prunes any search, unless the blamed
+	// promise is waived.
 	d.Prunes = f.blamed == f.run || f.Problem.Check == chaos.BusyLoop && !blamed.waived
 	d.Excused = !f.breaks && !d.Prunes
 
@@ -96,7 +104,8 @@ func (f finding) decision(trials []trial, fate fate) search.Decision {
 	return d
 }
 
-// inOrder returns the indexes of the trials in the order of their failures. A failure of a scripted run leaves no search.
+// inOrder returns the indexes of the trials in the order in which their failures are judged: first the promises without a search, then
+// those with one. A promise whose scripted run has failed has no search.
 func inOrder(trials []trial) []int {
 	var scripts, searches []int
 	for i, t := range trials {
@@ -109,13 +118,15 @@ func inOrder(trials []trial) []int {
 	return append(scripts, searches...)
 }
 
-// blame puts failures down to promises, one after the other.
+// blame assigns failures to promises. Failures must be added in order, because an earlier one can explain a later one.
 type blame struct {
 	trials   []trial
 	findings []finding
-	// isCause is true for a promise that can explain failures: it is waived, or broken by a check that its causes have.
+	// isCause is true for each promise that can explain later failures, because it is waived, or was broken through a check that its causes
+	// list.
 	isCause []bool
-	// needsSecondLoss is true for such a promise if its flaw shows only at a later loss of a lease.
+	// needsSecondLoss is true for each promise whose flaw has shown only when an instance lost a lease for the second time. Such a flaw
+	// cannot explain a failure after a single loss.
 	needsSecondLoss []bool
 }
 
@@ -153,7 +164,8 @@ func (b *blame) addViolations() {
 func (b *blame) add(run, subject int, failure search.Failure) finding {
 	f := finding{Failure: failure, run: run, subject: subject}
 	f.blamed, f.breaks = b.culprit(subject, failure.Problem)
-	isDeadlock := failure.Problem.Check == chaos.Deadlock // one that is accepted for its run must not excuse the next
+	// A deadlock never explains later failures. Otherwise a deadlock that Known accepts for one promise would hide those in other promises.
+	isDeadlock := failure.Problem.Check == chaos.Deadlock
 	if f.breaks && !isDeadlock && b.trials[f.blamed].hasCauseFor(failure.Problem.Check) {
 		showsLate := slices.Contains(failure.Problem.Triggers, laterLoss)
 		b.needsSecondLoss[f.blamed] = showsLate && (!b.isCause[f.blamed] || b.needsSecondLoss[f.blamed])
@@ -163,10 +175,12 @@ func (b *blame) add(run, subject int, failure search.Failure) finding {
 	return f
 }
 
-// culprit returns the promise that a problem of promise i is put down to, and whether the problem breaks it.
+// culprit returns the index of the promise to blame for a problem that was found while checking promise i. breaks is false if that promise
+// was already broken or waived, and only explains the problem.
 func (b *blame) culprit(i int, p chaos.Problem) (index int, breaks bool) {
 	for j, other := range b.trials {
-		// A known promise that is not run may have any flaw. But the command that repeats a failed run must fail again.
+		// If a promise is listed in Known and -run leaves it out, presume that it is broken, so that it explains failures as in a full
+		// test. Do not presume that if -run names a single run, because the command that repeats a failed run must fail again.
 		isPresumed := other.known && other.unselected && !b.trials[i].singleRun
 		isTooEarly := b.needsSecondLoss[j] && !slices.Contains(p.Triggers, secondLoss)
 		isCause := isPresumed || b.isCause[j] && !isTooEarly
@@ -182,7 +196,8 @@ func (b *blame) culprit(i int, p chaos.Problem) (index int, breaks bool) {
 	return i, true
 }
 
-// mayExplain reports whether a flaw of promise j would explain a problem of promise i. Of two that fit, the earlier is the simpler.
+// mayExplain reports whether a flaw in promise j would explain a problem found while checking promise i. If the causes of both promises fit
+// the problem, j explains it only if j comes before i, because earlier promises are more basic.
 func (b *blame) mayExplain(j, i int, p chaos.Problem) bool {
 	fits := func(c cause) bool { return c.fits(p) }
 	if j >= i && slices.ContainsFunc(b.trials[i].causes, fits) {
@@ -191,7 +206,8 @@ func (b *blame) mayExplain(j, i int, p chaos.Problem) bool {
 	return slices.ContainsFunc(b.trials[j].causes, fits)
 }
 
-// mayShift reports whether further failures could change the promise that a problem of promise i is put down to.
+// mayShift reports whether a problem found while checking promise i could be blamed on another promise, if that promise turned out to be
+// broken.
 func (b *blame) mayShift(i int, p chaos.Problem) bool {
 	for j := range b.trials {
 		if b.mayExplain(j, i, p) {

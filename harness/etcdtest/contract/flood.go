@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
-// noFlood fails if a request has flooded etcd.
+// noFlood returns an error if the component has repeated a request chaos.FloodSize times without a pause.
 func (r *run) noFlood() error {
 	if flood := r.observer.Flood(); flood != "" && !r.mayRepeat.Load() {
 		return failure(checkFlood, "it repeats %s %d times without a pause", flood, chaos.FloodSize)
@@ -15,7 +15,8 @@ func (r *run) noFlood() error {
 	return nil
 }
 
-// watchRate calls onFlood after each window with too many requests. It finds a loop that changes etcd, which Chaos does not call a flood.
+// watchRate calls onFlood after each ten seconds in which the component has sent too many requests. This finds a loop of successful writes,
+// which noFlood misses because it counts only repetitions with no change in etcd between them.
 func (r *run) watchRate(onFlood func(error)) {
 	const window, most = 10 * time.Second, 2000
 	before := 0
@@ -24,7 +25,8 @@ func (r *run) watchRate(onFlood func(error)) {
 		before += sent
 
 		limit := most
-		if r.promise != noFlood { // other scripts start more instances
+		// The tests of other promises start more instances, so there the limit applies per instance.
+		if r.promise != noFlood {
 			limit *= max(len(r.allInstances()), 1)
 		}
 		if sent > limit && !r.mayRepeat.Load() {
@@ -49,7 +51,8 @@ func (r *run) endSurveyAtFlood() {
 func testFlood(r *run, w workload) {
 	r.every(10*lookInterval, func() { r.violate(noFlood, r.noFlood()) })
 
-	requireReady := r.assumeLater(w.begin()) // a flood may be why it does not work
+	// A flood may be the reason why the component does not get ready, so look for a flood before reporting that.
+	requireReady := r.assumeLater(w.begin())
 	r.disturbUnlessFaulted(w)
 	time.Sleep(r.TTL)
 	r.etcd.Settle()

@@ -9,13 +9,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
-// This file checks that a winner which leaves makes way for the next, and how soon.
+// This file checks that another instance takes over when a leader or lock holder leaves, and measures how long that takes.
 
-// promptHandover is the longest time without a winner that gets no note. It allows for a caller's retryPause.
+// promptHandover is the longest time without a leader or lock holder that adds no note to the results. It includes the retryPause that the
+// test itself makes between two calls for a lock.
 const promptHandover = 2 * time.Second
 
-// checkVacancy measures how long a new winner has waited since the last one left cleanly. Sound code may poll, or leave its key to expire,
-// so only the user can set a limit.
+// checkVacancy measures the time from the clean exit of the last winner until next won, in a run without faults. Correct code may poll, or
+// leave its key to expire, so a long gap breaks the promise only if the user has set Options.Handover.
 func (c *contest) checkVacancy(next *instance) {
 	left, ok := c.vacantSince(next)
 	isClean := !c.hasEnding(byKill) && len(c.observer.History().Faults) == 0
@@ -26,7 +27,8 @@ func (c *contest) checkVacancy(next *instance) {
 	vacancy := time.Since(left)
 	certain := vacancy
 	if !c.isLock() {
-		certain -= lookInterval // the leader may have won just after the last look
+		// Leadership is polled, so the leader may have won up to one interval before the test saw it.
+		certain -= lookInterval
 	}
 	ownPause := c.pauseSince(left, next.number)
 
@@ -46,14 +48,15 @@ func (c *contest) checkVacancy(next *instance) {
 	}
 }
 
-// noteRetry records that an instance's retryPause has ended.
+// noteRetry records that an instance has just finished its retryPause.
 func (r *run) noteRetry(number int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.retries[number] = time.Now()
 }
 
-// pauseSince returns how much of an instance's last retryPause came after a time. Its earlier pauses have delayed only failed attempts.
+// pauseSince returns how much of an instance's last retryPause came after since. The test causes that part of a handover, so it does not
+// count against the component. Earlier pauses do count, because the attempts after them failed.
 func (r *run) pauseSince(since time.Time, number int) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -61,7 +64,8 @@ func (r *run) pauseSince(since time.Time, number int) time.Duration {
 	return min(untilRetry, retryPause)
 }
 
-// vacantSince returns when the last winner before next has left. It returns false unless next was waiting by then.
+// vacantSince returns when the last winner before next gave up its role. ok is false if the gap cannot be measured, for example because
+// next was not yet waiting at that time.
 func (c *contest) vacantSince(next *instance) (left time.Time, ok bool) {
 	var last *instance
 	for _, i := range c.allInstances() {
@@ -80,7 +84,8 @@ func (c *contest) vacantSince(next *instance) (left time.Time, ok bool) {
 		return left, false
 	}
 
-	// A leader may go on leading while it stops. Only the script of handover looks at it then.
+	// A leader may go on leading while it stops. Only testHandover keeps calling leads during the stop, so in other runs the start of the
+	// gap is unknown.
 	isStopping := !c.isLock() && last.leaving.Load()
 	if led := last.ledWhileStopping.Load(); led != nil && led.After(left) {
 		left = *led
@@ -88,11 +93,15 @@ func (c *contest) vacantSince(next *instance) (left time.Time, ok bool) {
 	return left, !isStopping || c.promise == handover
 }
 
-// expectSuccessor breaks the promise if the instances that have left are in the way. They are not if a newcomer can win in place of
-// the instances that remain. Then those have given up after a fault, which breaks recovers.
+// expectSuccessor breaks the promise unless a remaining instance wins after the previous winner has left.
+//
+// After a fault, there are two possible reasons for having no winner. To tell them apart, it replaces the remaining instances with a new
+// one. If the new one wins, the others had given up, which breaks the promise "recovers". Otherwise the instances that left still block the
+// election or lock.
 func (c *contest) expectSuccessor() {
 	err := c.wait(c.Within, chaos.EveryFault, c.hasSuccessor)
-	mayBeRecovery := c.neededRecovery() && !c.accepts(c.promise) // an accepted failure stays with its promise
+	// If the user has listed this promise in Known or Waive, its failure must not move to "recovers", where it would fail the test.
+	mayBeRecovery := c.neededRecovery() && !c.accepts(c.promise)
 	if err == nil || !mayBeRecovery {
 		c.require(err)
 		return
@@ -102,7 +111,8 @@ func (c *contest) expectSuccessor() {
 	c.observer.Note(0, doesNotWork, problem.Text)
 	for _, i := range c.allInstances() {
 		if !i.leaving.Load() {
-			i.end(byKill) // its own key may be in the way
+			// Kill the instance, because its own key could block the new instance.
+			i.end(byKill)
 		}
 	}
 	c.join(4)

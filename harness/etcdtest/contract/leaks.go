@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// testLeaks looks for goroutines that pile up, since a library may start some once and for all.
+// testLeaks starts and stops the component several times, and breaks the promise if each round leaves goroutines behind. It compares with
+// the count after a first round, because a library may start some goroutines once and keep them.
 func testLeaks(r *run, w workload) {
 	const rounds = 3
 	countAfter := func(rounds int, disturb func()) (goroutines map[string]int, exits int) {
@@ -28,7 +29,9 @@ func testLeaks(r *run, w workload) {
 		return countGoroutines(), r.exits
 	}
 
-	var leaks []chaos.Problem // reported last: a failure of "stops" may explain a leak, but not a pile-up
+	// Report leaked goroutines last. A broken promise "stops" could explain them, and the run would then not show watches or leases that
+	// pile up, which are a separate flaw.
+	var leaks []chaos.Problem
 	defer func() {
 		if len(leaks) > 0 {
 			r.note(leaks[0])
@@ -41,7 +44,8 @@ func testLeaks(r *run, w workload) {
 			r.skip("its process exits even without a fault")
 		}
 		for _, place := range slices.Sorted(maps.Keys(now)) {
-			if left := now[place] - before[place]; left >= rounds && exits == exitsBefore { // an exit frees everything
+			// Ignore leftover goroutines if a process has exited, because a real exit would have ended them.
+			if left := now[place] - before[place]; left >= rounds && exits == exitsBefore {
 				err := failure(checkLeaks, "%d rounds of start and stop leave %d goroutines %s", rounds, left, place)
 				leaks = append(leaks, r.problemOf(err))
 			}
@@ -56,13 +60,15 @@ func testLeaks(r *run, w workload) {
 	}
 }
 
-// countGoroutines counts those of the bubble by their place. Places in the code under test sort first.
+// countGoroutines counts the goroutines of the current synctest bubble, keyed by a description of where they wait. The keys of places in
+// the code under test sort first.
 func countGoroutines() map[string]int {
 	counts := map[string]int{}
 	for _, g := range goroutine.InBubble(goroutine.Current().Bubble) {
 		if site := goroutine.Site(g.Frames); site != "" {
 			if i := slices.IndexFunc(g.Frames, goroutine.Frame.IsUnderTest); i >= 0 {
-				site += ", in " + path.Base(g.Frames[i].Function) // many packages have a file of that name
+				// Add the function, because a file name alone could belong to many packages.
+				site += ", in " + path.Base(g.Frames[i].Function)
 			}
 			counts["at "+site]++
 		} else if !strings.Contains(strings.ToLower(g.Creator.Function), "server") {
@@ -72,8 +78,8 @@ func countGoroutines() map[string]int {
 	return counts
 }
 
-// checkAbandonedWaits fails if each wait for a lock that is given up leaves something behind. Other flaws end it without an error, since
-// they have their own promises.
+// checkAbandonedWaits returns an error if each cancelled call for a lock leaves a lease, a watch or a goroutine behind. If it meets any
+// other flaw, it returns nil, because other promises report those.
 func (c *contest) checkAbandonedWaits() (err error) {
 	holder := c.startHolder()
 	if holder == nil {
@@ -84,7 +90,8 @@ func (c *contest) checkAbandonedWaits() (err error) {
 		return nil
 	}
 
-	for _, waits := range []int{8, 32} { // a pool of sessions stops growing in the second round
+	// Only a leak in both rounds counts. A bounded pool of sessions may grow with each wait of the first round, but not of the second.
+	for _, waits := range []int{8, 32} {
 		before := c.countHoldings(waiter)
 		for range waits {
 			if !c.abandonWait(waiter, lock) {
@@ -92,7 +99,8 @@ func (c *contest) checkAbandonedWaits() (err error) {
 			}
 		}
 
-		holder.end(byStop) // a wait that has gone on in the background can end now
+		// Release the lock, so that any cancelled wait that has continued in the background can end.
+		holder.end(byStop)
 		time.Sleep(c.Within + 2*c.pilePeriod())
 		now := c.countHoldings(waiter)
 		kinds := slices.Sorted(maps.Keys(now))
@@ -103,7 +111,8 @@ func (c *contest) checkAbandonedWaits() (err error) {
 
 		holder = c.startHolder()
 		if holder == nil {
-			return nil // the abandoned waits are in the way, which breaks handover
+			// The cancelled waits block the lock. That is not a leak, and the promise "handover" reports it.
+			return nil
 		}
 		kind := kinds[leak]
 		err = failure(checkLeaks, "%d abandoned waits of client %d leave %d %s", waits, waiter.number, now[kind]-before[kind], kind)
@@ -111,7 +120,8 @@ func (c *contest) checkAbandonedWaits() (err error) {
 	return err
 }
 
-// countHoldings counts the leases and watches of an instance, and all goroutines by their place. The latter sort last.
+// countHoldings counts the leases and watches of an instance, and all goroutines by where they wait. Its keys are phrases for a failure
+// message, and those of goroutines sort last.
 func (c *contest) countHoldings(i *instance) map[string]int {
 	watches, leases, _ := c.holdings(i.number)
 	counts := map[string]int{"leases that it renews": leases, "open watches": watches}
@@ -121,7 +131,7 @@ func (c *contest) countHoldings(i *instance) map[string]int {
 	return counts
 }
 
-// startHolder starts the first instance. It returns nil if that does not get the lock.
+// startHolder starts instance 1, and waits until it holds the lock. It returns nil if that does not happen in time.
 func (c *contest) startHolder() *instance {
 	holder := c.start(1)
 	if c.wait(c.Within, chaos.EveryFault, c.atLeastOne) != nil {
@@ -130,7 +140,8 @@ func (c *contest) startHolder() *instance {
 	return holder
 }
 
-// startIdleWaiter starts the second instance, and ends its wait, after which the invariants ignore it. lock is nil if either step fails.
+// startIdleWaiter starts instance 2, and cancels its wait for the lock, after which the background checks ignore the instance. lock is nil
+// if the instance does not start, or if the cancelled call does not return.
 func (c *contest) startIdleWaiter() (waiter *instance, lock *component) {
 	waiter = c.start(2)
 	time.Sleep(c.TTL)

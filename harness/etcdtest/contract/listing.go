@@ -14,16 +14,16 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// registration is the workload and the model of a registration.
+// registration is the workload of TestRegistration. It mirrors all keys of etcd in order to check which instances are registered.
 type registration struct {
 	*run
 	own *instance
 
-	// The mutex of the model guards these.
-	keys     []*mvccpb.KeyValue // all that etcd has, sorted
-	byLease  bool               // a key counts by its lease, and not by the address in it
+	// run.model guards the following fields.
+	keys     []*mvccpb.KeyValue // all keys in etcd, sorted
+	byLease  bool // a key belongs to the instance that uses its lease, whatever address it contains
 	lastSeen map[*instance]time.Time
-	times    map[int64]time.Time // of each revision that has written a key
+	times    map[int64]time.Time // when the test first saw each revision that wrote a key
 }
 
 var addrRE = regexp.MustCompile(`10\.0\.\d+\.\d+:\d+`)
@@ -34,7 +34,8 @@ func newRegistration(run *run) *registration {
 		r.setKeys(keys)
 		r.look()
 	})
-	goroutine.CurrentBubble().Settle() // its watch is open before the first write
+	// Wait until the mirror has opened its watch, so that it sees the component's first write.
+	goroutine.CurrentBubble().Settle()
 
 	r.every(10*lookInterval, r.look)
 	return r
@@ -51,7 +52,8 @@ func (r *registration) setKeys(keys map[string]*mvccpb.KeyValue) {
 	}
 }
 
-// keysOf returns the keys that register an instance. They may be a predecessor's. The caller holds the model's mutex.
+// keysOf returns the keys that register an instance. They may have been written by an earlier process with the same address. The caller
+// holds r.model.
 func (r *registration) keysOf(i *instance) (keys []*mvccpb.KeyValue) {
 	for _, key := range r.keys {
 		registers := slices.Contains(addrRE.FindAllString(string(key.Key)+" "+string(key.Value), -1), i.addr)
@@ -96,10 +98,12 @@ func (r *registration) look() {
 	}
 }
 
-// checkLease checks the length of a key's lease, and that nothing renews it for long once its instance has ended.
+// checkLease checks that the TTL of a key's lease is not too long, and that the key expires in time after its instance was stopped or
+// killed.
 func (r *registration) checkLease(i *instance, key *mvccpb.KeyValue) {
 	ttl := r.observer.Ledger.TTL(key.Lease)
-	if time.Since(r.times[key.CreateRevision]) >= time.Second { // or it may be one of its startup
+	// A key that is less than a second old may be a temporary key of the component's startup, whose TTL does not matter.
+	if time.Since(r.times[key.CreateRevision]) >= time.Second {
 		r.violate(expires, r.leaseFits(ttl))
 	}
 
@@ -107,7 +111,8 @@ func (r *registration) checkLease(i *instance, key *mvccpb.KeyValue) {
 	if over == nil || ttl == 0 {
 		return
 	}
-	limit := ttl*3/2 + 5*time.Second // allows for one last renewal
+	// The limit is more than one TTL, because the instance may have renewed the lease once more as it ended.
+	limit := ttl*3/2 + 5*time.Second
 	if min(time.Since(*over), time.Since(r.observer.LastFault(i.number))) <= limit {
 		return
 	}
@@ -120,7 +125,8 @@ func (r *registration) checkLease(i *instance, key *mvccpb.KeyValue) {
 	r.violate(promise, failure(checkGone, text, key.Key, limit, i.number, ttl))
 }
 
-// checkGaps checks that an instance stays registered once it has written its key, and that it writes one soon after a predecessor's.
+// checkGaps checks that an instance which no fault has affected stays registered once it has written its key. If the instance replaces a
+// killed process, it must also write its own key soon after the old process's key has expired.
 func (r *registration) checkGaps(i *instance, keys []*mvccpb.KeyValue) {
 	hasWritten := slices.ContainsFunc(keys, func(key *mvccpb.KeyValue) bool { return !r.times[key.ModRevision].Before(i.started) })
 	registered := hasWritten || i.term.active && len(keys) > 0
@@ -136,7 +142,8 @@ func (r *registration) checkGaps(i *instance, keys []*mvccpb.KeyValue) {
 		r.violate(predecessor, failure(checkSuccessor, "a TTL after the key of its predecessor has expired, it has not written its own"))
 	}
 
-	isStartup := i.term.count == 1 && i.term.length() < time.Second // such as a lock, under which it chooses its key
+	// A first key that lasts less than a second may be temporary, such as a lock that the component holds while it chooses its real key.
+	isStartup := i.term.count == 1 && i.term.length() < time.Second
 	if !lost || isStartup {
 		return
 	}
@@ -153,12 +160,13 @@ func (r *registration) checkGaps(i *instance, keys []*mvccpb.KeyValue) {
 	}
 }
 
-// survey finds out which keys register it, their lease, and whether it has gaps by itself.
+// survey finds out how to recognize the component's keys, which TTL they have, and whether the registration has gaps even without faults.
 func (r *registration) survey() (p chaos.Profile) {
 	listed := r.begin()
 	registersLastingly := func() bool {
 		err := r.wait(r.Within, nil, listed)
-		time.Sleep(time.Second) // the first key may be one of its startup
+		// The first key may be a temporary key of the startup, so check again a second later.
+		time.Sleep(time.Second)
 		return err == nil && r.wait(r.Within, nil, listed) == nil
 	}
 	if !registersLastingly() {

@@ -8,12 +8,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
-// Each kind of component has a model, which checks its invariants throughout every run. This file has what the models share.
+// Each kind of component has a model, which follows the component and checks its invariants throughout every run. This file has the code
+// that the models share.
 
-// lookInterval is off the beat of the component's timers, at whose instants a change may be half done.
+// lookInterval is how often a model checks the component. It is slightly less than 100 ms, so that the checks do not coincide with the
+// component's timers, when a change may be half done.
 const lookInterval = 100*time.Millisecond - 7*time.Nanosecond
 
-// violate breaks the promise that an invariant belongs to, unless err is nil. The run of another promise goes on.
+// violate records that err breaks the given promise, unless err is nil or the promise is waived. If the run is testing another promise, it
+// continues.
 func (r *run) violate(promise string, err error) {
 	if err == nil || r.waives(promise) {
 		return
@@ -27,7 +30,8 @@ func (r *run) violate(promise string, err error) {
 	}
 }
 
-// giveOnlyNotes ends the test of the promise. From now on, a failure of any promise gives only a note that begins with a condition.
+// giveOnlyNotes ends the part of the run that can fail. From now on, a failure of any promise only adds a note to the results. The note
+// begins with condition, such as "after a restart".
 func (r *run) giveOnlyNotes(condition string) {
 	r.mu.Lock()
 	r.epilogue = condition
@@ -35,7 +39,8 @@ func (r *run) giveOnlyNotes(condition string) {
 	r.observer.NoteEpilogue(chaos.Remark{Promise: r.promise, Text: condition})
 }
 
-// remarkInEpilogue turns a promise's first failure after giveOnlyNotes into a note. It returns false before that call.
+// remarkInEpilogue reports whether giveOnlyNotes has been called. If so, it turns the first problem of each promise into a note, and drops
+// later ones.
 func (r *run) remarkInEpilogue(promise, problem string) bool {
 	r.mu.Lock()
 	condition := r.epilogue
@@ -51,12 +56,12 @@ func (r *run) remarkInEpilogue(promise, problem string) bool {
 	return condition != ""
 }
 
-// limit adds to a promise's row how far it was checked.
+// limit adds a caveat to a promise's row in the table of results, which says what the test could not check.
 func (r *run) limit(promise, text string) {
 	r.observer.NoteRemark(chaos.Remark{Promise: promise, Text: text, IsLimit: true})
 }
 
-// remark adds a row to the table that fails nothing.
+// remark adds a note about a promise to the table of results. A note does not fail the test.
 func (r *run) remark(promise, format string, args ...any) {
 	r.observer.NoteRemark(chaos.Remark{Promise: promise, Text: fmt.Sprintf(format, args...)})
 }
@@ -76,8 +81,9 @@ func (r *run) every(interval time.Duration, look func()) {
 	}()
 }
 
-// poll is every for a look that calls the adapter's function. That may wait for a mutex which the component holds during a fault, and so
-// stop the clock. Once it has stopped, only the runs of the invariants' own promises take that risk.
+// poll calls look periodically, for a look that calls into the component. Such a call may block on a mutex that the component holds during
+// a fault, which stops virtual time. Once that has happened in any run, poll does nothing except in the runs of the given promises, which
+// need look.
 func (r *run) poll(look func(), promises ...string) {
 	if !r.profile.StopsClock || slices.Contains(promises, r.promise) {
 		r.every(lookInterval, look)
@@ -88,15 +94,15 @@ func (r *run) poll(look func(), promises ...string) {
 	}
 }
 
-// term follows the times in which an instance is the winner, or is registered.
+// term tracks the periods in which an instance is the leader, holds the lock, or is registered.
 type term struct {
-	count  int // so far
+	count  int // how many terms have begun
 	active bool
 	// wanted is when the instance began to wait for its latest term.
 	wanted, began, ended time.Time
 }
 
-// update reports whether a term has begun or ended since the last call.
+// update records whether the instance is in a term now, and reports whether that has changed since the last call.
 func (t *term) update(active bool) (changed bool) {
 	if active == t.active {
 		return false
@@ -115,17 +121,18 @@ func (t *term) update(active bool) (changed bool) {
 
 func (t *term) length() time.Duration { return time.Since(t.began).Round(time.Millisecond) }
 
-// isExposed reports whether a fault may have affected the latest term of an instance: it has reached the instance during that term, the
-// wait for it, or shortly before.
+// isExposed reports whether a fault may have affected the latest term of an instance. That is so if a fault reached the instance during the
+// term, while it waited for the term, or up to two TTLs and 15 s before that.
 func (i *instance) isExposed() bool {
 	aftermath := 2*i.run.TTL + 15*time.Second
 	return i.run.observer.LastFault(i.number).After(i.term.wanted.Add(-aftermath))
 }
 
-// surveyTime is how long a survey follows one instance. It outlasts a lease that is not renewed.
+// surveyTime is how long to observe an instance without faults. It is long enough for a lease that is never renewed to expire.
 func (r *run) surveyTime() time.Duration { return max(r.offeredTTL, longestLease) + 30*time.Second }
 
-// remarkOnLease notes if the lease on the component's key, which may be zero, is not what it was offered.
+// remarkOnLease adds a note to the results if the TTL of the component's lease differs from Process.TTL. lease is zero if the component has
+// none.
 func (r *run) remarkOnLease(promise string, lease time.Duration) {
 	followed := r.forLease(lease).TTL
 	if lease > followed {
@@ -135,7 +142,7 @@ func (r *run) remarkOnLease(promise string, lease time.Duration) {
 	}
 }
 
-// leaseFits fails if a lease is far longer than the test has said.
+// leaseFits returns an error if the user has set Options.TTL, and lease is more than twice as long.
 func (r *run) leaseFits(lease time.Duration) error {
 	if r.explicit.TTL != 0 && lease > 2*r.explicit.TTL {
 		return failure(checkLease, "the lease on its key lasts %v, more than twice Options.TTL of %v", lease, r.explicit.TTL)

@@ -11,15 +11,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/search"
 )
 
-// The stories come at the end of the test, when the mildest failures are known. Without the flag -v, they share what is left of maxLines.
+// A story is the log of a failed run. Stories are printed at the end of the test, when the simplest failure of each promise is known.
+// Without the flag -v, they are shortened so that the whole output has about maxLines lines.
 const (
 	maxLines = 190
-	// A finding has frameLines around the rows of its story.
+	// frameLines is how many lines are printed around the rows of one story.
 	frameLines = 6
 	minRows    = 5
 )
 
-// logLines is t.Log without a line of code, which would be one of ours.
+// logLines is like t.Log, but omits the file and line, which would point into this package.
 func logLines(t *testing.T, text string) {
 	fmt.Fprintln(t.Output(), strings.ReplaceAll(text, "\n", "\n    "))
 }
@@ -31,13 +32,14 @@ func (s *suite) failForGood(t *testing.T, reason string) {
 	t.Fail()
 }
 
-// failUntested is failForGood for a promise whose first run has shown nothing.
+// failUntested fails the test because a promise's first run was skipped, so that nothing was tested. Options.Known cannot accept this.
 func (s *suite) failUntested(t *testing.T, p trial) {
 	_, why := p.withoutFailures()
 	s.failForGood(t, "contract: nothing was tested: "+why)
 }
 
-// concludePromise ends the subtest of a promise, by its own runs. It fails if they have broken a promise, or have covered too little.
+// concludePromise fails or skips the subtest of promise i, judging only from that promise's runs. The subtest fails if the runs have broken
+// a promise, or have covered too little.
 func (s *suite) concludePromise(t *testing.T, i int) {
 	v := judgePromise(s.trials, i, s.trials[i].findings)
 	report := *v.report
@@ -79,8 +81,8 @@ func (s *suite) applyStrict(t *testing.T, p trial) {
 	}
 }
 
-// printSearch prints the summary of a promise's runs. It prints the story of a scripted run too, since no later one is milder, and a
-// later run may crash the process.
+// printSearch prints the summary of a promise's runs. If the scripted run has failed, it also prints that run's story at once, because no
+// later failure can be simpler, and a later run might crash the process.
 func (s *suite) printSearch(t *testing.T, v verdict) {
 	if !v.searched && len(v.findings) > 0 && v.findings[0].breaks {
 		f := v.findings[0]
@@ -92,7 +94,7 @@ func (s *suite) printSearch(t *testing.T, v verdict) {
 	}
 }
 
-// printStory prints the whole story of a finding, unless its promise and its check have had one.
+// printStory prints the whole story of a finding, unless a story has already been printed for the same promise and check.
 func (s *suite) printStory(t *testing.T, f finding) {
 	isSame := func(other finding) bool { return other.blamed == f.blamed && other.Problem.Check == f.Problem.Check }
 	if !slices.ContainsFunc(s.printed, isSame) {
@@ -101,7 +103,8 @@ func (s *suite) printStory(t *testing.T, f finding) {
 	}
 }
 
-// printWhole prints the remaining stories, and the command for each group of failed runs that has none.
+// printWhole prints the stories that have not been printed yet, at full length. For each other group of failed runs, it prints the command
+// that repeats its simplest run.
 func (s *suite) printWhole(t *testing.T, all verdicts) {
 	for _, v := range all {
 		for _, f := range v.stories {
@@ -116,7 +119,8 @@ func (s *suite) printWhole(t *testing.T, all verdicts) {
 	}
 }
 
-// conclude prints the stories, the table, and the line that accepts the failures.
+// conclude prints the stories of the failed runs, the table of results, and the value of Options.Known that would accept the failures. It
+// fails t if a promise is broken.
 func (s *suite) conclude(t *testing.T) {
 	t.Helper()
 	all := judge(s.trials).rows()
@@ -139,13 +143,14 @@ func (s *suite) conclude(t *testing.T) {
 		s.printKnown(t)
 	}
 	for _, v := range all {
-		if v.isFixed() && !t.Failed() && !testing.Verbose() { // Go drops the log of such a test
+		// Without -v, go test drops the log of a passing test, so print this hint to standard output.
+		if v.isFixed() && !t.Failed() && !testing.Verbose() {
 			fmt.Printf("contract: %s has kept %s: %s\n", t.Name(), v.name, removeFromKnown)
 		}
 	}
 }
 
-// advice returns what to do about the runs whose clock has stopped, once for each kind of stall.
+// advice returns the advice for runs in which virtual time stopped, once for each kind of reason.
 func (s *suite) advice() (all []string) {
 	seen := map[string]bool{}
 	for _, p := range s.trials {
@@ -178,7 +183,7 @@ func (s *suite) printKnown(t *testing.T) {
 	logLines(t, fmt.Sprintf("%s:\nKnown: %q,", advice, strings.Join(names, " ")))
 }
 
-// stalledPromises returns those that are not listed, and have had a run without a verdict since its clock stopped.
+// stalledPromises returns the promises, other than those in listed, that have had a run skipped because virtual time stopped.
 func (s *suite) stalledPromises(listed []string) (names []string) {
 	for _, p := range s.trials {
 		hasStalled := p.results().Stalled > 0 && p.results().Skipped.Runs > 0
@@ -189,7 +194,8 @@ func (s *suite) stalledPromises(listed []string) (names []string) {
 	return names
 }
 
-// printAbridged prints the stories of the broken promises, in what the subtests have left of some lines.
+// printAbridged prints the stories of the broken promises. It shortens them to fit into the given number of lines, less those that the
+// subtests have printed.
 func (s *suite) printAbridged(t *testing.T, all verdicts, lines int) {
 	var findings []finding
 	isSelected := false
@@ -199,7 +205,8 @@ func (s *suite) printAbridged(t *testing.T, all verdicts, lines int) {
 		}
 		if report := v.report; report != nil {
 			isSelected = isSelected || report.Selected
-			lines -= report.Failed() + 2*min(len(report.Failures), 1) // those of its runs, and its own
+			// go test prints one line for each failed run, and about two for the promise's own subtest.
+			lines -= report.Failed() + 2*min(len(report.Failures), 1)
 		}
 	}
 
@@ -219,8 +226,8 @@ func (f finding) describe(broken rule) string {
 		broken.sentence, problem, f.Problem.Stack, f.Story, broken.name)
 }
 
-// abridged returns the finding without a stack, and with about that many rows: the check that has failed, the last faults, what
-// surrounds them, and the end.
+// abridged returns the finding without its stack, and with its story cut to about the given number of rows. It keeps the first row, and the
+// rows around the failed check, the last two faults and the end.
 func (f finding) abridged(rows int) finding {
 	f.Problem.Stack = ""
 	lines := strings.Split(f.Story, "\n")
@@ -229,7 +236,7 @@ func (f finding) abridged(rows int) finding {
 	}
 
 	const mostFaults = 2
-	centers := []int{len(lines) - 2} // the last line is the command
+	centers := []int{len(lines) - 2} // the story's last event; the line after it is the command that repeats the run
 	for i, line := range slices.Backward(lines) {
 		if strings.Contains(line, "FAULT") && len(centers) <= mostFaults {
 			centers = append(centers, i)

@@ -6,15 +6,17 @@ import (
 )
 
 const (
-	// pileSteps is how often the watches or leases of a process must have reached a new and lasting height to pile up.
+	// pileSteps is how often the number of a process's watches or leases must rise to a new, lasting maximum to count as a leak.
 	pileSteps   = 5
-	pileSamples = 5 // in a period
+	pileSamples = 5 // samples in each pilePeriod
 )
 
-// pile follows a number that must not keep growing. Only its minimum in each period counts, since a replacement may overlap.
+// pile detects that a count, such as that of open watches, keeps growing. It uses only the minimum of each period, because a new watch or
+// lease may briefly overlap the one that it replaces.
 type pile struct{ samples, minimum, height, steps int }
 
-// add takes the next sample, and reports whether the number piles up beyond what is usual.
+// add records the next sample n. It reports whether the count has grown pileSteps times, and is above the usual value from the run without
+// faults.
 func (p *pile) add(n, usual int) bool {
 	if p.samples%pileSamples == 0 || n < p.minimum {
 		p.minimum = n
@@ -24,7 +26,8 @@ func (p *pile) add(n, usual int) bool {
 		p.height = p.minimum
 		p.steps++
 	}
-	return p.steps > pileSteps && p.height > usual // the first step is its start
+	// The first step is the rise from zero when the component starts, so it does not count.
+	return p.steps > pileSteps && p.height > usual
 }
 
 func (r *run) pilePeriod() time.Duration { return max(r.TTL, 10*time.Second) }
@@ -56,7 +59,8 @@ func (r *run) checkPiles() {
 	}
 }
 
-// leaveTimeToPileUp repeats a step often enough for a pile to show. One that has begun to grow gets more time.
+// leaveTimeToPileUp calls step repeatedly, over enough time for checkPiles to detect a leak. If the watches or leases have begun to grow,
+// it then waits several times as long again, to catch a slow leak.
 func (r *run) leaveTimeToPileUp(step func()) {
 	began := time.Now()
 	for range pileSteps + 1 {

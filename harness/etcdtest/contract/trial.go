@@ -10,23 +10,23 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// trial is a promise, and what has become of its test so far.
+// trial is a promise together with the state and results of its test so far.
 type trial struct {
 	rule
-	// waived is true if the user has waived it by its name, and faultWaived if that was the fault that it is about.
+	// waived is true if Options.Waive names the promise, and faultWaived if the options leave out the fault that the promise is about.
 	waived, faultWaived bool
 	known               bool
-	// unselected is true if a flag has left out its subtest.
+	// unselected is true if a flag such as -run has left out the promise's subtest.
 	unselected bool
-	// singleRun is true once a run has failed that the flag -run names.
+	// singleRun is true if the flag -run names one run of this promise, and that run has failed.
 	singleRun bool
-	// searched is true if its scripted run has passed, and other runs were due.
+	// searched is true if the scripted run has passed, and a search has followed it.
 	searched bool
-	// halts is true if its failure has kept other promises from being tested.
+	// halts is true if a failure of this promise has kept other promises from being tested.
 	halts bool
-	// findings are those of its runs so far. They have only the problem of each failure.
+	// findings has the failures of this promise's runs so far. In each, only the Problem of the embedded Failure is set.
 	findings []finding
-	// report is nil until its runs have ended. untried says why it has had none, or why they were stopped.
+	// report is nil until the promise's runs have ended. untried is the reason why it had no runs, or why they were cut short.
 	report  *search.Report
 	untried string
 }
@@ -35,13 +35,13 @@ func indexOf(trials []trial, name string) int {
 	return slices.IndexFunc(trials, func(t trial) bool { return t.name == name })
 }
 
-// isOpen reports whether its search has begun, and not ended.
+// isOpen reports whether the promise's search has begun and not yet ended.
 func (t trial) isOpen() bool { return t.searched && t.report == nil }
 
-// results returns its report, or an empty one.
+// results returns the report of the promise's runs, or an empty report if they have not ended.
 func (t trial) results() *search.Report { return cmp.Or(t.report, new(search.Report)) }
 
-// failures returns those of its runs so far.
+// failures returns the failures of the promise's runs so far.
 func (t trial) failures() (all []search.Failure) {
 	if t.report != nil {
 		return t.report.Failures
@@ -52,13 +52,13 @@ func (t trial) failures() (all []search.Failure) {
 	return all
 }
 
-// hasPassed reports whether all of its runs were made, and have passed.
+// hasPassed reports whether all runs of the promise were made and have passed.
 func (t trial) hasPassed() bool {
 	status, _ := t.withoutFailures()
 	return status == kept
 }
 
-// withoutFailures returns the status that a promise has unless a failure changes it, and a detail that may be empty.
+// withoutFailures returns the status that the promise has if no failure is blamed on it, and an explanation that may be empty.
 func (t trial) withoutFailures() (status, string) {
 	r := t.report
 	switch {

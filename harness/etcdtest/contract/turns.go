@@ -5,12 +5,13 @@ import (
 	"time"
 )
 
-// All scripted runs come before any search, yet a promise is one subtest with both. So the subtests stay open, and take turns.
+// The scripted runs of all promises come before any search, yet each promise is a single subtest that contains both. So all subtests stay
+// open at once, and take turns.
 
-// subtest is one that can pause between its runs. Only one runs at a time.
+// subtest is a Go subtest that can pause between its runs. Only one subtest is active at a time.
 type subtest struct {
 	resume chan struct{}
-	paused chan struct{} // is closed when it has ended
+	paused chan struct{} // receives a value at each pause, and is closed when the subtest ends
 	until  time.Time     // the end of its turn
 }
 
@@ -31,7 +32,8 @@ func openSubtest(t *testing.T, name string, test func(*testing.T, *subtest)) *su
 	return s
 }
 
-// giveTurn blocks until the subtest pauses or ends. It reports whether that is still open.
+// giveTurn resumes the subtest with a turn that lasts until the given time, and blocks until it pauses or ends. It returns false if the
+// subtest has ended.
 func (s *subtest) giveTurn(until time.Time) bool {
 	s.until = until
 	s.resume <- struct{}{}
@@ -52,12 +54,14 @@ func (s *subtest) yield() {
 	}
 }
 
-// finishSubtests runs them to their ends. Each gets an equal share of the time until a deadline, and then of what the others have left.
+// finishSubtests gives turns to the open subtests until all have ended. Each gets an equal share of the time until deadline. Time that some
+// leave unused is shared among the rest in further rounds.
 func finishSubtests(open []*subtest, deadline time.Time) {
 	for len(open) > 0 {
 		var unfinished []*subtest
 		for i, s := range open {
-			share := time.Until(deadline) / time.Duration(len(open)-i+1) // the last share is for the reports
+			// Keep one extra share of the time for printing the results.
+			share := time.Until(deadline) / time.Duration(len(open)-i+1)
 			if s.giveTurn(time.Now().Add(share)) {
 				unfinished = append(unfinished, s)
 			}

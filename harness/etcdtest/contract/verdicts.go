@@ -20,12 +20,12 @@ const (
 	notTested status = "not tested"
 )
 
-// verdict is a row of the table.
+// verdict is the result for one promise, which becomes a row in the table of results.
 type verdict struct {
 	trial
 	status status
 	detail string
-	// stories has the mildest failure of each check that breaks the promise.
+	// stories has the failures to print: for each check that breaks the promise, the one with the mildest faults.
 	stories []finding
 	// inexcusable is true if Options.Known cannot accept one of its failures.
 	inexcusable bool
@@ -42,8 +42,8 @@ func judge(trials []trial) (all verdicts) {
 	return all
 }
 
-// rows returns the verdicts for the table. A deadlock cannot always be told from a clock that has stopped, so its promise has a row only
-// if a run has shown one, or the options name it.
+// rows returns the verdicts to show in the table. The promise no-deadlock is shown only if a run has deadlocked or the options name it. The
+// test cannot always tell a deadlock from a mutex that merely stops virtual time, so it does not claim unasked that this promise is kept.
 func (all verdicts) rows() (rows verdicts) {
 	isUntested := func(v verdict) bool { return v.hasSubtest() && v.status == notTested }
 	for _, v := range all {
@@ -67,7 +67,7 @@ func (all verdicts) rows() (rows verdicts) {
 	return rows
 }
 
-// judgePromise returns the verdict that some findings give on promise i.
+// judgePromise returns the verdict on promise i, given the findings.
 func judgePromise(trials []trial, i int, findings []finding) verdict {
 	v := verdict{trial: trials[i]}
 	v.status, v.detail = v.withoutFailures()
@@ -95,7 +95,7 @@ func judgePromise(trials []trial, i int, findings []finding) verdict {
 	return v
 }
 
-// block changes the verdict for failures that are put down to other promises, if there are any.
+// block marks the promise as blocked if there are any findings. They are failures of this promise's test that are blamed on other promises.
 func (v *verdict) block(trials []trial, findings []finding) {
 	var blockers []string
 	for _, f := range findings {
@@ -114,7 +114,7 @@ func (v *verdict) block(trials []trial, findings []finding) {
 	}
 }
 
-// mildest returns one finding for each check: the first of those with the mildest faults.
+// mildest returns, for each failed check, the finding whose run had the fewest and mildest faults. In a tie, the first finding wins.
 func mildest(findings []finding) (chosen []finding) {
 	for _, f := range findings {
 		i := slices.IndexFunc(chosen, func(other finding) bool { return other.Problem.Check == f.Problem.Check })
@@ -128,7 +128,8 @@ func mildest(findings []finding) (chosen []finding) {
 }
 
 func (f finding) plan() chaos.Plan {
-	plan, _ := chaos.ParsePlan(f.Name) // the search has printed it
+	// Name is the result of Plan.String, so it always parses.
+	plan, _ := chaos.ParsePlan(f.Name)
 	return plan
 }
 
@@ -152,10 +153,12 @@ func (v verdict) isBroken() bool { return v.status == broken }
 // failsTest reports whether a promise is broken.
 func (all verdicts) failsTest() bool { return slices.ContainsFunc(all, verdict.isBroken) }
 
-// neededKnown returns the promises that Options.Known has or needs for the test to pass, or false if it cannot achieve that.
+// neededKnown returns the promises that Options.Known must list for the test to pass, including those that it lists already. ok is false if
+// no value of Known would make the test pass.
 func neededKnown(trials []trial) (names []string, ok bool) {
 	trials = slices.Clone(trials)
-	// A known promise that the flag -run leaves out explains failures, which can uncover others.
+	// Repeat until nothing fails. Adding a promise to Known can change which promise a failure is blamed on, because a known promise that
+	// -run leaves out is presumed broken.
 	for all := judge(trials); all.failsTest(); all = judge(trials) {
 		for i, v := range all {
 			if v.inexcusable {

@@ -6,8 +6,9 @@ import (
 	"sync"
 )
 
-// View collects what a cache publishes, for one that has callbacks or a stream of changes and no method that returns its content. The
-// adapter makes a View, and returns its method Values. The zero value is empty. It is safe for concurrent use.
+// View collects what a cache publishes. Use it with [TestCache] if your cache has callbacks or a stream of changes, but no method that
+// returns its content. The adapter creates a View, updates it at each change, and returns its method Values. The zero value is an empty
+// View, and it is safe for concurrent use.
 type View struct {
 	mu     sync.Mutex
 	values map[string]string
@@ -30,7 +31,7 @@ func (v *View) Delete(key string) {
 	delete(v.values, key)
 }
 
-// Replace removes all keys, and adds each value under itself.
+// Replace discards the view's content, and stores the given values, each with itself as its key.
 func (v *View) Replace(values ...string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
