@@ -14,7 +14,7 @@ import (
 
 // connections tracks the gRPC connections of a bubble, so that they can be closed for a library that has no Close.
 type connections struct {
-	all    sync.Map // maps each *grpc.ClientConn to its number of requests, an *atomic.Int64
+	all    sync.Map     // maps each *grpc.ClientConn to its number of requests, an *atomic.Int64
 	open   atomic.Int64 // how many calls and streams are in progress
 	frozen atomic.Bool
 	dead   sync.Map // the set of tags that have been passed to disconnect

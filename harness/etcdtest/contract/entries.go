@@ -45,7 +45,7 @@ type cache struct {
 // keyState is the history of a key.
 type keyState struct {
 	key        string
-	addr       string // the current address; empty while the key is deleted
+	addr       string   // the current address; empty while the key is deleted
 	addrs      []string // every address that the key has had
 	wasDeleted bool
 	// loadedBy is the component that was seen to hold the key's current value, or nil.

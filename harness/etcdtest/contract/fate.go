@@ -20,8 +20,8 @@ type fate int
 
 const (
 	fails    fate = iota
-	accepted // Options.Known or Options.Waive lists the promise that is blamed
-	deferred // the decision must wait for the search of an earlier promise
+	accepted      // Options.Known or Options.Waive lists the promise that is blamed
+	deferred      // the decision must wait for the search of an earlier promise
 )
 
 // finding is a failure together with the promise that it is blamed on. Its int fields identify promises by their index in suite.trials.

@@ -21,7 +21,7 @@ type registration struct {
 
 	// run.model guards the following fields.
 	keys     []*mvccpb.KeyValue // all keys in etcd, sorted
-	byLease  bool // a key belongs to the instance that uses its lease, whatever address it contains
+	byLease  bool               // a key belongs to the instance that uses its lease, whatever address it contains
 	lastSeen map[*instance]time.Time
 	times    map[int64]time.Time // when the test first saw each revision that wrote a key
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
-// This file has the queries of an observer about what the clients hold and do.
+// This file has the Observer's queries about the watches, leases and requests of the clients.
 
-// openWatches returns their requests. A closed connection has none, even if its frozen client has not noticed. The caller holds the
-// run's mu.
+// openWatches returns the request that created each open watch. It leaves out the watches of closed connections, even if their clients have
+// not noticed the closing. The caller holds o.run.mu.
 func (o *Observer) openWatches() (all []*message) {
 	for _, w := range o.run.watchStreams {
 		if w.conn.GetState() != connectivity.Shutdown {
@@ -50,7 +50,8 @@ func (o *Observer) Activity(since time.Time) error {
 	return nil
 }
 
-// CountWatches returns how many watches a client has open, and the newest. With perRange, it is the most that have the same keys.
+// CountWatches returns how many watches a client has open, and a description of the newest. If perRange is true, it counts only the largest
+// set of watches that have the same key range.
 func (o *Observer) CountWatches(number int, perRange bool) (count int, newest fmt.Stringer) {
 	o.run.mu.Lock()
 	defer o.run.mu.Unlock()
@@ -72,7 +73,7 @@ func (o *Observer) CountWatches(number int, perRange bool) (count int, newest fm
 	return count, newest
 }
 
-// CountRenewed returns how many live leases a client has renewed lately.
+// CountRenewed returns how many live leases a client has renewed during the last period of length within.
 func (o *Observer) CountRenewed(number int, within time.Duration) (count int) {
 	o.run.mu.Lock()
 	defer o.run.mu.Unlock()
@@ -94,7 +95,7 @@ func (o *Observer) IsLive(c *harness.Cluster, id int64) bool {
 	return isLive
 }
 
-// Flood returns the request that has flooded etcd, or "".
+// Flood describes the first request that was repeated FloodSize times without a pause. It returns "" if there was none.
 func (o *Observer) Flood() string {
 	o.run.mu.Lock()
 	defer o.run.mu.Unlock()

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// lateTime lets other goroutines and the test overtake a message.
+	// lateTime is the length of a short delay, during which other goroutines and the test can overtake a message.
 	lateTime = 300 * time.Millisecond
-	// stallTime also lets timers and elections overtake it.
+	// stallTime is the length of a long delay, during which timers can fire and elections can finish.
 	stallTime = 10 * time.Second
-	// maxDeadline is the longest deadline that a fault outlasts. A longer one is most likely that of the whole test.
+	// maxDeadline is the longest request deadline that a fault waits out. A longer deadline most likely belongs to the whole test.
 	maxDeadline = time.Minute
 )
 
@@ -54,7 +54,8 @@ func breakConnection(r *Run, m *message) error {
 	return r.replaceAnswer(answer, m.unlessAbandoned(intercept.ErrBroken))
 }
 
-// replaceAnswer returns the error of a fault, or etcd's answer if the faults have ended: a call for a lock may return after Settle.
+// replaceAnswer returns fault in place of etcd's real answer. If the run's faults have ended meanwhile, it returns answer, because a
+// blocking call, such as one for a lock, may return after Settle.
 func (r *Run) replaceAnswer(answer, fault error) error {
 	if r.ctx.Err() != nil {
 		return answer
@@ -68,14 +69,15 @@ func renewLate(_ *Run, m *message) error {
 	return m.send()
 }
 
-// renewalDelay returns about the longest delay that a lease survives if it is renewed after a third of its TTL, as clientv3 does.
+// renewalDelay returns how long to delay the response to a renewal. That is nearly the longest delay that the lease survives if the client
+// renews it after a third of its TTL, as clientv3 does, but at most stallTime.
 func renewalDelay(ttl time.Duration) time.Duration { return min(ttl*2/5, stallTime) }
 
 func deliverLate(r *Run, m *message) error { return r.sendAfter(m, lateTime) }
 
 func stall(r *Run, m *message) error { return r.sendAfter(m, stallTime) }
 
-// sendAfter delays a message on its way. The story shows the result of a request where it arrives.
+// sendAfter delays a message, and then sends it. The story shows the result of a delayed request on the line where the delay ends.
 func (r *Run) sendAfter(m *message, delay time.Duration) error {
 	if m.is(isRequest) {
 		r.noteResult(m.event, "")
@@ -90,7 +92,8 @@ func respondLate(r *Run, m *message) error {
 	return m.unlessAbandoned(err)
 }
 
-// stallResponse delivers a response at the last moment: if the caller's context ends, it does so just as the response arrives.
+// stallResponse holds a response until the caller's deadline, or for stallTime if there is none, and then delivers it. So the call can
+// succeed although its context has just ended.
 func stallResponse(r *Run, m *message) error {
 	err := m.send()
 	if m.is(hasDeadline) {
@@ -110,7 +113,7 @@ func outlastDeadline(r *Run, m *message) error {
 	return r.noteError(end, m.unlessAbandoned(err))
 }
 
-// outlastTimeout applies a write, and fails it when etcd would give up on it.
+// outlastTimeout lets etcd apply a write, holds the response for etcd's request timeout, and then returns etcd's timeout error.
 func outlastTimeout(r *Run, m *message) error {
 	r.update(m.event, func() { m.event.fault = "no response before etcd's timeout" })
 	answer := m.send()
@@ -128,14 +131,14 @@ func delayWrite(r *Run, m *message) error {
 	return intercept.ErrDelayed
 }
 
-// overtakeWrite delays a write until the next one of its client has been applied.
+// overtakeWrite fails a write with a timeout, and applies it after the same client's next write, or at the latest after stallTime.
 func overtakeWrite(r *Run, m *message) error {
 	applyNow := r.applyLater(m, stallTime)
 	r.locked(func() { r.overtaken[m.client] = applyNow })
 	return intercept.ErrDelayed
 }
 
-// sendOvertaken applies the write that waits for a client's next one, if any.
+// sendOvertaken applies the client's write that overtakeWrite has held back, if there is one.
 func (r *Run) sendOvertaken(from client) {
 	var applyNow func()
 	r.locked(func() {
@@ -170,7 +173,7 @@ func (r *Run) applyLater(m *message, delay time.Duration) (applyNow func()) {
 	}
 }
 
-// withinDeadline shortens a delay, so that the message is still in time.
+// withinDeadline caps a delay at 90% of the time until the message's deadline, so that the message still arrives in time.
 func (m *message) withinDeadline(delay time.Duration) time.Duration {
 	if deadline, ok := m.ctx.Deadline(); ok {
 		return min(delay, time.Until(deadline)/10*9)
@@ -186,7 +189,8 @@ func (m *message) unlessAbandoned(err error) error {
 	return err
 }
 
-// hold delays a message, at most until its context or the faults end. It returns the event of that end.
+// hold blocks for delay, or until the message's context or the run's faults end. It adds the line "the delay ends" to the story, and
+// returns that event.
 func (r *Run) hold(m *message, delay time.Duration) *event {
 	defer r.disturb(m.obstructs)()
 	select {

@@ -5,19 +5,20 @@ import (
 	"slices"
 )
 
-// Failure is a group of plans that most likely fail for one cause, since their last faults are of one family.
+// Failure is a group of plans that most likely fail for the same reason, because their last faults belong to the same family.
 type Failure struct {
-	// Plan is the simplest of them that has failed.
+	// Plan is the plan with the fewest faults that has failed in this group.
 	Plan Plan
-	// LeftOut counts those that will not run.
+	// LeftOut counts the plans of this group that will not run.
 	LeftOut int
-	// Entries select them all.
+	// Entries are the filter entries with which Options.Without would leave out the whole group.
 	Entries []Entry
 
 	onlyRefused bool // Plan ends with a refusal, and no other plan as simple has failed
 }
 
-// family returns what the faults that tend to show one bug have in common. For a fault on a message, that includes its line.
+// family returns a key that is equal for faults that tend to reveal the same bug, such as "outage". For a fault on a single message, the
+// key includes the line of code, as in "error@Put:shop.go:12".
 func (p placement) family() string {
 	family := cmp.Or(p.fault.family, p.fault.name)
 	if p.fault.isIncident() {
@@ -26,10 +27,11 @@ func (p placement) family() string {
 	return family + "@" + p.line()
 }
 
-// Has reports whether a plan with a fault belongs to the group.
+// Has reports whether plan belongs to the group. The plan must not be empty.
 func (f *Failure) Has(plan Plan) bool { return f.Plan.end().family() == plan.end().family() }
 
-// cover adds the narrowest entry that selects a fault wherever its family has it.
+// cover adds to f.Entries the narrowest entry that leaves out p's fault in this group. For an incident that is the whole kind of fault, and
+// otherwise the kind at one method in one file.
 func (f *Failure) cover(p placement) {
 	e := Entry{fault: p.fault}
 	if !p.fault.isIncident() {
@@ -42,8 +44,9 @@ func (f *Failure) cover(p placement) {
 	}
 }
 
-// hides reports whether a plan of the group would most likely show nothing new. A lost write is applied and a refused one is not, so they
-// can be different bugs.
+// hides reports whether a plan of the group is not worth running, because it is no simpler than the plan that has failed. As an exception,
+// a lost response is still tried after a refusal has failed: etcd applies the write in one case and not in the other, so the two can reveal
+// different bugs.
 func (f *Failure) hides(plan Plan) bool {
 	if f.onlyRefused && plan.last().name == lostResponse {
 		return len(plan) > len(f.Plan)
@@ -51,8 +54,8 @@ func (f *Failure) hides(plan Plan) bool {
 	return len(plan) >= len(f.Plan)
 }
 
-// Fail notes that a plan with a fault has failed, and returns its group. From then on, only simpler plans of that group run, and after a
-// refusal the lost responses, until one fails too.
+// Fail records that a non-empty plan has failed, and returns its group. From then on, the queue leaves out the plans of that group that are
+// no simpler; see Failure.hides.
 func (q *Queue) Fail(plan Plan) *Failure {
 	f := q.failureOf(plan)
 	if f == nil {
@@ -78,7 +81,8 @@ func (q *Queue) failureOf(plan Plan) *Failure {
 	return nil
 }
 
-// leaveOutIfFailed counts a plan for its group and returns true, if a failure of that group hides it.
+// leaveOutIfFailed reports whether a plan can be left out because a similar one has failed. If so, it counts the plan in that failure's
+// group.
 func (q *Queue) leaveOutIfFailed(plan Plan) bool {
 	f := q.failureOf(plan)
 	if f == nil || !f.hides(plan) {
@@ -89,7 +93,8 @@ func (q *Queue) leaveOutIfFailed(plan Plan) bool {
 	return true
 }
 
-// PopSimpler removes a plan that has only the last of a plan's several faults, at the same line. It does not count toward Runs.
+// PopSimpler removes and returns a queued plan that has only the last fault of the given plan, at the same line of code. It returns false
+// if there is none. Such a plan does not count toward q.Runs.
 func (q *Queue) PopSimpler(plan Plan) (Plan, bool) {
 	alone := q.tries[lastAlone(plan)]
 	i := slices.IndexFunc(q.candidates, func(c *candidate) bool { return c.groupTries == alone })

@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/names"
 )
 
-// Entry selects faults by their kind, and optionally by the method and the file of their point: "refused@Range:cache.go". It has no line,
-// which any edit would change.
+// Entry is one word of Options.With or Options.Without, such as "refused@Range:cache.go". It selects faults by their kind, and optionally
+// by the method and the file of their point. It has no line number, because any edit could change that.
 type Entry struct {
 	fault        *kind
 	method, file string
@@ -59,7 +59,7 @@ func parseEntry(word string) (Entry, error) {
 	return e, nil
 }
 
-// txnRE matches the names that transactions get from their content.
+// txnRE matches the method names of transactions. A point names a transaction after its content, but the entry "Txn" selects them all.
 var txnRE = regexp.MustCompile(`^(Txn|CompareAnd)`)
 
 func (e Entry) matches(p placement) bool {
@@ -75,7 +75,8 @@ func (e Entry) matches(p placement) bool {
 
 var lineNumberRE = regexp.MustCompile(`:\d+-?`)
 
-// place returns the method of its point, and the files of the call site. The first file is the user's, or empty.
+// place returns the method of the placement's point, and the files in its call site. The first file is the user's, or "" if the call site
+// is unknown.
 func (p placement) place() (method string, files []string) {
 	method, site, _ := strings.Cut(p.line(), ":")
 	return method, lineNumberRE.Split(site, -1)
@@ -85,7 +86,8 @@ func (p placement) place() (method string, files []string) {
 type Filter struct {
 	// With adds optional faults, and Without removes any.
 	With, Without []Entry
-	// Only narrows the kinds, without counting what it leaves out. It may be nil.
+	// Only, if it is not nil, restricts the kinds of fault to those for which it returns true. Unlike with Without, the summary does not
+	// count what it leaves out.
 	Only func(kind string) bool
 }
 
@@ -98,7 +100,7 @@ func firstMatch(entries []Entry, p placement) (Entry, bool) {
 	return Entry{}, false
 }
 
-// offers reports whether a fault is a default one, or has been asked for.
+// offers reports whether p's fault may be tried: Only allows it, and it is either tried by default or listed in With.
 func (f Filter) offers(p placement) bool {
 	if f.Only != nil && !f.Only(p.fault.name) {
 		return false
@@ -112,8 +114,8 @@ func (f Filter) removes(p placement) bool {
 	return removed
 }
 
-// acceptsSlowLoss reports whether Without has the fault lost at a point, and With does not ask for deadline there. For a write without a
-// deadline, that fault is a lost response too, only a slow one.
+// acceptsSlowLoss reports whether Without leaves out the fault "lost" at a point, and With does not list the fault "deadline" there. The
+// caller then leaves out "deadline" too, because on a write without a deadline it is just a slow way to lose the response.
 func (f Filter) acceptsSlowLoss(point string) bool {
 	_, wanted := firstMatch(f.With, placement{fault: kindNamed("deadline"), point: point})
 	return !wanted && f.removes(placement{fault: kindNamed("lost"), point: point})
@@ -124,7 +126,7 @@ func (f Filter) Removes(name string) bool {
 	return slices.Contains(f.Without, Entry{fault: kindNamed(name)})
 }
 
-// wantsLogins reports whether With asks for a fault at a login.
+// wantsLogins reports whether With lists a fault that hits a login.
 func (f Filter) wantsLogins() bool {
 	return slices.ContainsFunc(f.With, Entry.NeedsAuth)
 }
@@ -132,7 +134,7 @@ func (f Filter) wantsLogins() bool {
 // NeedsAuth reports whether the entry is about a fault at a login.
 func (e Entry) NeedsAuth() bool { return e.fault.at == isLogin }
 
-// Unasked returns the names of the optional faults that no entry mentions. auth is whether the clients have to log in.
+// Unasked returns the names of the optional faults that neither With nor Without lists. Faults on logins are included only if auth is true.
 func (f Filter) Unasked(auth bool) (unasked []string) {
 	for _, k := range kinds {
 		if k.at == isLogin && !auth {

@@ -11,35 +11,37 @@ import (
 const (
 	// FloodSize is how often a request must be repeated, with no pause and no change in etcd, to be a flood.
 	FloodSize = 200
-	// roundTrip is the longest time between two requests that is no pause.
+	// roundTrip is the longest gap between two requests that does not count as a pause.
 	roundTrip = time.Millisecond
 )
 
-// traffic follows the loops that do not pause.
+// traffic detects loops that send requests without a pause.
 type traffic struct {
-	answers   map[string][]answer // those that no repetition has followed yet, by the identity of their request
-	revisions map[uint64]int64    // the newest of each cluster, by its id
+	answers   map[string][]answer // the responses that no repetition has followed yet, by message.identity
+	revisions map[uint64]int64    // the newest revision of each cluster, by cluster id
 	flood     string              // the first request that has flooded etcd
 
 	lastRequest time.Time
-	burst       map[string]int // the requests since the last pause, by their method and keys
+	burst       map[string]int // counts the requests since the last pause, by method and keys
 	burstSize   int
-	paced       time.Duration // the sum of the pauses that pace has made
+	paced       time.Duration // the total time that pace has added, which is no pause of the client
 }
 
-// answer is etcd's response to the last of a chain of repetitions. Goroutines that send one request side by side form no chain.
+// answer records etcd's response to a request, so that an identical request right after it counts as a repetition. Identical requests that
+// several goroutines send concurrently do not follow a response, and so are not repetitions.
 type answer struct {
 	at      time.Time
 	paced   time.Duration
 	repeats int
 }
 
-// identity is the same for a request and its repetitions.
+// identity returns a string that is equal for a request and its repetitions.
 func (m *message) identity() string {
 	return fmt.Sprint(m.cluster.Name(), m.number, m.event.what, m.event.site, m.revision, m.lease)
 }
 
-// countRepeat adds a request to the chain that it continues, if any. The caller holds r.mu.
+// countRepeat sets m.repeats, which counts how often the request has been repeated right after its response, and records a flood when that
+// reaches FloodSize. The caller holds r.mu.
 func (r *Run) countRepeat(m *message) {
 	t := &r.traffic
 	m.chain = m.identity()
@@ -57,7 +59,8 @@ func (r *Run) countRepeat(m *message) {
 	}
 }
 
-// noteAnswer notes that etcd has answered a request. response is nil for an error.
+// noteAnswer records that etcd has answered a request. A response with a new revision resets all counts of repetitions. response is nil for
+// an error.
 func (r *Run) noteAnswer(m *message, response any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -70,12 +73,14 @@ func (r *Run) noteAnswer(m *message, response any) {
 			return
 		}
 	}
-	if _, granted := response.(*pb.LeaseGrantResponse); !granted { // a new lease is a change without a revision
+	// Granting a lease changes etcd without raising the revision, so another grant is not a repetition.
+	if _, granted := response.(*pb.LeaseGrantResponse); !granted {
 		t.answers[m.chain] = append(t.answers[m.chain], answer{time.Now(), t.paced, m.repeats})
 	}
 }
 
-// pace lets time pass in a loop without a pause, which would stop the clock. Other requests take no time, so a mutex may be held over them.
+// pace sleeps before a request if more than FloodSize requests have come without a pause, because such a loop would otherwise stop virtual
+// time. All other requests take no virtual time, so the code under test may hold a mutex across them.
 func (r *Run) pace(m *message) {
 	var pause time.Duration
 	r.locked(func() {

@@ -22,44 +22,45 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// actionPause comes before each action of the test. The code gets to react to the one before, unless a fault delays it.
+// actionPause is the pause before each Put, Delete or Settle of the test. It lets the code under test react to the previous action, unless
+// a fault delays that.
 const actionPause = 10 * time.Millisecond
 
-// These stand for the method in the points that are no request.
+// These take the place of the method in the name of a point that is not a request.
 const (
 	eventMethod  = "event"
 	settleMethod = "Settle"
 )
 
-// message is a request, an event, or an action of the test.
+// message is anything at which a fault can begin: a request, a watch event, or an action of the test (Put, Delete or Settle).
 type message struct {
 	client
 	ctx          context.Context
-	method, site string // they name its point
-	key          string // the same for all messages about one thing
+	method, site string // the method and the call site, which together name its point
+	key          string // identifies the key range or the lease that it is about
 	traits       trait
-	unconnected  bool // it cannot reach etcd
+	unconnected  bool // its client has no connection, so it cannot reach etcd
 	obstructs    bool // its fault may keep the code from renewing a lease
 	event        *event
 
-	// These are only for requests.
+	// The following fields are set only for requests.
 	request         request.Request
 	revision, lease int64
 	wantsProgress   bool
 	answeredLate    bool   // a fault delays the response on its stream
-	chain           string // its identity
-	repeats         int    // how many of the same have come before it without a pause
+	chain           string // the result of identity
+	repeats         int    // how many identical requests have directly preceded it without a pause
 
 	send func() error
-	// onRouted, if set, gets the member of a login before that is sent.
+	// onRouted, if set, is called with the member that gRPC has chosen for a login, just before the login is sent.
 	onRouted func(member string)
-	// detach copies a unary request, and returns a function that sends the copy whatever has become of its caller.
+	// detach copies a unary request, and returns a function that sends the copy, even after the original call has returned.
 	detach func() func(context.Context) (member, result string)
 }
 
 func (m *message) is(t trait) bool { return m.traits&t != 0 }
 
-// String returns its method, keys and line.
+// String returns the message's method, keys and call site.
 func (m *message) String() string {
 	return strings.TrimSuffix(m.event.what+" at "+m.event.site, " at ")
 }
@@ -76,7 +77,8 @@ func (m *message) isNewWork() bool {
 func (m *message) describeResult(response any, err error) string {
 	switch {
 	case err != nil && m.unconnected:
-		return "not sent: " + status.Code(err).String() // gRPC's text fills a line
+		// Show only the code, because gRPC's message for a failed connection would fill the line.
+		return "not sent: " + status.Code(err).String()
 	case err != nil:
 		return reason(err)
 	case m.is(writes) && m.event.fault != "":
@@ -85,7 +87,8 @@ func (m *message) describeResult(response any, err error) string {
 	return explore.DescribeResult(response, nil)
 }
 
-// newMessage returns a message of the calling goroutine, for which sending does nothing.
+// newMessage returns a message whose call site is that of the calling goroutine. Its send function does nothing until the caller replaces
+// it.
 func newMessage(ctx context.Context, from client, traits trait, method string, keys delivery.Range) *message {
 	m := &message{client: from, ctx: ctx, traits: traits, method: method, key: request.Pattern(keys), send: func() error { return nil }}
 	m.site = goroutine.CallSite()()
@@ -132,22 +135,22 @@ func newRequest(ctx context.Context, from client, traits trait, method string, b
 	return m
 }
 
-// Act is the point before an action of the test.
+// Act gives the plan a chance to begin a fault before the test's own Put, Delete or Settle.
 func (r *Run) Act(c *harness.Cluster, method, key string) {
 	time.Sleep(actionPause)
 	m := newMessage(r.ctx, client{cluster: c}, isAction, method, delivery.Range{Key: key})
 	m.event.site = r.env.TestSite()
-	_ = r.pass(m) // no fault fails an action
+	_ = r.pass(m) // only faults on requests return an error
 }
 
-// DialOptions make points of a client's messages.
+// DialOptions returns the interceptors through which the run sees a client's messages, and injects faults into them.
 func (r *Run) DialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithChainUnaryInterceptor(r.interceptUnary), grpc.WithChainStreamInterceptor(r.interceptStream)}
 }
 
 // locate returns the client of a call, and remembers its connection. It returns false if the call gets no faults.
 func (r *Run) locate(cc *grpc.ClientConn, method string) (from client, ok bool) {
-	if r.env.Locate == nil { // the cluster is still starting
+	if r.env.Locate == nil { // Begin has not been called, since the cluster is still starting
 		return from, false
 	}
 	from.cluster, from.number = r.env.Locate(cc)
@@ -212,8 +215,9 @@ func (r *Run) interceptUnary(
 	return err
 }
 
-// awaitConnection waits as gRPC would, and reports whether a request can be sent. So a request that waits out an outage has its point in
-// the recovery, and the attempts that fail meanwhile have none.
+// awaitConnection waits for a connection as gRPC would, and reports whether a request can be sent. Waiting here means that a request which
+// waits out an outage reaches its point afterwards, where a second fault can hit the recovery. Attempts that fail during the outage are not
+// points.
 func awaitConnection(ctx context.Context, cc *grpc.ClientConn, options []grpc.CallOption) bool {
 	failFast := true
 	for _, option := range options {

@@ -9,28 +9,30 @@ import (
 )
 
 const (
-	// OutageTime outlasts the default TTL of a concurrency.Session.
+	// OutageTime is the length of an outage. It exceeds 60 s, the default TTL of a concurrency.Session, so that such a session expires.
 	OutageTime = 70 * time.Second
-	// patience is how long an incident waits for the cluster.
+	// patience is how long an incident waits for a leader, or for its own requests to the cluster.
 	patience = time.Minute
 )
 
-// incident is a fault in a cluster, or between it and its clients. A run has one at a time.
+// incident is a fault that affects a cluster or its connections, such as an outage, as opposed to a single message. A run has at most one
+// active incident.
 type incident struct {
 	client
 	run    *Run
 	kind   *kind
-	until  <-chan struct{} // replaces its length if it is scripted
-	member *harness.Member // replaces the watched one if a script has chosen it
-	key    string          // the only one to delete, if a script has chosen it
-	event  *event          // its beginning, in the story
+	until  <-chan struct{} // if set, the incident lasts until this is closed, instead of for length
+	member *harness.Member // if set, the member to hit, instead of the one that serves a watch
+	key    string          // if set, the only key that keys-deleted deletes
+	event  *event          // the line of the story at which the incident begins
 
-	// The kind's begin sets these.
+	// The function kind.begin sets the following fields.
 	heals     []func() error
 	length    time.Duration
-	compacts  bool // at its end
-	permanent bool // its end heals nothing
-	// lingers means that a majority serves, so that the code can fail over. It excuses nothing, and outlasts the limit of Eventually.
+	compacts  bool // etcd compacts its history just before the incident ends
+	permanent bool // the connections stay broken after the incident has ended
+	// lingers means that the cluster still works, so the code under test is expected to fail over. Such an incident does not suspend the
+	// time limits, and stays active for as long as a call of Eventually is waiting.
 	lingers bool
 
 	// The run's mu guards these.
@@ -46,7 +48,7 @@ func (i *incident) victim() client {
 	return client{}
 }
 
-// blocks reports whether the incident, which may be nil, keeps a message from etcd. The caller holds the run's mu.
+// blocks reports whether the incident keeps a message from reaching etcd. i may be nil. The caller holds the run's mu.
 func (i *incident) blocks(m *message) bool {
 	if i == nil || !i.blocking {
 		return i.refuses(m)
@@ -65,13 +67,13 @@ func (i *incident) refuses(m *message) bool {
 	return m.is(writes) && m.is(isUnary) && !m.unconnected
 }
 
-// HoldIncidents waits for an incident that is beginning, and lets no other begin until release is called.
+// HoldIncidents waits until any incident that is being injected is active, and keeps others from beginning until release is called.
 func (r *Run) HoldIncidents() (release func()) {
 	r.beginning <- struct{}{}
 	return func() { <-r.beginning }
 }
 
-// start blocks until the incident is in force. It ends by itself.
+// start injects the incident, and blocks until it is active. The incident is healed in the background when its time is over.
 func (i *incident) start() {
 	r := i.run
 	i.event = &event{who: i.subject(), fault: i.kind.story}
@@ -100,14 +102,16 @@ func (i *incident) start() {
 	}
 	go func() {
 		end()
-		for r.ctx.Err() == nil && r.excuseRedial() { // a check that blocks would not notice
+		// Keep the time limits suspended while the clients reconnect. Await does that at each poll, but cannot while its condition blocks.
+		for r.ctx.Err() == nil && r.excuseRedial() {
 			r.sleep(pollInterval)
 		}
 		if !i.permanent {
 			endExposure()
 		}
 	}()
-	time.Sleep(time.Millisecond) // the clients notice, before the message goes on
+	// Give the clients time to notice the incident, before the message that triggered it is sent.
+	time.Sleep(time.Millisecond)
 }
 
 // last waits for the end of the incident, and heals it.
@@ -157,14 +161,15 @@ func (i *incident) subject() string {
 	return i.cluster.Name()
 }
 
-// check notes an error, after which the run does not count as a pass.
+// check records an error in injecting or healing the incident, if err is not nil. The run then does not count as passed.
 func (i *incident) check(err error) {
 	if err != nil {
 		i.run.locked(func() { i.run.err = fmt.Errorf("the fault %s did not work: %w", i.kind.name, err) })
 	}
 }
 
-// inject also dates the incident, since other requests may have passed while it was prepared.
+// inject begins a fault as part of the incident. It also moves the incident's line in the story to the present time, because other requests
+// may have passed while the incident was being prepared.
 func (i *incident) inject(f harness.Fault) error {
 	i.run.update(i.event, func() { i.event.at = time.Since(i.run.began) })
 	heal, err := i.run.env.World.BeginFault(f)

@@ -6,11 +6,12 @@ import (
 	"io"
 )
 
-// journalEntry is a row of the story. It replaces an earlier entry with the same index.
+// journalEntry is one record in the journal, the file from which the parent process recovers the story of a crashed run. An entry replaces
+// any earlier entry with the same Index.
 type journalEntry struct {
 	Index int
 	Row   row
-	// Trigger is set instead by NoteTrigger.
+	// Trigger is set in the entries that NoteTrigger writes, which have no Row.
 	Trigger Trigger
 }
 
@@ -20,7 +21,7 @@ func (r *Run) KeepJournal(w io.Writer) { r.journal = json.NewEncoder(w) }
 // writeJournal adds an event to the journal, if there is one. The caller holds r.mu.
 func (r *Run) writeJournal(e *event) {
 	if r.journal != nil {
-		_ = r.journal.Encode(journalEntry{Index: e.index, Row: e.row()}) // at worst, the story of a crash ends early
+		_ = r.journal.Encode(journalEntry{Index: e.index, Row: e.row()}) // if this fails, only the story of a crash is incomplete
 	}
 }
 

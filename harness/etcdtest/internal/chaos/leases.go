@@ -16,17 +16,17 @@ const (
 	leaseMargin = 50 * time.Millisecond
 )
 
-// leases follows the leases as their clients see them. A lease is lost for its client once its TTL has passed without a renewal, even if a
-// new leader has extended it.
+// leases tracks the leases as their clients see them. A client must consider its lease lost once the TTL has passed without a renewal, even
+// if a new etcd leader has extended the lease.
 type leases struct {
 	live       map[leaseID]lease
-	known      []leaseID // all that a client has had, since etcd may keep a lease that is lost for its client
-	revoked    leaseID   // the last, whose renewal may still be on its way back
+	known      []leaseID // every lease that a client has had; etcd may still have one that is not in live
+	revoked    leaseID   // the last lease revoked; a late response to its renewal must not revive it
 	obstacles  []*period
-	longestTTL time.Duration // of those that were renewed
-	lost       bool          // a fault has taken one
-	ranOut     bool          // one was not renewed in time, with or without a fault
-	losses     map[int]int   // how often a fault has taken leases, by the number of their client
+	longestTTL time.Duration // the longest TTL of any lease that was renewed
+	lost       bool          // a fault has caused the loss of a lease
+	ranOut     bool          // a lease was not renewed in time, with or without a fault
+	losses     map[int]int   // by client number, how often a fault has cost that client its leases
 }
 
 type leaseID struct {
@@ -34,17 +34,17 @@ type leaseID struct {
 	id      int64
 }
 
-// lease lasts from its last renewal until it runs out.
+// lease is a live lease. Its period runs from its grant or last renewal until it expires.
 type lease struct {
 	period
 	owner   client
 	renewed bool
-	orphan  bool // its process was killed, so no fault takes it
+	orphan  bool // the test has killed its owner, so its expiry is not blamed on a fault
 
-	earlierLosses int // those of its owner, at its last renewal
+	earlierLosses int // leases.losses of its owner at the time of its last renewal
 }
 
-type period struct{ from, to time.Time } // to is zero until it is known
+type period struct{ from, to time.Time } // to is zero while the period has not ended
 
 func (p period) overlaps(other *period) bool {
 	if other.from.After(p.to) {
@@ -64,7 +64,7 @@ func (l *leases) knownIn(c *harness.Cluster) (ids []int64) {
 	return slices.Compact(ids)
 }
 
-// noteLoss notes that a fault has taken a lease. The leases that a client loses together count as one loss.
+// noteLoss records that a fault has cost a client a lease. Leases that the client loses together count as one loss.
 func (l *leases) noteLoss(lost lease) {
 	if l.losses == nil {
 		l.losses = map[int]int{}
@@ -86,7 +86,8 @@ func (l *leases) traitsOf(m *message) trait {
 	return 0
 }
 
-// obstruct notes that a fault may keep the code from renewing its leases until end is called, if it obstructs.
+// obstruct records a period, lasting until end is called, in which a fault may keep the code from renewing its leases. A lease whose last
+// TTL overlaps such a period, and that expires, counts as lost to a fault. If obstructs is false, nothing is recorded.
 func (r *Run) obstruct(obstructs bool) (end func()) {
 	p := &period{from: time.Now()}
 	if obstructs {
@@ -95,7 +96,7 @@ func (r *Run) obstruct(obstructs bool) (end func()) {
 	return func() { r.locked(func() { p.to = time.Now() }) }
 }
 
-// noteLease notes a response that grants, renews or revokes a lease.
+// noteLease updates the live leases if response grants, renews or revokes one. answered is when etcd sent the response.
 func (r *Run) noteLease(from client, request, response any, answered time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,7 +113,8 @@ func (r *Run) noteLease(from client, request, response any, answered time.Time) 
 
 	switch response := response.(type) {
 	case *pb.LeaseGrantResponse:
-		r.leases.revoked = leaseID{} // a client may choose that id again
+		// Forget the last revoked lease, because a client may have chosen the same id for the new one.
+		r.leases.revoked = leaseID{}
 		extend(response.GetID(), time.Duration(response.GetTTL())*time.Second)
 	case *pb.LeaseRevokeResponse:
 		r.leases.revoked = leaseID{from.cluster, request.(*pb.LeaseRevokeRequest).GetID()}
@@ -140,7 +142,8 @@ func (r *Run) expireLeases() {
 		}
 	}
 
-	slices.SortFunc(expired, func(a, b lease) int { return a.owner.number - b.owner.number }) // for a story that repeats
+	// Sort the leases, so that the story does not depend on the order of the map.
+	slices.SortFunc(expired, func(a, b lease) int { return a.owner.number - b.owner.number })
 	for _, l := range expired {
 		r.leases.ranOut = true
 		if !l.orphan && slices.ContainsFunc(r.leases.obstacles, l.overlaps) {
@@ -162,7 +165,7 @@ func (r *Run) NoteRevocation(c *harness.Cluster) {
 	}
 }
 
-// LeaseLost reports whether a fault has revoked a lease, or has been in the way of its renewal until it ran out.
+// LeaseLost reports whether a fault has revoked a lease, or has hindered its renewal until it expired.
 func (r *Run) LeaseLost() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,15 +14,15 @@ import (
 type Ledger struct {
 	mu      sync.Mutex
 	ttls    map[int64]time.Duration // by lease
-	writers map[int64]int           // the client that has last attached a key to each lease
-	revoked map[int64]bool          // by a client
+	writers map[int64]int           // by lease, the client that last attached a key to it
+	revoked map[int64]bool          // the leases that a client has revoked itself
 	usages  map[int]*usage          // by client
 }
 
 // usage is what one client has done.
 type usage struct {
-	puts []Put // the last attempt for each key, in order
-	// ranges has the revision of the last response about each range that it has read or compared.
+	puts []Put // its last attempted put of each key, oldest first
+	// ranges maps each key range that the client has read or compared to the revision of the last such response.
 	ranges map[delivery.Range]int64
 }
 
@@ -36,7 +36,8 @@ func newLedger() *Ledger {
 	return &Ledger{ttls: map[int64]time.Duration{}, writers: map[int64]int{}, revoked: map[int64]bool{}, usages: map[int]*usage{}}
 }
 
-// operations returns a request, or everything within a transaction.
+// operations returns the comparisons, puts and reads within a transaction, including nested ones. For any other request, it returns just
+// that request.
 func operations(body any) (all []any) {
 	txn, ok := body.(*pb.TxnRequest)
 	if !ok {
@@ -59,13 +60,13 @@ func operations(body any) (all []any) {
 	return all
 }
 
-// serviceRequest asks etcd's own service for a lock or a leadership.
+// serviceRequest is a request to etcd's server-side Lock or Election service.
 type serviceRequest interface {
 	GetName() []byte
 	GetLease() int64
 }
 
-// noteRequest returns the ranges that a request reads or compares.
+// noteRequest records the puts and revocations in a client's request, and returns the key ranges that the request reads or compares.
 func (l *Ledger) noteRequest(client int, body any) (ranges []delivery.Range) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,7 +87,7 @@ func (l *Ledger) noteRequest(client int, body any) (ranges []delivery.Range) {
 	return ranges
 }
 
-// usageOf never returns nil. The caller holds l.mu, as for notePut and isShared.
+// usageOf returns a client's usage, and creates it on first use. The callers of usageOf, notePut and isShared hold l.mu.
 func (l *Ledger) usageOf(client int) *usage {
 	if l.usages[client] == nil {
 		l.usages[client] = &usage{ranges: map[delivery.Range]int64{}}
@@ -134,7 +135,7 @@ func (l *Ledger) noteResponse(client int, ranges []delivery.Range, response any)
 	}
 }
 
-// TTL returns that of a lease, or zero if no client was granted it.
+// TTL returns the TTL with which a lease was granted, or zero if no client was granted it.
 func (l *Ledger) TTL(lease int64) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -148,7 +149,8 @@ func (l *Ledger) Writer(lease int64) int {
 	return l.writers[lease]
 }
 
-// Claims returns a client's puts of keys that another has used too, the newest last. It leaves out the leases that a client has revoked.
+// Claims returns a client's puts of keys that another client has also read, compared or written, with the newest last. These are the keys
+// with which it competes for a lock or a leadership. Puts under a lease that a client has revoked are left out.
 func (l *Ledger) Claims(client int) (claims []Put) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

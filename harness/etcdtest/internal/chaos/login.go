@@ -17,13 +17,15 @@ import (
 )
 
 const (
-	// applyLag is usual for a healthy member on a busy machine.
+	// applyLag is how late the other members apply a login under the fault late-login. Such a lag is normal for a healthy member on a busy
+	// machine.
 	applyLag = 5 * time.Millisecond
-	// lagTime covers a login and the request that follows it.
+	// lagTime is how long the members stay slow. It covers a login and the request that follows it.
 	lagTime = 2 * applyLag
 )
 
-// passLogin makes a point of a login. No fault fails it: clientv3 logs in by itself, also where the test cannot handle an error.
+// passLogin sends a login, and lets a fault hit it if the test has enabled faults on logins. No fault returns an error for the login
+// itself, because clientv3 also logs in at places where the test could not handle an error.
 func (r *Run) passLogin(
 	ctx context.Context, from client, cc *grpc.ClientConn, options []grpc.CallOption, invoke func(...grpc.CallOption) error,
 ) error {
@@ -53,12 +55,14 @@ func (r *Run) passLogin(
 	return r.pass(m)
 }
 
-// applyLoginLate slows down all members but the one that gets a login. It forges no error, so etcd itself decides what it refuses.
+// applyLoginLate slows down all members except the one that receives a login, so that they do not know the new token yet. It invents no
+// error: etcd itself decides whether to reject the token.
 func applyLoginLate(r *Run, m *message) error {
-	// The members apply all earlier entries first. If one of those were late too, etcd would wait for it, and then know the token.
+	// Let the members apply all earlier raft entries first. If an earlier entry were late too, etcd would wait for it before checking the
+	// token, and would by then know the token.
 	r.awaitIdle(goroutine.CurrentBubble())
 
-	var once sync.Once // gRPC may route a call again
+	var once sync.Once // gRPC may choose a member for the same call more than once
 	m.onRouted = func(member string) {
 		once.Do(func() { r.slowOthers(m.cluster, member) })
 	}
@@ -81,12 +85,13 @@ func (r *Run) slowOthers(c *harness.Cluster, except string) {
 		r.background.Go(func() {
 			defer end()
 			r.sleep(lagTime)
-			_ = heal() // it only turns off a switch
+			_ = heal() // healing only turns off a switch, so its error does not matter
 		})
 	}
 }
 
-// peerHook gets the peer of a call before the call is sent. It has the form of credentials, since gRPC asks for those at that moment.
+// peerHook is called with the peer of a gRPC call just before the call is sent. It poses as PerRPCCredentials, because gRPC consults those
+// at exactly that moment.
 type peerHook func(*peer.Peer)
 
 func (h peerHook) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {

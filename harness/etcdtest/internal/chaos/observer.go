@@ -11,8 +11,9 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Observer has what package contract needs of a run beyond a user's test. It records what the clients have done and which faults have
-// reached them, begins the faults of a script, and collects the [Observations]. It is safe for concurrent use.
+// Observer gives package contract the access to a run that an ordinary Chaos test does not need. It records what the clients have done and
+// which faults have reached them, injects the faults that a promise's test requests, and collects the [Observations]. It is safe for
+// concurrent use.
 //
 // A run calls only the hooks at the end of this file, which do nothing if it has no observer.
 type Observer struct {
@@ -22,7 +23,7 @@ type Observer struct {
 
 	// The run's mu guards these.
 	observations  Observations
-	faults        []string // all that have begun, planned or not
+	faults        []string // the names of all faults that have begun, planned or scripted
 	exposures     []*exposure
 	requestFailed bool
 	batched       bool
@@ -31,19 +32,20 @@ type Observer struct {
 	afterPages    []func()
 }
 
-// exposure is the time in which a fault has reached a client, or all if the number is zero.
+// exposure is a period in which a fault affected the client with the given number, or all clients if the number is zero.
 type exposure struct {
 	period
 	number int
 }
 
-// Observe gives an observer to a run that has not begun.
+// Observe attaches a new observer to a run that has not begun, and returns the observer.
 func Observe(r *Run) *Observer {
 	r.observer = &Observer{Ledger: newLedger(), run: r}
 	return r.observer
 }
 
-// DialOption serves the Ledger, [Observer.Interleave] and [Observer.AfterPage]. It belongs before [Run.DialOptions].
+// DialOption returns the interceptor that feeds the Ledger, and implements [Observer.Interleave] and [Observer.AfterPage]. It must come
+// before [Run.DialOptions].
 func (o *Observer) DialOption() grpc.DialOption {
 	return grpc.WithChainUnaryInterceptor(o.intercept)
 }
@@ -72,9 +74,9 @@ type History struct {
 	Faults        []string
 	LeaseLost     bool
 	RequestFailed bool
-	// LeaseLosses has, for each client whose leases a fault has taken, how often that was. It is sorted.
+	// LeaseLosses has one number for each client that has lost leases to a fault: how often that happened. It is sorted.
 	LeaseLosses []int
-	// LeaseRanOut is true if one was neither renewed nor revoked in time.
+	// LeaseRanOut is true if a lease has expired because it was neither renewed nor revoked in time.
 	LeaseRanOut bool
 	// Batched is true if a watch has had several events in one response.
 	Batched bool
@@ -92,7 +94,8 @@ func (o *Observer) History() History {
 	}
 }
 
-// LastFault returns when a fault has last reached a client. That is now while one is in force, and zero if there was none.
+// LastFault returns when a fault last affected a client. It returns the present time while such a fault is active, and zero if there was
+// none.
 func (o *Observer) LastFault(number int) (last time.Time) {
 	o.run.mu.Lock()
 	defer o.run.mu.Unlock()
@@ -111,7 +114,7 @@ func (o *Observer) onFault(k *kind) {
 	}
 }
 
-// onExposure is called when a fault reaches a client, or all if the number is zero. It does so until end is called.
+// onExposure records that a fault affects the client with the given number, or all clients if the number is zero, until end is called.
 func (o *Observer) onExposure(number int) (end func()) {
 	if o == nil {
 		return func() {}

@@ -15,9 +15,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
-// block injects faults that keep requests from etcd.
+// block injects faults that keep requests from reaching etcd, and gives the incident the length of an outage.
 func (i *incident) block(faults ...harness.Fault) (err error) {
-	// A stream that has just been opened reaches etcd first. Otherwise gRPC would retry it under a mutex, which stops the clock.
+	// Let any stream that has just been opened reach etcd first. Otherwise gRPC would retry the stream while holding a mutex, which stops
+	// virtual time.
 	time.Sleep(time.Microsecond)
 
 	i.length = i.run.outageTime
@@ -38,7 +39,8 @@ func outage(i *incident) error {
 
 func cutOff(i *incident) error { return i.block(fault.BlackholeManager(i.cluster, i.number)) }
 
-// disconnect is cutOff without the open connections, in whose buffers the events would survive a compaction.
+// disconnect is like cutOff, but also closes the client's open connections. Otherwise events would wait in their buffers, and the watch
+// would never notice a compaction.
 func disconnect(i *incident) error {
 	err := cutOff(i)
 	for _, m := range i.cluster.Members() {
@@ -54,7 +56,7 @@ func compacting(begin func(*incident) error) func(*incident) error {
 	}
 }
 
-// compact writes elsewhere first, so that even a watch that has missed nothing cannot resume.
+// compact compacts etcd's history. It first writes an unrelated key, so that even a watch that has missed no event cannot resume.
 func compact(i *incident) error {
 	_, err := cluster.Requests(i.cluster).Compact(context.Background())
 	return err
@@ -69,7 +71,7 @@ func endWatches(i *incident) error {
 
 func compactWatches(i *incident) error {
 	for _, w := range cluster.Requests(i.cluster).Watches() {
-		_ = w.Compact(context.Background()) // its client may have closed it meanwhile
+		_ = w.Compact(context.Background()) // fails if the client has closed the watch meanwhile
 	}
 	return nil
 }
@@ -79,7 +81,8 @@ func revokeLeases(i *incident) error {
 	return i.inject(fault.LoseLease(i.cluster))
 }
 
-// deleteKeys takes the locks from their holders, as the loss of their leases would.
+// deleteKeys deletes all keys that have a lease, or only i.key if that is set, but leaves the leases alive. It counts as a lost lease,
+// because a lock's holder loses the lock in the same way.
 func deleteKeys(i *incident) error {
 	if !hasLeasedKey(i.cluster) {
 		i.run.noteResult(i.event, "there are none")
@@ -110,14 +113,16 @@ func hasLeasedKey(c *harness.Cluster) (found bool) {
 	return found && err == nil
 }
 
-// refuseWrites stands for an overloaded cluster. Renewals do not go through raft, and pass.
+// refuseWrites simulates an overloaded cluster, which rejects all writes. Lease renewals still succeed, because they do not go through
+// raft.
 func refuseWrites(i *incident) error {
 	i.length = troubleTime
 	i.run.locked(func() { i.refusing = true })
 	return nil
 }
 
-// halfOpen excuses the code until gRPC's earliest ping.
+// halfOpen makes all open connections go silent for good. It suspends the time limits for 10 s, because gRPC sends no keepalive ping sooner
+// than that.
 func halfOpen(i *incident) (err error) {
 	const shortestKeepalive = 10 * time.Second
 	i.run.locked(func() { i.run.clock.excuseUntil(client{}, time.Now().Add(shortestKeepalive)) })
@@ -130,8 +135,9 @@ func halfOpen(i *incident) (err error) {
 	return err
 }
 
-// restart is what clients see of a restart that outlasts their renewed leases: an outage, after which each of their leases has its full
-// TTL and an election timeout. The members stay up, so that the test's own requests, watches and leases are not disturbed.
+// restart simulates what clients see of an etcd restart that lasts longer than their TTLs: an outage, after which each lease has its full
+// TTL again, plus an election timeout. The members really stay up, so that the test's own requests, watches and leases are not disturbed,
+// and the harness renews the clients' leases itself.
 func restart(i *incident) error {
 	r := i.run
 	err := outage(i)
@@ -154,9 +160,11 @@ func restart(i *incident) error {
 
 		ids, _ = i.renew(ids)
 		r.note(&event{who: i.cluster.Name(), result: "the old leases have their full TTL again", important: true})
-		r.sleep(r.env.World.Timing().Election) // a new leader adds this to each lease
+		// A new etcd leader extends each lease by an election timeout.
+		r.sleep(r.env.World.Timing().Election)
 		_, ttl := i.renew(ids)
-		r.sleep(min(ttl, maxTTL)) // a lease that its client has given up is in the way until then
+		// Keep the time limits suspended for one more TTL, because a lease that its client has abandoned can block a lock until it expires.
+		r.sleep(min(ttl, maxTTL))
 	})
 	return err
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
-// gRPC reports the peer of a call once that has a response or has ended. A stats handler would get it earlier, but makes maps, which draw
-// from the random sequence of a run.
+// This file finds out which member has served a call. gRPC reports a call's peer only once the call has a response or has ended. A stats
+// handler would get the peer earlier, but it creates maps, which consume random numbers and so would change the run.
 
 func withPeer(options []grpc.CallOption, to *peer.Peer) []grpc.CallOption {
 	return append(slices.Clip(options), grpc.Peer(to))
 }
 
-// memberAt returns the name of the member at a peer, which may be nil. It returns "" if there is none, or the cluster has no other.
+// memberAt returns the name of the member at a gRPC peer. It returns "" if to is nil or unknown, or if the cluster has only one member.
 func (c client) memberAt(to *peer.Peer) string {
 	if to == nil || len(c.cluster.Members()) == 1 {
 		return ""
@@ -25,8 +25,8 @@ func (c client) memberAt(to *peer.Peer) string {
 	return address.Member
 }
 
-// setMember names the member of an event, even after the story has ended: a call without a response ends only with its connection. The
-// caller holds r.mu.
+// setMember records which member has served an event. It works even after the story has ended, because the member of an unanswered call
+// becomes known only when its connection closes. The caller holds r.mu.
 func (r *Run) setMember(e *event, member string) {
 	isRecorded := e.index < len(r.events) && r.events[e.index] == e
 	if isRecorded && member != "" {
@@ -35,7 +35,8 @@ func (r *Run) setMember(e *event, member string) {
 	}
 }
 
-// receive receives a response, and notes the stream's member. An earlier call of Context would keep gRPC from retrying the stream.
+// receive receives a response, and on its first call records which member serves the stream. That cannot be done sooner, because calling
+// the stream's Context before a response would keep gRPC from retrying the stream.
 func (s *stream) receive(response any) error {
 	err := s.ClientStream.RecvMsg(response)
 	if s.located {

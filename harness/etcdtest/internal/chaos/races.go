@@ -9,16 +9,18 @@ import (
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
-// A request takes no virtual time, so nothing comes between two requests of a goroutine by itself. This file lets a script arrange that.
-// No time passes meanwhile, so it is no fault, and works while the code holds a mutex.
+// A request takes no virtual time, so normally nothing happens between two consecutive requests of a goroutine. This file lets package
+// contract put other requests in between. No time passes meanwhile, so this does not count as a fault, and works even while the code holds
+// a mutex.
 
-// turns is a queue of requests. Each sends a channel, and goes on when that is closed.
+// turns lets waiting requests proceed one at a time. Each request sends a channel to queue, and proceeds when that channel is closed.
 type turns struct {
 	queue chan chan struct{}
 	ended <-chan struct{}
 }
 
-// Interleave makes the unary requests of one instant take turns, until end is called.
+// Interleave makes concurrent unary requests take turns until end is called, so that clients which start at the same instant alternate
+// their requests.
 func (o *Observer) Interleave() (end func()) {
 	ctx, cancel := context.WithCancel(o.run.ctx)
 	t := &turns{queue: make(chan chan struct{}), ended: ctx.Done()}
@@ -29,7 +31,8 @@ func (o *Observer) Interleave() (end func()) {
 		for {
 			select {
 			case turn := <-t.queue:
-				o.run.awaitIdle(bubble) // the previous request has its response, and its sender has queued again
+				// Wait until the previous request has its response, and its sender has queued its next request.
+				o.run.awaitIdle(bubble)
 				close(turn)
 			case <-t.ended:
 				return
@@ -39,7 +42,8 @@ func (o *Observer) Interleave() (end func()) {
 	return cancel
 }
 
-// awaitIdle blocks until no other goroutine can run. Its callers take turns, since each would wait for the other for ever.
+// awaitIdle blocks until no other goroutine in the bubble can run. Only one caller may wait at a time, because two would each see the other
+// as running, and wait forever.
 func (r *Run) awaitIdle(bubble goroutine.Bubble) {
 	r.settling <- struct{}{}
 	defer func() { <-r.settling }()
@@ -61,7 +65,8 @@ func (o *Observer) awaitTurn() {
 	}
 }
 
-// AfterPage calls change once, when etcd has answered a read with only a part of its keys. Each further call is for one more such read.
+// AfterPage arranges for change to be called once, after etcd has answered a read with only some of its keys, and before the client gets
+// that page. Several calls apply to successive pages.
 func (o *Observer) AfterPage(change func()) {
 	o.run.locked(func() { o.afterPages = append(o.afterPages, change) })
 }

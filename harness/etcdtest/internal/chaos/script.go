@@ -8,23 +8,25 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// This file has the steps with which a script changes its run.
+// This file has the methods with which a test in package contract injects faults directly, outside the run's plan. Such faults are called
+// scripted.
 
-// Outlast makes outages longer than a TTL. It is called before the first request.
+// Outlast makes the run's outages at least 10 s longer than ttl, so that a lease with that TTL expires. Call it before the first request.
 func (o *Observer) Outlast(ttl time.Duration) { o.run.outageTime = max(OutageTime, ttl+10*time.Second) }
 
-// Script begins an incident that is not in the plan, once no other is in force. It lasts until end is called, unless it takes no time.
-// number is the client that it hits, if it hits only one. It returns false if the test leaves the fault out, or it has no lease to hit.
+// Script begins the incident with the given name outside the plan, as soon as no other incident is active. Unless the incident is
+// instantaneous, it lasts until end is called. number is the client to hit, for a fault that hits only one. ok is false if the filter
+// leaves the fault out, or if the fault needs a leased key and there is none.
 func (o *Observer) Script(name string, c *harness.Cluster, number int) (end func(), ok bool) {
 	return o.beginScripted(&incident{run: o.run, kind: kindNamed(name), client: client{c, number}})
 }
 
-// ScriptOn is Script for a fault on a member. If that is nil, the fault chooses one as usual.
+// ScriptOn is like Script, for a fault on the member m. If m is nil, the fault chooses a member as usual.
 func (o *Observer) ScriptOn(name string, c *harness.Cluster, m *harness.Member) (end func(), ok bool) {
 	return o.beginScripted(&incident{run: o.run, kind: kindNamed(name), client: client{cluster: c}, member: m})
 }
 
-// ScriptDeletion is the fault keys-deleted for a single key.
+// ScriptDeletion injects the fault keys-deleted for a single key.
 func (o *Observer) ScriptDeletion(c *harness.Cluster, key string) {
 	end, _ := o.beginScripted(&incident{run: o.run, kind: kindNamed("keys-deleted"), client: client{cluster: c}, key: key})
 	end()
@@ -57,7 +59,7 @@ func (o *Observer) beginScripted(i *incident) (end func(), ok bool) {
 	}, true
 }
 
-// tryReserve reports whether the incident is that of its run, which it becomes unless another is in force.
+// tryReserve makes i the run's active incident unless another is active, and reports whether it has succeeded.
 func (i *incident) tryReserve() bool {
 	r := i.run
 	r.mu.Lock()
@@ -66,7 +68,7 @@ func (i *incident) tryReserve() bool {
 	return r.incident == i
 }
 
-// NoteKill notes that the test has killed the process of a client.
+// NoteKill records that the test has killed the process of a client, so that the expiry of its leases is not blamed on a fault.
 func (o *Observer) NoteKill(number int) {
 	o.run.mu.Lock()
 	defer o.run.mu.Unlock()
@@ -79,7 +81,7 @@ func (o *Observer) NoteKill(number int) {
 	}
 }
 
-// BeginStoryAt leaves earlier events out of the story, for a script that repeats itself.
+// BeginStoryAt leaves the events before t out of the story. A test with many similar rounds uses it to show only the last ones.
 func (o *Observer) BeginStoryAt(t time.Time) {
 	o.run.locked(func() {
 		if !o.run.storyEnded {
@@ -88,7 +90,8 @@ func (o *Observer) BeginStoryAt(t time.Time) {
 	})
 }
 
-// NoteTrigger notes in the journal, if there is one, what a crash would have followed.
+// NoteTrigger writes t to the journal, if there is one. If the process then crashes, the parent process uses the last trigger to decide
+// which promise is broken.
 func (o *Observer) NoteTrigger(t Trigger) {
 	if o.run.journal != nil {
 		o.run.locked(func() { _ = o.run.journal.Encode(journalEntry{Trigger: t}) })

@@ -31,7 +31,7 @@ func (r *Run) interceptStream(
 	return s, nil
 }
 
-// stream makes points of the messages of a gRPC stream.
+// stream wraps a gRPC stream, so that faults can hit the requests that are sent on it.
 type stream struct {
 	grpc.ClientStream
 	run      *Run
@@ -39,17 +39,18 @@ type stream struct {
 	method   string
 	ctx      context.Context
 	cancel   context.CancelFunc
-	refusal  atomic.Pointer[error] // with which a fault has ended the stream
-	sendLock chan struct{}         // a fault may send too
-	located  bool                  // receive has set member
+	refusal  atomic.Pointer[error] // the error with which a fault has ended the stream, or nil
+	sendLock chan struct{}         // serializes sends, because the fault "progress" sends on the stream too
+	located  bool                  // receive has set the field member
 
 	// The run's mu guards these.
 	pending []*message // the requests without a response, which etcd answers in order
-	ended   error      // why, unless the client has ended it
-	member  string     // only the receiver sets it, and so reads it without the lock
+	ended   error      // the error that ended the stream; nil if it is open, or the client ended it
+	member  string     // only the receiving goroutine writes this, so it may read it without the lock
 }
 
-// SendMsg sends a request. As in gRPC, the error of a server that refuses it ends the stream, and comes from RecvMsg.
+// SendMsg sends a request. If a fault refuses the request, the stream ends and RecvMsg returns the error, just as when a real server
+// refuses it.
 func (s *stream) SendMsg(body any) (err error) {
 	m := s.messageOf(body)
 	if m == nil {
@@ -79,7 +80,7 @@ func (s *stream) send(body any) error {
 	return s.ClientStream.SendMsg(body)
 }
 
-// messageOf returns nil for a request that is no point.
+// messageOf returns the message for a request on the stream, or nil if no fault can hit that kind of request.
 func (s *stream) messageOf(body any) *message {
 	switch body := body.(type) {
 	case *pb.RangeRequest:
@@ -109,7 +110,7 @@ func (s *stream) takePending() (m *message) {
 	return m
 }
 
-// RecvMsg receives a response. A late one holds up those behind it.
+// RecvMsg receives a response. If a fault delays it, the later responses on the stream are delayed too.
 func (s *stream) RecvMsg(response any) error {
 	err := s.receive(response)
 	if refusal := s.refusal.Load(); refusal != nil {
@@ -153,7 +154,8 @@ func (s *stream) end(err error) {
 	s.cancel()
 }
 
-// failPending answers the pending requests if the stream has ended. A member without a leader ends it before its first request.
+// failPending records the stream's error as the result of its unanswered requests, if the stream has ended. SendMsg calls it too, because a
+// member without a leader can end a stream before its first request.
 func (s *stream) failPending() {
 	var err error
 	s.run.locked(func() { err = s.ended })

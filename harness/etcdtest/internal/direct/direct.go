@@ -1,4 +1,5 @@
-// Package direct makes the client for a test's setup and checks. It bypasses the links, and moves on when a member dies or hangs.
+// Package direct implements the client of etcdtest's Cluster.DirectClient, which a test uses for its setup and assertions. The client
+// bypasses the simulated network and its faults, and switches to another member when one dies or hangs. Begin with [Router.Client].
 package direct
 
 import (
@@ -14,7 +15,7 @@ import (
 const (
 	// patience is how long a request waits for a member that works.
 	patience = time.Minute
-	// pollInterval is how often a stream looks for another leader.
+	// pollInterval is how often a stream checks whether the leader has changed.
 	pollInterval = 100 * time.Millisecond
 )
 
@@ -25,7 +26,8 @@ type Router struct {
 	HoldFaults func() (release func())
 }
 
-// Client returns a new client. Its Cluster, Auth and Maintenance stay with the member that works now.
+// Client returns a new client. Its KV, Lease and Watcher choose a working member for each request. Its Cluster, Auth and Maintenance always
+// use the member that works at the time of this call.
 func (r Router) Client() (*clientv3.Client, error) {
 	d, err := r.choose(context.Background())
 	if err != nil {
@@ -44,7 +46,8 @@ func (r Router) Client() (*clientv3.Client, error) {
 
 func (r Router) isReplicated() bool { return len(r.Cluster.Members()) > 1 }
 
-// choose blocks until a member has shown that it can commit.
+// choose returns a client for a member that can commit, and waits up to a minute for one. In a cluster of one member, it returns that
+// member unchecked.
 func (r Router) choose(ctx context.Context) (chosen harness.Direct, err error) {
 	if !r.isReplicated() {
 		return r.Cluster.Members()[0].Direct()
@@ -54,13 +57,14 @@ func (r Router) choose(ctx context.Context) (chosen harness.Direct, err error) {
 	defer cancel()
 	err = r.Cluster.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
 		chosen = d
-		_, err := d.AlarmList(ctx) // it goes through raft, and changes nothing
+		// AlarmList goes through raft and changes nothing, so it is a harmless test that the member can commit.
+		_, err := d.AlarmList(ctx)
 		return err
 	})
 	return chosen, err
 }
 
-// call sends a request once, since a write that fails may have been applied.
+// call sends a request through a working member. It does not retry, because a write that has failed may still have been applied.
 func call[T any](ctx context.Context, r Router, send func(harness.Direct) (T, error)) (response T, err error) {
 	if r.HoldFaults != nil {
 		defer r.HoldFaults()()
@@ -72,7 +76,7 @@ func call[T any](ctx context.Context, r Router, send func(harness.Direct) (T, er
 	return send(d)
 }
 
-// term returns the context for a stream. It ends when the leader changes.
+// term returns a context for a stream, which is cancelled when the leader changes.
 func (r Router) term(ctx context.Context) context.Context {
 	if !r.isReplicated() {
 		return ctx
@@ -82,7 +86,7 @@ func (r Router) term(ctx context.Context) context.Context {
 	leader := r.leader()
 	go func() {
 		defer cancel()
-		_ = run.PollUntil(ctx, pollInterval, func() bool { return r.leader() != leader }) // it fails only if ctx ends
+		_ = run.PollUntil(ctx, pollInterval, func() bool { return r.leader() != leader }) // an error only means that ctx has ended
 	}()
 	return ctx
 }

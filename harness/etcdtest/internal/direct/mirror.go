@@ -16,7 +16,7 @@ func Mirror(ctx context.Context, client *clientv3.Client, changed func(map[strin
 	}
 }
 
-// mirrorOnce returns if its read fails or its watch ends.
+// mirrorOnce reads all keys, and then follows them with a watch. It returns when the read fails or the watch ends.
 func mirrorOnce(ctx context.Context, client *clientv3.Client, changed func(map[string]*mvccpb.KeyValue)) {
 	all, err := client.Get(ctx, "", clientv3.WithPrefix())
 	if err != nil {

@@ -85,7 +85,7 @@ func (l leases) LeaseLeases(ctx context.Context, r *pb.LeaseLeasesRequest, _ ...
 	return call(ctx, l.Router, func(d harness.Direct) (*pb.LeaseLeasesResponse, error) { return d.Leases.LeaseLeases(ctx, r) })
 }
 
-// LeaseKeepAlive opens a stream that ends with its leader. clientv3 then opens another.
+// LeaseKeepAlive opens a stream that is cancelled when the leader changes. clientv3 then opens another, on a member that works.
 func (l leases) LeaseKeepAlive(ctx context.Context, _ ...grpc.CallOption) (pb.Lease_LeaseKeepAliveClient, error) {
 	return call(ctx, l.Router, func(d harness.Direct) (pb.Lease_LeaseKeepAliveClient, error) {
 		return d.Leases.LeaseKeepAlive(l.term(ctx))

@@ -10,7 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// watcher uses the engine's watchers, which must outlive its client.
+// watcher implements clientv3.Watcher on top of the members' own direct clients. Those are shared with the harness, so Close does nothing,
+// and the watches end with the context in the field client.
 type watcher struct {
 	Router
 	client context.Context
@@ -44,13 +45,13 @@ func (w watcher) RequestProgress(ctx context.Context) error {
 
 func (watcher) Close() error { return nil }
 
-// watch resumes on each new leader.
+// watch is one watch, which resumes on a working member whenever the leader changes.
 type watch struct {
 	Router
 	key     string
 	options []clientv3.OpOption
 	next    int64 // the revision to resume at
-	notify  bool  // its caller waits to hear of its creation
+	notify  bool  // the caller has used WithCreatedNotify, and has not got that response yet
 
 	stream    context.Context
 	responses clientv3.WatchChan
@@ -92,7 +93,8 @@ func (w *watch) forward(ctx context.Context, out chan<- clientv3.WatchResponse) 
 	return w.hasMoved(ctx)
 }
 
-// hasMoved reports whether the stream has ended because of another leader. A member that dies may end it before term notices.
+// hasMoved reports whether the watch's stream has ended because the leader has changed. It waits briefly, because a dying member may end
+// the stream before Router.term notices the change.
 func (w *watch) hasMoved(ctx context.Context) bool {
 	select {
 	case <-w.stream.Done():

@@ -16,9 +16,10 @@ const (
 
 func logsInputs() bool { return flag.Lookup(inputsFlag).Value.String() != "" }
 
-// repeatInputs reads the inputs in a child's log, which makes them inputs of this process.
+// repeatInputs accesses each file and environment variable in a child's input log. That makes them inputs of this process, so that go test
+// discards its cached result when they change.
 func repeatInputs(path string) {
-	log, _ := os.ReadFile(path) // there is none unless go test may cache the result
+	log, _ := os.ReadFile(path) // the log is missing if go test does not cache this test
 	dir := startDir
 	for line := range strings.SplitSeq(string(log), "\n") {
 		operation, name, _ := strings.Cut(line, " ")
@@ -41,7 +42,8 @@ func repeatInputs(path string) {
 	}
 }
 
-// repeatOpen opens only a regular file or a folder, since a pipe or a device may block. Stat logs any other, also a missing one.
+// repeatOpen opens a file so that package testing logs it as an input. It opens only regular files and directories, because opening a pipe
+// or a device may block. For any other file, or a missing one, the call of Stat is logged instead.
 func repeatOpen(file string) {
 	info, err := os.Stat(file)
 	if err != nil || info.Mode().Type()&^os.ModeDir != 0 {

@@ -23,9 +23,10 @@ const (
 	endMark   = "etcdtest: the isolated run ends\n"
 )
 
-// Order is the task of a child process.
+// Order tells a child process which run to make. It is passed as JSON in an environment variable.
 type Order struct {
-	// Caller is the test that asks for the run. Run is a subtest of Test, which is Caller or below it.
+	// Caller is the name of the test that has called Chaos. Run is the name of a subtest of Test, and Test is Caller or one of its
+	// subtests.
 	Caller, Test, Run string
 	Dir               string
 	Parent            int
@@ -34,18 +35,18 @@ type Order struct {
 
 // Settings are the part of an order that changes during a search.
 type Settings struct {
-	// Single is true if the user has asked for just this run.
+	// Single is true if the user has selected just this run.
 	Single bool
 	Seed   uint64
-	// Spins are the places where earlier runs have looped without a pause.
+	// Spins lists the functions and lines at which earlier runs had a busy loop.
 	Spins   []string
 	Profile chaos.Profile
 }
 
-// Own is the order of this process. It is nil unless a Pool has started it.
+// Own is the order that this process has got from its parent. It is nil unless a Pool has started this process.
 var Own = takeOrder()
 
-// stdout stays the same if a test replaces os.Stdout.
+// stdout is the original standard output, in case a test replaces os.Stdout.
 var stdout = os.Stdout
 
 func takeOrder() *Order {
@@ -53,12 +54,14 @@ func takeOrder() *Order {
 	if json.Unmarshal([]byte(os.Getenv(orderVariable)), &o) != nil {
 		return nil
 	}
-	os.Unsetenv(orderVariable) // the test may start processes too
+	// Processes that the test itself starts must not inherit the order.
+	os.Unsetenv(orderVariable)
 	o.exitWithParent()
 	return &o
 }
 
-// exitWithParent ends this process when it is an orphan. It uses a timer, since a check for leaks would find a goroutine.
+// exitWithParent checks every second whether the parent process has died, and then exits. It uses a timer, because a goroutine leak check
+// would report a goroutine.
 func (o *Order) exitWithParent() {
 	if os.Getppid() != o.Parent {
 		os.Exit(1)

@@ -8,23 +8,27 @@ import (
 	"strings"
 )
 
-// A loop that logs can write gigabytes. So we read only edgeBytes at each end of the output, and show only edgeLines at each end of a part.
+// A loop that logs can write gigabytes. So the parent reads only edgeBytes from each end of a child's output, and shortens what it prints
+// to edgeLines from each end.
 const (
 	edgeBytes = 4 << 20
 	edgeLines = 250
-	// logLines is how much of its log a failed run shows within a search.
+	// logLines is how many log lines of the code under test are shown for a failed run, unless the user has selected just that run.
 	logLines = 15
 )
 
 var (
-	// markedRE matches the lines of package testing, and framingRE what it adds to a test's own: marks around errors, and indentation.
+	// markedRE matches the status lines of package testing, such as "=== RUN". framingRE matches what that package adds to a test's own
+	// log: indentation, and control characters around errors.
 	markedRE  = regexp.MustCompile(`\x16.*\n`)
 	framingRE = regexp.MustCompile(`(?m)^\x0f?    |[\x0e\x0f]`)
-	// artifactsRE matches the line of package testing that has a test's folder for artifacts, whose name is random.
+	// artifactsRE matches the start of the line in which package testing prints a test's artifact directory. That line is kept, because the
+	// directory's name is random.
 	artifactsRE = regexp.MustCompile(`\x16=== ARTIFACTS \S+ `)
-	// pieceRE matches a line of the test's own, a report of the race detector, a crash, or else, as its group, any other line.
+	// pieceRE splits output into pieces: a line of the test's own log, a report of the race detector, a crash, or any other line. Only the
+	// last kind fills the capture group.
 	pieceRE = regexp.MustCompile(`(?m)^\x0f?    .*\n|^={18}\n(?s:.*?)={18}\n|^(?:panic|fatal error): (?s:.*)|(.*\n?)`)
-	// bystandersRE matches a crash with all stacks. The group is the part up to the end of the first.
+	// bystandersRE matches a fatal error with the stacks of all goroutines. Its capture group ends after the first stack.
 	bystandersRE = regexp.MustCompile(`(?ms)^(fatal error: .*?\n\ngoroutine .*?\n)\ngoroutine .*`)
 )
 
@@ -61,7 +65,7 @@ func withEndOfLog(output string) string {
 	return strings.Join(kept, "")
 }
 
-// readEdges returns as much of both ends of a file as it can read.
+// readEdges returns the first and the last edgeBytes of a file. It ignores errors, and returns what it could read.
 func readEdges(path string) string {
 	f, err := os.Open(path)
 	if err != nil {

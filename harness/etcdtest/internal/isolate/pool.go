@@ -1,4 +1,5 @@
-// Package isolate gives each run of a test a process of its own.
+// Package isolate implements etcdtest.Options.Isolate, which gives each run of a test its own process. Begin with [Pool.Await] for the
+// parent process, and [Order.Serve] for the child.
 //
 //	Pool ──► the test binary, with an Order ──► TestMain ──► the test ──► one run
 //	  ▲                                                                     │
@@ -14,20 +15,20 @@ import (
 
 // Pool starts the processes for the runs of one test. It is not safe for concurrent use.
 type Pool struct {
-	// Workers is how many processes it runs at once.
+	// Workers is the maximum number of child processes that run at once.
 	Workers int
-	// Settings are passed to the processes that it starts from now on.
+	// Settings are passed to each process that the pool starts from now on.
 	Settings Settings
 
 	order   Order
 	ctx     context.Context
-	exits   map[string]*Exit // by run; nil while its process runs
+	exits   map[string]*Exit // by the run's name; the value is nil while its process is running
 	ended   chan *Exit
 	running int
 }
 
-// NewPool returns a pool for the runs that are subtests of own. caller is the test that has asked for them. The processes are killed
-// when ctx ends.
+// NewPool returns a pool for runs that are subtests of own. caller is the test that has called Chaos. The processes are killed when ctx
+// ends.
 func NewPool(ctx context.Context, caller, own *testing.T) *Pool {
 	p := &Pool{order: Order{Caller: caller.Name(), Test: own.Name()}, exits: map[string]*Exit{}, ended: make(chan *Exit)}
 	p.Workers = flag.Lookup("test.parallel").Value.(flag.Getter).Get().(int)
@@ -35,7 +36,8 @@ func NewPool(ctx context.Context, caller, own *testing.T) *Pool {
 	return p
 }
 
-// Await blocks until the process of a run has ended. Meanwhile, free workers begin the runs that are likely to follow.
+// Await starts the process of a run if necessary, and blocks until it has ended. Meanwhile, idle workers start the runs in likely, which
+// will probably be needed next.
 func (p *Pool) Await(run string, likely []string) *Exit {
 	for {
 		for _, next := range slices.Concat([]string{run}, likely) {
@@ -68,7 +70,7 @@ func (p *Pool) collect() {
 	p.running--
 }
 
-// Wait blocks until no process runs. Killing them would skip the cleanup of their TestMain.
+// Wait blocks until all child processes have ended. It does not kill them, because that would skip the cleanup in their TestMain.
 func (p *Pool) Wait() {
 	for p.running > 0 {
 		p.collect()

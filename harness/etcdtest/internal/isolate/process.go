@@ -14,26 +14,27 @@ import (
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
-// A child starts as this process did, since it repeats what TestMain and the test have changed since.
+// A child gets the arguments, environment and directory with which this process started, because it repeats any changes that TestMain and
+// the test have made to them since.
 var (
 	startArgs   = slices.Clone(os.Args[1:])
 	startEnv    = os.Environ()
 	startDir, _ = os.Getwd()
 )
 
-// Exit is what the process of a run has left.
+// Exit is the result and output of a child process that has ended.
 type Exit struct {
 	// Began reports whether the process has reached its run.
 	Began bool
-	// Result is nil unless the run has ended.
+	// Result is the run's result as JSON, or nil if the run did not finish. Journal is the log of its events so far.
 	Result, Journal []byte
 	// Output is what the run has printed, and OtherOutput what the process has printed before and after it.
 	Output, OtherOutput string
-	// BriefOutput is Output with only the end of the log of the code under test.
+	// BriefOutput is a shortened Output, which has only the last lines that the code under test has logged.
 	BriefOutput string
 	// Err is nil if the exit status was zero.
 	Err error
-	// Killed means that the pool's context has ended it.
+	// Killed means that the process was killed because the pool's context ended.
 	Killed bool
 
 	run string
@@ -50,7 +51,8 @@ func (e *Exit) Status() string {
 func execute(ctx context.Context, o Order) *Exit {
 	exit := &Exit{run: o.Run}
 	o.Parent = os.Getpid()
-	o.Dir, exit.Err = os.MkdirTemp("", "") // a short name, since the path of a socket has about 100 bytes
+	// Keep the name short. The directory becomes the child's TMPDIR, and the path of a Unix socket is limited to about 100 bytes.
+	o.Dir, exit.Err = os.MkdirTemp("", "")
 	if exit.Err != nil {
 		return exit
 	}
@@ -59,7 +61,7 @@ func execute(ctx context.Context, o Order) *Exit {
 	exit.Err = runProcess(ctx, o)
 	exit.Killed = exit.Err != nil && ctx.Err() != nil
 
-	// The process may have ended before it wrote any of these.
+	// Ignore read errors, because the process may have died before it wrote these files.
 	exit.Result, _ = os.ReadFile(filepath.Join(o.Dir, resultFile))
 	exit.Journal, _ = os.ReadFile(filepath.Join(o.Dir, journalFile))
 	exit.Began = exit.Journal != nil
@@ -87,7 +89,8 @@ func runProcess(ctx context.Context, o Order) error {
 	cmd.Dir = startDir
 	cmd.Env = append(slices.Clip(startEnv),
 		orderVariable+"="+string(order),
-		"TMPDIR="+o.Dir, // all runs have one seed, and so draw the same names
+		// All runs have the same seed, and so generate the same temporary file names. Each therefore needs its own directory.
+		"TMPDIR="+o.Dir,
 		"GOMAXPROCS=1",
 		"GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"),
 	)
@@ -96,8 +99,9 @@ func runProcess(ctx context.Context, o Order) error {
 	return cmd.Run()
 }
 
-// keptFlags are the flags of package testing that a child gets too. The others select tests, or name files that only the parent may write.
-// test.fuzztime rejects its own default, and has no effect without test.fuzz.
+// keptFlags are the flags of package testing that a child inherits. The others are reset to their defaults, because they select tests, or
+// name files that only the parent may write. test.fuzztime is kept only because it cannot parse its own default; it has no effect without
+// test.fuzz.
 var keptFlags = []string{"test.short", "test.fullpath", "test.gocoverdir", "test.fuzztime", "test.artifacts", "test.outputdir"}
 
 // arguments returns the arguments of this process, changed so that they select one run.
@@ -108,7 +112,8 @@ func arguments(o Order) []string {
 			overrides = append(overrides, fmt.Sprintf("-%s=%s", f.Name, f.DefValue))
 		}
 	})
-	// In this mode, package testing prints a test's log at once, and marks its own lines.
+	// With -test.v=test2json, package testing prints a test's log at once, and marks its own status lines, so that readOutput can remove
+	// them.
 	overrides = append(overrides, "-test.v=test2json", "-test.run="+shell.TestPattern(o.Test+"/"+o.Run))
 	if logsInputs() {
 		overrides = append(overrides, fmt.Sprintf("-%s=%s", inputsFlag, filepath.Join(o.Dir, inputsFile)))

@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
-// MissedAdvice is for an injected fault that has not hit.
+// MissedAdvice is the advice for a fault of Cluster.Inject that never took effect.
 const MissedAdvice = "inject it before a request that it matches, or while its target exists, or remove it"
 
 // Tally counts runs, and keeps an example from the first.
@@ -77,7 +77,7 @@ func (s *Search) countPass(run Run, o Outcome) {
 	s.missed = o.Missed
 }
 
-// addLimits names the runs that have neither passed nor failed the test.
+// addLimits adds to the report's limits how many runs were skipped, excused, or left out by a flag.
 func (s *Search) addLimits() {
 	r := &s.report
 	if r.Skipped.Runs > 0 {

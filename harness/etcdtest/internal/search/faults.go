@@ -13,15 +13,15 @@ const unreachedAdvice = "give the code etcd.Endpoints(), or use Start"
 // FaultOptions bound the runs of Chaos.
 type FaultOptions struct {
 	Filter chaos.Filter
-	// Faults bounds each run. With zero, there is only the healthy one.
+	// Faults is the maximum number of faults in a run. If it is zero, the search makes only the run without faults.
 	Faults, Runs, Members int
 	// Auth is true if the cluster requires a login.
 	Auth bool
-	// FavorRefusals is passed to the queue.
+	// FavorRefusals sets [chaos.Queue.FavorRefusals].
 	FavorRefusals bool
-	// Ignore lists the gaps that are no limits.
+	// Ignore lists the kinds of gap that the report should not mention among its limits.
 	Ignore []chaos.Gap
-	// KillCallers is true if the test has set that option, which has no effect here.
+	// KillCallers is true if the test has set Options.KillCallers. Chaos ignores that option, and the report says so.
 	KillCallers bool
 }
 
@@ -29,7 +29,7 @@ type faultStrategy struct {
 	options FaultOptions
 	queue   chaos.Queue
 	shared  chaos.Shared
-	floods  bool // even the healthy run does
+	floods  bool // even the run without faults floods etcd with requests
 	runs    int
 	gaps    [len(chaosLimits)]Tally
 }
@@ -39,7 +39,7 @@ func Faults(o FaultOptions) Strategy {
 	s := &faultStrategy{options: o}
 	s.shared.Filter = o.Filter
 	s.queue = chaos.Queue{Filter: o.Filter, Faults: o.Faults, FavorRefusals: o.FavorRefusals}
-	s.queue.Runs = o.Runs - 1 // after the healthy one
+	s.queue.Runs = o.Runs - 1 // the first run has no faults, and does not come from the queue
 	return s
 }
 
@@ -61,7 +61,7 @@ func (s *faultStrategy) next() (Run, bool) {
 	return s.newRun(plan), ok
 }
 
-// OpenCheck is the limit of a check that was failing when its test ended.
+// OpenCheck is the message for a check of Always or Recovers that was failing when its test ended, but not yet for too long.
 const OpenCheck = "a check was failing when it ended, within its limit so far"
 
 var chaosLimits = [...]Limit{
@@ -174,7 +174,7 @@ func (r FaultRun) Name() string  { return r.plan.String() }
 func (r FaultRun) IsFirst() bool { return len(r.plan) == 0 }
 func (r FaultRun) Faults() int   { return len(r.plan) }
 
-// Likely returns the names of the next n runs, unless a run adds a better one.
+// Likely returns the names of the next n runs. It is only a prediction, because a run may add plans that come sooner.
 func (r FaultRun) Likely(n int) (names []string) {
 	for _, plan := range r.strategy.queue.Peek(n) {
 		names = append(names, plan.String())
@@ -188,7 +188,8 @@ func (r FaultRun) countPass(o Outcome) {
 	for gap, example := range o.Chaos.Gaps {
 		if gap == chaos.Flood && (r.IsFirst() || r.strategy.floods) {
 			r.strategy.floods = true
-			continue // no fault is to blame, and the test may do it on purpose
+			// Do not report a flood that also happens without faults, because the test may cause it on purpose.
+			continue
 		}
 		r.strategy.gaps[gap].add(example)
 	}

@@ -12,7 +12,7 @@ import (
 // OrderOptions bound the runs of Explore, as the fields of etcdtest.Options with these names do.
 type OrderOptions struct {
 	Deviations, Faults, Runs, Steps int
-	// Kinds are the faults to try, and Optional those of them that the test has asked for.
+	// Kinds are all faults to try. Optional lists those among them that the test has enabled through an option.
 	Kinds, Optional []explore.Fault
 }
 
@@ -21,7 +21,7 @@ type orderStrategy struct {
 	queue   explore.Queue
 	gaps    [len(gapLimits)]Tally
 	reached bool            // a caller has reached etcd
-	unmet   []explore.Fault // the optional faults that no step has offered
+	unmet   []explore.Fault // the optional faults that could not be applied to any request so far
 }
 
 // Orders returns the strategy of Explore.

@@ -13,47 +13,50 @@ import (
 type End int
 
 const (
-	// Complete means that the strategy has had no more runs.
+	// Complete means that the search has made all runs that its strategy chose.
 	Complete End = iota
-	// FirstFailure means that a run has failed, and no other could be tried: the first run, the only one, or any of Explore.
+	// FirstFailure means that the search has stopped at its first failed run. That happens in Explore, and in Chaos if it is the run
+	// without faults or the only selected run.
 	FirstFailure
-	// NoStart means that the first run has neither passed nor failed the test.
+	// NoStart means that the first run was skipped, excused or left out by a flag, so that no further runs could be planned.
 	NoStart
 	// Deadline means that the test has run out of time.
 	Deadline
-	// Cut means that the first limit, or else Err, has the reason.
+	// Cut means that the search has stopped early for another reason, which is in the first of Report.Limits, or else in Report.Err.
 	Cut
 )
 
 // Report is what a search has found.
 type Report struct {
 	End End
-	// Selected is true if it has made only the run that the flag -run names.
+	// Selected is true if the search has made only the run that the flag -run names.
 	Selected bool
-	// Err is set if the runs show nothing, whatever their outcomes.
+	// Err is set if the results are meaningless, for example because the runs share state, or because no request reached etcd.
 	Err error
-	// Unsafe is why no other search should follow in this process.
+	// Unsafe, if it is not empty, is the reason why no further search should be made in this process.
 	Unsafe string
 
 	Runs, Passed int
-	Faulted      int // of those that passed
+	Faulted      int // how many of the passed runs had a fault
 	Skipped      Tally
 	Stalled      int
-	Advice       []string // of the stalled runs that were skipped
-	// Failures has each run that has failed or was excused, in order. Groups puts those that have failed together.
+	Advice       []string // the Outcome.Advice of each run that was skipped because it stalled
+	// Failures has each run that has failed or was excused, in order. Groups has the groups of similar failed runs.
 	Failures []Failure
 	Groups   []*chaos.Failure
-	// Violations are those of other promises, whatever the status of their runs.
+	// Violations lists where a run has broken a promise other than its own, whether or not that run has passed.
 	Violations []Violation
 	Remarks    []chaos.Remark
 
-	// Limits is what the runs have not covered. Without any, they have covered Scope.
+	// Limits lists what the runs have not covered. If it is empty, they have covered everything that Scope describes.
 	Limits []Limit
 	Scope  string
-	// Without has the entries of Options.Without, and Waived those that have left out a fault.
+	// Without has the entries of Options.Without. Waived has the entries, and the names of scripted faults, that have really left something
+	// out.
 	Without []chaos.Entry
 	Waived  []string
-	// These are the faults that need more members, and those that Options.With could add.
+	// NeedMembers lists the faults that were not tried because the cluster has one member. Unasked lists the optional faults that
+	// Options.With could add.
 	NeedMembers, Unasked []string
 
 	skippedFaults Tally // the skipped runs with a fault in their plan
@@ -64,15 +67,15 @@ type Failure struct {
 	Name    string
 	Faults  int
 	Excused bool
-	// Group is nil if it was excused, or has ended the search with FirstFailure.
+	// Group is nil if the search has not grouped the failure, as when the run was excused, or ended the search with FirstFailure.
 	Group *chaos.Failure
-	// Problem is zero outside package contract, and if the run has failed its test by itself.
+	// Problem is how the run broke a promise. It is zero outside package contract, and if the run has failed t directly.
 	Problem chaos.Problem
-	// Again is the command that repeats it. Story has its number, its events, and that command.
+	// Again is the command that repeats the run. Story is the text to print: the run's number, its events, and that command.
 	Again, Story string
 }
 
-// Violation is a failure that has not ended its run.
+// Violation is a failure of one promise that was found during a run of another, and did not end that run.
 type Violation struct {
 	Failure
 	Promise string
@@ -103,11 +106,11 @@ func Story(a Attempt, o Outcome) string {
 // Limit is something that a search has not covered.
 type Limit struct {
 	Text string
-	// Advice is how to remove it. It is empty if Options.Strict accepts it.
+	// Advice says how to remove the limit. Options.Strict fails the test only for limits that have advice.
 	Advice string
 }
 
-// in returns the limit with the runs that have had it.
+// in returns the limit with its text extended by the number of runs that had it, and an example.
 func (l Limit) in(seen Tally) Limit {
 	l.Text = fmt.Sprintf("in %d, %s", seen.Runs, l.Text)
 	if seen.Example != "" {
@@ -132,7 +135,7 @@ func (r *Report) checkFaults() {
 	}
 }
 
-// Failed returns the number of runs that have failed without an excuse.
+// Failed returns the number of failed runs, not counting those with the status Excused.
 func (r Report) Failed() (runs int) {
 	for _, f := range r.Failures {
 		if !f.Excused {
@@ -175,7 +178,8 @@ func (r Report) violatedPromises() (names []string) {
 	return slices.Compact(names)
 }
 
-// Shortfalls returns why a test must fail although no run may have: it has run out of time, or has limits that strict does not accept.
+// Shortfalls returns the reasons to fail a test even if no run has failed: the search has run out of time or, if strict is true, has a
+// limit with advice.
 func (r Report) Shortfalls(strict bool) (lines []string) {
 	for _, l := range r.Limits {
 		if strict && l.Advice != "" {
@@ -199,7 +203,8 @@ func (r Report) ListGroups() string {
 	return strings.Join(lines, "\n")
 }
 
-// neededWithout returns the entries that the test has, and then those of the groups, each once.
+// neededWithout returns the value of Options.Without that accepts all failures: its present entries, followed by those of the failed
+// groups, without duplicates.
 func (r Report) neededWithout() string {
 	entries := slices.Clone(r.Without)
 	for _, group := range r.Groups {

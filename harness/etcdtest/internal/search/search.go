@@ -1,14 +1,15 @@
-// Package search is the loop of Explore, Chaos and package contract. It takes a function that makes a run, and returns data:
+// Package search has the loop that Explore, Chaos and package contract share. It takes runs from a [Strategy], passes each to a function of
+// the caller, and collects the outcomes in a [Report]. Begin with [Search.All].
 //
 //	Strategy ──► Run ──► the caller's function ──► Outcome ──► Report
 //	    ▲                                             │
 //	    └─────────────── further runs ────────────────┘
 //
-// It knows neither etcd nor the test. Its callers print the report, and decide what fails.
+// The package does not depend on how a run is made. Its callers print the report, and decide what fails the test.
 //
-// Package etcdtest makes each run (runner.go) in a World without a manager, a workload or checks (harness/gotests_bare.go). gRPC's
-// global dial options lead a client that has only endpoints to its cluster (harness/virtual/network.go), and add the interceptor of package
-// explore or chaos. An Outcome is plain data, so it can come from another process (package isolate).
+// Package etcdtest makes each run (runner.go) in a harness.BareWorld, which has no manager, workload or checks (harness/gotests_bare.go).
+// gRPC's global dial options connect any client to the simulated cluster by its endpoints alone (harness/virtual/network.go), and add the
+// interceptors of package explore or chaos. An Outcome is plain data, so it can come from another process (package isolate).
 package search
 
 import "fmt"
@@ -16,17 +17,17 @@ import "fmt"
 const (
 	// maxStalls is how many stalled or deadlocked runs end a search. Each keeps its etcd server in memory until the process exits.
 	maxStalls = 50
-	// maxGroups is how many groups of failures end it.
+	// maxGroups is how many groups of failures end a search.
 	maxGroups = 8
-	// maxSimpler bounds the runs with one fault that follow a failure with several.
+	// maxSimpler limits how many runs are made, after a failure with several faults, to see whether the last fault alone is enough.
 	maxSimpler = 30
 )
 
-// Strategy chooses the runs of a search. It is what Explore and Chaos do not share.
+// Strategy chooses the runs of a search. Explore and Chaos each have their own.
 type Strategy interface {
 	// Parse returns the run with a name, or false if there is none.
 	Parse(name string) (Run, bool)
-	// next returns the run that is due, or false if there is none.
+	// next returns the next run to make, or false if there is none.
 	next() (Run, bool)
 	// describe adds to a report what the runs have covered.
 	describe(*Report)
@@ -45,26 +46,26 @@ type Run interface {
 	Faulted() bool
 	// CheckPlan returns an error if the run could not follow its plan.
 	CheckPlan() error
-	// WhyEmpty returns "" unless the run has had nothing to vary.
+	// WhyEmpty returns an error message if the run made no request that the search could vary, and otherwise "".
 	WhyEmpty() string
 	countPass(Outcome)
 	queueFurther(Outcome)
 }
 
-// Attempt is a run, as a search asks for it.
+// Attempt is the search's request to make one run.
 type Attempt struct {
 	Run Run
-	// Name differs from that of the run if the search repeats it.
+	// Name is the name of the subtest. It is the run's own name, except for a repeated or selected run.
 	Name string
 	// Number counts the runs from 1. It is zero for a repetition.
 	Number int
 }
 
-// Search is one search. Each of its methods uses it up.
+// Search is one search. It can be used only once, by calling either All or One.
 type Search struct {
 	Strategy Strategy
 	Execute  func(Attempt) Outcome
-	// FailFast reports whether to end it at a failure. It may be nil.
+	// FailFast reports whether the search should stop after a failed run. It may be nil.
 	FailFast func() bool
 	// Isolated means that each run has a process of its own. IsolateOption is the name of that option.
 	Isolated      bool
@@ -74,7 +75,7 @@ type Search struct {
 	filtered  int
 	deadlocks int
 	injected  bool     // the test has injected a fault
-	missed    []string // the injected faults that have hit in no run
+	missed    []string // the faults of Cluster.Inject that have taken effect in no run
 }
 
 // All makes the runs of the strategy.
@@ -96,7 +97,7 @@ func (s *Search) All() Report {
 	return s.report
 }
 
-// One makes only one run, under another name.
+// One makes only the given run, as a subtest with the given name.
 func (s *Search) One(run Run, name string) Report {
 	s.report.Selected = true
 	if o := s.attempt(run, name); o.Status == Failed {
@@ -150,7 +151,8 @@ func (s *Search) stop(end End, why string) {
 	}
 }
 
-// goOnAfter leaves out the runs that are like a failed one, and looks for a simpler one.
+// goOnAfter prepares the search to continue after a failed run. It leaves out similar runs, checks that the run without faults still
+// passes, and tries the last fault alone.
 func (s *Search) goOnAfter(failed FaultRun, o Outcome) {
 	queue := &failed.strategy.queue
 	if !o.Unpruned {
@@ -184,7 +186,8 @@ func (s *Search) goOnAfter(failed FaultRun, o Outcome) {
 	}
 }
 
-// repeatHealthy ends the search if the healthy run fails now.
+// repeatHealthy repeats the run without faults, and ends the search if that now fails. The runs then share state or fail at random, so the
+// faults may not be the cause.
 func (s *Search) repeatHealthy(failed FaultRun) {
 	again := s.Execute(Attempt{Run: failed.strategy.newRun(nil), Name: "healthy-again"})
 	if again.Status != Failed {
