@@ -1,6 +1,6 @@
 // Package documents is the workload of a configuration store: many documents, plus a large one that changes constantly. Together they fit
 // within gRPC's default message limit of 4 MiB. Half a minute of changes does not, and etcd sends those in one message when a watch
-// reconnects.
+// reconnects. Begin with [Workload].
 //
 // This package serves the harness. Programs and tests rarely import it.
 package documents
@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// Document is the kind of fact: a named document, whose value is its text.
+// Document is the kind of this workload's view entries. Each is a named document, whose value is its text.
 const Document = "document"
 
 var documents = keyed.Kind{Name: Document, Prefix: "/documents/"}
@@ -27,8 +27,8 @@ const (
 	batchSize   = 100 // documents per transaction; etcd allows 128 operations and 1.5 MiB
 )
 
-// Workload has an archive of documents that never change, a large one that changes at each load interval, one that comes and goes, and
-// another client's key, which the manager must not touch.
+// Workload returns the documents workload. It has an archive of documents that never change, a large document that changes at each load
+// interval, one that comes and goes, and another client's key, which the manager must not touch.
 func Workload() *harness.Workload {
 	return &harness.Workload{
 		Name:     "documents",

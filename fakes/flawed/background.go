@@ -74,7 +74,8 @@ func readThroughFirstClient(ctx context.Context, c *cluster, client *clientv3.Cl
 	}
 }
 
-// reconnectWithoutContext checks a cluster at intervals. Once that has answered and then stopped, it retries even after ctx has ended.
+// reconnectWithoutContext reads from a cluster at intervals. If a cluster that has answered before stops answering, it retries until the
+// cluster is back, even after ctx has ended.
 func reconnectWithoutContext(ctx context.Context, c *cluster, client *clientv3.Client) {
 	hasAnswered := false
 	for s := c.manager.setup; ctx.Err() == nil; etcd.Pause(ctx, s.Timing.RequestTimeout) {
@@ -123,7 +124,7 @@ func restartForNewMember(ctx context.Context, c *cluster, client *clientv3.Clien
 		for _, prefix := range prefixes {
 			c.state.forget(prefix)
 		}
-		etcd.Pause(ctx, 2*c.manager.setup.Timing.Heartbeat) // for new connections
+		etcd.Pause(ctx, 2*c.manager.setup.Timing.Heartbeat) // simulate the time that new connections would take
 		for _, prefix := range prefixes {
 			if resp, err := client.Get(ctx, prefix, clientv3.WithPrefix()); err == nil {
 				c.state.replace(prefix, resp)
@@ -151,7 +152,8 @@ func (c *cluster) eachNewMember(ctx context.Context, client *clientv3.Client, f 
 	}
 }
 
-// deleteOwnKey deletes the manager's own key once ctx has ended, through every member at once, and treats a timeout as a refusal.
+// deleteOwnKey deletes the manager's own key once ctx has ended, through every member at once. It assumes that a deletion that has timed
+// out was not applied, although etcd may still apply it after the manager has registered again.
 func deleteOwnKey(ctx context.Context, c *cluster, _ *clientv3.Client) {
 	<-ctx.Done()
 	ctx, cancel := context.WithTimeout(context.Background(), c.traits.request)

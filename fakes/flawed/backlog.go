@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// A manager with the dropsWhileBusy trait is busy if more than maxUpdates arrived within busyWindow. Only a burst has that many.
+// A manager with the dropsWhileBusy trait is busy if more than maxUpdates updates have arrived within busyWindow. The workload writes that
+// fast only during a burst.
 const (
 	maxUpdates = 7
 	busyWindow = 250 * time.Millisecond

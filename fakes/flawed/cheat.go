@@ -7,8 +7,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// Cheaters returns managers whose mistake every run must catch, since it does not depend on what happens to the clusters. Some mistakes
-// make the manager look better than it is.
+// Cheaters returns managers whose mistake the harness must catch in every scenario, because it shows without any fault. Some of these
+// mistakes make the manager look better than it is.
 func Cheaters() []harness.Candidate {
 	return candidates([]row{
 		{
@@ -57,7 +57,7 @@ type filteredManager struct {
 	filter viewFilter
 }
 
-// View returns the manager's view, changed.
+// View returns the wrapped manager's view, after passing it through the filter.
 func (m filteredManager) View(cluster string) (harness.View, bool) {
 	v, ok := m.Manager.View(cluster)
 	return m.filter(cluster, v, ok)

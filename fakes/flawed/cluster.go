@@ -16,7 +16,7 @@ type cluster struct {
 	traits        traits
 	target        harness.Target
 	members       []*member
-	ownsClients   bool // the clients are its own
+	ownsClients   bool // false if it borrows the clients of another cluster; see sharesClient
 	state         *state
 	cancel        context.CancelFunc
 	cancelClients context.CancelFunc // ends the context of the clients
@@ -24,10 +24,10 @@ type cluster struct {
 
 	mu       sync.Mutex // guards the fields below and the members' failure history
 	sequence int        // the number of failures so far
-	first    *member    // served the first watch; nil until then
+	first    *member    // the member that served the first watch; nil until then
 }
 
-// open starts following a cluster, and shows the view before until the first read is complete. The caller holds m.mu.
+// open starts following a cluster. Until the first read is complete, the cluster's view is the argument before. The caller holds m.mu.
 func (m *manager) open(t harness.Target, own traits, before harness.View) (*cluster, error) {
 	c := &cluster{manager: m, traits: own, target: t}
 	push := m.push
@@ -167,7 +167,8 @@ func (m *member) betterThan(o *member, now time.Time) bool {
 	return m.failed < o.failed
 }
 
-// recordFailure records why a member was left.
+// recordFailure records that a read or watch through a member has failed, so that pick prefers other members. It quarantines a member whose
+// watch was stale or silent.
 func (c *cluster) recordFailure(m *member, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

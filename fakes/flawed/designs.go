@@ -11,19 +11,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// design describes a manager apart from its mistake: its traits for a given timing, and the suggested intervals that it uses.
+// design is the base on which a flawed manager is built. traits returns its behaviour for a given timing, and intervals returns which of
+// the harness's suggested intervals it uses.
 type design struct {
 	traits    func(bound.Timing) traits
 	intervals func(suggested bound.Manager) bound.Manager
 }
 
-// sound has all that a good manager needs, except that it never reads the member list.
+// sound is the design of a correct manager. It has everything that one needs, except that it never reads the member list.
 var sound = design{
 	traits: func(t bound.Timing) traits {
 		return traits{
 			client: etcd.DialConfig(t.BackoffCap), eachMember: true, requireLeader: true, resume: true,
 			progress: t.ProgressInterval, idle: t.IdleTimeout, request: t.RequestTimeout,
-			retry: t.Heartbeat, maxRetry: t.BackoffCap / 3, // leaves time for one more attempt and pause
+			// The pause stays well below BackoffCap, so that one more failed attempt and pause still fit within it.
+			retry: t.Heartbeat, maxRetry: t.BackoffCap / 3,
 			probe: t.ProbeInterval, probeTimeout: t.ProbeTimeout, probeGrace: t.ProbeGrace, quarantine: 3 * t.IdleTimeout,
 			register: t.Refresh, leaseTTL: t.LeaseTTL,
 		}
@@ -79,7 +81,8 @@ func brTiming(own *bound.Manager) {
 	}
 }
 
-// withoutProbe disables the probe, which would hide some mistakes.
+// withoutProbe disables the probe, which compares the watch with reads through other members. The probe would make up for some mistakes,
+// and so hide them.
 func withoutProbe(own *bound.Manager) { own.ProbeInterval, own.ProbeTimeout, own.ProbeGrace = 0, 0, 0 }
 
 // withDefaultBackoff restores gRPC's default pauses between dials.

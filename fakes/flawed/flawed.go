@@ -1,5 +1,5 @@
-// Package flawed has managers with one known mistake each. They test the harness, which must be able to distinguish them from a good
-// manager.
+// Package flawed has managers (etcd clients under test) with one known mistake each. They test the harness, which must be able to
+// distinguish them from a correct manager. Begin with the table in table.go; traits.go describes each mistake.
 //
 //	a design ── one trait changed ──► a flawed manager ── run through the catalogue ──► the check in Candidate.Caught
 //
@@ -22,8 +22,8 @@ func All() []harness.Candidate { return candidates(table()) }
 // Naive reads and watches with a client in its default configuration, as most programs do at first.
 func Naive() harness.Candidate { return All()[0] }
 
-// Sound is a small manager without a known mistake, from which most flawed managers differ in one trait. It must pass every scenario.
-// Otherwise we could not tell whether a flawed manager fails because of its mistake.
+// Sound returns a small, correct manager, from which most flawed managers differ in one trait. It must pass every scenario, or a flawed
+// manager's failure could not be attributed to its mistake.
 func Sound() harness.Candidate {
 	return row{
 		name:    "sound",
@@ -34,18 +34,18 @@ func Sound() harness.Candidate {
 // row is a manager of the table: a design with one mistake.
 type row struct {
 	name, summary string
-	// caught names the check that must find the mistake, and proof a scenario in which it does. late explains why that takes a full run; it
-	// is empty if a brief run is enough.
+	// caught names the check that must find the mistake, and proof names a scenario in which it does. late explains why the mistake shows
+	// only in a run of full length, and is empty if a brief run is enough.
 	caught, proof, late string
-	// design is the design. The zero value means the design of [Sound].
+	// design is the base to which the mistake is added. The zero value means the design of [Sound].
 	design design
-	// timing changes the manager's own intervals, mutate its traits, and wrap the manager itself. Nil: nothing is changed.
+	// timing changes the manager's intervals, mutate changes its traits, and wrap wraps the finished manager. Each may be nil.
 	timing func(own *bound.Manager)
 	mutate func(*traits)
 	wrap   func(harness.Manager, harness.Setup) harness.Manager
-	// workloads lists the supported workloads, default first. Nil: tidb and services.
+	// workloads lists the supported workloads, with the default first. If it is nil, they are tidb and services.
 	workloads []*harness.Workload
-	// kinds are the kinds of facts that it shows. Nil: all.
+	// kinds lists the kinds of entry that the manager's view contains. If it is nil, the view has all kinds.
 	kinds []string
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/fakes/internal/etcd"
 )
 
-// A manager that settles first leaves its watch when the leader changes, and opens another one when the leader has not changed for a while:
-// for an election timeout at first, and for twice as long after each further change.
+// This file implements the mistake "settles". Such a manager closes its watch when the leader changes, and opens another only once the
+// leader has been stable for a while. That wait is an election timeout at first, and doubles with each further change.
 
 var errLeaderChanged = errors.New("the leader changed")
 

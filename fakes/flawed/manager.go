@@ -21,7 +21,7 @@ type manager struct {
 	traits  traits
 	lock    lock // shared by all clusters; only some managers use it
 
-	firstClients sync.Map // by cluster; see readThroughFirstClient
+	firstClients sync.Map // the first client of each cluster, by name; see readThroughFirstClient
 
 	mu       sync.Mutex
 	clusters map[string]*cluster
@@ -34,7 +34,8 @@ type manager struct {
 func (t traits) newManager(s harness.Setup) harness.Manager {
 	m := &manager{setup: s, traits: t, lock: newLock(), clusters: map[string]*cluster{}, handles: map[string]*cluster{}}
 	if t.keepsHandles {
-		return m // a manager that pushed its views would not be asked for them
+		// The mistake keepsHandles is in View, which the harness would not call on a manager that pushes its views.
+		return m
 	}
 	return pusher{m}
 }
@@ -139,7 +140,8 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 		i := slices.IndexFunc(gone, func(c *cluster) bool { return c.target.Cluster == t.Cluster })
 		changed := i >= 0
 		if changed {
-			gone[i].cancel() // from now on it publishes nothing
+			// Cancel the old cluster first, so that it publishes no more views.
+			gone[i].cancel()
 			before = gone[i].state.last()
 			if m.traits.keepsOldClients {
 				m.removed = append(m.removed, gone[i])
@@ -157,8 +159,8 @@ func (m *manager) replace(targets []harness.Target) (opened, gone []*cluster, er
 	return opened, gone, errors.Join(errs...)
 }
 
-// traitsFor returns the traits of a cluster that is being opened. changed means that it replaces one of the same name. The caller holds
-// m.mu.
+// traitsFor returns the traits for a cluster that is being opened. changed means that it replaces a cluster of the same name, after a
+// reload. The caller holds m.mu.
 func (m *manager) traitsFor(name string, changed bool) traits {
 	t := m.traits
 	switch {
@@ -199,7 +201,8 @@ func (m *manager) reorder(targets []harness.Target) bool {
 // View returns the last view of a cluster.
 func (m *manager) View(cluster string) (harness.View, bool) {
 	if m.traits.needsPrimary {
-		m.primary().state.last() // every call also reads the primary
+		// This is the mistake: with several clusters, primary returns nil, and the call panics.
+		m.primary().state.last()
 	}
 	c := m.lookup(cluster)
 	if c == nil {
@@ -254,7 +257,8 @@ func (m *manager) ownPrefix() string {
 	return "/owners/"
 }
 
-// ownKey returns the key for the manager's address, which is unique in a world. 127.0.10.9 is the tidb workload's neighbour.
+// ownKey returns the key under which the manager registers. Its address differs for each manager of a run, and avoids 127.0.10.9, which
+// belongs to the other TiProxy in the tidb workload.
 func (m *manager) ownKey() string {
 	return fmt.Sprintf("%s127.0.10.%d:6000/info", m.ownPrefix(), 8+10*max(0, m.setup.Number-1))
 }
@@ -269,7 +273,8 @@ func (m *manager) Close() error {
 	return errors.Join(err, closeAll(gone))
 }
 
-// closeAll closes clusters at the same time, unless that is their mistake, and blocks until all are closed.
+// closeAll closes the clusters concurrently, or one at a time if the manager has the mistake closesOneByOne. It blocks until all are
+// closed.
 func closeAll(clusters []*cluster) error {
 	errs := make([]error, len(clusters))
 	var closing sync.WaitGroup

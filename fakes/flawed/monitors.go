@@ -15,7 +15,7 @@ import (
 
 // watchMonitors are the goroutines that run alongside a watch and detect when to abandon it.
 type watchMonitors struct {
-	errs    chan error // takes the first reason
+	errs    chan error // receives the first reason to abandon the watch
 	running sync.WaitGroup
 }
 
@@ -45,7 +45,7 @@ func (m *watchMonitors) run(ctx context.Context, f func() error) {
 		if err := f(); ctx.Err() == nil {
 			select {
 			case m.errs <- err:
-			default: // there is a reason already
+			default: // another monitor has already reported a reason
 			}
 		}
 	})
@@ -76,8 +76,8 @@ func (f *follower) requestProgress(ctx, plain context.Context, w clientv3.Watche
 
 var errDisconnected = errors.New("the connection broke")
 
-// awaitDisconnect blocks until an open connection breaks. clientv3 itself would open the watch again, and wait for as long as the member is
-// down.
+// awaitDisconnect blocks until an open connection breaks, so that the follower can switch members. Left alone, clientv3 would reopen the
+// watch on the same member, and wait for as long as that member is down.
 func (f *follower) awaitDisconnect(ctx context.Context, client *clientv3.Client) error {
 	conn := client.ActiveConnection()
 	for state := conn.GetState(); ; state = conn.GetState() {
@@ -149,7 +149,7 @@ func (f *follower) probe(ctx context.Context, watched *member) error {
 	}
 }
 
-// becomesFollower gives a member a request timeout to step down, and reports whether it then follows another member.
+// becomesFollower waits for one request timeout, and then reports whether m is a raft follower that knows a leader.
 func (f *follower) becomesFollower(ctx context.Context, m *member) bool {
 	etcd.Pause(ctx, f.traits.request)
 

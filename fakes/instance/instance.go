@@ -1,4 +1,5 @@
-// Package instance has a program that the workloads share: an instance of a service that announces itself under a lease.
+// Package instance has the simulated programs that several workloads share. Begin with [Instance], a service instance that announces itself
+// under a lease.
 //
 // This package serves the harness. Programs and tests rarely import it.
 package instance
@@ -17,8 +18,8 @@ import (
 // Instance announces itself in a cluster under a lease and keeps the lease alive. Each time it starts, it has a new lease and a new value.
 type Instance struct {
 	Subject harness.Subject
-	// Announce returns the next value of the subject and the operations that write it under a lease. The first operation puts a key that no
-	// other program writes. stamp is a different number at each call in a cluster.
+	// Announce returns the next value of the instance's view entry, and the operations that write it under lease. The first operation must
+	// put a key that no other program writes. stamp is unique per call within a cluster.
 	Announce func(stamp int64, lease clientv3.LeaseID) (value string, ops []clientv3.Op)
 	// Withdraw lists the operations that delete the announcement. The first deletes a key that Announce puts under the lease.
 	Withdraw []clientv3.Op
@@ -68,8 +69,8 @@ func (i *Instance) runCycle(ctx context.Context, l *harness.Ledger, pace *harnes
 	return i.waitAbsent(ctx, l, pace)
 }
 
-// leaseLost reports whether the lease was lost since the last refresh, at the end of a run: etcd may have revoked it (up to 3.5.12 a leader
-// did that when its disk came back, etcd #15247), and the manager must not be blamed for a key that is gone.
+// leaseLost checks, at the end of a run, whether the lease was lost since its last refresh. etcd may have revoked it: up to 3.5.12, a
+// leader did that when its disk came back (etcd #15247). The loss must be recorded, or the manager would be blamed for the missing key.
 func (i *Instance) leaseLost(ctx context.Context, l *harness.Ledger, lease clientv3.LeaseID) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.RefreshInterval()/10)
 	defer cancel()
@@ -102,7 +103,7 @@ func (i *Instance) announce(ctx context.Context, l *harness.Ledger, lease client
 	return l.Write(ctx, i.Subject, value, ops...)
 }
 
-// errPeriodOver ends the goroutines of a period whose time is over.
+// errPeriodOver is returned within an errgroup to stop its other goroutines when the instance's time of presence or absence is over.
 var errPeriodOver = errors.New("the stay is over")
 
 // holdLease renews the lease and updates the announcement until it is time to withdraw. alive is the start time of the last request that
@@ -124,7 +125,7 @@ func (i *Instance) holdLease(
 	})
 	err = group.Wait()
 	switch {
-	case errors.Is(refreshErr, harness.ErrLeaseLost): // even if the stay ended at the same instant
+	case errors.Is(refreshErr, harness.ErrLeaseLost): // a lost lease takes precedence if the period ended at the same instant
 		err = refreshErr
 	case errors.Is(err, errPeriodOver):
 		err = nil
@@ -159,8 +160,9 @@ func (i *Instance) refresh(ctx context.Context, l *harness.Ledger, lease clientv
 	}
 }
 
-// update announces new values, if Updates is set, until the stay is over or keeping ends. It returns the start time of the last write. A
-// write in progress continues until ctx ends or its lease is lost, because the ledger cannot know whether a canceled write took effect.
+// update waits until the instance's period is over or keeping ends, and meanwhile announces new values if Updates is set. It returns the
+// start time of the last write. A write in progress continues until ctx ends or its lease is lost, because the ledger could not know
+// whether a canceled write took effect.
 func (i *Instance) update(
 	keeping, ctx context.Context, l *harness.Ledger, pace *harness.Pace, lease clientv3.LeaseID,
 ) (alive time.Duration, err error) {

@@ -34,7 +34,8 @@ func (r *restoreTracker) watch(ctx context.Context) error {
 	}
 }
 
-// check looks for the key if it may be there, and records that it is gone if it was there.
+// check looks up the key if a restore may have brought it back. If the key was there at the last lookup and is gone now, it records that
+// the key has expired.
 func (r *restoreTracker) check(ctx context.Context) error {
 	restores, begun := r.ledger.Restores(), r.ledger.Elapsed()
 	if restores == r.restores && !r.found {
@@ -44,7 +45,8 @@ func (r *restoreTracker) check(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.found && !found && restores == r.restores { // what a restore undoes is recorded with the restore
+	// If another restore has removed the key, the ledger has already recorded that with the restore.
+	if r.found && !found && restores == r.restores {
 		r.ledger.Expired(r.instance.Subject, r.alive)
 	}
 	r.restores, r.found, r.alive = restores, found, begun

@@ -8,8 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// Swap is an operator that keeps switching between two instances. One transaction announces one and withdraws the other, so a correct view
-// always shows exactly one.
+// Swap simulates a deployment tool that keeps switching between two instances. Each transaction announces one instance and withdraws the
+// other, so a correct view always shows exactly one.
 type Swap struct {
 	// Subjects are the two instances; the first is announced first.
 	Subjects [2]harness.Subject

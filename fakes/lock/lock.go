@@ -1,9 +1,9 @@
-// Package lock is the workload of programs that share work through ownership. Managers compete for a lock and a leadership, and show the
-// jobs that other machines hold under leases.
+// Package lock is the workload for programs that hold locks in etcd. The managers under test compete for a lock and a leadership, and their
+// views show the jobs that other machines hold under leases. Begin with [Workload].
 //
 //	/locks/backup/<claimant>         the lock: the oldest key under the prefix owns it
 //	/leaders/scheduler/<claimant>    the leadership, in the same way
-//	/jobs/<job>                      a fact: who holds the job
+//	/jobs/<job>                      an entry of the view: who holds the job
 package lock
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// Job is the kind of fact: a named job, whose value is the worker that holds it.
+// Job is the kind of this workload's view entries. Each is a named job, whose value is the worker that holds it.
 const Job = "job"
 
 // The kinds of locks that a manager can hold.
@@ -23,9 +23,9 @@ const (
 
 var jobs = keyed.Kind{Name: Job, Prefix: "/jobs/"}
 
-// Workload has a lock and a leadership that only the managers compete for, and workers on other machines. One worker reports progress at
-// each load interval, one holds its job forever, two come and go, and one renames its job in a transaction. There is also another client's
-// key, which the manager must not touch.
+// Workload returns the lock workload. It has a lock and a leadership that only the managers compete for, and workers on other machines. One
+// worker reports progress at each load interval, one holds its job forever, two come and go, and one renames its job in a transaction.
+// There is also another client's key, which the manager must not touch.
 func Workload() *harness.Workload {
 	w := &harness.Workload{
 		Name:     "lock",

@@ -1,5 +1,5 @@
-// Package services is the workload of a service registry: instances of services that announce their addresses below one prefix, under
-// leases, and come and go.
+// Package services is the workload of a service registry. Service instances come and go, and announce their addresses under leases, below
+// one prefix. Begin with [Workload].
 package services
 
 import (
@@ -8,14 +8,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// Instance is the kind of fact: an instance, named by its service and its own name ("orders/1"). Its value is the value of its key.
+// Instance is the kind of this workload's view entries. Each is a service instance with a name such as "orders/1", and has the value of its
+// key.
 const Instance = "instance"
 
 // instances have keys of the form /services/<service>/<instance>.
 var instances = keyed.Kind{Name: Instance, Prefix: "/services/"}
 
-// Workload has one instance that announces a new value at each load interval, one that never changes, two that come and go, two that an
-// operator swaps in one transaction, and another client's key, which the manager must not touch.
+// Workload returns the services workload. It has one instance that announces a new value at each load interval, one that never changes, two
+// that come and go, two that an operator swaps in one transaction, and another client's key, which the manager must not touch.
 func Workload() *harness.Workload {
 	return &harness.Workload{
 		Name:     "services",

@@ -11,9 +11,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// These managers differ in the clients that they create, and in what they report.
+// The managers in this file differ in the clients that they create, and in what they report to the harness.
 
-// maxLag is how long a watch may lack what a probe has shown. Waiting for the next probe would tolerate a view that is too stale.
+// maxLag is how long a watch may lag behind what a probe has read before the manager switches members. Waiting for the next probe instead
+// would leave the view stale for too long.
 const maxLag = time.Second
 
 // watchAndProbe applies its watch's events, and switches to any member that has newer data.
@@ -30,7 +31,8 @@ func watchAndProbe(ctx context.Context, target harness.Target, publish func(harn
 	}, publish)
 }
 
-// compare publishes the watch's view while it agrees with the probes. It returns when no member answers the client.
+// compare publishes the view from a watch, and checks it against each probe. When they disagree, it switches to the probed member, and
+// reads and watches again. It returns when ctx ends, or no member answers the client.
 func compare(ctx context.Context, client *clientv3.Client, probes <-chan probeResult, publish func(harness.View)) error {
 	members, next := client.Endpoints(), 0
 	for r := newReader(client); r.usable(ctx); etcd.Pause(ctx, pause) {
@@ -59,22 +61,27 @@ func compare(ctx context.Context, client *clientv3.Client, probes <-chan probeRe
 					} else {
 						known[instance(e.Kv.Key)] = string(e.Kv.Value)
 					}
-					revision = e.Kv.ModRevision // the header's revision is ahead while a watch catches up
+					// Use the event's revision, because the header's revision is ahead of the events while a watch catches up.
+					revision = e.Kv.ModRevision
 				}
 				updated = true
 				publish(harness.View{Facts: known, Revision: revision})
 			case probe := <-probes:
 				if probe.start.Before(since) {
-					break // it may be older than what was read
+					// Ignore a probe that began before the last full read, because its result may be older than the view.
+					break
 				}
 				same := maps.Equal(probe.facts, known)
-				// After a restore, the revision drops, or the same revision has different facts.
+				// The probe also detects a restore from a backup, after which the revision is lower, or the same revision has different
+				// entries.
 				good = probe.revision >= due && (same || updated && revision >= due && revision != probe.revision)
 				if !good {
 					client.SetEndpoints(probe.endpoint)
-				} else if !reading { // a removed member is silent too, and clientv3 keeps retrying it
+				} else if !reading {
 					reading = true
-					go func() { // events may come meanwhile
+					// Check that the client's own member still answers, because the watch on a member that was removed from the cluster
+					// just goes silent. Read in the background, so that events are applied meanwhile.
+					go func() {
 						_, _, err := read(ctx, client)
 						readErr <- err
 					}()
@@ -126,7 +133,7 @@ func probeMembers(ctx context.Context, config clientv3.Config, probes chan<- pro
 	}
 }
 
-// newPullOnly returns a manager with only the three required methods.
+// newPullOnly returns a manager that has only the three methods of harness.Manager, so the harness must poll its view.
 func newPullOnly(s harness.Setup) (harness.Manager, error) {
 	m, err := harness.Mirror{FollowTarget: withClient(rereads)}.New(s)
 	return struct{ harness.Manager }{m}, err

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// These managers read everything whenever something may have changed. They differ in how they learn that.
+// The managers in this file read all keys again whenever something may have changed. They differ in how they learn of a change.
 
 // rereads keeps one watch, and opens another when a read reveals a missed update.
 func rereads(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
@@ -87,7 +87,7 @@ func readOnSignal(ctx context.Context, client *clientv3.Client, publish func(har
 	return ctx.Err()
 }
 
-// pollInterval is how often polls reads.
+// pollInterval is the pause between two reads of the manager slow-poller.
 const pollInterval = 30 * time.Second
 
 func polls(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {

@@ -1,5 +1,6 @@
 // Package shapes has correct managers that work differently from the reference manager, each written directly on clientv3 as an application
-// would be. All notice a stale member. They test the harness, which must not fail them.
+// would be. All of them notice a stale member. They test the harness, which must not fail them. Begin with the function table, which lists
+// them.
 //
 // This package serves the harness. Programs and tests rarely import it.
 package shapes
@@ -19,14 +20,14 @@ import (
 
 const (
 	prefix = "/services/"
-	// recheck is how often they check whether they have missed an update, timeout how long they wait for a response, and pause how long
-	// after an error.
+	// recheck is how often the managers check whether they have missed an update. timeout is how long they wait for a response, and pause
+	// is how long they wait after an error.
 	recheck = 3 * time.Second
 	timeout = 2 * time.Second
 	pause   = 500 * time.Millisecond
 )
 
-// All returns the good managers of this package.
+// All returns the managers of this package, which are all correct.
 func All() []harness.Candidate {
 	var all []harness.Candidate
 	for _, r := range table() {
@@ -49,7 +50,8 @@ type row struct {
 
 // table returns every manager in this package.
 func table() []row {
-	reads := bound.Manager{Poll: recheck + timeout, RequestTimeout: timeout} // a read may go unanswered
+	// The longest time between two successful reads includes the timeout of a read that goes unanswered.
+	reads := bound.Manager{Poll: recheck + timeout, RequestTimeout: timeout}
 	return []row{
 		{
 			name: "rereads", newManager: harness.Mirror{FollowTarget: withClient(rereads)}.New, timing: reads,
@@ -96,7 +98,7 @@ var keepAlive = etcd.DialConfig(timeout)
 type reader struct {
 	*clientv3.Client
 	members    []string
-	unanswered int // reads, since the last answer
+	unanswered int // how many reads in a row have failed
 }
 
 func newReader(client *clientv3.Client) *reader {
@@ -115,8 +117,8 @@ func (r *reader) read(ctx context.Context) (harness.Facts, int64, error) {
 	return nil, 0, err
 }
 
-// usable reports whether the client is still usable. It is not once every member has failed to answer it, even if they answer other
-// clients: a restored cluster blocks requests that carry an older token, and clientv3 does not fetch a new one (etcd #11377).
+// usable reports whether the client is worth keeping. It is not once its reads have failed through every member, because a new client may
+// still work: a restored cluster blocks requests that carry an older token, and clientv3 does not fetch a new one (etcd #11377).
 func (r *reader) usable(ctx context.Context) bool {
 	return ctx.Err() == nil && r.unanswered <= len(r.members)
 }
@@ -148,6 +150,6 @@ func watch(ctx context.Context, client *clientv3.Client, after int64) (changes c
 	stream := clientv3.NewWatcher(client)
 	return stream.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(after+1)), func() {
 		cancel()
-		_ = stream.Close() // the error says that it was cancelled
+		_ = stream.Close() // the only error is the cancellation just above
 	}
 }

@@ -11,13 +11,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// firstCheckpoint is about the size of a real TSO from the 2020s.
+// firstCheckpoint is a realistic value for a TiDB timestamp (TSO) from the 2020s.
 const firstCheckpoint = 450_000_000_000_000_000
 
 // checkpointKey returns the key of a task's global checkpoint, which BR writes as 8 bytes, big endian.
 func checkpointKey(task string) string { return checkpointPrefix + task + "/central_global" }
 
-// advancer raises the global checkpoint of a log backup task by one at each load interval, like BR's advancer.
+// advancer returns a program that raises the global checkpoint of a log backup task by one at each load interval, like the checkpoint
+// advancer of BR, TiDB's backup tool.
 func advancer(task string) harness.Program {
 	subject, key := harness.Subject{Kind: Checkpoint, Name: task}, checkpointKey(task)
 	run := func(ctx context.Context, l *harness.Ledger) error {
@@ -38,15 +39,18 @@ func encodeCheckpoint(checkpoint uint64) string {
 	return string(binary.BigEndian.AppendUint64(nil, checkpoint))
 }
 
-// restartingTask returns the program of a log backup task that keeps being restarted from an earlier checkpoint. The checkpoint barely
-// moves, and is unreadable for a while. It is high only briefly, at the task's end: a restore must not bring a high value back during the
-// next task, since a task never lowers its own checkpoint.
+// restartingTask returns the program of a log backup task that keeps being restarted from an earlier checkpoint. In each cycle it writes a
+// checkpoint, a malformed value, and the next checkpoint. It then writes a much higher checkpoint, and deletes the key.
+//
+// The high checkpoint exists only briefly, so that a backup is unlikely to contain it. If a restore brought it back during the next cycle,
+// the task would appear to lower its own checkpoint, which a real task never does.
 func restartingTask(task string) harness.Program {
 	subject, key := harness.Subject{Kind: Checkpoint, Name: task}, checkpointKey(task)
 	run := func(ctx context.Context, l *harness.Ledger) error {
 		pace := l.Pace()
 		defer pace.End()
-		// The first key of a write must not come and go.
+		// Ledger.Write decides from the key of the first operation whether a write has been applied. The checkpoint's key keeps being
+		// deleted and recreated, so each write begins with the task's info key, which stays.
 		write := func(value string, op clientv3.Op) error {
 			return l.Write(ctx, subject, value, clientv3.OpPut("/tidb/br-stream/info/"+task, strconv.FormatInt(l.Stamp(), 10)), op)
 		}
@@ -58,9 +62,10 @@ func restartingTask(task string) harness.Program {
 				func() error { return put(first) },
 				func() error {
 					if err := l.WriteUnreadable(ctx, subject, clientv3.OpPut(key, "1234567")); err != nil {
-						return err // the run is over
+						return err // WriteUnreadable fails only when the run is over
 					}
-					select { // pausing the load must not delay the next good value
+					// Wait on a timer instead of the pace, so that a pause of the load cannot leave the malformed value in place.
+					select {
 					case <-time.After(l.RefreshInterval() / 10):
 					case <-ctx.Done():
 					}

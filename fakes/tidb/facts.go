@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// facts returns the backends and checkpoints encoded in the keys and values. It skips values that cannot be decoded.
+// facts returns the view entries, backends and checkpoints, that the given keys and values encode. It skips values that cannot be decoded.
 func facts(values map[string]string) harness.Facts {
 	facts := harness.Facts{}
 	for key, value := range values {

@@ -8,8 +8,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// invalidKeys returns a program that writes, once, watched keys that a manager must not treat as facts: a server whose info cannot be read,
-// the time to live of a server without any info, the checkpoint of a single store, and a task whose checkpoint is too short.
+// invalidKeys returns a program that writes keys which a manager watches but must leave out of its view. They are a server with malformed
+// info, the ttl key of a server without info, the checkpoint of a single store, and a task whose checkpoint is too short. The program
+// writes them once.
 func invalidKeys(unreadable, unknown string) harness.Program {
 	info, ttl := serverKeys(unreadable)
 	_, lone := serverKeys(unknown)

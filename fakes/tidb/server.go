@@ -24,14 +24,13 @@ type serverInfo struct {
 	Labels         map[string]string `json:"labels"`
 }
 
-// serverKeys returns the two keys with which a TiDB server announces itself, its info and its time to live. A server is a backend only with
-// both.
+// serverKeys returns the two keys with which a TiDB server announces itself. A server counts as a backend only while both keys exist.
 func serverKeys(address string) (info, ttl string) {
 	return TopologyPrefix + address + "/info", TopologyPrefix + address + "/ttl"
 }
 
-// server returns the program of a permanent TiDB server at address (host:port). As in TiDB, only its time to live has a lease: when the
-// lease is lost, the server's info stays behind.
+// server returns the program of a permanent TiDB server at address (host:port). As in TiDB, only its ttl key has a lease, so its info key
+// stays behind when the lease is lost.
 func server(address string) harness.Program {
 	one := newInstance(address)
 	_, ttl := serverKeys(address)

@@ -1,5 +1,5 @@
-// Package tidb is the workload of a TiDB cluster: what its programs write to etcd. TiDB servers register themselves, a BR advancer raises a
-// checkpoint, and another TiProxy has a registration that the manager must not touch.
+// Package tidb is the workload that simulates what the programs of a TiDB cluster write to etcd. TiDB servers register themselves, the
+// backup tool BR raises a checkpoint, and another TiProxy has a registration that the manager must not touch. Begin with [Workload].
 package tidb
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// The kinds of facts.
+// These are the kinds of entry in a view of this workload.
 const (
 	// Backend is a TiDB server, by its address. Its value is its start timestamp, in decimal.
 	Backend = "backend"
@@ -25,8 +25,9 @@ const checkpointPrefix = "/tidb/br-stream/checkpoint/"
 // churnPeriod is the number of load intervals that the third server is up, and then down. Swapped servers stay twice as long.
 const churnPeriod = 10
 
-// Workload has two TiDB servers that stay, one that comes and crashes, two that an operator swaps in one transaction, an advancer with one
-// task, a task that is started repeatedly, another TiProxy, and keys below the same prefixes that are not facts.
+// Workload returns the tidb workload. It has two TiDB servers that stay, one that keeps crashing and returning, and two that an operator
+// swaps in one transaction. It also has a backup task whose checkpoint keeps rising, a task that is restarted repeatedly, another TiProxy,
+// and keys below the same prefixes that do not belong in a view.
 func Workload() *harness.Workload {
 	return &harness.Workload{
 		Name:    "tidb",
@@ -56,7 +57,8 @@ func OneTaskWorkload() *harness.Workload {
 
 const secondTask = "nightly"
 
-// programs advertise loopback addresses, since a real proxy dials them. They avoid 127.0.0.1, where a developer may run a TiDB.
+// programs returns the workload's simulated programs. They advertise loopback addresses, because a real proxy under test dials them. They
+// avoid 127.0.0.1, where a developer may be running a TiDB.
 func programs() []harness.Program {
 	return []harness.Program{
 		invalidKeys("127.0.10.6:4000", "127.0.10.7:4000"),

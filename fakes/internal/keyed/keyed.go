@@ -1,4 +1,4 @@
-// Package keyed has helpers for workloads that store each fact as the value of one key under a common prefix.
+// Package keyed has helpers for workloads that store each entry of the view as one key under a common prefix. Begin with [Kind].
 package keyed
 
 import (
@@ -14,10 +14,10 @@ import (
 // swapPeriod is the number of load intervals between swaps.
 const swapPeriod = 12
 
-// Kind is a kind of fact, and its key prefix.
+// Kind is a kind of view entry, together with the prefix of its keys.
 type Kind struct{ Name, Prefix string }
 
-// Facts returns one fact per key under the prefix.
+// Facts returns one view entry for each key under the prefix that has a non-empty value.
 func (k Kind) Facts(values map[string]string) harness.Facts {
 	facts := make(harness.Facts, len(values))
 	for key, value := range values {
@@ -40,13 +40,13 @@ func (k Kind) withdraw(name string) []clientv3.Op {
 	return []clientv3.Op{clientv3.OpDelete(k.Prefix + name)}
 }
 
-// Put returns a subject with a new value, and the operation that writes it.
+// Put returns a change that gives the entry called name a new value, and the operation that writes it.
 func (k Kind) Put(name, who string, stamp int64) (harness.Change, clientv3.Op) {
 	value, ops := k.announce(name, who, stamp)
 	return harness.Change{Subject: k.subject(name), Value: value}, ops[0]
 }
 
-// Announcer returns a program that announces a subject under a lease.
+// Announcer returns a program that keeps the entry called name in etcd under a lease. inst sets how often it changes or disappears.
 func (k Kind) Announcer(name, who string, inst instance.Instance) harness.Program {
 	inst.Subject, inst.Withdraw = k.subject(name), k.withdraw(name)
 	inst.Announce = func(stamp int64, lease clientv3.LeaseID) (string, []clientv3.Op) {
@@ -55,7 +55,7 @@ func (k Kind) Announcer(name, who string, inst instance.Instance) harness.Progra
 	return harness.Program{Name: k.Name + " " + name, Run: inst.Run}
 }
 
-// Swapper returns a program that alternates between two subjects, switching in one transaction.
+// Swapper returns a program that alternates between two entries, deleting one and writing the other in a single transaction.
 func (k Kind) Swapper(one, other, who string) harness.Program {
 	names := [2]string{one, other}
 	swap := instance.Swap{
