@@ -19,7 +19,7 @@ type clientFlags struct {
 	file         string
 	program      config.Program
 	programFlags []string // the names of the program's flags
-	knownFile    string // the file named by the YAML key "known", even if this command ignores that key
+	knownFile    string   // the file named by the YAML key "known", even if this command ignores that key
 	// optional is set for commands that do not need exactly one client. A lab can run without a client, and bench can measure several.
 	optional bool
 }

@@ -14,7 +14,7 @@ import (
 // gate collects the summary of a command with --against, which serves as a CI gate that fails only on new problems. [Execute] prints the
 // summary, because whether the gate passed follows from the final exit status.
 type gate struct {
-	baseline string // a description of the baseline; empty without --against
+	baseline string   // a description of the baseline; empty without --against
 	notes    []string // caveats about the comparison
 	counts   string
 	// startsOnce is set if the candidate has StartsOnce. No run then judges the manager's Close, and the summary points that out.

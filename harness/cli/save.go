@@ -48,18 +48,18 @@ const maxFullRecords = 200
 // saver saves the runs of a command. A nil saver saves nothing. Its methods are safe for concurrent use.
 type saver struct {
 	page     io.Writer // the HTML report, or nil
-	title    string // the report's heading; empty for the default
-	runs     *outFile // the --record file, or nil
-	junit    *outFile // the --junit file, or nil
-	baseline string // a description of the baseline; empty without --against
+	title    string    // the report's heading; empty for the default
+	runs     *outFile  // the --record file, or nil
+	junit    *outFile  // the --junit file, or nil
+	baseline string    // a description of the baseline; empty without --against
 
 	mu           sync.Mutex // guards the fields below
 	cases        junit.Report
 	summary      string // the HTML report's summary line; empty for the default
 	count        int
 	pageRuns     []report.Run // the runs that the HTML report will show
-	extraRecords int // the number of runs after the first maxFullRecords that kept their record
-	writeErr     error // the first error from writing the --record file
+	extraRecords int          // the number of runs after the first maxFullRecords that kept their record
+	writeErr     error        // the first error from writing the --record file
 }
 
 // open opens the files that the flags name. Any error is a usage error.

@@ -26,7 +26,7 @@ type Event struct {
 	At time.Duration
 	// Step is the index of the step in [Schedule.Steps].
 	Step int
-	// Undo means that the step ends.
+	// Undo is true if the event is the end of the step, and false if it is its start.
 	Undo bool
 }
 

@@ -17,9 +17,9 @@ import (
 type problem struct {
 	rank.Description
 	Name  string `json:"name,omitempty"` // the name of its diagnosis; empty if it has none
-	Seen  string `json:"-"` // the runs that showed it, if the page has several runs
+	Seen  string `json:"-"`              // the runs that showed it, if the page has several runs
 	Trial string `json:"-"`              // the schedule of the trial that has shown it, if any
-	Again string `json:"-"` // the command that repeats it, if the page has several runs
+	Again string `json:"-"`              // the command that repeats it, if the page has several runs
 	// Status is one of [rank.Statuses], such as new or known. It is empty if all problems are new and no run was compared with a baseline.
 	Status string `json:"status,omitempty"`
 	// Remedies are workarounds that need no change to the code. They are shown after the fix.

@@ -30,15 +30,15 @@ func subject(key string) record.Subject { return record.Subject{Kind: keyKinds[0
 type clusterState struct {
 	salt       []byte
 	loaded     chan struct{} // closed once the keys have been read
-	generation int // incremented whenever the keys must be read again, which restarts the watches
+	generation int           // incremented whenever the keys must be read again, which restarts the watches
 	keys       map[string]entry
 	next       map[string]int64 // by prefix, the first revision not yet seen
 
 	cluster      uint64
-	revision     int64 // the highest revision that any member has reported
+	revision     int64            // the highest revision that any member has reported
 	reads        []revisionSample // recent control reads, each with the revision that it returned
 	loading      bool
-	unknownSince time.Time // during a reload, the time from which writes may have been missed
+	unknownSince time.Time      // during a reload, the time from which writes may have been missed
 	missed       revisionSample // a revision that a read has seen and no watch has delivered yet; zero if none
 }
 

@@ -22,9 +22,9 @@ type writer struct {
 	cluster.Template
 	n       int // the number of write attempts so far
 	client  *clientv3.Client
-	foreign bool // the key already existed without a lease, so the writer neither leases nor deletes it
+	foreign bool             // the key already existed without a lease, so the writer neither leases nor deletes it
 	lease   clientv3.LeaseID // makes the key expire if the session cannot delete it
-	refused bool // the cluster is out of space, and that has been reported
+	refused bool             // the cluster is out of space, and that has been reported
 }
 
 // writeLeaseTTL is the TTL of the written key's lease in seconds, and so how long the key may outlive a killed session. The writer moves

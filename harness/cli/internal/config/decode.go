@@ -14,7 +14,7 @@ import (
 // decoder stores YAML values in options.
 type decoder struct {
 	lines    []string // the lines of the file
-	size     int // the bytes of text decoded so far; an alias counts each time it is used
+	size     int      // the bytes of text decoded so far; an alias counts each time it is used
 	warnings []string // each begins with a line number
 }
 

@@ -24,7 +24,7 @@ func (d *decoder) envEntries(n *yaml.Node) (list []entry, err error) {
 		scalar := func(value string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: value, Line: item.Line} }
 		if name, value, ok := strings.Cut(text, "="); ok {
 			list = append(list, entry{key: scalar(name), value: scalar(value)})
-		// The item may be the rest of a secret that contained a comma, so the warning must not quote it.
+			// The item may be the rest of a secret that contained a comma, so the warning must not quote it.
 		} else if _, set := os.LookupEnv(text); !set {
 			d.warn(item.Line, "env: an item has no value, and no such variable is set; want NAME=VALUE, in single quotes if it has a comma")
 		}

@@ -14,7 +14,7 @@ import (
 // docs/track-record/measurements.md.
 const (
 	perFileByte   = 15 // per byte of the file, while it is parsed
-	perKeptByte   = 4 // per byte of keys and values, kept in the parent process
+	perKeptByte   = 4  // per byte of keys and values, kept in the parent process
 	perRun        = 100 << 20
 	perRunByte    = 4
 	perMemberByte = 3

@@ -22,7 +22,7 @@ type Soak struct {
 	*Display
 	Known    known.List
 	duration time.Duration // the value of --for; if zero, the soak ends with its last seed
-	total    int // the number of seeds that the soak may run
+	total    int           // the number of seeds that the soak may run
 
 	mu               sync.Mutex // guards the fields below
 	priorRuns        int        // the number of runs before the resume

@@ -18,7 +18,7 @@ type failure struct {
 	*record.Record
 	v   record.Verdict
 	all []*record.Record // the records of all managers in the run
-	log *delivery.Log // the deliveries from the verdict's cluster; never nil
+	log *delivery.Log    // the deliveries from the verdict's cluster; never nil
 	// faultStart is the latest start of a fault before the failure. lastChange is the latest start or end of a fault before the failure.
 	faultStart, lastChange time.Duration
 	// violation is the period in which the check was violated. It is zero if the verdict has no such period.

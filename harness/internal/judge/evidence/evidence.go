@@ -18,10 +18,10 @@ const (
 	Owner                 // the scenario waits for every lock to have an owner
 	Takeover              // the locks have owners again
 	Fault                 // a fault stays active
-	Lasting // the view has become fresh, and must stay fresh
-	Overtime // the recovery from a fault may already be decided, but the run can keep observing
+	Lasting               // the view has become fresh, and must stay fresh
+	Overtime              // the recovery from a fault may already be decided, but the run can keep observing
 	End                   // all faults are healed
-	Drain // a Kubernetes controller gets no new work, and finishes what it has
+	Drain                 // a Kubernetes controller gets no new work, and finishes what it has
 	Recovery              // the fault of a trial has ended
 )
 

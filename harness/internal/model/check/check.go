@@ -61,7 +61,7 @@ type Kind int
 // The kinds.
 const (
 	Oracle      Kind = iota // a check of every run, which package oracle judges
-	Requirement // a condition that a scenario sets
+	Requirement             // a condition that a scenario sets
 	Rule                    // a rule whose rank differs from its check's; package rule explains it
 )
 

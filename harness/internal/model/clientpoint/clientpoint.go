@@ -19,9 +19,9 @@ var ErrCannotTell = errors.New("this version of github.com/pingcap/failpoint doe
 
 // stack holds the overlapping settings of one failpoint. A setting is a string of failpoint terms, such as "return(1)".
 type stack struct {
-	original string // the terms before the first Enable; empty if the failpoint was off
+	original string    // the terms before the first Enable; empty if the failpoint was off
 	enabled  []*string // the terms of each Enable that is not yet restored; the last is active
-	markers  []*int // the count of each marker term that was active; see enableMarked
+	markers  []*int    // the count of each marker term that was active; see enableMarked
 }
 
 var (

@@ -20,7 +20,7 @@ const (
 	markHeight    = 18 // the row with the labels of failures, below a cluster's name
 	laneGap       = 4
 	charWidth     = 6.3 // the average width of a character
-	markCharWidth = 7 // the same for the bold text of a mark
+	markCharWidth = 7   // the same for the bold text of a mark
 	baseline      = 4   // from the middle of a line of text to its baseline
 	labelPad      = 3   // from the left end of a band to its label
 )
@@ -32,8 +32,8 @@ type canvas struct {
 	view
 	id                    string
 	fixed, scaled, pinned strings.Builder
-	y                     int // the y coordinate of the next lane
-	begin, end            float64 // the earliest time that the picture contains, and the end of the run
+	y                     int             // the y coordinate of the next lane
+	begin, end            float64         // the earliest time that the picture contains, and the end of the run
 	patterns              map[string]bool // the patterns that are used
 	pins                  map[int][]span  // the pixels occupied by pinned texts, by y coordinate
 }

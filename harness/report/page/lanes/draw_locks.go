@@ -7,7 +7,7 @@ import (
 
 const (
 	claimHeight   = 14 // the upper part of a row, which shows when a manager claimed the lock
-	keyHeight     = 4 // the lower part of a row, which shows when its key existed
+	keyHeight     = 4  // the lower part of a row, which shows when its key existed
 	ownKeysHeight = 16
 )
 

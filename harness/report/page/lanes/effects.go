@@ -15,7 +15,7 @@ type effects struct {
 	probes   []report.Probes
 	outages  []span
 	lines    []report.Work // the periods in which it printed lines that match --works
-	unlocked []span // the periods in which a check found it working without the lock
+	unlocked []span        // the periods in which a check found it working without the lock
 }
 
 func (cl *clusterLanes) effectsOf(manager report.Other) effects {

@@ -135,8 +135,8 @@ func (c *canvas) manager(cl clusterLanes, m managerLanes, committed string, agai
 		name := "seen ▼"
 		if m.viewless {
 			name = "sent ▼"
-		// Also draw the deliveries, which show whether the view was stale because updates never arrived or because the program ignored
-		// them.
+			// Also draw the deliveries, which show whether the view was stale because updates never arrived or because the program ignored
+			// them.
 		} else if len(m.delivered) > 0 && len(m.tooStale) > 0 {
 			c.updates("sent ▼", m.delivered, nil)
 		}
@@ -175,7 +175,7 @@ func (c *canvas) mark(m mark, from, to, textAt int) {
 
 var (
 	scriptOnly    = regexp.MustCompile(` data-[a-z]+="[^"]*"|<text[^>]*></text>`) // markup that only lanes.js needs
-	classSelector = regexp.MustCompile(`\.([a-z][a-z-]+)`) // a class name in a CSS selector
+	classSelector = regexp.MustCompile(`\.([a-z][a-z-]+)`)                        // a class name in a CSS selector
 	cssMinifier   = strings.NewReplacer("svg.lanes {", "svg{", "svg.lanes ", "", "\n", "", "\t", "", ": ", ":", "; }", "}", "; ", ";",
 		" { ", "{", " }", "}")
 )

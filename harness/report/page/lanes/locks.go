@@ -77,7 +77,7 @@ func managerName(r *report.Record, number int) string {
 	word := "manager"
 	if r.Replicas {
 		word = "replica"
-	// The verdicts call a program with --leads or --works an "instance", so use the same word.
+		// The verdicts call a program with --leads or --works an "instance", so use the same word.
 	} else if len(r.Work) > 0 {
 		word = "instance"
 	}

@@ -11,7 +11,7 @@ import (
 const (
 	memberHeight   = 22
 	roleHeight     = 14 // the upper part of a member's lane, which shows its role
-	watchBarHeight = 4 // the lower part, which shows when a manager had a watch on the member
+	watchBarHeight = 4  // the lower part, which shows when a manager had a watch on the member
 )
 
 // span is a period of time.

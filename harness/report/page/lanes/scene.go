@@ -13,7 +13,7 @@ type scene struct {
 type clusterLanes struct {
 	name       string
 	note       string // the list of faults that is shown beside the name
-	quiet      bool // the cluster had no fault and no violation
+	quiet      bool   // the cluster had no fault and no violation
 	faults     []faultSpan
 	violations []violation
 	members    []memberLane
@@ -31,7 +31,7 @@ type violation struct {
 // managerLanes holds the lanes of one manager in one cluster.
 type managerLanes struct {
 	delivered []float64 // the times at which updates from etcd reached the manager
-	viewless  bool // the manager exposes no view, so changes holds the deliveries instead
+	viewless  bool      // the manager exposes no view, so changes holds the deliveries instead
 	name      string
 	number    int         // zero if there is only one manager
 	faults    []faultSpan // the faults of the manager itself
