@@ -106,6 +106,7 @@ func TestShortHangDoesNotTestFailover(t *testing.T) {
 		return text
 	}
 
-	require.Regexp(t, `Not tested: failover, since .* before the failover bound of .*; keep the fault for \d+s\.$`, summary(watchingProgram))
+	require.Regexp(t, `Not tested: failover, since .* before the failover bound of .*; keep the fault for \d+s\.$`,
+		summary(watchingProgram))
 	require.NotContains(t, summary(pollingProgram), "Not tested")
 }
