@@ -105,7 +105,7 @@ func casePanel(title string, list []*bench.Series, slow tail) panel {
 		{"a recovery", style{shade: lightBlue, shape: draw.CircleGlyph{}}, each},
 		{"median", medianStyle, median},
 		{slow.name, p99Style, slowest},
-		{"bound: what the fault allows", boundStyle, bound},
+		{"failover bound", boundStyle, bound},
 		{"never: still stale or stalling at the end", failedStyle, never},
 	}
 	return p
@@ -125,9 +125,9 @@ func describeRecoveries(sum bench.Summary, slow tail) string {
 	case half == bench.Never:
 		return fmt.Sprintf("%s, stale %.0f%% of the time, up to %s", never, 100*sum.StaleShare, inSeconds(worst))
 	case sum.Never > 0:
-		return fmt.Sprintf("%s, median %s, bound %s", never, inSeconds(half), inSeconds(sum.Bound))
+		return fmt.Sprintf("%s, median %s, bound %.2f s", never, inSeconds(half), sum.Bound.Seconds())
 	}
-	return fmt.Sprintf("median %s, %s %s, bound %s", inSeconds(half), slow.name, inSeconds(most), inSeconds(sum.Bound))
+	return fmt.Sprintf("median %s, %s %s, bound %.2f s", inSeconds(half), slow.name, inSeconds(most), sum.Bound.Seconds())
 }
 
 // addPoint appends a point for the duration took in row y. It appends nothing if took is bench.Never.

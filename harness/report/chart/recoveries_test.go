@@ -39,8 +39,8 @@ func TestRecoveriesChartHasRowPerManager(t *testing.T) {
 	require.NoError(t, Recoveries(&svg, "svg", testSeries()[2:]))
 	for _, text := range []string{
 		"hung-leader-disk: HangDisk(alpha/leader), virtual", "reference",
-		"median 1.24 s, p99 1.96 s, bound 13.0 s",
-		"naive", "never in 25 of 100 runs, median 1.44 s, bound 13.0 s", "bound: what the fault allows",
+		"median 1.24 s, p99 1.96 s, bound 13.00 s",
+		"naive", "never in 25 of 100 runs, median 1.44 s, bound 13.00 s", "failover bound",
 	} {
 		require.Contains(t, svg.String(), ">"+text+"</text>")
 	}
@@ -54,7 +54,7 @@ func TestChartsShowMaximumBelowAHundredRuns(t *testing.T) {
 	var svg strings.Builder
 	require.NoError(t, Recoveries(&svg, "svg", list))
 	require.NoError(t, Sweep(&svg, "svg", list))
-	for _, text := range []string{"max", "median 1.24 s, max 1.98 s, bound 13.0 s", "reference, max"} {
+	for _, text := range []string{"max", "median 1.24 s, max 1.98 s, bound 13.00 s", "reference, max"} {
 		require.Contains(t, svg.String(), ">"+text+"</text>")
 	}
 	require.NotContains(t, svg.String(), "p99")
@@ -79,7 +79,9 @@ func TestLongOutageRowOmitsStaleShare(t *testing.T) {
 func TestSweepChartNamesItsSeries(t *testing.T) {
 	var svg strings.Builder
 	require.NoError(t, Sweep(&svg, "svg", testSeries()[:4]))
-	for _, text := range []string{"election in seconds", "reference, median", "reference, p99", "reference, bound", "naive, median"} {
+	for _, text := range []string{
+		"election in seconds", "reference, median", "reference, p99", "reference, failover bound", "naive, median",
+	} {
 		require.Contains(t, svg.String(), ">"+text+"</text>")
 	}
 }

@@ -48,7 +48,7 @@ func Sweep(to io.Writer, format string, list []*bench.Series) error {
 			lines := []series{
 				{name: manager + ", median", style: median},
 				{name: manager + ", " + slow.name, style: slowest},
-				{name: manager + ", bound", style: bound},
+				{name: manager + ", failover bound", style: bound},
 			}
 			for _, s := range group {
 				if s.Manager != manager {
