@@ -210,8 +210,9 @@ func TestMergeAdvisesTheShrunkFile(t *testing.T) {
 	require.NoError(t, err)
 	markdown := call(t.Context(), "merge", odd, even, "--markdown").stdout
 	object := call(t.Context(), "merge", odd, even, "--json", "-").stdout
-	for _, output := range []string{text, html.UnescapeString(string(xml)), markdown, object} {
+	for _, output := range []string{text, html.UnescapeString(string(xml)), markdown} {
 		require.Contains(t, output, freshness)
 		require.Contains(t, output, leaks)
 	}
+	require.NotContains(t, object, freshness, "the JSON must not depend on where the directory is")
 }

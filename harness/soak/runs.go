@@ -79,7 +79,7 @@ func (c failureCase) verdict() record.Verdict {
 	}
 	if c.group.File != "" {
 		v.Evidence += "\nShrunk: " + c.group.File + ", in the soak's directory"
-		v.Again = c.group.Again
+		v.Again = cmp.Or(c.group.againFromFile, c.group.Again)
 	}
 	return v
 }
