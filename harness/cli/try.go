@@ -161,10 +161,11 @@ func readSchedule(verb, argument string, stdin io.Reader) (run, schedule.Schedul
 		return fail(fmt.Errorf("read the schedule: %w", err))
 	}
 	parsed, err := schedule.Parse(written)
+	looksLikeSchedule := argument == "-" || isInlineSchedule(argument) || strings.HasPrefix(argument, "until ")
 	switch {
 	case err != nil && fromFile:
 		return fail(fmt.Errorf("schedule %s: %w", argument, err))
-	case err != nil && argument != "-" && !isInlineSchedule(argument) && !strings.HasPrefix(argument, "until "):
+	case err != nil && !looksLikeSchedule:
 		return fail(fmt.Errorf("%q is neither a file nor a schedule; want a file, or a step such as "+
 			"'HangDisk(alpha/leader) for 30s'", argument))
 	case err != nil:
