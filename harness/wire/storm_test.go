@@ -99,7 +99,7 @@ func TestOneKeyUnderEverNewLeasesIsSlowedDownUntilItPauses(t *testing.T) {
 		require.GreaterOrEqual(t, put("own", 1), burstPause)
 		require.Equal(t, burstPause, put("own", 2))
 
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // the client pauses, which ends its storm
 		require.Zero(t, put("own", 3))
 	})
 }

@@ -32,11 +32,12 @@ func TestSlowRunIsReportedUntilItEnds(t *testing.T) {
 			endQuick := p.Begin("quick")
 			endSlow := p.Begin("slow")
 
+			// In virtual time, the quick run ends before its first report is due, and the slow run after its second.
 			time.Sleep(time.Second)
 			endQuick()
 			time.Sleep(time.Minute)
 			endSlow()
-			time.Sleep(time.Hour)
+			time.Sleep(time.Hour) // a run that has ended must not be reported again
 
 			p.mu.Lock()
 			defer p.mu.Unlock()
