@@ -160,6 +160,27 @@ func TestStallFromBeforeTheLastChangeIsGivenByAge(t *testing.T) {
 	}
 }
 
+// A fault starts at 15 s, and the view lacks every update from shortly before that until 50 s. The steady-state limit is 2 s.
+func TestOrdinaryLagAtTheFaultIsNoEarlierStall(t *testing.T) {
+	const s = time.Second
+	for _, age := range []time.Duration{0, 5 * time.Millisecond, 2 * s} {
+		r := record.Empty()
+		r.Timing = bound.Production()
+		r.Kinds = []record.Kind{{}}
+		r.End = 100 * s
+		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+		r.Faults = []record.Fault{{From: 15 * s, To: 55 * s, Scope: record.Scope{Cluster: "alpha"}}}
+		for at := 15*s - age; at < r.End; at += s {
+			value := at.String()
+			r.Commits = append(r.Commits, record.Commit{Cluster: "alpha", Begun: at, At: at, Value: value})
+			r.Views = append(r.Views, record.View{Cluster: "alpha", At: max(at, 50*s), Changes: []record.Change{{Value: value}}})
+		}
+
+		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
+		assert.Equal(t, "It recovered after 35 s; the failover bound is 11.95 s.", newFailure(r, v).lateness(), age)
+	}
+}
+
 func TestStaleViewQuotesItsError(t *testing.T) {
 	symptom := func(cleared time.Duration) string {
 		r := record.Empty()
