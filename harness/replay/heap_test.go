@@ -32,7 +32,7 @@ func TestLockContentionMovesNoAllocation(t *testing.T) {
 		for range draws {
 			cheaprand()
 		}
-		fmt.Println(sumAllocations())
+		fmt.Println(sumAllocations(), countHeapSamples())
 		return
 	}
 	if !Built() {
@@ -87,4 +87,20 @@ func sumAllocations() (sum uint64) {
 		}
 	}
 	return sum
+}
+
+// allocated is a variable, so that what is assigned to it is on the heap.
+var allocated []byte
+
+// countHeapSamples allocates 256 MiB, and returns how many allocations the heap profiler has sampled. A sample can grow a stack.
+func countHeapSamples() (count int64) {
+	for range 1 << 14 {
+		allocated = make([]byte, 16<<10)
+	}
+	records := make([]runtime.MemProfileRecord, 1000)
+	n, _ := runtime.MemProfile(records, true)
+	for _, r := range records[:n] {
+		count += r.AllocObjects
+	}
+	return count
 }
