@@ -92,7 +92,8 @@ func sumAllocations() (sum uint64) {
 // allocated is a variable, so that what is assigned to it is on the heap.
 var allocated []byte
 
-// countHeapSamples allocates 256 MiB, and returns how many allocations the heap profiler has sampled. A sample can grow a stack.
+// countHeapSamples allocates 256 MiB, and returns how many allocations the heap profiler has sampled. The count must not depend on
+// cheaprand, because taking a sample can grow a goroutine's stack, which changes the addresses of later objects.
 func countHeapSamples() (count int64) {
 	for range 1 << 14 {
 		allocated = make([]byte, 16<<10)
