@@ -96,17 +96,6 @@ func TestStricterTermsWin(t *testing.T) {
 	})
 }
 
-func TestConditionalTermsYieldToAHang(t *testing.T) {
-	inBubble(t, func(t *testing.T, b *Board, p Path) {
-		hang := enable(t, b, p, `return("hang")`)
-		enable(t, b, p, `1*return("drop")`)
-		expectDecision(t, b, p, Hang)
-		hang.Heal()
-		expectDecision(t, b, p, Drop)
-		expectDecision(t, b, p, Pass)
-	})
-}
-
 // A simulated disk or link asks at each step, and nearly all switches are off.
 func TestDisabledSwitchAllocatesNoStack(t *testing.T) {
 	b := NewBoard(poll, nil)
@@ -136,7 +125,7 @@ func TestHealRestoresExternalTerms(t *testing.T) {
 		first.Heal()
 		expectDecision(t, b, p, Drop)
 		delay := enable(t, b, p, `return("1s")`)
-		expectDecision(t, b, p, Delay) // a fault of the world is in force, however much the other terms hold back
+		require.Equal(t, Drop, b.Pass(nil, p), "a delay has switched the external terms off")
 		delay.Heal()
 		expectDecision(t, b, p, Drop)
 		enable(t, b, p, `return("reset")`)
@@ -171,7 +160,7 @@ func TestHangReleaseConditions(t *testing.T) {
 					t.Error(err)
 				}
 			},
-			within: poll, want: Pass,
+			within: poll, want: Drop,
 		},
 		"its caller is done": {
 			release: func(_ *testing.T, _ *Board, _ Path, _ *Thrown, done chan struct{}) { close(done) },
@@ -436,7 +425,7 @@ func TestWaitOnClosedBoardDoesNotSpin(t *testing.T) {
 		time.AfterFunc(poll/2, func() { close(done) })
 
 		looks := 0
-		err := b.await(done, p, func() bool {
+		err := b.await(done, func() bool {
 			looks++
 			return looks > 100
 		})
@@ -463,11 +452,7 @@ func TestClosedBoardPassesEverything(t *testing.T) {
 		if b.On(p) {
 			t.Error("a switch is on for a closed board")
 		}
-		select {
-		case <-b.changed(p):
-		default:
-			t.Error("somebody may wait for a closed board")
-		}
+		require.NoError(t, b.Hold(nil, p, Decision{Kind: Hang}), "a closed board holds nothing")
 		if err := failpoint.Disable(string(p)); err != nil {
 			t.Error(err)
 		}

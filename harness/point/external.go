@@ -46,7 +46,7 @@ func (b *Board) Outside() []Switch {
 			if stack[0].board != nil {
 				continue
 			}
-			// The board has overridden the external terms, and will restore them later.
+			// The registry has the terms of a fault for now, and the board will put the external terms back.
 			terms, err = stack[0].terms, nil
 		}
 		if err != nil {

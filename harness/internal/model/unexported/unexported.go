@@ -1,5 +1,5 @@
-// Package unexported lets the packages above package harness set fields of its types that users should not see. Package harness assigns
-// the functions when it is initialized.
+// Package unexported lets the harness use parts of its public types that users should not see. The package that defines a type assigns the
+// functions for that type when it is initialized. This package lies below all of them, so it cannot name their types.
 package unexported
 
 // FixIntervals marks a *harness.Candidate as a manager whose intervals are fixed, and so ignore the timing that the harness suggests.
@@ -8,3 +8,14 @@ var FixIntervals func(candidate any)
 // SetTerms makes a *harness.Plan enable its failpoint with terms in the syntax of pingcap/failpoint. The plan's switches must list every
 // decision that the terms can yield, and must all refer to that failpoint.
 var SetTerms func(plan any, terms string)
+
+// Arrive, Can and AwaitFlow are functions of a *point.Board. Package failpoints gives them their types, and describes them.
+var Arrive, Can, AwaitFlow any
+
+// Operation is a message, a write or a new connection that has reached some failpoints. Kind is point.Kind.
+type Operation[Kind any] interface {
+	// Waits reports whether a failpoint delays or hangs the operation.
+	Waits() bool
+	// Wait blocks while a failpoint delays or hangs the operation. Its result is that of point.Board.Pass.
+	Wait(done <-chan struct{}) Kind
+}

@@ -1,0 +1,225 @@
+package point
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pingcap/failpoint"
+)
+
+// Pass evaluates a failpoint for an operation that has just arrived, and blocks while any of its terms delay or hang the operation. It
+// returns what the caller must do next: Pass, Drop, Refuse, Reset or Fail. It returns Reset if done was closed while it blocked.
+func (b *Board) Pass(done <-chan struct{}, p Path) Kind { return b.arrive(time.Now(), p).Wait(done) }
+
+// Decide evaluates a failpoint once, and returns what to do with the current operation. It draws probabilities and jitter, and uses up
+// counts. The returned Delay includes the jitter. If terms overlap, Decide returns only the strictest of their decisions, whereas
+// [Board.Pass] carries out all of them.
+func (b *Board) Decide(p Path) Decision {
+	var strictest ruling
+	for _, r := range b.arrive(time.Now(), p).rulings {
+		if r.strictness() >= strictest.strictness() {
+			strictest = r
+		}
+	}
+	return strictest.Decision
+}
+
+// Hold carries out the waiting that d, a result of [Board.Decide], requires. A delay blocks until its time is over or it is healed, and a
+// hang blocks until it is healed. Hold also waits for the other delays and hangs of the failpoint, including those that begin meanwhile.
+// Other decisions do not block. Hold returns [io.ErrClosedPipe] if done is closed first.
+func (b *Board) Hold(done <-chan struct{}, p Path, d Decision) error {
+	if d.Kind != Delay && d.Kind != Hang {
+		return nil
+	}
+	o := &operation{board: b, paths: []Path{p}, arrived: time.Now()}
+	for _, t := range b.active(p) {
+		if t.canProduce(d) {
+			o.rulings = append(o.rulings, ruling{t, d})
+		}
+	}
+	return o.hold(done)
+}
+
+// operation is a message, a write or a new connection on its way through some failpoints. Each set of terms at those failpoints decides on
+// the operation once, and that decision stands until the terms are healed. So a new fault can only keep the operation waiting for longer,
+// and a heal releases the operation only if no other fault holds it.
+type operation struct {
+	board *Board
+	paths []Path
+	// arrived is the time from which delays count.
+	arrived time.Time
+	// rulings are the decisions of the terms that are still active.
+	rulings []ruling
+	// dropped means that the operation was dropped on arrival. It stays dropped even if that fault is healed while another one holds it.
+	dropped bool
+}
+
+// ruling is what one set of terms has decided for an operation.
+type ruling struct {
+	by *Thrown
+	Decision
+}
+
+// isBy reports whether the ruling comes from the terms t. External terms have no lasting handle, so they are compared by their text.
+func (r ruling) isBy(t *Thrown) bool {
+	areExternal := r.by.board == nil && t.board == nil
+	return r.by == t || areExternal && r.by.path == t.path && r.by.terms == t.terms
+}
+
+// isFinal reports whether the ruling ends the connection or the member. No delay or hang postpones that.
+func (r ruling) isFinal() bool {
+	return r.Kind == Reset || r.Kind == Fail && strings.HasSuffix(string(r.by.path), "/"+string(WALSave))
+}
+
+// strictness ranks rulings in this order: final rulings, hangs, other rulings that stop the operation, delays by length, and passes.
+func (r ruling) strictness() time.Duration {
+	switch {
+	case r.isFinal():
+		return forever
+	case r.Kind == Hang:
+		return forever - 1
+	case r.Stops():
+		return forever - 2
+	}
+	return r.Delay
+}
+
+// arrive evaluates the failpoints for an operation that reached them at the given time. It does not block.
+func (b *Board) arrive(at time.Time, paths ...Path) *operation {
+	o := &operation{board: b, paths: paths, arrived: at}
+	o.update()
+	o.dropped = slices.ContainsFunc(o.rulings, func(r ruling) bool { return r.Kind == Drop })
+	return o
+}
+
+// Waits reports whether a failpoint delays or hangs the operation.
+func (o *operation) Waits() bool { return o.left() > 0 }
+
+// Wait blocks while a failpoint delays or hangs the operation. Its result is that of [Board.Pass].
+func (o *operation) Wait(done <-chan struct{}) Kind {
+	if len(o.rulings) == 0 {
+		return Pass
+	}
+	if o.Waits() && o.hold(done) != nil {
+		return Reset
+	}
+
+	kind := Pass
+	if o.dropped {
+		kind = Drop
+	}
+	for _, r := range o.rulings {
+		switch {
+		case r.isFinal():
+			return r.Kind
+		case r.Stops():
+			kind = r.Kind
+		}
+	}
+	return kind
+}
+
+// hold blocks until no failpoint delays or hangs the operation. It returns [io.ErrClosedPipe] if done is closed first.
+func (o *operation) hold(done <-chan struct{}) error {
+	return o.board.wait(done, func() time.Duration {
+		o.update()
+		return o.left()
+	})
+}
+
+// left returns how much longer the rulings hold the operation. Each failpoint contributes its longest delay, and these delays add up.
+func (o *operation) left() time.Duration {
+	if len(o.rulings) == 0 || slices.ContainsFunc(o.rulings, ruling.isFinal) {
+		return 0
+	}
+	if slices.ContainsFunc(o.rulings, func(r ruling) bool { return r.Kind == Hang }) {
+		return forever
+	}
+
+	due := o.arrived
+	for _, p := range o.paths {
+		var longest time.Duration
+		for _, r := range o.rulings {
+			if r.by.path == p {
+				longest = max(longest, r.Delay)
+			}
+		}
+		due = due.Add(longest)
+	}
+	return time.Until(due)
+}
+
+// update forgets the rulings of healed terms, and lets new terms decide on the operation.
+func (o *operation) update() {
+	var rulings []ruling
+	for _, p := range o.paths {
+		stack := o.board.stack(p)
+		if len(stack) == 0 {
+			rulings = append(rulings, o.externalRuling(p)...)
+		}
+		for _, t := range stack {
+			r, found := o.rulingBy(t)
+			if !found {
+				value, _ := t.own.Eval() // the value is nil if the terms do not apply this time
+				r = o.board.newRuling(t, value)
+			}
+			rulings = append(rulings, r)
+		}
+	}
+	o.rulings = rulings
+}
+
+// externalRuling returns the ruling of the terms that were set externally at a failpoint, or none if there are no such terms.
+func (o *operation) externalRuling(p Path) []ruling {
+	if o.board.closed.Load() {
+		return nil
+	}
+	if slices.ContainsFunc(o.rulings, func(r ruling) bool { return r.by.path == p }) {
+		for _, t := range o.board.active(p) {
+			if r, found := o.rulingBy(t); found {
+				return []ruling{r}
+			}
+		}
+	}
+
+	// Nearly all failpoints are disabled, and Eval is the only cheap way to find that out.
+	value, err := failpoint.Eval(string(p))
+	if errors.Is(err, failpoint.ErrNotExist) || errors.Is(err, failpoint.ErrDisabled) {
+		return nil
+	}
+	terms, _ := failpoint.Status(string(p))
+	return []ruling{o.board.newRuling(&Thrown{path: p, terms: terms}, value)}
+}
+
+// rulingBy returns what the terms t have decided for the operation, or false if they have not decided yet.
+func (o *operation) rulingBy(t *Thrown) (ruling, bool) {
+	for _, r := range o.rulings {
+		if r.isBy(t) {
+			return r, true
+		}
+	}
+	return ruling{}, false
+}
+
+// newRuling parses the value that the terms t have returned, and draws the jitter of a delay. A nil value lets the operation pass.
+func (b *Board) newRuling(t *Thrown, value failpoint.Value) ruling {
+	if value == nil {
+		return ruling{by: t}
+	}
+	t.hit.Store(true)
+	d, err := parseDecision(fmt.Sprint(value))
+	if err != nil {
+		b.onUnknown(t.path, fmt.Errorf("fault point %s: %w", t.path, err))
+	}
+
+	if d.Jitter > 0 {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		d.Delay += time.Duration(b.random.Int64N(int64(d.Jitter) + 1))
+		d.Jitter = 0
+	}
+	return ruling{t, d}
+}
