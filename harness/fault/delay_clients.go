@@ -14,8 +14,8 @@ var delayClients = define("DelayClients", "all traffic between the member and it
 		}, checkRunning(on.member)
 	})
 
-// DelayClients delays all traffic between a member and its clients, in each direction. Data that is queued behind delayed data
-// begins its own delay afterwards, so it can take twice as long.
+// DelayClients delays all traffic between a member and its clients, in each direction. A request that is queued behind a delayed
+// request begins its own delay afterwards, so it can take twice as long.
 func DelayClients(m harness.Referrer, delay time.Duration) Fault {
 	return delayClients.withDelay(m, delay)
 }

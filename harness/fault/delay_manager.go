@@ -15,7 +15,7 @@ var delayManager = define("DelayManager", "all traffic from the cluster to one c
 	})
 
 // DelayManager delays all traffic from a cluster to one manager (numbered from 1), so responses such as lease renewals are stale when they
-// arrive. Queued data can take twice as long, as with [DelayClients].
+// arrive.
 func DelayManager(c *harness.Cluster, manager int, delay time.Duration) Fault {
 	return Fault{delayManager, arguments{cluster: c.Name(), manager: manager, delay: delay}}
 }

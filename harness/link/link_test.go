@@ -248,3 +248,57 @@ func TestDownLinkRefusesUntilUp(t *testing.T) {
 		require.NoError(t, e.link.Admit(nil))
 	})
 }
+
+// TLS reads small pieces, and never fills the buffer that it reads into.
+func TestDelayDoesNotLimitTheBandwidth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pieces, gap = 50, 10 * time.Millisecond
+		e := newFixture(t)
+		e.enable(t, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: time.Second})
+		began := time.Now()
+		go func() {
+			for i := range byte(pieces) {
+				_, _ = e.member.Write([]byte{i})
+				time.Sleep(gap)
+			}
+		}()
+
+		b := make([]byte, 1024)
+		for i := range byte(pieces) {
+			n, err := e.client.Read(b)
+			require.NoError(t, err)
+			require.Equal(t, []byte{i}, b[:n])
+			require.Equal(t, time.Second+time.Duration(i)*gap, time.Since(began), "piece %d", i)
+		}
+	})
+}
+
+func TestCutDiscardsDataThatWasReadAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newFixture(t)
+		e.enable(t, point.ClientWrite, point.Decision{Kind: point.Delay, Delay: time.Second})
+		go func() {
+			_, _ = e.member.Write([]byte("a"))
+			_, _ = e.member.Write([]byte("b"))
+		}()
+		require.NoError(t, <-receive(e.client, 1))
+		e.link.Cut()
+		require.ErrorIs(t, <-receive(e.client, 1), link.ErrCut)
+	})
+}
+
+func TestHealedDropCutsConnectionUnderADelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newFixture(t)
+		e.enable(t, point.ClientRead, point.Decision{Kind: point.Delay, Delay: time.Millisecond})
+		drop := e.enable(t, point.ClientRead, point.Decision{Kind: point.Drop})
+		_, err := e.client.Write([]byte("x"))
+		require.NoError(t, err)
+		time.Sleep(time.Minute)
+		require.Equal(t, 1, e.link.Open())
+
+		drop.Heal()
+		synctest.Wait()
+		require.Zero(t, e.link.Open(), "the connection has lost data, and nothing tells the client")
+	})
+}

@@ -2,6 +2,8 @@
 // functions for that type when it is initialized. This package lies below all of them, so it cannot name their types.
 package unexported
 
+import "time"
+
 // FixIntervals marks a *harness.Candidate as a manager whose intervals are fixed, and so ignore the timing that the harness suggests.
 var FixIntervals func(candidate any)
 
@@ -19,3 +21,6 @@ type Operation[Kind any] interface {
 	// Wait blocks while a failpoint delays or hangs the operation. Its result is that of point.Board.Pass.
 	Wait(done <-chan struct{}) Kind
 }
+
+// SentAt returns when the member sent the data that a *link.Conn has last returned from Read. Only the goroutine that reads may call it.
+var SentAt func(conn any) time.Time
