@@ -96,6 +96,16 @@ func idleDiskEffects() []effect {
 			b.awaitWritable(b.client(m))
 			require.True(b.t, m.Status().Up)
 		}},
+		{"a disk is also repaired while another fault slows it", func(b *fixture) {
+			b.stopWrites()
+			m := b.alpha.Followers()[0]
+			b.Inject(fault.SlowDisk(m, b.Timing().Heartbeat/10))
+			fail := b.Inject(fault.FailDisk(m))
+			require.True(b.t, m.Status().Up, "it had nothing to write")
+			fail.Heal()
+			b.awaitWritable(b.client(m))
+			require.True(b.t, m.Status().Up)
+		}},
 		{"a member that starts while its disk fails dies again, until the heal", func(b *fixture) {
 			b.stopWrites()
 			m := b.alpha.Followers()[0]

@@ -69,6 +69,7 @@ func TestFaultEffectsInVirtualTime(t *testing.T) {
 // embeddedEffects need code of the embedded engine that its own tests do not reach. The other effects are the same code on all engines.
 var embeddedEffects = []string{
 	"a failed write ends the member, and its data are good",
+	"a disk is also repaired while another fault slows it",
 	"a member that starts while its disk fails dies again, until the heal",
 	"a hung apply stops events and not the rest",
 	"a slow apply delays the answer to a write",
