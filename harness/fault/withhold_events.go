@@ -1,8 +1,11 @@
 package fault
 
 import (
+	"slices"
+
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 var withholdEvents = defineSwitch("WithholdEvents", "the member's watch events are held back; progress requests are still answered",
@@ -15,16 +18,26 @@ func WithholdEvents(m harness.Referrer) Fault { return withholdEvents.onMember(m
 var silenceWatch = define("SilenceWatch",
 	"of the client's watches on the member, the one whose key sorts last stops getting events; the others keep working",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		last := ""
-		for _, open := range w.Snapshot().WatchesAt(on.member.Cluster().Name(), w.Elapsed()) {
-			if open.Member == on.member.Name() {
-				last = max(last, open.Key)
-			}
-		}
 		return harness.Plan{
-			Switches: switchesAt(on.member, hold, point.WatchEvent.OfKey(last)),
+			Switches: switchesAt(on.member, hold, point.WatchEvent.OfKey(lastWatchedKey(w, on.member))),
 		}, checkRunning(on.member)
 	})
+
+// lastWatchedKey returns the key that sorts last among the manager's open watches on a member. If it has none there, for example because
+// another fault has just cut its connection, the result comes from all watches that it has had in the cluster.
+func lastWatchedKey(w *harness.World, m *harness.Member) (last string) {
+	rec, cluster := w.Snapshot(), m.Cluster().Name()
+	watches := slices.DeleteFunc(rec.WatchesAt(cluster, w.Elapsed()), func(one record.Watch) bool { return one.Member != m.Name() })
+	if len(watches) == 0 {
+		watches = rec.Watches
+	}
+	for _, one := range watches {
+		if one.Cluster == cluster {
+			last = max(last, one.Key)
+		}
+	}
+	return last
+}
 
 // SilenceWatch is [WithholdEvents] for just one of a manager's watches on a member: the watch whose key or prefix sorts last, even if it is
 // reopened. The others keep working, even on the same stream (etcd did this to a few watches out of many, in issues 8899 and 17529).
