@@ -10,6 +10,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/names"
@@ -240,7 +241,7 @@ func (g groupParameter) parse(text string, into *arguments) error {
 
 func (g groupParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) error {
 	for _, r := range *g.field(&a) {
-		m, err := w.Resolve(r)
+		m, err := resolveInGroup(w, r, a, into)
 		if err != nil {
 			return err
 		}
@@ -251,6 +252,33 @@ func (g groupParameter) resolve(w *harness.World, a arguments, into *resolvedArg
 		}
 	}
 	return nil
+}
+
+// resolveInGroup finds the member that the next reference r in a fault's two groups stands for. resolved holds the members found so far.
+// If the groups repeat a role, each repetition stands for another member with that role.
+func resolveInGroup(w *harness.World, r harness.Ref, a arguments, resolved *resolvedArgs) (*harness.Member, error) {
+	c, err := w.Find(r.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	all, err := cluster.ResolveAll(c, r.Member)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(cluster.Roles(), r.Member) {
+		return all[0], nil
+	}
+
+	unused, refs := slices.Clone(all), slices.Concat(a.group, a.others)
+	for i, found := range slices.Concat(resolved.group, resolved.others) {
+		if refs[i] == r {
+			unused = slices.DeleteFunc(unused, func(m *harness.Member) bool { return m == found })
+		}
+	}
+	if len(unused) == 0 {
+		return nil, fmt.Errorf("%s is repeated too often: that role fits only %s", r, strings.Join(memberNames(all), " and "))
+	}
+	return unused[0], nil
 }
 
 func (g groupParameter) clusters(a arguments) []string {

@@ -63,27 +63,37 @@ func (e *UnattachedError) Error() string {
 
 // Resolve finds the member that a name or a role currently refers to, as [Cluster.Member] does.
 func Resolve(c *Cluster, member string) (*Member, error) {
+	all, err := ResolveAll(c, member)
+	if err != nil {
+		return nil, err
+	}
+	return all[0], nil
+}
+
+// ResolveAll is like [Resolve], but returns all members that have a role, in order. It returns at least one member, or an error.
+func ResolveAll(c *Cluster, member string) ([]*Member, error) {
 	switch member {
 	case RoleLeader:
-		return c.awaitLeader()
+		leader, err := c.awaitLeader()
+		return []*Member{leader}, err
 	case RoleFollower:
 		leader, err := c.awaitLeader()
 		if err != nil {
 			return nil, err
 		}
 		if others := c.runningExcept(leader); len(others) > 0 {
-			return others[0], nil
+			return others, nil
 		}
 		return nil, fmt.Errorf("cluster %s has no running follower", c)
 	case RoleWatched:
 		if on := c.AttachedMembers(); len(on) > 0 {
-			return on[0], nil
+			return on, nil
 		}
 		return nil, &UnattachedError{c}
 	}
 	members := c.Members()
 	if i := slices.IndexFunc(members, func(m *Member) bool { return m.name == member }); i >= 0 {
-		return members[i], nil
+		return members[i : i+1], nil
 	}
 	return nil, fmt.Errorf("cluster %s has no member %q, only %v", c, member, members)
 }
