@@ -32,6 +32,7 @@ type Certificates struct {
 	serial     int64      // the serial number of the members' latest certificate
 	memberCA   *authority // signs the members' current certificates
 	generation int        // how many authorities the members have had
+	expired    bool       // Expire was called, and Renew has not been called since
 	config     *tls.Config
 }
 
@@ -116,7 +117,7 @@ func (c *Certificates) ClientFiles() (certificate, key, authority string, err er
 }
 
 // Rotate gives the members a certificate from a new authority, and makes a new configuration for clients: one that trusts the new authority
-// and not the old one.
+// and not the old one. Between Expire and Renew, the new certificate is expired too.
 func (c *Certificates) Rotate() error { return c.change("rotate", c.replaceCA) }
 
 // Rotated reports whether Rotate was called.
@@ -128,12 +129,18 @@ func (c *Certificates) Rotated() bool {
 
 // Expire gives the members a just-expired certificate from the current authority, as if theirs had run out.
 func (c *Certificates) Expire() error {
-	return c.change("expire", func() error { return c.issue(time.Now().Add(-time.Second)) })
+	return c.change("expire", func() error {
+		c.expired = true
+		return c.issue()
+	})
 }
 
 // Renew gives the members a valid certificate from the current authority.
 func (c *Certificates) Renew() error {
-	return c.change("renew", func() error { return c.issue(time.Now().Add(validity)) })
+	return c.change("renew", func() error {
+		c.expired = false
+		return c.issue()
+	})
 }
 
 func (c *Certificates) change(what string, do func() error) error {
@@ -159,11 +166,15 @@ func (c *Certificates) replaceCA() error {
 	c.memberCA = members
 	c.config = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
 	c.config.RootCAs.AddCert(members.certificate)
-	return c.issue(time.Now().Add(validity))
+	return c.issue()
 }
 
 // issue issues a certificate to the members. The caller holds c.mu.
-func (c *Certificates) issue(until time.Time) error {
+func (c *Certificates) issue() error {
+	until := time.Now().Add(validity)
+	if c.expired {
+		until = time.Now().Add(-time.Second)
+	}
 	c.serial++
 	der, err := c.memberCA.issueMember(c.cluster, c.memberKey(), c.serial, until)
 	if err != nil {

@@ -6,11 +6,13 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 )
 
 var loseQuorum = define("LoseQuorum", "members are killed, followers first, until the cluster has no quorum; healing restarts them",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		return harness.Plan{
+		plan := harness.Plan{
 			Do: func(context.Context) (func(context.Context) error, error) {
 				var kills []*harness.Injection
 				restart := func(context.Context) error {
@@ -29,7 +31,10 @@ var loseQuorum = define("LoseQuorum", "members are killed, followers first, unti
 				}
 				return restart, nil
 			},
-		}, checkQuorum(w, on.cluster)
+		}
+		restores := cluster.Restores(on.cluster)
+		unexported.SetIsOver(&plan, func() bool { return cluster.Restores(on.cluster) != restores })
+		return plan, checkQuorum(w, on.cluster)
 	})
 
 // LoseQuorum kills just enough members to leave a cluster without a majority. It kills followers first, so the leader is left behind and

@@ -20,14 +20,21 @@ import (
 // play runs steps on a cluster of three members in virtual time. Every step must be possible.
 func play(t *testing.T, steps string) *record.Record {
 	t.Helper()
+	r := playForResult(t, steps)
+	require.Empty(t, schedule.LeftOut(r.Record))
+	return r.Record
+}
+
+// playForResult is like play, but allows steps that are left out.
+func playForResult(t *testing.T, steps string) *harness.Result {
+	t.Helper()
 	testutil.SkipIfShort(t)
 	s, err := schedule.Parse("cluster alpha 3; watch alpha/m3; " + steps)
 	require.NoError(t, err)
 	c := harness.NewCandidate("plain", harness.Mirror{Follow: counters.Watch}.New, counters.Workload())
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s.Scenario("steps"), c, harness.Options{})
 	require.NotEqual(t, record.NotJudged, r.Outcome, r)
-	require.Empty(t, schedule.LeftOut(r.Record))
-	return r.Record
+	return r
 }
 
 func faultOf(t *testing.T, r *record.Record, text string) record.Fault {
@@ -64,4 +71,38 @@ func TestFaultWaitsForChangeOfMembers(t *testing.T) {
 	require.True(t, slices.ContainsFunc(r.Notes, func(n record.Note) bool {
 		return strings.HasSuffix(n.Text, "late: it had to wait for AddMember(alpha)")
 	}))
+}
+
+func TestKillEndsWhenAnotherFaultStartsItsMember(t *testing.T) {
+	for _, test := range []struct{ kill, start string }{
+		{"Kill(alpha/m1)", "Restore(alpha)"},
+		{"LoseQuorum(alpha)", "RestoreBumped(alpha)"},
+		{"Kill(alpha/m1)", "WipeAndRejoin(alpha/m1)"},
+	} {
+		t.Run(test.kill+" and "+test.start, func(t *testing.T) {
+			r := play(t, "0s Backup(alpha); 6s for 60s "+test.kill+"; 10s "+test.start)
+			require.Equal(t, faultOf(t, r, test.start).To, faultOf(t, r, test.kill).To)
+		})
+	}
+}
+
+func TestKillOutlastsAChangeOfAnotherCluster(t *testing.T) {
+	r := play(t, "cluster beta 1; 0s Backup(beta); 1s for 20s Kill(alpha/m1); 2s Restore(beta)")
+	kill := faultOf(t, r, "Kill(alpha/m1)")
+	require.GreaterOrEqual(t, kill.To-kill.From, 20*time.Second)
+}
+
+func TestRecordShowsANewMemberAsCutOff(t *testing.T) {
+	r := play(t, "0s for 10s AddLearner(alpha); 8s for 10s Isolate(alpha/m1)")
+	require.Subset(t, faultOf(t, r, "Isolate(alpha/m1)").Scope.Cut, [][2]string{{"m1", "m4"}, {"m4", "m1"}})
+}
+
+func TestNewMemberOutsideAPartitionIsNamed(t *testing.T) {
+	r := playForResult(t, "0s for 10s AddLearner(alpha); 8s for 10s Partition([alpha/m1], [alpha/m2 alpha/m3])")
+	require.Contains(t, r.String(), "not tested: cutting off alpha/m4: it joined during Partition([alpha/m1], [alpha/m2 alpha/m3])")
+}
+
+func TestStepWithTooFewMembersForARoleIsLeftOut(t *testing.T) {
+	r := playForResult(t, "0s Compact(alpha); 1s for 5s Partition([alpha/follower], [alpha/follower alpha/follower])")
+	require.Regexp(t, `not tested: a step was left out: .*alpha/follower is repeated too often: that role fits only m\d and m\d`, r.String())
 }

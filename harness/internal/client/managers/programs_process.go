@@ -22,17 +22,21 @@ func (g *Group) Process(number int) (*Process, error) {
 }
 
 // Pause stops the whole process, as when its machine is suspended. A paused process can do no harm, so its views and claims are not
-// recorded until it resumes.
+// recorded until it resumes. If pauses overlap, the process resumes when the last one is undone.
 func (p *Process) Pause(context.Context) (undo func(context.Context) error, err error) {
 	resumeChecks := p.client.suspendChecks()
-	p.client.Program.SetPaused(true)
+	if p.client.down.pauses.Add(1) == 1 {
+		p.client.Program.SetPaused(true)
+	}
 	p.client.Program.Process().Pause()
 	return func(context.Context) error {
+		defer resumeChecks()
+		if p.client.down.pauses.Add(-1) > 0 {
+			return nil
+		}
 		p.client.Program.Process().Resume()
 		p.client.Program.SetPaused(false)
-		err := p.client.run.Sleep(p.client.run.Bounds().Calm()) // gives the program time to report a new view
-		resumeChecks()
-		return err
+		return p.client.run.Sleep(p.client.run.Bounds().Calm()) // gives the program time to report a new view
 	}, nil
 }
 

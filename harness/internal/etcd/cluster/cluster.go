@@ -290,6 +290,7 @@ func (c *Cluster) recordJoin(m *Member) {
 	c.members = append(c.members, m)
 	c.mu.Unlock()
 	c.run.Recorder.Joined(c.name, m.name)
+	c.run.OnJoin(c.name, m.name)
 }
 
 // RemoveMember removes a member from the cluster, stops it and deletes its data. It blocks until it has fully stopped.

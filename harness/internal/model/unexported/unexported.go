@@ -11,6 +11,16 @@ var FixIntervals func(candidate any)
 // decision that the terms can yield, and must all refer to that failpoint.
 var SetTerms func(plan any, terms string)
 
+// SetSwitchesNow gives a *harness.Plan a func() []harness.Switch, which returns the switches that the fault would have with the current
+// members of its cluster. The harness uses it to extend an active fault to a member that joins.
+var SetSwitchesNow func(plan, switches any)
+
+// SetIsOver gives a *harness.Plan a function that reports whether another fault has undone this one, as a restore undoes a kill.
+var SetIsOver func(plan any, isOver func() bool)
+
+// SetScope gives a record.Scope to each active fault of a *record.Recorder that has the given text.
+var SetScope func(recorder any, text string, scope any)
+
 // Arrive, Can and AwaitFlow are functions of a *point.Board. Package failpoints gives them their types, and describes them.
 var Arrive, Can, AwaitFlow any
 

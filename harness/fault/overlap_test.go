@@ -1,0 +1,173 @@
+package fault_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+)
+
+// inject injects a fault that is given as an expression.
+func inject(t *testing.T, etcd *etcdtest.Cluster, text string) (heal func()) {
+	t.Helper()
+	f, err := fault.Parse(text)
+	require.NoError(t, err)
+	return etcd.Inject(f)
+}
+
+// canWrite reports whether a client's write succeeds within three seconds.
+func canWrite(t *testing.T, c *clientv3.Client) bool {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	defer cancel()
+	_, err := c.Put(ctx, "/key", "value")
+	return err == nil
+}
+
+func TestSettingLastsUntilTheLastHeal(t *testing.T) {
+	for text, isActive := range map[string]func(*testing.T, *etcdtest.Cluster) bool{
+		"ExpireCertificates(alpha)": func(t *testing.T, etcd *etcdtest.Cluster) bool { return !canWrite(t, etcd.Client()) },
+		"DisableAuth(alpha)": func(t *testing.T, etcd *etcdtest.Cluster) bool {
+			status, err := etcd.DirectClient().AuthStatus(t.Context())
+			require.NoError(t, err)
+			return !status.Enabled
+		},
+		"MisadvertiseMember(alpha/m1)": func(t *testing.T, etcd *etcdtest.Cluster) bool {
+			list, err := etcd.DirectClient().MemberList(t.Context())
+			require.NoError(t, err)
+			return list.Members[0].ClientURLs[0] != etcd.Leader().Endpoint()
+		},
+	} {
+		t.Run(text, func(t *testing.T) {
+			f, err := fault.Parse(text)
+			require.NoError(t, err)
+			spec := f.Suit(harness.Spec{Name: "alpha"})
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				healFirst, healSecond := etcd.Inject(f), etcd.Inject(f)
+				healFirst()
+				require.True(t, isActive(t, etcd), "the first heal has ended both faults")
+				healSecond()
+				require.False(t, isActive(t, etcd), "the last heal has not ended the fault")
+			}, etcdtest.Options{Members: 1, TLS: spec.TLS, Auth: spec.Auth})
+		})
+	}
+}
+
+func TestRotationKeepsCertificatesExpired(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		heal := inject(t, etcd, "ExpireCertificates(alpha)")
+		inject(t, etcd, "RotateCertificates(alpha)")
+		require.False(t, canWrite(t, etcd.Client()))
+		heal()
+		require.True(t, canWrite(t, etcd.Client()))
+	}, etcdtest.Options{Members: 1, TLS: true})
+}
+
+func TestNewMemberCannotReachACutOffMember(t *testing.T) {
+	for _, f := range []func(harness.Referrer) fault.Fault{
+		fault.Isolate, fault.Freeze, func(m harness.Referrer) fault.Fault { return fault.SlowLink(m, time.Hour, 0) },
+	} {
+		t.Run(f(harness.Ref{}).Name(), func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				promote := inject(t, etcd, "AddLearner(alpha)")
+				victim := etcd.Cluster().Followers()[0]
+				store, err := victim.Direct()
+				require.NoError(t, err)
+				hasWrite := func() bool {
+					read, err := store.Get(t.Context(), "/new", clientv3.WithSerializable())
+					require.NoError(t, err)
+					return read.Count > 0
+				}
+
+				heal := etcd.Inject(f(victim))
+				promote()
+				inject(t, etcd, "MoveLeader(alpha/m4)")
+				etcd.Put("/new", "value")
+				time.Sleep(10 * time.Second)
+				require.False(t, hasWrite(), "the new leader reaches the member")
+				heal()
+				etcd.Eventually(10*time.Second, hasWrite)
+			})
+		})
+	}
+}
+
+func TestBlackholedManagerCannotReachANewMember(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		heal := inject(t, etcd, "BlackholeManager(alpha, 1)")
+		inject(t, etcd, "AddMember(alpha)")
+		c := etcd.Client(etcd.Cluster().Member("m4"))
+		require.False(t, canWrite(t, c))
+		heal()
+		require.True(t, canWrite(t, c))
+	})
+}
+
+func TestSilenceWatchHitsAWatchThatWasCutBefore(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		events := etcd.Client().Watch(t.Context(), "/key", clientv3.WithCreatedNotify())
+		<-events
+		healReset := inject(t, etcd, "Reset(alpha/m1)")
+		time.Sleep(time.Second)
+		healSilence := inject(t, etcd, "SilenceWatch(alpha/m1)")
+		healReset()
+		etcd.Put("/key", "value")
+
+		began := time.Now()
+		time.AfterFunc(time.Minute, healSilence)
+		require.Len(t, (<-events).Events, 1)
+		require.GreaterOrEqual(t, time.Since(began), time.Minute)
+	}, etcdtest.Options{Members: 1})
+}
+
+// A follower also calls Save for each heartbeat, with nothing to write.
+func TestCountedLogFailureEndsTheMember(t *testing.T) {
+	for name, healsFirst := range map[string]bool{"at the next write": false, "unless it is healed before": true} {
+		t.Run(name, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				m := etcd.Cluster().Followers()[0]
+				time.Sleep(time.Second) // lets the follower write what the start of the cluster has left
+				etcd.Inject(fault.SlowDisk(m, time.Millisecond))
+				heal := inject(t, etcd, "Failpoint(alpha, stormwatch/"+m.String()+`/wal-save, 1*return("fail"))`)
+				require.True(t, m.Status().Up)
+				if healsFirst {
+					heal()
+				}
+
+				etcd.Put("/key", "value")
+				time.Sleep(time.Second)
+				require.Equal(t, healsFirst, m.Status().Up)
+			})
+		})
+	}
+}
+
+// clientv3 repeats an unanswered renewal twice a second, so renewals arrive faster than one a second.
+func TestRenewalDelaysDoNotAddUp(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		const leases, ttl = 3, 10
+		c := etcd.Client()
+		inject(t, etcd, `Failpoint(alpha, stormwatch/alpha/m1/lease-keepalive, return("1s"))`)
+		for i := range leases {
+			lease, err := c.Grant(t.Context(), ttl)
+			require.NoError(t, err)
+			began := time.Now()
+			renewals, err := c.KeepAlive(t.Context(), lease.ID)
+			require.NoError(t, err)
+			<-renewals
+			if i == 0 {
+				require.GreaterOrEqual(t, time.Since(began), time.Second, "the first renewal has nothing to queue behind")
+			}
+		}
+
+		time.Sleep(10 * ttl * time.Second)
+		left, err := etcd.DirectClient().Leases(t.Context())
+		require.NoError(t, err)
+		require.Len(t, left.Leases, leases)
+	}, etcdtest.Options{Members: 1})
+}
