@@ -5,7 +5,7 @@
 
 # These steps only compute, and run at the lowest priority. None may depend on real time.
 COMPUTING += test-scenarios     # a mistake that shows late or with another seed
-COMPUTING += test-pairs         # a second fault that excuses the first
+COMPUTING += test-pairs         # a second fault that excuses or weakens the first
 COMPUTING += test-properties    # a wrong verdict on a client whose timing is not ours
 COMPUTING += test-good-managers # a wrong verdict on a good manager, with another workload or seed
 COMPUTING += matrix-flawed      # a scenario that catches no manager any more
@@ -49,7 +49,8 @@ test-scenarios: ## the other tests of the scenarios, with several seeds and full
 	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|TestSecondFault|Property$$|InRealTime$$' -all -seed $(SEED)
 	go test -count 1 -timeout 3h ./harness/virtual ./harness/cli/internal/attend -all
 
-test-pairs: ## flawed clients under a long fault that they fail, with each kind of fault beside it
+test-pairs: ## flawed clients under a long fault that they fail, with each kind of fault beside it; and all pairs that hold one operation
+	go test -count 1 -timeout 3h ./harness/fault -run TestSecondFault -all -seed $(SEED)
 	go test -count 1 -timeout 3h ./scenarios -run TestSecondFault -all
 
 DRAWS ?= 200

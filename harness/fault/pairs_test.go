@@ -1,0 +1,195 @@
+package fault_test
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+var seed = flag.Uint64("seed", 1, "the seed of TestSecondFaultNeverWeakensTheFirst, which also chooses its sample of pairs")
+
+// sampledPairs is how many pairs TestSecondFaultNeverWeakensTheFirst tries outside the nightly run.
+const sampledPairs = 40
+
+// tolerance covers how much an operation's time varies between runs without a fault, for example with the phase of raft's heartbeat.
+const tolerance = 250 * time.Millisecond
+
+// The test first runs each fault alone, to see which operations it holds. Two faults form a pair if they hold the same operation. The
+// first fault of a pair is long. The second one either lies within the first, or outlasts it.
+func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
+	testutil.SkipIfShort(t)
+	var pairs [][2]period
+	for _, first := range holdingFaults(4 * time.Second) {
+		for _, second := range holdingFaults(6 * time.Second) {
+			if first == second {
+				continue // TestSettingLastsUntilTheLastHeal covers a fault that overlaps with itself
+			}
+			long := period{first, 0, 20 * time.Second}
+			pairs = append(pairs,
+				[2]period{long, {second, 6 * time.Second, 7 * time.Second}},
+				[2]period{long, {second, 6 * time.Second, 26 * time.Second}})
+		}
+	}
+	random := rand.New(rand.NewPCG(*seed, 0))
+	random.Shuffle(len(pairs), func(i, j int) { pairs[i], pairs[j] = pairs[j], pairs[i] })
+
+	runs, shared := timings{}, map[[2]period][]string{}
+	for _, pair := range pairs {
+		if len(shared) == sampledPairs && !testutil.IsNightly() {
+			break
+		}
+		if held := runs.heldByBoth(t, pair); len(held) > 0 {
+			shared[pair] = held
+		}
+	}
+	require.GreaterOrEqual(t, len(shared), sampledPairs)
+	t.Logf("trying %d pairs", len(shared))
+
+	for _, pair := range pairs {
+		if held := shared[pair]; held != nil {
+			t.Run(fmt.Sprint(pair), func(t *testing.T) { checkPair(t, runs, pair, held) })
+		}
+	}
+}
+
+// checkPair checks the probes that both faults of a pair hold.
+func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
+	tls := needsTLS(pair[:]...)
+	healthy := runs.of(t, tls)
+	alone := []successTimes{runs.of(t, tls, pair[0]), runs.of(t, tls, pair[1])}
+	both := measure(t, tls, pair[:]...)
+
+	for _, probe := range shared {
+		late := operation{probe, lateStart}
+		require.Less(t, healthy[late], lateStart+tolerance, "%s is slow without a fault", probe)
+		assert.LessOrEqual(t, both[late], healthy[late]+tolerance, "%s is still slow after the last heal", probe)
+
+		for _, start := range earlyStarts {
+			op := operation{probe, start}
+			for i, one := range pair {
+				limit := earliest(op, one, alone[i]) - tolerance
+				assert.GreaterOrEqual(t, both[op], limit, "%s from %v is earlier than under %s alone", probe, start, one)
+			}
+		}
+	}
+}
+
+// earliest returns the earliest time at which a fault lets an operation succeed, according to a run with that fault alone.
+//
+// If the fault loses the operation for good, the result is the time of the heal, because a second fault may make the client try again.
+// Under a delay, an operation may also have queued behind an earlier one, since etcd batches reads and writes. A second fault changes those
+// batches. So the result is no later than the quickest operation of the same probe allows.
+func earliest(op operation, fault period, alone successTimes) time.Duration {
+	at := min(alone[op], fault.to)
+	for _, start := range earlyStarts {
+		done := alone[operation{op.probe, start}]
+		if fault.from <= start && done < fault.to {
+			at = min(at, op.start+done-start)
+		}
+	}
+	return at
+}
+
+// holdingFaults returns an expression for each fault that may hold an operation, with the given delay. It derives them from the table of
+// faults. In an expression, $M is a follower, $L the leader, $F the other follower, and $T the length of the fault's period.
+func holdingFaults(delay time.Duration) (all []string) {
+	for _, k := range kinds.All {
+		endsConnections := k.Is(kinds.Restarts | kinds.Rebuilds)
+		needsProgram := k.Is(kinds.Job|kinds.Trial) || strings.HasPrefix(k.Arguments, "MANAGER")
+		isInstant := k.Is(kinds.Once) && !strings.Contains(k.Arguments, "DELAY")
+		// The probes send no password, so they cannot notice a fault on authentication.
+		if endsConnections || needsProgram || isInstant || k.Is(kinds.Auth) {
+			continue
+		}
+
+		values := map[string][]string{
+			"CLUSTER": {"alpha"}, "MEMBER": {"$M"}, "GROUPS": {"[$M], [$L $F]", "[$L $F], [$M]"}, "MANAGER": {"1"},
+			"METHOD": {"Range", "Put"}, "DELAY": {delay.String()}, "JITTER": {"0s"}, "FAILPOINT": failpointArguments(delay),
+		}
+		if k.Is(kinds.Once) {
+			values["DELAY"] = []string{"$T"} // the delay is how long the fault lasts
+		}
+		parameters := strings.Fields(strings.Replace(k.Arguments, "PATH TERMS", "FAILPOINT", 1))
+		for _, arguments := range combinations(parameters, values) {
+			all = append(all, k.Name+"("+arguments+")")
+		}
+	}
+	return all
+}
+
+// combinations returns each list of arguments that the values allow for the parameters.
+func combinations(parameters []string, values map[string][]string) (all []string) {
+	firsts, known := values[parameters[0]]
+	if !known {
+		panic("holdingFaults needs a value for the parameter " + parameters[0])
+	}
+	if len(parameters) == 1 {
+		return firsts
+	}
+	for _, first := range firsts {
+		for _, rest := range combinations(parameters[1:], values) {
+			all = append(all, first+", "+rest)
+		}
+	}
+	return all
+}
+
+// failpointArguments returns a path and terms for each decision that a failpoint on the way of a probe supports.
+func failpointArguments(delay time.Duration) (all []string) {
+	for _, name := range []point.Name{
+		point.WALSave, point.Apply, point.Resolve, point.ClientAccept, point.ClientRead, point.ClientWrite, point.ProgressRequest,
+		point.ProgressResponse, point.WatchEvent, point.WatchEvent.OfKey(watchedKey), point.WatchCreate, point.LeaseKeepAlive,
+		point.Unary("Range"), point.Unary("Put"), point.PeerRecv("$P"), "request/1/Put", "request/1/Put:/written/*",
+	} {
+		for _, kind := range name.Kinds() {
+			d := point.Decision{Kind: kind}
+			if kind == point.Delay {
+				d.Delay = delay
+			}
+			if endsMember := name == point.WALSave && kind == point.Fail; !endsMember {
+				all = append(all, fmt.Sprintf("stormwatch/$M/%s, %s", name, d.Terms()))
+			}
+		}
+	}
+	return all
+}
+
+// timings remembers the runs with at most one fault.
+type timings map[string]successTimes
+
+func (m timings) of(t *testing.T, tls bool, faults ...period) successTimes {
+	key := fmt.Sprint(tls, faults)
+	if m[key] == nil {
+		m[key] = measure(t, tls, faults...)
+	}
+	return m[key]
+}
+
+// heldByBoth returns the probes that each fault of a pair delays or loses when it is alone.
+func (m timings) heldByBoth(t *testing.T, pair [2]period) (shared []string) {
+	isHeld := func(probe string, by period) bool {
+		by.from, by.to = 0, 20*time.Second
+		tls := needsTLS(by)
+		return slices.ContainsFunc(earlyStarts, func(start time.Duration) bool {
+			op := operation{probe, start}
+			return m.of(t, tls, by)[op] > m.of(t, tls)[op]+time.Second
+		})
+	}
+	for _, probe := range probeNames {
+		if isHeld(probe, pair[0]) && isHeld(probe, pair[1]) {
+			shared = append(shared, probe)
+		}
+	}
+	return shared
+}

@@ -1,0 +1,216 @@
+package fault_test
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/etcdtest"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+)
+
+// This file measures, with plain etcd clients in virtual time, when operations on one member succeed under faults.
+
+// period is a fault with the times at which it begins and is healed.
+type period struct {
+	fault    string
+	from, to time.Duration
+}
+
+func (p period) String() string { return fmt.Sprintf("%v-%v %s", p.from, p.to, p.fault) }
+
+func needsTLS(faults ...period) bool {
+	return slices.ContainsFunc(faults, func(p period) bool {
+		name, _, _ := strings.Cut(p.fault, "(")
+		return kinds.Of(name).Is(kinds.TLS)
+	})
+}
+
+// operation is one execution of a probe.
+type operation struct {
+	probe string
+	start time.Duration
+}
+
+// successTimes has the time at which each operation succeeded, or runLength if it did not.
+type successTimes map[operation]time.Duration
+
+// earlyStarts are the times at which each probe starts: before, during and after the second fault of a pair.
+var earlyStarts = []time.Duration{
+	500 * time.Millisecond, 5500 * time.Millisecond, 6500 * time.Millisecond, 10500 * time.Millisecond, 22500 * time.Millisecond,
+}
+
+// Each probe starts once more at lateStart. By then all faults are healed, and gRPC's backoff has ended.
+const lateStart, runLength = 50 * time.Second, 52 * time.Second
+
+// probeGap separates the probes of one start. Otherwise chance would decide whether a read has to wait for a write.
+const probeGap = 10 * time.Millisecond
+
+// watchedKey is the only key that the probes watch, so that SilenceWatch hits it.
+const watchedKey = "/watched"
+
+// prober is what one operation works with. Each has its own connection, so that no operation queues behind another one.
+type prober struct {
+	ctx    context.Context
+	t      *testing.T
+	etcd   *etcdtest.Cluster
+	member *harness.Member
+	value  string // unique to the operation
+}
+
+// probes are the operations that a fault may hold. Each function prepares one, and returns a function that carries it out.
+var probes = map[string]func(prober) func() error{
+	"connecting": func(p prober) func() error {
+		return func() error {
+			_, err := p.etcd.Client(p.member).MemberList(p.ctx, clientv3.WithSerializable())
+			return err
+		}
+	},
+	"a read": func(p prober) func() error {
+		kv := pb.NewKVClient(p.connect().ActiveConnection())
+		return func() error {
+			_, err := kv.Range(p.ctx, &pb.RangeRequest{Key: []byte("/read")})
+			return err
+		}
+	},
+	"a write": func(p prober) func() error {
+		c := p.connect()
+		return func() error {
+			_, err := c.Put(p.ctx, "/written/"+p.value, "")
+			return err
+		}
+	},
+	"the effect of a write": func(p prober) func() error {
+		c, key := p.connect(), "/written/"+p.value
+		committed := p.etcd.DirectClient().Watch(p.ctx, key)
+		return func() error {
+			go func() { _, _ = c.Put(p.ctx, key, "") }()
+			<-committed
+			return p.ctx.Err()
+		}
+	},
+	"a renewal": func(p prober) func() error {
+		c := p.connect()
+		lease, err := c.Grant(p.ctx, 600)
+		require.NoError(p.t, err)
+		return func() error {
+			_, err := c.KeepAliveOnce(p.ctx, lease.ID)
+			return err
+		}
+	},
+	"a new watch": func(p prober) func() error {
+		c := p.connect()
+		return func() error {
+			p.watch(c)
+			return p.ctx.Err()
+		}
+	},
+	"a progress response": func(p prober) func() error {
+		c := p.connect()
+		responses := p.watch(c)
+		return func() error {
+			if err := c.RequestProgress(p.ctx); err != nil {
+				return err
+			}
+			return awaitMatch(responses, (*clientv3.WatchResponse).IsProgressNotify)
+		}
+	},
+	"an event": func(p prober) func() error {
+		responses := p.watch(p.connect())
+		leader, err := p.etcd.Leader().Direct()
+		require.NoError(p.t, err)
+		isOwn := func(e *clientv3.Event) bool { return string(e.Kv.Value) == p.value }
+		return func() error {
+			go func() { _, _ = leader.Put(p.ctx, watchedKey, p.value) }()
+			return awaitMatch(responses, func(r *clientv3.WatchResponse) bool { return slices.ContainsFunc(r.Events, isOwn) })
+		}
+	},
+}
+
+var probeNames = slices.Sorted(maps.Keys(probes))
+
+// connect returns a client that has a connection to the member.
+func (p prober) connect() *clientv3.Client {
+	c := p.etcd.Client(p.member)
+	_, err := c.MemberList(p.ctx)
+	require.NoError(p.t, err)
+	return c
+}
+
+// watch opens a watch, and waits until the member has confirmed it.
+func (p prober) watch(c *clientv3.Client) clientv3.WatchChan {
+	responses := c.Watch(p.ctx, watchedKey, clientv3.WithCreatedNotify())
+	<-responses
+	return responses
+}
+
+func awaitMatch(responses clientv3.WatchChan, isAwaited func(*clientv3.WatchResponse) bool) error {
+	for r := range responses {
+		if isAwaited(&r) {
+			return nil
+		}
+	}
+	return context.Canceled
+}
+
+// measure runs all probes against a follower under the given faults.
+func measure(t *testing.T, tls bool, faults ...period) successTimes {
+	var mu sync.Mutex
+	times := successTimes{}
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		leader, followers := etcd.Leader(), etcd.Cluster().Followers()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+
+		var steps []func()
+		var origin time.Time
+		for i, probe := range probeNames {
+			for _, start := range append(slices.Clip(earlyStarts), lateStart) {
+				op := operation{probe, start}
+				do := probes[probe](prober{ctx, t, etcd, followers[0], fmt.Sprint(op)})
+				times[op] = runLength
+				steps = append(steps, func() {
+					time.Sleep(start + time.Duration(i)*probeGap)
+					if do() == nil {
+						mu.Lock()
+						defer mu.Unlock()
+						times[op] = time.Since(origin)
+					}
+				})
+			}
+		}
+		for _, one := range faults {
+			f, err := fault.Parse(strings.NewReplacer(
+				"$M", followers[0].String(), "$F", followers[1].String(), "$L", leader.String(), "$P", leader.Name(),
+				"$T", (one.to - one.from).String(),
+			).Replace(one.fault))
+			require.NoError(t, err)
+			steps = append(steps, func() {
+				time.Sleep(one.from)
+				heal := etcd.Inject(f)
+				time.Sleep(time.Until(origin.Add(one.to)))
+				heal()
+			})
+		}
+
+		origin = time.Now()
+		time.AfterFunc(runLength, cancel)
+		var running sync.WaitGroup
+		for _, step := range steps {
+			running.Go(step)
+		}
+		running.Wait()
+	}, etcdtest.Options{Seed: *seed, TLS: tls})
+	return times
+}
