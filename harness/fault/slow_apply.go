@@ -14,9 +14,9 @@ var slowApply = define("SlowApply", "the member waits before it applies each com
 		}, checkRunning(on.member)
 	})
 
-// SlowApply makes a member wait before it applies each committed entry, as with a slow backend or a long compaction. In virtual time, each
-// entry waits for exactly delay. On the embedded engine, it waits for at most delay. The member's raft loop keeps running, so a leader
-// stays leader.
+// SlowApply makes a member wait before it applies each committed entry, as with a slow backend or a long compaction. In virtual time, an
+// entry waits for delay, and the entries that are committed meanwhile are applied together with it. On the embedded engine, an entry waits
+// for at most delay. The member's raft loop keeps running, so a leader stays leader.
 func SlowApply(m harness.Referrer, delay time.Duration) Fault { return slowApply.withDelay(m, delay) }
 
 var hangApply = defineSwitch("HangApply", "the member stops applying committed entries; its raft loop keeps running",
