@@ -78,11 +78,21 @@ func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
 		for _, start := range earlyStarts {
 			op := operation{probe, start}
 			for i, one := range pair {
+				if delaysInBatches(one) && start > pair[1].from {
+					continue
+				}
 				limit := earliest(op, one, alone[i]) - tolerance
 				assert.GreaterOrEqual(t, both[op], limit, "%s from %v is earlier than under %s alone", probe, start, one)
 			}
 		}
 	}
+}
+
+// delaysInBatches reports whether a fault delays the applying of entries. An entry that is committed during such a delay is applied when
+// that delay ends, however soon that is. Once a second fault has shifted those moments, the run with one fault gives no limit any more.
+func delaysInBatches(p period) bool {
+	isApplyDelay := strings.Contains(p.fault, "/apply,") && !strings.Contains(p.fault, "hang")
+	return isApplyDelay || strings.HasPrefix(p.fault, "SlowApply")
 }
 
 // earliest returns the earliest time at which a fault lets an operation succeed, according to a run with that fault alone.

@@ -204,6 +204,12 @@ func measure(t *testing.T, tls bool, faults ...period) successTimes {
 			})
 		}
 
+		// etcd answers no progress request for a resumed watch until the revision has reached that watch's start.
+		steps = append(steps, func() {
+			time.Sleep(lateStart - time.Second)
+			etcd.Put("/other", "value")
+		})
+
 		origin = time.Now()
 		time.AfterFunc(runLength, cancel)
 		var running sync.WaitGroup
