@@ -103,7 +103,9 @@ func idleDiskEffects() []effect {
 			fail := b.Inject(fault.FailDisk(m))
 			require.True(b.t, m.Status().Up, "it had nothing to write")
 			fail.Heal()
-			b.awaitWritable(b.client(m))
+			c := b.client(m)
+			b.awaitWritable(c)
+			b.value(c) // a member may answer a write before it has saved it, but it answers this read only afterwards
 			require.True(b.t, m.Status().Up)
 		}},
 		{"a member that starts while its disk fails dies again, until the heal", func(b *fixture) {

@@ -20,7 +20,7 @@ import (
 var seed = flag.Uint64("seed", 1, "the seed of TestSecondFaultNeverWeakensTheFirst, which also chooses its sample of pairs")
 
 // sampledPairs is how many pairs TestSecondFaultNeverWeakensTheFirst tries outside the nightly run.
-const sampledPairs = 40
+const sampledPairs = 80
 
 // tolerance covers how much an operation's time varies between runs without a fault, for example with the phase of raft's heartbeat.
 const tolerance = 250 * time.Millisecond
@@ -49,8 +49,13 @@ func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
 		if len(shared) == sampledPairs && !testutil.IsNightly() {
 			break
 		}
-		if held := runs.heldByBoth(t, pair); len(held) > 0 {
-			shared[pair] = held
+		first, second := runs.heldBy(t, pair[0].fault), runs.heldBy(t, pair[1].fault)
+		// Faults that hold exactly the same probes often share a failpoint, so they are the most likely to interfere.
+		if !slices.Equal(first, second) && !testutil.IsNightly() {
+			continue
+		}
+		if both := slices.DeleteFunc(first, func(probe string) bool { return !slices.Contains(second, probe) }); len(both) > 0 {
+			shared[pair] = both
 		}
 	}
 	require.GreaterOrEqual(t, len(shared), sampledPairs)
@@ -186,20 +191,19 @@ func (m timings) of(t *testing.T, tls bool, faults ...period) successTimes {
 	return m[key]
 }
 
-// heldByBoth returns the probes that each fault of a pair delays or loses when it is alone.
-func (m timings) heldByBoth(t *testing.T, pair [2]period) (shared []string) {
-	isHeld := func(probe string, by period) bool {
-		by.from, by.to = 0, 20*time.Second
-		tls := needsTLS(by)
-		return slices.ContainsFunc(earlyStarts, func(start time.Duration) bool {
-			op := operation{probe, start}
-			return m.of(t, tls, by)[op] > m.of(t, tls)[op]+time.Second
-		})
-	}
+// heldBy returns the probes that a fault delays or loses when it is alone.
+func (m timings) heldBy(t *testing.T, fault string) (held []string) {
+	long := period{fault, 0, 20 * time.Second}
+	tls := needsTLS(long)
+	healthy, alone := m.of(t, tls), m.of(t, tls, long)
 	for _, probe := range probeNames {
-		if isHeld(probe, pair[0]) && isHeld(probe, pair[1]) {
-			shared = append(shared, probe)
+		isLate := func(start time.Duration) bool {
+			op := operation{probe, start}
+			return alone[op] > healthy[op]+time.Second
+		}
+		if slices.ContainsFunc(earlyStarts, isLate) {
+			held = append(held, probe)
 		}
 	}
-	return shared
+	return held
 }
