@@ -88,7 +88,7 @@ func disk() []harness.Scenario {
 		{
 			Name:     "defragment-under-watch",
 			Summary:  "The watched member is defragmented, which blocks its events, reads and lease renewals.",
-			Incident: "etcd #12528: members that stall during maintenance",
+			Incident: "gardener/etcd-backup-restore #1061: a defragmentation stalled etcd, and controllers lost their leases",
 			Body:     defragmentUnderWatch,
 		},
 		{

@@ -71,7 +71,7 @@ func leader() []harness.Scenario {
 		{
 			Name:     "election-storm",
 			Summary:  "Three leaders in a row are isolated as soon as they are elected.",
-			Incident: "kubernetes #89488: caches stale after a series of elections",
+			Incident: "kubernetes #111116: a prolonged election ended the apiserver's watches on etcd",
 			Body:     electionStorm,
 		},
 	}

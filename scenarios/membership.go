@@ -17,7 +17,7 @@ func membership() []harness.Scenario {
 		{
 			Name:     "member-added-under-watch",
 			Summary:  "A new member joins, then the watched member crashes.",
-			Incident: "tikv/pd #7730: a client's endpoints no longer match the cluster",
+			Incident: "like pingcap/tiflow #8812, where a client never learned of the members that had joined",
 			Body:     memberAdded,
 		},
 		{
@@ -29,13 +29,13 @@ func membership() []harness.Scenario {
 		{
 			Name:     "watched-member-removed",
 			Summary:  "The watched member is removed from the cluster.",
-			Incident: "tikv/pd #7730: a client stays on a member that has left the cluster",
+			Incident: "pingcap/tiflow #6583: a client kept dialing removed members, and its lag stayed high",
 			Body:     watchedMemberRemoved,
 		},
 		{
 			Name:     "all-members-replaced",
 			Summary:  "New members join and all old ones are removed, one by one, as in a migration.",
-			Incident: "tikv/pd #7730: none of the client's configured endpoints still exists",
+			Incident: "etcd #12778, pingcap/tiflow #8812: clients stopped working once all the original members had been replaced",
 			Body:     allMembersReplaced,
 		},
 		{
