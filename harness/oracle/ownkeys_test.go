@@ -34,6 +34,11 @@ func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 		{name: "no keys", history: run(), want: record.NotAsked, evidence: []string{`^the manager keeps no keys`}},
 		{name: "all exist", history: run(missing("alpha", 1)), want: record.Passed, evidence: []string{`^no key was missing$`}},
 		{
+			name:    "one that appears while the manager is starting",
+			history: run(missing("alpha", 0.1, "/own"), missing("alpha", 1)),
+			want:    record.Passed, evidence: []string{`^keys were missing only while the manager had time to start or recover$`},
+		},
+		{
 			name:     "a service that was running gets no time to start",
 			history:  run(missing("alpha", 0.1, "/own"), func(r *record.Record) { r.WasRunning = true }),
 			evidence: []string{`to be written again`},
