@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -75,6 +76,20 @@ func TestEvidenceStartsWithAgeAndCause(t *testing.T) {
 			require.Equal(t, was+c.want+health, first)
 		})
 	}
+}
+
+func TestEvidenceIgnoresDeliveriesOfEarlierTenures(t *testing.T) {
+	removedAndAdded := func(deliveredAt float64) record.Verdict {
+		return judge(Freshness{}, run(seen("alpha", 5, 45, "t", "1"), tenures("alpha", 0, 6, 10, never), delivers(deliveredAt, 1)))
+	}
+
+	before := removedAndAdded(5.1)
+	require.Equal(t, rule.StaleView, before.Rule, before.Evidence)
+	require.Contains(t, before.Evidence, "etcd had not delivered it since the manager got the cluster at 10.000s")
+
+	after := removedAndAdded(10.1)
+	require.Equal(t, rule.NotShown, after.Rule, after.Evidence)
+	require.Contains(t, after.Evidence, "etcd delivered the update at 10.100s")
 }
 
 func TestEvidenceQuotesTheFirstError(t *testing.T) {
