@@ -26,6 +26,7 @@ func New() *Log {
 	return &Log{
 		watches: map[reader]*watchState{}, reads: map[reader]*readState{}, keys: map[string]*leasedKey{}, leases: map[int64]*lease{},
 		used: map[string]int{}, shared: map[string]*sharedKey{}, streaks: map[int]streak{}, Listings: map[string][]Listing{},
+		reached: map[string]int{},
 	}
 }
 
@@ -45,6 +46,16 @@ func (l *Log) RecordUse(member string) {
 		l.Uses = append(l.Uses, Use{member, l.now})
 	}
 	l.used[member] = l.faults
+}
+
+// RecordMessage records that a message of the manager has reached a member's failpoint. Only the first one after each new fault is added
+// to l.Messages.
+func (l *Log) RecordMessage(member, point string) {
+	key := member + "/" + point
+	if l.reached[key] < l.faults {
+		l.Messages = append(l.Messages, Message{member, point, l.now})
+	}
+	l.reached[key] = l.faults
 }
 
 // RecordDelivery records a delivery: a process has received the state of some keys as of a revision.
