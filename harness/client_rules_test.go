@@ -237,12 +237,14 @@ func TestPassNamesFaultsThatTouchedNothing(t *testing.T) {
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		w.Inject(fault.WithholdEvents(other))
 		w.Inject(fault.LoseLease(alpha))
-		w.Inject(fault.DropProgress(alpha.Leader())).RequireRecovery(alpha)
+		w.Inject(fault.DropProgress(alpha.Leader()))
+		w.Inject(fault.DelayWatch(alpha.Leader(), 10*time.Millisecond)).RequireRecovery(alpha)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Contains(t, r.String(), fmt.Sprintf("WithholdEvents(%s) touched nothing: the client had no watch on %s", other, other.Name()))
 	require.Contains(t, r.String(), "LoseLease(alpha) touched nothing: the client had no lease")
-	require.NotContains(t, r.String(), "DropProgress")
+	require.Regexp(t, `DropProgress\S+ touched nothing: no such message`, r.String())
+	require.NotContains(t, r.String(), "DelayWatch")
 }
 
 func TestUnusedClusterDoesNotBlockTheVerdict(t *testing.T) {

@@ -20,12 +20,20 @@ type Record struct {
 	// judged from a prefix of the record, unless the whole record shows a dropped entry. A prefix alone cannot prove a drop, because the
 	// harness records the expiry of a lease with a delay.
 	IgnoresDroppedFacts bool
+	// MessageFaults lists the faults that act on only one kind of request, or on progress responses.
+	MessageFaults []MessageFault
 	// Hits is nil unless the manager is a Kubernetes controller.
 	Hits *Hits
 }
 
 // IsZero reports whether r has no requirements and no reason to skip the run.
 func (r Record) IsZero() bool { return len(r.Requirements)+len(r.Skips) == 0 && !r.SkipUntested }
+
+// MessageFault is a fault that has an effect only if a message reaches its failpoint.
+type MessageFault struct {
+	Text  string // the fault's expression
+	Point string // the name of the failpoint
+}
 
 // Requirement is what a scenario required of a cluster's view during a fault. Package requirement judges it.
 type Requirement struct {
