@@ -62,6 +62,7 @@ func repeatedFailovers(w *harness.World) {
 
 	failOver := func(newFault func(harness.Referrer) fault.Fault) {
 		lost := w.Inject(newFault(attachedOrLeader(alpha)))
+		w.Sleep(w.Timing().Election) // RequireFresh returns at once for a manager without a view
 		w.RequireFresh(alpha)
 		lost.RequireCalm("beta")
 
