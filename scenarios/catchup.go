@@ -218,9 +218,17 @@ func compactedThenReset(w *harness.World) {
 	w.StartManager(harness.WatchOn(alpha.Leader()))
 
 	for range 3 {
+		// A watch resumes at the revision after its last event, and etcd still has the revision at which it compacted. So the watch fails
+		// only if at least two revisions have passed without an event.
+		wake := alpha.PauseLoad()
+		builtin.WriteOtherKey(alpha)
+		builtin.WriteOtherKey(alpha)
 		w.Inject(fault.Compact(alpha))
+		w.Sleep(w.Timing().Heartbeat) // gives every member time to compact
+
 		reset := w.Inject(fault.Reset(alpha.Member(harness.RoleWatched)))
 		reset.Heal()
+		wake()
 		reset.RequireRecovery(alpha)
 		reset.RequireCalm("beta")
 	}

@@ -50,7 +50,7 @@ func responseLost(w *harness.World) {
 	w.StartManager(harness.WatchOn(leader))
 
 	var lost *harness.Injection
-	for _, method := range []string{"Range", "Txn", "LeaseGrant"} {
+	for _, method := range []string{"Range", "Put", "DeleteRange", "Txn", "LeaseGrant"} {
 		lost = w.Inject(fault.DropAnswer(leader, method))
 	}
 	lost.RequireRecovery(alpha)
