@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -26,10 +27,13 @@ type plainClient struct {
 
 // plainCall is one request or stream of a plainClient.
 type plainCall struct {
-	endpoint, method string // the endpoint's host name contains the name of its cluster
+	endpoint, method string
 	from, to         time.Duration
 	err              error
 }
+
+// isTo reports whether the call went to a cluster. In virtual time, the host names of the members contain the name of their cluster.
+func (c plainCall) isTo(cluster string) bool { return strings.Contains(c.endpoint, cluster) }
 
 // execute runs the client through a scenario.
 func (c *plainClient) execute(t *testing.T, seed uint64, s harness.Scenario) *harness.Result {
@@ -144,7 +148,7 @@ func (c *plainClient) request(ctx context.Context, client *clientv3.Client, meth
 
 // call runs do, and adds it to the history.
 func (c *plainClient) call(client *clientv3.Client, method string, do func() error) error {
-	if c.world == nil { // a trial has a body of its own
+	if c.world == nil { // the runs that precede a trial do not call the scenario's body
 		return do()
 	}
 
