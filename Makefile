@@ -93,7 +93,7 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	sed -n '/^name: scenarios$$/,/^```$$/p' docs/ci.md | sed '$$d' | $(TOOL) actionlint -shellcheck= -pyflakes= -stdin-filename docs/ci.md -
 
 # The newest release, which programs must keep compiling against.
-API_BASE := 2ee1e01b
+API_BASE := c2da4a7d
 
 api: ## compares the exported API with that of the commit API_BASE, and fails on an incompatible change
 	@.ci/api $(API_BASE)
