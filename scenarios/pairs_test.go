@@ -173,7 +173,7 @@ func TestExcusedWaitIsNotTested(t *testing.T) {
 			"whether it leaks a removed cluster",
 		},
 		"slow reads": {
-			topologyClient().candidate(), "5s for 60s WithholdEvents(alpha/m1); 5s for 60s DelayManager(alpha, 1, 1500ms)",
+			topologyClient().candidate(), "5s for 60s WithholdEvents(alpha/m1); 5s for 60s DelayManager(alpha, 1, 3s)",
 			"failover, since no client could read",
 		},
 	} {

@@ -104,5 +104,6 @@ func TestNewMemberOutsideAPartitionIsNamed(t *testing.T) {
 
 func TestStepWithTooFewMembersForARoleIsLeftOut(t *testing.T) {
 	r := playForResult(t, "0s Compact(alpha); 1s for 5s Partition([alpha/follower], [alpha/follower alpha/follower])")
-	require.Regexp(t, `not tested: a step was left out: .*alpha/follower is repeated too often: that role fits only m\d and m\d`, r.String())
+	const want = `not tested: a step was left out: .*alpha/follower is repeated too often: that role fits only m\d and m\d`
+	require.Regexp(t, want, r.String())
 }
