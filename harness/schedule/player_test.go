@@ -107,3 +107,9 @@ func TestStepWithTooFewMembersForARoleIsLeftOut(t *testing.T) {
 	const want = `not tested: a step was left out: .*alpha/follower is repeated too often: that role fits only m\d and m\d`
 	require.Regexp(t, want, r.String())
 }
+
+func TestRestoreIsLeftOutWhileThereIsALearner(t *testing.T) {
+	r := playForResult(t, "0s Backup(alpha); 1s for 10s AddLearner(alpha); 8s Restore(alpha); 15s Restore(alpha)")
+	require.Contains(t, r.String(), "not tested: a step was left out: Restore(alpha): cluster alpha has a learner")
+	require.Len(t, r.Record.Restores, 1)
+}

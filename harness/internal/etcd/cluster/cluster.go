@@ -43,6 +43,8 @@ type Cluster struct {
 	setup       setupState
 	// passwords counts the password changes of the manager's user.
 	passwords atomic.Int64
+	// learners counts the learners that have not been promoted yet.
+	learners atomic.Int64
 	// testClients is the set of client numbers that were passed to AddClient.
 	testClients sync.Map
 	// broken means that a member has died without a fault, which ends the run.
@@ -261,16 +263,20 @@ func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context)
 	}
 	m := c.newMember()
 	err = servers.AddLearner(ctx, m.name)
+	if err == nil || errors.Is(err, engine.ErrNotServing) {
+		c.learners.Add(1)
+	}
 	return func(ctx context.Context) error {
 		err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
 			_, err := d.MemberPromote(ctx, m.Status().ID)
 			if errors.Is(err, rpctypes.ErrMemberNotLearner) {
-				// Either an earlier attempt succeeded although it timed out, or a restore has made the learner a voting member.
+				// An earlier attempt has succeeded although it timed out.
 				return nil
 			}
 			return err
 		})
 		if err == nil {
+			c.learners.Add(-1)
 			c.recordJoin(m)
 		}
 		return err
