@@ -2,13 +2,18 @@ package scenarios_test
 
 import (
 	"context"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -72,4 +77,41 @@ func TestMissedRequestFaultGetsNoRecovery(t *testing.T) {
 	assert.NotContains(t, hit.String(), missedPut)
 	assert.Contains(t, hit.String(), ", Txn) touched nothing")
 	assert.Positive(t, hit.Bound)
+}
+
+func TestNoteNamesOnlyTheFaultsThatMissed(t *testing.T) {
+	testutil.SkipIfShort(t)
+	testutil.Parallel(t)
+	const dropPuts = `5s for 5s Failpoint(alpha, stormwatch/alpha/leader/unary/Put, 2*return("drop")->return(250))`
+	for name, c := range map[string]struct {
+		shape, steps string
+		isNoted      bool
+	}{
+		"an alarm misses a registration":              {"registration", "5s for 5s Alarm(alpha)", true},
+		"an alarm silences a watch":                   {"watcher", "5s for 5s Alarm(alpha)", false},
+		"the leader's failpoint for Put misses reads": {"watcher", dropPuts, true},
+		"the leader's failpoint for Put hits a write": {"writer", dropPuts, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			s, err := schedule.Parse("cluster alpha 1; " + c.steps)
+			require.NoError(t, err)
+			r := (&plainClient{shape: c.shape}).execute(t, 1, s.Scenario("steps"))
+			require.Equal(t, record.Passed, r.Outcome, r)
+			require.Equal(t, c.isNoted, strings.Contains(r.String(), "touched nothing"), r)
+		})
+	}
+}
+
+// The client has no lease, and leaves a goroutine behind.
+func TestSkipWithoutLeaseHidesNoFailure(t *testing.T) {
+	testutil.SkipIfShort(t)
+	leaky := harness.NewClient("leaky", func(ctx context.Context, client *clientv3.Client) error {
+		defer func() { go time.Sleep(time.Minute) }()
+		return (&plainClient{shape: "watcher"}).run(ctx, client)
+	}, harness.Keys(map[string]string{"/shop/limit": "17"}))
+	r := execute(t, scenarioByName(t, "keepalive-dropped"), leaky)
+	require.Equal(t, []string{"leaks"}, r.FailedOracles(), r)
 }

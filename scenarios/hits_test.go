@@ -44,6 +44,9 @@ func TestPassedFaultsHitOrAreNoted(t *testing.T) {
 					client := &plainClient{shape: shape}
 					r := client.execute(t, seed, s)
 					require.NotEqual(t, record.NotJudged, r.Outcome, "%s\nagain: %s", r, again(t))
+					if s.Leases && shape == "registration" {
+						require.NotEqual(t, record.NotAsked, r.Outcome, "%s\nagain: %s", r, again(t))
+					}
 					if r.Outcome == record.Passed {
 						assert.Empty(t, client.silentMisses(r), "%s\nagain: %s", r, again(t))
 					}
@@ -68,6 +71,10 @@ func (c *plainClient) silentMisses(r *harness.Result) (misses []string) {
 		}
 		if !isStep(rec, f) && !c.wasHit(rec, f) && !isNoted(r, f) {
 			misses = append(misses, fmt.Sprintf("%s at %s missed the client, and no note says so", f.Text, f.From))
+		}
+		// The client does not know which member has failed its call, so only a fault on the whole cluster can be checked for the converse.
+		if f.Name == "Alarm" && c.wasHit(rec, f) && strings.Contains(r.String(), f.Text+" touched nothing") {
+			misses = append(misses, fmt.Sprintf("%s at %s hit the client, but a note denies that", f.Text, f.From))
 		}
 	}
 	return misses
@@ -119,7 +126,7 @@ func (c *plainClient) wasHit(rec *record.Record, f record.Fault) bool {
 	case "DeleteKeys":
 		return called("LeaseKeepAlive")
 	case "Alarm":
-		return failed("Put") || failed("LeaseGrant")
+		return failed("Put") || failed("LeaseGrant") || called("Watch") // a watch gets no updates while nothing is written
 	case "Compact":
 		return called("Watch")
 	case "DropProgress", "DropProgressRequests":

@@ -89,3 +89,20 @@ func TestUnaryPointIgnoresOtherMethods(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "answer", answer)
 }
+
+// A fault has hit the client only if the record has a message from while that fault was active.
+func TestHeldCallIsRecordedForALaterFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		board := point.NewBoard(time.Second, nil)
+		defer board.Close()
+		m := Member{Board: board, Recorder: record.NewRecorder(bound.Production()), Cluster: "alpha", Name: "m1"}
+		hang, err := board.Throw(m.path(point.Unary("Put")), point.Decision{Kind: point.Hang}.Terms())
+		require.NoError(t, err)
+		time.AfterFunc(time.Second, func() { m.Recorder.Fault(record.Fault{Scope: record.Scope{Cluster: "alpha"}}) })
+		time.AfterFunc(time.Minute, hang.Heal)
+
+		m.pass(t.Context(), point.Unary("Put"))
+		messages := m.Recorder.Copy().DeliveryLog("alpha").Messages
+		require.Equal(t, time.Minute, messages[len(messages)-1].At)
+	})
+}

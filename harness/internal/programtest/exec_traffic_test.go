@@ -118,9 +118,9 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 		leases, oneEndpoint bool
 		body                func(*harness.World, *harness.Cluster)
 	}{
-		"the client was not using m1":       {body: hang("m1")},
-		"no endpoint that works":            {body: hang("m2"), oneEndpoint: true},
-		"the client keeps no key under one": {body: hang("m2"), leases: true},
+		"the client was not using m1":        {body: hang("m1")},
+		"no endpoint that works":             {body: hang("m2"), oneEndpoint: true},
+		"the program keeps no key under one": {body: hang("m2"), leases: true},
 	} {
 		t.Run(why, func(t *testing.T) {
 			t.Parallel()
