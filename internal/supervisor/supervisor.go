@@ -13,6 +13,7 @@ package supervisor
 import (
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"slices"
@@ -36,6 +37,8 @@ type Program struct {
 	mu sync.Mutex
 	// hung is closed when the program's disk recovers; nil while it is not hung.
 	hung chan struct{}
+	// hangs counts the calls of HangDisk that have not been undone.
+	hangs int
 }
 
 // Options say what to start.
@@ -140,7 +143,7 @@ func (p *Program) Succeeded() bool { return p.process.ExitCode() == 0 }
 // have ended.
 func (p *Program) End(within time.Duration) {
 	p.Resume() // a paused program could not handle SIGTERM
-	p.HangDisk(false)
+	p.changeHangs(allHangs)
 	_, _ = fmt.Fprintln(p.commands, within) // fails only if the guardian has exited
 	<-p.Ended()
 	_, _ = p.commands.Close(), p.exitPipe.Close()
@@ -149,7 +152,7 @@ func (p *Program) End(within time.Duration) {
 // Kill kills the program at once, and blocks until it has fully stopped.
 func (p *Program) Kill() {
 	_, _ = p.commands.Close(), p.exitPipe.Close()
-	p.HangDisk(false)
+	p.changeHangs(allHangs)
 	<-p.Ended()
 }
 
@@ -186,20 +189,35 @@ func (p *Program) Container() string {
 	return ""
 }
 
-// HangDisk sets whether the program's fsync and fdatasync calls block. It returns an error if they cannot be intercepted on this system.
+// HangDisk sets whether the program's fsync and fdatasync calls block. If it is called with true several times, the calls block until each
+// of those is undone. It returns an error if they cannot be intercepted on this system.
 func (p *Program) HangDisk(hangs bool) error {
+	if !hangs {
+		p.changeHangs(-1)
+		return nil
+	}
+	if err := p.process.InterceptErr(); err != nil {
+		return err
+	}
+	p.changeHangs(1)
+	return nil
+}
+
+// allHangs is the change that ends every hang of the disk.
+const allHangs = math.MinInt
+
+// changeHangs changes the number of active hangs of the disk, which never falls below zero. At zero, it releases the blocked calls.
+func (p *Program) changeHangs(by int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.hangs = max(0, p.hangs+by)
 	switch {
-	case hangs && p.process.InterceptErr() != nil:
-		return p.process.InterceptErr()
-	case hangs && p.hung == nil:
+	case p.hangs > 0 && p.hung == nil:
 		p.hung = make(chan struct{})
-	case !hangs && p.hung != nil:
+	case p.hangs == 0 && p.hung != nil:
 		close(p.hung)
 		p.hung = nil
 	}
-	return nil
 }
 
 func (p *Program) handleSync(one disk.Sync) {

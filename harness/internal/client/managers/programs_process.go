@@ -54,7 +54,7 @@ func (p *Process) Kill(context.Context) (undo func(context.Context) error, err e
 	}, nil
 }
 
-// HangDisk makes every sync of a file by the process hang.
+// HangDisk makes every sync of a file by the process hang. If such faults overlap, the syncs continue when the last one is undone.
 func (p *Process) HangDisk(context.Context) (undo func(context.Context) error, err error) {
 	disk := p.client.Program.Process()
 	return func(context.Context) error { return disk.HangDisk(false) }, disk.HangDisk(true)
