@@ -21,14 +21,15 @@ func (i *Injection) sharesSetting() bool {
 	return kinds.Of(i.name).Is(kinds.Setting) && slices.ContainsFunc(i.world.injected, isSame)
 }
 
-// endUndoneFaults ends each active fault that another fault has undone. For example, a restore starts a member that was killed. If the kill
+// endUndoneFaults ends each fault of a cluster that another fault has undone. For example, a restore starts a member that was killed. If the kill
 // stayed active, the checks would go on making allowances for a member that is running.
-func (w *World) endUndoneFaults() {
+func (w *World) endUndoneFaults(clusterName string) {
 	w.mu.Lock()
 	injected := slices.Clone(w.injected)
 	w.mu.Unlock()
 	for _, i := range injected {
-		if i.plan.isOver == nil || !i.plan.isOver() {
+		isOver := i.plan.Scope.Cluster == clusterName && i.plan.isOver != nil && i.plan.isOver()
+		if !isOver {
 			continue
 		}
 		if err := i.End(); err != nil {
@@ -43,7 +44,7 @@ func (w *World) extendFaults(clusterName, member string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, i := range w.injected {
-		isActiveHere := !i.healed.Load() && len(i.plan.Switches) > 0 && i.plan.Switches[0].Member.Cluster().Name() == clusterName
+		isActiveHere := !i.healed.Load() && i.plan.Scope.Cluster == clusterName
 		switch {
 		case !isActiveHere:
 		case len(i.plan.Against) > 0:

@@ -14,8 +14,7 @@ var delayClients = define("DelayClients", "all traffic between the member and it
 		}, checkRunning(on.member)
 	})
 
-// DelayClients delays all traffic between a member and its clients, in each direction. A request that is queued behind a delayed
-// request begins its own delay afterwards, so it can take twice as long.
+// DelayClients delays all traffic between a member and its clients, in each direction.
 func DelayClients(m harness.Referrer, delay time.Duration) Fault {
 	return delayClients.withDelay(m, delay)
 }

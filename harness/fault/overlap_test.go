@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -153,21 +154,57 @@ func TestRenewalDelaysDoNotAddUp(t *testing.T) {
 		const leases, ttl = 3, 10
 		c := etcd.Client()
 		inject(t, etcd, `Failpoint(alpha, stormwatch/alpha/m1/lease-keepalive, return("1s"))`)
-		for i := range leases {
+		for range leases {
 			lease, err := c.Grant(t.Context(), ttl)
 			require.NoError(t, err)
-			began := time.Now()
-			renewals, err := c.KeepAlive(t.Context(), lease.ID)
+			_, err = c.KeepAlive(t.Context(), lease.ID)
 			require.NoError(t, err)
-			<-renewals
-			if i == 0 {
-				require.GreaterOrEqual(t, time.Since(began), time.Second, "the first renewal has nothing to queue behind")
-			}
 		}
 
 		time.Sleep(10 * ttl * time.Second)
 		left, err := etcd.DirectClient().Leases(t.Context())
 		require.NoError(t, err)
 		require.Len(t, left.Leases, leases)
+	}, etcdtest.Options{Members: 1})
+}
+
+func TestEachRenewalOfAStreamIsDelayed(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := etcd.Client()
+		lease, err := c.Grant(t.Context(), 60)
+		require.NoError(t, err)
+		stream, err := pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(t.Context())
+		require.NoError(t, err)
+		inject(t, etcd, `Failpoint(alpha, stormwatch/alpha/m1/lease-keepalive, return("3s"))`)
+
+		for range 3 {
+			began := time.Now()
+			require.NoError(t, stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease.ID)}))
+			response, err := stream.Recv()
+			require.NoError(t, err)
+			require.EqualValues(t, lease.ID, response.ID)
+			require.InDelta(t, 3*time.Second, time.Since(began), float64(tolerance))
+		}
+	}, etcdtest.Options{Members: 1})
+}
+
+func TestHungApplyUsesUpNoOtherCount(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := etcd.Client()
+		inject(t, etcd, `Failpoint(alpha, stormwatch/alpha/m1/apply, 2*return("2s"))`)
+		time.AfterFunc(time.Second, inject(t, etcd, "HangApply(alpha/m1)"))
+		began := time.Now()
+		for range 3 {
+			require.True(t, canWrite(t, c))
+		}
+		require.InDelta(t, 4*time.Second, time.Since(began), float64(tolerance))
+	}, etcdtest.Options{Members: 1})
+}
+
+func TestIsolatedOnlyMemberIsCutOffFromANewMember(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		inject(t, etcd, "Isolate(alpha/m1)")
+		inject(t, etcd, "AddMember(alpha)")
+		require.False(t, canWrite(t, etcd.Client()))
 	}, etcdtest.Options{Members: 1})
 }

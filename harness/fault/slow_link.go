@@ -20,7 +20,7 @@ var slowLink = define("SlowLink",
 	})
 
 // SlowLink delays all of a member's peer and client traffic, in each direction, by delay plus a random time of up to jitter, drawn each
-// time. Order is preserved. Queued requests of clients can take twice as long, as with [DelayClients].
+// time. Order is preserved.
 func SlowLink(m harness.Referrer, delay, jitter time.Duration) Fault {
 	return Fault{slowLink, arguments{member: m.Ref(), delay: delay, jitter: jitter}}
 }

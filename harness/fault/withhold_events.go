@@ -2,6 +2,7 @@ package fault
 
 import (
 	"slices"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -23,18 +24,23 @@ var silenceWatch = define("SilenceWatch",
 		}, checkRunning(on.member)
 	})
 
-// lastWatchedKey returns the key that sorts last among the manager's open watches on a member. If it has none there, for example because
-// another fault has just cut its connection, the result comes from all watches that it has had in the cluster.
+// lastWatchedKey returns the key that sorts last among the manager's open watches on a member. It may have none there, for example because
+// another fault has just cut its connection. The result then comes from the watches that it has last had open in the cluster.
 func lastWatchedKey(w *harness.World, m *harness.Member) (last string) {
 	rec, cluster := w.Snapshot(), m.Cluster().Name()
 	watches := slices.DeleteFunc(rec.WatchesAt(cluster, w.Elapsed()), func(one record.Watch) bool { return one.Member != m.Name() })
 	if len(watches) == 0 {
-		watches = rec.Watches
-	}
-	for _, one := range watches {
-		if one.Cluster == cluster {
-			last = max(last, one.Key)
+		var lastOpen time.Duration
+		for _, one := range rec.Watches {
+			if one.Cluster == cluster {
+				lastOpen = max(lastOpen, rec.Ended(one.Closed)-time.Nanosecond)
+			}
 		}
+		watches = rec.WatchesAt(cluster, lastOpen)
+	}
+
+	for _, one := range watches {
+		last = max(last, one.Key)
 	}
 	return last
 }

@@ -302,3 +302,30 @@ func TestHealedDropCutsConnectionUnderADelay(t *testing.T) {
 		require.Zero(t, e.link.Open(), "the connection has lost data, and nothing tells the client")
 	})
 }
+
+// The drop is healed before the data that it has hit comes to the head of the queue.
+func TestDelayDoesNotCancelADrop(t *testing.T) {
+	for _, at := range []point.Name{point.ClientRead, point.ClientWrite} {
+		t.Run(string(at), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e := newFixture(t)
+				from, to := e.client, e.member
+				if at == point.ClientWrite {
+					from, to = to, from
+				}
+				e.enable(t, at, point.Decision{Kind: point.Delay, Delay: time.Minute})
+				received := receive(to, 2)
+				_, err := from.Write([]byte("a"))
+				require.NoError(t, err)
+				time.Sleep(time.Second)
+
+				drop := e.enable(t, at, point.Decision{Kind: point.Drop})
+				_, err = from.Write([]byte("b"))
+				require.NoError(t, err)
+				time.Sleep(time.Second)
+				drop.Heal()
+				require.Error(t, <-received)
+			})
+		})
+	}
+}

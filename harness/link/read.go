@@ -14,12 +14,14 @@ import (
 type chunk struct {
 	data []byte
 	err  error
-	// sent is when the member sent the data, and arrived is when the data reached this link. They differ if it has crossed another link.
-	sent, arrived time.Time
+	// sent is when the member sent the data. If the data has crossed another link, that is earlier than its arrival at this one.
+	sent time.Time
+	// Operation is the chunk at the link's failpoints. It is nil if the chunk is an error.
+	failpoints.Operation
 }
 
-// A connection holds at most maxChunks chunks of maxChunkSize bytes while a failpoint delays them, which is 32 MiB. Beyond that, the member
-// has to wait, as it does when a TCP window is full.
+// While a failpoint delays the member's data, a connection holds the results of at most maxChunks reads, each of at most maxChunkSize
+// bytes. Beyond that, the member has to wait, as it does when a TCP window is full, and its data takes longer than the delay.
 const (
 	maxChunks    = 1024
 	maxChunkSize = 32 << 10
@@ -59,13 +61,12 @@ func (c *Conn) passReadPoints(next chunk) (bool, error) {
 	if c.readLost.Load() {
 		return false, nil
 	}
-	read := failpoints.Arrive(c.link.board, next.arrived, c.link.readPoints...)
 	delays := func(p point.Path) bool { return failpoints.Can(c.link.board, p, point.Delay) }
-	if c.ahead == nil && read.Waits() && slices.ContainsFunc(c.link.readPoints, delays) {
+	if c.ahead == nil && next.Waits() && slices.ContainsFunc(c.link.readPoints, delays) {
 		c.ahead = make(chan chunk, maxChunks)
 		go c.readAhead(c.ahead)
 	}
-	return c.apply(read.Wait(c.done), c.link.readPoints, &c.readLost)
+	return c.apply(next.Wait(c.done), c.link.readPoints, &c.readLost)
 }
 
 // nextChunk returns the member's next data, which may be stored in b.
@@ -102,11 +103,15 @@ func (c *Conn) readAhead(ahead chan<- chunk) {
 	}
 }
 
-// readChunk reads from the underlying connection into b.
+// readChunk reads from the underlying connection into b, and evaluates the failpoints for the data.
 func (c *Conn) readChunk(b []byte) chunk {
 	n, err := c.Conn.Read(b)
+	if err != nil {
+		return chunk{err: err}
+	}
+
 	now := time.Now()
-	next := chunk{data: b[:n], err: err, sent: now, arrived: now}
+	next := chunk{data: b[:n], sent: now, Operation: failpoints.Arrive(c.link.board, now, c.link.readPoints...)}
 	if inner, isLink := c.Conn.(*Conn); isLink {
 		next.sent = inner.unread.sent
 	}

@@ -47,7 +47,7 @@ func expectDecision(t *testing.T, b *Board, p Path, want Kind) {
 	}
 }
 
-func TestLatestEquallyStrictTermsWin(t *testing.T) {
+func TestHealLeavesTheOtherTerms(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		expectDecision(t, b, p, Pass)
 		drop := enable(t, b, p, `return("drop")`)

@@ -1,6 +1,7 @@
 package point
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,13 +19,7 @@ func (b *Board) Pass(done <-chan struct{}, p Path) Kind { return b.arrive(time.N
 // counts. The returned Delay includes the jitter. If terms overlap, Decide returns only the strictest of their decisions, whereas
 // [Board.Pass] carries out all of them.
 func (b *Board) Decide(p Path) Decision {
-	var strictest ruling
-	for _, r := range b.arrive(time.Now(), p).rulings {
-		if r.strictness() >= strictest.strictness() {
-			strictest = r
-		}
-	}
-	return strictest.Decision
+	return strictest(b.arrive(time.Now(), p).rulings).Decision
 }
 
 // Hold carries out the waiting that d, a result of [Board.Decide], requires. A delay blocks until its time is over or it is healed, and a
@@ -53,8 +48,9 @@ type operation struct {
 	arrived time.Time
 	// rulings are the decisions of the terms that are still active.
 	rulings []ruling
-	// dropped means that the operation was dropped on arrival. It stays dropped even if that fault is healed while another one holds it.
-	dropped bool
+	// first is the strictest ruling that stopped the operation on arrival, other than a hang. It stands even if its fault is healed while
+	// another fault holds the operation.
+	first ruling
 }
 
 // ruling is what one set of terms has decided for an operation.
@@ -74,52 +70,60 @@ func (r ruling) isFinal() bool {
 	return r.Kind == Reset || r.Kind == Fail && strings.HasSuffix(string(r.by.path), "/"+string(WALSave))
 }
 
-// strictness ranks rulings in this order: final rulings, hangs, other rulings that stop the operation, delays by length, and passes.
-func (r ruling) strictness() time.Duration {
-	switch {
-	case r.isFinal():
-		return forever
-	case r.Kind == Hang:
-		return forever - 1
-	case r.Stops():
-		return forever - 2
+// isRejection reports whether the ruling drops, refuses, fails or resets the operation.
+func (r ruling) isRejection() bool { return r.Stops() && r.Kind != Hang }
+
+// byStrictness orders the kinds of rulings, the least strict first. Refuse and Fail rank above Drop, because a member carries out a request
+// whose response is dropped.
+var byStrictness = []Kind{Pass, Delay, Drop, Refuse, Fail, Hang, Reset}
+
+// strictest returns the strictest ruling, or a Pass if there is none. Among delays, that is the longest.
+func strictest(rulings []ruling) (most ruling) {
+	for _, r := range rulings {
+		if r.isFinal() {
+			return r
+		}
+		order := cmp.Compare(slices.Index(byStrictness, r.Kind), slices.Index(byStrictness, most.Kind))
+		if cmp.Or(order, cmp.Compare(r.Delay, most.Delay)) > 0 {
+			most = r
+		}
 	}
-	return r.Delay
+	return most
 }
 
 // arrive evaluates the failpoints for an operation that reached them at the given time. It does not block.
 func (b *Board) arrive(at time.Time, paths ...Path) *operation {
 	o := &operation{board: b, paths: paths, arrived: at}
 	o.update()
-	o.dropped = slices.ContainsFunc(o.rulings, func(r ruling) bool { return r.Kind == Drop })
+	o.first = o.rejection()
 	return o
+}
+
+// rejection returns the strictest ruling that rejects the operation, or a Pass if there is none.
+func (o *operation) rejection() ruling {
+	most := o.first
+	for _, r := range o.rulings {
+		if r.isRejection() {
+			most = strictest([]ruling{most, r})
+		}
+	}
+	return most
 }
 
 // Waits reports whether a failpoint delays or hangs the operation.
 func (o *operation) Waits() bool { return o.left() > 0 }
 
-// Wait blocks while a failpoint delays or hangs the operation. Its result is that of [Board.Pass].
+// Wait blocks while a failpoint delays or hangs the operation. Its result is that of [Board.Pass]. The operation may have been in a queue
+// since it arrived, so Wait first lets any new terms decide.
 func (o *operation) Wait(done <-chan struct{}) Kind {
 	if len(o.rulings) == 0 {
 		return Pass
 	}
+	o.update()
 	if o.Waits() && o.hold(done) != nil {
 		return Reset
 	}
-
-	kind := Pass
-	if o.dropped {
-		kind = Drop
-	}
-	for _, r := range o.rulings {
-		switch {
-		case r.isFinal():
-			return r.Kind
-		case r.Stops():
-			kind = r.Kind
-		}
-	}
-	return kind
+	return o.rejection().Kind
 }
 
 // hold blocks until no failpoint delays or hangs the operation. It returns [io.ErrClosedPipe] if done is closed first.
@@ -132,7 +136,7 @@ func (o *operation) hold(done <-chan struct{}) error {
 
 // left returns how much longer the rulings hold the operation. Each failpoint contributes its longest delay, and these delays add up.
 func (o *operation) left() time.Duration {
-	if len(o.rulings) == 0 || slices.ContainsFunc(o.rulings, ruling.isFinal) {
+	if len(o.rulings) == 0 || o.rejection().isFinal() {
 		return 0
 	}
 	if slices.ContainsFunc(o.rulings, func(r ruling) bool { return r.Kind == Hang }) {

@@ -37,7 +37,9 @@ func TestOverlappingTermsApplyTogether(t *testing.T) {
 		"a drop waits for the hang":                    {Unary("Put"), []period{{hang, 0, 20}, {drop, 5, never}}, Drop, 20},
 		"a hang does not save what was dropped":        {Unary("Put"), []period{{drop, 0, 5}, {hang, 0, 20}}, Drop, 20},
 		"a failed request waits for the hang":          {Unary("Put"), []period{{hang, 0, 20}, {fail, 5, never}}, Fail, 20},
-		"a healed failure does not apply":              {Unary("Put"), []period{{hang, 0, 20}, {fail, 0, 5}}, Pass, 20},
+		"a hang does not save what has failed":         {Unary("Put"), []period{{hang, 0, 20}, {fail, 0, 5}}, Fail, 20},
+		"a failure that came and went has no effect":   {Unary("Put"), []period{{hang, 0, 20}, {fail, 5, 6}}, Pass, 20},
+		"a failed request is not carried out":          {Unary("Put"), []period{{fail, 0, 20}, {drop, 0, 20}}, Fail, 1},
 		"a reset ends a hang with the connection":      {ClientRead, []period{{hang, 0, 20}, {reset, 5, 6}}, Reset, 5},
 		"a failed log ends a hang with the member":     {WALSave, []period{{hang, 0, 20}, {fail, 5, 6}}, Fail, 5},
 	} {
@@ -141,5 +143,15 @@ func TestFlowResumesUnderADelay(t *testing.T) {
 		began := time.Now()
 		require.NoError(t, b.awaitFlow(nil, p))
 		require.Equal(t, time.Second, time.Since(began))
+	})
+}
+
+func TestQueuedOperationMeetsLaterTerms(t *testing.T) {
+	inBubble(t, func(t *testing.T, b *Board, p Path) {
+		enable(t, b, p, `return("1s")`)
+		queued := b.arrive(time.Now(), p)
+		time.Sleep(time.Minute)
+		enable(t, b, p, `return("drop")`)
+		require.Equal(t, Drop, queued.Wait(nil))
 	})
 }
