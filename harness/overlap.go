@@ -21,8 +21,8 @@ func (i *Injection) sharesSetting() bool {
 	return kinds.Of(i.name).Is(kinds.Setting) && slices.ContainsFunc(i.world.injected, isSame)
 }
 
-// endUndoneFaults ends each fault of a cluster that another fault has undone. For example, a restore starts a member that was killed. If the kill
-// stayed active, the checks would go on making allowances for a member that is running.
+// endUndoneFaults ends each fault of a cluster that another fault has undone. For example, a restore starts a member that was killed. If
+// the kill stayed active, the checks would go on making allowances for a member that is running.
 func (w *World) endUndoneFaults(clusterName string) {
 	w.mu.Lock()
 	injected := slices.Clone(w.injected)
