@@ -325,7 +325,7 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 			r.Rests = append(r.Rests, record.Rest{Cluster: "alpha", From: at(from), To: at(to)})
 		}
 	}
-	const toleratedDelay = 1
+	const toleratedDelay = 0.999 // just below the request timeout
 	seen, slow := traffic("alpha", 20, 1, 1, 1), slowApply("alpha", 20, 40, toleratedDelay)
 	needless := []string{`^alpha: the watch of /a moved to alpha/m3 at 30\.000s needlessly: the member that it left was ` +
 		`at worst a little slow; at 30\.000s`}
