@@ -121,9 +121,11 @@ func (r *Record) Took(end time.Duration) time.Duration {
 }
 
 // LastGaps returns the ways in which the client differed from its baseline in the last 10 s before the limit. It leaves out a gap that
-// lasted less than half as long as the longest one.
+// lasted less than half as long as the longest one. If the limit is short, only its second half counts. Otherwise a key that came back
+// after 4 s would be reported as still missing after 10 s.
 func (r *Record) LastGaps() (gaps []Gap) {
-	const window = 10 * time.Second
+	// The window exceeds Hold, so a client that has not recovered has a gap in it.
+	window := min(10*time.Second, max(r.Limit/2, 2*Hold))
 	end, lasted, longest := r.From+r.Limit, map[Item]time.Duration{}, time.Duration(0)
 	for _, s := range slices.Backward(r.Samples) {
 		length := end - max(s.At, r.From+r.Limit-window)

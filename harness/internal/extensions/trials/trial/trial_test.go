@@ -3,6 +3,7 @@ package trial
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -65,4 +66,10 @@ func TestPlanGivesEachFaultItsTurn(t *testing.T) {
 		"RefuseRequest(alpha, 1, CompareAndPut:/lock)", "HoldWrite(alpha, 1, CompareAndPut:/lock)", "StallRead(alpha, 1, Range:/0)",
 		"CompactWatch(alpha, 1, Watch:/a/*)",
 	}, first)
+}
+
+func TestGapThatClosedEarlyIsNotALastGap(t *testing.T) {
+	r := Record{Limit: 10 * time.Second, Samples: []Sample{{0, State{allWatches: 1}}, {4 * time.Second, State{key: 1, allWatches: 2}}}}
+	r.Baseline = Baseline{Least: State{key: 1}, Most: State{allWatches: 1}}
+	require.Equal(t, []Gap{{Item: allWatches, Has: 2, Limit: 1}}, r.LastGaps())
 }
