@@ -25,24 +25,27 @@ var silenceWatch = define("SilenceWatch",
 	})
 
 // lastWatchedKey returns the key that sorts last among the manager's open watches on a member. It may have none there, for example because
-// another fault has just cut its connection. The result then comes from the watches that it has last had open in the cluster.
+// another fault has just cut its connection. The result then comes from the watches in the cluster that are open, or were closed last.
 func lastWatchedKey(w *harness.World, m *harness.Member) (last string) {
 	rec, cluster := w.Snapshot(), m.Cluster().Name()
 	watches := slices.DeleteFunc(rec.WatchesAt(cluster, w.Elapsed()), func(one record.Watch) bool { return one.Member != m.Name() })
 	if len(watches) == 0 {
-		var lastOpen time.Duration
-		for _, one := range rec.Watches {
-			if one.Cluster == cluster {
-				lastOpen = max(lastOpen, rec.Ended(one.Closed)-time.Nanosecond)
-			}
-		}
-		watches = rec.WatchesAt(cluster, lastOpen)
+		watches = latestWatches(rec, cluster)
 	}
-
 	for _, one := range watches {
 		last = max(last, one.Key)
 	}
 	return last
+}
+
+// latestWatches returns the open watches in a cluster. If there are none, it returns those that were closed last.
+func latestWatches(rec *record.Record, cluster string) []record.Watch {
+	watches := slices.DeleteFunc(slices.Clone(rec.Watches), func(one record.Watch) bool { return one.Cluster != cluster })
+	var latest time.Duration
+	for _, one := range watches {
+		latest = max(latest, rec.Ended(one.Closed))
+	}
+	return slices.DeleteFunc(watches, func(one record.Watch) bool { return rec.Ended(one.Closed) < latest })
 }
 
 // SilenceWatch is [WithholdEvents] for just one of a manager's watches on a member: the watch whose key or prefix sorts last, even if it is
