@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +30,9 @@ const tolerance = 250 * time.Millisecond
 // first fault of a pair is long. The second one either lies within the first, or outlasts it.
 func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
 	testutil.SkipIfShort(t)
+	// Much of a finished run survives one more garbage collection. With the Makefile's GOGC, the heap would therefore keep growing.
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30))
+
 	var pairs [][2]period
 	for _, first := range holdingFaults(4 * time.Second) {
 		for _, second := range holdingFaults(6 * time.Second) {
