@@ -62,7 +62,8 @@ type ruling struct {
 // isBy reports whether the ruling comes from the terms t. External terms have no lasting handle, so they are compared by their text.
 func (r ruling) isBy(t *Thrown) bool {
 	areExternal := r.by.board == nil && t.board == nil
-	return r.by == t || areExternal && r.by.path == t.path && r.by.terms == t.terms
+	areEqual := r.by.path == t.path && r.by.terms == t.terms
+	return r.by == t || areExternal && areEqual
 }
 
 // isFinal reports whether the ruling ends the connection or the member. No delay or hang postpones that.
