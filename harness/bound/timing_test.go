@@ -93,3 +93,8 @@ func TestWithFillsInEngineDefaults(t *testing.T) {
 	require.Equal(t, 7*time.Second, got.RequestTimeout)
 	require.Equal(t, 8*time.Second, got.BackoffCap)
 }
+
+func TestSecondWithKeepsUnaided(t *testing.T) {
+	plain := Production().With(Manager{})
+	require.Equal(t, plain, plain.With(Manager{}))
+}
