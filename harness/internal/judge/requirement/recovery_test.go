@@ -1,0 +1,67 @@
+package requirement
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/told"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
+	// deliverAt makes the manager one that is judged by its traffic, and gives it a single read of all keys.
+	deliverAt := func(at time.Duration) func(*record.Record) {
+		return func(r *record.Record) {
+			r.Viewless = true
+			read := delivery.Update{Range: delivery.Range{End: "\x00"}, At: at, Revision: 1}
+			r.Told = map[string]*told.Log{"alpha": {Updates: []delivery.Update{read}}}
+		}
+	}
+	stopCommits := func(r *record.Record) {
+		r.Commits = slices.DeleteFunc(r.Commits, func(c record.Commit) bool { return c.At > 20*s })
+		r.Views = slices.DeleteFunc(r.Views, func(v record.View) bool { return v.At > 20*s })
+	}
+
+	// The fault begins at 20 s, and the wait ends at 60 s.
+	for name, c := range map[string]struct {
+		change func(*record.Record)
+		want   record.Outcome
+	}{
+		"passes with a delivery during the fault":          {deliverAt(30 * s), record.Passed},
+		"not tested with a delivery only before the fault": {deliverAt(10 * s), record.NotAsked},
+		"not tested with a delivery only after the wait":   {deliverAt(70 * s), record.NotAsked},
+		"not tested if nothing is committed":               {stopCommits, record.NotAsked},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := history()
+			c.change(r)
+			e := Judge(r, untilHeal(r, run.Recovery))
+
+			require.Equal(t, c.want, e.Outcome, e.Evidence)
+			if c.want == record.NotAsked {
+				require.Equal(t, rule.Untested, e.Rule)
+				require.Zero(t, e.Bound, "the result must have no recovery time")
+			}
+		})
+	}
+}
+
+// The fault ends by itself at 59.2 s, and the view catches up at 59.5 s. The next update begins after the wait has ended.
+func TestCatchingUpAfterAFaultProvesNothingYet(t *testing.T) {
+	r := history(record.Silence{From: 55 * s, To: 59*s + 500*time.Millisecond})
+	r.Faults[0].From = 55 * s
+	r.Faults[0].To = 59*s + 200*time.Millisecond
+	q := untilHeal(r, run.Recovery)
+	q.Fault.From, q.Fault.Active = 55*s, 55*s
+
+	reading := Stopwatch(r, q)
+	require.False(t, reading.IsFresh())
+	require.False(t, reading.IsOverdue())
+	require.True(t, reading.IsUntested())
+}
