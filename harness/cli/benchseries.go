@@ -12,7 +12,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	runstate "github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -28,6 +30,10 @@ type series struct {
 	// wrongViews holds the first failure of each check that found wrong data in the view. The recovery times would not reveal these
 	// failures.
 	wrongViews []wrongView
+	// problem names the client's main problem in the first run that never recovered.
+	problem string
+	// shortLimit explains the first measured run in which even etcd missed the user's limit.
+	shortLimit string
 }
 
 type wrongView struct {
@@ -37,7 +43,15 @@ type wrongView struct {
 
 // add adds the measurement of a run.
 func (s *series) add(r *harness.Result) {
-	s.Measured = append(s.Measured, bench.Of(r))
+	m := bench.Of(r)
+	s.Measured = append(s.Measured, m)
+	if i := rank.FirstFailure(r.Verdicts); m.Took < 0 && i >= 0 {
+		s.problem = cmp.Or(s.problem, rank.FullName(r.Verdicts[i]))
+	}
+	if m.NotJudged && m.Failure == "" {
+		s.shortLimit = cmp.Or(s.shortLimit, r.Cause)
+	}
+
 	for _, v := range r.Failed() {
 		isWrong := v.Oracle == check.NothingLost || v.Oracle == check.NoWayBack
 		if isWrong && !slices.ContainsFunc(s.wrongViews, func(w wrongView) bool { return w.verdict.Oracle == v.Oracle }) {
@@ -49,6 +63,12 @@ func (s *series) add(r *harness.Result) {
 // hasRuns reports whether the series has a run that did not end in a usage error.
 func (s *series) hasRuns() bool {
 	return slices.ContainsFunc(s.Measured, func(m bench.Measurement) bool { return !m.Usage })
+}
+
+// lacksUpdates reports whether the series has runs, and the client followed no key that gets updates in any of them.
+func (s *series) lacksUpdates() bool {
+	hasOther := slices.ContainsFunc(s.Measured, func(m bench.Measurement) bool { return m.Failure != runstate.ErrNoUpdates.Error() })
+	return len(s.Measured) > 0 && !hasOther
 }
 
 // title names the series in a line of progress or an error.
