@@ -5,6 +5,7 @@
 
 # These steps only compute, and run at the lowest priority. None may depend on real time.
 COMPUTING += test-scenarios     # a mistake that shows late or with another seed
+COMPUTING += test-benchmark     # a benchmark that misjudges one kind of client
 COMPUTING += test-pairs         # a second fault that excuses or weakens the first
 COMPUTING += test-properties    # a wrong verdict on a client whose timing is not ours
 COMPUTING += test-good-managers # a wrong verdict on a good manager, with another workload or seed
@@ -46,8 +47,11 @@ test-good-managers: ## every good manager through every scenario, with all workl
 	go test -count 1 -timeout 3h ./scenarios -run 'TestGoodManagersPass$$' -all -seed $(SEED)
 
 test-scenarios: ## the other tests of the scenarios, with several seeds and full-length runs
-	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|TestSecondFault|Property$$|InRealTime$$' -all -seed $(SEED)
+	go test -count 1 -timeout 3h ./scenarios -skip 'TestScenarios$$|TestGoodManagersPass$$|TestSecondFault|TestBenchAgrees|Property$$|InRealTime$$' -all -seed $(SEED)
 	go test -count 1 -timeout 3h ./harness/virtual ./harness/cli/internal/attend -all
+
+test-benchmark: ## each case of the benchmark with every built-in client, compared with a schedule
+	go test -count 1 -timeout 3h ./scenarios -run TestBenchAgrees -all -seed $(SEED)
 
 test-pairs: ## flawed clients under a long fault that they fail, with each kind of fault beside it; and all pairs that hold one operation
 	go test -count 1 -timeout 3h ./harness/fault -run TestSecondFault -all -seed $(SEED)
@@ -182,7 +186,7 @@ race: ## the tests that benefit from the race detector; it needs a C compiler
 
 # The remaining targets are no steps of make night.
 
-test-all: test-good-managers test-scenarios test-pairs test-properties test-discovery test-memory test-docs ## these seven steps, one after the other
+test-all: test-good-managers test-scenarios test-benchmark test-pairs test-properties test-discovery test-memory test-docs ## these eight steps, one after the other
 
 matrix: ## every scenario with every manager: whether each flawed manager is caught by the expected check, and each scenario catches one
 	go run ./cmd/stormwatch matrix --strict

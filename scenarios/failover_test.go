@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"context"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -150,4 +151,92 @@ func TestViewWithoutAnOldFactNeverRecovers(t *testing.T) {
 	m := bench.Measure(t.Context(), virtual.New(t, 2), bench.Case{Name: "own", Fault: "Reset(alpha/leader)"}, c, bench.Options{Seed: 2})
 	require.Negative(t, m.Took, "%+v", m)
 	require.Greater(t, m.Stale, time.Minute)
+}
+
+// prefixWatcher returns a plain watcher of one prefix in the workload of services. It is judged by its traffic.
+func prefixWatcher(prefix string) harness.Candidate {
+	watch := func(ctx context.Context, client *clientv3.Client) error {
+		list, err := client.Get(ctx, prefix, clientv3.WithPrefix())
+		if err != nil {
+			return err
+		}
+		for range client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(list.Header.Revision+1)) {
+		}
+		return nil
+	}
+	return harness.NewClient("one-prefix", watch, services.Workload())
+}
+
+// rareKeys is a prefix whose only key changes every five seconds. The workload updates other keys twice a second.
+const rareKeys = "/services/billing/"
+
+var halfOpen = bench.Case{Name: "half-open", Fault: "HalfOpen(alpha/leader)"}
+
+// inSeeds calls test with a new engine for each of the seeds 2 to 7. It leaves out seed 1, whose fault stays active for much longer.
+func inSeeds(t *testing.T, test func(t *testing.T, e harness.Engine, o bench.Options)) {
+	for seed := uint64(2); seed <= 7; seed++ {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			test(t, virtual.New(t, seed), bench.Options{Seed: seed})
+		})
+	}
+}
+
+func TestUpdatesOfOtherKeysProveNoRecovery(t *testing.T) {
+	inSeeds(t, func(t *testing.T, e harness.Engine, o bench.Options) {
+		m := bench.Measure(t.Context(), e, bench.Cases()[0], prefixWatcher(rareKeys), o)
+		require.Empty(t, m.Failure)
+		require.Negative(t, m.Took, "its watch is on the hung leader")
+	})
+}
+
+// The keepalive of br ends the connection after 13 s, which also ends the fault.
+func TestBenchMeasuresAFaultThatEndsItself(t *testing.T) {
+	all := scenarios.Managers()
+	br := all[slices.IndexFunc(all, func(c harness.Candidate) bool { return c.Name == "br" })]
+	inSeeds(t, func(t *testing.T, e harness.Engine, o bench.Options) {
+		m := bench.Measure(t.Context(), e, halfOpen, br, o)
+		require.InDelta(t, 13, m.Took.Seconds(), 1, m.Failure)
+	})
+}
+
+// A client that needs all members at its start cannot be started on the leader. The harness moves it there with faults of its own.
+func TestBenchMeasuresFromItsOwnFault(t *testing.T) {
+	watch := func(ctx context.Context, client *clientv3.Client) error {
+		for _, endpoint := range client.Endpoints() {
+			if _, err := client.Status(ctx, endpoint); err != nil {
+				return err
+			}
+		}
+		for range client.Watch(ctx, "/key") {
+		}
+		return nil
+	}
+	needsAll := harness.NewClient("needs-all", watch, harness.Keys(map[string]string{"/key": "value"}))
+
+	inSeeds(t, func(t *testing.T, e harness.Engine, o bench.Options) {
+		r := bench.Run(t.Context(), e, bench.Cases()[0], needsAll, o)
+		hang := r.Record.Faults[len(r.Record.Faults)-1]
+		require.Equal(t, hang.To-hang.From, bench.Of(r).Length)
+	})
+}
+
+func TestBenchRefusesAClientOfConstantKeys(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+	m := bench.Measure(t.Context(), virtual.New(t, 2), bench.Cases()[0], prefixWatcher("/services/orders/2"), bench.Options{Seed: 2})
+	require.True(t, m.Usage, "%+v", m)
+	require.Contains(t, m.Failure, "follows no key that gets updates")
+}
+
+func TestBenchHasNoFigureWithoutCommits(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+	m := failover(bench.Case{Name: "no-quorum", Fault: "LoseQuorum(alpha)"}, "reference", 2)
+	require.True(t, m.NotJudged, "%+v", m)
+	require.Contains(t, m.Failure, "nothing was measured")
 }

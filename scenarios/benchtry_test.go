@@ -1,0 +1,173 @@
+package scenarios_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bench"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/scenarios"
+)
+
+// The benchmark stops as soon as it has decided whether a client recovers. A schedule with the same fault, as the command try runs it, just
+// watches for three minutes, and must see the same. The nightly run tries each case with every built-in client. Other runs draw three of
+// those clients for each case, and all runs also try three seeds with a watcher that follows only a few of the workload's keys.
+func TestBenchAgreesWithTry(t *testing.T) {
+	testutil.Long(t)
+	testutil.Parallel(t)
+	random := rand.New(rand.NewPCG(*firstSeed, 0))
+
+	for _, c := range append(bench.Cases(), halfOpen) {
+		clients := scenarios.Managers()
+		if !testutil.IsNightly() {
+			random.Shuffle(len(clients), func(i, j int) { clients[i], clients[j] = clients[j], clients[i] })
+			clients = clients[:3]
+		}
+
+		for _, client := range clients {
+			requireAgreement(t, c, client, *firstSeed+1)
+		}
+		for seed := range uint64(3) {
+			requireAgreement(t, c, prefixWatcher(rareKeys), *firstSeed+1+seed)
+		}
+	}
+}
+
+// requireAgreement compares a measurement with a schedule, in a subtest. The seed does not decide gRPC's choice of a member, or its pauses
+// between dials, and some clients recover only by such luck. So if the two disagree, both are repeated until each measurement fits some run
+// of the schedule. The test fails if a fifth of 20 measurements still do not.
+func requireAgreement(t *testing.T, c bench.Case, client harness.Candidate, seed uint64) {
+	const attempts = 20
+	t.Run(fmt.Sprintf("%s/%s/%d", c.Name, client.Name, seed), func(t *testing.T) {
+		if testutil.Delegated(t) {
+			return
+		}
+
+		var unexplained []time.Duration
+		var seen []observation
+		for range attempts {
+			took, o := measureAndTry(t, c, client, seed)
+			seen = append(seen, o)
+			unexplained = slices.DeleteFunc(append(unexplained, took), func(took time.Duration) bool { return fitsAny(took, seen) })
+			if len(unexplained) == 0 {
+				return
+			}
+		}
+		require.Less(t, len(unexplained), attempts/5, "bench measured %v, but try showed %+v\nagain: %s", unexplained, seen, again(t))
+	})
+}
+
+// measureAndTry returns the benchmark's recovery time, which is negative for "never", and what a schedule with the same fault shows.
+func measureAndTry(t *testing.T, c bench.Case, client harness.Candidate, seed uint64) (time.Duration, observation) {
+	var measured, tried *harness.Result
+	t.Run("bench", func(t *testing.T) {
+		measured = bench.Run(t.Context(), virtual.New(t, seed), c, client, bench.Options{Seed: seed})
+	})
+	m := bench.Of(measured)
+	if m.Usage && len(measured.Record.Commits) == 0 {
+		t.Skip(m.Failure)
+	}
+	require.Empty(t, m.Failure)
+
+	s := sameFault(t, c, measured.Record)
+	t.Run("try", func(t *testing.T) {
+		tried = harness.Execute(t.Context(), virtual.New(t, seed), s.Scenario("try"), client, harness.Options{Seed: seed})
+	})
+	return m.Took, observe(c, tried.Record)
+}
+
+// watchTime is how long a schedule watches the client after the event from which the benchmark measures.
+const watchTime = 3 * time.Minute
+
+// sameFault returns a schedule that injects the fault of the benchmark's run r at the same time.
+func sameFault(t *testing.T, c bench.Case, r *record.Record) schedule.Schedule {
+	f := r.Faults[len(r.Faults)-1]
+	at := (f.From - r.ManagerReady).Truncate(time.Millisecond)
+	length := (f.To - f.From).Truncate(time.Millisecond)
+	parsed, err := fault.Parse(c.Fault)
+	require.NoError(t, err)
+	member, _ := parsed.Member()
+
+	text := fmt.Sprintf("cluster alpha 3; watch %s; %v %s; until %v", member, at, c.Fault, at+watchTime)
+	if c.Name == "long-outage" {
+		text = fmt.Sprintf("cluster alpha 1; %v for %v %s; until %v", at, length, c.Fault, at+length+watchTime)
+	}
+	s, err := schedule.Parse(text)
+	require.NoError(t, err)
+	return s
+}
+
+// observation is what the staleness in a schedule's record says about a recovery. It does not use the harness's definition of one.
+type observation struct {
+	// stuck means that the client got no update during watchTime, or that it still lacked one of the first.
+	stuck bool
+	// took is when the view had shown a new update and was stale for the last time.
+	took time.Duration
+	// relapsed means that the view was stale again after it had caught up.
+	relapsed bool
+}
+
+func observe(c bench.Case, r *record.Record) (o observation) {
+	f := r.Faults[len(r.Faults)-1]
+	from := f.From
+	if c.Name == "long-outage" {
+		from = f.To
+	}
+	end := from + watchTime
+
+	o.stuck = !slices.ContainsFunc(r.Commits, func(commit record.Commit) bool {
+		at, delivered := r.ToldAt(commit)
+		return commit.Begun > from && delivered && at < end
+	})
+
+	var last record.Point
+	var hadCaughtUp bool
+	for _, p := range r.Staleness(r.Tenures[0]) {
+		if p.At <= from || p.At >= end {
+			continue
+		}
+		isStale := p.Staleness > r.CalmAt("alpha", p.At)
+		if isStale || last.Newest <= from {
+			o.took = p.At - from
+		}
+		o.relapsed = o.relapsed || isStale && hadCaughtUp
+		hadCaughtUp = hadCaughtUp || !isStale && last.Staleness > r.CalmAt("alpha", last.At)
+		last = p
+	}
+
+	o.stuck = o.stuck || last.Staleness > watchTime-2*time.Second
+	return o
+}
+
+// fitsAny reports whether a recovery time of the benchmark fits one of the observations. It may differ from that observation by 2 s, or by
+// as much as the observations differ from each other.
+func fitsAny(took time.Duration, seen []observation) bool {
+	tolerance := 2 * time.Second
+	for _, o := range seen {
+		if !o.stuck && !seen[0].stuck {
+			tolerance = max(tolerance, (o.took - seen[0].took).Abs())
+		}
+	}
+
+	return slices.ContainsFunc(seen, func(o observation) bool {
+		switch {
+		case o.stuck:
+			return took < 0
+		case took < 0:
+			return o.took > watchTime/2
+		case o.relapsed: // the benchmark can miss a relapse that comes after its end, as its guide says
+			return took <= o.took+tolerance
+		}
+		return (took - o.took).Abs() <= tolerance
+	})
+}
