@@ -326,3 +326,18 @@ func TestRefusedResumeKeepsUnfinishedState(t *testing.T) {
 		require.Equal(t, unfinished, saved.Unfinished)
 	}
 }
+
+func TestLineAfterFailedWriteLeavesNoHole(t *testing.T) {
+	c := testConfig(t.TempDir())
+	results, err := openResults(c.Dir, c.Params, false, nil)
+	require.NoError(t, err)
+
+	// This is the state after a write to a full disk: a part of a line was written, and has been removed.
+	_, err = results.file.WriteString(`{"version":1,"se`)
+	require.NoError(t, err)
+	require.NoError(t, results.file.Truncate(0))
+
+	require.NoError(t, results.append(Line{Version: Version, Seed: 2}))
+	require.NoError(t, results.close())
+	require.Contains(t, linesOf(t, c.Dir), uint64(2))
+}
