@@ -216,3 +216,21 @@ func TestMergeAdvisesTheShrunkFile(t *testing.T) {
 	}
 	require.NotContains(t, object, freshness, "the JSON must not depend on where the directory is")
 }
+
+func TestJUnitNamesAnUnjudgedRunAndNoSkippedRun(t *testing.T) {
+	for name, outcome := range map[string]record.Outcome{
+		"a run that was not judged is named":     record.NotJudged,
+		"a run with an unknown outcome is named": "postponed",
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := writeShard(t, soak.Shard{},
+				soak.Line{Seed: 1, Outcome: record.NotAsked, Cause: "left out", Again: "try 1"},
+				soak.Line{Seed: 2, Outcome: record.NotAsked, Cause: "left out", Again: "try 2"},
+				soak.Line{Seed: 3, Outcome: outcome, Cause: "no space left\nmore", Again: "try 3"})
+			file := filepath.Join(t.TempDir(), "night.xml")
+			require.Equal(t, exitNotJudged, call(t.Context(), "merge", dir, "--junit", file).code)
+			require.Contains(t, readText(t, file), `1 of 3 runs were not judged: no space left"`)
+			require.Contains(t, readText(t, file), "try 3")
+		})
+	}
+}
