@@ -47,9 +47,9 @@ func TestSoakChartMatchesSummary(t *testing.T) {
 	svg := soakPicture(t, testSummary())
 	for _, text := range []string{
 		"soak of mine on virtual: 9 schedules in 0.0 virtual hours: 6 passed, 3 failed, 0 not judged; 2 new problems, 1 known",
-		"HangDisk", "400 runs, median 1.20 s, p99 2.75 s, max 3.05 s, allowance 8.95 s", "HangDisk, healed",
-		"1 run, median 0.00 s, max 0.00 s, allowance 8.95 s",
-		"Reset", "12 runs, median late, max late, allowance 0.65 s, 7 late",
+		"HangDisk", "400 recoveries, median 1.20 s, p99 2.75 s, max 3.05 s, allowance 8.95 s", "HangDisk, healed",
+		"1 recovery, median 0.00 s, max 0.00 s, allowance 8.95 s",
+		"Reset", "12 recoveries, median late, max late, allowance 0.65 s, 7 late",
 		"calm", "9 runs, median 10 %, max 30 %: never approached, it may be too generous", "9 runs, median 40 %, max 99 %",
 		"9 runs, median 50 %, max 132 %: broken",
 		"freshness", "1, new", "stale-watch", "2, known", "leaks",
