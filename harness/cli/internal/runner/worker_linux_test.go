@@ -1,8 +1,10 @@
 package runner
 
 import (
+	"fmt"
 	"runtime"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,5 +39,18 @@ func TestChildOutlivesIdleThreadsOfItsParent(t *testing.T) {
 	for range 5 { // Go never ends the main thread, which may start a child
 		r := worker.RunAll(t.Context(), []Spec{programSpec()}, func(string) { wg.Go(endIdleThreads) })[0]
 		require.Equal(t, record.Passed, r.Outcome, r.Cause)
+	}
+}
+
+func TestOnlyExactReplayDropsInheritedDescriptors(t *testing.T) {
+	// Like an inherited descriptor, this copy of standard error stays open across exec. Scripts often use 200 for a lock.
+	fd, _, errno := syscall.Syscall(syscall.SYS_FCNTL, 2, syscall.F_DUPFD, 200)
+	require.Zero(t, errno)
+	defer syscall.Close(int(fd))
+	worker := scriptedWorker(t, fmt.Sprintf("[ -e /proc/self/fd/%d ] && echo inherited || echo closed; exit 1", fd))
+
+	for kind, want := range map[EngineKind]string{Virtual: "closed", Embedded: "inherited"} {
+		r := worker.Run(t.Context(), Spec{Engine: Engine{Kind: kind}, Client: Client{Name: "shop"}})
+		require.Contains(t, r.String(), "its last output: "+want)
 	}
 }
