@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -213,6 +214,30 @@ func TestCauseTextAndKind(t *testing.T) {
 			cause := explain(parse(t, start+c.steps), r, c.from)
 			require.Equal(t, c.text, cause.Text)
 			require.Equal(t, c.kind, cause.Kind)
+		})
+	}
+}
+
+func TestCauseOfCrashNamesStepsOfTheSchedule(t *testing.T) {
+	crash := &harness.Result{Record: record.Empty(), Verdicts: []record.Verdict{{Outcome: record.Failed, EndedRun: true}}}
+	for name, c := range map[string]struct{ steps, kind, text string }{
+		"an active fault is the cause": {
+			"1s for 6s Isolate(alpha/follower)", "Isolate", "Isolate(alpha/follower) in force for 4.0s",
+		},
+		"a healed fault and a later fault are left out": {
+			"0s for 1s Kill(alpha/m1); 2s Freeze(alpha/m2); 9s Compact(alpha)", "Freeze", "Freeze(alpha/m2) in force for 3.0s",
+		},
+		"without an active fault, the latest is the cause": {
+			"2s Compact(alpha)", "after Compact", "Compact(alpha) 3.0s before",
+		},
+		"a reload is named once": {
+			"4.999s Apply(alpha)", "a reload that removes a cluster", "Apply(alpha) just begun",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cause := explain(parse(t, c.steps), crash, 5*time.Second)
+			require.Equal(t, c.kind, cause.Kind)
+			require.Equal(t, "From 5.0s on healing everything no longer prevents it: "+c.text+".", cause.Text)
 		})
 	}
 }
