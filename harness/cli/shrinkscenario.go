@@ -64,6 +64,11 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 			return schedule.Schedule{}, err
 		}
 		f.oracle = cmp.Or(f.oracle, r.FailedOracles()[0])
+		// A crash takes the record with it, so the schedule below has no steps. It reproduces only a crash that needs no fault.
+		if len(r.Record.Leaders) == 0 {
+			notReproduced = fmt.Errorf("%s fails, but the client ended the run's process, so the steps of the run are lost; "+
+				"write the scenario's faults as a schedule, and shrink that", name)
+		}
 
 		s, err := recordedSchedule(scenario.Clusters, r.Record)
 		if err != nil {
