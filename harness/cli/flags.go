@@ -2,16 +2,12 @@ package cli
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
@@ -26,41 +22,10 @@ const (
 type withinFlag struct{ limits harness.Limits }
 
 // Set adds one value of the flag: "30s" is a limit for every fault, "HangDisk=30s" one for a single fault.
-func (w *withinFlag) Set(text string) error {
-	name, length, one := strings.Cut(text, "=")
-	if !one {
-		length = text
-	}
-	limit, err := time.ParseDuration(strings.TrimSpace(length))
-	if err != nil || limit <= 0 {
-		return fmt.Errorf("want a duration such as 30s for all faults, or HangDisk=30s for one fault")
-	}
-	if !one {
-		w.limits.Any = limit
-		return nil
-	}
-	all := mapSlice(fault.All(), func(d fault.Description) string { return d.Name })
-	name = strings.TrimSpace(name)
-	if !slices.Contains(all, name) {
-		return kinds.Unknown(name)
-	}
-	if w.limits.Of == nil {
-		w.limits.Of = map[string]time.Duration{}
-	}
-	w.limits.Of[name] = limit
-	return nil
-}
+func (w *withinFlag) Set(text string) error { return (*kinds.Limits)(&w.limits).Set(text) }
 
 // values returns the limits as values of the flag.
-func (w *withinFlag) values() (list []string) {
-	if w.limits.Any > 0 {
-		list = append(list, w.limits.Any.String())
-	}
-	for _, name := range slices.Sorted(maps.Keys(w.limits.Of)) {
-		list = append(list, name+"="+w.limits.Of[name].String())
-	}
-	return list
-}
+func (w *withinFlag) values() []string { return kinds.Limits(w.limits).Values() }
 
 // args returns the limits as flags of a command line.
 func (w *withinFlag) args() (list []string) {

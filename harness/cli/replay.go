@@ -19,7 +19,7 @@ func newReplay(c Catalogue) *cobra.Command {
 		Use:   "replay FILE|SCHEDULE",
 		Short: "Rerun a schedule that failed, and report whether it fails again",
 		Long: "Rerun a schedule that shrink or soak has saved, and report whether the check on its \"fails\" line fails again.\n\n" +
-			"replay uses the Go manager, the workload and the seed that the schedule names; flags override them. A program " +
+			"replay uses the Go manager, the workload, the seed and the limits that the schedule names; flags override them. A program " +
 			"runs only if you name it with --file or --exec, since a schedule may come from someone else. It runs in real time, so its " +
 			"failure may not repeat every time.\n\n" +
 			knownHelp + exitStatusHelp,

@@ -73,7 +73,8 @@ func TestReplayComparisonReportsNotJudged(t *testing.T) {
 func TestSpecOmitsScheduleMetadata(t *testing.T) {
 	typed, _, err := readSchedule("try", "cluster alpha 3; 5s for 20s HangDisk(alpha/leader)", nil)
 	require.NoError(t, err)
-	kept, s, err := readSchedule("replay", scheduleFile(t, "# it hung\nmanager watching\nseed 3\nfails freshness\n"+hangAlphaSchedule), nil)
+	const saved = "# it hung\nmanager watching\nseed 3\nfails freshness\nwithin 3s\n" + hangAlphaSchedule
+	kept, s, err := readSchedule("replay", scheduleFile(t, saved), nil)
 	require.NoError(t, err)
 	require.Equal(t, typed.Scenario, kept.Scenario)
 	require.Equal(t, "last-night", kept.scenario())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -27,8 +28,8 @@ func newTry(c Catalogue) *cobra.Command {
 		Long: "Run a client through a schedule of faults, and apply every check. The argument is the schedule, its file, or - for " +
 			"standard input.\n\n" +
 			"A schedule has steps with a start and a length, separated by semicolons or line breaks. list --faults prints the " +
-			"faults, and docs/reference/schedules.md has the syntax. A schedule may name a Go manager, a workload and a seed; " +
-			"flags override them.\n\n" +
+			"faults, and docs/reference/schedules.md has the syntax. A schedule may name a Go manager, a workload, a seed " +
+			"and limits; flags override them.\n\n" +
 			knownHelp + exitStatusHelp,
 		Example: "  try 'HangDisk(alpha/leader) for 30s'\n" +
 			"  try '5s for 30s Isolate(alpha/leader); 12s Compact(alpha)'\n" +
@@ -82,7 +83,7 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 	if !chosen && saved.Name != "" {
 		client = saved
 	}
-	rf.applySchedule(cmd, s.Run)
+	rf.applySchedule(cmd, s)
 	p, err := rf.plan(c, client, []run{t}, nil)
 	if err != nil {
 		return nil, s, err
@@ -184,6 +185,7 @@ func scheduleRef(s schedule.Schedule) runner.ScenarioRef {
 	fails := s.Run.Fails
 	s.About = nil
 	s.Run = schedule.Run{}
+	s.Within = harness.Limits{} // a run gets its limits from its spec
 	// Only a schedule with a "fails" line may name a member that never exists. Keep that line if the schedule is invalid without it.
 	if s.Check() != nil {
 		s.Run.Fails = fails

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -20,15 +22,17 @@ import (
 //	[INSTANT] [for TIME] ACTION
 //	ACTION [for TIME] [at INSTANT]
 //	until TIME
+//	within [FAULT=]DURATION …
 //	trial startup|running
 //	manager NAME
 //	workload NAME
 //	seed NUMBER
 //	fails ORACLE
 //
-// The last six may appear once each. The last four describe the run that the schedule was saved from; see [Run]. A comment may also end a
-// line. Keywords, actions, roles and options may be in any letter case, and a time may be written as "30 s" or "2 minutes". Leading "> ",
-// code fences and color codes are ignored, so the text can be pasted from anywhere.
+// The last seven may appear once each. The last four describe the run that the schedule was saved from; see [Run]. A comment may also end
+// a line. Keywords, actions, roles and options may be in any letter case, and a time may be written as "30 s" or "2 minutes". Leading
+// "> ", code fences and color codes are ignored, so the text can be pasted from anywhere. The values of within are written exactly as those
+// of the flag --within.
 //
 // tls makes a cluster serve clients over TLS, and auth enables authentication; see [harness.Spec]. An action is a fault, Apply(CLUSTER, …),
 // Rest(CLUSTER), Rival() or Close().
@@ -163,6 +167,11 @@ func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 		}
 		if err == nil {
 			s.Until, err = s.refuseRelative(value, s.Until)
+		}
+	case "within":
+		err = set("LIMIT, such as within 30s")
+		for _, limit := range words[1:] {
+			err = cmp.Or(err, (*kinds.Limits)(&s.Within).Set(limit))
 		}
 	case "trial":
 		s.Trial, err = strings.ToLower(value), set(atStartup+", or trial "+whileRunning)

@@ -227,3 +227,21 @@ func TestEventsOrderEndsBeforeStarts(t *testing.T) {
 		"10s Reset(alpha/m1)",
 	}, "\n"), strings.Join(order, "\n"))
 }
+
+func TestUserLimitsSurvivePrintingOnOneLine(t *testing.T) {
+	s, err := Parse("Within Kill=1m 3s; cluster alpha 3; watch alpha/m1; until 1s")
+	require.NoError(t, err)
+	require.Equal(t, "within 3s Kill=1m0s; cluster alpha 3; watch alpha/m1; until 1s", s.Line())
+}
+
+func TestParseRejectsInvalidUserLimits(t *testing.T) {
+	for line, want := range map[string]string{
+		"within":               "want: within LIMIT",
+		"within soon":          "want a duration such as 30s",
+		"within HungDisk=3s":   `no fault is called "HungDisk"`,
+		"within 3s; within 4s": "within is given twice",
+	} {
+		_, err := Parse(line + "; until 1s")
+		require.ErrorContains(t, err, want, line)
+	}
+}

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
 )
 
 // Schedule is what happens in a run. Instants count from the start of the manager.
@@ -41,6 +42,9 @@ type Schedule struct {
 	// "startup" the first fault begins before the manager starts, and with "running" afterwards. A second fault hits the manager's recovery
 	// from the first.
 	Trial string
+	// Within holds the user's limits under which the schedule is judged. The command applies them like --within. [Schedule.Scenario] does
+	// not apply them, so a Go test copies them to its candidate's Within.
+	Within harness.Limits
 	// Run is the run that the schedule was saved from.
 	Run Run
 }
@@ -104,6 +108,9 @@ func (s Schedule) String() string {
 	}
 	for _, line := range s.Run.lines() {
 		fmt.Fprintln(&b, line)
+	}
+	if limits := kinds.Limits(s.Within).Values(); len(limits) > 0 {
+		fmt.Fprintln(&b, "within", strings.Join(limits, " "))
 	}
 	for _, c := range s.Clusters {
 		fmt.Fprintf(&b, "cluster %s %d", c.Name, c.Members)
