@@ -21,7 +21,7 @@ type Params struct {
 	First uint64 `json:"first_seed"`
 	Last  uint64 `json:"last_seed"`
 	// For limits the soak's running time, including the search for causes and excluding pauses. If it is zero, the soak runs until the last
-	// seed. It may change on resume.
+	// seed. While there are seeds to run, the search for causes gets at most half of the time. For may change on resume.
 	For    Length `json:"for,omitempty"`
 	Engine string `json:"engine"`
 	// Manager is the manager under test. Workload is the name of its workload; if it is empty, each schedule draws one.

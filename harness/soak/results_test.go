@@ -231,7 +231,7 @@ func TestCauseSearchStopsAtDeadline(t *testing.T) {
 		began := time.Now()
 		require.NoError(t, Run(t.Context(), c))
 		require.Equal(t, 12*time.Second, time.Since(began), "the run that began after 9 s is completed")
-		require.Len(t, linesOf(t, c.Dir), 5)
+		require.Len(t, linesOf(t, c.Dir), 6)
 		require.Empty(t, takeCauses(linesOf(t, c.Dir)))
 
 		c.For, c.Explain = Length(15*time.Second), fakeExplain
@@ -241,6 +241,56 @@ func TestCauseSearchStopsAtDeadline(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, c.For, now.For)
 	})
+}
+
+// Every run takes a second, and fails.
+func TestTimedSoakGivesHalfItsTimeToNewSchedules(t *testing.T) {
+	for name, test := range map[string]struct {
+		workers              int
+		seeds                uint64
+		stopsAtFirst         bool
+		search               time.Duration // how long the search for one cause takes
+		wantRuns, wantCauses int
+	}{
+		"an endless search stops after half the time": {workers: 1, seeds: 1000, search: time.Hour, wantRuns: 10},
+		"each worker keeps half its time":             {workers: 3, seeds: 1000, search: time.Hour, wantRuns: 30},
+		"several searches share the half":             {workers: 1, seeds: 1000, search: 4 * time.Second, wantRuns: 10, wantCauses: 2},
+		"short searches leave the rest to new runs":   {workers: 1, seeds: 1000, search: time.Second, wantRuns: 15, wantCauses: 5},
+		"after the last seed, a search gets the rest": {workers: 1, seeds: 1, search: 15 * time.Second, wantRuns: 1, wantCauses: 1},
+		"after a run that is enough, it gets the rest": {
+			workers: 1, seeds: 1000, stopsAtFirst: true, search: 15 * time.Second, wantRuns: 1, wantCauses: 1,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := testConfig(t.TempDir())
+				c.For = Length(20 * time.Second)
+				c.Workers = test.workers
+				c.Last = test.seeds
+				if test.stopsAtFirst {
+					c.Enough = func(Line) bool { return true }
+				}
+				c.Run = func(context.Context, uint64, schedule.Schedule) *harness.Result {
+					time.Sleep(time.Second)
+					failed := record.Verdict{Oracle: "freshness", Outcome: record.Failed}
+					return &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{failed}}
+				}
+				c.Explain = func(ctx context.Context, _ uint64, _ schedule.Schedule, _ string) Explained {
+					select {
+					case <-ctx.Done():
+					case <-time.After(test.search):
+					}
+					return Explained{Kind: "Kill"}
+				}
+				require.NoError(t, Run(t.Context(), c))
+
+				s, _, err := Merge(c.Dir)
+				require.NoError(t, err)
+				require.Equal(t, test.wantRuns, s.Outcomes.Failed)
+				require.Equal(t, test.wantCauses, takeCauses(linesOf(t, c.Dir))["freshness"])
+			})
+		})
+	}
 }
 
 func TestSoakAbortsAfterConsecutiveUnjudgedRuns(t *testing.T) {

@@ -90,8 +90,8 @@ func (s *Soak) count(l soak.Line) {
 	}
 }
 
-// BeginExplain shows that the cause of a failure is being searched for, until the caller calls end. end prints a message if the soak's time
-// ran out first.
+// BeginExplain shows that the cause of a failure is being searched for, until the caller calls end. end prints a message if the time for
+// the search ran out first.
 func (s *Soak) BeginExplain(ctx context.Context, seed uint64, failure string) (end func()) {
 	failed := fmt.Sprintf("seed %d failed %s: ", seed, failure)
 	if ctx.Err() == nil {
@@ -101,7 +101,7 @@ func (s *Soak) BeginExplain(ctx context.Context, seed uint64, failure string) (e
 	return func() {
 		hide()
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			s.Report(failed + "time ran out before the cause was found; repeat the command with --resume and a longer --for")
+			s.Report(failed + "not shrunk, because the time for shrinking ran out; repeat the command with --resume and a longer --for")
 		}
 	}
 }
