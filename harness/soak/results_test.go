@@ -44,6 +44,19 @@ func TestRunCreatesMissingDirectory(t *testing.T) {
 	}
 }
 
+func TestCanceledNewSoakOnlySavesItsParameters(t *testing.T) {
+	c := testConfig(t.TempDir())
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.NoError(t, Run(canceled, c))
+
+	saved, err := readSaved(c.Dir)
+	require.NoError(t, err)
+	require.Empty(t, saved.differences(c.Params))
+	require.True(t, saved.Unfinished)
+	require.NoFileExists(t, filepath.Join(c.Dir, linesFile), "the file that carries the lock was not opened")
+}
+
 func TestErrorListsMismatchedParams(t *testing.T) {
 	dir := t.TempDir()
 	c := testConfig(dir)
@@ -379,7 +392,7 @@ func TestRefusedResumeKeepsUnfinishedState(t *testing.T) {
 
 func TestLineAfterFailedWriteLeavesNoHole(t *testing.T) {
 	c := testConfig(t.TempDir())
-	results, err := openResults(c.Dir, c.Params, false, nil)
+	results, err := openResults(c.Dir, c.Params)
 	require.NoError(t, err)
 
 	// This is the state after a write to a full disk: a part of a line was written, and has been removed.
