@@ -1,0 +1,31 @@
+package delivery
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A run is judged from a copy of its record if the machine has stalled, so a field that the copy lacks would change the diagnosis.
+func TestCopyHasEveryExportedField(t *testing.T) {
+	var log Log
+	for field, value := range reflect.ValueOf(&log).Elem().Fields() {
+		if !field.IsExported() {
+			continue
+		}
+		switch value.Kind() {
+		case reflect.Slice:
+			value.Set(reflect.MakeSlice(field.Type, 1, 1))
+		case reflect.Map:
+			value.Set(reflect.MakeMap(field.Type))
+		case reflect.Pointer:
+			value.Set(reflect.New(field.Type.Elem()))
+		case reflect.Bool:
+			value.SetBool(true)
+		default:
+			value.SetInt(1)
+		}
+	}
+	require.Equal(t, &log, log.Copy())
+}
