@@ -1,0 +1,30 @@
+package traps_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+)
+
+// A range without a second key does not count as missing coverage, so a failed listing must not be mistaken for such a range.
+func TestBusyRangeReportsFailedListing(t *testing.T) {
+	var err error
+	s := harness.Scenario{Name: "down", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
+		alpha := w.Cluster("alpha")
+		w.Inject(fault.Kill(alpha.Members()[0]))
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		err = traps.KeepBusy(&traps.Trap{Cluster: alpha}, ctx, delivery.Range{Key: "/a/", End: "/a0"}, "/a/changed")
+	}}
+	harness.Execute(t.Context(), virtual.New(t, 1), s, counters.Watching(), harness.Options{})
+	require.ErrorContains(t, err, "list the keys of /a/*")
+}

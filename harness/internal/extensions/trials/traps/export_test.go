@@ -1,0 +1,3 @@
+package traps
+
+var KeepBusy = (*Trap).keepBusy
