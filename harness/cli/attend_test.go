@@ -202,3 +202,15 @@ func TestCredentialsReloadFromOlderFile(t *testing.T) {
 		require.NotNil(t, config.TLS, "the second endpoint needs it")
 	}
 }
+
+func TestAttendJudgesLongSessionByTheHour(t *testing.T) {
+	for name, c := range map[string]struct{ duration, want time.Duration }{
+		"without --for, each hour is a part":  {0, time.Hour},
+		"90 minutes are a single part":        {90 * time.Minute, 91 * time.Minute},
+		"in eight hours, each hour is a part": {8 * time.Hour, time.Hour},
+	} {
+		a := attendFlags{cluster: "etcd", duration: c.duration}
+		o, _ := a.options(nil) // the missing endpoints do not matter here
+		require.Equal(t, c.want, o.Window, name)
+	}
+}
