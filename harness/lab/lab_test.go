@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -396,4 +397,16 @@ func TestScheduleRecordsLeaderByRole(t *testing.T) {
 	require.Equal(t, record.NotAsked, out.Result.Outcome, out.Result.Cause)
 	require.Contains(t, out.Done.String(), "HangDisk(alpha/leader)\nuntil ")
 	require.Contains(t, out.Done.String(), "it was HangDisk(alpha/"+leader+").")
+}
+
+func TestStateShowsFollowersNewTerm(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	r := startSession(t, lab.Options{Clusters: alpha(3), Timing: compressedTiming()})
+	before := r.await("a leader", time.Minute, func(s lab.State) bool { return s.Clusters[0].Leader != "" }).Clusters[0].Term
+	_, err := r.client().Fault(t.Context(), "MoveLeader(alpha/follower)")
+	require.NoError(t, err)
+	r.await("all members show a newer term", 10*time.Second, func(s lab.State) bool {
+		return !slices.ContainsFunc(s.Clusters[0].Members, func(m lab.MemberState) bool { return m.Term <= before })
+	})
 }
