@@ -203,3 +203,27 @@ func TestLabViewDefaultsToTheProgramsWorkload(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []*harness.Workload{usual, builtIn}, o.Workloads)
 }
+
+func TestLabOutlivesDeletedWorkloadKey(t *testing.T) {
+	testutil.SkipIfShort(t)
+	ctx, end := context.WithCancel(t.Context())
+	defer end()
+	s := startLab(ctx, t, "The client has joined.", "--manager", "polling", "--clusters", "alpha", "--members", "1",
+		"--schedule", filepath.Join(t.TempDir(), "done.txt"))
+	client, err := clientv3.New(clientv3.Config{Endpoints: strings.Fields(s.stdout.String())[1:2]})
+	require.NoError(t, err)
+	defer client.Close()
+	<-client.Watch(ctx, "/counters/one", clientv3.WithRev(1)) // wait until the key exists
+	_, err = client.Delete(ctx, "/counters/one")
+	require.NoError(t, err)
+
+	const cause = `the workload's writer "counter" in alpha has stopped, because another client changed its key`
+	hasNote := func() bool { return strings.Contains(s.stderr.String(), "note: "+cause) }
+	require.Eventually(t, hasNote, 10*time.Second, 10*time.Millisecond)
+	c := call(ctx, "fault", "Blackhole(alpha/m1)", "--addr", strings.Fields(s.stdout.String())[3])
+	require.Equal(t, exitPassed, c.code, "the lab still runs: %s", c.stderr)
+
+	end()
+	<-s.done
+	require.Contains(t, s.stdout.String(), "the manager polling: not judged\n")
+}

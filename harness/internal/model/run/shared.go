@@ -18,3 +18,17 @@ type otherClientsKey struct{}
 func WithOtherClients(ctx context.Context, others *OtherClients) context.Context {
 	return context.WithValue(ctx, otherClientsKey{}, others)
 }
+
+type writerStopKey struct{}
+
+// WithWriterStop returns the context for a run that continues if a writer of the workload stops because another client has changed its
+// key. The run then calls onStop with the reason, on the writer's goroutine. With any other context, the run ends at once.
+func WithWriterStop(ctx context.Context, onStop func(error)) context.Context {
+	return context.WithValue(ctx, writerStopKey{}, onStop)
+}
+
+// WriterStop returns the function that was passed to [WithWriterStop], or nil.
+func WriterStop(ctx context.Context) func(error) {
+	onStop, _ := ctx.Value(writerStopKey{}).(func(error))
+	return onStop
+}
