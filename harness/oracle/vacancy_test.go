@@ -1,10 +1,12 @@
 package oracle
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -181,4 +183,37 @@ func TestFindingsAreSortedByDuration(t *testing.T) {
 		`\(allowed until 41\.000s: .*\)`+
 		`\nmanager 2's error at 12\.000s: own lock l: etcdserver: mvcc: required revision has been compacted\n`, got[0])
 	require.Regexp(t, `^claimed wrongly: alpha: manager 1 claimed lock l for 500ms without its key, from 20\.000s to 20\.500s\n`, got[1])
+}
+
+// The lock loses its owner at 22 s, and a takeover may take 20.5 s.
+func TestExcusedVacancyIsNotTested(t *testing.T) {
+	lost := all(held("alpha", 1, 10, 23), owns("alpha", 1, 10, 22))
+	again := func(when float64) event { return all(held("alpha", 2, when, never), owns("alpha", 2, when, never)) }
+	for name, c := range map[string]struct {
+		history *record.Record
+		want    string
+	}{
+		"an outage until the end gives a note": {
+			lockRun(lost, noReads("alpha", 20, never)),
+			"whether it takes over within 20.5s: no client owned lock l for 1m18s from 22.000s on",
+		},
+		"a new owner after a long outage gives a note": {lockRun(lost, noReads("alpha", 20, 60), again(61)), "for 39s from 22.000s on"},
+		"a rival that waits in vain after the owner has closed gets the note": {
+			lockRun(lost, tenures("alpha", 1, 22), manager2(noReads("alpha", 20, never))), "manager 2: whether it takes over",
+		},
+		"a new owner within the limit gives no note": {lockRun(lost, noReads("alpha", 20, 30), again(42)), ""},
+		"a vacancy that fails gives no note":         {lockRun(lost, noReads("alpha", 20, 30)), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			untested := slices.DeleteFunc(Judge(c.history), func(v record.Verdict) bool {
+				return v.Rule != rule.Untested || v.Oracle != OneOwner{}.Name()
+			})
+			if c.want == "" {
+				require.Empty(t, untested)
+				return
+			}
+			require.Len(t, untested, 1)
+			require.Contains(t, untested[0].Evidence, c.want)
+		})
+	}
 }
