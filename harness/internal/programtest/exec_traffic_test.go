@@ -181,7 +181,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	for does, wantText := range map[string]string{"watch-late": "recovered after 1", "watch-json": "did not recover within 22.5 s"} {
+	for does, wantText := range map[string]string{"watch-late": "recovered after 1", "watch-json": "did not recover within 2"} {
 		t.Run(does, func(t *testing.T) {
 			t.Parallel()
 			p := harness.Exec{

@@ -107,6 +107,25 @@ func TestLatenessFiguresExplainTheFailure(t *testing.T) {
 	}
 }
 
+// A connection is silent from 10 s until the run ends, 15 minutes later.
+func TestLongSilenceIsReportedInFull(t *testing.T) {
+	const s = time.Second
+	r := record.Empty()
+	r.Timing = bound.Production()
+	r.Kinds = []record.Kind{{}}
+	r.End = 910 * s
+	r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
+	scope := record.ScopeOf("alpha", record.Unreachable|record.Silent, "m1")
+	r.Faults = []record.Fault{{Name: "HalfOpen", From: 10 * s, To: -1, On: []string{"m1"}, Scope: scope}}
+	r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1, Since: 10 * s}}
+	r.Watches = []record.Watch{{Cluster: "alpha", Member: "m1", Closed: -1}}
+	r.Commits = []record.Commit{{Cluster: "alpha", Begun: 11 * s, At: 11 * s, Value: "1"}}
+
+	f := newFailure(r, oracle.JudgeBy(r, oracle.Freshness{})[0])
+	require.Equal(t, "It sent no ping on the silent connection to m1 for 900 s.", findDeadConnection(f))
+	require.Equal(t, "It did not recover within 900 s; the failover bound is 11.95 s.", f.lateness())
+}
+
 // The first fault lasts from 15 s to 55 s with a limit of 12 s, and the view lacks an update from 16 s on.
 func TestLatenessCoversTheWholeStall(t *testing.T) {
 	const s = time.Second
