@@ -25,7 +25,8 @@ type (
 func New() *Log {
 	return &Log{
 		watches: map[reader]*watchState{}, reads: map[reader]*readState{}, keys: map[string]*leasedKey{}, leases: map[int64]*lease{},
-		used: map[string]int{}, shared: map[string]*sharedKey{}, streaks: map[int]streak{}, Listings: map[string][]Listing{},
+		liveLeases: map[int64]time.Duration{},
+		used:       map[string]int{}, shared: map[string]*sharedKey{}, streaks: map[int]streak{}, Listings: map[string][]Listing{},
 		reached: map[string]int{},
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // A run is judged from a copy of its record if the machine has stalled, so a field that the copy lacks would change the diagnosis.
@@ -28,4 +29,14 @@ func TestCopyHasEveryExportedField(t *testing.T) {
 		}
 	}
 	require.Equal(t, &log, log.Copy())
+}
+
+func TestLeaseStaysLiveUntilRevocationIsConfirmed(t *testing.T) {
+	log := New()
+	log.RecordResponse(1, &pb.LeaseGrantRequest{}, &pb.LeaseGrantResponse{ID: 7, TTL: 10})
+	log.RecordError("LeaseRevoke", &pb.LeaseRevokeRequest{ID: 7}, "deadline exceeded")
+	require.Contains(t, log.LiveLeases(), int64(7), "the lease may yet expire")
+
+	log.RecordResponse(1, &pb.LeaseRevokeRequest{ID: 7}, &pb.LeaseRevokeResponse{})
+	require.Empty(t, log.LiveLeases())
 }

@@ -294,12 +294,14 @@ func stepAndCause(r *Result) string {
 	return reasonOf(r)
 }
 
-// exitNotes returns notes on how often the client exited across all trials, and on whether it exited during startup.
+// exitNotes returns notes on how often the client exited and how many of its leases expired across all trials, and on whether it exited
+// during startup.
 func (t *tally) exitNotes() (notes []string) {
 	var events []string
-	exits := 0
+	exits, expired := 0, 0
 	for _, r := range t.trials {
 		exits += judge.Exits(r.Record)
+		expired += judge.ExpiredLeases(r.Record)
 		if hit := trialOf(r); hit.Exits > 0 && r.Outcome != record.Failed {
 			events = append(events, strings.TrimSuffix(hit.Event, " at startup"))
 		}
@@ -307,6 +309,9 @@ func (t *tally) exitNotes() (notes []string) {
 
 	if exits > 0 {
 		notes = append(notes, judge.DescribeExits(exits))
+	}
+	if expired > 0 {
+		notes = append(notes, judge.DescribeExpiredLeases(expired))
 	}
 	if len(events) > 0 {
 		count := countTrials(len(events))
