@@ -149,7 +149,7 @@ func TestWaitEndsIfClusterKeepsDroppingOut(t *testing.T) {
 		views.setFrozen(false)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
-	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "can read from it for long")
+	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "again and again, the control client's reads from it fail")
 	require.Less(t, r.Record.End, 20*r.Record.Bounds().Regain(1))
 }
 

@@ -67,5 +67,5 @@ func TestOneEndpointFollowsPlacement(t *testing.T) {
 		w.RequireFresh(alpha)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
-	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "no client in the manager's place can read from it")
+	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "the control client's reads from it fail or take longer than")
 }

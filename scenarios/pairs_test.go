@@ -174,7 +174,7 @@ func TestExcusedWaitIsNotTested(t *testing.T) {
 		},
 		"slow reads": {
 			topologyClient().candidate(), "5s for 60s WithholdEvents(alpha/m1); 5s for 60s DelayManager(alpha, 1, 3s)",
-			"failover, since no client could read",
+			"failover, since the control client's reads failed or took longer than the request timeout",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

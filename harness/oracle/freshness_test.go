@@ -52,7 +52,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			history: run(noReads("alpha", 15, 40), seen("alpha", 16, 20, "t", "1")),
 			want:    record.Passed,
 			evidence: []string{`^worst 0s of 2s allowed \(\w+\); a view of alpha was 20s old, which ` +
-				`was excused \(no client could read\)$`},
+				`was excused \(the control client's reads failed or took longer than the request timeout\)$`},
 		},
 		{
 			name:    "not checked while the manager starts",
@@ -135,7 +135,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 				`despite the manager's promise$`},
 		},
 		{
-			name:    "not checked while no client can read, and for T afterwards",
+			name:    "not checked during an outage, and for T afterwards",
 			history: run(noReads("alpha", 20, 35), seen("alpha", 20, 19, "t", "1")),
 			want:    record.Passed,
 		},

@@ -99,12 +99,12 @@ func TestFreshnessWaitsUntilAFaultHasTested(t *testing.T) {
 	}))
 	lacks := commit("alpha", 11, "t", "1")
 	checkNeeds(t, Freshness{}, map[string]needCase{
-		"a round":              {history: ongoing(11, active, stay(60)), wait: holding, what: "round", until: 30},
-		"a brief stay":         {history: ongoing(11, active, stay(3)), wait: holding, what: "round", until: 13},
-		"a late view":          {history: ongoing(11, active), wait: update, what: "shown", until: 16.5},
-		"no client could read": {history: ongoing(18, noReads("alpha", 10, 16)), wait: update, what: "shown", until: 23.5},
-		"no client ever can":   {history: ongoing(59, noReads("alpha", 10, never)), wait: update},
-		"no update yet":        {history: ongoing(11, active, withoutView), wait: holding, what: "delivered", until: 14},
+		"a round":                {history: ongoing(11, active, stay(60)), wait: holding, what: "round", until: 30},
+		"a brief stay":           {history: ongoing(11, active, stay(3)), wait: holding, what: "round", until: 13},
+		"a late view":            {history: ongoing(11, active), wait: update, what: "shown", until: 16.5},
+		"the reads have failed":  {history: ongoing(18, noReads("alpha", 10, 16)), wait: update, what: "shown", until: 23.5},
+		"the reads keep failing": {history: ongoing(59, noReads("alpha", 10, never)), wait: update},
+		"no update yet":          {history: ongoing(11, active, withoutView), wait: holding, what: "delivered", until: 14},
 		"a stall in an outage": {
 			history: ongoing(15, active, lacks, noReads("alpha", 10, never)), wait: inStage(evidence.Lasting, holding),
 		},
@@ -127,14 +127,14 @@ func TestFreshnessWaitsUntilAFaultHasTested(t *testing.T) {
 func TestOwnKeysWaitsForARenewal(t *testing.T) {
 	active := blackhole("alpha", 10, never)
 	checkNeeds(t, OwnKeys{}, map[string]needCase{
-		"Go code stays":               {history: ongoing(11, active, stay(60), keeps(9)), wait: holding, what: "renewal", until: 70},
-		"Go code has renewed":         {history: ongoing(11, active, stay(60), keeps(10.5)), wait: holding},
-		"a program's lease expires":   {history: ongoing(11, active, asProgram, keeps(9)), wait: holding, what: "renewal", until: 31.6},
-		"a deposed leader answered":   {history: ongoing(14, active, asProgram, keeps(13)), wait: holding, what: "renewal", until: 31.6},
-		"a program has renewed":       {history: ongoing(15, active, asProgram, keeps(14.5)), wait: holding},
-		"the key is missing":          {history: ongoing(15, active, asProgram, keeps(never)), wait: holding, what: "renewal", until: 31.6},
-		"it keeps nothing":            {history: ongoing(11, active, asProgram), wait: holding},
-		"no client can reach a lease": {history: ongoing(25, noReads("alpha", 10, never), asProgram, keeps(9)), wait: holding},
+		"Go code stays":             {history: ongoing(11, active, stay(60), keeps(9)), wait: holding, what: "renewal", until: 70},
+		"Go code has renewed":       {history: ongoing(11, active, stay(60), keeps(10.5)), wait: holding},
+		"a program's lease expires": {history: ongoing(11, active, asProgram, keeps(9)), wait: holding, what: "renewal", until: 31.6},
+		"a deposed leader answered": {history: ongoing(14, active, asProgram, keeps(13)), wait: holding, what: "renewal", until: 31.6},
+		"a program has renewed":     {history: ongoing(15, active, asProgram, keeps(14.5)), wait: holding},
+		"the key is missing":        {history: ongoing(15, active, asProgram, keeps(never)), wait: holding, what: "renewal", until: 31.6},
+		"it keeps nothing":          {history: ongoing(11, active, asProgram), wait: holding},
+		"the lease is out of reach": {history: ongoing(25, noReads("alpha", 10, never), asProgram, keeps(9)), wait: holding},
 	})
 }
 

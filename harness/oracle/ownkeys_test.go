@@ -135,7 +135,7 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 			evidence: []string{` to be written again, .*\); at 19\.200s`},
 		},
 		{
-			name:    "no client could hold a lease",
+			name:    "the control client could not hold a lease",
 			history: run(missing("alpha", 1), noLease("alpha", 9, 30), missing("alpha", 14, "/own"), missing("alpha", 40.2)),
 			want:    record.Passed, evidence: []string{`^worst 6\.2s of 6\.2s`}, // 30 s + T + 6.2 s
 		},

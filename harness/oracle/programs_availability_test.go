@@ -71,7 +71,7 @@ func TestAvailabilityExcusesProbes(t *testing.T) {
 	answers := controlReads("alpha", 0, 50, 0)
 	checkHistories(t, Availability{}, []verdictCase{
 		{name: "within T", history: run(hang("alpha", 19, 45), outage), want: record.Passed},
-		{name: "no client can read", history: run(noReads("alpha", 10, 26), outage), want: record.Passed},
+		{name: "the control reads fail too", history: run(noReads("alpha", 10, 26), outage), want: record.Passed},
 		{name: "slow answers", history: run(controlReads("alpha", 19, 26, 0.9), outage), want: record.Passed},
 		{name: "only endpoint", history: run(blackhole("alpha", 10, 26), answers, onlyM1, outage), want: record.Passed},
 		{name: "one of three endpoints", history: run(blackhole("alpha", 10, 26), answers, outage)},

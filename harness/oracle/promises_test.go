@@ -98,7 +98,8 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 			history: run(seen("alpha", 10, 0.1, "t", "1"), noReads("alpha", 20, 45), seen("alpha", 21, 25, "t", "2"),
 				health("alpha", 1, up)),
 			evidence: []string{
-				`it had until 31\.200s to notice \(10\.2s allowed: cut off, since no client could read\)`,
+				`it had until 31\.200s to notice \(10\.2s allowed: cut off, since ` +
+					`the control client's reads failed or took longer than the request timeout\)`,
 			},
 		},
 		{

@@ -176,7 +176,7 @@ func controlReads(cluster string, from, to, lag float64) event {
 	}
 }
 
-// noLease is a period in which no client could hold a lease in a cluster, although it could read.
+// noLease is a period in which the control client could not hold a lease in a cluster, although it could read.
 func noLease(cluster string, from, to float64) event {
 	return func(r *record.Record) {
 		for _, s := range run(controlReads(cluster, from, to, -1), controlReads(cluster, to, to+1, 0)).Sights {
@@ -210,7 +210,7 @@ func mute(cluster string, from, to float64) event {
 	return all(fault(cluster, "Freeze", from, to, record.Allowance{}), withEffect(record.Silent, "m2"))
 }
 
-// noReads is a period in which no client can read from a cluster, because of a fault.
+// noReads is a period in which the control client cannot read from a cluster, because of a fault.
 func noReads(cluster string, from, to float64) event {
 	return all(blackhole(cluster, from, to), func(r *record.Record) {
 		until := r.Ended(at(to)).Seconds()

@@ -17,9 +17,10 @@ func TestExcusedStaleEndIsNotTested(t *testing.T) {
 		history *record.Record
 		want    string
 	}{
-		"no client can read": {
+		"the reads fail": {
 			run(noReads("alpha", 15, 60), commit("alpha", 20, "t", "1")),
-			"whether the view of alpha recovers: it was 30s old at the end, which was excused (no client could read)",
+			"whether the view of alpha recovers: it was 30s old at the end, which was excused " +
+				"(the control client's reads failed or took longer than the request timeout)",
 		},
 		"T has not passed": {run(lateFault, commit("alpha", 47, "t", "1")), "it was 3s old at the end"},
 		"it is starting":   {run(commit("alpha", 20, "t", "1"), tenures("alpha", 47, never)), "has just been given the cluster"},

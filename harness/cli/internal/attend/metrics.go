@@ -12,10 +12,10 @@ import (
 )
 
 // The Prometheus metrics of --metrics. An alert should compare viewAge with knowableAge, because a stale view is not the program's fault if
-// no client could have read newer data.
+// the control client could not read newer data either.
 var (
 	viewAge      = metric("view_age_seconds", "Age of the oldest update that the program does not show yet.", "program")
-	knowableAge  = metric("knowable_age_seconds", "Age of the newest data that a client could have read.")
+	knowableAge  = metric("knowable_age_seconds", "Age of the newest data that the control client could read.")
 	answering    = metric("program_answers", "Whether the program reports its state, and answers its probe.", "program")
 	owners       = metric("owners", "How many programs claim to own it.", "thing")
 	probesRun    = metric("probes_total", "How many probes have run.", "program")

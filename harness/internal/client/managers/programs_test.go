@@ -49,7 +49,7 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 		began := r.Elapsed()
 		<-time.After(3 * time.Second) // the machine's own disk may be slow too
 		r.Recorder.Sight(record.Sight{Cluster: "alpha", Member: "m1", Sent: began, Answered: r.Elapsed()})
-		require.True(t, may(), "no fault, but no client could read")
+		require.True(t, may(), "no fault, but the control client could not read")
 		<-time.After(time.Minute)
 		r.Recorder.Sight(record.Sight{Cluster: "alpha", Member: "m1", Sent: r.Elapsed(), Answered: r.Elapsed()})
 		require.False(t, may())

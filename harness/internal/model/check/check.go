@@ -108,7 +108,8 @@ var Table = []Row{
 
 	{Freshness, Oracle, StaleData, "Your client's data keeps up with etcd. After a fault begins or ends, the data may be as stale as " +
 		"the failover bound in the column BOUND, or as the limit that you set with `--within`. If your client drops an entry that etcd " +
-		"still has, its data counts as stale from that moment. Time in which no client could have read from etcd does not count."},
+		"still has, its data counts as stale from that moment. Time does not count while the reads of Stormwatch's own control client " +
+		"fail or take longer than the request timeout."},
 	{Isolation, Oracle, StaleData, "A fault in one cluster does not make your client's data from another cluster stale."},
 	{Availability, Oracle, StaleData, "Your program keeps answering the command that you give as `--probe`. A probe does not count " +
 		"while etcd cannot serve requests, or while the program still has time to recover from a fault."},
