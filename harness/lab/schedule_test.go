@@ -87,6 +87,17 @@ func TestSavedScheduleKeepsMembersApart(t *testing.T) {
 	}
 }
 
+func TestSavedScheduleKeepsUserLimits(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	out := repeat(t, func(_ testing.TB, start startFunc) {
+		o := lab.Options{Clusters: alpha(1), Timing: compressedTiming(), Candidate: counters.Watching()}
+		o.Candidate.Within.Any = time.Minute
+		start(o).await("the manager", time.Minute, func(s lab.State) bool { return s.Joined != nil })
+	})
+	require.Contains(t, out.Done.String(), "\nwithin 1m0s\n")
+}
+
 // namesByRole returns a replacer of the placeholders for the members.
 func namesByRole(c lab.ClusterState) *strings.Replacer {
 	pairs := []string{"$L", "alpha/" + c.Leader}
