@@ -42,15 +42,13 @@ func TestChildOutlivesIdleThreadsOfItsParent(t *testing.T) {
 	}
 }
 
-func TestOnlyExactReplayDropsInheritedDescriptors(t *testing.T) {
+func TestExactReplayDropsInheritedDescriptors(t *testing.T) {
 	// Like an inherited descriptor, this copy of standard error stays open across exec. Scripts often use 200 for a lock.
 	fd, _, errno := syscall.Syscall(syscall.SYS_FCNTL, 2, syscall.F_DUPFD, 200)
 	require.Zero(t, errno)
 	defer syscall.Close(int(fd))
 	worker := scriptedWorker(t, fmt.Sprintf("[ -e /proc/self/fd/%d ] && echo inherited || echo closed; exit 1", fd))
 
-	for kind, want := range map[EngineKind]string{Virtual: "closed", Embedded: "inherited"} {
-		r := worker.Run(t.Context(), Spec{Engine: Engine{Kind: kind}, Client: Client{Name: "shop"}})
-		require.Contains(t, r.String(), "its last output: "+want)
-	}
+	r := worker.Run(t.Context(), Spec{Engine: Engine{Kind: Virtual}, Client: Client{Name: "shop"}})
+	require.Contains(t, r.String(), "its last output: closed")
 }

@@ -22,5 +22,13 @@ func keepPipe() {
 	syscall.CloseOnExec(childGrantsFD)
 }
 
+// keepInherited stops later children from inheriting the file descriptors that this process has inherited. It covers those that shells and
+// scripts use, such as 63 for <(COMMAND) and 200 for a lock.
+func keepInherited() {
+	for fd := childPipeFD; fd < 256; fd++ {
+		syscall.CloseOnExec(fd)
+	}
+}
+
 // stopGroup sends SIGTERM to a child's process group.
 func stopGroup(p *os.Process) error { return syscall.Kill(-p.Pid, syscall.SIGTERM) }

@@ -13,5 +13,8 @@ func ownGroup() *syscall.SysProcAttr {
 // keepPipe does nothing on Windows, where a process inherits only the handles that it is given.
 func keepPipe() {}
 
+// keepInherited does nothing on Windows, for the same reason.
+func keepInherited() {}
+
 // stopGroup ends a child.
 func stopGroup(p *os.Process) error { return p.Kill() }
