@@ -192,6 +192,52 @@ func TestUpdatesOfOtherKeysProveNoRecovery(t *testing.T) {
 	})
 }
 
+// Both clients get an update of the rare key or of another key after the fault, but have no live watch on the rare key.
+func TestDeadWatchOnRareKeysNeverRecovers(t *testing.T) {
+	clients := map[string]func(context.Context, *clientv3.Client) error{
+		"reads once more": func(ctx context.Context, client *clientv3.Client) error {
+			go drain(client.Watch(ctx, rareKeys, clientv3.WithPrefix()))
+			drain(client.Watch(clientv3.WithRequireLeader(ctx), "/other"))
+			time.Sleep(3 * time.Second)
+			for ctx.Err() == nil && read(ctx, client, rareKeys) != nil {
+			}
+			<-ctx.Done()
+			return nil
+		},
+		"polls other keys": func(ctx context.Context, client *clientv3.Client) error {
+			go drain(client.Watch(ctx, rareKeys, clientv3.WithPrefix()))
+			for ctx.Err() == nil {
+				_ = read(ctx, client, "/services/orders/")
+				time.Sleep(300 * time.Millisecond)
+			}
+			return nil
+		},
+	}
+
+	isolated := bench.Case{Name: "isolated", Fault: "Isolate(alpha/leader)"}
+	for name, run := range clients {
+		t.Run(name, func(t *testing.T) {
+			inSeeds(t, func(t *testing.T, e harness.Engine, o bench.Options) {
+				m := bench.Measure(t.Context(), e, isolated, harness.NewClient("dead-watch", run, services.Workload()), o)
+				require.Empty(t, m.Failure)
+				require.Negative(t, m.Took)
+			})
+		})
+	}
+}
+
+func drain(watch clientv3.WatchChan) {
+	for range watch {
+	}
+}
+
+func read(ctx context.Context, client *clientv3.Client, prefix string) error {
+	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+	defer cancel()
+	_, err := client.Get(ctx, prefix, clientv3.WithPrefix())
+	return err
+}
+
 // The keepalive of br ends the connection after 13 s, which also ends the fault.
 func TestBenchMeasuresAFaultThatEndsItself(t *testing.T) {
 	all := scenarios.Managers()
@@ -239,4 +285,18 @@ func TestBenchHasNoFigureWithoutCommits(t *testing.T) {
 	m := failover(bench.Case{Name: "no-quorum", Fault: "LoseQuorum(alpha)"}, "reference", 2)
 	require.True(t, m.NotJudged, "%+v", m)
 	require.Contains(t, m.Failure, "nothing was measured")
+}
+
+func TestBenchHasNoFigureDuringAnOutage(t *testing.T) {
+	cutOff := bench.Case{Name: "cut-off", Fault: "BlackholeManager(alpha, 1)"}
+	for _, client := range []harness.Candidate{scenarios.Managers()[0], prefixWatcher(rareKeys)} {
+		t.Run(client.Name, func(t *testing.T) {
+			if testutil.Delegated(t) {
+				return
+			}
+			m := bench.Measure(t.Context(), virtual.New(t, 2), cutOff, client, bench.Options{Seed: 2})
+			require.True(t, m.NotJudged, "%+v", m)
+			require.Contains(t, m.Failure, "nothing was measured")
+		})
+	}
 }

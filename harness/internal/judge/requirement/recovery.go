@@ -54,8 +54,9 @@ func recoveryState(r *record.Record, q scenario.Requirement, last trouble.Recove
 func HasUpdate(r *record.Record, cluster string, since time.Duration) bool {
 	var log delivery.Log
 	if whole := r.DeliveryLog(cluster); whole != nil {
-		// recordAt does not rewind the log, so leave out the deliveries after the end of r.
-		n := sort.Search(len(whole.Updates), func(i int) bool { return whole.Updates[i].At > r.End })
+		// recordAt does not rewind the log, so leave out the deliveries from the end of r on. In virtual time, those at the very end may
+		// be the effect of the scenario's next step, such as healing the fault.
+		n := sort.Search(len(whole.Updates), func(i int) bool { return whole.Updates[i].At >= r.End })
 		log.Updates = whole.Updates[:n]
 	}
 

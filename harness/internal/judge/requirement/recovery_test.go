@@ -36,6 +36,7 @@ func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
 		"passes with a delivery during the fault":          {deliverAt(30 * s), record.Passed},
 		"not tested with a delivery only before the fault": {deliverAt(10 * s), record.NotAsked},
 		"not tested with a delivery only after the wait":   {deliverAt(70 * s), record.NotAsked},
+		"not tested with a delivery caused by the heal":    {deliverAt(60 * s), record.NotAsked},
 		"not tested if nothing is committed":               {stopCommits, record.NotAsked},
 	} {
 		t.Run(name, func(t *testing.T) {
