@@ -40,6 +40,15 @@ func TestSavedScheduleKeepsMembersApart(t *testing.T) {
 			typed:      []string{"PartitionOneWay([$F], [$G])"},
 			want:       []string{"MoveLeader($L)", "PartitionOneWay([$F], [$G])"}, watch: "$W",
 		},
+		"the leader keeps its role after the first group of overlapping faults": {
+			typed: []string{"DropProgress($F)", "heal", "DropProgress($G)", "DropProgress($L)"},
+			want:  []string{"MoveLeader($L)", "DropProgress($F)", "DropProgress($G)", "DropProgress(alpha/leader)"}, watch: "$F",
+		},
+		"the watched member keeps its role while a named fault is active": {
+			hasManager: true,
+			typed:      []string{"PartitionOneWay([$F], [$G])", "DropProgress(alpha/watched)"},
+			want:       []string{"MoveLeader($L)", "PartitionOneWay([$F], [$G])", "DropProgress(alpha/watched)"}, watch: "$W",
+		},
 		"after the first fault the watched member is saved as watched, even if it leads": {
 			hasManager: true,
 			typed:      []string{"MoveLeader($W)", "DropProgress(alpha/watched)", "DropProgress($W)"},
