@@ -399,6 +399,18 @@ func TestScheduleRecordsLeaderByRole(t *testing.T) {
 	require.Contains(t, out.Done.String(), "it was HangDisk(alpha/"+leader+").")
 }
 
+func TestStateKeepsKilledMembersTerm(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming()})
+	before := r.await("a leader", time.Minute, func(s lab.State) bool { return s.Clusters[0].Members[0].Believes }).Clusters[0].Term
+	_, err := r.client().Fault(t.Context(), "Kill(alpha/m1)")
+	require.NoError(t, err)
+	down := r.await("the member is down", time.Minute, func(s lab.State) bool { return !s.Clusters[0].Members[0].Up })
+	require.NotZero(t, before)
+	require.Equal(t, before, down.Clusters[0].Members[0].Term)
+}
+
 func TestStateShowsFollowersNewTerm(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()

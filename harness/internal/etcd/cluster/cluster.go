@@ -6,6 +6,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,6 +68,8 @@ type Member struct {
 	died atomic.Bool
 	// starts counts how often the member was started after it had stopped.
 	starts atomic.Int64
+	// lastTerm is the term that the member had when it was last observed running.
+	lastTerm atomic.Uint64
 }
 
 // Managers is what a cluster needs to know about its managers.
@@ -348,6 +351,9 @@ func (m *Member) Ref() Ref { return Ref{m.cluster.name, m.name} }
 
 // Status returns what the member reports about itself now. It does not block.
 func (m *Member) Status() engine.Status { return m.cluster.servers.Status(m.name) }
+
+// Term returns a member's current term, or its last known term if the member is down.
+func Term(m *Member) uint64 { return cmp.Or(m.Status().Term, m.lastTerm.Load()) }
 
 // Leads reports whether a majority of the cluster follows the member now.
 func (m *Member) Leads() bool { return m.cluster.currentLeader() == m }
