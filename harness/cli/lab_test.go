@@ -217,7 +217,7 @@ func TestLabOutlivesDeletedWorkloadKey(t *testing.T) {
 	_, err = client.Delete(ctx, "/counters/one")
 	require.NoError(t, err)
 
-	const cause = `the workload's writer "counter" in alpha has stopped, because another client changed its key`
+	const cause = "another client has changed "
 	hasNote := func() bool { return strings.Contains(s.stderr.String(), "note: "+cause) }
 	require.Eventually(t, hasNote, 10*time.Second, 10*time.Millisecond)
 	c := call(ctx, "fault", "Blackhole(alpha/m1)", "--addr", strings.Fields(s.stdout.String())[3])
@@ -226,4 +226,6 @@ func TestLabOutlivesDeletedWorkloadKey(t *testing.T) {
 	end()
 	<-s.done
 	require.Contains(t, s.stdout.String(), "the manager polling: not judged\n")
+	require.NotContains(t, s.stdout.String(), "of the workload, ended", "the stopped writer has not ended the run")
+	require.Equal(t, 1, strings.Count(s.stderr.String(), "note: "+cause))
 }

@@ -2,12 +2,15 @@ package lab_test
 
 import (
 	"os"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -56,4 +59,53 @@ func TestAnotherClientsWriteIsNoFailure(t *testing.T) {
 	if r.Stalled == nil {
 		require.Contains(t, r.Cause, "another client has changed ")
 	}
+}
+
+// No writer of the workload uses the changed key, so only the request itself reveals the change.
+func TestWorkloadChangeBesideRemoteViewIsNotJudged(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	out := repeat(t, func(t testing.TB, start startFunc) {
+		r, client := startWithRemoteView(t, start, new(atomic.Bool))
+		_, err := client.Put(t.Context(), counters.Prefix+"mine", "1")
+		require.NoError(t, err)
+		_, err = client.Delete(t.Context(), counters.Prefix+"mine")
+		require.NoError(t, err)
+		r.finish()
+	})
+	require.Equal(t, record.NotJudged, out.Result.Outcome, out.Result)
+	require.Contains(t, out.Result.Cause, "another client has changed ")
+}
+
+func TestWorkloadChangeDoesNotHideEarlierFailure(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	out := repeat(t, func(t testing.TB, start startFunc) {
+		var fails atomic.Bool
+		r, client := startWithRemoteView(t, start, &fails)
+		fails.Store(true)
+		r.await("the view is stale", time.Minute, isStale)
+		fails.Store(false)
+		_, err := client.Delete(t.Context(), counters.Prefix+"one")
+		require.NoError(t, err)
+		r.finish()
+	})
+	require.Equal(t, record.NotJudged, out.Result.Outcome, out.Result)
+	require.Regexp(t, "another client has changed .* it failed .*freshness", out.Result.Cause)
+}
+
+// startWithRemoteView returns a session whose manager has joined through a view, and a user's own client.
+func startWithRemoteView(t testing.TB, start startFunc, fails *atomic.Bool) (*testSession, *clientv3.Client) {
+	manager, err := harness.Mirror{Follow: counters.Watch}.New(harness.Setup{})
+	require.NoError(t, err)
+	t.Cleanup(func() { manager.Close() })
+	r := start(lab.Options{Clusters: alpha(1), Timing: compressedTiming(), View: serveView(t, manager, fails)})
+	endpoints := r.ready.Endpoints[0].URLs
+	require.NoError(t, manager.Apply(t.Context(), []harness.Target{{Cluster: "alpha", Endpoints: endpoints}}))
+	r.await("the manager", time.Minute, func(s lab.State) bool { return s.Joined != nil })
+
+	client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
+	require.NoError(t, err)
+	t.Cleanup(func() { client.Close() })
+	return r, client
 }
