@@ -16,6 +16,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -53,6 +54,7 @@ type Cluster struct {
 	// certificates are the TLS certificates of the members and clients. It is nil if the members serve without TLS.
 	certificates *certs.Certificates
 	requests     *intercept.Requests
+	leases       *leaseTable
 
 	mu      sync.Mutex
 	onHeal  []func()
@@ -85,6 +87,7 @@ func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bo
 	c := &Cluster{run: r, managers: managers, name: spec.Name, load: newLoad(timing.Load), auth: spec.Auth, added: spec.Members}
 	c.ledger, c.initialKeys = newLedger(c, w, timing), slices.Sorted(maps.Keys(w.Keys))
 	c.requests = &intercept.Requests{Run: r, Cluster: c.name, Compact: c.compactAhead, Disconnect: c.disconnect}
+	c.leases = &leaseTable{firstExpiry: map[int64]time.Time{}, removals: map[int64]int{}}
 	for _, name := range spec.Names() {
 		c.members = append(c.members, &Member{cluster: c, name: name})
 	}

@@ -87,7 +87,7 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 				continue
 			}
 			found = true
-			if _, err := d.Revoke(ctx, l.ID); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
+			if err := Revoke(ctx, c, d, l.ID); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
 				return err
 			}
 		}

@@ -169,8 +169,7 @@ func (j *jobRun) revokeNext(leases []jobLease) bool {
 
 	for _, l := range leases {
 		j.request(l.cluster, func(ctx context.Context, d engine.Direct) error {
-			_, err := d.Revoke(ctx, clientv3.LeaseID(l.ID))
-			return err
+			return cluster.Revoke(ctx, l.cluster, d, clientv3.LeaseID(l.ID))
 		})
 	}
 	return true

@@ -25,7 +25,7 @@ type (
 func New() *Log {
 	return &Log{
 		watches: map[reader]*watchState{}, reads: map[reader]*readState{}, keys: map[string]*leasedKey{}, leases: map[int64]*lease{},
-		liveLeases: map[int64]time.Duration{},
+		liveLeases: map[int64]bool{},
 		used:       map[string]int{}, shared: map[string]*sharedKey{}, streaks: map[int]streak{}, Listings: map[string][]Listing{},
 		reached: map[string]int{},
 	}

@@ -74,8 +74,7 @@ func (t *Trap) eachLease(ctx context.Context, manager int, do func(context.Conte
 
 func (t *Trap) revokeLeases(ctx context.Context) {
 	t.eachLease(ctx, t.Manager, func(ctx context.Context, d engine.Direct, id clientv3.LeaseID) error {
-		_, err := d.Revoke(ctx, id)
-		return err
+		return cluster.Revoke(ctx, t.Cluster, d, id)
 	})
 }
 

@@ -25,8 +25,7 @@ func (t *Trap) LoseLeaseBeforeWrite() {
 		t.recordHit(grant, "etcd revoked the lease just before one %s", c.Phrase())
 
 		err := t.Cluster.Ask(healed, func(ctx context.Context, d engine.Direct) error {
-			_, err := d.Revoke(ctx, clientv3.LeaseID(c.Lease))
-			return err
+			return cluster.Revoke(ctx, t.Cluster, d, clientv3.LeaseID(c.Lease))
 		})
 		if err != nil && !errors.Is(err, cluster.ErrLeaseLost) {
 			t.recordUntested("revoke the lease: %v", err)
