@@ -87,7 +87,8 @@ func TestDocumentedPathsAndTestsExist(t *testing.T) {
 		for line := range strings.Lines(readRepoFile(t, page)) {
 			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
 				_, err := os.Stat(filepath.Join(root, m[1]))
-				if path.MatchString(m[1]) && err != nil || test.MatchString(m[1]) && !strings.Contains(source, "func "+m[1]+"(") {
+				isGoSource := strings.HasPrefix(m[1], "internal/runtime/") // a file of Go itself, which the replay build patches
+				if path.MatchString(m[1]) && !isGoSource && err != nil || test.MatchString(m[1]) && !strings.Contains(source, "func "+m[1]+"(") {
 					t.Errorf("%s mentions %s, which does not exist", page, m[1])
 				}
 			}
