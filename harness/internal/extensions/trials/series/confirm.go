@@ -76,6 +76,7 @@ func (s *series) repeat(a attempt, first *Result) *Result {
 		return unconfirmed(first, second.Cause)
 	}
 
+	second.Unconfirmed = slices.Concat(first.Failed(), second.Failed())
 	second.withdraw(record.NotAsked, "it failed once, and not again: "+reasonOf(first))
 
 	return second

@@ -17,6 +17,8 @@ type Result struct {
 	Stalled  error
 	Verdicts []record.Verdict
 
+	Unconfirmed []record.Verdict
+
 	Recovery, Bound, Waited     time.Duration
 	MaxStaleness, Wall, Virtual time.Duration
 

@@ -1,6 +1,7 @@
 package series
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -147,6 +148,8 @@ func TestOutcomesOfTrials(t *testing.T) {
 				text += v.Evidence + "\nschedule: " + v.Trial + "\n"
 			}
 			require.Contains(t, text, c.text)
+			unconfirmed := cmp.Or(append(r.Trials, r)...).Unconfirmed
+			require.Equal(t, c.text == "it failed once, and not again", len(unconfirmed) > 0)
 
 			var got outcomes
 			for _, one := range r.Trials {
@@ -155,6 +158,21 @@ func TestOutcomesOfTrials(t *testing.T) {
 			require.Equal(t, c.trials, got)
 		})
 	}
+}
+
+func TestHostStopsSeriesAtAFailure(t *testing.T) {
+	script := strings.Fields("pass fail fail crash crash")
+	s := scriptedSeries(t.Context(), 6, func(Scenario) string {
+		require.NotEmpty(t, script, "one run too many")
+		word := script[0]
+		script = script[1:]
+		return word
+	})
+	s.Host.StopsAt = func(failure record.Verdict) bool { return failure.Oracle == "no crash" }
+
+	r := s.execute()
+	require.Equal(t, record.Failed, r.Outcome)
+	require.Len(t, r.Trials, 3, "the first failure is accepted, and the second stops the series")
 }
 
 func TestUnjudgedTrialsRepeatWithFewerAtOnce(t *testing.T) {

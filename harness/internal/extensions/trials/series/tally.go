@@ -101,7 +101,9 @@ func (t *tally) result() *Result {
 	}
 
 	for _, one := range t.trials {
-		if one.Schedule != "" { // a trial without a schedule is the scenario itself
+		if one.Schedule == "" { // a trial without a schedule is the scenario itself
+			r.Unconfirmed = one.Unconfirmed
+		} else {
 			r.Trials = append(r.Trials, listEntry(*one))
 		}
 	}
