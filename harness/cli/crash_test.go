@@ -118,10 +118,15 @@ func TestCrashEndsOnlyItsTrial(t *testing.T) {
 	require.Contains(t, string(text), `"ended_run":true`)
 	require.NotContains(t, string(text), `"outcome":"not judged"`)
 
+	c = call(t.Context(), "run", "trials", "--manager", "dying", "--first")
+	require.Equal(t, exitFailed, c.code, c.stdout+c.stderr)
+	require.Contains(t, c.stdout, "passed, 1 failed\ntrials: because of --first")
+
 	list := filepath.Join(t.TempDir(), "known.txt")
 	require.NoError(t, os.WriteFile(list, []byte("no crash: crash\nrecovery\n"), 0o600))
-	c = call(t.Context(), "run", "trials", "--manager", "dying", "--known", list)
+	c = call(t.Context(), "run", "trials", "--manager", "dying", "--known", list, "--first")
 	require.Equal(t, exitPassed, c.code, c.stdout+c.stderr)
+	require.NotContains(t, c.stdout, "because of --first")
 	require.Regexp(t, `not tested: the rest of \d+ trials? of trials`, c.stdout)
 }
 

@@ -28,3 +28,16 @@ func TestCleanedUpKeyCountsAsMissing(t *testing.T) {
 		require.Equal(t, map[string]float64{"/own": want}, HarmOf(r, abandoned).Keys)
 	}
 }
+
+func TestHarmSaysWhichKeysAreFollowed(t *testing.T) {
+	prefix := func(key string) delivery.Range { return delivery.Range{Key: key + "/", End: key + "0"} }
+	r := record.NewRecorder(bound.Production()).Finish()
+	r.Clusters = []record.Cluster{{Name: "alpha"}}
+	r.Told["alpha"] = &told.Log{
+		Follows: []delivery.FollowPeriod{{Range: prefix("/app")}},
+		Updates: []delivery.Update{
+			{Range: prefix("/app/flags")}, {Range: prefix("/once")}, {Range: delivery.Range{Key: "/app/key"}, Source: delivery.Event},
+		},
+	}
+	require.Equal(t, map[string]bool{"/app/*": true, "/app/flags/*": true, "/once/*": false}, HarmOf(r, nil).Follows)
+}

@@ -14,6 +14,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -105,4 +108,55 @@ func TestSeriesSaysWhyPassedTrialsFailIt(t *testing.T) {
 
 	require.Equal(t, record.Failed, r.Outcome)
 	require.True(t, hasNote(r, run.NewNote("1 of the trials that passed their checks did much more harm than in the old build")), r)
+}
+
+func TestDroppedWatchGetsOnlyANote(t *testing.T) {
+	const answer = `{"outcome":"passed","harm":{"follows":{"/dropped/*":true,"/kept/*":true,"/read":false,"/gone/*":true}}}`
+	r := &harness.Result{Harm: &judge.Harm{Follows: map[string]bool{"/dropped/*": false, "/kept/*": true, "/read": false, "/new": false}}}
+
+	want := []string{"the old build follows /dropped/* with a watch or a poll, but this build only reads it"}
+	require.Equal(t, want, notesAfterComparing(t, r, answer))
+}
+
+// failedTrial returns a trial that leaks in the way that a rule names.
+func failedTrial(schedule, leak string) *harness.Result {
+	v := record.Verdict{Oracle: check.Leaks, Outcome: record.Failed, Rule: leak, Trial: schedule}
+	return &harness.Result{Outcome: record.Failed, Schedule: schedule, Verdicts: []record.Verdict{v}}
+}
+
+// compareSeries compares a series of trials with an old build that always gives one answer. Further seeds fail as the first did.
+func compareSeries(t *testing.T, answer string, first bool, trials ...*harness.Result) *harness.Result {
+	t.Helper()
+	old := &Build{
+		Path: filepath.Join(t.TempDir(), "old"), workloads: []string{"documents"},
+		lists: map[string][]entry{"scenarios": {{Name: "series"}}},
+	}
+	require.NoError(t, os.WriteFile(old.Path, []byte("#!/bin/sh\necho '"+answer+"'\n"), 0o700))
+	r := &harness.Result{Outcome: record.Failed, Trials: trials}
+	leaks := map[string]string{}
+	for _, trial := range trials {
+		r.Verdicts = append(r.Verdicts, trial.Verdicts...)
+		leaks[trial.Schedule] = trial.Verdicts[0].Rule
+	}
+
+	rerun := func(spec runner.Spec) *harness.Result { return failedTrial("", leaks[spec.Scenario.Schedule]) }
+	spec := runner.Spec{Scenario: runner.ScenarioRef{Name: "series"}, Workload: "documents"}
+	old.Compare(t.Context(), Subject{Spec: spec, First: first, Rerun: rerun, Progress: progress.New(io.Discard, 1)}, r)
+	return r
+}
+
+func TestBaselineThatFailedOnceHasTheProblem(t *testing.T) {
+	const answer = `{"outcome":"not asked","unconfirmed":[{"oracle":"leaks","outcome":"failed","rule":"` + rule.LeaseLeft + `"}]}`
+
+	r := compareSeries(t, answer, false, failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft))
+	require.Equal(t, "new: leaks: watch-left; old: leaks: lease-left", rank.ByStatus(r.Failed()))
+	require.Contains(t, r.Failed()[1].BaselineNote, "ran 32 times", "another problem still needs its proof")
+}
+
+func TestFirstStopsComparingTrials(t *testing.T) {
+	const answer = `{"outcome":"failed","verdicts":[{"oracle":"leaks","outcome":"failed","rule":"` + rule.LeaseLeft + `"}]}`
+
+	r := compareSeries(t, answer, true, failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft), failedTrial("c", rule.KeyLeft))
+	require.Equal(t, "new: leaks: watch-left; old: leaks: lease-left", rank.ByStatus(r.Failed()))
+	require.True(t, hasNote(r, run.NewNote("because of --first, 1 later trial got no comparison with the old build")), r)
 }
