@@ -83,30 +83,48 @@ git init -q; commit; (cd ..; git submodule -q add ./own own; commit)
 const inOneModule = `rm go.mod; cd ..; go mod edit -require $sw@v0.0.0 -replace $sw=../sw
 `
 
-// serveLibrary sets up a module proxy with the versions 1 and 2 of example.com/lib.
+// inWorkspace makes the adapter's module require nothing. It gets the service and Stormwatch from a go.work, as in the folder of init.
+const inWorkspace = `rm go.mod; module . example.com/shop/own; go work init . .. ../../sw
+`
+
+// oldGenproto is a version of genproto that still contains the package splitPackage, which is also a module of its own.
+const (
+	oldGenproto  = "v0.0.0-20210602131652-f16073e35f0c"
+	splitPackage = gobuild.Genproto + "/googleapis/rpc"
+)
+
+// serveLibrary sets up a module proxy with the versions 1 and 2 of example.com/lib. The proxy also has example.com/tool and the modules of
+// genproto. Both the tool and the newer genproto require version 2 of the library.
 func serveLibrary(t *testing.T) {
-	const goMod = "module example.com/lib\n"
 	files := fstest.MapFS{}
-	for _, version := range []string{"v1.1.0", "v1.2.0"} {
+	publish := func(path, version, requirements string, sources map[string]string) {
+		goMod := "module " + path + "\ngo 1.21\n" + requirements
+		sources["go.mod"] = goMod
 		var archive bytes.Buffer
 		w := zip.NewWriter(&archive)
-		for name, text := range map[string]string{
-			"go.mod": goMod, "age.go": fmt.Sprintf("package lib\nconst Age = %q\n", version), version + "/only.go": "package only\n",
-		} {
-			file, err := w.Create("example.com/lib@" + version + "/" + name)
+		for name, text := range sources {
+			file, err := w.Create(path + "@" + version + "/" + name)
 			require.NoError(t, err)
 			fmt.Fprint(file, text)
 		}
 		require.NoError(t, w.Close())
 
-		base := "example.com/lib/@v/" + version
+		base := path + "/@v/" + version
 		files[base+".zip"] = &fstest.MapFile{Data: archive.Bytes()}
 		files[base+".mod"] = &fstest.MapFile{Data: []byte(goMod)}
 		files[base+".info"] = &fstest.MapFile{Data: fmt.Appendf(nil, `{"Version": %q}`, version)}
 	}
 
-	genproto := gobuild.Genproto + "/@v/" + gobuild.SplitGenproto
-	files[genproto+".mod"] = &fstest.MapFile{Data: []byte("module " + gobuild.Genproto + "\n")}
+	for _, version := range []string{"v1.1.0", "v1.2.0"} {
+		publish("example.com/lib", version, "", map[string]string{
+			"age.go": fmt.Sprintf("package lib\nconst Age = %q\n", version), version + "/only.go": "package only\n",
+		})
+	}
+	const needsNewerLibrary = "require example.com/lib v1.2.0\n"
+	publish("example.com/tool", "v1.0.0", needsNewerLibrary, map[string]string{"tool.go": "package tool\n"})
+	publish(gobuild.Genproto, oldGenproto, "", map[string]string{"googleapis/rpc/rpc.go": "package rpc\n"})
+	publish(gobuild.Genproto, gobuild.SplitGenproto, needsNewerLibrary, map[string]string{})
+	publish(splitPackage, "v0.1.0", "", map[string]string{"rpc.go": "package rpc\n"})
 
 	proxy := t.TempDir()
 	require.NoError(t, os.CopyFS(proxy, files))
@@ -192,6 +210,16 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 		"a raised dependency": {
 			script: fromLibrary + "depend .. v1.1.0; go mod tidy; commit; depend ../../sw v1.2.0; go mod tidy",
 			prints: "today v1.2.0", note: "example.com/lib v1.2.0 instead of v1.1.0",
+		},
+		"a dependency that only a dependency of Stormwatch raises": {
+			script: fromLibrary + "depend .. v1.1.0; go -C ../../sw mod edit -require example.com/tool@v1.0.0\n" +
+				inWorkspace + "go list -deps ./mine; commit; echo // >> ../age.go",
+			prints: "today v1.2.0",
+		},
+		"a genproto that makes an import ambiguous": {
+			script: "go -C .. mod edit -require " + gobuild.Genproto + "@" + oldGenproto + change +
+				"go -C .. mod edit -droprequire " + gobuild.Genproto + "; go -C ../../sw mod edit -require " + splitPackage + "@v0.1.0\n" +
+				`printf 'package harness\nimport _ "` + splitPackage + `"' > ../../sw/harness/rpc.go; go mod tidy`,
 		},
 		"a relative link": {script: "mkdir ../real; mv ../age.go ../real; ln -s real/age.go .." + change},
 		"an absolute link": {
@@ -324,6 +352,23 @@ func runOldCode(t *testing.T, flags []string) (output string, notes []string, er
 		return "", notes, err
 	}
 	return shell(t, "", built), notes, nil
+}
+
+// The checksum database is an empty folder, so every lookup fails.
+func TestOldBuildNeedsNoChecksumDatabase(t *testing.T) {
+	testutil.Long(t)
+	testutil.NeedTool(t, "git")
+	serveLibrary(t)
+	top := t.TempDir()
+	shell(t, top, layout+`printf 'package harness\nimport _ "example.com/tool"' > ../../sw/harness/tool.go
+		go -C ../../sw get example.com/tool@v1.0.0
+		`+inWorkspace+change)
+	t.Chdir(filepath.Join(top, "shop", "own"))
+	t.Setenv("GOSUMDB", "sum.golang.org file://"+t.TempDir())
+
+	got, _, err := runOldCode(t, nil)
+	require.NoError(t, err)
+	require.Equal(t, "today old", got)
 }
 
 func TestPartialCloneIsFetchedOnce(t *testing.T) {
