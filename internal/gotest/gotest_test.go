@@ -223,6 +223,17 @@ func TestWorkspaceNamesTheVersionsThatItRaises(t *testing.T) {
 	}
 }
 
+func TestWorkspaceKeepsTheSettingsOfGoWork(t *testing.T) {
+	dir := writeFiles(t, map[string]string{
+		"go.mod":  "module example.com/shop\ngo 1.21\n",
+		"go.work": "go 1.21\ntoolchain go1.22.0\ngodebug panicnil=1\nuse .\n",
+	})
+	p, err := loadProject(t.Context(), gobuild.Command{Dir: dir, Env: []string{"GOWORK=auto"}})
+	require.NoError(t, err)
+	require.Contains(t, p.goWork(), "\ntoolchain go1.22.0\n")
+	require.Contains(t, p.goWork(), "\ngodebug panicnil=1\n")
+}
+
 func TestLinkerFlagsArePassedAndRepeated(t *testing.T) {
 	a, err := parseArguments([]string{"-ldflags=-X main.a=b", "."})
 	require.NoError(t, err)

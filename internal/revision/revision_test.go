@@ -221,6 +221,11 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 				"go -C .. mod edit -droprequire " + gobuild.Genproto + "; go -C ../../sw mod edit -require " + splitPackage + "@v0.1.0\n" +
 				`printf 'package harness\nimport _ "` + splitPackage + `"' > ../../sw/harness/rpc.go; go mod tidy`,
 		},
+		"a godebug line in go.work": {
+			script: `service 'import "fmt"\nvar Age string\nfunc init() { defer func() { Age = fmt.Sprint(recover()) }(); panic(nil) }'
+				` + inWorkspace + "go work edit -godebug panicnil=1" + change,
+			prints: "today <nil>",
+		},
 		"a relative link": {script: "mkdir ../real; mv ../age.go ../real; ln -s real/age.go .." + change},
 		"an absolute link": {
 			script: "mkdir ../real; mv ../age.go ../real; ln -s $(cd ..; pwd)/real/age.go .." + change, err: "today's real/age.go",
