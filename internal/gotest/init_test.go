@@ -133,6 +133,27 @@ func TestGateRefusesAFolderThatHidesChanges(t *testing.T) {
 	}
 }
 
+func TestInitDisregardsAWorkspaceAboveTheRepository(t *testing.T) {
+	testutil.NeedTool(t, "git")
+	enterShop(t, map[string]string{
+		"shop/go.mod":  shopGoMod,
+		"other/go.mod": "module example.com/other\n",
+		"go.work":      "go 1.21\nuse ./shop\nuse ./other\n",
+	})
+	checkGate := func(t *testing.T) {
+		t.Chdir("stormwatch")
+		require.NoError(t, CheckGate(t.Context()))
+	}
+
+	// Without a repository, init follows the workspace. Earlier releases wrote the same file inside a repository.
+	mustInit(t)
+	sh(t, "git init -q; rm stormwatch/main.go")
+	t.Run("the gate accepts a file that follows the workspace", checkGate)
+
+	require.Contains(t, mustInit(t), "- use ../../other")
+	t.Run("the gate accepts the renewed file", checkGate)
+}
+
 func TestCommentedOutSkeletonCountsAsFilledIn(t *testing.T) {
 	enterShop(t, map[string]string{"shop/go.mod": shopGoMod})
 	_, err := runInit(t)

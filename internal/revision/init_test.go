@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The change fills in the adapter, and replaces the service's library. The old build must have the adapter, but not the replacement.
+// The change fills in the adapter, and replaces the service's library. The old build must have the adapter, but not the replacement. Nor
+// may it get the replacement from a go.work that lies above both the repository and the copy of the commit.
 func TestOldBuildOfInitsFolderHasTheOldService(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "git")
@@ -30,11 +31,12 @@ func TestOldBuildOfInitsFolderHasTheOldService(t *testing.T) {
 				go mod edit -replace example.com/lib=example.com/lib@v1.2.0
 				rm stormwatch/main.go; mv ../own/mine/main.go stormwatch`)
 			runInit()
+			shell(t, top, "mkdir copy; go work init shop; go work edit -replace example.com/lib=example.com/lib@v1.2.0")
 
 			t.Chdir(filepath.Join(shop, "stormwatch"))
 			commit, err := Resolve(t.Context(), "HEAD")
 			require.NoError(t, err)
-			goCmd, _, err := Program{Main: "example.com/shop/stormwatch"}.Checkout(t.Context(), commit, t.TempDir())
+			goCmd, _, err := Program{Main: "example.com/shop/stormwatch"}.Checkout(t.Context(), commit, filepath.Join(top, "copy"))
 			require.NoError(t, err)
 			built := filepath.Join(top, "old")
 			_, err = goCmd.Run(t.Context(), "build", "-o", built, "example.com/shop/stormwatch")
