@@ -70,6 +70,54 @@ func (g *gateway) run(want int, script string) string {
 	return output
 }
 
+// trafficAdapter runs the gateway's cache without reading it, so it has another workload than the guide's adapter.
+const trafficAdapter = `package main
+
+import (
+	"context"
+	"sync"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"example.com/gateway/internal/cache"
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli"
+	"github.com/stormwatch/stormwatch/scenarios"
+)
+
+func run(ctx context.Context, client *clientv3.Client) error {
+	defer func() { <-ctx.Done() }()
+	return cache.Follow(ctx, client, "/services/", &sync.Map{}, func(error) {})
+}
+
+func main() {
+	mine := harness.NewClient("mine", run, harness.Keys(nil))
+	cli.Main(cli.Catalogue{Candidates: []harness.Candidate{mine}, Scenarios: scenarios.All()})
+}
+`
+
+func TestGateBuildsTheBaselineWithAChangedAdapter(t *testing.T) {
+	testutil.Long(t)
+	g := newGateway(t, strings.NewReplacer())
+	g.env = []string{"STORMWATCH_PLAIN=1", "GITHUB_ACTIONS="}
+	const gate = "go build -o ../../mine ./mine && ../../mine run --against HEAD hung-leader-disk 2>&1"
+	writeFiles(t, g.dir, map[string]string{exampleFile: trafficAdapter})
+	g.run(0, commitAll)
+
+	writeFiles(t, g.dir, map[string]string{exampleFile: g.files[exampleFile]})
+	output := g.run(0, gate)
+	require.Regexp(t, `note: the commit's adapter lacks the workload \S+, so the old build has today's adapter`, output)
+	require.Contains(t, output, "0 new problems, 1 old")
+
+	// The manager gets another name, and the adapter calls a function that the old service lacks.
+	rename := strings.NewReplacer("Follow(", "Track(", `"mine"`, `"gateway"`)
+	g.editService(rename)
+	writeFiles(t, g.dir, map[string]string{exampleFile: rename.Replace(g.files[exampleFile])})
+	output = g.run(2, gate)
+	require.Contains(t, output, "lacks the manager gateway, and today's adapter cannot take its place")
+	require.Contains(t, output, "undefined: cache.Track")
+}
+
 // The old service holds a mutex across a wait, and spins once its watch has ended. A second later it reads and watches again.
 // The regression makes that an hour. All these sleeps are part of the service, and pass in virtual time.
 func TestReplayBuildsCompareWhatFollowsAStallAndALoop(t *testing.T) {

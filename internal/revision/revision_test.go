@@ -343,20 +343,45 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 
 // runOldCode builds the adapter as of HEAD, and returns what it prints.
 func runOldCode(t *testing.T, flags []string) (output string, notes []string, err error) {
+	return runOldProgram(t, Program{Main: "example.com/shop/own/mine", Flags: flags})
+}
+
+func runOldProgram(t *testing.T, program Program) (output string, notes []string, err error) {
 	commit, err := Resolve(t.Context(), "HEAD")
 	require.NoError(t, err)
-	program := Program{Main: "example.com/shop/own/mine", Flags: flags}
 	goCmd, notes, err := program.Checkout(t.Context(), commit, t.TempDir())
 	if err != nil {
 		return "", notes, err
 	}
 
 	built := filepath.Join(t.TempDir(), "old")
-	args := slices.Concat([]string{"build", "-mod=readonly", "-o", built}, flags, []string{program.Main})
+	args := slices.Concat([]string{"build", "-mod=readonly", "-o", built}, program.Flags, []string{program.Main})
 	if _, err := goCmd.Run(t.Context(), args...); err != nil {
 		return "", notes, err
 	}
 	return shell(t, "", built), notes, nil
+}
+
+// The change removes one file of the adapter, and edits its subpackage and an embedded file. It also edits the service, and a module that
+// is nested in the adapter's folder. Those two must stay old.
+func TestTodaysAdapterReplacesOnlyTheAdapter(t *testing.T) {
+	testutil.Long(t)
+	testutil.NeedTool(t, "git")
+	serveLibrary(t)
+	top := t.TempDir()
+	shell(t, top, layout+`module mine/lib example.com/lib; age mine/lib old; age mine/part old; printf old > mine/text
+		go mod edit -require example.com/lib@v0.0.0 -replace example.com/lib=./mine/lib
+		printf 'package main\nfunc init() { print("removed ") }' > mine/removed.go
+		printf 'package main\nimport (_ "embed"; "example.com/lib"; "example.com/shop/own/mine/part")\n//go:embed text\nvar text string
+			func init() { print(text, " ", part.Age, " ", lib.Age, " ") }' > mine/more.go`+change+
+		"rm mine/removed.go; age mine/lib new; age mine/part new; printf new > mine/text")
+	t.Chdir(filepath.Join(top, "shop", "own"))
+
+	got, notes, err := runOldProgram(t, Program{Main: "example.com/shop/own/mine", UsesTodaysAdapter: true})
+	require.NoError(t, err)
+	require.Equal(t, "new new old today old", got)
+	const files = "own/mine/main.go, own/mine/more.go, own/mine/part/age.go, own/mine/text"
+	require.Equal(t, []string{"the old build has today's version of these files: " + files}, notes)
 }
 
 // The checksum database is an empty folder, so every lookup fails.
