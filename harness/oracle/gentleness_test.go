@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -33,7 +34,13 @@ func retarget(cluster string, seconds float64) event {
 func TestTrafficStaysWithinItsBudget(t *testing.T) {
 	calm := `, while nothing was wrong, `
 	revokes := func(r *record.Record) { r.Traffic[0].Method = "LeaseRevoke" }
+	retried := logged(func(l *delivery.Log) { l.Retries = []delivery.Retry{{At: at(20.5), Method: "Range"}} })
 	checkHistories(t, Gentleness{}, []verdictCase{
+		{name: "the request too many is a retry of clientv3", history: run(traffic("alpha", 20, 0, 0, 25), retried), want: record.Passed},
+		{
+			name: "a request too many beside a retry of clientv3", history: run(traffic("alpha", 20, 0, 0, 26), retried),
+			evidence: []string{`^alpha: 25 requests from 20s to 21s \(25 calls of Range\)`},
+		},
 		{
 			name: "nothing was seen", history: run(), want: record.NotAsked,
 			evidence: []string{`^no traffic from the manager was seen$`},
