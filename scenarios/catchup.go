@@ -108,15 +108,22 @@ func compactedAtDeletion(w *harness.World) {
 
 func compactedThenReadsFail(w *harness.World) {
 	alpha := w.Cluster("alpha")
-	w.StartManager()
 	watched, hasOne := findRecreated(w, alpha, 40)
+	awaitKey := func(shouldExist bool) {
+		for i := 0; hasOne && i < 40 && exists(w, alpha, watched) != shouldExist; i++ {
+			w.Sleep(w.Timing().Load)
+		}
+	}
+
+	// Start the client while the key is absent. Otherwise it would know the key from its first read too.
+	awaitKey(false)
+	w.StartManager()
+	awaitKey(true)
 	w.RequireFresh(alpha)
 
 	_, reconnect := onAll(w, alpha, fault.Reset)
 	w.Sleep(2 * w.Timing().Load)
-	for i := 0; hasOne && i < 40 && exists(w, alpha, watched); i++ {
-		w.Sleep(w.Timing().Load)
-	}
+	awaitKey(false)
 	release := w.HoldValues(alpha)
 	w.Inject(fault.Compact(alpha))
 

@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -51,4 +53,47 @@ func TestOnlyTheClientsOwnCallsCountAsRequests(t *testing.T) {
 
 	r = execute(t, readsFail, readsWithin(5*time.Millisecond))
 	require.Contains(t, r.FailedOracles(), "gentleness", r)
+}
+
+// This client's second read removes only the keys that its first read had returned.
+func TestKeyDeletedBeforeTheReloadCameOnlyFromTheWatch(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	load := services.Workload()
+	follow := func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
+		keys, lastRead := map[string]string{}, map[string]string{}
+		for ; ctx.Err() == nil; pause(ctx, time.Second) {
+			list, err := client.Get(ctx, load.Prefixes[0], clientv3.WithPrefix())
+			if err != nil {
+				continue
+			}
+			for key := range lastRead {
+				delete(keys, key)
+			}
+			clear(lastRead)
+			for _, kv := range list.Kvs {
+				lastRead[string(kv.Key)] = string(kv.Value)
+			}
+			maps.Copy(keys, lastRead)
+			publish(harness.View{Facts: load.Facts(keys)})
+
+			for response := range client.Watch(ctx, load.Prefixes[0], clientv3.WithPrefix(), clientv3.WithRev(list.Header.Revision+1)) {
+				for _, e := range response.Events {
+					keys[string(e.Kv.Key)] = string(e.Kv.Value)
+					if e.Type == clientv3.EventTypeDelete {
+						delete(keys, string(e.Kv.Key))
+					}
+				}
+				publish(harness.View{Facts: load.Facts(keys)})
+			}
+		}
+		return nil
+	}
+
+	r := runFollower(t, harness.NewCandidate("merges", harness.Mirror{Follow: follow}.New, load), "compacted-then-reads-fail")
+	require.NotEmpty(t, r.Failed(), r)
+	require.Equal(t, "merged-snapshot", r.Failed()[0].Diagnosis, r)
 }
