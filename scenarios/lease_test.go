@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -34,6 +35,17 @@ func TestRevokedLeaseIsLostTwice(t *testing.T) {
 	s := scenarioByName(t, "registration-lease-revoked")
 	require.Contains(t, execute(t, s, registersUpTo(2)).FailedOracles(), "own keys")
 	require.NotContains(t, execute(t, s, registersUpTo(3)).FailedOracles(), "own keys")
+}
+
+func TestRepeatedRevocationsSkipAClientWithoutALease(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := (&plainClient{shape: "watcher"}).execute(t, 1, scenarioByName(t, "registration-lease-revoked-often"))
+	require.Equal(t, record.NotAsked, r.Outcome, r)
+	require.Empty(t, r.Record.Faults)
 }
 
 // holdRegistration puts a key under a new lease, and blocks until that lease is lost.
