@@ -1,10 +1,14 @@
 package scenarios_test
 
 import (
+	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/stormwatch/stormwatch/fakes/flawed"
 	"github.com/stormwatch/stormwatch/fakes/lock"
@@ -50,4 +54,57 @@ func TestOwnerScenariosSkipNonOwners(t *testing.T) {
 		require.Equal(t, record.NotAsked, r.Outcome, r.String())
 		require.Equal(t, why, r.Cause)
 	}
+}
+
+// mutexOwner returns an owner that takes the mutex /night, and claims it until hold returns. Its workload declares the given prefix.
+func mutexOwner(prefix string, hold func(context.Context, *concurrency.Session)) harness.Candidate {
+	own := func(ctx context.Context, client *clientv3.Client, _ harness.Lock, owns func(bool)) error {
+		session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
+		if err != nil {
+			return err
+		}
+		defer session.Close()
+		if err := concurrency.NewMutex(session, "/night").Lock(ctx); err != nil {
+			return err
+		}
+		owns(true)
+		hold(ctx, session)
+		owns(false)
+		return nil
+	}
+
+	load := lock.Workload()
+	load.SetLocks(harness.Lock{Subject: harness.Subject{Kind: lock.Lock, Name: "night"}, Prefix: prefix})
+	c := harness.NewOwner("mutex", harness.Mirror{Own: own}, load)
+	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming {
+		return harness.ManagerTiming{LeaseTTL: 10 * time.Second}
+	}
+	return c
+}
+
+func untilSessionEnds(ctx context.Context, session *concurrency.Session) {
+	select {
+	case <-ctx.Done():
+	case <-session.Done():
+	}
+}
+
+// When its session has ended, this owner checks its key before it steps down. It never steps down if etcd stays silent for 8 s more.
+func TestOwnerStaysCutOffAfterTheTakeover(t *testing.T) {
+	testutil.Long(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	c := mutexOwner("/night/", func(ctx context.Context, session *concurrency.Session) {
+		untilSessionEnds(ctx, session)
+		reading, cancel := context.WithTimeout(ctx, 8*time.Second)
+		defer cancel()
+		if _, err := session.Client().Get(reading, "/night"); err != nil {
+			<-ctx.Done()
+		}
+	})
+
+	r := harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, "owner-blackholed"), c, harness.Options{Seed: 1})
+	require.Regexp(t, `two managers owned lock night for \S+, from \S+ to the end`, r.String())
 }
