@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,4 +108,20 @@ func TestOwnerStaysCutOffAfterTheTakeover(t *testing.T) {
 
 	r := harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, "owner-blackholed"), c, harness.Options{Seed: 1})
 	require.Regexp(t, `two managers owned lock night for \S+, from \S+ to the end`, r.String())
+}
+
+func TestWrongLockPrefixIsNamed(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := execute(t, afterStart(func(*harness.World, *harness.Cluster) {}), mutexOwner("/day/", untilSessionEnds))
+	require.Contains(t, r.String(), "the client's key /night/* lies outside the declared prefix /day/")
+
+	// The gate prints this verdict even if the failure is an old problem.
+	isNote := func(v record.Verdict) bool {
+		return v.Outcome == record.NotAsked && strings.Contains(v.Evidence, "SetLocks")
+	}
+	require.True(t, slices.ContainsFunc(r.Verdicts, isNote), r.Verdicts)
 }
