@@ -59,7 +59,7 @@ func TestOldFaultExcusesNoLaterLease(t *testing.T) {
 	const excusedRemoval = "cluster beta 3; 5s for 2s SlowDisk(beta/m2, 1ms); 6s Apply(alpha); "
 	for steps, want := range map[string]string{
 		"60s Close()": "after Close",
-		"10s Apply(alpha, beta); 60s Apply(alpha)": "after Apply removed beta",
+		"10s Apply(alpha, beta); 60s Apply(alpha)": "after a reload removed beta",
 	} {
 		require.Contains(t, runFollower(t, neverRevokes, excusedRemoval+steps).String(), want)
 	}

@@ -16,6 +16,7 @@ import (
 	owning "github.com/stormwatch/stormwatch/fakes/owners"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -124,4 +125,27 @@ func TestWrongLockPrefixIsNamed(t *testing.T) {
 		return v.Outcome == record.NotAsked && strings.Contains(v.Evidence, "SetLocks")
 	}
 	require.True(t, slices.ContainsFunc(r.Verdicts, isNote), r.Verdicts)
+}
+
+func TestOwnerIsNotPointedToApplyOrNewCache(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	closesInOutage := afterStart(func(w *harness.World, alpha *harness.Cluster) {
+		w.Inject(fault.Blackhole(alpha.Leader()))
+		w.CloseManager()
+	})
+	r := execute(t, closesInOutage, mutexOwner("/night/", untilSessionEnds))
+	require.Contains(t, r.String(), "whether it stops by itself")
+	require.NotContains(t, r.String(), "NewCache")
+
+	stopsLate := mutexOwner("/night/", func(ctx context.Context, _ *concurrency.Session) {
+		<-ctx.Done()
+		time.Sleep(time.Minute)
+	})
+	r = execute(t, afterStart(func(w *harness.World, _ *harness.Cluster) { w.Manage() }), stopsLate)
+	require.NotEmpty(t, r.Failed(), r)
+	require.Contains(t, r.Failed()[0].Evidence, "the client has not stopped")
 }

@@ -197,7 +197,7 @@ func TestLeakIsFoundBeforeItIsHidden(t *testing.T) {
 			}
 			steps := removal + "20s for 10s SlowDisk(alpha/m2, 1ms); " + next
 			r := runFollower(t, managerByName(t, "serves-removed"), steps)
-			require.Contains(t, r.String(), "after Apply removed alpha")
+			require.Contains(t, r.String(), "after a reload removed alpha")
 
 			r = runFollower(t, scenarios.Reference(), steps)
 			require.Equal(t, record.Passed, r.Outcome, r.String())

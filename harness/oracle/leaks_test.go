@@ -59,10 +59,10 @@ func TestCloseMustLeaveNothingBehind(t *testing.T) {
 		},
 		{
 			name: "everything left is listed, in one order",
-			history: run(leftover(51, "Close", "lease 7b in beta"), leftover(20, "Apply removed alpha", "watch 3 on alpha/m1"),
+			history: run(leftover(51, "Close", "lease 7b in beta"), leftover(20, "a reload removed alpha", "watch 3 on alpha/m1"),
 				leftover(51, "Close", "goroutine: 2 × run")),
 			evidence: []string{
-				`^lease 7b in beta still there at 51\.000s, after Close; watch 3 on alpha/m1 still there at 20\.000s, after Apply ` +
+				`^lease 7b in beta still there at 51\.000s, after Close; watch 3 on alpha/m1 still there at 20\.000s, after a reload ` +
 					`removed alpha$`,
 			},
 		},

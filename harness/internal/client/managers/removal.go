@@ -17,7 +17,7 @@ import (
 // leaks. If the cluster was disrupted around the removal, the check is postponed; see checkPostponed.
 func (m *Manager) CheckRemoved(c *cluster.Cluster, within time.Duration) error {
 	removed := m.run.Elapsed()
-	return m.group.recordLeftovers("Apply removed "+c.Name(), within, nil, func() []record.Leftover {
+	return m.group.recordLeftovers("a reload removed "+c.Name(), within, nil, func() []record.Leftover {
 		// Test this at every poll. closedDuringFault also looks at the time after the removal, which is not in the record yet if Apply
 		// returned at once.
 		if m.group.closedDuringFault(c) {
@@ -41,7 +41,7 @@ func (m *Manager) checkPostponed(clusters []*cluster.Cluster) error {
 		now := m.run.Elapsed()
 		due := run.FromRecord(m.Recorder, func(r *record.Record) time.Duration { return cleanupDue(r, c, removed) })
 		find := func() []record.Leftover { return m.leftInUse(c, removed, now) }
-		if err := m.group.recordLeftovers("Apply removed "+c.Name(), due-now, nil, find); err != nil {
+		if err := m.group.recordLeftovers("a reload removed "+c.Name(), due-now, nil, find); err != nil {
 			return err
 		}
 	}
