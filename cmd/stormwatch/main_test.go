@@ -27,5 +27,6 @@ func TestListMarksThePullRequestScenarios(t *testing.T) {
 	require.ElementsMatch(t, strings.Fields(`leader-moved leader-isolated hung-leader-disk client-blackholed only-other-keys-written
 		compacted-while-away compacted-at-deletion compacted-then-isolated quiet-minutes registration-lease-lost
 		registration-lease-revoked close-while-everything-hangs long-outages auth-token-expired request-faults
-		registration-deleted reads-fail`), marked)
+		registration-deleted reads-fail owner-blackholed standby-takes-over no-leader compacted-then-reads-fail
+		registration-lease-revoked-often`), marked)
 }
