@@ -384,6 +384,19 @@ func TestTodaysAdapterReplacesOnlyTheAdapter(t *testing.T) {
 	require.Equal(t, []string{"the old build has today's version of these files: " + files}, notes)
 }
 
+func TestTodaysAdapterNeverReplacesAWholeModule(t *testing.T) {
+	testutil.Long(t)
+	testutil.NeedTool(t, "git")
+	serveLibrary(t)
+	top := t.TempDir()
+	shell(t, top, layout+`age part old; cp mine/main.go .
+		printf 'package main\nimport _ "example.com/shop/own/part"' > more.go`+change+"age part new")
+	t.Chdir(filepath.Join(top, "shop", "own"))
+
+	_, _, err := runOldProgram(t, Program{Main: "example.com/shop/own", UsesTodaysAdapter: true})
+	require.ErrorContains(t, err, "at the root of its module")
+}
+
 // The checksum database is an empty folder, so every lookup fails.
 func TestOldBuildNeedsNoChecksumDatabase(t *testing.T) {
 	testutil.Long(t)
