@@ -128,7 +128,7 @@ var Table = []Row{
 	{rule.Excess, Rule, Waste, ""},
 	{Gentleness, Oracle, Waste, "Your client's dials, requests and watches stay within a budget, which allows for a program's normal " +
 		"traffic. Your client does not keep sending requests that etcd refuses, and does not abandon a member that is healthy or only " +
-		"slightly slow. For Go code, the retries that clientv3 makes within one call are not counted."},
+		"slightly slow. For Go code, the retries that clientv3 makes within one call by default are not counted."},
 	{rule.BusyLoop, Rule, Waste, ""},
 
 	{Load, Oracle, Unranked, "The workload keeps writing to etcd. This is a check of the run and not of your client, so a gap in the " +
