@@ -118,7 +118,8 @@ func TestWrongLockPrefixIsNamed(t *testing.T) {
 	}
 
 	r := execute(t, afterStart(func(*harness.World, *harness.Cluster) {}), mutexOwner("/day/", untilSessionEnds))
-	require.Contains(t, r.String(), "the client's key /night/* lies outside the declared prefix /day/")
+	require.Contains(t, r.String(), "the declared prefix /day/ never had a key, and the client's key /night/* lies outside it")
+	require.Empty(t, r.Failed()[0].Ending, "the client is not known to be stuck")
 
 	// The gate prints this verdict even if the failure is an old problem.
 	isNote := func(v record.Verdict) bool {

@@ -32,12 +32,20 @@ func TestCleanedUpKeyCountsAsMissing(t *testing.T) {
 func TestHarmSaysWhichKeysAreFollowed(t *testing.T) {
 	prefix := func(key string) delivery.Range { return delivery.Range{Key: key + "/", End: key + "0"} }
 	r := record.NewRecorder(bound.Production()).Finish()
+	r.End = time.Minute
 	r.Clusters = []record.Cluster{{Name: "alpha"}}
 	r.Told["alpha"] = &told.Log{
 		Follows: []delivery.FollowPeriod{{Range: prefix("/app")}},
 		Updates: []delivery.Update{
-			{Range: prefix("/app/flags")}, {Range: prefix("/once")}, {Range: delivery.Range{Key: "/app/key"}, Source: delivery.Event},
+			{Range: prefix("/app/flags")},
+			{Range: prefix("/once")},
+			{Range: delivery.Range{Key: "/app/key"}, Source: delivery.Event},
+			{Range: prefix("/again")},
+			{Range: prefix("/again"), At: 5 * time.Second},
 		},
 	}
 	require.Equal(t, map[string]bool{"/app/*": true, "/app/flags/*": true, "/once/*": false}, HarmOf(r, nil).Follows)
+
+	r.Timing.Poll = time.Minute
+	require.NotContains(t, HarmOf(r, nil).Follows, "/once/*", "the run ended before the next poll")
 }

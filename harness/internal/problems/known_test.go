@@ -1,8 +1,8 @@
 package problems
 
 import (
+	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,8 +17,7 @@ import (
 func falseClaim(status, ending string) []*harness.Result {
 	v := record.Verdict{
 		Oracle: check.OneOwner, Outcome: record.Failed, Rule: rule.WithoutKey, Evidence: "it claimed the lock\nits key was gone",
-		Known: true, Baseline: status, BaselineNote: "The old build was stuck.", Ending: ending,
-		Wrong: []record.Wrong{{From: time.Second, To: 1350 * time.Millisecond}},
+		Known: true, Baseline: status, BaselineNote: "The old build was stuck.", Ending: ending, LastedMs: 350,
 	}
 	return []*harness.Result{{Scenario: "cut-off", Outcome: record.Failed, Verdicts: []record.Verdict{v}, Again: "run cut-off"}}
 }
@@ -30,6 +29,14 @@ func TestOldLockProblemHasItsDuration(t *testing.T) {
 	} {
 		require.Equal(t, []string{want}, KnownProblems(falseClaim(rank.Old, ending)))
 	}
+}
+
+func TestOldLockProblemHasItsWorstDuration(t *testing.T) {
+	late, longer, endless := falseClaim(rank.Old, rule.EndedLate), falseClaim(rank.Old, rule.EndedLate), falseClaim(rank.Old, rule.NeverEnded)
+	longer[0].Verdicts[0].LastedMs = 9000
+
+	require.Contains(t, KnownProblems(slices.Concat(late, longer))[0], "for 9.000s (")
+	require.Contains(t, KnownProblems(slices.Concat(late, longer, endless))[0], "until the end of the run")
 }
 
 func TestUncoveredProblemIsDescribedAndCounted(t *testing.T) {

@@ -114,7 +114,7 @@ func TestDroppedWatchGetsOnlyANote(t *testing.T) {
 	const answer = `{"outcome":"passed","harm":{"follows":{"/dropped/*":true,"/kept/*":true,"/read":false,"/gone/*":true}}}`
 	r := &harness.Result{Harm: &judge.Harm{Follows: map[string]bool{"/dropped/*": false, "/kept/*": true, "/read": false, "/new": false}}}
 
-	want := []string{"the old build follows /dropped/* with a watch or a poll, but this build only reads it"}
+	want := []string{"the old build follows /dropped/* with a watch or a poll, but this build reads it only once"}
 	require.Equal(t, want, notesAfterComparing(t, r, answer))
 }
 
@@ -158,5 +158,5 @@ func TestFirstStopsComparingTrials(t *testing.T) {
 
 	r := compareSeries(t, answer, true, failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft), failedTrial("c", rule.KeyLeft))
 	require.Equal(t, "new: leaks: watch-left; old: leaks: lease-left", rank.ByStatus(r.Failed()))
-	require.True(t, hasNote(r, run.NewNote("because of --first, 1 later trial got no comparison with the old build")), r)
+	require.True(t, hasNote(r, run.NewNote("because of --first, the trials after the first new problem were not compared")), r)
 }
