@@ -24,8 +24,8 @@ func falseClaim(status, ending string) []*harness.Result {
 
 func TestOldLockProblemHasItsDuration(t *testing.T) {
 	for ending, want := range map[string]string{
-		rule.EndedLate:  "old: one owner: without-its-key for 0.350s (cut-off)",
-		rule.NeverEnded: "old: one owner: without-its-key for 0.350s, until the end of the run (cut-off)",
+		rule.EndedLate:  "old: one owner: without-its-key for up to 0.350s (cut-off)",
+		rule.NeverEnded: "old: one owner: without-its-key for up to 0.350s, until the end of the run (cut-off)",
 	} {
 		require.Equal(t, []string{want}, KnownProblems(falseClaim(rank.Old, ending)))
 	}
@@ -35,7 +35,7 @@ func TestOldLockProblemHasItsWorstDuration(t *testing.T) {
 	late, longer, endless := falseClaim(rank.Old, rule.EndedLate), falseClaim(rank.Old, rule.EndedLate), falseClaim(rank.Old, rule.NeverEnded)
 	longer[0].Verdicts[0].LastedMs = 9000
 
-	require.Contains(t, KnownProblems(slices.Concat(late, longer))[0], "for 9.000s (")
+	require.Contains(t, KnownProblems(slices.Concat(late, longer))[0], "for up to 9.000s (")
 	require.Contains(t, KnownProblems(slices.Concat(late, longer, endless))[0], "until the end of the run")
 }
 

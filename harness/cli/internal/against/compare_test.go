@@ -124,14 +124,14 @@ func failedTrial(schedule, leak string) *harness.Result {
 	return &harness.Result{Outcome: record.Failed, Schedule: schedule, Verdicts: []record.Verdict{v}}
 }
 
-// compareSeries compares a series of trials with an old build that always gives one answer. Further seeds fail as the first did.
-func compareSeries(t *testing.T, answer string, first bool, trials ...*harness.Result) *harness.Result {
+// compareSeries compares a series of trials with an old build that runs a shell script. Further seeds fail as the first did.
+func compareSeries(t *testing.T, script string, first bool, trials ...*harness.Result) *harness.Result {
 	t.Helper()
 	old := &Build{
 		Path: filepath.Join(t.TempDir(), "old"), workloads: []string{"documents"},
-		lists: map[string][]entry{"scenarios": {{Name: "series"}}},
+		lists: map[string][]entry{"scenarios": {{Name: "series"}}, "faults": {{Name: "LoseLease"}, {Name: "Compact"}}},
 	}
-	require.NoError(t, os.WriteFile(old.Path, []byte("#!/bin/sh\necho '"+answer+"'\n"), 0o700))
+	require.NoError(t, os.WriteFile(old.Path, []byte("#!/bin/sh\n"+script), 0o700))
 	r := &harness.Result{Outcome: record.Failed, Trials: trials}
 	leaks := map[string]string{}
 	for _, trial := range trials {
@@ -148,7 +148,7 @@ func compareSeries(t *testing.T, answer string, first bool, trials ...*harness.R
 func TestBaselineThatFailedOnceHasTheProblem(t *testing.T) {
 	const answer = `{"outcome":"not asked","unconfirmed":[{"oracle":"leaks","outcome":"failed","rule":"` + rule.LeaseLeft + `"}]}`
 
-	r := compareSeries(t, answer, false, failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft))
+	r := compareSeries(t, "echo '"+answer+"'", false, failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft))
 	require.Equal(t, "new: leaks: watch-left; old: leaks: lease-left", rank.ByStatus(r.Failed()))
 	require.Contains(t, r.Failed()[1].BaselineNote, "ran 32 times", "another problem still needs its proof")
 }
@@ -156,7 +156,25 @@ func TestBaselineThatFailedOnceHasTheProblem(t *testing.T) {
 func TestFirstStopsComparingTrials(t *testing.T) {
 	const answer = `{"outcome":"failed","verdicts":[{"oracle":"leaks","outcome":"failed","rule":"` + rule.LeaseLeft + `"}]}`
 
-	r := compareSeries(t, answer, true, failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft), failedTrial("c", rule.KeyLeft))
+	r := compareSeries(t, "echo '"+answer+"'", true,
+		failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft), failedTrial("c", rule.KeyLeft))
 	require.Equal(t, "new: leaks: watch-left; old: leaks: lease-left", rank.ByStatus(r.Failed()))
 	require.True(t, hasNote(r, run.NewNote("because of --first, the trials after the first new problem were not compared")), r)
+}
+
+func TestOldProblemInAnUnreachedTrialIsOld(t *testing.T) {
+	const (
+		series = `{"outcome":"failed","verdicts":[{"oracle":"leaks","outcome":"failed","rule":"` + rule.LeaseLeft + `"}],` +
+			`"trials":[{"outcome":"failed","schedule":"cluster alpha 3; trial running; LoseLease(alpha)"}]}`
+		script = `if [ $1 = run ]; then echo '` + series + `'; else echo '{"outcome":"not asked","cause":"no such request"}'; fi`
+		second = "trial running; LoseLease(alpha); Compact(alpha)"
+	)
+	for name, c := range map[string]struct{ schedule, leak, want string }{
+		"an old problem after the second fault": {second, rule.LeaseLeft, rank.Old},
+		"another problem after that fault":      {second, rule.WatchLeft, rank.New},
+		"an old problem at a new request":       {"trial running; Compact(alpha)", rule.LeaseLeft, rank.New},
+	} {
+		r := compareSeries(t, script, false, failedTrial(c.schedule, c.leak))
+		require.Equal(t, c.want, rank.RunStatus(r.Verdicts), name)
+	}
 }
