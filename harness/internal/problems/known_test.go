@@ -32,7 +32,8 @@ func TestOldLockProblemHasItsDuration(t *testing.T) {
 }
 
 func TestOldLockProblemHasItsWorstDuration(t *testing.T) {
-	late, longer, endless := falseClaim(rank.Old, rule.EndedLate), falseClaim(rank.Old, rule.EndedLate), falseClaim(rank.Old, rule.NeverEnded)
+	late, longer := falseClaim(rank.Old, rule.EndedLate), falseClaim(rank.Old, rule.EndedLate)
+	endless := falseClaim(rank.Old, rule.NeverEnded)
 	longer[0].Verdicts[0].LastedMs = 9000
 
 	require.Contains(t, KnownProblems(slices.Concat(late, longer))[0], "for up to 9.000s (")
