@@ -120,7 +120,7 @@ func TestMisplacedLockKeyReportsExpectedPrefix(t *testing.T) {
 	}
 	r := execute(t, threeMembers, harness.NewOwner("mine", harness.Mirror{Own: elsewhere}, lock.Workload()), startManager)
 	require.Equal(t, []string{"one owner"}, r.FailedOracles(), r.String())
-	require.Regexp(t, `no such key existed below (/locks/backup/|/leaders/scheduler/) `, r.String())
+	require.Regexp(t, `the declared prefix (/locks/backup/|/leaders/scheduler/) never had a key, .* lies outside it`, r.String())
 }
 
 func TestErrorFromOwnIsRecorded(t *testing.T) {

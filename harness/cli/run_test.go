@@ -44,8 +44,9 @@ type resultLine struct {
 	Again    *string `json:"again"`
 	Digest   *string `json:"digest"`
 	Harm     *struct {
-		View   *float64 `json:"view_ms"`
-		Faults *float64 `json:"faults_ms"`
+		View    *float64        `json:"view_ms"`
+		Faults  *float64        `json:"faults_ms"`
+		Follows map[string]bool `json:"follows"`
 	} `json:"harm"`
 }
 
