@@ -93,3 +93,28 @@ func TestMirrorRetriesUnansweredLogin(t *testing.T) {
 	<-logins // it tries again
 	require.NoError(t, m.Close())
 }
+
+func TestMirrorCallsOwnBesideFollowTarget(t *testing.T) {
+	called := make(chan string, 2)
+	mirror := harness.Mirror{
+		FollowTarget: func(ctx context.Context, target harness.Target, _ func(harness.View)) error {
+			called <- "follows " + target.Endpoints[0]
+			<-ctx.Done()
+			return nil
+		},
+		Own: func(ctx context.Context, client *clientv3.Client, _ harness.Lock, _ func(bool)) error {
+			called <- "owns " + client.Endpoints()[0]
+			<-ctx.Done()
+			return nil
+		},
+	}
+	m, err := mirror.New(harness.Setup{Workload: &harness.Workload{Things: []harness.Lock{{Prefix: "/night/"}}}})
+	require.NoError(t, err)
+	defer m.Close()
+	noDial := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("no etcd") })
+	target := harness.Target{Cluster: "alpha", Endpoints: []string{"127.0.0.1:1"}, DialOptions: []grpc.DialOption{noDial}}
+
+	require.NoError(t, m.Apply(t.Context(), []harness.Target{target}))
+
+	require.ElementsMatch(t, []string{"follows 127.0.0.1:1", "owns 127.0.0.1:1"}, []string{<-called, <-called})
+}
