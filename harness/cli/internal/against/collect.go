@@ -84,6 +84,12 @@ func (c *collector) runOld(ctx context.Context) {
 	c.oldSeed++
 
 	r, err := c.build.run(ctx, s)
+	// A rare problem needs a proof even if this run of the baseline tested nothing, because its next seed may show the problem. The harm
+	// of such a run means nothing, since no fault hit the client.
+	if r.isUntestedPass() {
+		r.Outcome, r.Harm = record.Passed, nil
+		c.comparesHarm = false
+	}
 	if hasVerdict(r.Outcome) {
 		c.misses = 0
 		c.old = append(c.old, r)

@@ -178,3 +178,27 @@ func TestOldProblemInAnUnreachedTrialIsOld(t *testing.T) {
 		require.Equal(t, c.want, rank.RunStatus(r.Verdicts), name)
 	}
 }
+
+// With its first seed, the baseline tests nothing, and so is skipped. With the next one, it has the same rare problem as the change.
+func TestBaselineThatTestedNothingIsRunAgain(t *testing.T) {
+	const script = `#!/bin/sh
+if [ -e "$0.ran" ]; then
+	echo '{"outcome":"failed","verdicts":[{"oracle":"leaks","outcome":"failed","rule":"` + rule.LeaseLeft + `"}]}'
+else
+	touch "$0.ran"
+	echo '{"outcome":"not asked","cause":"nothing was tested","verdicts":[{"oracle":"leaks","outcome":"passed"}]}'
+fi
+`
+	old := &Build{
+		Path: filepath.Join(t.TempDir(), "old"), workloads: []string{"documents"},
+		lists: map[string][]entry{"scenarios": {{Name: "one"}}},
+	}
+	require.NoError(t, os.WriteFile(old.Path, []byte(script), 0o700))
+	rerun := func(runner.Spec) *harness.Result { return failedTrial("", rule.LeaseLeft) }
+	spec := runner.Spec{Scenario: runner.ScenarioRef{Name: "one"}, Workload: "documents"}
+	r := rerun(spec)
+
+	old.Compare(t.Context(), Subject{Spec: spec, Rerun: rerun, Progress: progress.New(io.Discard, 1)}, r)
+
+	require.Equal(t, "old: leaks: lease-left", rank.ByStatus(r.Failed()))
+}
