@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -16,6 +17,19 @@ func (b *bubble) goroutines(match func(goroutine.Info) bool) []goroutine.Info {
 // leakError returns an error that lists the goroutines that are still in the bubble.
 func (b *bubble) leakError() error {
 	return goroutinesError("goroutines did not end", b.goroutines(func(goroutine.Info) bool { return true }))
+}
+
+// describeLeak returns err, the error of a completed run that has left goroutines in the bubble, with a description of those goroutines.
+func (b *bubble) describeLeak(err error) run.LeakError {
+	leak := run.LeakError{Err: err, OnlyTimers: true}
+	for _, g := range b.goroutines(func(g goroutine.Info) bool { return len(g.Frames) > 0 }) {
+		leak.OnlyTimers = leak.OnlyTimers && g.Creator.Function == "time.goFunc"
+		outermost := g.Frames[len(g.Frames)-1]
+		leak.Functions = append(leak.Functions, outermost.Function+" at "+outermost.Position)
+	}
+	slices.Sort(leak.Functions)
+	leak.Functions = slices.Compact(leak.Functions)
+	return leak
 }
 
 // isStalledByMutex reports whether some goroutines in the bubble wait for a mutex, and all others wait in virtual time.
