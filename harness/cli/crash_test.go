@@ -12,6 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/outcomes"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -99,8 +100,8 @@ func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
 func TestCountsAgreeWithExitStatus(t *testing.T) {
 	unjudged := &harness.Result{Outcome: record.NotJudged}
 	results := []*harness.Result{{Outcome: record.Failed, Known: true, Trials: []*harness.Result{unjudged}}}
-	require.NotEmpty(t, unjudgedRuns(results))
-	require.Equal(t, "0 passed, 0 failed, 1 not judged", outcomeCounts(results))
+	require.NotEmpty(t, outcomes.Unjudged(results))
+	require.Equal(t, "0 passed, 0 failed, 1 not judged", outcomes.Counts(results))
 }
 
 func TestCrashEndsOnlyItsTrial(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/problems"
+	"github.com/stormwatch/stormwatch/internal/outcomes"
 )
 
 // problem is one bug of the client.
@@ -42,7 +43,7 @@ func (p printer) problems(results []*harness.Result) []*problem {
 // counts returns the last line of the output, with the number of runs for each outcome and the number of problems.
 func (p printer) counts(results []*harness.Result) string {
 	if p.external {
-		return outcomeCounts(results)
+		return outcomes.Counts(results)
 	}
-	return outcomeCounts(results) + rank.Count(problems.All(results))
+	return outcomes.Counts(results) + rank.Count(problems.All(results))
 }

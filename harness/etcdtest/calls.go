@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 const callPrefix = "call-"
@@ -39,7 +41,7 @@ func inOwnTest(t *testing.T, search func(*testing.T)) {
 }
 
 func selectsOnlyLaterCalls(t *testing.T) bool {
-	subtests := selectedSubtests(flag.Lookup("test.run").Value.String(), t.Name())
+	subtests := shell.SelectedSubtests(flag.Lookup("test.run").Value.String(), t.Name())
 	isRun := func(name string) bool { return !strings.HasPrefix(name, callPrefix) }
 	return len(subtests) > 0 && !slices.ContainsFunc(subtests, isRun)
 }

@@ -1,0 +1,275 @@
+package scenarios_test
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.uber.org/zap"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/suite"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/scenarios"
+)
+
+// This file tests adapters like the one that stormwatch init writes.
+
+type runFunc = func(context.Context, *clientv3.Client) error
+
+func initAdapter(run runFunc) harness.Candidate {
+	return harness.NewClient("mine", run, harness.Keys(map[string]string{"/config/limit": "17"}))
+}
+
+// plainWatcher returns code that reads a prefix and watches it, and starts again a second after any error.
+func plainWatcher(prefix string) runFunc {
+	return func(ctx context.Context, client *clientv3.Client) error {
+		for ; ctx.Err() == nil; pause(ctx, time.Second) {
+			reading, cancel := context.WithTimeout(ctx, 5*time.Second)
+			list, err := client.Get(reading, prefix, clientv3.WithPrefix())
+			cancel()
+			if err != nil {
+				continue
+			}
+			for range client.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(list.Header.Revision+1)) {
+			}
+		}
+		return nil
+	}
+}
+
+// withOwnClient returns code that builds its own client from config, with no password, and passes it to run.
+func withOwnClient(config clientv3.Config, run runFunc) runFunc {
+	return func(ctx context.Context, given *clientv3.Client) error {
+		config := config
+		config.Endpoints = given.Endpoints()
+		client, err := clientv3.New(config)
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return run(ctx, client)
+	}
+}
+
+// readsUnderMutex holds a mutex during its requests, which stops virtual time as soon as a request hangs.
+func readsUnderMutex(ctx context.Context, client *clientv3.Client) error {
+	var mu sync.Mutex
+	for range 2 {
+		go func() {
+			for ; ctx.Err() == nil; pause(ctx, time.Second) {
+				mu.Lock()
+				_, _ = client.Get(ctx, "/other")
+				mu.Unlock()
+			}
+		}()
+	}
+	return plainWatcher("/config/")(ctx, client)
+}
+
+// Most of these tests fail, so each runs in a process of its own.
+func TestOutputOfAFirstGoTest(t *testing.T) {
+	testutil.Long(t)
+	const transcript = `manager started`
+	ownClient := withOwnClient(clientv3.Config{}, plainWatcher("/config/"))
+
+	for _, c := range []struct {
+		name      string
+		run       runFunc
+		scenarios []string
+		only      string // the scenario that -run selects
+		env       string
+		verbose   bool
+		maxLines  int
+		counts    map[string]int // how often each regular expression matches the output
+	}{
+		{
+			name: "several scenarios print each problem with its fix and command", run: ownClient, scenarios: []string{"pull-request"},
+			maxLines: 80,
+			counts: map[string]int{
+				`/hung-leader-disk .*\n.*: stale-watch: .*\n +Fix: .*\n +again: .*hung-leader-disk.*\n +--- FAIL`: 1,
+				`scenarios: \d+ passed, 3 failed, 0 not judged, \d+ skipped`:                                      1,
+				`skipped \(owner-blackholed, standby-takes-over\): `:                                              1,
+				`not tested \(compacted-then-isolated\): failover`:                                                1,
+				transcript: 0, `etcd-client`: 0,
+			},
+		},
+		{
+			name: "one selected scenario prints its evidence and transcript", run: ownClient, scenarios: []string{"pull-request"},
+			only: "hung-leader-disk", counts: map[string]int{`freshness: its data`: 1, transcript: 1},
+		},
+		{
+			name: "the variable brings back the log of clientv3", run: ownClient, scenarios: []string{"reads-fail"},
+			env: "ETCD_CLIENT_DEBUG=warn", counts: map[string]int{`(?s)"logger":"etcd-client".*`: 1},
+		},
+		{
+			name: "keys that do not match are reported once", run: plainWatcher("/settings/"), scenarios: []string{"pull-request"},
+			counts: map[string]int{`it reads /settings/\*?, but its keys are /config/limit`: 1, `0 passed, 0 failed, \d+ not judged`: 1},
+		},
+		{
+			name: "with -v a later unjudged run refers to the first", run: plainWatcher("/settings/"), verbose: true,
+			scenarios: []string{"leader-moved", "no-leader"},
+			counts:    map[string]int{`no-leader was not judged, for the same reason as leader-moved`: 1},
+		},
+		{
+			name: "runs that a mutex stops share one remedy", run: readsUnderMutex,
+			scenarios: []string{"leader-moved", "client-blackholed", "no-leader"},
+			counts:    map[string]int{`1 passed, 0 failed, 2 not judged`: 1, `use stormwatch test`: 1},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if os.Getenv(userTestVariable) != "" {
+				scenarios.Test(t, initAdapter(c.run), scenarios.Options{Scenarios: c.scenarios})
+				return
+			}
+
+			pattern := "^" + strings.ReplaceAll(t.Name(), "/", "$/^") + "$"
+			if c.only != "" {
+				pattern += "/^" + c.only + "$"
+			}
+			child := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+pattern, "-test.v="+strconv.FormatBool(c.verbose))
+			child.Env = append(os.Environ(), userTestVariable+"=yes", cmp.Or(c.env, "ETCD_CLIENT_DEBUG="))
+			output, _ := child.CombinedOutput()
+
+			for expression, want := range c.counts {
+				assert.Len(t, regexp.MustCompile(expression).FindAll(output, -1), want, "%s in:\n%s", expression, output)
+			}
+			if c.maxLines > 0 {
+				assert.LessOrEqual(t, strings.Count(string(output), "\n"), c.maxLines, "%s", output)
+			}
+		})
+	}
+}
+
+// failureLog is a test that records its messages, and does not fail.
+type failureLog struct {
+	testing.TB
+	messages []string
+}
+
+func (l *failureLog) Fail()                             {}
+func (l *failureLog) Log(args ...any)                   { l.messages = append(l.messages, fmt.Sprint(args...)) }
+func (l *failureLog) Error(args ...any)                 { l.Log(args...) }
+func (l *failureLog) Errorf(format string, args ...any) { l.Log(fmt.Sprintf(format, args...)) }
+
+func TestFailureOfFurtherSeedsIsMentionedOnce(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	log := &failureLog{TB: t}
+	together := suite.New()
+	together.Stories["stale-watch"] = "an-earlier-scenario"
+	s := scenarioByName(t, "hung-leader-disk")
+
+	for seed := range uint64(3) {
+		harness.Run(together.Add(log), virtual.New(t, seed), s, initAdapter(plainWatcher("/config/")), harness.Options{Seed: seed})
+	}
+
+	require.Equal(t, []string{"hung-leader-disk FAILED: stale-watch (see an-earlier-scenario)"}, log.messages)
+}
+
+func executeAdapter(t *testing.T, scenario string, run runFunc) *harness.Result {
+	t.Helper()
+	return harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, scenario), initAdapter(run), harness.Options{Seed: 1})
+}
+
+func TestKeyThatIsGivenUpAfterAnOutageIsNotTested(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := executeAdapter(t, "registration-lease-lost", func(ctx context.Context, client *clientv3.Client) error {
+		session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
+		if err != nil {
+			return err
+		}
+		if _, err := client.Put(ctx, "/members/me", "", clientv3.WithLease(session.Lease())); err != nil {
+			return err
+		}
+		untilSessionEnds(ctx, session)
+
+		// Dial often, so that the key is given up before the control client holds a lease again.
+		for isDeleted := false; !isDeleted && ctx.Err() == nil; {
+			client.ActiveConnection().ResetConnectBackoff()
+			deleting, cancel := context.WithTimeout(ctx, time.Second)
+			_, err := client.Delete(deleting, "/members/me")
+			cancel()
+			isDeleted = err == nil
+		}
+		_ = session.Close()
+		<-ctx.Done()
+		return nil
+	})
+	require.Contains(t, r.String(), "not tested: whether it meant to give up a lost key")
+}
+
+func TestClientThatNeverLogsInIsSkipped(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := executeAdapter(t, "auth-token-expired", withOwnClient(clientv3.Config{Logger: zap.NewNop()}, plainWatcher("/config/")))
+	require.Equal(t, record.NotAsked, r.Outcome, r)
+	require.Contains(t, r.Cause, "the client never read a key or renewed a lease; that cluster needs a login")
+
+	r = executeAdapter(t, "auth-token-expired", plainWatcher("/config/"))
+	require.Equal(t, record.Passed, r.Outcome, r)
+}
+
+func sleepForAnHour() { time.Sleep(time.Hour) }
+
+func TestTimerThatFiresAfterClose(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	withTimer := func(f func()) runFunc {
+		return func(ctx context.Context, client *clientv3.Client) error {
+			defer time.AfterFunc(20*time.Second, f)
+			return plainWatcher("/config/")(ctx, client)
+		}
+	}
+
+	r := executeAdapter(t, "leader-moved", withTimer(sleepForAnHour))
+	require.Equal(t, record.Passed, r.Outcome, r)
+
+	r = executeAdapter(t, "leader-moved", withTimer(func() { go sleepForAnHour() }))
+	require.Equal(t, record.NotJudged, r.Outcome, r)
+	require.Regexp(t, `sleepForAnHour at \S+firsttest_test.go:\d+\n.*stop any timer`, r.Cause)
+}
+
+func TestNoKeepaliveSaysWhoBuiltTheClient(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := executeAdapter(t, "client-blackholed", plainWatcher("/config/"))
+	require.Regexp(t, `(?s)no-keepalive.*Stormwatch built the client.*client.Endpoints\(\)`, r.String())
+
+	// This follows the advice.
+	config := clientv3.Config{DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second, Logger: zap.NewNop()}
+	r = executeAdapter(t, "client-blackholed", withOwnClient(config, plainWatcher("/config/")))
+	require.Equal(t, record.Passed, r.Outcome, r)
+
+	r = execute(t, scenarioByName(t, "client-blackholed"), managerByName(t, "naive"))
+	require.Contains(t, r.String(), "no-keepalive")
+	require.NotContains(t, r.String(), "Stormwatch built")
+}

@@ -1,0 +1,77 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/internal/outcomes"
+	"github.com/stormwatch/stormwatch/internal/suite"
+)
+
+// maxNames is the most scenarios that a line of the summary names.
+const maxNames = 6
+
+// summary collects the text with which [Test] ends.
+type summary struct {
+	results                     []*harness.Result
+	skipped, untested, unjudged remarks
+}
+
+// add adds the result of a scenario, and the lines on what it has not tested.
+func (s *summary) add(r *harness.Result, untested []string) {
+	s.results = append(s.results, r)
+	if r.Outcome == record.NotAsked {
+		s.skipped.add(r.Scenario, r.Cause, r.Cause)
+	}
+	for _, line := range untested {
+		s.untested.add(r.Scenario, line, line)
+	}
+	for _, run := range outcomes.Unjudged([]*harness.Result{r}) {
+		s.unjudged.add(r.Scenario, suite.Reason(run.Cause), run.Cause+"\nagain: "+r.Again)
+	}
+}
+
+// String returns the number of runs with each outcome, what they have not shown, and their problems.
+func (s *summary) String() string {
+	text := "scenarios: " + outcomes.Counts(s.results)
+	text += s.skipped.format("skipped") + s.untested.format("not tested") + s.unjudged.format("not judged")
+	if problems := report.Problems(s.results); problems != "" {
+		text += "\n\n" + problems
+	}
+	return text
+}
+
+// remark is a text that applies to one or more scenarios.
+type remark struct {
+	key, text string
+	scenarios []string
+}
+
+// remarks are in the order in which they first occurred.
+type remarks []*remark
+
+// add adds a scenario to the remark with the given key. If there is no such remark yet, it is created with the given text.
+func (all *remarks) add(scenario, key, text string) {
+	i := slices.IndexFunc(*all, func(r *remark) bool { return r.key == key })
+	if i < 0 {
+		*all = append(*all, &remark{key: key, text: text, scenarios: []string{scenario}})
+	} else if r := (*all)[i]; !slices.Contains(r.scenarios, scenario) {
+		r.scenarios = append(r.scenarios, scenario)
+	}
+}
+
+// format returns the remarks, each on a new line that begins with label.
+func (all remarks) format(label string) (text string) {
+	for _, r := range all {
+		where := strings.Join(r.scenarios, ", ")
+		if len(r.scenarios) > maxNames {
+			where = fmt.Sprintf("%s and %d more", r.scenarios[0], len(r.scenarios)-1)
+		}
+		text += fmt.Sprintf("\n%s (%s): %s", label, where, strings.ReplaceAll(r.text, "\n", "\n  "))
+	}
+	return text
+}
