@@ -3,6 +3,7 @@ package scenarios_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -81,6 +82,23 @@ func readsUnderMutex(ctx context.Context, client *clientv3.Client) error {
 	return plainWatcher("/config/")(ctx, client)
 }
 
+// registersOnly keeps a key under a lease, and reads nothing.
+func registersOnly(ctx context.Context, client *clientv3.Client) error {
+	session, err := concurrency.NewSession(client)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	_, err = client.Put(ctx, "/members/me", "", clientv3.WithLease(session.Lease()))
+	<-ctx.Done()
+	return err
+}
+
+func givesUpWithoutSettings(ctx context.Context, client *clientv3.Client) error {
+	_, err := client.Get(ctx, "/settings")
+	return cmp.Or(err, errors.New("no settings"))
+}
+
 // Most of these tests fail, so each runs in a process of its own.
 func TestOutputOfAFirstGoTest(t *testing.T) {
 	testutil.Long(t)
@@ -93,6 +111,7 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 		scenarios []string
 		only      string // the scenario that -run selects
 		env       string
+		calls     int // how often the test calls scenarios.Test, if that is more than once
 		verbose   bool
 		maxLines  int
 		counts    map[string]int // how often each regular expression matches the output
@@ -105,12 +124,26 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 				`scenarios: \d+ passed, 3 failed, 0 not judged, \d+ skipped`:                                      1,
 				`skipped \(owner-blackholed, standby-takes-over\): `:                                              1,
 				`not tested \(compacted-then-isolated\): failover`:                                                1,
-				transcript: 0, `etcd-client`: 0,
+				transcript: 0, `etcd-client`: 0, `not tested \(reads-fail`: 0,
 			},
 		},
 		{
 			name: "one selected scenario prints its evidence and transcript", run: ownClient, scenarios: []string{"pull-request"},
 			only: "hung-leader-disk", counts: map[string]int{`freshness: its data`: 1, transcript: 1},
+		},
+		{
+			name: "a selected scenario of a second call prints its transcript", run: ownClient, scenarios: []string{"pull-request"},
+			calls: 2, only: "hung-leader-disk#01", counts: map[string]int{transcript: 1},
+		},
+		{
+			name: "the summary names passes that tested nothing, also with -v", run: registersOnly, verbose: true,
+			scenarios: []string{"reads-fail", "compacted-while-away"},
+			counts:    map[string]int{`not tested \(reads-fail, compacted-while-away\): the scenario is about watches`: 1},
+		},
+		{
+			name: "keys that do not match are reported beside a returned error", run: givesUpWithoutSettings,
+			scenarios: []string{"leader-moved", "no-leader"},
+			counts:    map[string]int{`returned: no settings; it reads /settings, but its keys are /config/limit`: 1},
 		},
 		{
 			name: "the variable brings back the log of clientv3", run: ownClient, scenarios: []string{"reads-fail"},
@@ -133,7 +166,9 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if os.Getenv(userTestVariable) != "" {
-				scenarios.Test(t, initAdapter(c.run), scenarios.Options{Scenarios: c.scenarios})
+				for range max(1, c.calls) {
+					scenarios.Test(t, initAdapter(c.run), scenarios.Options{Scenarios: c.scenarios})
+				}
 				return
 			}
 
@@ -249,10 +284,12 @@ func TestTimerThatFiresAfterClose(t *testing.T) {
 
 	r := executeAdapter(t, "leader-moved", withTimer(sleepForAnHour))
 	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Regexp(t, `not tested: whether \S+sleepForAnHour at \S+ ever returns`, r.String())
 
 	r = executeAdapter(t, "leader-moved", withTimer(func() { go sleepForAnHour() }))
 	require.Equal(t, record.NotJudged, r.Outcome, r)
-	require.Regexp(t, `sleepForAnHour at \S+firsttest_test.go:\d+\n.*stop any timer`, r.Cause)
+	require.Regexp(t, `sleepForAnHour at \S+firsttest_test.go:\d+; .*stop any timer`, r.Cause)
+	require.NotEqual(t, suite.Reason(r.Cause), suite.Reason(strings.ReplaceAll(r.Cause, "sleepForAnHour", "another")))
 }
 
 func TestNoKeepaliveSaysWhoBuiltTheClient(t *testing.T) {
@@ -262,14 +299,45 @@ func TestNoKeepaliveSaysWhoBuiltTheClient(t *testing.T) {
 	}
 
 	r := executeAdapter(t, "client-blackholed", plainWatcher("/config/"))
-	require.Regexp(t, `(?s)no-keepalive.*Stormwatch built the client.*client.Endpoints\(\)`, r.String())
+	require.Regexp(t, `(?s)no-keepalive.*Stormwatch built that client.*client.Endpoints\(\)`, r.String())
 
 	// This follows the advice.
 	config := clientv3.Config{DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second, Logger: zap.NewNop()}
 	r = executeAdapter(t, "client-blackholed", withOwnClient(config, plainWatcher("/config/")))
 	require.Equal(t, record.Passed, r.Outcome, r)
 
+	// Pings show that the code has built its own client.
+	config.DialKeepAliveTimeout = time.Minute
+	r = executeAdapter(t, "client-blackholed", withOwnClient(config, plainWatcher("/config/")))
+	require.Contains(t, r.String(), "no-keepalive")
+	require.NotContains(t, r.String(), "Stormwatch built")
+
 	r = execute(t, scenarioByName(t, "client-blackholed"), managerByName(t, "naive"))
 	require.Contains(t, r.String(), "no-keepalive")
 	require.NotContains(t, r.String(), "Stormwatch built")
+}
+
+func TestOwnWithoutLocksDoesNotExcuseTheBackoff(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+	c := initAdapter(nil)
+	mirror := harness.Mirror{
+		FollowTarget: func(ctx context.Context, target harness.Target, _ func(harness.View)) error {
+			config := target.Config()
+			config.Logger = zap.NewNop()
+			client, err := clientv3.New(config)
+			if err != nil {
+				return err
+			}
+			defer client.Close()
+			return plainWatcher("/config/")(ctx, client)
+		},
+		Own: func(context.Context, *clientv3.Client, harness.Lock, func(bool)) error { return nil },
+	}
+	c.New = mirror.New
+
+	r := harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, "long-outages"), c, harness.Options{Seed: 1})
+	require.Contains(t, r.String(), "long-backoff")
 }
