@@ -78,7 +78,17 @@ func TestReportHandlesDamagedRecordFile(t *testing.T) {
 	require.Contains(t, c.stderr, torn+": run 2 is truncated")
 	require.FileExists(t, filepath.Join(dir, "page.html"))
 
+	// A file that is cut off in its first run does not keep the other files from being reported.
+	whole := filepath.Join(dir, "whole")
+	require.NoError(t, os.WriteFile(whole, text, 0o600))
+	require.NoError(t, os.WriteFile(torn, text[:len(text)/2], 0o600))
+	c = call(t.Context(), "report", torn, whole, "--out", filepath.Join(dir, "other.html"))
+	require.Equal(t, exitUsage, c.code)
+	require.Contains(t, c.stderr, torn+": run 1 is truncated")
+	require.FileExists(t, filepath.Join(dir, "other.html"))
+
 	for text, want := range map[string]string{
+		`{"format":`:          "run 1 is truncated",
 		`{"scenario":"calm"}`: "it may come from --json instead of --record", "": "no run in",
 	} {
 		require.NoError(t, os.WriteFile(torn, []byte(text), 0o600))

@@ -18,7 +18,8 @@ func Write(w io.Writer, r Run) error {
 	return nil
 }
 
-// Read reads runs that [Write] has written. At an invalid entry, it returns the runs so far and an error with the entry's number.
+// Read reads runs that [Write] has written. At an invalid entry, it returns the runs so far and an error with the entry's number. If
+// the last entry is incomplete, that error wraps [io.ErrUnexpectedEOF].
 func Read(from io.Reader) ([]Run, error) {
 	var runs []Run
 	lines := json.NewDecoder(text.Reader(from))
@@ -29,7 +30,7 @@ func Read(from io.Reader) ([]Run, error) {
 		case errors.Is(err, io.EOF):
 			return runs, nil
 		case errors.Is(err, io.ErrUnexpectedEOF):
-			return runs, fmt.Errorf("run %d is truncated: its writer was killed", len(runs)+1)
+			return runs, fmt.Errorf("run %d is truncated: its writer was killed (%w)", len(runs)+1, err)
 		case err != nil:
 			return runs, fmt.Errorf("run %d was not written by --record: %w", len(runs)+1, text.ExplainJSON(lines, err))
 		case r.Format != Format:

@@ -130,7 +130,7 @@ func TestReadReturnsRunsBeforeCorruptEntry(t *testing.T) {
 	require.NoError(t, Write(&b, NewRun(testResult(), "")))
 	good := b.String()
 	for text, want := range map[string]string{
-		good + good[:len(good)/2]: "run 2 is truncated: its writer was killed",
+		good + good[:len(good)/2]: "run 2 is truncated: its writer was killed (unexpected EOF)",
 		good + `{"scenario": "calm"}`: `run 2: it has no format, want "stormwatch.run/1": it may ` +
 			`come from --json instead of --record`,
 		good + `{"format": "stormwatch.run/2"}`: `run 2: its format is "stormwatch.run/2", but this program reads ` +
