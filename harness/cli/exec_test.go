@@ -143,6 +143,19 @@ const unflushed = `while sleep 0.02; do
 	echo "{\"clusters\": [{\"cluster\": \"alpha\", \"keys\": {\"/services/a\": \"$((n += 1))\"}}]}"
 done | grep clusters # {alpha}`
 
+// A program that printed views in such blocks would be refused after the second one.
+func TestProgramMayBufferItsLog(t *testing.T) {
+	testutil.Long(t)
+	testutil.NeedTool(t, "seq")
+	t.Parallel()
+	const command = `for block in 1 2; do sleep 2.5; seq 1000; done; sleep 1 # {alpha}`
+
+	r := call(t.Context(), "run", "hung-leader", "--exec", command)
+
+	require.NotContains(t, r.stdout+r.stderr, "it must flush")
+	require.Contains(t, r.stdout+r.stderr, "exited")
+}
+
 // A program's mistakes are reported as soon as they are seen.
 func TestProgramMistakesAreUsageErrors(t *testing.T) {
 	testutil.Long(t)
