@@ -66,7 +66,7 @@ func newRun(c Catalogue) *cobra.Command {
 			p.wholeCatalogue = len(names) == 0 && client.Program == nil
 			p.builtIn = client.Program == nil && isBuiltInCommand()
 			a.clientFlags.announceFallback(cmd, client)
-			warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
+			warnAboutProgram(cmd, client, c.clustersOf(tasks)...)
 			return p.run(cmd)
 		},
 	}

@@ -53,7 +53,7 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 	if client.HasFile() && !cmd.Flags().Changed("file") {
 		announceCommands(cmd.ErrOrStderr(), client.Program)
 	}
-	warnPlaceholders(cmd, client, c.clustersOf(tasks)...)
+	warnAboutProgram(cmd, client, c.clustersOf(tasks)...)
 
 	notReproduced := fmt.Errorf("%s fails, but its steps as a schedule do not reproduce that; read its timeline instead: %s --transcript",
 		name, again)

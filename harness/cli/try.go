@@ -105,7 +105,7 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 		rf.clientFlags.announceFallback(cmd, client)
 	}
 	warnIgnoredLengths(cmd.ErrOrStderr(), s)
-	warnPlaceholders(cmd, client, c.clustersOf(p.tasks)...)
+	warnAboutProgram(cmd, client, c.clustersOf(p.tasks)...)
 	// Protect the schedule's file from being overwritten. If the argument is the schedule itself, it matches no file and does no harm.
 	p.inputs = append(p.inputs, argument)
 	p.defaultManager = s.Run.Manager == "" && !chosen

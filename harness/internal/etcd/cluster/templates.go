@@ -48,10 +48,13 @@ const keyKind = "key"
 // Templates returns the templates of a workload that [FromTemplates] made; none for any other.
 func Templates(w *Workload) []Template { return w.templates }
 
+// OwnWorkload is the name of the workload that [FromTemplates] returns.
+const OwnWorkload = "own"
+
 // FromTemplates returns a workload that keeps writing new values to keys. It sets each FirstID.
 func FromTemplates(templates []Template) *Workload {
 	w := &Workload{
-		Name: "own", Summary: "Your own keys, written with changing values.", templates: slices.Clone(templates),
+		Name: OwnWorkload, Summary: "Your own keys, written with changing values.", templates: slices.Clone(templates),
 		Facts: func(values map[string]string) Facts {
 			facts := Facts{}
 			for key, value := range values {
