@@ -24,7 +24,11 @@ func init() {
 		return
 	}
 	signal.Ignore(syscall.SIGTERM)
-	time.AfterFunc(20*time.Second, func() { os.Exit(0) }) // so that a failed test leaves nothing
+	// The program gives up after a while, so that a failed test leaves nothing.
+	time.AfterFunc(20*time.Second, func() {
+		fmt.Println("survived")
+		os.Exit(0)
+	})
 	fmt.Println(os.Getpid())
 	_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
 }
@@ -42,4 +46,5 @@ func TestProgramWithoutMainThreadIsKilled(t *testing.T) {
 	p.End(100 * time.Millisecond)
 
 	require.NoFileExists(t, stat)
+	require.NotContains(t, out.lines, "survived")
 }
