@@ -200,3 +200,35 @@ func TestPanicInBackgroundAdvisesIsolate(t *testing.T) {
 	r := inChild(t, registrationAfter(crashes), "^registers$")
 	require.Regexp(t, `panic: a crash\n\ngoroutine .*set Chaos.Isolate`, r)
 }
+
+func TestWaiveRejectsComponentThatNeverStarts(t *testing.T) {
+	errStart := errors.New("no such file")
+	for name, subject := range map[string]func(*testing.T){
+		"cache": func(t *testing.T) {
+			start := func(contract.Process) (func() []string, func() error, error) { return nil, nil, errStart }
+			contract.TestCache(t, entry, start, contract.Options{Waive: "follows"})
+		},
+		"registration": func(t *testing.T) {
+			start := func(contract.Process) (func() error, error) { return nil, errStart }
+			contract.TestRegistration(t, start, contract.Options{Waive: "registers"})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := inChild(t, subject, "", "-test.short")
+			require.Regexp(t, `nothing was tested: the adapter never succeeds.*no such file`, r)
+			require.Contains(t, r, "--- FAIL")
+			require.Empty(t, r.promises("kept"), r)
+		})
+	}
+}
+
+func TestWaiveAcceptsCacheWithoutWatch(t *testing.T) {
+	r := inChild(t, func(t *testing.T) {
+		contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
+			list, err := p.Client.Get(p.Context, "/services/", clientv3.WithPrefix())
+			return func() []string { return []string{fmt.Sprint(list.Kvs)} }, nil, err
+		}, contract.Options{Waive: "follows"})
+	}, "^(stops|deletes)$", "-test.short")
+	require.Contains(t, r.promises("blocked"), "deletes<follows", r)
+	require.NotContains(t, r, "FAIL")
+}
