@@ -3,12 +3,14 @@ package contract_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
@@ -390,4 +392,42 @@ func TestEndedWatchSparesStart(t *testing.T) {
 	}
 	r := inChild(t, loadsOnce(true), "^stops$")
 	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
+}
+
+// exitingCache is a plain cache that also gives up at each event of the given type, and when its watch ends.
+func exitingCache(fatal mvccpb.Event_EventType) func(*testing.T) {
+	return cacheOn(func(p contract.Process) (func() []string, func() error, error) {
+		go func() {
+			for response := range p.Client.Watch(p.Context, "/services/", clientv3.WithPrefix()) {
+				if slices.ContainsFunc(response.Events, func(e *clientv3.Event) bool { return e.Type == fatal }) {
+					break
+				}
+			}
+			p.Fail(errors.New("it gives up"))
+		}()
+		return flawless.cache(p)
+	})
+}
+
+func TestExitsWithoutFaultAreCounted(t *testing.T) {
+	failsTwice := func(t *testing.T) {
+		starts := 0
+		contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
+			starts++
+			if starts%3 != 0 {
+				return nil, nil, errors.New("not yet")
+			}
+			return flawless.cache(p)
+		})
+	}
+	testCases(t, map[string]modelCase{
+		"deletion": {exitingCache(mvccpb.DELETE), "deletes", "", `(?s)kept +deletes.*note +deletes +without any fault, .* \d+ times? in`},
+		"start":    {failsTwice, "follows", "", `note +follows +without any fault, its process exits 2 times in one run`},
+	})
+	t.Run("after a fault", func(t *testing.T) {
+		const noEvent = -1
+		r := inChild(t, exitingCache(noEvent), "^(follows|stops|compaction)$", "-test.short")
+		require.Subset(t, r.promises("kept"), []string{"follows", "compaction"}, r)
+		require.NotContains(t, r, "its process exits")
+	})
 }
