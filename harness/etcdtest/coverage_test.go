@@ -181,3 +181,40 @@ func TestSelectedRunHidesNoOther(t *testing.T) {
 		require.Regexp(t, `(?s)run 3 failed.*again: stormwatch test .* -run '\^`+test+`\$/\^B@2\$'`, runChild(t, pattern), pattern)
 	}
 }
+
+// awaitSlowCheck calls Await with a check that blocks for longer than the limit, and then passes.
+func awaitSlowCheck(_ *testing.T, etcd *etcdtest.Cluster) {
+	etcd.Await(10*time.Millisecond, func() error {
+		time.Sleep(20 * time.Millisecond)
+		return nil
+	})
+}
+
+func TestStrictFailsOnBlockedAwait(t *testing.T) {
+	if inChild(t, "FAIL", `coverage_test.go:\d+: etcdtest: the condition of Await blocked for 20ms, longer than its limit of 10ms`) {
+		etcdtest.Run(t, awaitSlowCheck, etcdtest.Options{Strict: true, Members: 1})
+	}
+}
+
+func TestBlockedAwaitIsLoggedWithoutStrict(t *testing.T) {
+	if inChild(t, "PASS", `the condition of Await blocked for 20ms`) {
+		etcdtest.Run(t, awaitSlowCheck, etcdtest.Options{Members: 1})
+	}
+}
+
+func TestBlockedAwaitIsLoggedInRealTime(t *testing.T) {
+	if inChild(t, "PASS", `the condition of Await blocked for`) {
+		awaitSlowCheck(t, etcdtest.Start(t, etcdtest.Options{Strict: true, Members: 1}))
+	}
+}
+
+func TestStrictAcceptsSuccessAtLastPoll(t *testing.T) {
+	etcdtest.Run(t, func(_ *testing.T, etcd *etcdtest.Cluster) {
+		deadline := time.Now().Add(time.Second)
+		etcd.Eventually(time.Second, func() bool {
+			isLastPoll := !time.Now().Before(deadline)
+			time.Sleep(300 * time.Millisecond)
+			return isLastPoll
+		})
+	}, etcdtest.Options{Strict: true, Members: 1})
+}
