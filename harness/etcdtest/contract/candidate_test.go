@@ -380,3 +380,21 @@ func TestOldValuesAreToldFromIgnoredUpdates(t *testing.T) {
 		requireFailure(t, r, want+": ")
 	}
 }
+
+func TestClientFollowsShorterKeepAlive(t *testing.T) {
+	for declared, want := range map[time.Duration]time.Duration{
+		5 * time.Second:  13 * time.Second, // gRPC cannot ping that often
+		11 * time.Second: 11 * time.Second,
+		time.Minute:      13 * time.Second,
+	} {
+		t.Run(declared.String(), func(t *testing.T) {
+			var got atomic.Int64
+			c := contract.NewCache("c", nameInKey, before(crashOnly(0), func(p contract.Process, _ int64) {
+				got.Store(int64(p.Config.DialKeepAliveTime + p.Config.DialKeepAliveTimeout))
+			}))
+			c.Timing = func(harness.ManagerTiming) harness.ManagerTiming { return harness.ManagerTiming{KeepAlive: declared} }
+			runCandidate(t, c, stayCalm)
+			require.Equal(t, want, time.Duration(got.Load()))
+		})
+	}
+}
