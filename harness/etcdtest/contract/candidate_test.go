@@ -3,6 +3,7 @@ package contract_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,6 +27,11 @@ import (
 type cacheAdapter = func(contract.Process) (values func() []string, stop func() error, err error)
 
 func nameInKey(name, addr string) (key, value string) { return "/peers/" + name, addr }
+
+func hostInKey(_, addr string) (key, value string) {
+	host, _, _ := strings.Cut(addr, ":")
+	return "/peers/" + host, addr
+}
 
 // crashOnly follows /peers/, and gives up at any error. It takes pause to load each key.
 func crashOnly(pause time.Duration) cacheAdapter {
@@ -129,6 +135,7 @@ func TestCandidatePassesWithAnyEncoding(t *testing.T) {
 	for name, entry := range map[string]func(name, addr string) (key, value string){
 		"name in key":    nameInKey,
 		"address in key": func(_, addr string) (key, value string) { return "/peers/" + addr, `{"url": "grpc://` + addr + `"}` },
+		"host in key":    hostInKey,
 		"one key":        func(_, addr string) (key, value string) { return "/peers/leader", addr },
 	} {
 		t.Run(name, func(t *testing.T) {
