@@ -252,6 +252,12 @@ func TestChaosSkipsRunThatMutexStops(t *testing.T) {
 	}, etcdtest.Options{Runs: 3, Strict: true})
 }
 
+func TestUnusedWithDoesNotBlameCode(t *testing.T) {
+	if inChild(t, "PASS", `Options.With has added no run for isolated-member`) {
+		etcdtest.Chaos(t, readOnce, etcdtest.Options{With: "isolated-member", Members: 1, Runs: 2, Strict: true})
+	}
+}
+
 func TestChaosNamesBlockingCondition(t *testing.T) {
 	if !inChild(t, "PASS", `a condition of Eventually or Await blocked past its limit, and then held \(chaos_output_test.go:\d+\)`) {
 		return

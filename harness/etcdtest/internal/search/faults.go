@@ -148,7 +148,7 @@ func (s *faultStrategy) filterLimits() (limits []Limit) {
 		}
 	}
 	if len(unmet) > 0 {
-		limits = append(limits, Limit{Text: "the code gave no occasion for " + strings.Join(unmet, ", ")})
+		limits = append(limits, Limit{Text: "Options.With has added no run for " + strings.Join(unmet, ", ")})
 	}
 	return limits
 }
