@@ -125,6 +125,28 @@ func TestUnusualPasswordsInCommandsAreHidden(t *testing.T) {
 	assert.Equal(t, "sh -c 'TOKEN=*** app run'", Hide("sh -c 'TOKEN=hunter2 app run'"))
 }
 
+func TestPasswordBesidePlaceholderIsHidden(t *testing.T) {
+	for _, test := range []struct{ typed, shown, received string }{
+		{"app postgres://app{number}:hunter2@db/x", "app postgres://app{number}:***@db/x", "hunter2"},
+		{"app postgres://{alpha.user}:Pa/Wo@db/x", "app postgres://{alpha.user}:***@db/x", "Pa/Wo"},
+		{"app db,password=hunter2,name=shop{number}", "app db,password=***,name=shop{number}", "hunter2"},
+		{"app token=hunter1,password=hunter2,dir={dir}", "app token=***,password=***,dir={dir}", "hunter2"},
+		{"app password={alpha.password},token=hunter2", "app password={alpha.password},token=***", "hunter2"},
+		{"app db,password=hunter2,name=shop", "app db,password=***", "hunter2"},
+		{"app TokenAuth=true,password=hunter2", "app TokenAuth=***", "hunter2"},
+	} {
+		assert.Equal(t, test.shown, Hide(test.typed))
+		assert.Equal(t, test.shown, Hide(test.shown))
+		assert.Equal(t, "got *** true", SecretsOf(test.typed).Hide("got "+test.received+" true"), test.typed)
+	}
+	for _, harmless := range []string{
+		"app --gates=TokenAuth=true,Fast=false",
+		"app postgres://app{number}:$PW@db postgres://app{number}:${PW}@db postgres://app{number}:@db postgres://app{number}@db",
+	} {
+		assert.Equal(t, harmless, Hide(harmless))
+	}
+}
+
 func TestHighlightedSecretIsHidden(t *testing.T) {
 	require.Equal(t, "got ***.", SecretsOf("--token hunter2").Hide("got hu\x1b[01;31m\x1b[Knt\x1b[m\x1b[Ker2."))
 }

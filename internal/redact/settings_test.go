@@ -10,11 +10,14 @@ import (
 func TestSecretsOfVariablesAreHidden(t *testing.T) {
 	for _, variable := range []string{
 		"VAULT_UNSEAL_KEY=hunter2", "UNSEAL=hunter2", "KEY_1=hunter2", "PGPASSWORD=hunter2", "db_pass=hunter2", "APIKEY=hunter2",
-		"TOKENS=hunter1,hunter2", "DB=postgres://me:hunter2@db/x", "OPTIONS=--password hunter2",
+		"TOKENS=hunter1,hunter2", "DB=postgres://me:hunter2@db/x", "OPTIONS=--password hunter2", "PGPASSWORD_SUPERUSER=hunter2",
 	} {
 		require.Equal(t, "got ***", SecretsOfSettings([]string{variable}, nil).Hide("got hunter2"), variable)
 	}
-	for _, variable := range []string{"LOG_LEVEL=shop", "KEY_PREFIX=shop", "TOKEN_FILE=shop", "KEYSPACE=shop", "AUTHOR=shop", "PWD=shop"} {
+	for _, variable := range []string{
+		"LOG_LEVEL=shop", "KEY_PREFIX=shop", "TOKEN_FILE=shop", "KEYSPACE=shop", "AUTHOR=shop", "PWD=shop", "AUTH_USER=shop",
+		"keyCount=shop", "etcdKeyRoot=shop",
+	} {
 		require.Equal(t, "got shop", SecretsOfSettings([]string{variable}, nil).Hide("got shop"), variable)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -52,6 +53,20 @@ func TestPartsOfValuesAreHidden(t *testing.T) {
 	}
 	const harmless = "the database password of /token is fast, 1234567 overlap"
 	require.Equal(t, harmless, s.Hide(harmless))
+}
+
+func TestPasswordInListOfSettingsIsHidden(t *testing.T) {
+	for dsn, password := range map[string]string{
+		"host=db password=hunter;22 sslmode=disable":        "hunter;22",
+		"host=db password = 'correct horse' user=app":       "correct horse",
+		"Server=db;Password=correct horse;Database=shop":    "correct horse",
+		"Server=db; Pwd=hunter222":                          "hunter222",
+		"jdbc:postgresql://db/x?password=hunter%2F22&ssl=1": "hunter/22",
+		`{"dsn": "db:6379,password=hunter222,name=shop"}`:   "hunter222",
+	} {
+		assert.Equal(t, "got ***.", SecretsIn(map[string]string{"/db": dsn}).Hide("got "+password+"."), dsn)
+	}
+	assert.Equal(t, "in /srv/shop", SecretsIn(map[string]string{"/env": "HOME=/root PWD=/srv/shop"}).Hide("in /srv/shop"))
 }
 
 func TestExcerptHidesADividedSecret(t *testing.T) {
