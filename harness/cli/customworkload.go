@@ -6,6 +6,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // customWorkload builds a workload from the user's keys, for a program that reads none of the built-in workloads.
@@ -15,7 +16,7 @@ func customWorkload(writes []string, locks []harness.Lock) (*harness.Workload, e
 		key, value, _ := strings.Cut(text, "=")
 		t := cluster.Template{Key: key, Value: value}
 		if !t.Valid() {
-			return nil, fmt.Errorf("--write %q: want %s", text, cluster.TemplateUsage)
+			return nil, fmt.Errorf("--write %q: want %s", redact.Hide(text), cluster.TemplateUsage)
 		}
 		templates = append(templates, t)
 	}

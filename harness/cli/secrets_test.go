@@ -146,6 +146,24 @@ func TestOutputHidesSecretsInFlags(t *testing.T) {
 	}
 }
 
+func TestUsageErrorsHideSecrets(t *testing.T) {
+	t.Parallel()
+	const write = `/shop/db={"password":"` + secret + `"}`
+	for wantText, args := range map[string][]string{
+		"--env: want NAME=VALUE": {"run", "calm", "--exec", "false {alpha}", "--env", "DB_PASSWORD:" + secret},
+		"{id} or {n}":            {"run", "calm", "--exec", "false {alpha}", "--write", write},
+		"want a ConfigMap":       {"run", "calm", "--exec", "false", "--kubernetes", "--write", write + "{n}"},
+		"{n} or {id}":            {"attend", "--endpoints", "http://127.0.0.1:1", "--watches", "/", "--write", write},
+	} {
+		t.Run(wantText, func(t *testing.T) {
+			r := call(t.Context(), args...)
+			require.Equal(t, exitUsage, r.code)
+			require.Contains(t, r.stderr, wantText)
+			require.NotContains(t, r.stdout+r.stderr, secret)
+		})
+	}
+}
+
 // Earlier versions saved the whole command.
 func TestSoakResumesWithRetypedSecret(t *testing.T) {
 	testutil.Long(t)
