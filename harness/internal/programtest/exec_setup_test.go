@@ -3,8 +3,10 @@
 package programtest
 
 import (
+	"fmt"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -68,6 +70,43 @@ func TestSetupKeepsItsKeysAndLeases(t *testing.T) {
 		w.Skip("done")
 	}}, e)
 	require.Equal(t, "done", r.Cause)
+}
+
+// viewFunctions is a shell library that prints the current value of /shop/db, alone or in a view that also has a key of the setup.
+const viewFunctions = `
+value() { get /shop/db | sed -n 's/.*"value":"\([^"]*\)".*/\1/p' | base64 -d; }
+entries() { printf '{"/shop/db": "%s", "/shop/db/name": "from-setup"}' "$(value)"; }
+keys() { echo "{\"clusters\": [{\"cluster\": \"alpha\", \"keys\": $(entries)}]}"; }
+facts() { echo "{\"clusters\": [{\"cluster\": \"alpha\", \"facts\": {\"key\": $(entries)}}]}"; }
+`
+
+// The setup runs after the workload's first write, so it finds /shop/db too. That key must still be checked.
+func TestSetupKeyInViewIsIgnored(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+
+	for _, form := range []string{"keys", "facts"} {
+		t.Run(form, func(t *testing.T) {
+			requireCorrectView(t, "{id}", "from-setup", harness.Exec{
+				Setup:   "until get /shop/db | grep -q kvs; do sleep 0.05; done; put /shop/db/name from-setup",
+				Command: viewFunctions + "while :; do " + form + "; sleep 0.05; done",
+			})
+		})
+	}
+}
+
+// requireCorrectView runs a program while the workload writes template to /shop/db. The run must pass, and its record must not have secret.
+func requireCorrectView(t *testing.T, template, secret string, e harness.Exec) {
+	t.Helper()
+	e.Workloads = []*harness.Workload{harness.Writes(map[string]string{"/shop/db": template})}
+	r := runCompressed(t, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+		w.StartManager()
+		w.Sleep(time.Second)
+	}}, withEtcdFunctions(t, e))
+
+	require.Equal(t, record.Passed, r.Outcome, "%s %v", r.Cause, r.Failed())
+	require.NotEmpty(t, r.Record.Views)
+	require.NotContains(t, fmt.Sprint(r.Record.Commits, r.Record.Views), secret)
 }
 
 func TestSetupSharesAllButTheEndpoints(t *testing.T) {

@@ -5,8 +5,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
 )
 
 // scientific matches an id as Prometheus and some JSON encoders print it: 7.30000001e+08.
@@ -51,9 +49,9 @@ func NewestID(t Template, text string, writes int) int {
 
 // baseValue returns the workload value from which a manager's value was derived, judging by the newest {id} in it. It returns "" if the
 // value contains no id.
-func baseValue(t Template, value string) string {
+func baseValue(w *Workload, t Template, value string) string {
 	if i := NewestID(t, value, idsPerKey); HasID(t) && i >= 0 {
-		return views.Normalize(t.Fill(i))
+		return RecordedValue(w, t.Fill(i))
 	}
 	return ""
 }

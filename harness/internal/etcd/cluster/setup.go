@@ -16,6 +16,16 @@ type setupState struct {
 	leases map[clientv3.LeaseID]bool
 }
 
+// IsSetupKey reports whether a key was created by the user's setup command, and the workload has never put it.
+func IsSetupKey(c *Cluster, key string) bool {
+	c.ledger.mu.Lock()
+	defer c.ledger.mu.Unlock()
+	return c.isSetupKey(key)
+}
+
+// isSetupKey is [IsSetupKey] for a caller that holds c.ledger.mu.
+func (c *Cluster) isSetupKey(key string) bool { return c.setup.keys[key] && !c.ledger.everPut[key] }
+
 // keysPerPage is how many keys ProtectSetup reads with one request.
 const keysPerPage = 1000
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Template is a key that the user wants written, and the pattern of its values.
@@ -51,17 +52,19 @@ func Templates(w *Workload) []Template { return w.templates }
 // OwnWorkload is the name of the workload that [FromTemplates] returns.
 const OwnWorkload = "own"
 
+// RecordedValue returns the form in which the record holds a value of a template's key: normalized, and without the templates' secrets.
+// Commits and views must both have this form, because the checks compare them.
+func RecordedValue(w *Workload, value string) string { return w.secrets.Hide(views.Normalize(value)) }
+
 // FromTemplates returns a workload that keeps writing new values to keys. It sets each FirstID.
 func FromTemplates(templates []Template) *Workload {
-	w := &Workload{
-		Name: OwnWorkload, Summary: "Your own keys, written with changing values.", templates: slices.Clone(templates),
-		Facts: func(values map[string]string) Facts {
-			facts := Facts{}
-			for key, value := range values {
-				facts[Template{Key: key}.Subject()] = views.Normalize(value)
-			}
-			return facts
-		},
+	w := &Workload{Name: OwnWorkload, Summary: "Your own keys, written with changing values.", templates: slices.Clone(templates)}
+	w.Facts = func(values map[string]string) Facts {
+		facts := Facts{}
+		for key, value := range values {
+			facts[Template{Key: key}.Subject()] = RecordedValue(w, value)
+		}
+		return facts
 	}
 	var programs []Program
 	for i := range w.templates {
@@ -69,6 +72,7 @@ func FromTemplates(templates []Template) *Workload {
 		t := w.templates[i]
 		w.Prefixes, programs = append(w.Prefixes, t.Key), append(programs, Program{Name: "write " + t.Key, Run: t.write})
 		w.Kinds = []record.Kind{{Name: keyKind, Every: 1}}
+		w.secrets = w.secrets.Union(redact.SecretsOfTemplate(t.Key + "=" + t.Value))
 	}
 	w.Programs = func() []Program { return programs }
 	return w
@@ -86,7 +90,7 @@ func (t Template) write(ctx context.Context, l *Ledger) error {
 
 		value := t.Fill(writes)
 		writes++
-		if err := l.Write(ctx, t.Subject(), views.Normalize(value), clientv3.OpPut(t.Key, value)); err != nil {
+		if err := l.Write(ctx, t.Subject(), RecordedValue(l.workload, value), clientv3.OpPut(t.Key, value)); err != nil {
 			return err
 		}
 	}
