@@ -1,0 +1,171 @@
+//go:build unix
+
+package cli
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/shell"
+	"github.com/stormwatch/stormwatch/internal/testutil"
+)
+
+// secretSpellings lists, for each input in which docs/reference/programs.md promises to mask secrets, the ways to write one as SECRET.
+var secretSpellings = map[string][]string{
+	"exec": {
+		"http://SECRET@web/", "postgres://app:SECRET@db/shop", "postgres://app{number}:SECRET@db/shop", "'http://web/?sign=SECRET'",
+		"--password SECRET", "--api-token=SECRET", "--db-secret 'SECRET'", "DB_PASSWORD=SECRET", "'app:SECRET@tcp(db)/shop'",
+		"-u app:SECRET", "--db-user app{number}:SECRET", "db:6379,password=SECRET,name=shop", "db:6379,password=SECRET,name=shop{number}",
+		"mysql -pSECRET", "redis-cli -a SECRET", "-H 'Authorization: Bearer SECRET'",
+	},
+	"setup": {"--password SECRET", "postgres://app{number}:SECRET@db/shop"},
+	"ask":   {"--token SECRET", "'http://web:{port}/?sign=SECRET'"},
+	"env": {
+		"PGPASSWORD=SECRET", "PGPASSWORD_SUPERUSER=SECRET", "SIGNING_KEY_1=SECRET", "TOKENS=first,SECRET",
+		"DB=postgres://app{number}:SECRET@db/shop", "DSN=host=db password=SECRET",
+	},
+	"files": {
+		"password: SECRET", `{"apiKey": "SECRET"}`, "tokens:\n- SECRET", "secret: |\n  first line\n  SECRET", "<password>SECRET</password>",
+		"-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----",
+	},
+	"write": {
+		`{"password": "SECRET", "pool": {id}}`, "postgres://app:SECRET@db/shop{id}", "host=db password=SECRET pool={id}",
+		"password=SECRET,pool={id}", "token=SECRET{id}",
+	},
+	"keys":         valueSpellings,
+	"setup's keys": valueSpellings,
+}
+
+// valueSpellings lists the ways to write a secret in the value of a key in etcd.
+var valueSpellings = []string{
+	"SECRET", "first line\nSECRET", `{"db": {"login": "SECRET"}}`, "postgres://app:SECRET@db/shop", "host=db password=SECRET user=app",
+	"Server=db;Pwd=SECRET;Database=shop", "jdbc:postgresql://db/shop?user=app&password=SECRET",
+}
+
+// madeUpSecret matches each secret that plantSecrets makes.
+var madeUpSecret = regexp.MustCompile(`Zq\d+madeUp`)
+
+// plantSecrets returns secretSpellings with a different secret in each text. origins maps each secret to its input and spelling.
+func plantSecrets() (inputs map[string][]string, origins map[string]string) {
+	inputs, origins = map[string][]string{}, map[string]string{}
+	for input, spellings := range secretSpellings {
+		for _, spelling := range spellings {
+			planted := fmt.Sprintf("Zq%03dmadeUp", len(origins))
+			origins[planted] = input + ": " + spelling
+			inputs[input] = append(inputs[input], strings.Replace(spelling, "SECRET", planted, 1))
+		}
+	}
+	return inputs, origins
+}
+
+// numbered maps the names prefix0, prefix1 and so on to the values.
+func numbered(prefix string, values []string) map[string]string {
+	named := map[string]string{}
+	for i, value := range values {
+		named[fmt.Sprint(prefix, i)] = value
+	}
+	return named
+}
+
+// The program logs every secret, and shows the values of --write and of the setup in a view that never changes, so the run fails.
+func TestFailedRunMasksSecretsOfEveryInput(t *testing.T) {
+	testutil.Long(t)
+	testutil.NeedTool(t, "curl")
+	t.Parallel()
+	const (
+		ordinaryWords = "--auth=true --gates=TokenAuth=true,Fast=false --token-file /srv/token keyCount=1000"
+		ordinaryLog   = "ordinary: true false /srv/token 1000 /shop/root /srv/shop"
+	)
+	ordinaryVariables := []string{"keyCount=1000", "etcdKeyRoot=/shop/root", "USE_TOKEN=true"}
+	inputs, origins := plantSecrets()
+	in, out := t.TempDir(), t.TempDir()
+	save := func(name, content string) string {
+		path := filepath.Join(in, name)
+		require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+		return path
+	}
+	asJSON := func(value any) string {
+		text, err := json.Marshal(value)
+		require.NoError(t, err)
+		return string(text)
+	}
+	command := func(input, script string) string {
+		return "sh " + shell.Quote(save(input+".sh", script)) + " {alpha} " + strings.Join(inputs[input], " ")
+	}
+
+	args := append(outputFlagsIn(out), "try", "cluster alpha 1; until 3s", "--transcript", "--verbose", "--logs", out)
+	for _, variable := range append(inputs["env"], ordinaryVariables...) {
+		args = append(args, "--env", variable)
+	}
+
+	shown := numbered("/shop/setup", inputs["setup's keys"])
+	setup := ""
+	for key, value := range shown {
+		put := asJSON(map[string][]byte{"key": []byte(key), "value": []byte(value)})
+		setup += `curl -sSf "$1/v3/kv/put" -d ` + shell.Quote(put) + "\n"
+	}
+
+	// The view follows no write after the first. Each key has its own range of one million ids.
+	for i, template := range inputs["write"] {
+		key := fmt.Sprint("/shop/write", i)
+		args = append(args, "--write", key+"="+template)
+		shown[key] = strings.Replace(template, "{id}", fmt.Sprint(730_000_001+i*1_000_000), 1)
+	}
+
+	log := ordinaryLog + "\n"
+	for planted := range origins {
+		log += "got " + planted + " as " + base64.StdEncoding.EncodeToString([]byte(planted)) + "\n"
+	}
+	printLog := "cat " + shell.Quote(save("log", log)) + "\n"
+	view := asJSON(map[string]any{"clusters": []any{map[string]any{"cluster": "alpha", "keys": shown}}})
+	printView := "printf '%s\\n' " + shell.Quote(view) + "\n"
+	keys := numbered("/shop/loaded", append(inputs["keys"], "HOME=/root PWD=/srv/shop"))
+	config := map[string]any{"exec": "false {alpha}", "files": numbered("file", inputs["files"])}
+	args = append(args,
+		"--file", save("stormwatch.yaml", asJSON(config)),
+		"--keys", save("keys.json", asJSON(keys)),
+		"--setup", command("setup", setup+printLog),
+		"--ask", command("ask", "while :; do\n"+printView+"sleep 0.1; done"),
+		"--exec", command("exec", printLog+"exec sleep 600")+" "+ordinaryWords)
+
+	r := call(t.Context(), args...)
+	endIfStalled(t, r)
+	require.Equal(t, exitFailed, r.code, r.stdout+r.stderr)
+
+	outputs := map[string]string{"stdout": r.stdout, "stderr": r.stderr}
+	require.NoError(t, filepath.WalkDir(out, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		outputs[entry.Name()] = string(text)
+		return err
+	}))
+	for name, text := range outputs {
+		leaked := map[string]bool{}
+		for _, planted := range madeUpSecret.FindAllString(text, -1) {
+			leaked[origins[planted]] = true
+		}
+		assert.Empty(t, leaked, name)
+	}
+	for _, name := range []string{"json", "record", "report", "junit"} {
+		assert.NotEmpty(t, outputs[name], name)
+	}
+	assert.Equal(t, len(origins), strings.Count(outputs["program-1.log"], "got *** as ***\n"))
+	assert.Contains(t, outputs["program-1.log"], ordinaryLog)
+
+	again := regexp.MustCompile(`again: .*`).FindString(r.stdout)
+	for _, ordinary := range append(ordinaryVariables, ordinaryWords) {
+		assert.Contains(t, again, ordinary)
+	}
+}
