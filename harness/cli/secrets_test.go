@@ -151,6 +151,7 @@ func TestUsageErrorsHideSecrets(t *testing.T) {
 	const write = `/shop/db={"password":"` + secret + `"}`
 	for wantText, args := range map[string][]string{
 		"--env: want NAME=VALUE": {"run", "calm", "--exec", "false {alpha}", "--env", "DB_PASSWORD:" + secret},
+		"no scenario is called":  {"run", "--exec", "false {alpha}", "--env", "A=b", "DB_PASSWORD=" + secret},
 		"{id} or {n}":            {"run", "calm", "--exec", "false {alpha}", "--write", write},
 		"want a ConfigMap":       {"run", "calm", "--exec", "false", "--kubernetes", "--write", write + "{n}"},
 		"{n} or {id}":            {"attend", "--endpoints", "http://127.0.0.1:1", "--watches", "/", "--write", write},

@@ -9,13 +9,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/internal/redact"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
 // Unknown returns the error for a name that does not exist. sort is what the name should refer to, such as "scenario", and all are the
-// names that exist. The error suggests the nearest of them.
+// names that exist. The error suggests the nearest of them. It hides any secret in name, which may be the value of a forgotten flag.
 func Unknown(sort, name string, all []string) error {
-	return fmt.Errorf("no %s is called %.100q; %s", sort, name, Offer(name, all))
+	return fmt.Errorf("no %s is called %.100q; %s", sort, redact.Hide(name), Offer(name, all))
 }
 
 // Offer returns a phrase that suggests the names nearest to name.

@@ -208,6 +208,13 @@ func TestWaiveRejectsComponentThatNeverStarts(t *testing.T) {
 			start := func(contract.Process) (func() []string, func() error, error) { return nil, nil, errStart }
 			contract.TestCache(t, entry, start, contract.Options{Waive: "follows"})
 		},
+		"registration that fails in the background": func(t *testing.T) {
+			start := func(p contract.Process) (func() error, error) {
+				go p.Fail(errStart)
+				return nil, nil
+			}
+			contract.TestRegistration(t, start, contract.Options{Waive: "registers"})
+		},
 		"registration": func(t *testing.T) {
 			start := func(contract.Process) (func() error, error) { return nil, errStart }
 			contract.TestRegistration(t, start, contract.Options{Waive: "registers"})
@@ -215,7 +222,7 @@ func TestWaiveRejectsComponentThatNeverStarts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := inChild(t, subject, "", "-test.short")
-			require.Regexp(t, `nothing was tested: the adapter never succeeds.*no such file`, r)
+			require.Regexp(t, `nothing was tested: the component never starts.*no such file`, r)
 			require.Contains(t, r, "--- FAIL")
 			require.Empty(t, r.promises("kept"), r)
 		})

@@ -5,6 +5,7 @@ package programtest
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,7 +78,7 @@ const viewFunctions = `
 value() { get /shop/db | sed -n 's/.*"value":"\([^"]*\)".*/\1/p' | base64 -d; }
 entries() { printf '{"/shop/db": "%s", "/shop/db/name": "from-setup"}' "$(value)"; }
 keys() { echo "{\"clusters\": [{\"cluster\": \"alpha\", \"keys\": $(entries)}]}"; }
-facts() { echo "{\"clusters\": [{\"cluster\": \"alpha\", \"facts\": {\"key\": $(entries)}}]}"; }
+facts() { echo "{\"clusters\": [{\"cluster\": \"alpha\", \"facts\": {\"key\": $(entries | sed 's|/shop/db/name|name|')}}]}"; }
 `
 
 // The setup runs after the workload's first write, so it finds /shop/db too. That key must still be checked.
@@ -95,10 +96,31 @@ func TestSetupKeyInViewIsIgnored(t *testing.T) {
 	}
 }
 
+func TestSetupMayOverwriteAKeyOfTheWorkload(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+
+	requireCorrectView(t, "{id}", "overwritten", harness.Exec{
+		Setup:   "until get /shop/db | grep -q kvs; do sleep 0.05; done; put /shop/db/name from-setup; put /shop/db overwritten",
+		Command: viewFunctions + "while :; do keys; sleep 0.05; done",
+	})
+}
+
 // requireCorrectView runs a program while the workload writes template to /shop/db. The run must pass, and its record must not have secret.
 func requireCorrectView(t *testing.T, template, secret string, e harness.Exec) {
 	t.Helper()
-	e.Workloads = []*harness.Workload{harness.Writes(map[string]string{"/shop/db": template})}
+	writes := harness.Writes(map[string]string{"/shop/db": template})
+	// As in the built-in workloads, the entry of the setup's key has another name than the key.
+	factsByKey := writes.Facts
+	writes.Facts = func(values map[string]string) harness.Facts {
+		facts := harness.Facts{}
+		for entry, value := range factsByKey(values) {
+			entry.Name = strings.TrimPrefix(entry.Name, "/shop/db/")
+			facts[entry] = value
+		}
+		return facts
+	}
+	e.Workloads = []*harness.Workload{writes}
 	r := runCompressed(t, harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
 		w.StartManager()
 		w.Sleep(time.Second)

@@ -1,12 +1,16 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // setupState holds the keys and leases that existed after the user's setup command, except for the workload's Keys. It does not change once
@@ -14,6 +18,13 @@ import (
 type setupState struct {
 	keys   map[string]bool
 	leases map[clientv3.LeaseID]bool
+	// entries maps each entry of a view that the workload derives from one of the keys to that key.
+	entries map[record.Subject]string
+}
+
+// IsSetupEntry reports whether an entry of a view comes from a key for which [IsSetupKey] holds.
+func IsSetupEntry(c *Cluster, entry record.Subject) bool {
+	return IsSetupKey(c, cmp.Or(c.setup.entries[entry], entry.Name))
 }
 
 // IsSetupKey reports whether a key was created by the user's setup command, and the workload has never put it.
@@ -33,7 +44,7 @@ const keysPerPage = 1000
 // workload's Keys, and keeps [Cluster.LoseLeases] from revoking the leases that exist now. A program may compare the revision of such a
 // key, so even a put of the same value could disturb it. The values that the setup wrote are added to written, under "cluster/key".
 func ProtectSetup(ctx context.Context, c *Cluster, written map[string]string) error {
-	c.setup = setupState{keys: map[string]bool{}, leases: map[clientv3.LeaseID]bool{}}
+	c.setup = setupState{keys: map[string]bool{}, leases: map[clientv3.LeaseID]bool{}, entries: map[record.Subject]string{}}
 
 	request := func(try func(context.Context, engine.Direct) error) error {
 		ctx, cancel := context.WithTimeout(ctx, c.run.Bounds().LostLeader())
@@ -55,6 +66,9 @@ func ProtectSetup(ctx context.Context, c *Cluster, written map[string]string) er
 			key := string(kv.Key)
 			if _, given := c.ledger.workload.Keys[key]; !given {
 				c.setup.keys[key] = true
+				for entry := range c.ledger.workload.deriveFacts(map[string]string{key: string(kv.Value)}) {
+					c.setup.entries[entry] = key
+				}
 			}
 			if value := string(kv.Value); value != c.ledger.workload.Keys[key] {
 				written[c.name+"/"+key] = value
@@ -74,6 +88,22 @@ func ProtectSetup(ctx context.Context, c *Cluster, written map[string]string) er
 
 	for _, l := range granted.Leases {
 		c.setup.leases[l.ID] = true
+	}
+	return c.awaitTemplates()
+}
+
+// awaitTemplates waits until the workload has written each key of its templates again. The setup may have overwritten such a key, and a
+// program that read that value would be blamed for inventing it.
+func (c *Cluster) awaitTemplates() error {
+	since := c.run.Elapsed()
+	for _, t := range c.ledger.workload.templates {
+		isNew := func(commit record.Commit) bool {
+			return commit.Cluster == c.name && commit.Subject == t.Subject() && commit.At > since
+		}
+		wasWritten := func(r *record.Record) bool { return slices.ContainsFunc(r.Commits, isNew) }
+		if _, err := c.run.Await(c.run.Bounds().Usual(), func() bool { return run.FromRecord(c.run.Recorder, wasWritten) }); err != nil {
+			return err
+		}
 	}
 	return nil
 }

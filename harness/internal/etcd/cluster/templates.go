@@ -72,7 +72,11 @@ func FromTemplates(templates []Template) *Workload {
 		t := w.templates[i]
 		w.Prefixes, programs = append(w.Prefixes, t.Key), append(programs, Program{Name: "write " + t.Key, Run: t.write})
 		w.Kinds = []record.Kind{{Name: keyKind, Every: 1}}
-		w.secrets = w.secrets.Union(redact.SecretsOfTemplate(t.Key + "=" + t.Value))
+		w.secrets = w.secrets.Union(redact.SecretsOfTemplate(t.Key, t.Value))
+		// Normalizing JSON can change how a secret is spelled.
+		if normalized := views.Normalize(t.Fill(0)); normalized != t.Fill(0) {
+			w.secrets = w.secrets.Union(redact.SecretsOfTemplate(t.Key, normalized))
+		}
 	}
 	w.Programs = func() []Program { return programs }
 	return w
