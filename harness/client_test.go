@@ -144,8 +144,8 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 
 		"it reads once":         {once, kill, unjudged, "it has read /shop/*, but neither watches nor polls it"},
 		"it reads the last key": {polling(s, s, get(clientv3.WithLastRev()...)), kill, unjudged, "selections are ignored"},
-		"there are no keys":     {watching("/none/", long), kill, unjudged, "it follows /none/*, where there is no key"},
-		"its key is missing":    {polling(s, s, clientv3.OpGet("/none")), kill, unjudged, "it follows /none, where there is no key"},
+		"there are no keys":     {watching("/none/", long), kill, unjudged, "it reads /none/*, but its keys are /other/a"},
+		"its key is missing":    {polling(s, s, clientv3.OpGet("/none")), kill, unjudged, "it reads /none, but its keys are /other/a"},
 		"it does not renew":     {unrenewed, kill, unjudged, "/nodes/1 under a lease that it does not renew"},
 		"it fails":              {func(context.Context, *clientv3.Client) error { return errors.New("oops") }, kill, unjudged, "oops"},
 	} {

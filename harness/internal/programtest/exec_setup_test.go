@@ -3,6 +3,7 @@
 package programtest
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/embedded"
+	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
@@ -100,10 +104,29 @@ func TestSetupMayOverwriteAKeyOfTheWorkload(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
 
-	requireCorrectView(t, "{id}", "overwritten", harness.Exec{
-		Setup:   "until get /shop/db | grep -q kvs; do sleep 0.05; done; put /shop/db/name from-setup; put /shop/db overwritten",
-		Command: viewFunctions + "while :; do keys; sleep 0.05; done",
+	e := withEtcdFunctions(t, harness.Exec{
+		Setup:     "until get /shop/db | grep -q kvs; do sleep 0.05; done; put /shop/db overwritten",
+		Command:   "true",
+		Workloads: []*harness.Workload{harness.Writes(map[string]string{"/shop/db": "{id}"})},
 	})
+	timing := bound.Production()
+	timing.Load = time.Second // so that the next write does not come in time by luck
+
+	var value string
+	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
+		err := w.Cluster("alpha").Ask(t.Context(), func(ctx context.Context, d engine.Direct) error {
+			response, err := d.Get(ctx, "/shop/db")
+			if err == nil {
+				value = string(response.Kvs[0].Value)
+			}
+			return err
+		})
+		require.NoError(t, err)
+		w.Skip("done")
+	}}
+	harness.Execute(t.Context(), embedded.Engine{}, s, e.Candidate(), harness.Options{Timing: &timing})
+
+	require.Regexp(t, `^\d+$`, value)
 }
 
 // requireCorrectView runs a program while the workload writes template to /shop/db. The run must pass, and its record must not have secret.
