@@ -1,4 +1,4 @@
-# Each night, soak the reference manager, plain and hedged, and compare what fails with what is known to fail. See docs/nightly.md.
+# Each night, soak the reference manager, plain and hedged, and compare what fails with what is known to fail. See docs/soak.md.
 name: soak
 run-name: Seeds ${{ github.run_number }}000000 and following
 

@@ -11,7 +11,7 @@ import (
 
 // knownHelp describes the --known file.
 const knownHelp = "A --known file has one problem per line, such as \"stale-watch\", or \"hung-leader-disk: stale-watch\" for one " +
-	"scenario or schedule. Comments start with #. docs/reference/known-failures.md has all forms.\n\n"
+	"scenario or schedule. Comments start with #. docs/gate.md has all forms.\n\n"
 
 // readKnownLines returns the lines of the --known file, or nil if name is empty.
 func readKnownLines(name string) ([]string, error) {

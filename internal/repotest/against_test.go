@@ -29,7 +29,7 @@ func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 	testutil.NeedTool(t, "git")
 	g := &gateway{T: t, top: t.TempDir(), files: map[string]string{}}
 	g.dir = filepath.Join(g.top, "gateway", "own")
-	for _, page := range []string{managerGuide, "docs/nightly.md", "docs/ci.md"} {
+	for _, page := range []string{managerGuide, "docs/soak.md", "docs/ci.md"} {
 		for _, b := range blocks(t, page) {
 			g.files[b.file()] = b.text
 		}

@@ -20,7 +20,7 @@ func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 	testutil.Long(t)
 	t.Run("readme", func(t *testing.T) { testBenchPicture(t, "README.md", "reference,naive", "docs/bench-failover.svg") })
 	t.Run("fixes", func(t *testing.T) {
-		testBenchPicture(t, "docs/reference/protect.md", "reference,protected,naive", "docs/bench-protected.svg")
+		testBenchPicture(t, "docs/failover.md", "reference,protected,naive", "docs/bench-protected.svg")
 	})
 }
 

@@ -55,7 +55,7 @@ var testedElsewhere = []struct {
 
 // needsUserProgram lists the pages whose commands need a program of the reader, and why. These commands are only parsed.
 var needsUserProgram = map[string]string{
-	"docs/any-program.md":               "./shop and its etcd stand for any program; docs/go-service.md runs the same steps on a real one",
+	"docs/any-program.md":               "./shop and its etcd stand for any program; docs/any-program.md runs the same steps on a real one",
 	"docs/reference/stormwatch-test.md": "example.com/shop is the reader's module; the tests of internal/gotest use both layouts",
 	"docs/reference/init.md":            "it sets up the reader's module; the tests of internal/gotest run init in a small one",
 	kubernetesGuide:                     "./bin/manager is the reader's controller, and needs an API server; make test-kubernetes runs one",

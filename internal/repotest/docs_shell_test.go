@@ -81,7 +81,7 @@ func (s *shell) runPage(t *testing.T) {
 		}
 	}
 	s.bg.stop(t)
-	if s.document != "docs/go-service.md" || s.parseOnly {
+	if s.document != "docs/any-program.md" || s.parseOnly {
 		return
 	}
 	for _, name := range []string{"go.mod", "go.sum"} {

@@ -201,14 +201,14 @@ func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
 		`mode 640: see docs/ci.md$`, output)
 }
 
-// This tests the recipes in docs/nightly.md and docs/ci.md. They use real time, so without -all the commands are only parsed.
+// This tests the recipes in docs/soak.md and docs/ci.md. They use real time, so without -all the commands are only parsed.
 func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	require.NoError(t, os.WriteFile("client.py", []byte(readRepoFile(t, "examples/programs/client.py")), 0o600))
 
 	files := map[string]string{}
-	for _, b := range append(blocks(t, "docs/nightly.md"), blocks(t, "docs/ci.md")...) {
+	for _, b := range append(blocks(t, "docs/soak.md"), blocks(t, "docs/ci.md")...) {
 		if b.file() != "" {
 			files[b.file()] = b.text
 			require.NoError(t, os.MkdirAll(filepath.Dir(b.file()), 0o755))

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const trackRecord = "../../../docs/track-record/contracts.md"
+const trackRecord = "../../../docs/track-record/go-libraries.md"
 
 // matchesRecord runs the test in a child process, and compares its broken promises with the track record. If the flag -run names the test,
 // as it does in the child, matchesRecord only returns false.
