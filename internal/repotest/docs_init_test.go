@@ -17,15 +17,20 @@ const quickstart = "docs/quickstart.md"
 // initFolderCommand is how a page runs the reader's own command, inside the folder that stormwatch init has created.
 const initFolderCommand = "go run . "
 
+// writeEmptyService creates a module without code beside the clone, and returns its folder.
+func (s *shell) writeEmptyService(t *testing.T) string {
+	t.Helper()
+	dir := filepath.Join(s.clone, "..", "shop")
+	writeFiles(t, dir, map[string]string{"go.mod": "module example.com/shop\n\ngo 1.26\n"})
+	return dir
+}
+
 // writeReadersService creates the service that the README sets up, beside the clone. It is the quickstart's service before any fix.
 func (s *shell) writeReadersService(t *testing.T) {
 	t.Helper()
 	guide := blocks(t, quickstart)
 	watch := guide[slices.IndexFunc(guide, func(b block) bool { return b.language == "go" })]
-	writeFiles(t, filepath.Join(s.clone, "..", "shop"), map[string]string{
-		"go.mod":     "module example.com/shop\n\ngo 1.26\n",
-		watch.file(): watch.text,
-	})
+	writeFiles(t, s.writeEmptyService(t), map[string]string{watch.file(): watch.text})
 }
 
 func (s *shell) isInInitFolder() bool {

@@ -15,9 +15,6 @@ type rule struct {
 	why      string
 }
 
-// shortGoTest is the short form of the command that runs the test files of a page.
-const shortGoTest = "go test -short"
-
 // shortenRules lists the rules for slow commands, which apply only without -all. A rule only makes a command do less. All matching rules
 // are applied in order.
 var shortenRules = []rule{
@@ -27,9 +24,8 @@ var shortenRules = []rule{
 	{"", regexp.MustCompile(`^go test (\S+/\.\.\.)$`), "go list $1", "make test and test-long run the tests of these packages"},
 	{"", regexp.MustCompile(`^go test (\./scenarios) -run .*`), "go list $1", "make test runs this test"},
 	{"", regexp.MustCompile(`^go install `), "go list ", "the test binary acts as the command"},
-	{goTestGuide, regexp.MustCompile(`^go test$`), shortGoTest, "only the scripted runs"},
+	{goTestGuide, regexp.MustCompile(`^go test `), "go test -short ", "only the scripted runs"},
 	{"README.md", regexp.MustCompile(`^go test$`), "go test -run /^hung-leader-disk$", "only the scenario whose output is shown"},
-	{scenarioGuide, regexp.MustCompile(`^go test`), shortGoTest, "compiled within this module"},
 }
 
 // slowBuilds matches the commands that compile another module or the Go runtime, or need another etcd. They run only with -all.
@@ -55,7 +51,6 @@ var testedElsewhere = []struct {
 
 // needsUserProgram lists the pages whose commands need a program of the reader, and why. These commands are only parsed.
 var needsUserProgram = map[string]string{
-	"docs/any-program.md":               "./shop and its etcd stand for any program; docs/any-program.md runs the same steps on a real one",
 	"docs/reference/stormwatch-test.md": "example.com/shop is the reader's module; the tests of internal/gotest use both layouts",
 	"docs/reference/init.md":            "it sets up the reader's module; the tests of internal/gotest run init in a small one",
 	kubernetesGuide:                     "./bin/manager is the reader's controller, and needs an API server; make test-kubernetes runs one",

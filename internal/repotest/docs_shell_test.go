@@ -53,8 +53,8 @@ func (s *shell) runPage(t *testing.T) {
 	if s.document != managerGuide { // other documents use the program of the guide
 		writeFiles(t, s.dir, movedExample(t))
 	}
-	if slices.Contains(inGuideModule, s.document) {
-		s.setUpGuideModule(t)
+	if slices.Contains(inEmptyService, s.document) {
+		s.dir = s.writeEmptyService(t)
 	}
 	if s.document == "README.md" {
 		s.writeReadersService(t)
@@ -90,26 +90,6 @@ func (s *shell) runPage(t *testing.T) {
 		require.Equal(t, readRepoFile(t, filepath.Join(serviceDir, name)), string(now), "following the page changed the service's versions")
 		require.NotContains(t, string(now), "stormwatch")
 	}
-}
-
-func (s *shell) setUpGuideModule(t *testing.T) {
-	guide := blocks(t, goTestGuide)
-	setup := guide[slices.IndexFunc(guide, func(b block) bool { return b.language == "sh" })]
-	for _, c := range setup.commands() {
-		s.run(t, setup, c)
-	}
-}
-
-// runShortTests runs the tests of the files in a folder that match a pattern, and returns the exit status. It compiles them within this
-// module, whose packages are in the build cache.
-func (s *shell) runShortTests(t *testing.T, dir, pattern string, flags ...string) (code int) {
-	t.Helper()
-	code = s.execute(t, dir, "go", "list", "-deps", "-test")
-	require.Zero(t, code, s.output)
-
-	files, err := filepath.Glob(filepath.Join(dir, pattern))
-	require.NoError(t, err)
-	return s.execute(t, root, "go", slices.Concat([]string{"test", "-short", "-vet=off"}, files, flags)...)
 }
 
 // checkIllustration checks the flags of the Stormwatch commands in a block that is not run.
@@ -243,8 +223,6 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "./registration"), "%s: %s\n%s", b, c.text, s.output)
 		args := shellWords(strings.TrimPrefix(short, registrationCommand))
 		code = s.execute(t, root, "go", append([]string{"run", filepath.Join(s.dir, registrationFile)}, args...)...)
-	case isShortened && strings.HasPrefix(short, shortGoTest):
-		code = s.runShortTests(t, s.dir, "*_test.go", shellWords(strings.TrimPrefix(short, shortGoTest))...)
 	default:
 		code = s.runOther(t, environment, program+short)
 	}
