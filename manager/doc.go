@@ -1,6 +1,6 @@
 // Package manager keeps watches and one registration (a set of keys under a lease) on several etcd clusters at once, so that a fault in one
 // cluster never affects the views of the others. It is the reference client, which shows that the scenarios can be passed, and is not for
-// production. README.md in this folder has its limits. Begin reading at [Manager.Apply] and [View].
+// production. README.md in this folder has an overview and the limits. Begin reading at [Manager.Apply] and [View].
 //
 // A [Manager] owns one runtime per cluster, which holds that cluster's connections and watches. Clusters share nothing but the process:
 //

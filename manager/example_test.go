@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager"
 )
 
-// This follows two clusters of a lab until Ctrl-C. docs/failover.md shows a part of it.
+// This follows two clusters of a lab until Ctrl-C. README.md has the command that starts the lab.
 func Example() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()

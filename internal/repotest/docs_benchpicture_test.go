@@ -19,8 +19,8 @@ import (
 func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 	testutil.Long(t)
 	t.Run("readme", func(t *testing.T) { testBenchPicture(t, "README.md", "reference,naive", "docs/bench-failover.svg") })
-	t.Run("fixes", func(t *testing.T) {
-		testBenchPicture(t, "docs/failover.md", "reference,protected,naive", "docs/bench-protected.svg")
+	t.Run("protect", func(t *testing.T) {
+		testBenchPicture(t, "manager/failover/README.md", "reference,protected,naive", "docs/bench-protected.svg")
 	})
 }
 
