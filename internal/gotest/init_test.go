@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -61,6 +62,16 @@ func TestInitWritesAPortableWorkspace(t *testing.T) {
 		formatted, err := format.Source([]byte(written))
 		require.NoError(t, err)
 		require.Equal(t, written, string(formatted))
+	}
+}
+
+func TestSkeletonPointsToExistingPages(t *testing.T) {
+	pageRE := regexp.MustCompile(`\.clone/(docs/\S+\.md)`)
+	for name, want := range map[string]string{"main.go": "docs/locks.md", "main_test.go": "docs/ci.md"} {
+		require.Contains(t, skeletonFile(name), linkName+"/"+want)
+		for _, match := range pageRE.FindAllStringSubmatch(skeletonFile(name), -1) {
+			require.FileExists(t, filepath.Join("..", "..", match[1]))
+		}
 	}
 }
 

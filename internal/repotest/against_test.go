@@ -29,7 +29,7 @@ func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 	testutil.NeedTool(t, "git")
 	g := &gateway{T: t, top: t.TempDir(), files: map[string]string{}}
 	g.dir = filepath.Join(g.top, "gateway", "own")
-	for _, page := range []string{managerGuide, "docs/soak.md", "docs/ci.md"} {
+	for _, page := range []string{managerGuide, "docs/gate.md", "docs/soak.md", "docs/ci.md"} {
 		for _, b := range blocks(t, page) {
 			g.files[b.file()] = b.text
 		}
@@ -151,4 +151,9 @@ func TestReplayBuildsCompareWhatFollowsAStallAndALoop(t *testing.T) {
 	info, err := buildinfo.ReadFile(filepath.Join(g.dir, "old"))
 	require.NoError(t, err)
 	require.Contains(t, info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "0"}, "the old build for a Job is static")
+
+	inSubfolder := strings.NewReplacer("go run . ", exampleCommand, "-o stormwatch .", "-o stormwatch ./mine")
+	g.run(0, inSubfolder.Replace(g.files["replay-build.sh"]))
+	require.Contains(t, g.run(0, "./stormwatch version"), "replay build: a seed gives one timeline")
+	g.run(1, "./stormwatch run hung-leader-disk --seed 7 --transcript")
 }

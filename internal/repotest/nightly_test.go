@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -240,23 +241,45 @@ func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	}
 }
 
-// goTestsJob returns the workflow in the guide to stormwatch test.
-func goTestsJob(t *testing.T) string {
+// workflowStep holds the tested parts of a step of a workflow.
+type workflowStep struct {
+	Name, If, Uses, Run string
+	With                map[string]string
+}
+
+// decodeCIFile decodes a YAML file that docs/ci.md shows.
+func decodeCIFile(t *testing.T, name string, into any) {
 	t.Helper()
-	for _, b := range blocks(t, "docs/reference/stormwatch-test.md") {
-		if b.file() == ".github/workflows/etcd.yaml" {
-			return b.text
-		}
-	}
-	return ""
+	all := blocks(t, "docs/ci.md")
+	i := slices.IndexFunc(all, func(b block) bool { return b.file() == name })
+	require.NotEqual(t, -1, i, "docs/ci.md has no %s", name)
+	require.NoError(t, yaml.Unmarshal([]byte(all[i].text), into))
+}
+
+// patchedTestStep returns the step that runs the Go tests with stormwatch test.
+func patchedTestStep(t *testing.T) workflowStep {
+	t.Helper()
+	var steps []workflowStep
+	decodeCIFile(t, "test-step.yaml", &steps)
+	require.Len(t, steps, 1)
+	return steps[0]
 }
 
 func TestDocumentedJobForGoTestsIsComplete(t *testing.T) {
-	text := goTestsJob(t)
-	require.NoError(t, yaml.Unmarshal([]byte(text), new(workflow)))
+	var job struct {
+		Jobs struct {
+			Test struct{ Steps []workflowStep }
+		}
+	}
+	decodeCIFile(t, ".github/workflows/scenarios.yaml", &job)
+	steps, patched := job.Jobs.Test.Steps, patchedTestStep(t)
+
+	replaced := slices.IndexFunc(steps, func(s workflowStep) bool { return s.Name == patched.Name })
+	require.NotEqual(t, -1, replaced, "the workflow has no step to replace")
+	require.Equal(t, steps[replaced].If, patched.If)
 
 	version := captures(t, `\ngo (\d+\.\d+)`, readRepoFile(t, "go.mod"))[0]
-	require.Regexp(t, `(?s)actions/checkout@.*go-version: `+version+`\.x.*cache-dependency-path: .*stormwatch test `, text)
+	require.Regexp(t, `(?s)actions/checkout@.*go-version:`+version+`\.x.* -o "\$RUNNER_TEMP/stormwatch" `, fmt.Sprint(steps[:replaced]))
 }
 
 func TestDocumentedJobIsBriefWhenGreen(t *testing.T) {
@@ -272,17 +295,11 @@ func TestDocumentedJobIsBriefWhenGreen(t *testing.T) {
 		rows     = known + blocked + untested + fixed
 		result   = "--- PASS: TestShop (9.00s)\nok  \texample.com/shop\t9.1s\n"
 	)
-	var job struct {
-		Jobs struct {
-			Test struct{ Steps []struct{ Run string } }
-		}
-	}
-	require.NoError(t, yaml.Unmarshal([]byte(goTestsJob(t)), &job))
-	steps := job.Jobs.Test.Steps
-
 	for status, want := range []string{rows + result, story + subtest + rows + result} {
-		stub := fmt.Sprintf("stormwatch() { printf %%s '%s'; return %d; }\n", progress+story+subtest+rows+result, status)
-		output, code := execute(t, t.TempDir(), nil, "sh", "-e", "-c", stub+steps[len(steps)-1].Run)
+		dir := t.TempDir()
+		stub := fmt.Sprintf("#!/bin/sh\nprintf %%s '%s'\nexit %d\n", progress+story+subtest+rows+result, status)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "stormwatch"), []byte(stub), 0o700))
+		output, code := execute(t, dir, []string{"RUNNER_TEMP=" + dir}, "sh", "-e", "-c", patchedTestStep(t).Run)
 		require.Equal(t, status, code)
 		require.Equal(t, want, output)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -33,9 +34,10 @@ func newAdapterJob(t *testing.T) *adapterJob {
 }
 
 // fakeGo prints its arguments, and fails for the subcommand of Stormwatch in $FAILING. Its go build writes a command that prints its own
-// arguments, and then runs $INIT.
+// arguments, and then runs $INIT. If $REAL_GO is set, that program runs the tests.
 const fakeGo = `#!/bin/sh
 echo "$GOTOOLCHAIN: $*"
+if [ "$1" = test ] && [ -n "$REAL_GO" ]; then exec "$REAL_GO" "$@"; fi
 if [ "$1" = build ]; then
 	printf '#!/bin/sh\necho "stormwatch $*"\neval "$INIT"\n' > "$5"
 	chmod +x "$5"
@@ -95,6 +97,7 @@ func (j *adapterJob) steps(event string, payload map[string]string) string {
 
 	conditions := map[string]bool{
 		"": true, "github.event_name == 'schedule'": event == "schedule", "github.event_name != 'schedule'": event != "schedule",
+		"${{ !cancelled() && steps.workspace.outcome == 'success' }}": true, // unlike the job, the script ends at its first failure
 	}
 	for _, step := range workflow.Jobs.Test.Steps {
 		if strings.HasPrefix(step.Uses, "actions/setup-go@") {
@@ -192,8 +195,27 @@ func TestDocumentedWorkflowPassesKnownFailures(t *testing.T) {
 		j.settings["KNOWN_FAILURES"] = ""
 		require.NotContains(t, j.run(0, j.steps(event, nil)), "--known", event)
 
-		j.settings["KNOWN_FAILURES"] = "known.txt"
-		require.Equal(t, commands, strings.Count(j.run(0, j.steps(event, nil)), " --known known.txt "), event)
+		j.settings["KNOWN_FAILURES"] = "accepted.txt"
+		require.Equal(t, commands, strings.Count(j.run(0, j.steps(event, nil)), " --known accepted.txt "), event)
+	}
+}
+
+// go test ./... in the service skips the folder, because the folder is another module.
+func TestDocumentedWorkflowFailsWithAGoTest(t *testing.T) {
+	realGo, err := exec.LookPath("go")
+	require.NoError(t, err)
+	j := newFakeAdapterJob(t)
+	j.env = append(j.env, "REAL_GO="+realGo, "GOWORK=auto", "GOFLAGS=-vet=off")
+	writeFiles(t, j.dir, map[string]string{"go.mod": "module example.com/gateway/stormwatch\ngo 1.26\n", "go.work": "go 1.26\nuse .\n"})
+	j.commit("module")
+	const test = "package main\nimport \"testing\"\nfunc TestLock(t *testing.T) { t.%s() }\n"
+
+	for event, file := range map[string]string{"pull_request": "lock_test.go", "schedule": "locks/lock_test.go"} {
+		writeFiles(t, j.dir, map[string]string{file: fmt.Sprintf(test, "Fail")})
+		require.Contains(t, j.run(1, j.steps(event, nil)), "--- FAIL: TestLock", event)
+
+		writeFiles(t, j.dir, map[string]string{file: fmt.Sprintf(test, "Log")})
+		require.Contains(t, j.run(0, j.steps(event, nil)), "ok  \texample.com/gateway/stormwatch", event)
 	}
 }
 
@@ -215,6 +237,7 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 	j := newAdapterJob(t)
 	summary := filepath.Join(t.TempDir(), "summary.md")
 	j.env = []string{"STORMWATCH_PLAIN=1", "GITHUB_ACTIONS=true", "GITHUB_STEP_SUMMARY=" + summary}
+	j.env = append(j.env, "GOFLAGS="+os.Getenv("GOFLAGS")+" -vet=off") // vet would analyze all dependencies
 	gate := func(scenarios string) string {
 		return strings.Replace(j.steps("pull_request", nil), "pull-request", scenarios, 1)
 	}
@@ -228,15 +251,20 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 	require.Zero(t, code, output)
 	shortNight := strings.NewReplacer("--seeds today", "--seeds 7-7", "go run . run ", "go run . run leader-moved ")
 	writeFiles(t, j.dir, map[string]string{"main.go": j.files[exampleFile], "against.sh": shortNight.Replace(j.files["against.sh"])})
+	j.run(0, "sed s/pull-request/hung-leader-disk/ main_test.go > short && mv short main_test.go")
 	commit := j.commit("adapter")
 	j.run(0, "git clean -qfdx") // as in a fresh clone
 
-	require.Contains(t, j.run(0, gate("leader-moved hung-leader-disk")), "0 new problems, 1 old")
+	require.Regexp(t, `(?s)0 new problems, 1 old.*--- FAIL: TestScenarios.*stale-watch`, j.run(1, gate("leader-moved hung-leader-disk")),
+		"the gate accepts an old problem, but the test that init wrote does not")
 	text, err := os.ReadFile(summary)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "stormwatch/main.go", "the pull request that adds the adapter")
 
-	require.Contains(t, j.run(0, j.steps("schedule", nil)), "1 schedule in ", "a night without a tag")
+	writeFiles(t, j.dir, map[string]string{"main_test.go": j.files["main_test.go"], "known.txt": j.files["known.txt"]})
+	output = j.run(0, j.steps("schedule", nil))
+	require.Contains(t, output, "1 schedule in ", "a night without a tag")
+	require.Contains(t, output, "ok  \texample.com/gateway/stormwatch", "the test passes with its known failures")
 	require.Contains(t, j.run(0, "cat night-*/soak/soak.json"), `"against": "`+commit+`"`)
 	for _, part := range []string{"scenarios", "soak"} {
 		require.Contains(t, j.run(0, "cat night-*/"+part+".xml"), "<testcase ")
