@@ -25,7 +25,7 @@ var shortenRules = []rule{
 	{"", regexp.MustCompile(`^go test (\./scenarios) -run .*`), "go list $1", "make test runs this test"},
 	{"", regexp.MustCompile(`^go install `), "go list ", "the test binary acts as the command"},
 	{goTestGuide, regexp.MustCompile(`^go test `), "go test -short ", "only the scripted runs"},
-	{"README.md", regexp.MustCompile(`^go test$`), "go test -run /^hung-leader-disk$", "only the scenario whose output is shown"},
+	{"README.md", regexp.MustCompile(`^go test$`), "go test -run /^hung-leader-disk$", "one scenario shows that run is unwritten"},
 }
 
 // slowBuilds matches the commands that compile another module or the Go runtime, or need another etcd. They run only with -all.
