@@ -78,10 +78,10 @@ type Row struct {
 var Table = []Row{
 	{rule.HungApply, Rule, Down, ""},
 	{rule.HungClose, Rule, Down, ""},
-	{NoCrash, Requirement, Down, "Your client does not panic, exit, spin, or send an endless storm of requests. After a panic or an exit, " +
-		"no other check runs. A program may exit with status 0 once it has released everything. With `--restart`, a program may also exit " +
-		"because of a fault. A job may exit with any status, but it must not hang, take longer than your `--within`, or die of a " +
-		"runtime error."},
+	{NoCrash, Requirement, Down, "Your client does not panic, exit, spin, or send an endless storm of requests. After a panic or an " +
+		"exit, no other check runs. A program may exit with status 0 once it has released everything. With `--restart`, a program may " +
+		"also exit because of a fault. A job may exit with any status, but it must not hang, take longer than your `--within`, or die " +
+		"of a runtime error."},
 	{rule.CallPanicked, Rule, Down, ""},
 	{Start, Requirement, Down, "Your client starts and shows current data in time. If a program needs longer to start, raise " +
 		"`--ready-within`."},
