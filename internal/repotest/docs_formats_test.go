@@ -160,6 +160,8 @@ func TestDocumentedFormatsMatchRealOutput(t *testing.T) {
 	checkLines("soak/runs.jsonl", "soak-results")
 	checkObject("soak.json", read("soak/soak.json"), "a-soaks-parameters")
 	checkObject("summary.json", read("summary.json"), "a-soaks-summary")
+	// The seed always has a second problem, false-health. Whether it has further ones depends on the order of goroutines.
+	writeFiles(t, dir, map[string]string{"known.txt": "stale-watch\n"})
 	run(1, "merge", "soak", "--known", "known.txt", "--json", "merged.json")
 	merged := checkObject("merged.json", read("merged.json"), "a-soaks-summary")
 	require.NotContains(t, slices.Collect(maps.Values(merged)), nil, "with --known, the summary itself has no null field")
