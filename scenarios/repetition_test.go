@@ -109,7 +109,7 @@ func TestBackoffOfDefaultClientIsNotJudged(t *testing.T) {
 	for _, c := range []harness.Candidate{defaultClient(), withoutTiming} {
 		r := execute(t, scenarioByName(t, "long-outages"), c)
 		require.Equal(t, record.NotAsked, r.Outcome, r.String())
-		require.Contains(t, r.Cause, "Stormwatch has made the client")
+		require.Contains(t, r.Cause, "the client that your code receives has gRPC's default")
 	}
 }
 
