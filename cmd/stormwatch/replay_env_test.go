@@ -47,7 +47,7 @@ func TestADrawnScheduleReplaysInAnyEnvironment(t *testing.T) {
 			}
 			timelines := make([]timeline, len(places))
 			var running errgroup.Group
-			running.SetLimit(runtime.GOMAXPROCS(0) + 1) // each run competes for a processor
+			running.SetLimit(runtime.GOMAXPROCS(0) + 1) // one run more than there are processors, so that the runs compete for them
 			for i, place := range places {
 				running.Go(func() (err error) {
 					timelines[i], err = place.run(args)
@@ -65,12 +65,12 @@ func TestADrawnScheduleReplaysInAnyEnvironment(t *testing.T) {
 	}
 }
 
-// timeline is the observed result of one run.
+// timeline holds the digest and the transcript of the events of one run.
 type timeline struct{ digest, transcript string }
 
 // processEnv describes the environment of a process.
 type processEnv struct {
-	words []string // what comes before the command's arguments
+	words []string // the start of the command line: the binary, and in some cases nice before it
 	dir   string
 	env   []string
 }
@@ -87,7 +87,8 @@ func newProcessEnv(t *testing.T, i int) processEnv {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	binary := filepath.Join(deep, strings.Repeat("b", 1+i*5%90))
-	require.NoError(t, os.Link(self, binary)) // a symbolic link would not change the path that a process sees
+	// The binary is a hard link, because a symbolic link would not change the path that the process sees as its own.
+	require.NoError(t, os.Link(self, binary))
 	s := processEnv{
 		words: []string{binary}, dir: deep,
 		env: []string{asCommand + "=yes", "PATH=" + os.Getenv("PATH"), "HOME=" + home, "TMPDIR=" + temporary},
@@ -106,14 +107,15 @@ func newProcessEnv(t *testing.T, i int) processEnv {
 	return s
 }
 
-// run runs the command there.
+// run runs stormwatch with args in the environment e, and returns the timeline of the run.
 func (e processEnv) run(args []string) (timeline, error) {
 	words := append(append([]string(nil), e.words...), args...)
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Dir, cmd.Env = e.dir, e.env
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	failed := cmd.Run() // a manager that fails has a timeline too
+	// A run in which the manager fails still has a timeline, so a nonzero exit status is not an error here.
+	failed := cmd.Run()
 	var r result
 	if err := json.Unmarshal(stdout.Bytes(), &r); err != nil {
 		return timeline{}, fmt.Errorf("%w (%v): %s", err, failed, stderr.String())

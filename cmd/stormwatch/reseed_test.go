@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// guarded passes leader-isolated in about two runs of three, and which those are is not up to the seed.
+// The manager "guarded" passes the scenario leader-isolated in about two runs of three, and the seed does not determine in which. So the
+// test tries seeds until Stormwatch repeats a lucky pass and one of the repeats fails.
 func TestRunRepeatsALuckyPass(t *testing.T) {
 	testutil.Long(t)
 	type line struct {

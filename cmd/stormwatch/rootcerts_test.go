@@ -10,10 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A release image contains only the binary. The test uses Let's Encrypt's CA certificate.
+// A release image contains only the binary and no system certificates, so the binary must bring its own root certificates. The test checks
+// that the root certificate of Let's Encrypt is trusted.
 func TestPublicCAsTrustedWithoutSystemRoots(t *testing.T) {
 	const bare = "STORMWATCH_TEST_WITHOUT_CERTIFICATES"
-	if os.Getenv(bare) == "" { // the certificates of the system are read once in a process
+	// Go reads the system's certificates only once per process, so the test runs itself in a child process that finds none.
+	if os.Getenv(bare) == "" {
 		self, err := os.Executable()
 		require.NoError(t, err)
 		nothing := t.TempDir()
