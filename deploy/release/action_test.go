@@ -21,7 +21,7 @@ type step struct {
 	Env              map[string]string
 }
 
-// job carries out the steps of action.yml word for word, as a runner of GitHub does.
+// job runs the shell scripts of the steps in action.yml unchanged, as a GitHub Actions runner does.
 type job struct {
 	steps      []step
 	dir        string // for temporary files
@@ -31,7 +31,8 @@ type job struct {
 	runner     []string
 }
 
-// fakeCurl is the fake curl. The last argument is the URL.
+// fakeCurl is a script that replaces curl. It takes the URL from its last argument, reports v1.3.0 as the latest release, and copies
+// downloads from the folder $SERVED.
 const fakeCurl = `#!/bin/sh
 for url; do :; done
 while [ "$1" != -o ]; do shift; done
@@ -62,7 +63,8 @@ func newJob(t *testing.T) *job {
 	return j
 }
 
-// serve makes a release for a platform, with a program that prints the version. The names and the checksums follow the real format.
+// serve creates a fake release for a platform, and returns the path of its archive. The release's program prints its version and its
+// arguments. The file names and the checksums have the format of a real release.
 func (j *job) serve(t *testing.T, version, goos, goarch string) (archived string) {
 	f := file{
 		name:    archiveName(version, goos, goarch),
@@ -76,7 +78,8 @@ func (j *job) serve(t *testing.T, version, goos, goarch string) (archived string
 	return filepath.Join(dir, f.name)
 }
 
-// runAction runs the action and returns the output of the last step that ran. at is the ref after the @, and with holds the inputs.
+// runAction runs the action and returns the output of the last step that ran. The parameter at is the Git ref after the @ in a workflow's
+// "uses:" line, and the parameter with holds the inputs of the action.
 func (j *job) runAction(t *testing.T, at string, with map[string]string) (output string, err error) {
 	path := filepath.Join(j.dir, "path")
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
@@ -232,7 +235,8 @@ func TestActionRejectsMissingOrCorruptRelease(t *testing.T) {
 	require.Contains(t, output, "::error title=Stormwatch::no release for Windows on X64")
 }
 
-// With uses: ./ the clone is the folder of the action.
+// If a workflow refers to the action by a local path ("uses: ./"), the action's folder is a clone of Stormwatch. The action must then build
+// Stormwatch from that clone instead of downloading a release.
 func TestActionBuildsFromClone(t *testing.T) {
 	testutil.SkipIfShort(t)
 	j := newJob(t)
@@ -253,7 +257,7 @@ func TestActionBuildsFromClone(t *testing.T) {
 func TestActionBuildsBesideGoWork(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Setenv("GOWORK", "")
-	t.Setenv("GOOS", "windows") // the job cross-compiles its own code
+	t.Setenv("GOOS", "windows") // a job may set GOOS for its own code, but Stormwatch must be built for the runner
 	j := newJob(t)
 	j.releaseDir = filepath.Join(j.workspace, "copy")
 	require.NoError(t, os.CopyFS(j.workspace, fstest.MapFS{

@@ -41,7 +41,7 @@ func gunzip(t *testing.T, content []byte) []byte {
 	return text
 }
 
-// The test binary serves as the program.
+// The test packs its own binary in place of stormwatch, so that it does not have to build anything.
 func TestArchiveAndImageHoldTheProgram(t *testing.T) {
 	testutil.SkipIfShort(t)
 	self, err := os.Executable()
