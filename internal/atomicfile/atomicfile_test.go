@@ -23,21 +23,21 @@ func writeAll(t *testing.T, name string, lines bool, texts ...string) (writing, 
 
 func TestCloseReplacesFile(t *testing.T) {
 	for name, c := range map[string]struct {
-		// make sets up the initial state, and returns the name to open and the name of the file with the text.
+		// create sets up the initial files. It returns the path to open, and the path of the file that must get the text.
 		create func(dir string) (name, file string)
 		mode   os.FileMode
 	}{
-		"nothing": {func(dir string) (string, string) { return dir + "/new", dir + "/new" }, 0},
-		"a file": {func(dir string) (string, string) {
+		"creates a file that does not exist": {func(dir string) (string, string) { return dir + "/new", dir + "/new" }, 0},
+		"replaces an existing file and keeps its mode": {func(dir string) (string, string) {
 			must(os.WriteFile(dir+"/old", []byte("a longer text"), 0o640))
 			return dir + "/old", dir + "/old"
 		}, 0o640},
-		"a link": {func(dir string) (string, string) {
+		"replaces the target of a symbolic link and keeps its mode": {func(dir string) (string, string) {
 			must(os.WriteFile(dir+"/old", []byte("a longer text"), 0o604))
 			must(os.Symlink("old", dir+"/link"))
 			return dir + "/link", dir + "/old"
 		}, 0o604},
-		"a link to nothing": {func(dir string) (string, string) {
+		"creates the missing target of a symbolic link": {func(dir string) (string, string) {
 			must(os.Symlink("new", dir+"/link"))
 			return dir + "/link", dir + "/new"
 		}, 0},
