@@ -32,7 +32,8 @@ func TestIsOnlyCalledFrom(t *testing.T) {
 		require.True(t, IsOnlyCalledFrom(function, "anywhere"))
 
 		var site string
-		go func() { site = Site(Callers()); group.Wait() }() // on one line
+		// Both calls are on one line, so that site is also the place from which Wait is called.
+		go func() { site = Site(Callers()); group.Wait() }()
 		synctest.Wait()
 		require.True(t, IsOnlyCalledFrom(function, site))
 

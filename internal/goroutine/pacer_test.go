@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// lapsUntilPause calls the pacer as the patched runtime would in a loop. It returns zero if the loop gets no pause.
+// lapsUntilPause calls the pacer once per lap (iteration) of a loop, as the patched Go runtime would. It returns the lap in which the pacer
+// first pauses the loop, or zero if the pacer never does.
 func lapsUntilPause(p *Pacer, onLap func(laps int)) int {
 	began := time.Now()
 	for laps := 1; laps <= 10*lapsPerLook; laps++ {
