@@ -27,7 +27,7 @@ func TestRunOfASearchRepeatsAlone(t *testing.T) {
 	execute := func(test string, env ...string) string {
 		command := exec.CommandContext(t.Context(), binary, "-test.v", "-test.run="+shell.TestPattern(test))
 		command.Env = append(os.Environ(), env...)
-		output, _ := command.CombinedOutput() // some runs must fail
+		output, _ := command.CombinedOutput() // some runs fail on purpose, so the exit status is ignored
 		return string(output)
 	}
 
@@ -39,11 +39,11 @@ func TestRunOfASearchRepeatsAlone(t *testing.T) {
 			story := storyRE.FindStringSubmatch(search)
 			require.NotNil(t, story, search)
 
-			stories := map[string]string{} // by the command that repeats the run
+			stories := map[string]string{} // the report of each failed run, keyed by the command that repeats the run
 			for _, trace := range traces {
 				run := strings.TrimSuffix(trace[1], "-again")
 				output := execute(test+"/"+run, "ALONE=1")
-				_, output, _ = strings.Cut(output, "/selected\n") // after the warm-up
+				_, output, _ = strings.Cut(output, "/selected\n") // drop the output of the warm-up, which precedes the selected run
 				require.Regexp(t, traceRE, output)
 				require.Equal(t, strings.Split(traceRE.FindStringSubmatch(output)[2], "; "), strings.Split(trace[2], "; "), trace[1])
 
@@ -55,7 +55,8 @@ func TestRunOfASearchRepeatsAlone(t *testing.T) {
 	}
 }
 
-// buildPatched returns the test binary of a folder. It has the flags of testShop, so that they share Go's cache.
+// buildPatched builds the tests in a folder with the patched Go runtime, and returns the path of the test binary. It uses the same build
+// flags as testShop, so that both share Go's build cache.
 func buildPatched(t *testing.T, folder string) string {
 	t.Setenv("CGO_ENABLED", "0")
 	dir := writeFiles(t, map[string]string{"go.mod": "module example.com/shop\ngo 1.26.0\n"})

@@ -33,7 +33,8 @@ func TestLayer(t *testing.T) {
 }
 `
 
-// writeFiles returns a new folder with the files. It also gives the test a cache of its own, except for Go's builds.
+// writeFiles writes the files to a new temporary folder, and returns the folder. It also gives the test an empty user cache folder, but
+// keeps Go's build cache.
 func writeFiles(t *testing.T, files map[string]string) string {
 	builds, err := gobuild.Command{}.Run(t.Context(), "env", "GOCACHE")
 	require.NoError(t, err)
@@ -184,7 +185,8 @@ func TestOnlyOlderPinsAreRaised(t *testing.T) {
 	require.Equal(t, []replacement{{module{Path: "old"}, module{"old", "v1.10.0"}}}, raised)
 }
 
-// serveModules makes the go command download from a folder that has only the go.mod of each module, given by its requirements.
+// serveModules makes the go command download modules from a local folder. The map gives the require lines of each module's go.mod. The
+// folder has no source code.
 func serveModules(t *testing.T, modules map[module]string) {
 	files := map[string]string{}
 	for m, requirements := range modules {
@@ -272,10 +274,12 @@ func TestFailedBuildPointsToTheEdits(t *testing.T) {
 		version, statement, flag string
 		wantsNote                bool
 	}{
-		"old client":  {"v3.6.0", "t.Size()", "-v", true},
-		"json":        {"v3.6.0", "t.Size()", "-json", true},
-		"same API":    {"v3.7.0", "t.Size()", "-v", false},
-		"failed test": {"v3.6.0", "t.Fatal(`Size undefined`)", "-v", false},
+		"points to the edits for etcd 3.7 when a module with client 3.6 does not compile": {"v3.6.0", "t.Size()", "-v", true},
+		"points to the edits for etcd 3.7 after a compile error with -json":               {"v3.6.0", "t.Size()", "-json", true},
+		"does not point to the edits when the module already uses client 3.7":             {"v3.7.0", "t.Size()", "-v", false},
+		"does not point to the edits when a failed test prints text like a compile error": {
+			"v3.6.0", "t.Fatal(`Size undefined`)", "-v", false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(writeFiles(t, map[string]string{

@@ -96,13 +96,15 @@ func TestSecondInitKeepsWhatTheUserWrote(t *testing.T) {
 
 func TestInitRefusesWithoutWriting(t *testing.T) {
 	for name, c := range map[string]struct{ script, want string }{
-		"no module":       {"rm go.mod", "no go.mod in"},
-		"an empty go.mod": {": > go.mod", "names no module"},
-		"a file":          {"touch stormwatch", "did not create it"},
-		"a clone":         {"cp -R ../clone stormwatch", "did not create it"},
-		"another folder":  {"mkdir stormwatch", "did not create it"},
-		"etcd 3.4":        {"go mod edit -require go.etcd.io/etcd@v3.3.27+incompatible", "etcd 3.4"},
-		"no source":       {"rm ../clone/go.mod", "--clone DIR"},
+		"refuses a folder without a go.mod":                          {"rm go.mod", "no go.mod in"},
+		"refuses a go.mod that names no module":                      {": > go.mod", "names no module"},
+		"refuses to overwrite a file named stormwatch":               {"touch stormwatch", "did not create it"},
+		"refuses to overwrite a clone in the folder stormwatch":      {"cp -R ../clone stormwatch", "did not create it"},
+		"refuses a folder named stormwatch that init did not create": {"mkdir stormwatch", "did not create it"},
+		"refuses a module that requires the client of etcd 3.4 or older": {
+			"go mod edit -require go.etcd.io/etcd@v3.3.27+incompatible", "etcd 3.4",
+		},
+		"asks for --clone when the clone of Stormwatch has no go.mod": {"rm ../clone/go.mod", "--clone DIR"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			enterShop(t, map[string]string{"shop/go.mod": shopGoMod})
@@ -118,16 +120,30 @@ func TestGateRefusesAFolderThatHidesChanges(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "git")
 	for name, c := range map[string]struct{ script, want string }{
-		"no change":            {"", ""},
-		"the user's line":      {"go -C stormwatch work use ../tools", ""},
-		"an ignored go.work":   {"echo go.work > .gitignore; go work init . tools", ""},
-		"another workspace":    {"go work init . tools; echo 'module other' > stormwatch/go.mod", ""},
-		"a new sibling":        {"go work init . tools", "+ use ../tools"},
-		"a new fork":           {"go mod edit -replace example.com/b=./tools", "+ replace example.com/b => ../tools"},
-		"a dropped fork":       {"go mod edit -dropreplace example.com/a", "- replace example.com/a"},
-		"an overridden fork":   {"echo 'replace example.com/a v1.0.0 => ../tools' >> stormwatch/go.work", "remove yours"},
-		"our go.work, ignored": {"echo go.work >> stormwatch/.gitignore", "git ignores"},
-		"the skeleton":         {"mv skeleton stormwatch/main.go", "write the function run"},
+		"accepts the folder as init wrote it":                           {"", ""},
+		"accepts a module that the user added to the generated go.work": {"go -C stormwatch work use ../tools", ""},
+		"accepts a new go.work of the service that git ignores": {
+			"echo go.work > .gitignore; go work init . tools", "",
+		},
+		"accepts an outdated go.work in a module that init did not create": {
+			"go work init . tools; echo 'module other' > stormwatch/go.mod", "",
+		},
+		"refuses a generated go.work that lacks a new module of the service's workspace": {"go work init . tools", "+ use ../tools"},
+		"refuses a generated go.work that lacks a new replace directive of the service": {
+			"go mod edit -replace example.com/b=./tools", "+ replace example.com/b => ../tools",
+		},
+		"refuses a generated go.work with a replace directive that the service has dropped": {
+			"go mod edit -dropreplace example.com/a", "- replace example.com/a",
+		},
+		"refuses a replace directive in go.work that overrides one of the service": {
+			"echo 'replace example.com/a v1.0.0 => ../tools' >> stormwatch/go.work", "remove yours",
+		},
+		"refuses a generated go.work that git ignores": {
+			"echo go.work >> stormwatch/.gitignore", "git ignores",
+		},
+		"refuses a main.go that is still the skeleton that init wrote": {
+			"mv skeleton stormwatch/main.go", "write the function run",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			enterShop(t, map[string]string{"shop/go.mod": shopGoMod + "replace example.com/a => example.com/fork v1.0.0\n"})
@@ -156,13 +172,14 @@ func TestInitDisregardsAWorkspaceAboveTheRepository(t *testing.T) {
 		require.NoError(t, CheckGate(t.Context()))
 	}
 
-	// Without a repository, init follows the workspace. Earlier releases wrote the same file inside a repository.
+	// There is no git repository yet, so init copies the modules of the outer go.work into the go.work that it generates. Earlier releases
+	// did so inside a repository too, and their files must still be accepted.
 	mustInit(t)
 	sh(t, "git init -q; rm stormwatch/main.go")
-	t.Run("the gate accepts a file that follows the workspace", checkGate)
+	t.Run("CheckGate accepts a generated go.work that lists the modules of the outer workspace", checkGate)
 
 	require.Contains(t, mustInit(t), "- use ../../other")
-	t.Run("the gate accepts the renewed file", checkGate)
+	t.Run("CheckGate accepts go.work after init has removed the module outside the repository", checkGate)
 }
 
 func TestCommentedOutSkeletonCountsAsFilledIn(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 var patched = flag.Bool("patched", false, "also run the tests that build etcd with the patched runtime")
 
-// twinTest is in two packages, which run at once.
+// twinTest is the source of a test that testShop puts into two packages, which go test runs at the same time.
 const twinTest = `
 
 import (
@@ -42,7 +42,8 @@ func TestTwin(t *testing.T) {
 }
 `
 
-// testShop runs the command on a module with two packages. It builds as make test-replay does, so that they share Go's cache.
+// testShop runs "stormwatch test" on a module with two packages. It uses the same build flags as make test-replay, so that both share Go's
+// build cache.
 func testShop(t *testing.T, args ...string) (status int, output string) {
 	if !*patched {
 		testutil.Unavailable(t, "the first build takes minutes: use -patched")
