@@ -1,4 +1,5 @@
-// Package night_test tests make night and its script .ci/night, in a repository whose steps only say that they have run.
+// Package night_test tests "make night" and its script .ci/night. The tests use a temporary repository, in which small fake steps replace
+// the steps of the nightly run.
 package night_test
 
 import (
@@ -16,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The steps send and receive wait for each other at a named pipe.
+// steps holds the fake steps that the tests append to the Makefile. The steps "send" and "receive" wait for each other at a named pipe, so
+// they finish only if they run at the same time.
 const steps = `
 a b c:
 	@echo $@ >> .build/ran; echo $@ has $(SEEDS) seeds; test ! -e .build/break-$@
@@ -34,7 +36,7 @@ seeded:
 	@echo $(SEED) >> .build/ran
 `
 
-// repository is a git repository with the real Makefile and script, and a few other files.
+// repository is a temporary git repository with copies of the project's Makefile and of the script .ci/night, and a few empty files.
 type repository struct {
 	*testing.T
 	dir   string
@@ -86,7 +88,7 @@ func (r repository) makeNight(args ...string) *exec.Cmd {
 	return r.command("make", append(append([]string{"night"}, r.lanes...), args...)...)
 }
 
-// night runs make night, checks whether it passes and which steps it runs, and returns its output.
+// night runs "make night" and returns its output. It requires the outcome in passes, and that exactly the steps listed in ran have run.
 func (r repository) night(passes bool, ran string, args ...string) string {
 	r.Helper()
 	r.write(".build/ran", "")
@@ -119,7 +121,8 @@ func TestCodeChangesInvalidateResults(t *testing.T) {
 		{"mv 'new file.go' renamed.go", "a"},
 		{"rm main.go", "a"},
 		{"echo embedded > harness/explain/text.md", "a"},
-		{": > harness/explain/text.md", ""}, // the earlier result holds again
+		// Emptying the file restores a state in which the step has already passed, so no step runs.
+		{": > harness/explain/text.md", ""},
 	} {
 		t.Log(change.command)
 		r.shell(change.command)
@@ -174,13 +177,13 @@ func TestInterruptedNightContinues(t *testing.T) {
 	night := r.makeNight()
 	night.Stdout, night.Stderr, night.SysProcAttr = &output, &output, &syscall.SysProcAttr{Setpgid: true}
 	require.NoError(t, night.Start())
-	pipe, err := os.Open(r.path(".build/pipe")) // blocks until the step has opened it
+	pipe, err := os.Open(r.path(".build/pipe")) // blocks until the step "hang" has opened the pipe
 	require.NoError(t, err)
 	defer pipe.Close()
 
 	require.NoError(t, syscall.Kill(-night.Process.Pid, syscall.SIGTERM))
 	require.Error(t, night.Wait())
-	_, err = output.ReadFrom(pipe) // blocks while the step's process lives
+	_, err = output.ReadFrom(pipe) // blocks until the process of the step "hang" has exited and so closed the pipe
 	require.NoError(t, err)
 	require.Regexp(t, `(?m)^a +passed .*\nhang +interrupted .*\nb +not run$`, output.String())
 

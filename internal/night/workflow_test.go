@@ -9,10 +9,11 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// installingStep matches a target whose recipe installs the programs.
+// installingStep matches a Makefile target whose recipe runs the script examples/programs/install.
 var installingStep = regexp.MustCompile(`(?m)^([a-z-]+):.*\n(?:\t.*\n)*\texamples/programs/install$`)
 
-// The script that installs the programs needs root, and their findings hold for the versions in Debian 12.
+// The script examples/programs/install needs root, and the documented results of the programs that it installs hold for their versions in
+// Debian 12. So each step that runs the script must run in a Debian 12 container.
 func TestWorkflowRunsProgramsOnDebian(t *testing.T) {
 	makefile, err := os.ReadFile("../../.ci/night.mk")
 	require.NoError(t, err)
