@@ -84,7 +84,7 @@ func TestExcerptHidesADividedSecret(t *testing.T) {
 	require.Equal(t, "*** today", s.Excerpt(line, len(line)-8, len(line)))
 }
 
-// Comparing each line with each value would take minutes.
+// The test has 50,000 secrets. It would take minutes if Hide compared each line with each secret.
 func TestManyValuesAreAllHidden(t *testing.T) {
 	keys := map[string]string{}
 	for i := range 50_000 {
