@@ -13,18 +13,19 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// gateway is the repository of the guide's service. Its first commit has only the service, and the folder own is not committed.
+// gateway is a temporary git repository with the example service of docs/caches.md. Its first commit has the service, but not the adapter,
+// which connects the service to Stormwatch and is in the folder "own".
 type gateway struct {
 	*testing.T
 	top   string
 	dir   string            // where scripts run
-	files map[string]string // those of the documents
+	files map[string]string // the files that the documents show, by name
 	env   []string
 }
 
 const commitAll = "git add -A :/ && git -c user.name=test -c user.email=test@example.com commit -qm change"
 
-// newGateway makes the repository. edit changes the source of the service.
+// newGateway creates the repository of the example service. It applies edit to the service's source before the first commit.
 func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 	testutil.NeedTool(t, "git")
 	g := &gateway{T: t, top: t.TempDir(), files: map[string]string{}}
@@ -56,7 +57,7 @@ func newGateway(t *testing.T, edit *strings.Replacer) *gateway {
 	return g
 }
 
-// editService changes the source of the service.
+// editService applies the replacements in edit to the service's source file.
 func (g *gateway) editService(edit *strings.Replacer) {
 	g.files[serviceFile] = edit.Replace(g.files[serviceFile])
 	writeFiles(g.T, g.top, map[string]string{serviceFile: g.files[serviceFile]})
@@ -70,7 +71,8 @@ func (g *gateway) run(want int, script string) string {
 	return output
 }
 
-// trafficAdapter runs the gateway's cache without reading it, so it has another workload than the guide's adapter.
+// trafficAdapter is the source of an adapter that runs the example service's cache, but never reads the cache. It therefore has a different
+// workload from the adapter in docs/caches.md.
 const trafficAdapter = `package main
 
 import (
@@ -118,8 +120,9 @@ func TestGateBuildsTheBaselineWithAChangedAdapter(t *testing.T) {
 	require.Contains(t, output, "undefined: cache.Track")
 }
 
-// The old service holds a mutex across a wait, and spins once its watch has ended. A second later it reads and watches again.
-// The regression makes that an hour. All these sleeps are part of the service, and pass in virtual time.
+// The baseline of the service holds a mutex while it sleeps, and enters a busy loop once its watch has ended. One second after the watch
+// ends, it reads and watches again. The change under test raises that second to an hour, which the comparison must detect. All these sleeps
+// are in the service, and pass in virtual time.
 func TestReplayBuildsCompareWhatFollowsAStallAndALoop(t *testing.T) {
 	testutil.Nightly(t)
 	const stall = `var mu sync.Mutex

@@ -16,7 +16,8 @@ import (
 
 var promtool = flag.String("promtool", "", "Prometheus' `promtool`, with which the alert of docs/reference/game-days.md is tried")
 
-// Two attend processes monitor clusters with the same name. One view is too old; the other has the newest data that any client could read.
+// alertRuleTest is a promtool test in which two "stormwatch attend" processes monitor clusters with the same name. Both views are 30 s old.
+// The alert must fire only for the first view, because in the second cluster no client could have read much newer data.
 const alertRuleTest = `
 rule_files: [rules.yaml]
 evaluation_interval: 5s

@@ -20,13 +20,13 @@ const (
 	extensions       = "harness/internal/extensions/"
 )
 
-// layer is a box in the picture of the architecture.
+// layer is one box in the diagram of layers in docs/reference/architecture.md.
 type layer struct {
 	name  string
 	depth int // 1 at the top
 }
 
-// layers returns the layer of each folder that the picture names.
+// layers returns the layer of each folder that the diagram in docs/reference/architecture.md names.
 func layers(t *testing.T) map[string]layer {
 	t.Helper()
 
@@ -54,10 +54,12 @@ func layers(t *testing.T) map[string]layer {
 	return byFolder
 }
 
-// layerRow matches a line of a box. The groups are the layer's name, which only the first line has, and the folders beside the box.
+// layerRow matches one line of a box in the diagram of layers. The first group is the layer's name, which only the first line of a box has.
+// The second group is the folders that are listed beside the box.
 var layerRow = regexp.MustCompile(`│ (\w*).*│(.*)`)
 
-// layerOf returns the layer of the innermost folder around a package.
+// layerOf returns the layer of a package. If the diagram does not name the package, it uses the nearest parent folder that the diagram
+// names.
 func layerOf(t *testing.T, byFolder map[string]layer, pkg string) layer {
 	t.Helper()
 
@@ -187,7 +189,8 @@ func TestNoForbiddenImports(t *testing.T) {
 	}
 }
 
-// A reader of an ordinary run should not need Kubernetes. Package controller is the way there.
+// Someone who reads the code of an ordinary run should not have to understand Kubernetes. So that code may import only one of the
+// Kubernetes packages, kubernetes/controller.
 func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
 	all := imports(t)
 	for _, name := range []string{"harness", "harness/internal/client/managers", extensions + "programs"} {
@@ -200,7 +203,8 @@ func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
 	}
 }
 
-// The names of the checks are in package check. Packages outside the harness spell them as users do.
+// Only the packages that judge a run may import package oracle. Other packages of the harness get the names of the checks from package
+// check, and packages outside the harness write those names as plain strings, as users do.
 func TestOnlyPackagesThatJudgeImportOracle(t *testing.T) {
 	judges := []string{"harness", "harness/internal/judge", "harness/internal/rejudge", "harness/lab", "harness/soak"}
 	for name, imported := range imports(t) {
@@ -210,7 +214,6 @@ func TestOnlyPackagesThatJudgeImportOracle(t *testing.T) {
 	}
 }
 
-// Every Go file that the page names must exist.
 func TestArchitecturePageFilesExist(t *testing.T) {
 	named := regexp.MustCompile("`([a-z_/]+\\.go)`").FindAllStringSubmatch(readRepoFile(t, architecturePage), -1)
 	require.NotEmpty(t, named)

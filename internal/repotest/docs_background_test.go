@@ -22,27 +22,30 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// background holds a page's background commands: a lab and its clients. Without -all they use free ports, since the documented ones may
-// be taken.
+// background holds the commands of a documentation page that keep running in the background: "stormwatch lab" and the lab's clients.
+// Outside the nightly tier (-all) they use free ports, because the documented ports may be taken.
 type background struct {
 	programs []*backgroundCommand
-	port     int // replaces the lab's port; zero until find is called
+	port     int // replaces the lab's documented port; zero until allocatePorts is called
 	view     int // replaces viewPort
 }
 
-// viewPort is where the managers of the documents serve their view. With -all, a second program may use the next port.
+// viewPort is the port on which the example managers in the documents serve their view. In the nightly tier (-all), a second program may
+// use the next port.
 const viewPort = 8080
 
-// The port range for labs. It lies above the ports of package freeport, and below the ephemeral ones.
+// The labs that these tests start use ports from firstPort up to portLimit. That range lies above the ports of package freeport, and below
+// the ephemeral ports.
 const (
 	firstPort    = 30000
 	portLimit    = 32768
-	portsPerLab  = 21              // two clusters and the page
-	portsPerPage = portsPerLab + 1 // a lab and a view
+	portsPerLab  = 21              // the ports of two clusters and of the lab's web page
+	portsPerPage = portsPerLab + 1 // a documentation page needs a lab's ports and one port for a manager's view
 	portBlocks   = (portLimit - firstPort) / portsPerPage
 )
 
-// blocksTried gives each page its own block of ports. A block that looks free may belong to a page whose lab does not listen yet.
+// blocksTried counts the blocks of ports that have been tried, so that each documentation page gets its own block. Checking for free ports
+// is not enough, because a block may belong to a page whose lab is not listening yet.
 var blocksTried atomic.Int32
 
 var portPattern = regexp.MustCompile(`(127\.0\.0\.1:|--port )(\d+)`)
@@ -66,10 +69,10 @@ func (b *background) remapPorts(t *testing.T, line string) string {
 	})
 }
 
-// documentedPorts is held by the page that uses the documented ports.
+// documentedPorts is locked while the test of one page uses the ports that the documents name, so that the pages take turns.
 var documentedPorts sync.Mutex
 
-// allocatePorts looks for ports, if that has not been done.
+// allocatePorts chooses the ports for the page's lab and view, unless they are already chosen.
 func (b *background) allocatePorts(t *testing.T) {
 	t.Helper()
 	if b.port > 0 {
@@ -92,7 +95,7 @@ func (b *background) allocatePorts(t *testing.T) {
 	t.Fatalf("all ports from %d to %d are taken", firstPort, portLimit)
 }
 
-// portsFree says whether n ports are free.
+// portsFree reports whether the n ports that start at first are all free.
 func portsFree(first, n int) bool {
 	for port := first; port < first+n; port++ {
 		l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
@@ -104,7 +107,8 @@ func portsFree(first, n int) bool {
 	return true
 }
 
-// environment tells the commands fault and heal where the lab is.
+// environment returns the variable with the lab's address, which "stormwatch fault" and "stormwatch heal" need if the lab is not on its
+// default port.
 func (b *background) environment() []string {
 	if b.port == 0 || testutil.IsNightly() {
 		return nil
@@ -125,13 +129,13 @@ func (b *background) requireLab(t *testing.T, command string) {
 type backgroundCommand struct {
 	command      *exec.Cmd
 	lab          bool
-	awaitsClient bool // it is a lab that waits for a client
+	awaitsClient bool // the command is a lab that waits for a client to join
 	output       outputFile
 	done         chan struct{}
 }
 
-// start starts a command and returns its output once it is ready. A lab is ready when its page responds, and its client when it has
-// joined. A new lab replaces all earlier commands.
+// start starts a background command, and returns its output once the command is ready. A lab is ready when its web page responds, and a
+// client is ready when it has joined the lab. Starting a lab stops all earlier background commands.
 func (b *background) start(t *testing.T, dir, program string, words []string) string {
 	t.Helper()
 	b.allocatePorts(t)
@@ -152,16 +156,17 @@ func (b *background) start(t *testing.T, dir, program string, words []string) st
 	}
 	p.command = exec.Command(words[0], words[1:]...)
 	p.command.Dir, p.command.Env = dir, environment
-	p.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: slices.Contains(words, "--")} // kill must reach the command that it runs
+	// A command line with "--" starts another program. It gets its own process group, so that kill reaches that program too.
+	p.command.SysProcAttr = &syscall.SysProcAttr{Setpgid: slices.Contains(words, "--")}
 	file, err := os.CreateTemp(t.TempDir(), "printed")
 	require.NoError(t, err)
 	p.output = outputFile{file}
 	p.command.Stdout, p.command.Stderr = file, file
 	require.NoError(t, p.command.Start())
-	require.NoError(t, file.Close()) // the command has its own
+	require.NoError(t, file.Close()) // the command has its own descriptor of the file
 	go func() {
 		defer close(p.done)
-		_ = p.command.Wait() // end checks the exit status
+		_ = p.command.Wait() // stop checks the lab's exit status
 	}()
 	b.programs = append(b.programs, p)
 	if p.lab {
@@ -194,15 +199,15 @@ func (c *backgroundCommand) await(t *testing.T, want string, in fmt.Stringer) {
 	}
 }
 
-// stop interrupts the lab, and then kills its clients. The lab must exit, and print verdicts if it had a client. Other tests check the
-// verdicts; this one does not wait for a view to go stale.
+// stop interrupts the lab, and then kills the lab's clients. The lab must exit, and must print verdicts if it had a client. stop does not
+// wait for a view to go stale, so it does not check what the verdicts are; other tests do.
 func (b *background) stop(t *testing.T) {
 	t.Helper()
 	if len(b.programs) == 0 {
 		return
 	}
 	p := b.programs[0]
-	_ = p.command.Process.Signal(os.Interrupt) // fails only if it has already exited
+	_ = p.command.Process.Signal(os.Interrupt) // fails only if the lab has already exited
 	select {
 	case <-p.done:
 	case <-time.After(time.Minute):
@@ -224,7 +229,7 @@ func (b *background) kill() {
 		select {
 		case <-p.done:
 		default:
-			_ = syscall.Kill(-p.command.Process.Pid, syscall.SIGKILL) // fails unless it leads a process group
+			_ = syscall.Kill(-p.command.Process.Pid, syscall.SIGKILL) // fails harmlessly if the command has no process group of its own
 			_ = p.command.Process.Kill()
 			<-p.done
 		}

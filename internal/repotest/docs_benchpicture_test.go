@@ -14,12 +14,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A plain build does not replay a seed exactly, so the test compares only the texts that do not vary. One seed is enough for those, and
-// only -update runs them all.
+// Only a replay build repeats a seed exactly, so the test compares only those texts of a benchmark's picture that do not vary between runs.
+// One seed is enough for those texts. All ten seeds run only with -update, which redraws the picture.
 func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 	testutil.Long(t)
-	t.Run("readme", func(t *testing.T) { testBenchPicture(t, "README.md", "reference,naive", "docs/bench-failover.svg") })
-	t.Run("protect", func(t *testing.T) {
+	t.Run("the picture in README.md matches the output of its bench command", func(t *testing.T) {
+		testBenchPicture(t, "README.md", "reference,naive", "docs/bench-failover.svg")
+	})
+	t.Run("the picture in the README of package failover matches its bench command", func(t *testing.T) {
 		testBenchPicture(t, "manager/failover/README.md", "reference,protected,naive", "docs/bench-protected.svg")
 	})
 }
@@ -49,8 +51,8 @@ var (
 	tickNumber     = regexp.MustCompile(`^[\d.]+$`)
 )
 
-// stableTexts returns the texts of a picture without the measured figures and the numbers of the axis. The cases, the managers, their
-// bounds, and which of them never recover remain.
+// stableTexts returns the texts of an SVG picture without the measured figures and the numbers on the axis. What remains is the names of
+// the cases and the managers, their bounds, and which managers never recover.
 func stableTexts(t *testing.T, svg string) (texts []string) {
 	t.Helper()
 	for _, text := range captures(t, `>([^<]+)</text>`, svg) {

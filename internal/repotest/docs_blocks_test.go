@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Labels that an opening fence may have instead of a file name.
+// In the documents, the line that opens a fenced code block may have one of these labels instead of a file name.
 const (
 	labelPrints  = "prints"
 	labelImports = "imports"
@@ -25,7 +25,7 @@ const (
 //	sh FILE        a script, written as text FILE is; a separate test runs it
 //	text FILE      a file, written to where the commands of the document run
 //	text prints    lines that the last command prints, in this order; an ellipsis at the end of a line matches the rest
-//	text imports   the picture of the imports, see [importLevels]
+//	text imports   the diagram of the layers of packages, see [layers]
 //	text           an illustration, which is not run; see [needsUserProgram]
 //	json           a sample of a file format
 //	go FILE        a whole Go file, written as text FILE is
@@ -34,13 +34,13 @@ const (
 //	go             a piece of Go code, which must appear in a Go file of this repository
 type block struct {
 	document string
-	line     int // of the line that opens it
+	line     int // the number of the line that opens the block
 	language string
-	label    string // a file, one of the constants, or nothing
+	label    string // a file name, labelPrints, labelImports, or empty
 	text     string
 }
 
-// file is the file that the block shows; empty if it shows none.
+// file returns the name of the file that the block shows, or "" if the block shows no file.
 func (b block) file() string {
 	if b.label == labelPrints || b.label == labelImports {
 		return ""
@@ -50,7 +50,8 @@ func (b block) file() string {
 
 func (b block) String() string { return fmt.Sprintf("%s:%d", b.document, b.line) }
 
-// blocks returns the fenced blocks of a page. Indented code is an error, because it has no label.
+// blocks returns the fenced code blocks of a document. It fails the test if the document has an indented code block, because such a block
+// has no label that says how to test it.
 func blocks(t *testing.T, document string) []block {
 	t.Helper()
 	var list []block
@@ -78,11 +79,11 @@ func blocks(t *testing.T, document string) []block {
 	return list
 }
 
-// documentedCommand is a command of a block of commands.
+// documentedCommand is one command in an sh block of a document.
 type documentedCommand struct {
-	text       string // without its comment
+	text       string // the command line without its trailing comment
 	fails      bool
-	background bool // until Ctrl-C
+	background bool // the command is marked "# until Ctrl-C", so it runs in the background
 }
 
 // commands returns the commands of a block. A backslash at the end of a line continues it.
@@ -124,7 +125,7 @@ func normalizeOutput(text string) string {
 	var lines []string
 	for line := range strings.Lines(text) {
 		line = strings.Join(strings.Fields(numberPattern.ReplaceAllString(line, "0")), " ")
-		lines = append(lines, strings.ReplaceAll(line, "[ ", "[")) // instants are padded to one width
+		lines = append(lines, strings.ReplaceAll(line, "[ ", "[")) // a transcript pads its timestamps to a fixed width
 	}
 	return strings.Join(lines, "\n")
 }
@@ -140,7 +141,8 @@ func goSource(t *testing.T) string {
 var readGoSource = sync.OnceValues(func() (string, error) {
 	var all strings.Builder
 	err := filepath.WalkDir(root, func(path string, d os.DirEntry, err error) error {
-		if path == filepath.Join(root, ".build") { // it may hold the patched runtime
+		// The folder .build may hold the sources of the patched Go runtime, which are not part of the repository.
+		if path == filepath.Join(root, ".build") {
 			return filepath.SkipDir
 		}
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".go" {

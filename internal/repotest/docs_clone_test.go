@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The repository is not published, so only the changelog's last section may refer to a published one.
+// Stormwatch is not published, so the documents must not tell the reader to download it. Only the section "Published releases" of the
+// changelog may refer to a published copy.
 func TestDocumentsNeedOnlyAClone(t *testing.T) {
 	published := regexp.MustCompile(`stormwatch/stormwatch[\w/]*@|https://github.com/stormwatch|` +
 		`go get \S*stormwatch|git clone (-\S+ )*https?:`)
@@ -49,7 +50,8 @@ func TestMakeBenchIncludesTheFailoverBenchmark(t *testing.T) {
 	require.Regexp(t, `-bench \. .*\./scenarios\b`, command)
 }
 
-// Each linkname, unexported field and patched file of the runtime must be in the guides to upgrading.
+// Stormwatch depends on internals of etcd and Go through linknames, unexported fields and patched files of the runtime. The upgrade guides
+// in SEAMS.md must name each of these.
 func TestUpgradeGuidesListInternalDependencies(t *testing.T) {
 	guides := captures(t, `(?s)## Moving to the next etcd(.*)`, readRepoFile(t, seamsPage))[0]
 	names := captures(t, `(?m)^//go:linkname \w+ \S+\.(\w+)$`, goSource(t))
@@ -78,7 +80,7 @@ func nonTestSource(t *testing.T, packages ...string) string {
 	return source.String()
 }
 
-// make test-newest-deps takes its tests from the page of the seams, and would miss one that was renamed.
+// make test-newest-deps runs the tests that SEAMS.md names. If one of those tests were renamed, the target would silently stop running it.
 func TestContributingNamesExistingTests(t *testing.T) {
 	declared := captures(t, `(?m)^func (Test\w+)\(`, goSource(t))
 	for _, name := range captures(t, "`(Test\\w+)`", readRepoFile(t, "CONTRIBUTING.md")+readRepoFile(t, seamsPage)) {

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// edit applies a diff block to its file, which must be formatted Go afterwards.
+// edit applies a diff block of a document to the file that the block names. The result must be formatted Go code.
 func (s *shell) edit(t *testing.T, b block) {
 	t.Helper()
-	if s.parseOnly { // the command that creates the file has not run
+	if s.parseOnly { // commands are only parsed, so the file to edit has not been created
 		return
 	}
 	file := filepath.Join(s.dir, b.file())

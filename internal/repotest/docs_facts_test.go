@@ -38,7 +38,8 @@ func readUnwrapped(t *testing.T, page string) string {
 	return strings.Join(strings.Fields(readRepoFile(t, page)), " ")
 }
 
-// A word in code font must occur in the source: a scenario, a field, a Go name or an environment variable, for example.
+// Every word that a document sets in code font, such as a scenario, a field, a Go name or an environment variable, must occur in the
+// repository's source.
 func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	// These names belong to other software.
 	const foreign = "setvbuf sudo integration CLOCK_BOOTTIME RenewDeadline generateName Cond create_revision kubernetes-server " +
@@ -71,7 +72,8 @@ func TestDocumentedMetricsAreComplete(t *testing.T) {
 		captures(t, "\\| `stormwatch_(\\w+)`", readRepoFile(t, "docs/reference/game-days.md")))
 }
 
-// The sample takes five minutes of real time, so this builds its first sentence from the control client's evidence.
+// Producing the documented output of "stormwatch attend" would take five minutes of real time. So the test builds only the first sentence
+// of that output, from a handwritten verdict, and compares it with the document.
 func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 	all := blocks(t, "docs/reference/game-days.md")
 	sample := all[slices.IndexFunc(all, func(b block) bool { return strings.Contains(b.text, " was silent ") })]
@@ -88,7 +90,8 @@ func TestDocumentedPathsAndTestsExist(t *testing.T) {
 			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
 				_, err := os.Stat(filepath.Join(root, m[1]))
 				isGoSource := strings.HasPrefix(m[1], "internal/runtime/") // a file of Go itself, which the replay build patches
-				if path.MatchString(m[1]) && !isGoSource && err != nil || test.MatchString(m[1]) && !strings.Contains(source, "func "+m[1]+"(") {
+				if path.MatchString(m[1]) && !isGoSource && err != nil ||
+					test.MatchString(m[1]) && !strings.Contains(source, "func "+m[1]+"(") {
 					t.Errorf("%s mentions %s, which does not exist", page, m[1])
 				}
 			}
@@ -99,7 +102,8 @@ func TestDocumentedPathsAndTestsExist(t *testing.T) {
 func TestDocumentedSchedulesAreCompleteAndParse(t *testing.T) {
 	const page = "docs/reference/schedules.md"
 	want := captures(t, `func \((?:\w+ )?(\w+)\) begin\(`, readRepoFile(t, "harness/schedule/action.go"))
-	want = slices.DeleteFunc(want, func(step string) bool { return step == "Inject" }) // written as the fault itself
+	// A schedule has no word Inject, because it injects a fault by naming the fault.
+	want = slices.DeleteFunc(want, func(step string) bool { return step == "Inject" })
 	for _, f := range fault.All() {
 		want = append(want, f.Name)
 	}
@@ -117,7 +121,8 @@ func TestDocumentedSchedulesAreCompleteAndParse(t *testing.T) {
 func TestDocumentedJSONSamplesMatchTheFormats(t *testing.T) {
 	samples := slices.DeleteFunc(append(blocks(t, "docs/reference/game-days.md"), blocks(t, "docs/reference/file-formats.md")...),
 		func(b block) bool { return b.language != "json" })
-	// The formats, in the order of the samples. An unexported type is represented by the file that declares it.
+	// formats has the Go type of each JSON sample, in the order of the samples in the documents. For an unexported type, it has the file
+	// that declares the type instead.
 	formats := []any{&lab.Views{}, &report.Run{}, &report.Run{}, &soak.Line{}, "harness/cli/shrinkjson.go", "harness/bench/series.go"}
 	require.Len(t, samples, len(formats))
 	for i, b := range samples {

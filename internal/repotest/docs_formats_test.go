@@ -19,13 +19,13 @@ import (
 
 const formatsPage = "docs/reference/file-formats.md"
 
-// formatField is a field in a table of [formatsPage].
+// formatField is one JSON field, as a table in docs/reference/file-formats.md describes it.
 type formatField struct {
 	table, name string   // table is the anchor of the heading above the table
 	kind        string   // string, number, boolean, list, map or object
-	nullable    bool     // the type ends in "or null"
-	inner       string   // the table that the type links to, if any
-	usedIn      []string // the fields whose entries have this field; nil if all objects of the table have it
+	nullable    bool     // the documented type ends in "or null"
+	inner       string   // the table that describes the nested object, if the documented type links to one
+	usedIn      []string // the parent fields under which this field occurs; nil if it occurs under all
 	meaning     string
 
 	seenNull bool
@@ -70,8 +70,8 @@ func readFormatFields(t *testing.T) (fields formatFields) {
 	return fields
 }
 
-// requireDescribes fails unless the tables have every field of a JSON object, with the right type. parent is the field that holds the
-// object. It follows the links in the types to check nested objects.
+// requireDescribes fails the test unless the named tables of the documentation list every field of a JSON object, with the right type.
+// parent is the name of the field that holds the object. A nested object is checked against the table that its documented type links to.
 func (fields formatFields) requireDescribes(t *testing.T, object any, parent string, tables ...string) {
 	t.Helper()
 	require.IsType(t, map[string]any{}, object, parent)
@@ -150,17 +150,18 @@ func TestDocumentedFormatsMatchRealOutput(t *testing.T) {
 	require.NotContains(t, full[2], "recovery_ms")
 	require.NotContains(t, full[2], "bound_ms")
 
-	// This run has a lock and a second client.
+	// The scenario owner-blackholed has a lock and a second manager, so its output has fields that the runs above lack.
 	run(1, "run", "owner-blackholed", "--manager", "ignores-session-done", "--plain", "--json", "lock.json", "--record", "lock.record")
 	checkLines("lock.json", "a-run", "fields-of---json")
 	checkLines("lock.record", "a-run", "fields-of---record")
 
-	// A view of this seed recovers too late, so that the summary has null quantiles.
+	// With seed 2 a view recovers too late, so the summary of the soak has quantiles that are null.
 	run(1, "soak", "--manager", "naive", "--seeds", "2-2", "--plain", "--explain=false", "--out", "soak", "--json", "summary.json")
 	checkLines("soak/runs.jsonl", "soak-results")
 	checkObject("soak.json", read("soak/soak.json"), "a-soaks-parameters")
 	checkObject("summary.json", read("summary.json"), "a-soaks-summary")
-	// The seed always has a second problem, false-health. Whether it has further ones depends on the order of goroutines.
+	// Only stale-watch is listed as known, and the run of seed 2 always has the problem false-health too, so merge exits with status 1.
+	// Whether the run has further problems depends on the order of goroutines.
 	writeFiles(t, dir, map[string]string{"known.txt": "stale-watch\n"})
 	run(1, "merge", "soak", "--known", "known.txt", "--json", "merged.json")
 	merged := checkObject("merged.json", read("merged.json"), "a-soaks-summary")
@@ -176,14 +177,15 @@ func TestDocumentedFormatsMatchRealOutput(t *testing.T) {
 	checkObject("shrunk.json", read("shrunk.json"), "shrink-results")
 
 	for _, f := range fields {
-		// No quick run leaves shrink without a cause.
+		// The field "cause" of shrink is exempt, because no run that is quick enough for this test makes it null.
 		if f.nullable && !f.seenNull && f.String() != "shrink-results.cause" {
 			t.Errorf("%v is said to be null at times, but was null in no output", f)
 		}
 	}
 }
 
-// The real output lacks the fields that only a program, a job or a rare failure has, so this compares the page with the source.
+// Some JSON fields appear only for an external program, a job or a rare failure, so the output of quick runs lacks them. This test
+// therefore compares the documented fields with the JSON tags in the source.
 func TestDocumentedFormatsHaveAllFields(t *testing.T) {
 	var source strings.Builder
 	for _, file := range []string{

@@ -21,7 +21,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// With -update (make docs), these tests generate parts of the documentation.
+// The tests in this file compare the generated parts of the documentation with the code. With -update, which make docs passes, they rewrite
+// those parts.
 
 const scenariosIntroduction = `# Scenarios
 
@@ -78,7 +79,7 @@ const (
 	explanationsDir = "harness/internal/judge/diagnosis/explain"
 )
 
-// explanations returns the files with the texts of the problems.
+// explanations returns the paths of the files whose texts "stormwatch explain" prints for the problems.
 func explanations(t *testing.T) (names []string) {
 	t.Helper()
 	files, err := os.ReadDir(filepath.Join(root, explanationsDir))
@@ -139,7 +140,8 @@ const failpointsPage = "docs/reference/failpoints.md"
 
 func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 	const head = "| point | decisions | evaluated |\n| --- | --- | --- |\n"
-	// How the name of a point goes on, and examples that together have all its decisions.
+	// Some failpoints have a suffix in their name, such as /PEER. For each suffix, examples lists enough real values to cover every
+	// decision (such as a delay or a drop) that the failpoint supports.
 	suffixes := map[string]string{"peer-send": "/PEER", "peer-recv": "/PEER", "unary": "/METHOD", "request": "/N/KIND"}
 	examples := map[string][]string{"": {""}, "/PEER": {"/m2"}, "/METHOD": {"/Txn"}, "/N/KIND": {"/1/Put", "/1/Watch"}}
 	table := bytes.NewBufferString(head)
@@ -164,8 +166,8 @@ func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 	require.Contains(t, readRepoFile(t, failpointsPage), table.String()+"\n", "run make docs to regenerate it")
 }
 
-// The picture shows a run in which a plain watch stays on a leader with a hung disk. The members involved are random, so the picture is not
-// compared byte for byte.
+// The README's picture shows a run in which a plain watch stays on a leader with a hung disk. The members involved are random, so the test
+// looks for key texts in the picture instead of comparing it byte for byte.
 func TestGeneratedReadmePictureMatchesScenario(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const name = "docs/page-hung-leader.svg"

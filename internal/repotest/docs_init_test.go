@@ -14,7 +14,7 @@ import (
 
 const quickstart = "docs/quickstart.md"
 
-// initFolderCommand is how a page runs the reader's own command, inside the folder that stormwatch init has created.
+// initFolderCommand starts the documented commands that run the reader's own program in the folder that "stormwatch init" has created.
 const initFolderCommand = "go run . "
 
 // writeEmptyService creates a module without code beside the clone, and returns its folder.
@@ -25,7 +25,8 @@ func (s *shell) writeEmptyService(t *testing.T) string {
 	return dir
 }
 
-// writeReadersService creates the service that the README sets up, beside the clone. It is the quickstart's service before any fix.
+// writeReadersService creates, beside the clone, the service that the commands in the README expect the reader to have. It is the example
+// service of the quickstart, before any fix.
 func (s *shell) writeReadersService(t *testing.T) {
 	t.Helper()
 	guide := blocks(t, quickstart)
@@ -40,8 +41,9 @@ func (s *shell) isInInitFolder() bool {
 
 // runInInitFolder runs go with some arguments in the folder of stormwatch init, and returns the exit status.
 //
-// The folder's workspace reaches Stormwatch through the link .clone, and Go would compile Stormwatch again for that new path. So without
-// -all, the command gets a copy of the workspace that names this repository directly, whose packages are in the build cache.
+// The folder's go.work refers to Stormwatch through the link .clone, and Go would compile Stormwatch again for that new path. To save that
+// time outside the nightly tier (-all), the command gets a copy of go.work that names this repository directly, whose packages are in the
+// build cache.
 func (s *shell) runInInitFolder(t *testing.T, environment, args []string) (code int) {
 	t.Helper()
 	if !testutil.IsNightly() {

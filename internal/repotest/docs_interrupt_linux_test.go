@@ -2,5 +2,6 @@ package repotest
 
 import "syscall"
 
-// A signal that stops the test does not reach another process group, where a soak would go on for hours.
+// A documented command such as a soak runs in its own process group, so a signal that stops the test does not reach it. Pdeathsig ends the
+// command when the test dies; otherwise it would run on for hours.
 func init() { foreground.Pdeathsig = syscall.SIGTERM }

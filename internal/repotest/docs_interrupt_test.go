@@ -13,19 +13,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// longRunning matches the commands that take many minutes or hours by design. With -all they get Ctrl-C after their first result.
+// longRunning matches the documented commands that take many minutes or hours by design. In the nightly tier (-all), the test interrupts
+// them with Ctrl-C after their first result.
 var longRunning = regexp.MustCompile(`^stormwatch (soak|bench|run --etcd) `)
 
 // fewRuns matches the soaks and benchmarks that are short enough to finish, so that a page can show their whole result.
 var fewRuns = regexp.MustCompile(` (--runs 5|--seeds 1-5)( |$)`)
 
-// firstResult matches a progress line that counts a finished run or benchmark row. A soak saves its results instead.
+// firstResult matches a progress line such as "[1/20] ", which shows that a run or a row of a benchmark has finished. For a soak, the test
+// counts the saved results instead.
 var firstResult = regexp.MustCompile(`(?m)^\[[1-9]\d*/\d+\] `)
 
 // foreground gives a command its own process group, since a terminal signals the whole group.
 var foreground = &syscall.SysProcAttr{Setpgid: true}
 
-// interrupt starts a command, and presses Ctrl-C once it has printed or saved a result. It must then end as an interrupted command does.
+// interrupt starts a command, and sends it Ctrl-C once it has printed or saved a result. The command must then print a summary and exit
+// with status 3.
 func (s *shell) interrupt(t *testing.T, name string, args ...string) {
 	t.Helper()
 	file, err := os.CreateTemp(t.TempDir(), "printed")
@@ -42,7 +45,7 @@ func (s *shell) interrupt(t *testing.T, name string, args ...string) {
 		_ = c.Wait() // the exit status is checked below
 	}()
 	defer func() {
-		_ = c.Process.Kill() // fails if it has ended
+		_ = c.Process.Kill() // fails harmlessly if the command has already exited
 		<-ended
 	}()
 	timeout := time.After(commandTimeout())

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// kubernetesGuide needs an API server, so only the test below runs its commands.
+// kubernetesGuide is a page whose commands need a Kubernetes API server, so only TestAControllerFailsUntilFixed runs them.
 const kubernetesGuide = "docs/kubernetes.md"
 
 var controller = flag.String("controller", "", "the binary of examples/kubernetes/controller; $KUBEBUILDER_ASSETS must have kube-apiserver")

@@ -42,7 +42,8 @@ func TestDocumentLinksResolve(t *testing.T) {
 	}
 }
 
-// Code, the texts of explain, the workflows and the deployed files name pages by their paths.
+// Go code, the texts of "stormwatch explain", workflows and manifests mention documentation pages by their paths. Every page and heading
+// that they mention must exist.
 func TestMentionedPagesExist(t *testing.T) {
 	mention := regexp.MustCompile(`\bdocs/[a-z/-]+(README)?\.(md|svg)(#[a-z0-9-]+)?`)
 	mentions := 0
@@ -50,7 +51,8 @@ func TestMentionedPagesExist(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if entry.IsDir() && slices.Contains([]string{".git", ".build", "testdata", "night"}, entry.Name()) { // those have made-up pages
+		// These folders are skipped because their files may mention made-up pages.
+		if entry.IsDir() && slices.Contains([]string{".git", ".build", "testdata", "night"}, entry.Name()) {
 			return fs.SkipDir
 		}
 		if !slices.Contains([]string{".go", ".md", ".yaml", ".yml", ".cfg", ".mk", ".txt"}, filepath.Ext(name)) {

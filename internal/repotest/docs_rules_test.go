@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// rule changes a command of the documents, or a file that they show, into a shorter one for the test.
+// rule rewrites a documented command, or a file that a document shows, so that it takes less time in the test.
 type rule struct {
 	document string // limits the rule to one page, if set
 	match    *regexp.Regexp
@@ -15,8 +15,8 @@ type rule struct {
 	why      string
 }
 
-// shortenRules lists the rules for slow commands, which apply only without -all. A rule only makes a command do less. All matching rules
-// are applied in order.
+// shortenRules lists the rules that make slow documented commands quicker. They do not apply in the nightly tier (-all). A rule only makes
+// a command do less work. All matching rules are applied in order.
 var shortenRules = []rule{
 	{"", regexp.MustCompile(`--for \S+`), "--seeds 1-1", "a soak of one seed"},
 	{"", regexp.MustCompile(`^soak `), "soak --plain --explain=false ", "no replay build, and failures are not shrunk"},
@@ -28,7 +28,8 @@ var shortenRules = []rule{
 	{"README.md", regexp.MustCompile(`^go test$`), "go test -run /^hung-leader-disk$", "one scenario shows that run is unwritten"},
 }
 
-// slowBuilds matches the commands that compile another module or the Go runtime, or need another etcd. They run only with -all.
+// slowBuilds matches the documented commands that compile another module or the Go runtime, or that need another version of etcd. They run
+// only in the nightly tier (-all).
 var slowBuilds = regexp.MustCompile(
 	`^(go -C examples (run|test) |CGO_ENABLED=0 go build |\.build/)|benchstat|etcd build |--etcd-binary |Upgrade\(`,
 )
@@ -56,10 +57,12 @@ var needsUserProgram = map[string]string{
 	kubernetesGuide:                     "./bin/manager is the reader's controller, and needs an API server; make test-kubernetes runs one",
 }
 
-// appliedRules are the rules that were applied. Documents are tested side by side.
+// appliedRules holds the index of each rule in shortenRules that has been applied. It is a sync.Map because documents are tested in
+// parallel.
 var appliedRules sync.Map
 
-// shorten applies the rules to a command's arguments or to a file, and returns the result and the reasons.
+// shorten applies shortenRules to a command's arguments or to the text of a file. It returns the new text, and the reason of each rule that
+// matched.
 func shorten(document, text string) (short string, why []string) {
 	if testutil.IsNightly() {
 		return text, nil

@@ -21,10 +21,12 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// linkedPaths lists the parts of the repository that a page's clone has, as symbolic links.
+// Each documentation page is tested in a temporary folder that acts as a clone. linkedPaths lists the parts of the repository that this
+// folder has, as symbolic links.
 var linkedPaths = []string{"go.mod", "go.sum", "cmd", "deploy", "examples", "fakes", "harness", "internal", "manager", "scenarios"}
 
-// linkClone makes a folder that acts as a clone. New files stay in it.
+// linkClone creates a folder that acts as a clone of this repository, by linking to its parts. A file that a command creates at the top of
+// the folder does not end up in the real repository.
 func linkClone(t *testing.T, dir string) {
 	t.Helper()
 	require.NoError(t, os.Mkdir(dir, 0o755))
@@ -39,18 +41,19 @@ type shell struct {
 	clone        string
 	dir          string // the current folder
 	buildExample func() (string, error)
-	output       string // of the last command
+	output       string // the output of the last command
 	bg           background
-	parseOnly    bool     // only parse the commands
-	installed    string   // the stormwatch command; only with -all
+	parseOnly    bool     // the commands are only parsed, and not run
+	installed    string   // the path of a built stormwatch binary; set only in the nightly tier (-all)
 	exported     []string // variables, as NAME=VALUE
-	written      []string // files that the commands would have written
+	written      []string // with parseOnly, the files that the commands would have written
 }
 
 func (s *shell) runPage(t *testing.T) {
 	defer s.bg.close()
 	s.dir = s.clone
-	if s.document != managerGuide { // other documents use the program of the guide
+	// The page docs/caches.md writes the example program itself. The other pages assume that the program exists.
+	if s.document != managerGuide {
 		writeFiles(t, s.dir, movedExample(t))
 	}
 	if slices.Contains(inEmptyService, s.document) {
@@ -60,7 +63,8 @@ func (s *shell) runPage(t *testing.T) {
 		s.writeReadersService(t)
 	}
 	for _, b := range blocks(t, s.document) {
-		if strings.HasPrefix(b.file(), "failures/") && !s.parseOnly { // shrink has just saved it
+		// A file below failures/ is not an input: the preceding "stormwatch shrink" has saved it, so compare it with the page.
+		if strings.HasPrefix(b.file(), "failures/") && !s.parseOnly {
 			saved, err := os.ReadFile(filepath.Join(s.dir, b.file()))
 			require.NoError(t, err)
 			b.requirePrinted(t, string(saved))
@@ -73,7 +77,7 @@ func (s *shell) runPage(t *testing.T) {
 		if b.language == "text" && b.label == "" {
 			s.checkIllustration(t, b)
 		}
-		if b.language != "sh" || b.file() != "" { // scripts have their own tests
+		if b.language != "sh" || b.file() != "" { // an sh block with a file name is a script, which a separate test runs
 			continue
 		}
 		for _, c := range b.commands() {
@@ -185,7 +189,8 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 		s.parse(t, program, shellWords(arguments))
 		return
 	}
-	if _, command, ok := strings.Cut(arguments, "--exec '"); ok && !strings.HasPrefix(command, "./") { // the page builds ./ programs
+	// A program that starts with ./ is built by the page itself. Any other program has to be installed on this machine.
+	if _, command, ok := strings.Cut(arguments, "--exec '"); ok && !strings.HasPrefix(command, "./") {
 		interpreter, _, _ := strings.Cut(command, " ")
 		if _, err := exec.LookPath(interpreter); err != nil {
 			t.Skipf("%s is not installed, so the rest of the document is not followed: %v", interpreter, err)
@@ -207,19 +212,22 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	switch {
 	case s.isInInitFolder() && strings.HasPrefix(program+short, "go "):
 		code = s.runInInitFolder(t, environment, shellWords(program + short)[1:])
-	case testutil.IsNightly() && longRunning.MatchString(c.text) && !fewRuns.MatchString(c.text) && !c.fails: // a failure ends it
+	// A long command that is expected to fail needs no Ctrl-C, because it ends at its first failure.
+	case testutil.IsNightly() && longRunning.MatchString(c.text) && !fewRuns.MatchString(c.text) && !c.fails:
 		s.interrupt(t, s.installed, shellWords(short)...)
 	case testutil.IsNightly() && program == "stormwatch ":
 		s.output, code = execute(t, s.dir, environment, s.installed, shellWords(short)...)
 	case program == "stormwatch ":
 		s.output, code = runStormwatch(t, s.dir, environment, shellWords(short)...)
 	case program == exampleCommand && !testutil.IsNightly():
-		// In the reader's module, go would compile this repository again for the path of each clone.
+		// Running the example in the page's clone would make go compile this repository again for each clone's path. So only check there
+		// that the imports resolve, and run a binary that was built once.
 		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "./mine"), "%s: %s\n%s", b, c.text, s.output)
 		binary, err := s.buildExample()
 		require.NoError(t, err)
 		code = s.execute(t, s.dir, binary, shellWords(short)...)
-	case strings.HasPrefix(short, registrationCommand) && !testutil.IsNightly(): // compiled within this module, for the same reason
+	// The registration example is compiled within this module, so that go does not compile this repository again for the clone's path.
+	case strings.HasPrefix(short, registrationCommand) && !testutil.IsNightly():
 		require.Zero(t, s.execute(t, s.dir, "go", "list", "-deps", "./registration"), "%s: %s\n%s", b, c.text, s.output)
 		args := shellWords(strings.TrimPrefix(short, registrationCommand))
 		code = s.execute(t, root, "go", append([]string{"run", filepath.Join(s.dir, registrationFile)}, args...)...)
@@ -229,9 +237,10 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	t.Logf("%s: %s: %.1fs", b, c.text, time.Since(began).Seconds())
 	want := []int{0}
 	switch {
-	case isShortened && strings.HasPrefix(short, "soak "): // the short form uses different seeds
+	case isShortened && strings.HasPrefix(short, "soak "): // a shortened soak uses other seeds than the page, so it may pass or fail
 		want = []int{0, 1}
-	case testutil.IsNightly() && strings.HasPrefix(short, "merge "): // its soaks got Ctrl-C, so they are unfinished
+	// The soaks that the command merges were interrupted with Ctrl-C, so merge reports them as unfinished.
+	case testutil.IsNightly() && strings.HasPrefix(short, "merge "):
 		want = []int{3}
 	case strings.Contains(b.text, c.text+"    # refused if "):
 		want = []int{0, 2}
@@ -241,7 +250,7 @@ func (s *shell) run(t *testing.T, b block, c documentedCommand) {
 	require.Contains(t, want, code, "%s: %s\n%s", b, c.text, s.output)
 }
 
-// saveRecords stands in for make records, which takes an hour: it saves a run in one of the same folders.
+// saveRecords replaces "make records", which takes an hour. It saves the record of one run in a folder that "make records" would fill.
 func (s *shell) saveRecords(t *testing.T) {
 	t.Helper()
 	dir := filepath.Join(s.clone, ".build", "records", "catalogue")
@@ -250,8 +259,8 @@ func (s *shell) saveRecords(t *testing.T) {
 	require.Zero(t, code, output)
 }
 
-// readOnlyCommand matches the commands that leave no file in the clone. They run in the repository itself: its packages are in the build
-// cache, and a pattern such as ./... does not follow symbolic links.
+// readOnlyCommand matches the documented go commands that create no file. They run in the real repository instead of the page's linked
+// clone, because the repository's packages are in the build cache, and a pattern such as ./... does not follow symbolic links.
 var readOnlyCommand = regexp.MustCompile(`^go (install|list|test|-C examples (run|test)) `)
 
 // runOther runs a command line other than the installed stormwatch, and returns its exit status.
@@ -274,8 +283,8 @@ func (s *shell) runOther(t *testing.T, environment []string, line string) (code 
 	return code
 }
 
-// parse validates a Stormwatch command without running it. If it needs a lab, an installed Go or a file of an earlier command, only its
-// flags are checked.
+// parse validates a Stormwatch command without running it. If the command needs a running lab, an installed Go, or a file that an earlier
+// command would have written, parse checks only its flags.
 func (s *shell) parse(t *testing.T, program string, list []string) {
 	t.Helper()
 	if program == "" {
@@ -330,8 +339,8 @@ func runStormwatch(t *testing.T, dir string, environment []string, args ...strin
 	return execute(t, dir, append(environment, asCommand+"=yes"), self, args...)
 }
 
-// commandTimeout returns how long a command may take. As typed, one runs all tests of the scenarios, and another builds three versions of
-// etcd.
+// commandTimeout returns how long a documented command may take. The nightly tier allows more time, because it does not shorten the
+// commands: one of them runs all tests of the scenarios, and another builds three versions of etcd.
 func commandTimeout() time.Duration {
 	if testutil.IsNightly() {
 		return 20 * time.Minute

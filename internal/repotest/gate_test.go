@@ -14,13 +14,13 @@ import (
 )
 
 var (
-	// gateNoise matches the lines that depend on the machine: the progress of a build, and where the build is.
+	// gateNoise matches the lines of "run --against" that depend on the machine: progress messages, and the path of the baseline's build.
 	gateNoise = regexp.MustCompile(`(?m)^(\[\d+\] packages compiled|the old build is |.* is still running after ).*\n`)
 	// gateFigures matches what may differ between two runs: commits, members, and anything that is counted or timed.
 	gateFigures = regexp.MustCompile(`\b[0-9a-f]{12}\b|0x[0-9a-f]+|\d+(\.\d+)*`)
 )
 
-// The golden files have what a terminal shows. -update writes them again.
+// The golden files hold what "run --against" prints to a terminal. With -update, the test rewrites them.
 func TestGateOutputsMatchGoldenFiles(t *testing.T) {
 	testutil.Long(t)
 	g := newGateway(t, strings.NewReplacer())
@@ -54,7 +54,8 @@ func TestGateOutputsMatchGoldenFiles(t *testing.T) {
 	g.editService(strings.NewReplacer(loop, panics+loop, start, leaks+start))
 	check("red", 1, "leader-moved hung-leader-disk compacted-while-away")
 
-	// The old code ignores all events, so its runs end before their faults. The change fixes that, and adds the panic.
+	// In this case the baseline ignores all watch events, so its runs end before their faults start. The change fixes that, but adds a
+	// panic. The comparison cannot tell whether the panic is new, and exits with status 3.
 	g.editService(strings.NewReplacer(panics, "", leaks, "", store, ignore))
 	g.run(0, commitAll)
 	g.editService(strings.NewReplacer(loop, panics+loop, ignore, store))

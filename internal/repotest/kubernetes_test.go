@@ -45,7 +45,8 @@ func TestControllerMistakesFailAndFixesPass(t *testing.T) {
 			output, _ := run("", "--known", known)
 			require.Regexp(t, c.want, output)
 			var flags []string
-			if c.controller == "collects" { // it still drains
+			// Even with --fixed, the controller "collects" has the problems of the controller "drains", so they are accepted as known.
+			if c.controller == "collects" {
 				flags = []string{"--known", drains}
 			}
 			output, code := run("--fixed", flags...)
@@ -68,10 +69,18 @@ func TestControllerMistakesOfCleanupNeedACheck(t *testing.T) {
 		code            int
 		want, not       string
 	}{
-		"leaks":      {"", "request-faults", check, 1, `refused one deletion of Secret for the deleted ConfigMap`, "#finalizers"},
-		"fixed":      {"--fixed", "request-faults", check, 0, "1 passed", "#finalizers"},
-		"no check":   {"", "request-faults", nil, 0, "not checked: what a finalizer leaves behind", "failed cleanups"},
-		"no refusal": {"", "parent-deleted", check, 0, "not checked: failed cleanups", "leaves behind"},
+		"fails a controller that leaks a Secret when --check looks for leaks": {
+			"", "request-faults", check, 1, `refused one deletion of Secret for the deleted ConfigMap`, "#finalizers",
+		},
+		"passes the fixed controller when --check looks for leaks": {
+			"--fixed", "request-faults", check, 0, "1 passed", "#finalizers",
+		},
+		"passes a leaking controller without --check and notes that leftovers were not checked": {
+			"", "request-faults", nil, 0, "not checked: what a finalizer leaves behind", "failed cleanups",
+		},
+		"passes a leaking controller when no request is refused and notes that failed cleanups were not checked": {
+			"", "parent-deleted", check, 0, "not checked: failed cleanups", "leaves behind",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -53,10 +53,12 @@ type cronJob struct {
 	}
 }
 
-// lastSeed is the suffix of the last of a night's million seeds. Replacing it with firstSeedOnly leaves one seed.
+// A nightly soak has a range of a million seeds, whose last seed ends in lastSeed. Replacing those digits with firstSeedOnly shrinks the
+// range to one seed.
 const lastSeed, firstSeedOnly = "999999", "000000"
 
-// runNightlyScript runs a nightly script in a folder, with this test binary as stormwatch. Failures are not explained.
+// runNightlyScript runs a nightly script in a folder, with this test binary as stormwatch. To save time, it limits a soak to one seed and
+// passes --explain=false.
 func runNightlyScript(t *testing.T, dir string, environment []string, words ...string) (output string, code int) {
 	t.Helper()
 	self, err := os.Executable()
@@ -74,7 +76,8 @@ func runNightlyScript(t *testing.T, dir string, environment []string, words ...s
 	return execute(t, dir, append(environment, asCommand+"=yes", "PATH="+dir+":"+os.Getenv("PATH")), words[0], words[1:]...)
 }
 
-// The job exits with the status of soak. A known failure or a single unjudged run does not fail it.
+// The scripts of the nightly workflow and of the CronJob must exit with the status of "stormwatch soak". They must also pass --known and
+// --unjudged, so that a known failure or a single run that was not judged does not fail the job.
 func TestNightlyScriptPreservesExitStatus(t *testing.T) {
 	testutil.NeedTool(t, "bash")
 	var w workflow
@@ -125,7 +128,8 @@ func TestGameDayNeedsAFaultOnEachMember(t *testing.T) {
 	}
 }
 
-// No key is safe to write in everybody's cluster, so attend must refuse the manifest as it stands.
+// No key is safe to write in every user's cluster, so deploy/game-day.yaml has only a placeholder for --write. "stormwatch attend" must
+// refuse to start until the user has replaced the placeholder.
 func TestGameDayNeedsAKeyToWrite(t *testing.T) {
 	write := captures(t, `--write ('.*')`, readRepoFile(t, "deploy/game-day.yaml"))
 	require.Len(t, write, 1)
@@ -193,7 +197,8 @@ func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
 	run("29704517")
 	require.Equal(t, first, run("29703077"))
 
-	file := filepath.Join(dir, "volume") // not even root can create a folder inside a file
+	// A plain file serves as a volume that cannot be written, because not even root can create a folder inside a file.
+	file := filepath.Join(dir, "volume")
 	require.NoError(t, os.WriteFile(file, nil, 0o640))
 	output, code := runNightlyScript(t, filepath.Join(t.TempDir(), "pod"), []string{"RESULTS=" + file, "JOB=stormwatch-soak-1"},
 		append(container.Command, script)...)
@@ -202,7 +207,8 @@ func TestNightlyCronJobVariesSeedsAndResumes(t *testing.T) {
 		`mode 640: see docs/ci.md$`, output)
 }
 
-// This tests the recipes in docs/soak.md and docs/ci.md. They use real time, so without -all the commands are only parsed.
+// This tests the nightly scripts in docs/soak.md and docs/ci.md. The scripts run in real time, so outside the nightly tier (-all) their
+// commands are only parsed.
 func TestDocumentedNightlyScriptsWork(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
@@ -287,7 +293,7 @@ func TestDocumentedJobIsBriefWhenGreen(t *testing.T) {
 	const (
 		progress = "=== RUN   TestShop/stops/healthy\n        --- PASS: TestShop/stops/healthy (0.01s)\n"
 		story    = "        0.010s  alpha  FAULT: etcd compacts\n"
-		subtest  = "        blocked by lost-lease\n" // without the name of its promise
+		subtest  = "        blocked by lost-lease\n" // unlike a row of the table, this line does not name the blocked promise
 		known    = "        known       lost-lease   it gets a new lease each time it loses one\n"
 		blocked  = "        blocked     long-outage  by lost-lease\n"
 		untested = "        not tested  recovers     left out by -run, -skip or -failfast\n"

@@ -20,7 +20,8 @@ var proseFields = []string{"Evidence", "Cause", "Why", "Text", "Word", "What", "
 // matcher matches the functions of strings and the methods of regexp that search a text.
 var matcher = regexp.MustCompile(`^(Contains|Has|Cut|Trim(Pre|Suf)fix|(Last)?Index|Count|Split|Replace|EqualFold|Match|Find)`)
 
-// TestNoCodeSearchesProseFields sees only a field that is passed directly. Splitting at punctuation and line breaks is layout.
+// Code must not search the fields that hold text for people, because that text may be reworded. The test detects a search only if the field
+// is passed directly to the search function. It allows splitting at punctuation and line breaks, which only serves layout.
 func TestNoCodeSearchesProseFields(t *testing.T) {
 	files := token.NewFileSet()
 	require.NoError(t, filepath.WalkDir("../../harness", func(path string, _ fs.DirEntry, err error) error {
@@ -50,7 +51,9 @@ func searchesProse(call *ast.CallExpr) bool {
 		return false
 	}
 	if len(call.Args) == 1 {
-		return function.Sel.Name != "Replace" // a strings.Replacer renames the members in a fault's expression
+		// Replace with one argument is the method of a strings.Replacer. It is allowed, because it only renames the members in a fault's
+		// expression.
+		return function.Sel.Name != "Replace"
 	}
 	literal, ok := call.Args[1].(*ast.BasicLit)
 	return !ok || strings.Trim(strings.ReplaceAll(literal.Value, `\n`, ""), `"'.;: `) != ""

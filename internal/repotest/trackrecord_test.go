@@ -18,13 +18,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// trackRecord lists the pages whose rows are tested here. The rows for Go libraries are tested in examples/wild.
+// trackRecord lists the pages of the track record, whose table rows each give a command and its result. The rows for Go libraries are
+// tested in examples/wild instead.
 var trackRecord = []string{
 	"docs/track-record/README.md", "docs/track-record/incidents.md", "docs/track-record/other-programs.md",
 	"docs/track-record/kubernetes.md",
 }
 
-// fromConda maps a program's file to the binary that it needs, if examples/programs/install can only get it with micromamba.
+// fromConda maps a program's configuration file to the binary that the program needs. It lists only the binaries that
+// examples/programs/install cannot get without micromamba.
 var fromConda = map[string]string{
 	programsDir + "etcdctl-lock.yaml":      ".build/programs/etcd/bin/etcdctl",
 	programsDir + "minio.yaml":             ".build/programs/minio-server/bin/minio",
@@ -44,9 +46,9 @@ var programs = flag.Bool("programs", false, "run the programs in "+programsDir+"
 // reproduction is a row of the track record: a command and its expected result.
 type reproduction struct {
 	part    string
-	command string        // without "stormwatch"
-	file    string        // the value of its --file, if any
-	fails   []string      // the names of the checks; brackets mark flaky failures. Empty: nothing fails
+	command string        // the command line without the leading "stormwatch"
+	file    string        // the value of the command's --file flag, if any
+	fails   []string      // the checks that must fail, if any; a name in parentheses fails only in some runs
 	stale   time.Duration // how stale the view became; zero if the row does not say
 }
 
@@ -66,7 +68,8 @@ func reproductions(t *testing.T) (rows []reproduction, tests []string) {
 			judged = false
 			continue
 		}
-		// Only tables with this column are run. TestEtcdBugsFixedBetweenVersions covers the bugs that later etcd versions fixed.
+		// Only the commands in tables with a "fails" column are run. TestEtcdBugsFixedBetweenVersions covers the bugs that later etcd
+		// versions fixed.
 		judged = judged || strings.Contains(line, "| fails |")
 		for _, quoted := range regexp.MustCompile("`[^`]*`").FindAllString(line, -1) {
 			quoted = strings.Trim(quoted, "`")
@@ -102,13 +105,13 @@ func shellWords(command string) []string {
 	return list
 }
 
-// The commands for incidents and etcd's own bugs fail the checks that their rows list, and exit with the matching status.
-// Without -all, the commands are only parsed.
+// The track record's commands for incidents and for etcd's own bugs must fail the checks that their rows list, and exit with the matching
+// status. Outside the nightly tier (-all), the commands are only parsed.
 func TestTrackRecordCommandsReproduce(t *testing.T) {
 	rows, tests := reproductions(t)
 	parts, commands := map[string]bool{}, map[string]reproduction{}
 	for _, r := range rows {
-		if r.file != "" { // the program must be installed first
+		if r.file != "" { // a command with --file needs an installed program, so it is not run here
 			require.FileExists(t, filepath.Join(root, r.file))
 			continue
 		}
@@ -138,7 +141,7 @@ func TestTrackRecordCommandsReproduce(t *testing.T) {
 	}
 }
 
-// Real programs in other languages fail as their rows say.
+// Each real program in examples/programs must fail exactly the checks that its row in the track record lists.
 func TestTrackRecordProgramsReproduce(t *testing.T) {
 	rows, _ := reproductions(t)
 	rows = slices.DeleteFunc(rows, func(r reproduction) bool { return !strings.HasPrefix(r.file, programsDir) })
@@ -153,7 +156,8 @@ func TestTrackRecordProgramsReproduce(t *testing.T) {
 					t.Skipf("%s is not installed: %sinstall needs micromamba for it", binary, programsDir)
 				}
 			}
-			if strings.HasPrefix(r.command, "try 'trial ") { // it waits out its limit twice, and has no tight one
+			// A trial spends its time waiting for its limit to pass twice. It has no tight time limit, so it can run in parallel.
+			if strings.HasPrefix(r.command, "try 'trial ") {
 				t.Parallel()
 			}
 			var env []string
@@ -161,7 +165,8 @@ func TestTrackRecordProgramsReproduce(t *testing.T) {
 				env = []string{"UNSEAL_KEY=" + strings.TrimSpace(readRepoFile(t, ".build/programs/vault/unseal-key"))}
 			}
 			requireReproduced(t, r, func(words ...string) (output string, code int) {
-				for range 3 { // occasionally a program hangs on its first request, and is not judged
+				// Try up to three times, because occasionally a program hangs on its first request, and the run is then not judged.
+				for range 3 {
 					output, code = runStormwatch(t, root, env, words...)
 					if code < 2 {
 						break
@@ -173,7 +178,8 @@ func TestTrackRecordProgramsReproduce(t *testing.T) {
 	}
 }
 
-// requireReproduced runs the command of a row, and requires that it shows what the row says.
+// requireReproduced runs the command of a row of the track record, and requires the exit status, the failed checks and the staleness that
+// the row gives.
 func requireReproduced(t *testing.T, r reproduction, run func(words ...string) (output string, code int)) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "results")
@@ -206,12 +212,13 @@ func requireReproduced(t *testing.T, r reproduction, run func(words ...string) (
 	require.Subset(t, failed, must, output)
 	require.Subset(t, append(slices.Clone(must), may...), failed, output)
 	if r.stale > 0 {
-		// The schedule fixes the length of the fault, but the time of the last update before it is random.
+		// The staleness may differ by 2 s from the documented value. The schedule fixes the length of the fault, but the time of the last
+		// update before the fault is random.
 		require.InDelta(t, r.stale.Seconds(), result.MaxStaleness/1000, 2)
 	}
 }
 
-// requireTest checks that a line names a test that exists. make test runs it.
+// requireTest checks that a "go test PACKAGE -run NAME" command names a test that exists. It does not run the test, because make test does.
 func requireTest(t *testing.T, line string) {
 	t.Helper()
 	w := shellWords(line)

@@ -16,15 +16,16 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// adapterJob runs the workflow for a Go adapter from docs/ci.md in the repository of the guide's service.
+// adapterJob runs the GitHub workflow that docs/ci.md shows for a Go adapter. It does so in a temporary repository with the example service
+// of docs/caches.md.
 type adapterJob struct {
 	*gateway
 	// settings are the values that the reader fills in at the top of the workflow.
 	settings map[string]string
 }
 
-// newAdapterJob returns a job whose folder stormwatch is still empty. A link to this clone stands for the committed copy, because the
-// clone's packages are already in the build cache.
+// newAdapterJob returns a job whose folder "stormwatch" is still empty. The workflow expects a copy of Stormwatch in .github/stormwatch.
+// The job gets a link to this repository instead, whose packages are already in the build cache.
 func newAdapterJob(t *testing.T) *adapterJob {
 	g := newGateway(t, strings.NewReplacer())
 	g.run(0, "cd .. && git rm -qr own && rm -rf own && mkdir stormwatch ../.github && "+commitAll)
@@ -33,8 +34,9 @@ func newAdapterJob(t *testing.T) *adapterJob {
 	return &adapterJob{gateway: g, settings: map[string]string{}}
 }
 
-// fakeGo prints its arguments, and fails for the subcommand of Stormwatch in $FAILING. Its go build writes a command that prints its own
-// arguments, and then runs $INIT. If $REAL_GO is set, that program runs the tests.
+// fakeGo is a script that replaces the go command. It prints its arguments, and fails if it is asked to run the Stormwatch subcommand in
+// $FAILING. For "go build", it writes a fake stormwatch that prints its own arguments and then runs $INIT. For "go test", it runs $REAL_GO
+// if that is set.
 const fakeGo = `#!/bin/sh
 echo "$GOTOOLCHAIN: $*"
 if [ "$1" = test ] && [ -n "$REAL_GO" ]; then exec "$REAL_GO" "$@"; fi
@@ -45,7 +47,7 @@ fi
 [ "$3" != "$FAILING" ]
 `
 
-// newFakeAdapterJob returns a job with a committed folder stormwatch, which compiles nothing.
+// newFakeAdapterJob returns a job whose folder "stormwatch" is committed. The job uses fakeGo, so it compiles nothing.
 func newFakeAdapterJob(t *testing.T) *adapterJob {
 	j := newAdapterJob(t)
 	bin := t.TempDir()
@@ -97,7 +99,8 @@ func (j *adapterJob) steps(event string, payload map[string]string) string {
 
 	conditions := map[string]bool{
 		"": true, "github.event_name == 'schedule'": event == "schedule", "github.event_name != 'schedule'": event != "schedule",
-		"${{ !cancelled() && steps.workspace.outcome == 'success' }}": true, // unlike the job, the script ends at its first failure
+		// This condition is always true here, because the script, unlike the real job, ends at its first failure.
+		"${{ !cancelled() && steps.workspace.outcome == 'success' }}": true,
 	}
 	for _, step := range workflow.Jobs.Test.Steps {
 		if strings.HasPrefix(step.Uses, "actions/setup-go@") {
@@ -121,7 +124,8 @@ func (j *adapterJob) steps(event string, payload map[string]string) string {
 	return strings.Join(script, "\n")
 }
 
-// firstField evaluates an expression such as ${{ github.event.a || github.event.b }}.
+// firstField evaluates a workflow expression such as ${{ github.event.a || github.event.b }}: it returns the first of the fields that is
+// not empty in payload.
 func firstField(expression string, payload map[string]string) (value string) {
 	for field := range strings.SplitSeq(strings.Trim(expression, "${ }"), " || ") {
 		value = cmp.Or(value, payload[strings.TrimPrefix(field, "github.event.")])
@@ -139,12 +143,18 @@ func TestDocumentedWorkflowFindsEachEventsBase(t *testing.T) {
 	j.commit("head")
 
 	for name, c := range map[string]struct{ event, field, value, base string }{
-		"an updated pull request": {"pull_request", "before", earlier, parent},
-		"a merge queue":           {"merge_group", "merge_group.base_sha", earlier, earlier},
-		"a push":                  {"push", "before", earlier, earlier},
-		"a new branch":            {"push", "before", strings.Repeat("0", len(fork)), fork},
-		"a force push":            {"push", "before", strings.Repeat("1", len(fork)), fork},
-		"a manual run":            {"workflow_dispatch", "", "", fork},
+		"an updated pull request is compared with the parent of HEAD": {"pull_request", "before", earlier, parent},
+		"a merge queue is compared with the base commit of its merge group": {
+			"merge_group", "merge_group.base_sha", earlier, earlier,
+		},
+		"a push is compared with the commit before the push": {"push", "before", earlier, earlier},
+		"a new branch is compared with the commit where it left the default branch": {
+			"push", "before", strings.Repeat("0", len(fork)), fork,
+		},
+		"a force push is compared with the commit where the branch left the default branch": {
+			"push", "before", strings.Repeat("1", len(fork)), fork,
+		},
+		"a manual run is compared with the commit where the branch left the default branch": {"workflow_dispatch", "", "", fork},
 	} {
 		output := j.run(0, j.steps(c.event, map[string]string{c.field: c.value, "repository.default_branch": "trunk"}))
 		require.Contains(t, output, "auto: run . run --against "+c.base+" pull-request\n", name)
@@ -200,7 +210,8 @@ func TestDocumentedWorkflowPassesKnownFailures(t *testing.T) {
 	}
 }
 
-// go test ./... in the service skips the folder, because the folder is another module.
+// The folder "stormwatch" is a separate module, so "go test ./..." in the service skips its tests. The documented workflow must therefore
+// run those tests itself, and fail if one of them fails.
 func TestDocumentedWorkflowFailsWithAGoTest(t *testing.T) {
 	realGo, err := exec.LookPath("go")
 	require.NoError(t, err)
@@ -253,7 +264,7 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 	writeFiles(t, j.dir, map[string]string{"main.go": j.files[exampleFile], "against.sh": shortNight.Replace(j.files["against.sh"])})
 	j.run(0, "sed s/pull-request/hung-leader-disk/ main_test.go > short && mv short main_test.go")
 	commit := j.commit("adapter")
-	j.run(0, "git clean -qfdx") // as in a fresh clone
+	j.run(0, "git clean -qfdx") // remove all untracked and ignored files, which a fresh clone in CI would not have
 
 	require.Regexp(t, `(?s)0 new problems, 1 old.*--- FAIL: TestScenarios.*stale-watch`, j.run(1, gate("leader-moved hung-leader-disk")),
 		"the gate accepts an old problem, but the test that init wrote does not")
