@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// stalledRecord returns the record of one long fault, in which the view shows some updates 3 s late, and then one at once.
+// stalledRecord returns the record of a run with one long fault, during which the view has the given number of stalls. In each stall, the
+// view shows an update 3 s late. The view shows the last update without delay.
 func stalledRecord(stalls int) *record.Record {
 	r := record.Empty()
 	r.Timing = bound.Production()
@@ -26,7 +27,7 @@ func stalledRecord(stalls int) *record.Record {
 		at := time.Duration(4*i) * time.Second
 		change := record.Change{Subject: record.Subject{Name: "/key"}, Value: strconv.Itoa(i)}
 		r.Commits = append(r.Commits, record.Commit{Begun: at, At: at, Cluster: "alpha", Subject: change.Subject, Value: change.Value})
-		if 2 <= i && i < 2+stalls { // the first two end the client's start
+		if 2 <= i && i < 2+stalls { // the first two updates arrive on time, which ends the manager's startup
 			at += 3 * time.Second
 		}
 		r.Views = append(r.Views, record.View{At: at, Cluster: "alpha", Changes: []record.Change{change}})
@@ -38,7 +39,7 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 	realTime := stalledRecord(2)
 	realTime.Timing.Slack = time.Millisecond
 
-	retried := stalledRecord(1) // from 10 s to 11 s
+	retried := stalledRecord(1) // the stall lasts from 10 s to 11 s
 	retried.Watches = []record.Watch{
 		{Cluster: "alpha", Closed: 10100 * time.Millisecond},
 		{Cluster: "alpha", Closed: 10900 * time.Millisecond},
@@ -49,43 +50,60 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 	for _, c := range []struct {
 		name     string
 		first    *record.Record
-		outcomes map[uint64]record.Outcome // by seed; the others pass
-		known    []uint64                  // the seeds that fail as known
-		stale    uint64                    // the seed that fails freshness
+		outcomes map[uint64]record.Outcome // the outcome of each seed; a seed that is not listed passes
+		known    []uint64                  // the seeds whose runs have a known failure
+		stale    uint64                    // the seed whose run fails the freshness check
 		calls    int
 		seed     uint64
 		note     string
 	}{
-		{name: "one stall", first: stalledRecord(1), calls: 1, seed: 5},
-		{name: "one stall, whose watches end together", first: left, calls: 1, seed: 5},
-		{name: "one stall with two failures", first: retried, calls: 8, seed: 5, note: "None of the 8 runs failed."},
-		{name: "real time", first: realTime, calls: 1, seed: 5},
-		{name: "stale at once", first: stalledRecord(2), stale: 5, calls: 1, seed: 5},
+		{name: "does not repeat a pass with only one stall", first: stalledRecord(1), calls: 1, seed: 5},
+		{name: "does not repeat a pass with one stall in which two watches end at the same time", first: left, calls: 1, seed: 5},
 		{
-			name: "stale after another failure", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{5: record.Failed}, stale: 7,
+			name:  "repeats a pass with one stall in which two watches end at different times",
+			first: retried, calls: 8, seed: 5, note: "None of the 8 runs failed.",
+		},
+		{name: "does not repeat a pass with two stalls in real time", first: realTime, calls: 1, seed: 5},
+		{name: "does not repeat a first run that fails the freshness check", first: stalledRecord(2), stale: 5, calls: 1, seed: 5},
+		{
+			name:  "repeats a run that fails another check until a seed also fails the freshness check",
+			first: stalledRecord(2), outcomes: map[uint64]record.Outcome{5: record.Failed}, stale: 7,
 			calls: 3, seed: 7, note: "Seed 7 failed",
 		},
-		{name: "always passes", first: stalledRecord(2), calls: 8, seed: 5, note: "None of the 8 runs failed."},
 		{
-			name: "skipped later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{12: record.NotAsked},
+			name:  "returns the first run when it has two stalls and all eight seeds pass",
+			first: stalledRecord(2), calls: 8, seed: 5, note: "None of the 8 runs failed.",
+		},
+		{
+			name:  "returns the first pass when a later seed is skipped",
+			first: stalledRecord(2), outcomes: map[uint64]record.Outcome{12: record.NotAsked},
 			calls: 8, seed: 5, note: "None of the 8 runs failed.",
 		},
 		{
-			name: "fails later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{7: record.Failed},
-			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
-		},
-		{name: "known at once", first: stalledRecord(2), known: []uint64{5, 6}, calls: 8, seed: 5, note: "worst of the 8 runs."},
-		{name: "known later", first: stalledRecord(2), known: []uint64{7, 8}, calls: 8, seed: 7, note: "worst of the 8 runs."},
-		{
-			name: "new after known", first: stalledRecord(2), known: []uint64{5, 6}, outcomes: map[uint64]record.Outcome{7: record.Failed},
+			name:  "stops at the first later seed that fails and returns its run",
+			first: stalledRecord(2), outcomes: map[uint64]record.Outcome{7: record.Failed},
 			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
 		},
 		{
-			name: "not judged after known", first: stalledRecord(2), known: []uint64{5},
+			name:  "tries all eight seeds and returns the first run when that run has a known failure",
+			first: stalledRecord(2), known: []uint64{5, 6}, calls: 8, seed: 5, note: "worst of the 8 runs.",
+		},
+		{
+			name:  "tries all eight seeds and returns the first known failure instead of the earlier pass",
+			first: stalledRecord(2), known: []uint64{7, 8}, calls: 8, seed: 7, note: "worst of the 8 runs.",
+		},
+		{
+			name:  "stops at a new failure and returns it instead of an earlier known failure",
+			first: stalledRecord(2), known: []uint64{5, 6}, outcomes: map[uint64]record.Outcome{7: record.Failed},
+			calls: 3, seed: 7, note: "Seed 7 failed, the last of 3 runs.",
+		},
+		{
+			name: "keeps a known failure when a later run is not judged", first: stalledRecord(2), known: []uint64{5},
 			outcomes: map[uint64]record.Outcome{6: record.NotJudged}, calls: 8, seed: 5, note: "worst of the 8 runs.",
 		},
 		{
-			name: "not judged later", first: stalledRecord(2), outcomes: map[uint64]record.Outcome{6: record.NotJudged},
+			name:  "stops at a run that is not judged and returns it instead of the earlier pass",
+			first: stalledRecord(2), outcomes: map[uint64]record.Outcome{6: record.NotJudged},
 			calls: 2, seed: 6, note: "Seed 6 was not judged, the last of 2 runs.",
 		},
 	} {
