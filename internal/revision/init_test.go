@@ -13,14 +13,18 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The change fills in the adapter, and replaces the service's library. The old build must have the adapter, but not the replacement. Nor
-// may it get the replacement from a go.work that lies above both the repository and the copy of the commit.
+// The uncommitted change fills in the adapter, and adds a replace directive for the service's library. The baseline's build must have the
+// new adapter, but the old library. It must also ignore the same directive in a go.work that lies above both the repository and the
+// checkout of the baseline.
 func TestOldBuildOfInitsFolderHasTheOldService(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "git")
 	serveLibrary(t)
 
-	for name, leftOut := range map[string]string{"the commit has the skeleton": "", "the commit lacks the folder": "':!stormwatch'"} {
+	for name, leftOut := range map[string]string{
+		"builds the old service with the new adapter when the commit has only init's skeleton":    "",
+		"builds the old service with the new adapter when the commit lacks the folder stormwatch": "':!stormwatch'",
+	} {
 		t.Run(name, func(t *testing.T) {
 			top := t.TempDir()
 			shop := filepath.Join(top, "shop")

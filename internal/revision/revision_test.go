@@ -21,8 +21,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// layout makes a tiny Stormwatch, and beside it a repository whose service has its adapter in a nested module. The adapter prints the age
-// of Stormwatch and of the service. The script ends in the adapter's module.
+// layout is a script that creates a tiny fake Stormwatch, and beside it the repository of a service. The service's adapter, the program
+// that connects it to Stormwatch, is in the nested module "own". The adapter prints the constant Age of Stormwatch and of the service, such
+// as "today old", which shows what it was built from. The script ends in the adapter's folder.
 const layout = `
 module() { mkdir -p $1; printf 'module %s\ngo 1.26.0\n' $2 > $1/go.mod; }
 age() { mkdir -p $1; printf 'package %s\nconst Age = "%s"\n' $(basename $1) $2 > $1/age.go; }
@@ -43,16 +44,17 @@ func main() { print(harness.Age, " ", shop.Age) }
 END
 `
 
-// change commits the old service, and changes it.
+// change is a script that commits the service with the Age "old", and then changes the Age to "new" without committing.
 const change = `
 commit; service 'const Age = "new"'
 `
 
-// fromLibrary makes the service take its age from the module example.com/lib.
+// fromLibrary is a script that makes the service take its constant Age from the module example.com/lib.
 const fromLibrary = `service 'import "example.com/lib"\nconst Age = lib.Age'
 `
 
-// usesLibrary commits a service that uses version 1 of example.com/lib, and edits a comment. vendored does so with a folder vendor.
+// usesLibrary is a script that commits a service that uses v1.1.0 of example.com/lib, and then adds a comment to the service. vendored does
+// the same, but also commits a vendor folder.
 const (
 	usesLibrary = fromLibrary + "depend .. v1.1.0; go mod tidy; commit; echo // >> ../age.go\n"
 	vendored    = fromLibrary + "depend .. v1.1.0; go -C .. mod vendor; go mod tidy; commit; echo // >> ../age.go\n"
@@ -60,7 +62,8 @@ const (
 
 const lfsVersion = "version https://git-lfs.github.com/spec/v1"
 
-// inLFS commits a service that embeds a pointer of Git LFS. The filter that would download the file fails.
+// inLFS is a script that commits a service that embeds a Git LFS pointer file. It also sets up the LFS filter to fail, so that the real
+// file cannot be downloaded.
 const inLFS = `service 'import _ "embed"\n//go:embed age.bin\nvar Age string'; echo ` + lfsVersion + ` > ../age.bin; commit
 echo '*.bin filter=lfs' > ../.git/info/attributes
 git config filter.lfs.process false; git config filter.lfs.smudge false; git config filter.lfs.required true
@@ -74,16 +77,18 @@ const withStub = `depend .. v1.1.0; module stub example.com/lib; go mod edit -re
 const withGenerated = `module ../lib example.com/lib; age ../lib generated; echo lib > ../.gitignore
 `
 
-// asSubmodule commits the adapter to a repository of its own, and that as a submodule to the service's.
+// asSubmodule is a script that commits the adapter to a repository of its own, and adds that repository to the service's as a git
+// submodule.
 const asSubmodule = `
 git init -q; commit; (cd ..; git submodule -q add ./own own; commit)
 `
 
-// inOneModule dissolves the adapter's module into the service's, and ends there.
+// inOneModule is a script that merges the adapter's module into the service's module, and ends in the service's folder.
 const inOneModule = `rm go.mod; cd ..; go mod edit -require $sw@v0.0.0 -replace $sw=../sw
 `
 
-// inWorkspace makes the adapter's module require nothing. It gets the service and Stormwatch from a go.work, as in the folder of init.
+// inWorkspace is a script that removes all requirements from the adapter's module. The module then gets the service and Stormwatch from a
+// go.work, as the folder that "stormwatch init" creates does.
 const inWorkspace = `rm go.mod; module . example.com/shop/own; go work init . .. ../../sw
 `
 
@@ -93,8 +98,8 @@ const (
 	splitPackage = gobuild.Genproto + "/googleapis/rpc"
 )
 
-// serveLibrary sets up a module proxy with the versions 1 and 2 of example.com/lib. The proxy also has example.com/tool and the modules of
-// genproto. Both the tool and the newer genproto require version 2 of the library.
+// serveLibrary sets up a local module proxy with v1.1.0 and v1.2.0 of example.com/lib. The proxy also has example.com/tool and the modules
+// of genproto. Both the tool and the newer genproto require v1.2.0 of the library.
 func serveLibrary(t *testing.T) {
 	files := fstest.MapFS{}
 	publish := func(path, version, requirements string, sources map[string]string) {
@@ -152,170 +157,202 @@ func TestCheckoutBuildsOnlyOldCodeOrSaysSo(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		script       string
-		prints, note string // an empty prints: today old
+		prints, note string // what the baseline must print (by default "today old"), and a part of the expected notes
 		err, gowork  string
 		flags        []string
 	}{
-		"a nested module":   {script: change},
-		"no change":         {script: "commit", note: "did not reach the build"},
-		"no adapter":        {script: `commit ':/!own'; service 'const Age = "new"'`, note: "today's: own/go.mod, own/mine/main.go"},
-		"no main package":   {script: `commit ':/!own/mine'; service 'const Age = "new"'`, note: "today's: own/mine/main.go"},
-		"no service":        {script: `git commit -q --allow-empty -m empty`, err: "does not compile"},
-		"a changed API":     {script: `service 'const Era = 1'; commit ':/!own'; service 'const Age = "new"'`, err: "undefined: shop.Age"},
-		"a private go.work": {script: change + "(cd ..; go work init . own)", note: "today's: go.work"},
-		"export-ignore":     {script: "echo 'age.go export-ignore' > ../.gitattributes" + change},
-		"a linked worktree": {script: "commit; git worktree add -q ../../tree; cd ../../tree/own; service 'const Age = \"new\"'"},
-		"an absolute path":  {script: `ln -s shop ../../link; go mod edit -replace example.com/shop=$(cd ../..; pwd)/link` + change},
-		"vendor":            {script: `commit; service 'const Age = "new"'; go mod vendor`, note: "does not use the folder vendor"},
-		"a workspace": {
+		"builds the old service for an adapter in a nested module": {script: change},
+		"notes that no change reached the build when nothing differs from the commit": {
+			script: "commit", note: "did not reach the build",
+		},
+		"uses the current adapter and notes it when the commit has no adapter": {
+			script: `commit ':/!own'; service 'const Age = "new"'`, note: "today's: own/go.mod, own/mine/main.go",
+		},
+		"uses the current main package and notes it when the commit has only the adapter's go.mod": {
+			script: `commit ':/!own/mine'; service 'const Age = "new"'`, note: "today's: own/mine/main.go",
+		},
+		"fails when the commit does not contain the service": {
+			script: `git commit -q --allow-empty -m empty`, err: "does not compile",
+		},
+		"fails when the current adapter uses a name that the old service lacks": {
+			script: `service 'const Era = 1'; commit ':/!own'; service 'const Age = "new"'`, err: "undefined: shop.Age",
+		},
+		"uses an uncommitted go.work and notes it": {
+			script: change + "(cd ..; go work init . own)", note: "today's: go.work",
+		},
+		"builds an old file that .gitattributes marks as export-ignore": {
+			script: "echo 'age.go export-ignore' > ../.gitattributes" + change,
+		},
+		"builds the old service from a linked git worktree": {
+			script: "commit; git worktree add -q ../../tree; cd ../../tree/own; service 'const Age = \"new\"'",
+		},
+		"builds the old service when a replace directive names it by an absolute path": {
+			script: `ln -s shop ../../link; go mod edit -replace example.com/shop=$(cd ../..; pwd)/link` + change,
+		},
+		"notes that the old build does not use the adapter's vendor folder": {
+			script: `commit; service 'const Age = "new"'; go mod vendor`, note: "does not use the folder vendor",
+		},
+		"builds the old service when a committed go.work links it to the adapter": {
 			script: "go mod edit -dropreplace example.com/shop -droprequire example.com/shop; (cd ..; go work init . own)" + change,
 		},
-		"an ignored file": {
+		"uses the current version of a source file that git ignores and notes it": {
 			script: "echo age.go > ../.gitignore; echo 'package shop' > ../doc.go" + change, prints: "today new", note: "today's: age.go",
 		},
-		"an embedded file": {
+		"embeds the old version of a changed file": {
 			script: `service 'import _ "embed"\n//go:embed age\nvar Age string'; printf old > ../age; commit; printf new > ../age`,
 		},
-		"a build tag": {
+		"builds old code that needs a build tag from the flags": {
 			script: `printf '//go:build mine\npackage shop\nconst Age = "old"' > ../age.go` + change, flags: []string{"-tags=mine"},
 		},
-		"a newer Stormwatch": {
+		"uses the current Stormwatch although the commit contains an older copy": {
 			script: "cp -R ../../sw ../copy; age ../copy/harness yesterday; go mod edit -replace $sw=../copy" + change +
 				"age ../copy/harness today",
 		},
-		"a sibling module": {
+		"uses the current version of a module outside the repository and notes it": {
 			script: "module ../../lib example.com/lib; age ../../lib outside\n" + fromLibrary +
 				"go mod edit -require example.com/lib@v0.0.0 -replace example.com/lib=../../lib; commit; echo // >> ../age.go",
 			prints: "today outside", note: "outside the repository, so the old build has today's: example.com/lib",
 		},
-		"a submodule": {
+		"builds the old version of a library in a git submodule": {
 			script: "module ../../lib example.com/lib; age ../../lib old; (cd ../../lib; git init -q; commit)\n" + fromLibrary +
 				"(cd ..; git submodule -q add $(cd ..; pwd)/lib lib); go mod edit -require example.com/lib@v0.0.0 " +
 				"-replace example.com/lib=../lib; commit; age ../lib new; (cd ../lib; commit)",
 		},
-		"a changed dependency": {
+		"uses the old version of a dependency that the change upgrades": {
 			script: fromLibrary + "depend .. v1.1.0; go mod tidy; commit; depend .. v1.2.0; go mod tidy",
 			prints: "today v1.1.0",
 		},
-		"a changed dependency and no adapter": {
+		"uses the old version of an upgraded dependency when the commit has no adapter": {
 			script: fromLibrary + "depend .. v1.1.0; commit ':/!own'; depend .. v1.2.0; go mod tidy",
 			prints: "today v1.1.0", note: "own/go.mod",
 		},
-		"an adapter that needs a newer dependency": {
+		"uses the newer version of a dependency that an uncommitted adapter needs": {
 			script: fromLibrary + "depend .. v1.1.0; commit ':/!own'; depend . v1.2.0\n" +
 				`printf 'package main\nimport _ "example.com/lib/v1.2.0"' > mine/more.go; go mod tidy`,
 			prints: "today v1.2.0", note: "today's: own/go.mod",
 		},
-		"a new dependency": {script: "commit;" + fromLibrary + "depend .. v1.1.0; go mod tidy"},
-		"a raised dependency": {
+		"builds the old service without a dependency that the change adds": {
+			script: "commit;" + fromLibrary + "depend .. v1.1.0; go mod tidy",
+		},
+		"notes a dependency that the current Stormwatch raises to a newer version": {
 			script: fromLibrary + "depend .. v1.1.0; go mod tidy; commit; depend ../../sw v1.2.0; go mod tidy",
 			prints: "today v1.2.0", note: "example.com/lib v1.2.0 instead of v1.1.0",
 		},
-		"a dependency that only a dependency of Stormwatch raises": {
+		"gives no note when only a dependency of Stormwatch raises a library's version": {
 			script: fromLibrary + "depend .. v1.1.0; go -C ../../sw mod edit -require example.com/tool@v1.0.0\n" +
 				inWorkspace + "go list -deps ./mine; commit; echo // >> ../age.go",
 			prints: "today v1.2.0",
 		},
-		"a genproto that makes an import ambiguous": {
+		"builds an old service whose version of genproto would make an import ambiguous": {
 			script: "go -C .. mod edit -require " + gobuild.Genproto + "@" + oldGenproto + change +
 				"go -C .. mod edit -droprequire " + gobuild.Genproto + "; go -C ../../sw mod edit -require " + splitPackage + "@v0.1.0\n" +
 				`printf 'package harness\nimport _ "` + splitPackage + `"' > ../../sw/harness/rpc.go; go mod tidy`,
 		},
-		"a godebug line in go.work": {
+		"applies a godebug line in go.work to the old build": {
 			script: `service 'import "fmt"\nvar Age string\nfunc init() { defer func() { Age = fmt.Sprint(recover()) }(); panic(nil) }'
 				` + inWorkspace + "go work edit -godebug panicnil=1" + change,
 			prints: "today <nil>",
 		},
-		"a relative link": {script: "mkdir ../real; mv ../age.go ../real; ln -s real/age.go .." + change},
-		"an absolute link": {
+		"builds the old version of a file behind a relative symbolic link": {
+			script: "mkdir ../real; mv ../age.go ../real; ln -s real/age.go .." + change,
+		},
+		"fails when an absolute symbolic link leads to the current version of a file": {
 			script: "mkdir ../real; mv ../age.go ../real; ln -s $(cd ..; pwd)/real/age.go .." + change, err: "today's real/age.go",
 		},
-		"a replacement that only the service has": {
+		"notes a local replace directive of the service that the adapter's module lacks": {
 			script: fromLibrary + "module ../lib example.com/lib; depend .. v1.1.0; go -C .. mod edit -replace example.com/lib=./lib\n" +
 				"go mod tidy; commit; echo // >> ../age.go",
 			prints: "today v1.1.0", note: "any change to these: example.com/lib v1.1.0 instead of ../lib",
 		},
-		"a downgrade that the adapter undoes": {
+		"notes a downgraded dependency that the adapter's module keeps at the newer version": {
 			script: fromLibrary + "depend .. v1.2.0; go mod tidy; commit; depend .. v1.1.0",
 			prints: "today v1.2.0", note: "any change to these: example.com/lib v1.2.0 instead of v1.1.0",
 		},
-		"an upgrade that the adapter already had": {
+		"notes an upgrade of a dependency that the old adapter already required": {
 			script: fromLibrary + "depend .. v1.1.0; depend . v1.2.0; commit; depend .. v1.2.0; echo // >> ../age.go",
 			prints: "today v1.2.0", note: "may look old: example.com/lib v1.2.0 instead of v1.1.0",
 		},
-		"an upgrade that the change has not touched": {
+		"gives no note when the adapter needs a newer dependency both before and after the change": {
 			script: fromLibrary + "depend .. v1.1.0; depend . v1.2.0; commit; echo // >> ../age.go", prints: "today v1.2.0",
 		},
-		"a fork that only the service has": {
+		"notes a fork of a dependency that the service uses and the adapter's module does not": {
 			script: usesLibrary + "go -C .. mod edit -replace example.com/lib=example.com/fork@v1.0.0",
 			prints: "today v1.1.0", note: "example.com/lib v1.1.0 instead of example.com/fork v1.0.0",
 		},
-		"a replacement of another version": {
+		"gives no note for a replace directive that applies to an unused version": {
 			script: usesLibrary + "go -C .. mod edit -replace example.com/lib@v1.0.0=example.com/fork@v1.0.0", prints: "today v1.1.0",
 		},
-		"a module that only the service's go.work uses": {
+		"notes a local module that only the service's go.work uses": {
 			script: usesLibrary + "module ../lib example.com/lib; (cd ..; go work init . lib)", gowork: "off",
 			prints: "today v1.1.0", note: "example.com/lib v1.1.0 instead of ../lib",
 		},
-		"a workspace with a link to Stormwatch that git ignores": {
+		"builds the old service when go.work reaches Stormwatch through a link that git ignores": {
 			script: "rm go.mod; module . example.com/shop/own; ln -s ../../sw .clone; echo .clone > .gitignore\n" +
 				"go work init . .. ./.clone" + change,
 		},
-		"an edit in the service's vendor": {
+		"notes that neither build uses an edit in the service's vendor folder": {
 			script: vendored + "echo // >> ../vendor/example.com/lib/age.go", prints: "today v1.1.0", note: "neither build uses: vendor",
 		},
-		"a new file in vendor, with a workspace in the adapter's folder": {
+		"notes that neither build uses a new vendored file when the adapter has a go.work": {
 			script: vendored + "go work init . ..; touch ../vendor/example.com/lib/more.go", prints: "today v1.1.0", note: "uses: vendor",
 		},
-		"a vendor that is untouched, and one that is not Go's": {
+		"gives no note for an unchanged vendor folder or for a vendor folder of JavaScript": {
 			script: vendored + "touch ../vendor/modules.txt; mkdir -p ../web/vendor; touch ../web/vendor/a.js", prints: "today v1.1.0",
 		},
-		"a new adapter with a stub": {
+		"uses the stub module of an uncommitted adapter and notes its files": {
 			script: fromLibrary + withStub + `printf 'package lib\nconst Age = "stub"' > stub/age.go; commit ':/!own'`,
 			prints: "today stub", note: "own/stub/age.go, own/stub/go.mod",
 		},
-		"a new adapter with an unused stub": {script: withStub + "commit ':/!own'", note: "own/stub/go.mod"},
-		"a generated module": {
+		"notes the go.mod of an uncommitted adapter's stub module that nothing imports": {
+			script: withStub + "commit ':/!own'", note: "own/stub/go.mod",
+		},
+		"uses the current version of a generated module that git ignores and notes it": {
 			script: fromLibrary + withGenerated + "go mod edit -require example.com/lib@v0.0.0 -replace example.com/lib=../lib; commit",
 			prints: "today generated", note: "today's: lib/age.go, lib/go.mod",
 		},
-		"an unused generated module": {
+		"notes the go.mod of a generated module that git ignores and nothing imports": {
 			script: withGenerated + "go mod edit -require example.com/lib@v0.0.0 -replace example.com/lib=../lib" + change,
 			note:   "today's: lib/go.mod",
 		},
-		"a generated module in a workspace": {
+		"uses the current version of a git-ignored module in go.work and notes it": {
 			script: fromLibrary + withGenerated + "(cd ..; go work init . own lib); commit",
 			prints: "today generated", note: "today's: lib/age.go, lib/go.mod",
 		},
-		"an adapter in a submodule": {script: asSubmodule, err: "in a git submodule"},
-		"an adapter of two packages in a submodule": {
+		"fails when the adapter is in a git submodule of the service": {script: asSubmodule, err: "in a git submodule"},
+		"fails when an adapter of two packages is in a git submodule of the service": {
 			script: `age more any; printf 'package main\nimport _ "example.com/shop/own/more"' > mine/more.go` + asSubmodule,
 			err:    "in a git submodule",
 		},
-		"a service and its adapter in a submodule": {
+		"builds a service that shares a git submodule with its adapter and notes a module outside it": {
 			script: "module ../../lib example.com/lib; age ../../lib outside\n" + fromLibrary +
 				"go mod edit -require example.com/lib@v0.0.0 -replace example.com/lib=../../lib" +
 				`; commit; echo // >> ../age.go; (cd ../..; git init -q; git submodule -q add ./shop shop)`,
 			prints: "today outside", note: "outside the repository",
 		},
-		"a main package that uses an outside folder": {
+		"uses the current service and notes it when the service is outside the adapter's repository": {
 			script: "mv ../.git .; commit; echo // >> mine/main.go", note: "so the old build has today's: example.com/shop",
 		},
-		"a file in LFS":         {script: inLFS + "printf new > ../age.bin", prints: "today new", note: "today's is missing: age.bin"},
-		"a deleted file in LFS": {script: inLFS + `rm ../age.bin; service 'const Age = "new"'`, prints: "today " + lfsVersion, note: "LFS"},
-		"a moved adapter":       {script: `commit; git mv ../own ../gate; cd ../gate; service 'const Age = "new"'`, note: "gate/go.mod"},
-		"a moved module": {
+		"uses the current version of a file in Git LFS that cannot be downloaded and notes it": {
+			script: inLFS + "printf new > ../age.bin", prints: "today new", note: "today's is missing: age.bin",
+		},
+		"embeds the pointer of a deleted file that Git LFS cannot download and notes it": {
+			script: inLFS + `rm ../age.bin; service 'const Age = "new"'`, prints: "today " + lfsVersion, note: "LFS",
+		},
+		"uses the current adapter and notes it when the adapter's folder was renamed": {
+			script: `commit; git mv ../own ../gate; cd ../gate; service 'const Age = "new"'`, note: "gate/go.mod",
+		},
+		"fails when the folder of the service's module was moved": {
 			script: inOneModule + "mv .git ..; cd ..; commit ':/!sw'; git mv shop store; cd store",
 			err:    "example.com/shop was renamed or moved",
 		},
-		"a renamed module": {
+		"fails when the adapter's module was renamed": {
 			script: "go mod edit -module example.com/gate; commit; go mod edit -module example.com/shop/own",
 			err:    "example.com/shop/own was renamed",
 		},
-		"a base that does not compile": {
+		"fails when the old code does not compile": {
 			script: `service 'import "example.com/shop/gone"'` + change, err: "the old code does not compile",
 		},
-		"another checkout": {
+		"fails when the adapter takes the service from another checkout": {
 			script: "cp -R ../../shop ../../other; go mod edit -replace example.com/shop=../../other" + change, err: "another checkout",
 		},
 	} {
@@ -362,8 +399,9 @@ func runOldProgram(t *testing.T, program Program) (output string, notes []string
 	return shell(t, "", built), notes, nil
 }
 
-// The change removes one file of the adapter, and edits its subpackage and an embedded file. It also edits the service, and a module that
-// is nested in the adapter's folder. Those two must stay old.
+// The uncommitted change removes one file of the adapter, and edits the adapter's subpackage and an embedded file. The baseline's build
+// must have these changes. The change also edits the service, and a module that is nested in the adapter's folder. The baseline's build
+// must have the committed versions of those two.
 func TestTodaysAdapterReplacesOnlyTheAdapter(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "git")
@@ -397,7 +435,7 @@ func TestTodaysAdapterNeverReplacesAWholeModule(t *testing.T) {
 	require.ErrorContains(t, err, "at the root of its module")
 }
 
-// The checksum database is an empty folder, so every lookup fails.
+// The test points GOSUMDB at an empty folder, so the baseline's build would fail if it looked up any checksum.
 func TestOldBuildNeedsNoChecksumDatabase(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "git")
