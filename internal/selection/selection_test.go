@@ -17,10 +17,12 @@ func TestListSelectsEachMemberOnce(t *testing.T) {
 		catalogue    []harness.Scenario
 		wanted, want string
 	}{
-		"alone":                   {catalogue, "pull-request", "moved hung"},
-		"with other names":        {catalogue, "hung pull-request killed moved pull-request", "hung moved killed"},
-		"a smaller catalogue":     {catalogue[1:], "pull-request", "hung"},
-		"a scenario of that name": {withOwn, "pull-request", "pull-request"},
+		"the list pull-request selects the scenarios that are marked for it": {catalogue, "pull-request", "moved hung"},
+		"a scenario that is named both directly and through the list is selected once": {
+			catalogue, "hung pull-request killed moved pull-request", "hung moved killed",
+		},
+		"the list pull-request selects only scenarios that the catalogue has":       {catalogue[1:], "pull-request", "hung"},
+		"a scenario named pull-request takes precedence over the list of that name": {withOwn, "pull-request", "pull-request"},
 	} {
 		found, err := Find(test.catalogue, strings.Fields(test.wanted))
 		require.NoError(t, err, name)
@@ -38,7 +40,7 @@ func TestMisspeltListIsSuggested(t *testing.T) {
 	require.ErrorContains(t, err, "the nearest: pull-request")
 }
 
-// A gate that runs nothing would be green.
+// If no scenario belongs to the list pull-request, selecting the list must be an error. Otherwise a CI job would run nothing and pass.
 func TestListWithoutMembersIsUnknown(t *testing.T) {
 	_, err := Find(catalogue[1:2], []string{PullRequest})
 	require.EqualError(t, err, `no scenario is called "pull-request"; the nearest: killed`)
