@@ -41,12 +41,20 @@ func TestLogKeepsCrashLines(t *testing.T) {
 	glog := append([]string{"F0102 15:04:05.000 main.go:9] no port"}, some("goroutine", 90)...)
 	zap := append([]string{`{"level":"fatal","msg":"no port"}`}, some("goroutine", 90)...)
 	for name, test := range map[string]struct{ printed, first, last []string }{
-		"little":               {some("line", 20), some("line", 20), nil},
-		"much":                 {some("line", 50), some("line", 10), some("line", 50)[40:]},
-		"an exception at once": {exception, exception[:10], exception[81:]},
-		"a fatal line of glog": {append(some("line", 50), glog...), glog[:10], glog[81:]},
-		"a fatal line of zap":  {append(some("line", 50), zap...), zap[:10], zap[81:]},
-		"an exception later":   {append(some("line", 500), exception...), exception[:10], exception[81:]},
+		"keeps all of 20 lines": {some("line", 20), some("line", 20), nil},
+		"keeps the first 10 and the last 10 of 50 lines": {
+			some("line", 50), some("line", 10), some("line", 50)[40:],
+		},
+		"keeps the start and the end of a stack trace that begins the log": {exception, exception[:10], exception[81:]},
+		"drops the lines before a fatal line of glog and keeps that line": {
+			append(some("line", 50), glog...), glog[:10], glog[81:],
+		},
+		"drops the lines before a fatal line of zap and keeps that line": {
+			append(some("line", 50), zap...), zap[:10], zap[81:],
+		},
+		"drops the 500 lines before an exception and keeps the start of its stack trace": {
+			append(some("line", 500), exception...), exception[:10], exception[81:],
+		},
 	} {
 		var l Log
 		for _, line := range test.printed {

@@ -51,7 +51,8 @@ func start(t *testing.T, command string) (*Program, *output) {
 	return p, out
 }
 
-// orphans are orphaned processes in their own sessions: one that ends when it is asked to, and one that does not. Each prints its id.
+// orphans is a shell script that leaves two orphaned processes, each in its own session. The first exits on SIGTERM, and the second ignores
+// SIGTERM. Each prints its process ID.
 const orphans = `(setsid sh -c 'echo $$; exec sleep 1000' &) ; (setsid sh -c 'trap "" TERM; echo $$; while :; do sleep 1000; done' &) ; `
 
 func isRunning(id string) bool {
@@ -67,9 +68,9 @@ func TestStoppingProgramKillsOrphans(t *testing.T) {
 	testutil.NeedTool(t, "setsid")
 
 	for name, end := range map[string]func(*Program){
-		"ended":  func(p *Program) { p.End(100 * time.Millisecond) },
-		"killed": func(p *Program) { p.Kill() },
-		"paused": func(p *Program) { p.Pause(); p.End(100 * time.Millisecond) },
+		"End kills the orphans of a running program":  func(p *Program) { p.End(100 * time.Millisecond) },
+		"Kill kills the orphans of a running program": func(p *Program) { p.Kill() },
+		"End kills the orphans of a paused program":   func(p *Program) { p.Pause(); p.End(100 * time.Millisecond) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, out := start(t, orphans+"sleep 1000")
@@ -82,7 +83,8 @@ func TestStoppingProgramKillsOrphans(t *testing.T) {
 	}
 }
 
-// The test is the harness that is killed, in a separate process.
+// The test runs itself in a child process, which acts as the harness and starts a program with orphans. The parent then kills that child,
+// and requires that the orphans exit too.
 func TestKillingHarnessKillsOrphans(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux lets a process adopt others")
@@ -131,7 +133,8 @@ func TestExitStatusIsReported(t *testing.T) {
 	}
 }
 
-// Some shells start even a single command as a separate process, and end before it.
+// Some shells run even a single command as a child process, and exit on SIGTERM before that child does. The child must still get the whole
+// grace period to shut down.
 func TestShellChildGetsFullGracePeriod(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
@@ -148,13 +151,13 @@ func TestWriteLineReachesStdin(t *testing.T) {
 	require.Equal(t, []string{`got {"a": "b c"}`}, out.lines)
 }
 
-// requireStalled checks that a constantly printing program is silent between two calls.
+// requireStalled checks that a program that prints constantly prints nothing after stop is called, and prints again after resume is called.
 func requireStalled(t *testing.T, out *output, stop, resume func()) {
 	t.Helper()
 	out.await(t, 3)
 	stop()
 	const calm = 200 * time.Millisecond
-	<-time.After(calm) // what was on its way arrives
+	<-time.After(calm) // let the output that was printed before stop arrive
 	before := out.count()
 	<-time.After(calm)
 	require.Equal(t, before, out.count())

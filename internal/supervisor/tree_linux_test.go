@@ -18,13 +18,13 @@ import (
 // endMainThreadEnv makes the test binary print its id and end its main thread, while its other threads keep running.
 const endMainThreadEnv = "STORMWATCH_TEST_END_MAIN_THREAD"
 
-// Only an init function is sure to run on the main thread.
+// The main thread is ended in an init function, because only init functions are sure to run on the main thread.
 func init() {
 	if os.Getenv(endMainThreadEnv) == "" {
 		return
 	}
 	signal.Ignore(syscall.SIGTERM)
-	// The program gives up after a while, so that a failed test leaves nothing.
+	// The program exits by itself after 20 s, so that a failed test leaves no process behind.
 	time.AfterFunc(20*time.Second, func() {
 		fmt.Println("survived")
 		os.Exit(0)

@@ -16,7 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// portableEnv makes a guardian work as on macOS. Variables are initialized before the guardian takes over in init.
+// portableEnv is the environment variable that makes the guardian, the helper process that supervises a program, list processes as it does
+// on macOS. The guardian starts in an init function, so the variable is read in a package-level initializer, which runs earlier.
 const portableEnv = "STORMWATCH_TEST_PORTABLE"
 
 var _ = func() bool {
@@ -26,11 +27,11 @@ var _ = func() bool {
 	return true
 }()
 
-// onEachSystem runs a test with this system's process table, and with that of macOS.
+// onEachSystem runs a test twice: with this system's way of listing processes, and with the portable way that macOS uses.
 func onEachSystem(t *testing.T, test func(t *testing.T)) {
 	testutil.SkipIfShort(t)
-	t.Run("native", test)
-	t.Run("portable", func(t *testing.T) {
+	t.Run("holds when processes are listed in this system's own way", test)
+	t.Run("holds when processes are listed with ps as on macOS", func(t *testing.T) {
 		testutil.NeedTool(t, "ps")
 		native := system
 		t.Cleanup(func() { system = native })
@@ -45,7 +46,8 @@ func requireGone(t *testing.T, id string) {
 	require.False(t, slices.ContainsFunc(system.list(), func(p process) bool { return strconv.Itoa(p.id) == id }), "process %s runs", id)
 }
 
-// service prints its id and each SIGTERM, and takes a moment to exit. So that a failed test leaves nothing, it gives up after a while.
+// service is a shell command that prints its process ID, and prints "term" for each SIGTERM. It exits about 0.3 s after a SIGTERM. Without
+// one it exits after 20 s, so that a failed test leaves no process behind.
 const service = `sh -c 'trap "echo term; n=197" TERM; echo $$; n=0; while [ $n -lt 200 ]; do sleep 0.1; n=$((n+1)); done; echo ended'`
 
 func TestProgramBehindScriptGetsOneSIGTERM(t *testing.T) {
