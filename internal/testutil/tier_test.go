@@ -9,7 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These samples are for a child process.
+// TestSampleLong and TestUnavailable check nothing themselves. TestTierAndRunSelectTests runs them in a child process, and looks at which
+// of them are skipped.
 func TestSampleLong(t *testing.T) {
 	Long(t)
 	t.Run("nightly", func(t *testing.T) { Nightly(t) })
@@ -54,7 +55,7 @@ func TestTierAndRunSelectTests(t *testing.T) {
 	}
 }
 
-// Its flags would collide with those of a user's program or test.
+// Package testutil registers flags. If a public package imported it, those flags could collide with the flags of a user's program or test.
 func TestNoPublicPackageImportsTestutil(t *testing.T) {
 	SkipIfShort(t)
 	output, err := exec.CommandContext(t.Context(), "go", "list", "-f", "{{.ImportPath}} {{.Deps}}", "../../...").Output()

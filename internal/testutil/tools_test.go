@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// This sample is for a child process.
+// TestSampleTool needs a tool that does not exist. TestMissingToolSkipsExceptInCI runs it in a child process, and checks whether it fails.
 func TestSampleTool(t *testing.T) {
 	if *sample == "tool" {
 		require.FileExists(t, NeedTool(t, "no-such-tool", "sh"))

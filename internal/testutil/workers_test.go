@@ -65,14 +65,38 @@ func TestWorkersReportLikeOrdinaryTests(t *testing.T) {
 		fails                bool
 		want                 []string
 	}{
-		{"flags", "a a a/(b)", "-test.short", false, []string{`a: worker true, short true`, `PASS: TestSample/a#01`, `\(b\): worker true`}},
-		{"a failure", "fails a", "", true, []string{`workers_test.go:\d+: it is wrong`, `FAIL: TestSample/fails`, `PASS: TestSample/a`}},
-		{"a skip", "skips", "", false, []string{`it cannot`, `SKIP: TestSample/skips`}},
-		{"panics", "panics panics panics a", "", true, []string{`panic: it is broken`, `FAIL: TestSample/panics#02`, `PASS: TestSample/a`}},
-		{"one selected", "a b", "-test.run=Sample/b -test.count=2", false, []string{`(?s)b: worker false.*b: worker false`}},
-		{"two selected", "a b", "-test.run=Sample", false, []string{`a: worker false`, `b: worker true`}},
-		{"no parallelism", "a b", "-test.parallel=1", false, []string{`a: worker false`, `b: worker false`}},
-		{"failfast", "fails fails fails", "-test.failfast", true, []string{`SKIP: TestSample/fails`}},
+		{
+			"passes -short to the workers and reports repeated and unusual subtest names",
+			"a a a/(b)", "-test.short", false,
+			[]string{`a: worker true, short true`, `PASS: TestSample/a#01`, `\(b\): worker true`},
+		},
+		{
+			"reports a failure in a worker with its line and still runs the next subtest",
+			"fails a", "", true,
+			[]string{`workers_test.go:\d+: it is wrong`, `FAIL: TestSample/fails`, `PASS: TestSample/a`},
+		},
+		{"reports a skip in a worker with its reason", "skips", "", false, []string{`it cannot`, `SKIP: TestSample/skips`}},
+		{
+			"reports panics in workers as failures and still runs the last subtest",
+			"panics panics panics a", "", true,
+			[]string{`panic: it is broken`, `FAIL: TestSample/panics#02`, `PASS: TestSample/a`},
+		},
+		{
+			"runs the only subtest that -run selects without a worker",
+			"a b", "-test.run=Sample/b -test.count=2", false,
+			[]string{`(?s)b: worker false.*b: worker false`},
+		},
+		{
+			"runs the first subtest that -run selects without a worker and the second in a worker",
+			"a b", "-test.run=Sample", false,
+			[]string{`a: worker false`, `b: worker true`},
+		},
+		{"uses no workers with -parallel=1", "a b", "-test.parallel=1", false, []string{`a: worker false`, `b: worker false`}},
+		{
+			"skips the remaining subtests after a failure with -failfast",
+			"fails fails fails", "-test.failfast", true,
+			[]string{`SKIP: TestSample/fails`},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			output, err := sampleCommand(t, c.subtests, strings.Fields(c.args)...).CombinedOutput()
