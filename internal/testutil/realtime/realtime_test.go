@@ -46,18 +46,34 @@ func TestOnlyAStallRepeatsOrSkips(t *testing.T) {
 		ci, tier string
 		want     string
 	}{
-		"a stall ends":                    {runs: []run{spoiled, disturbed, returns(passed)}, want: "^returned: passed"},
-		"stalls go on":                    {runs: []run{spoiled, spoiled, spoiled}, want: "^skipped: not judged: too slow"},
-		"stalls go on in CI":              {runs: []run{spoiled, spoiled, spoiled}, ci: "true", want: "^failed: not judged: too slow"},
-		"stalls go on in the long tier":   {runs: []run{spoiled, spoiled, spoiled}, tier: "long", want: "^failed: not judged: too slow"},
-		"an assertion fails in each":      {runs: []run{disturbed, disturbed, disturbed}, want: "(?s)^skipped: .*stalled.*wrong count"},
-		"an assertion without a stall":    {runs: []run{asserts(passed)}, want: "(?s)^failed: .*wrong count"},
-		"an assertion without any result": {runs: []run{func(a *Attempt) *harness.Result { a.FailNow(); return nil }}, want: "^failed"},
-		"not judged without a stall":      {runs: []run{returns(harness.Result{Outcome: record.NotJudged})}, want: "^returned: not judged"},
-		"a failure before a stall": {
+		"repeats runs with a scheduling delay until one without a delay passes": {
+			runs: []run{spoiled, disturbed, returns(passed)}, want: "^returned: passed",
+		},
+		"skips the test after three runs with a scheduling delay": {
+			runs: []run{spoiled, spoiled, spoiled}, want: "^skipped: not judged: too slow",
+		},
+		"fails the test in CI after three runs with a scheduling delay": {
+			runs: []run{spoiled, spoiled, spoiled}, ci: "true", want: "^failed: not judged: too slow",
+		},
+		"fails the test in the long tier after three runs with a scheduling delay": {
+			runs: []run{spoiled, spoiled, spoiled}, tier: "long", want: "^failed: not judged: too slow",
+		},
+		"skips the test when an assertion fails in each of three runs with a scheduling delay": {
+			runs: []run{disturbed, disturbed, disturbed}, want: "(?s)^skipped: .*stalled.*wrong count",
+		},
+		"fails the test at once when an assertion fails without a scheduling delay": {
+			runs: []run{asserts(passed)}, want: "(?s)^failed: .*wrong count",
+		},
+		"fails the test at once when an assertion fails before the run has a result": {
+			runs: []run{func(a *Attempt) *harness.Result { a.FailNow(); return nil }}, want: "^failed",
+		},
+		"does not repeat a run that is not judged and had no scheduling delay": {
+			runs: []run{returns(harness.Result{Outcome: record.NotJudged})}, want: "^returned: not judged",
+		},
+		"does not repeat a run that failed although it had a scheduling delay": {
 			runs: []run{returns(harness.Result{Outcome: record.Failed, Stalled: stall})}, want: "^returned: failed",
 		},
-		"a usage error": {
+		"does not repeat a run with a usage error although it had a scheduling delay": {
 			runs: []run{returns(harness.Result{Outcome: record.NotJudged, Usage: true, Stalled: stall})}, want: "^returned: not judged",
 		},
 	} {
