@@ -16,12 +16,12 @@ import (
 
 func TestDecodeNormalizesEncodings(t *testing.T) {
 	for name, saved := range map[string]string{
-		"UTF-8":                "é\nb\n",
-		"with a mark":          "\xef\xbb\xbfé\nb\n",
-		"Notepad":              "\xef\xbb\xbfé\r\nb\r\n",
-		"PowerShell":           "\xff\xfe\xe9\x00\r\x00\n\x00b\x00\r\x00\n\x00",
-		"UTF-16 in big endian": "\xfe\xff\x00\xe9\x00\n\x00b\x00\n",
-		"CR line endings":      "é\rb\r",
+		"leaves plain UTF-8 unchanged":                                       "é\nb\n",
+		"removes the byte order mark of UTF-8":                               "\xef\xbb\xbfé\nb\n",
+		"converts UTF-8 with a byte order mark and CRLF as Notepad saves it": "\xef\xbb\xbfé\r\nb\r\n",
+		"converts little-endian UTF-16 with CRLF as PowerShell saves it":     "\xff\xfe\xe9\x00\r\x00\n\x00b\x00\r\x00\n\x00",
+		"converts big-endian UTF-16 to UTF-8":                                "\xfe\xff\x00\xe9\x00\n\x00b\x00\n",
+		"converts CR line endings to LF":                                     "é\rb\r",
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, "é\nb\n", Decode([]byte(saved)))
@@ -35,7 +35,7 @@ func TestDecodeNormalizesEncodings(t *testing.T) {
 	}
 }
 
-// endlessReader is a text without an end. It counts what is read of it.
+// endlessReader returns an endless stream of the letter a, and counts the bytes that have been read.
 type endlessReader struct{ read int }
 
 func (e *endlessReader) Read(p []byte) (int, error) {
