@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// If View returns false, the facts that it returns with that do not count.
+// When a manager's View method returns false, the harness ignores the entries (Facts) of the view that View returns as well.
 func TestFactsOfAbsentViewAreIgnored(t *testing.T) {
 	var absent atomic.Bool
 	c := wrapPlain(func(m harness.Manager) harness.Manager {

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// go doc shows no fields or methods for an alias, so its comment lists them by hand.
+// go doc shows no fields or methods for a type alias, so the doc comment of each alias lists them by hand. Such a list can become outdated.
 func TestAliasCommentsListExistingNames(t *testing.T) {
 	aliases := map[string]any{
 		"Change": harness.Change{}, "Cluster": harness.Cluster{}, "Kind": harness.Kind{}, "Ledger": harness.Ledger{},

@@ -19,7 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// freezableManager is a manager whose views can be frozen: View then returns the last view from before.
+// freezableManager is a manager whose views can be frozen. While they are frozen, View keeps returning the last view from before the
+// freeze.
 type freezableManager struct {
 	harness.Manager
 
@@ -28,7 +29,7 @@ type freezableManager struct {
 	before harness.View
 }
 
-// freezableCandidate returns the plain manager with views that can be frozen, and the handle that freezes them.
+// freezableCandidate returns a candidate that wraps the manager of [plain], and the wrapper with which a test freezes that manager's views.
 func freezableCandidate() (harness.Candidate, *freezableManager) {
 	v := &freezableManager{}
 	return wrapPlain(func(m harness.Manager) harness.Manager {
@@ -60,10 +61,11 @@ func (m *freezableManager) freezeFor(w *harness.World, d time.Duration) {
 	m.setFrozen(false)
 }
 
-// A view has T after a fault, however short that was, and no more.
+// After a fault ends, a view has one failover bound to become fresh again, even if the fault was short. A view that needs longer fails.
 func TestViewMustRecoverWithinAllowance(t *testing.T) {
 	testutil.SkipIfShort(t)
-	// late makes a run in which the view is frozen from the start of a short fault until a time after its heal.
+	// late executes a run in which the view is frozen from the start of a short fault until some time after the heal. The function after
+	// computes that time from the failover bound.
 	late := func(after func(t time.Duration) time.Duration) *harness.Result {
 		c, views := freezableCandidate()
 		return execute(t, threeMembers, c, func(w *harness.World) {
@@ -81,11 +83,13 @@ func TestViewMustRecoverWithinAllowance(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Greater(t, r.MaxStaleness, r.Record.Bounds().Regain(1)-3*time.Second)
 
-	r = late(func(t time.Duration) time.Duration { return t - time.Second }) // older than T, while T is still the limit
+	// The view thaws 1 s before the failover window ends. But it has been frozen during the fault too, so its staleness exceeds the
+	// failover bound.
+	r = late(func(t time.Duration) time.Duration { return t - time.Second })
 	require.Contains(t, requireFailure(t, r, "freshness"), "11.95s allowed from")
 }
 
-// Once the recovery time has passed, the view must be calm, however long the fault lasts.
+// Once the failover bound has passed since a fault began, the view must meet the steady-state limit, however long the fault lasts.
 func TestFlappingDuringLongFaultFails(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const hidden, times = 3 * time.Second, 3
@@ -93,7 +97,8 @@ func TestFlappingDuringLongFaultFails(t *testing.T) {
 		c, views := freezableCandidate()
 		return execute(t, threeMembers, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
-			w.StartManager(harness.WatchOn(alpha.Followers()[0])) // there the fault costs the manager only the time of an election
+			// The manager watches a follower, so the leader's hung disk delays the view only for the length of an election.
+			w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 			hang := w.Inject(fault.HangDisk(alpha.Leader()))
 			w.Sleep(2 * w.Bounds().Regain(1))
 			for range times {
@@ -119,7 +124,8 @@ func TestFlappingDuringLongFaultFails(t *testing.T) {
 	require.GreaterOrEqual(t, stale, times)
 }
 
-// An overloaded link serves clients only now and then. Each time they can read again, the view gets another T.
+// An overloaded link serves clients only now and then, and the view gets a new failover bound after each such outage. RequireRecovery must
+// still stop waiting for a view that never recovers.
 func TestWaitEndsIfClusterKeepsDroppingOut(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const link, flaps = "stormwatch/alpha/m1/client-write", 100
@@ -153,7 +159,8 @@ func TestWaitEndsIfClusterKeepsDroppingOut(t *testing.T) {
 	require.Less(t, r.Record.End, 20*r.Record.Bounds().Regain(1))
 }
 
-// Each change gives T once, with an attempt for each member that is silent. Several faults together give no more than the last of them.
+// The start or end of a fault gives the view one failover bound, which includes one attempt for each silent member. The bounds of
+// overlapping faults are not added: only the bound after the last start or end counts.
 func TestOverlappingAllowancesDoNotAddUp(t *testing.T) {
 	testutil.SkipIfShort(t)
 	with := func(c harness.Candidate) *harness.Result {
@@ -175,8 +182,8 @@ func TestOverlappingAllowancesDoNotAddUp(t *testing.T) {
 	require.Contains(t, requireFailure(t, with(plain()), "freshness"), "had passed since Blackhole")
 }
 
-// A manager may be able to read from no member for longer than the TTL of its lease, or its cluster may have no quorum for that long. Until
-// the heal, nothing is required of it; after that it has T.
+// An outage may last longer than the TTL of the manager's lease. Nothing is required of the manager during the outage. After the heal, its
+// view has one failover bound to become fresh.
 func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for name, test := range map[string]struct {
@@ -184,8 +191,8 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 		members int
 		commits bool
 	}{
-		"from any member":  {fault.Blackhole, 3, true},
-		"without a quorum": {fault.HangDisk, 2, false},
+		"passes when all members are blackholed for a minute": {fault.Blackhole, 3, true},
+		"passes when hung disks leave no quorum for a minute": {fault.HangDisk, 2, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := execute(t, threeMembers, scenarios.Reference(), func(w *harness.World) {
@@ -218,15 +225,17 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 	}
 }
 
-// Where reads are answered and a lease cannot be granted, written under or renewed, a view must be fresh, and the manager's keys are not
-// checked. They are checked if one member still does all that.
+// If all members answer reads but fail a lease operation, the view must still be fresh, but the manager's own keys are not checked. The own
+// keys are checked as long as one member still serves leases.
 func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
 	testutil.Long(t)
 	method := func(name string) func(harness.Referrer) fault.Fault {
 		return func(m harness.Referrer) fault.Fault { return fault.FailRequest(m, name) }
 	}
 	for name, fails := range map[string]func(harness.Referrer) fault.Fault{
-		"granted": method("LeaseGrant"), "written": method("Put"), "renewed": fault.DropKeepAlives,
+		"skips own keys only if every member fails LeaseGrant": method("LeaseGrant"),
+		"skips own keys only if every member fails Put":        method("Put"),
+		"skips own keys only if every member drops renewals":   fault.DropKeepAlives,
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, members := range []int{2, 3} {
@@ -252,11 +261,12 @@ func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
 	}
 }
 
-// A manager that has had time to discover a new member must use it when it cannot reach the others any more. One that had no time, or that
-// never reads the member list, is excused until it can reach a member that it knows.
+// A manager that has had time to discover a new member must use that member when the old members become unreachable. If the manager had no
+// time, or never reads the member list, its view is unchecked until an old member is reachable again.
 func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 	testutil.Long(t)
-	// under makes a run in which the only other member cannot be reached, from a while after a member has joined.
+	// under executes a run that adds a second member, sleeps for the time that wait returns, and then blackholes the first member. If
+	// reload is set, the manager is given the new endpoints before the blackhole.
 	under := func(c harness.Candidate, wait func(bound.Bounds) time.Duration, reload bool) *harness.Result {
 		return execute(t, oneMember, c, func(w *harness.World) {
 			alpha := w.Cluster("alpha")
@@ -280,12 +290,13 @@ func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 	}
 
 	for name, r := range map[string]*harness.Result{
-		"it joined too recently":             under(scenarios.Reference(), atOnce, false),
-		"the reference manager has found it": under(scenarios.Reference(), inTime, false),
-		"the reference manager was given it": under(scenarios.Reference(), atOnce, true),
-		"a manager without discovery":        under(plain(), inTime, false),
+		"freshness passes if the member joined too recently to be discovered": under(scenarios.Reference(), atOnce, false),
+		"freshness passes if the manager has discovered the new member":       under(scenarios.Reference(), inTime, false),
+		"freshness passes if a reload gave the manager the new member":        under(scenarios.Reference(), atOnce, true),
+		"freshness passes if the manager never reads the member list":         under(plain(), inTime, false),
 	} {
-		for _, v := range r.Failed() { // the plain client also keeps a dead connection
+		// Only the gentleness check may fail, because the manager of plain() keeps a dead connection open.
+		for _, v := range r.Failed() {
 			require.Equal(t, "gentleness", v.Oracle, "%s: %s", name, r)
 		}
 		require.NotEqual(t, record.NotJudged, r.Outcome, "%s: %s", name, r)
@@ -295,13 +306,14 @@ func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 	require.Contains(t, claims.Failed()[0].Evidence, "2s allowed from", "it says that it reads the member list")
 }
 
-// A view may show an update that was under way when the fault began, be called fresh, and become stale only then. If a run lasts less time
-// than a recovery may take, that is not a failure yet.
+// A view may look fresh just after a fault begins, because it shows an update that was already in flight, and become stale only later. Even
+// a brief run must then give the view the whole failover bound to recover.
 func TestBriefRunAllowsFullRecoveryTime(t *testing.T) {
 	c, views := freezableCandidate()
 	s := harness.Scenario{Name: "test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
-		w.StartManager(harness.WatchOn(alpha.Followers()[0])) // there the fault costs the manager nothing
+		// The manager watches the follower that will not be isolated, so the fault does not affect it.
+		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 		cut := w.Inject(fault.Isolate(alpha.Followers()[1]))
 		closing := time.AfterFunc(w.Timing().Election, func() { views.setFrozen(true) })
 		opening := time.AfterFunc(6*w.Timing().Election, func() { views.setFrozen(false) })
@@ -310,14 +322,14 @@ func TestBriefRunAllowsFullRecoveryTime(t *testing.T) {
 		cut.RequireRecovery(alpha)
 	}}
 	timing := bound.Production()
-	timing.Stay = 4 * timing.Election // at its end the view is frozen
+	timing.Stay = 4 * timing.Election // the view is still frozen when this wait ends
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1, Timing: &timing})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Greater(t, r.Recovery, 5*timing.Election)
 	require.Less(t, r.Recovery, r.Bound)
 }
 
-// The checks decide how stale a fault may make a view, and a scenario requires no more than they do.
+// RequireCalm is no stricter than the freshness check, so it accepts any staleness that the check allows during the fault.
 func TestRequireCalmAcceptsAllowedStaleness(t *testing.T) {
 	c, views := freezableCandidate()
 	r := execute(t, threeMembers, c, func(w *harness.World) {

@@ -17,8 +17,8 @@ import (
 
 var undisturbed = flag.Int("undisturbed", 2, "how many undisturbed worlds to run on busy cores")
 
-// With the compressed timing and every core busy, a cluster without faults must keep its leader, and the reference manager must keep its
-// watches where they are. It would leave a member that answers too slowly.
+// With the short timeouts of bound.Compressed and every core busy, a cluster without faults must keep its leader. The reference manager
+// leaves a member that answers too slowly, so the test also requires that no watch moves.
 func TestLeadersAreStableOnBusyCores(t *testing.T) {
 	testutil.Nightly(t)
 	var stop atomic.Bool

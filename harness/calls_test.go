@@ -108,17 +108,35 @@ func TestUncommonCallsAreDecodedOrReported(t *testing.T) {
 		want     record.Outcome
 		wantText string
 	}{
-		"a lock stays lost":        {lockHolder("lock", false), revoke, failed, "own key /jobs/night/"},
-		"a leadership stays lost":  {lockHolder("election", false), revoke, failed, "own key /jobs/night/"},
-		"a lock is released":       {concurrently(watch, lockHolder("lock", true)), kill, passed, ""},
-		"a leader resigns":         {concurrently(watch, lockHolder("election", true)), kill, passed, ""},
-		"a sorted poll":            {list(newest, clientv3.WithLimit(100)), hang, passed, ""},
-		"a poll of the newest two": {list(newest, clientv3.WithLimit(2)), hang, unjudged, "selections are ignored"},
-		"a poll that compares":     {txnPoller("/shop/a"), hang, passed, ""},
-		"comparing hides no watch": {concurrently(watch, txnPoller("/shop/a")), hang, failed, "freshness"},
-		"nor does a list of keys":  {concurrently(watch, list(clientv3.WithKeysOnly())), hang, failed, "freshness"},
-		"a stream is refused":      {concurrently(watch, sortedStream), kill, failed, "does not support custom sort orders"},
-		"a call is not read":       {asksForLeader, kill, unjudged, "Stormwatch does not read its calls to Leader"},
+		"fails a client that does not retake its lock after losing the lease": {
+			lockHolder("lock", false), revoke, failed, "own key /jobs/night/",
+		},
+		"fails a client that does not campaign again after losing the lease": {
+			lockHolder("election", false), revoke, failed, "own key /jobs/night/",
+		},
+		"passes a client that gives up its lock with Unlock": {
+			concurrently(watch, lockHolder("lock", true)), kill, passed, "",
+		},
+		"passes a client that gives up its leadership with Resign": {
+			concurrently(watch, lockHolder("election", true)), kill, passed, "",
+		},
+		"passes a sorted poll whose limit covers all keys": {list(newest, clientv3.WithLimit(100)), hang, passed, ""},
+		"does not judge a poll of only the two newest keys": {
+			list(newest, clientv3.WithLimit(2)), hang, unjudged, "selections are ignored",
+		},
+		"passes a poll by a transaction that reads only a changed key": {txnPoller("/shop/a"), hang, passed, ""},
+		"fails a stale watch although a transaction polls one of its keys": {
+			concurrently(watch, txnPoller("/shop/a")), hang, failed, "freshness",
+		},
+		"fails a stale watch although the client polls the key names": {
+			concurrently(watch, list(clientv3.WithKeysOnly())), hang, failed, "freshness",
+		},
+		"fails a client whose sorted range stream etcd refuses": {
+			concurrently(watch, sortedStream), kill, failed, "does not support custom sort orders",
+		},
+		"does not judge a client that only makes undecoded Leader calls": {
+			asksForLeader, kill, unjudged, "Stormwatch does not read its calls to Leader",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {

@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// noDuplicates is a check that reads etcd.
+// noDuplicates is an example of a user's Candidate.Check. It fails if the key /duplicate exists in etcd.
 func noDuplicates(ctx context.Context, _ string, client *clientv3.Client) error {
 	r, err := client.Get(ctx, "/duplicate")
 	if err == nil && len(r.Kvs) > 0 {
@@ -28,7 +28,7 @@ func noDuplicates(ctx context.Context, _ string, client *clientv3.Client) error 
 	return err
 }
 
-// runChecked runs a plain watch with a check, and returns the result and the check's verdict.
+// runChecked runs a client that only watches, with check as its Candidate.Check. It returns the run's result and the verdict of that check.
 func runChecked(
 	t *testing.T, spec harness.Spec, check func(context.Context, string, *clientv3.Client) error, body func(*harness.World),
 ) (*harness.Result, record.Verdict) {
@@ -88,7 +88,7 @@ func TestCheckIsRetriedUntilItPasses(t *testing.T) {
 	var repaired time.Duration
 	secure := harness.Spec{Name: "alpha", Members: 1, Auth: true, TLS: true}
 	r, v := runChecked(t, secure, noDuplicates, func(w *harness.World) {
-		addDuplicate(w) // a check need not hold at the start
+		addDuplicate(w) // the user's check may fail at the start, as long as it passes at the end
 		w.StartManager()
 		briefFault(w)
 		backlog := w.Bounds().Overtime() - time.Second

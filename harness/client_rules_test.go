@@ -20,7 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// reopening watches /shop/, and opens a new watch after a silence. resume returns its options, given the last revision.
+// reopening returns a client that watches /shop/ and replaces its watch after 3 s without an event. resume returns the option for each new
+// watch, given the revision of the last event.
 func reopening(resume func(ctx context.Context, c *clientv3.Client, last int64) clientv3.OpOption) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		for last := int64(0); ctx.Err() == nil; {
@@ -39,7 +40,8 @@ func reopening(resume func(ctx context.Context, c *clientv3.Client, last int64) 
 	}
 }
 
-// renewing keeps a key under a lease, and renews that once a second until stop says otherwise. It puts the key again if the lease is gone.
+// renewing returns a client that keeps a key under a lease, and renews the lease once a second until stop returns true. If a renewal fails,
+// the client puts the key again under a new lease.
 func renewing(key string, stop func(elapsed time.Duration, err error) bool) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		began, lease := time.Now(), clientv3.NoLease
@@ -123,13 +125,14 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		})
 		return nil
 	}
-	piledUp := func(ctx context.Context, c *clientv3.Client) error { // and are all closed during the fault
+	// piledUp leaks watches like pilesUp, closes them all after 13 s, which is during the fault, and then leaks new ones.
+	piledUp := func(ctx context.Context, c *clientv3.Client) error {
 		first, cancel := context.WithTimeout(ctx, 13*s)
 		defer cancel()
 		_ = pilesUp(first, c)
 		return pilesUp(ctx, c)
 	}
-	// marker keeps a key for the time of a job. It does not take a new lease, but keeps trying to renew the old one.
+	// marker puts a key under a lease for a job of 30 s. If the lease expires, marker keeps trying to renew it and takes no new lease.
 	marker := func(ctx context.Context, c *clientv3.Client) error {
 		job, cancel := context.WithTimeout(ctx, 30*s)
 		defer cancel()
@@ -170,29 +173,53 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		want     record.Outcome
 		wantText string
 	}{
-		"resumes from now":      {reopening(fromNow), outage, failed, "\n  nothing lost: alpha: missed updates"},
-		"resumes where it was":  {reopening(fromLast), outage, passed, ""},
-		"reads again":           {reopening(readFirst), outage, passed, ""},
-		"a watch for each task": {concurrently(tasks, renewing(fixedKey, never)), outage, passed, ""},
-		"tasks beside a watch":  {concurrently(tasks, watching("/shop/", 12*s)), outage, failed, "freshness"},
-		"reads at startup":      {concurrently(startsUp, renewing(fixedKey, never)), outage, passed, ""},
-		"a TTL in nanoseconds":  {lasting(int64(5 * s)), calm, failed, "its TTL is 5000000000 seconds"},
-		"a TTL of a day":        {concurrently(lasting(86400), renewing(fixedKey, never)), calm, passed, ""},
-		"watches pile up":       {pilesUp, kill, failed, "leaks"},
-		"they pile up anew":     {piledUp, outage, failed, "leaks"},
+		"fails a watch that reopens at the current revision and misses updates": {
+			reopening(fromNow), outage, failed, "\n  nothing lost: alpha: missed updates",
+		},
+		"passes a watch that reopens after its last event":                  {reopening(fromLast), outage, passed, ""},
+		"passes a client that rereads its keys before it reopens its watch": {reopening(readFirst), outage, passed, ""},
+		"passes a client that opens and closes a short watch for each task": {
+			concurrently(tasks, renewing(fixedKey, never)), outage, passed, "",
+		},
+		"fails a client whose main watch ends although it has short watches too": {
+			concurrently(tasks, watching("/shop/", 12*s)), outage, failed, "freshness",
+		},
+		"passes a client that reads a key only a few times at startup": {
+			concurrently(startsUp, renewing(fixedKey, never)), outage, passed, "",
+		},
+		"fails a lease whose TTL was given in nanoseconds": {
+			lasting(int64(5 * s)), calm, failed, "its TTL is 5000000000 seconds",
+		},
+		"passes a lease with a TTL of one day": {
+			concurrently(lasting(86400), renewing(fixedKey, never)), calm, passed, "",
+		},
+		"fails a client that opens another watch every 2 s":                     {pilesUp, kill, failed, "leaks"},
+		"fails a client that closes its leaked watches and then leaks new ones": {piledUp, outage, failed, "leaks"},
 
-		"an error ends renewals": {renewing(fixedKey, onError), kill, failed, "own key /http/node"},
-		"a new session":          {renewing(sessionKey, never), outage, passed, ""},
-		"two new sessions":       {concurrently(renewing(sessionKey, never), renewing(sessionKey, never)), outage, passed, ""},
-		"one of two sessions": {
+		"fails a client that stops renewing its lease at the first error": {
+			renewing(fixedKey, onError), kill, failed, "own key /http/node",
+		},
+		"passes a client that registers under a new lease after an outage": {renewing(sessionKey, never), outage, passed, ""},
+		"passes a client that restores both of its registrations after an outage": {
+			concurrently(renewing(sessionKey, never), renewing(sessionKey, never)), outage, passed, "",
+		},
+		"fails a client that restores only one of two keys named after leases": {
 			concurrently(renewing(sessionKey, never), renewing(sessionKey, onError)), outage, failed,
 			"key /nodes/",
 		},
-		"one of two similar keys": {concurrently(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "key /http"},
-		"a marker left to expire": {concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, ""},
-		"a lost marker is let go": {concurrently(marker, renewing(otherKey, never)), outage, passed, ""},
-		"its last lease lapses":   {renewing(fixedKey, after(10*s)), calm, failed, "own key /http/node"},
-		"both of its leases lapse": {
+		"fails a client that restores only one of two keys with similar names": {
+			concurrently(renewing(fixedKey, onError), renewing(otherKey, never)), outage, failed, "key /http",
+		},
+		"passes a client that lets one of two leases expire without a fault": {
+			concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, never)), calm, passed, "",
+		},
+		"passes a client that does not restore the lost key of a finished job": {
+			concurrently(marker, renewing(otherKey, never)), outage, passed, "",
+		},
+		"fails a client that lets its only lease expire without a fault": {
+			renewing(fixedKey, after(10*s)), calm, failed, "own key /http/node",
+		},
+		"fails a client that lets both of its leases expire without a fault": {
 			concurrently(renewing(fixedKey, after(10*s)), renewing(otherKey, after(12*s))), calm, failed,
 			"own key",
 		},
@@ -215,7 +242,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 func TestFaultLastsUntilLateRenewal(t *testing.T) {
 	client := harness.NewClient("mine", registering(9), harness.Keys(shopKeys))
 	timing := bound.Production()
-	timing.Stay = 0 // as in real time
+	timing.Stay = 0 // as in real time, a fault gets no extra time after the view has recovered
 	scenario := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))

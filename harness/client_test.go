@@ -27,7 +27,7 @@ type clientCode = func(context.Context, *clientv3.Client) error
 
 var shopKeys = map[string]string{"/shop/a": "1", "/shop/b": "2", "/shop/c": "3", "/other/a": "4"}
 
-// watching watches a prefix for a while. It panics if the load changes a value.
+// watching returns a client that watches a prefix for the given time. The client panics if the workload changes a value of shopKeys.
 func watching(prefix string, long time.Duration) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, long)
@@ -55,7 +55,8 @@ func polling(every, timeout time.Duration, op clientv3.Op) clientCode {
 	}
 }
 
-// registering keeps a key that is named after its lease, for a number of leases.
+// registering returns a client that keeps a key named after its lease. When the lease is lost, the client registers again, until it has
+// used the given number of leases.
 func registering(leases int) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		for n := 0; n < leases && ctx.Err() == nil; n++ {
@@ -111,43 +112,69 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 		want     record.Outcome
 		wantText string
 	}{
-		"a watch on a hung leader": {watch, hang, failed, "of /shop/c, committed at"},
-		"a watch that resumes":     {watch, kill, passed, ""},
-		"a watch of everything":    {watching("", long), hang, failed, "freshness"},
-		"a fresh range hides none": {concurrently(watching("/other/", long), polling(s, s, get())), hang, failed, "of /other/a"},
-		"nor does a count":         {concurrently(watch, polling(s, s, get(clientv3.WithCountOnly()))), hang, failed, "freshness"},
-		"nor does a first page":    {concurrently(watch, polling(s, s, get(clientv3.WithLimit(1)))), hang, failed, "of /shop/c"},
-		"one watch is closed":      {concurrently(watch, watching("/other/", 3*s)), kill, passed, ""},
-		"its only watch is closed": {watching("/shop/", 3*s), hang, unjudged, "had stopped following /shop/*"},
+		"fails a watch that stays on a leader whose disk hangs":  {watch, hang, failed, "of /shop/c, committed at"},
+		"passes a watch that resumes after the leader is killed": {watch, kill, passed, ""},
+		"fails a watch of all keys that stays on a hung leader":  {watching("", long), hang, failed, "freshness"},
+		"fails a stale watch although the client polls another prefix": {
+			concurrently(watching("/other/", long), polling(s, s, get())), hang, failed, "of /other/a",
+		},
+		"fails a stale watch although the client polls the number of keys": {
+			concurrently(watch, polling(s, s, get(clientv3.WithCountOnly()))), hang, failed, "freshness",
+		},
+		"fails a stale watch although the client polls the first key": {
+			concurrently(watch, polling(s, s, get(clientv3.WithLimit(1)))), hang, failed, "of /shop/c",
+		},
+		"passes a client that closes one of its two watches": {
+			concurrently(watch, watching("/other/", 3*s)), kill, passed, "",
+		},
+		"does not judge a client that closes its only watch": {
+			watching("/shop/", 3*s), hang, unjudged, "had stopped following /shop/*",
+		},
 
-		"a poll":                {polling(s, s, get()), hang, passed, ""},
-		"a slow poll":           {polling(8*s, s, get()), kill, passed, ""},
-		"a poll of one key":     {polling(s, s, clientv3.OpGet("/shop/a")), hang, passed, ""},
-		"a poll of keys":        {polling(s, s, get(clientv3.WithKeysOnly())), hang, passed, ""},
-		"a poll with a limit":   {polling(s, s, get(clientv3.WithLimit(2))), hang, passed, ""},
-		"a poll in a txn":       {polling(s, s, clientv3.OpTxn(nil, []clientv3.Op{get()}, nil)), hang, passed, ""},
-		"a busy service":        {polling(s/50, s, get()), kill, passed, ""},
-		"a poller that gave up": {givesUp, hang, failed, "freshness"},
+		"passes a poll of a prefix while the leader hangs":  {polling(s, s, get()), hang, passed, ""},
+		"passes a poll every 8 s when the leader is killed": {polling(8*s, s, get()), kill, passed, ""},
+		"passes a poll of one key while the leader hangs":   {polling(s, s, clientv3.OpGet("/shop/a")), hang, passed, ""},
+		"passes a poll of key names while the leader hangs": {polling(s, s, get(clientv3.WithKeysOnly())), hang, passed, ""},
+		"passes a poll with a limit while the leader hangs": {polling(s, s, get(clientv3.WithLimit(2))), hang, passed, ""},
+		"passes a poll in a transaction while the leader hangs": {
+			polling(s, s, clientv3.OpTxn(nil, []clientv3.Op{get()}, nil)), hang, passed, "",
+		},
+		"passes 50 polls a second when the leader is killed":   {polling(s/50, s, get()), kill, passed, ""},
+		"fails a client that stops polling at its first error": {givesUp, hang, failed, "freshness"},
 
-		"a registration is made again": {registering(9), revoke, passed, ""},
-		"a registration stays lost":    {registering(1), revoke, failed, "own key /nodes/"},
-		"its lease is left alone":      {concurrently(registering(9), watching("", long)), revoke, passed, ""},
+		"passes a client that registers again after losing its lease":        {registering(9), revoke, passed, ""},
+		"fails a client that does not register again after losing its lease": {registering(1), revoke, failed, "own key /nodes/"},
+		"passes a client that registers again and also watches its own key": {
+			concurrently(registering(9), watching("", long)), revoke, passed, "",
+		},
 
-		"too many operations": {
+		"fails a client whose transaction has more operations than etcd allows": {
 			concurrently(watch, polling(s, s, clientv3.OpTxn(nil, slices.Repeat([]clientv3.Op{get()}, 129), nil))), kill, failed,
 			"while nothing was wrong: too many operations",
 		},
-		"too large": {
+		"fails a client whose put is larger than etcd allows": {
 			concurrently(watch, polling(2*s, s, clientv3.OpPut("/big", strings.Repeat("x", 1600<<10)))), kill, failed,
 			"too large",
 		},
 
-		"it reads once":         {once, kill, unjudged, "it has read /shop/*, but neither watches nor polls it"},
-		"it reads the last key": {polling(s, s, get(clientv3.WithLastRev()...)), kill, unjudged, "selections are ignored"},
-		"there are no keys":     {watching("/none/", long), kill, unjudged, "it reads /none/*, but its keys are /other/a"},
-		"its key is missing":    {polling(s, s, clientv3.OpGet("/none")), kill, unjudged, "it reads /none, but its keys are /other/a"},
-		"it does not renew":     {unrenewed, kill, unjudged, "/nodes/1 under a lease that it does not renew"},
-		"it fails":              {func(context.Context, *clientv3.Client) error { return errors.New("oops") }, kill, unjudged, "oops"},
+		"does not judge a client that reads only once": {
+			once, kill, unjudged, "it has read /shop/*, but neither watches nor polls it",
+		},
+		"does not judge a client that polls only the newest key": {
+			polling(s, s, get(clientv3.WithLastRev()...)), kill, unjudged, "selections are ignored",
+		},
+		"does not judge a client that watches a prefix without keys": {
+			watching("/none/", long), kill, unjudged, "it reads /none/*, but its keys are /other/a",
+		},
+		"does not judge a client that polls a missing key": {
+			polling(s, s, clientv3.OpGet("/none")), kill, unjudged, "it reads /none, but its keys are /other/a",
+		},
+		"does not judge a client that only puts a key under an unrenewed lease": {
+			unrenewed, kill, unjudged, "/nodes/1 under a lease that it does not renew",
+		},
+		"does not judge a client that returns an error at once": {
+			func(context.Context, *clientv3.Client) error { return errors.New("oops") }, kill, unjudged, "oops",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			scenario := harness.Scenario{

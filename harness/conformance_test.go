@@ -20,8 +20,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
-// TestEnginesGiveSameResponses makes the same observations on all engines. The embedded engine runs etcd as users do, so if the two differ,
-// the virtual engine is wrong. An older etcd in processes answers as the newest does, except as listed in [differences].
+// TestEnginesGiveSameResponses sends the same requests in the same situations on all engines, and compares the responses. The embedded
+// engine runs etcd as users do, so if the virtual engine differs from it, the virtual engine is wrong. The process engine runs an older
+// etcd, which must respond like the newest one, except as listed in [differences].
 func TestEnginesGiveSameResponses(t *testing.T) {
 	testutil.Long(t)
 	simulated := make([]string, len(observations))
@@ -32,7 +33,8 @@ func TestEnginesGiveSameResponses(t *testing.T) {
 		})
 	}
 
-	// Real clusters mostly wait, so they are observed in parallel, and after the virtual engine, which needs its process to itself.
+	// The subtests in real time mostly wait, so they run in parallel. They start only after the virtual engine's subtests, because no other
+	// test may run in the process while virtual time is in use.
 	t.Parallel()
 	for i, o := range observations {
 		t.Run("embedded/"+o.name, func(t *testing.T) {
@@ -54,21 +56,22 @@ func TestEnginesGiveSameResponses(t *testing.T) {
 	}
 }
 
-// olderVersion is a version before the newest.
+// olderVersion is the etcd release that tests run as separate processes, to compare it with the newer release that is linked in.
 const olderVersion = "3.5.21"
 
-// quickInProcesses lists the observations that are made of the older version even without -all.
+// quickInProcesses names the observations that run against olderVersion outside the nightly run too.
 var quickInProcesses = []string{"a leader whose disk hangs", "a leader that is isolated", "a member that was killed and is back"}
 
-// differences maps the other engines' answers to the older version's answers.
+// differences lists, by observation, how the responses of olderVersion differ. Each list holds pairs of texts for strings.NewReplacer: the
+// newest etcd's response, and then the older one's.
 var differences = map[string][]string{
-	// Here the sync of the database hangs, and with it whatever reads the database.
+	// In the older etcd, this fault hangs the sync of the database, so every request that reads the database hangs too.
 	"a follower that applies nothing": {
 		"gives: nothing", "gives: 1 event", "(<nil>): progress", "(<nil>): nothing", "serializable read: up to date false",
 		"serializable read: timeout",
 		"status: leads itself false, has a leader true, version " + version.Version + ", errors []", "status: timeout",
 	},
-	// etcd 3.5 answers although the watch begins after the store's revision.
+	// etcd 3.5 answers a progress request even if the watch starts after the store's current revision.
 	"a watch on keys that no longer change": {"(<nil>): nothing", "(<nil>): progress"},
 }
 
@@ -96,7 +99,8 @@ func requireObservation(t *testing.T, e harness.Engine, name string, look func(*
 	}
 }
 
-// flakyAnswers lists, by observation, the answers of embedded members that show interference from etcd's background work.
+// flakyAnswers gives, by observation, the response that shows that etcd's background work has disturbed an embedded member. An observation
+// that gets this response is tried again.
 var flakyAnswers = map[string]string{"a follower that applies nothing": "status: timeout"}
 
 var observations = []struct {
@@ -110,7 +114,7 @@ var observations = []struct {
 		old := l.leader()
 		l.watchOn(old)
 		l.inject(old, point.WALSave, point.Hang)
-		l.putAsync(old) // a process that has nothing to write does not touch its disk
+		l.putAsync(old) // an etcd process notices a hung disk only when it has something to write
 		l.newLeader(old)
 		l.probe(old)
 		l.board.Close()
@@ -134,10 +138,10 @@ var observations = []struct {
 			for _, m := range l.names {
 				direct, err := l.members.Direct(m)
 				require.NoError(l.t, err)
-				// etcd sets the storage version after the cluster's version, so this shows that both are set.
+				// etcd sets the storage version after the cluster's version, so a status with the storage version shows that both are set.
 				st, err := direct.Client.Status(l.ctx, "")
 				if err == nil && strings.HasPrefix(st.Version, "3.5.") {
-					l.sleep(4 * l.timing.Election) // not reported before 3.6
+					l.sleep(4 * l.timing.Election) // etcd before 3.6 reports no storage version, so just wait
 				} else if err != nil || st.StorageVersion != version.Cluster(st.Version)+".0" {
 					return false
 				}
@@ -174,13 +178,16 @@ var observations = []struct {
 	{"a leader that cannot send", func(l *testCluster) {
 		old := l.leader()
 		l.watchOn(old)
-		l.sleep(l.timing.Election) // a member opens the stream on which it hears another: after the fault it could not
+		// A member must itself open the stream on which it receives a peer's messages. The leader could not do that once its messages are
+		// dropped, so give it time now.
+		l.sleep(l.timing.Election)
 		for _, m := range l.others(old) {
 			l.inject(old, point.PeerSend(m), point.Drop)
 		}
 		next := l.newLeader(old)
 		l.sleep(4 * l.timing.Election)
-		// It hears the new leader. If the machine stalls for an election timeout, it has no leader for a moment.
+		// The old leader still receives messages, so it follows the new leader. We wait for that, because a scheduling delay of an election
+		// timeout leaves it without a leader for a moment.
 		l.await("a follower", func() bool { return l.members.Status(old).Leader == l.members.Status(next).ID })
 		l.probe(old)
 		l.board.Close()
@@ -259,7 +266,7 @@ var observations = []struct {
 		l.note("the key is gone: %s", l.read(now, "/leased"))
 		require.NoError(l.t, l.members.Restart(l.ctx, old))
 	}},
-	{"membership", func(l *testCluster) {
+	{"a cluster that adds a member and removes its leader", func(l *testCluster) {
 		require.NoError(l.t, l.members.Add(l.ctx, "m4"))
 		l.names = append(l.names, "m4")
 		list, err := l.client("m4").MemberList(l.ctx)

@@ -29,7 +29,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// fileLimitEnv is an environment variable. A process in which it is set is a child of the test below.
+// fileLimitEnv is the environment variable that marks a child process of TestFullDiskStopsMembersNotProcess.
 const fileLimitEnv = "STORMWATCH_TEST_FILE_LIMIT"
 
 // The test limits the size of files, which has the same effect as a full disk, and needs neither root nor another file system. The limit
@@ -47,11 +47,11 @@ func TestFullDiskStopsMembersNotProcess(t *testing.T) {
 				limit       uint64
 				value       int
 			}{
-				// The first value does not fit into the raft log.
-				{"log", "failed to save Raft hard state and entries", 100 << 10, 200 << 10},
+				// The first value of 200 KB already exceeds the file limit of 100 KB when etcd writes it to the raft log.
+				{"a full raft log ends the member", "failed to save Raft hard state and entries", 100 << 10, 200 << 10},
 				// A WAL segment has its full 256 KB from the start, and the log then continues in a new one. So with small values the log
 				// stays below the limit, and the database reaches it first.
-				{"database", "failed to commit tx", 400 << 10, 4 << 10},
+				{"a full database ends the member", "failed to commit tx", 400 << 10, 4 << 10},
 			} {
 				t.Run(full.what, func(t *testing.T) {
 					if os.Getenv(fileLimitEnv) != "" {
@@ -107,7 +107,7 @@ func fillTheDisk(t *testing.T, e harness.Engine, limit uint64, value int, want s
 		_, err = members.Direct(dead)
 		require.ErrorContains(t, err, "member alpha/"+dead+": it is down")
 		require.NoError(t, members.Kill(ctx, dead), "which waits until nothing of it runs")
-		// The other members may have died of the same cause, or be about to.
+		// The file limit applied to all members, so the others may have died too, or be about to. Restart members until one of them leads.
 		for led := false; !led; {
 			require.NoError(t, ctx.Err(), "its data are good")
 			var restarting errgroup.Group
@@ -163,7 +163,8 @@ func TestCorruptWALFailsRestartNotProcess(t *testing.T) {
 				require.ErrorContains(t, err, "member alpha/m1: etcd ")
 				require.Equal(t, harness.Status{}, members.Status("m1"))
 				require.NoError(t, members.Close())
-				// The log that etcd had opened creates its next segment in the background, which would race with the folder's removal.
+				// The WAL that etcd had opened creates its next segment in the background. Wait for that file, because its creation would
+				// race with the removal of the test's directory.
 				require.NoError(t, run.PollUntil(ctx, e.Timing().Observe, func() bool {
 					next, _ := filepath.Glob(filepath.Join(filepath.Dir(logs[0]), "*.tmp"))
 					return len(next) > 0
@@ -172,7 +173,8 @@ func TestCorruptWALFailsRestartNotProcess(t *testing.T) {
 				defer mu.Unlock()
 				require.LessOrEqual(t, len(died), 1)
 			})
-			if ended != nil { // the server has left open what it had opened when it died
+			// A server that dies during its start does not close its database, so the goroutines of its backend may be left.
+			if ended != nil {
 				require.ErrorContains(t, ended, "goroutines did not end")
 				require.ErrorContains(t, ended, "etcd/server/v3/storage/backend")
 			}

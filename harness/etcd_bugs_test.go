@@ -20,7 +20,8 @@ import (
 
 var old = flag.Bool("old", false, "run the tests that need several old versions of etcd, as make test-old-etcd does")
 
-// How etcd's own bugs affect a bare client, on a version with the bug and on one without.
+// Each row reproduces a bug of etcd itself with a plain clientv3 client. The symptom must appear on a version with the bug, and must not
+// appear on a version with the fix.
 func TestEtcdBugsFixedBetweenVersions(t *testing.T) {
 	if !*old {
 		testutil.Unavailable(t, "this builds old versions of etcd: make test-old-etcd")
@@ -28,7 +29,7 @@ func TestEtcdBugsFixedBetweenVersions(t *testing.T) {
 	for _, bug := range []struct {
 		issue       string
 		on, fixedIn string                    // versions with and without the bug; empty if none is known
-		symptom     func(*testCluster) string // the symptom; empty: none
+		symptom     func(*testCluster) string // describes the symptom, or returns "" if there is none
 	}{
 		{"15247", "3.5.12", olderVersion, revokedByTheOldLeader},
 		{"17529", "3.5.12", olderVersion, lostBySlowWatches},
@@ -50,7 +51,8 @@ func TestEtcdBugsFixedBetweenVersions(t *testing.T) {
 	}
 }
 
-// revokedByTheOldLeader renews a lease through the new leader while the disk of the old one hangs for longer than the lease lives.
+// revokedByTheOldLeader renews a lease through the new leader while the old leader's disk hangs for longer than the lease's TTL. It returns
+// a symptom if the lease is gone after the heal.
 func revokedByTheOldLeader(l *testCluster) string {
 	const ttl = 2
 	old := l.leader()
@@ -72,7 +74,8 @@ func revokedByTheOldLeader(l *testCluster) string {
 	return ""
 }
 
-// refusedWriteApplied writes through a leader whose disk hangs, is refused, and writes something else through the new leader.
+// refusedWriteApplied sends a put to a leader whose disk hangs, gets a timeout, and puts a newer value through the new leader. It returns a
+// symptom if the first put overwrites the newer value after the heal.
 func refusedWriteApplied(l *testCluster) string {
 	old := l.leader()
 	disk := l.injectDecision(old, point.WALSave, point.Decision{Kind: point.Hang})
@@ -90,8 +93,8 @@ func refusedWriteApplied(l *testCluster) string {
 	return ""
 }
 
-// lostBySlowWatches opens many watches on a slow connection, and compacts what they have not received yet. Each must get all events, or be
-// told that it cannot.
+// lostBySlowWatches opens many watches on a slow connection, and compacts the events that they have not received yet. It returns a symptom
+// if a watch skips events without getting an error.
 func lostBySlowWatches(l *testCluster) string {
 	const prefix, watches = "/slow/", 200
 	m := l.leader()
@@ -152,13 +155,15 @@ func lostByACompaction(l *testCluster) string {
 	return l.checkDeleteEvent(m, gone.Header.Revision)
 }
 
-// lostByAnInterruptedCompaction does so on a member that was killed during the compaction.
+// lostByAnInterruptedCompaction watches from a deletion's revision, on a member that was killed and restarted during a compaction up to
+// that revision. It returns a symptom if the delete event is missing.
 func lostByAnInterruptedCompaction(l *testCluster) string {
 	m := l.leader()
 	direct := l.direct(m)
 	_, err := direct.Put(l.ctx, "/deleted", "v")
 	require.NoError(l.t, err)
-	for i := range 600 { // so that a compaction takes most of a second
+	// Write enough revisions that a compaction takes most of a second.
+	for i := range 600 {
 		var puts []clientv3.Op
 		for j := range 100 {
 			puts = append(puts, clientv3.OpPut(fmt.Sprintf("/kept/%d", i%300*100+j), "v"))
@@ -174,11 +179,12 @@ func lostByAnInterruptedCompaction(l *testCluster) string {
 	killed := l.others(m)[0]
 	require.NoError(l.t, l.members.Kill(l.ctx, killed))
 	require.NoError(l.t, l.members.Restart(l.ctx, killed))
-	l.sleep(2 * time.Second) // the compaction resumes
+	l.sleep(2 * time.Second) // lets the restarted member resume the compaction
 	return l.checkDeleteEvent(killed, gone.Header.Revision)
 }
 
-// checkDeleteEvent watches a key from its deletion on, and says whether that is missing.
+// checkDeleteEvent watches the key /deleted from the revision of its deletion. It returns a symptom if the delete event does not arrive,
+// and otherwise "".
 func (tc *testCluster) checkDeleteEvent(m string, revision int64) string {
 	w := tc.client(m).Watch(tc.ctx, "/deleted", clientv3.WithRev(revision))
 	if given := tc.next(w, 2*tc.timing.Election); given != "1 event" {
@@ -187,13 +193,13 @@ func (tc *testCluster) checkDeleteEvent(m string, revision int64) string {
 	return ""
 }
 
-// staleProgress watches a member that lags behind, from a revision that it does not have yet, and asks for progress. An answer says that
-// the watch has all events up to its revision.
+// staleProgress opens a watch on a lagging member, from a revision that the member does not have yet, and requests progress. It returns a
+// symptom if the member responds, because the response would carry a revision from before the watch's start.
 func staleProgress(l *testCluster) string {
 	leader := l.leader()
 	lagging := l.others(leader)[0]
 	c := l.client(lagging)
-	_, err := c.Get(l.ctx, "/key", clientv3.WithSerializable()) // it is connected
+	_, err := c.Get(l.ctx, "/key", clientv3.WithSerializable()) // connects the client before the member is isolated
 	require.NoError(l.t, err)
 	l.isolate(lagging)
 	put, err := l.direct(leader).Put(l.ctx, "/key", "v")

@@ -6,11 +6,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// Stall calls f, and returns an error if the machine stalled meanwhile.
+// Stall calls f, and returns an error if the machine's scheduling delay exceeded the engine's Timing.Slack meanwhile.
 func Stall(e Engine, f func()) error {
 	r := run.New(context.Background(), e.Name(), e.Timing(), 0)
 	defer r.End()
-	r.Recorder.Given("alpha") // stalls count only once a manager has a cluster
+	r.Recorder.Given("alpha") // scheduling delays count only once a manager has been given a cluster
 
 	stop := watchStalls(e.Timing().Slack, 0, pathLength(e), r)
 	f()

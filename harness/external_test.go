@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// failpointsEnv is the environment variable that failpoint reads when the process starts. So each of these tests runs in a child process.
+// failpointsEnv is the environment variable that enables failpoints. Package failpoint reads it only when the process starts, so a test
+// that needs it runs in a child process.
 const failpointsEnv = "GO_FAILPOINTS"
 
 // withFailpoints runs the test again in a child process with these failpoints, and returns true. In the child process it returns false.
@@ -32,7 +33,7 @@ func withFailpoints(t *testing.T, switches string) (parent bool) {
 	return true
 }
 
-// A failpoint that GO_FAILPOINTS enables is a fault like any other: it is recorded, and it has an allowance.
+// A failpoint that GO_FAILPOINTS enables counts as a fault like any other. It appears in the record, and it raises the staleness limit.
 func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
 	const failpoints = `stormwatch/alpha/m1/client-write=return(1000)`
 	if withFailpoints(t, failpoints) {
@@ -53,7 +54,7 @@ func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
 	require.Less(t, f.To, time.Duration(0), "nobody heals it")
 }
 
-// A view that is staler than the allowance fails, and the evidence names the failpoint.
+// If a view exceeds its staleness limit while GO_FAILPOINTS has enabled a failpoint, the run fails, and the evidence names the failpoint.
 func TestExternalFailpointAppearsInEvidence(t *testing.T) {
 	const failpoints = `stormwatch/alpha/m1/client-write=return(250)`
 	if withFailpoints(t, failpoints) {
@@ -68,13 +69,19 @@ func TestExternalFailpointAppearsInEvidence(t *testing.T) {
 	require.Contains(t, requireFailure(t, r, "freshness"), "since GO_FAILPOINTS("+failpoints+") began")
 }
 
-// A failpoint without effect is a mistake of the caller. The error suggests the nearest names.
+// A misspelled failpoint in GO_FAILPOINTS would have no effect, so the run ends with a usage error that suggests the nearest valid name.
 func TestInvalidExternalFailpointIsUsageError(t *testing.T) {
 	for name, wrong := range map[string]struct{ failpoints, want string }{
-		"cluster": {`stormwatch/alhpa/m1/wal-save=return("hang")`, `no cluster is called "alhpa"; the nearest: alpha`},
-		"member":  {`stormwatch/alpha/m4/wal-save=return("hang")`, `cluster alpha has no member "m4"; the nearest: m1`},
-		"point":   {`stormwatch/alpha/m1/wal-svae=return("hang")`, `member alpha/m1 has no point "wal-svae"; the nearest: wal-save`},
-		"value":   {`stormwatch/alpha/m1/wal-save=return("hagn")`, `the nearest: hang`},
+		"suggests the nearest name for an unknown cluster": {
+			`stormwatch/alhpa/m1/wal-save=return("hang")`, `no cluster is called "alhpa"; the nearest: alpha`,
+		},
+		"suggests the nearest name for an unknown member": {
+			`stormwatch/alpha/m4/wal-save=return("hang")`, `cluster alpha has no member "m4"; the nearest: m1`,
+		},
+		"suggests the nearest name for an unknown failpoint": {
+			`stormwatch/alpha/m1/wal-svae=return("hang")`, `member alpha/m1 has no point "wal-svae"; the nearest: wal-save`,
+		},
+		"suggests the nearest value for an unknown one": {`stormwatch/alpha/m1/wal-save=return("hagn")`, `the nearest: hang`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if withFailpoints(t, wrong.failpoints) {
@@ -88,7 +95,7 @@ func TestInvalidExternalFailpointIsUsageError(t *testing.T) {
 	}
 }
 
-// The error of a cluster that does not start names the failpoints, since they may be the cause.
+// If a cluster does not start, the error names the failpoints from GO_FAILPOINTS, since they may be the cause.
 func TestStartErrorNamesExternalFailpoint(t *testing.T) {
 	const failpoints = `stormwatch/alpha/m1/wal-save=return("hang")`
 	if withFailpoints(t, failpoints) {

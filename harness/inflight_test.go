@@ -17,8 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// An update may be committed and shown just before a fault begins, while its writer gets the response just after that. The update does not
-// show that the view has recovered from the fault.
+// An update may be committed and reach the view just before a fault begins, while its writer gets etcd's response only after the fault has
+// begun. Such an update must not count as proof that the view has recovered from the fault.
 func TestInFlightUpdateDoesNotProveRecovery(t *testing.T) {
 	e := &slowWriter{Engine: virtual.New(t, 1)}
 	w := counters.Workload()
@@ -43,7 +43,8 @@ func TestInFlightUpdateDoesNotProveRecovery(t *testing.T) {
 	require.True(t, slices.ContainsFunc(r.Record.Commits, isInFlight), "no update was in flight at %v", began)
 }
 
-// slowWriter is an engine that keeps what a workload needs to write and record by itself.
+// slowWriter wraps the virtual engine and remembers the cluster's members and the recorder. Its method count needs them to write to etcd
+// and to record each commit late.
 type slowWriter struct {
 	*virtual.Engine
 	members  harness.Members
@@ -57,7 +58,8 @@ func (e *slowWriter) Start(ctx context.Context, spec harness.Spec, env harness.E
 	return e.members, err
 }
 
-// count counts up; each response arrives a heartbeat late.
+// count is a workload program that keeps increasing a counter. It records each commit one heartbeat interval late, as if etcd's response
+// had been delayed.
 func (e *slowWriter) count(ctx context.Context, l *harness.Ledger) error {
 	direct, err := e.members.Direct("m1")
 	if err != nil {

@@ -21,17 +21,18 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// stallCase is a client with a bound of about 100 s, whose view stalls at scripted times while a harmless fault lasts.
+// stallCase describes a run with a harmless fault, during which the manager's view stops being updated whenever stalls returns true. The
+// manager's failover bound is about 100 s.
 type stallCase struct {
 	stalls   func(sinceFault time.Duration) bool
 	within   harness.Limits
 	realTime bool
 	builtIn  bool
-	// body runs during the fault. Nil: RequireRecovery.
+	// body runs while the fault is active. If body is nil, the scenario calls RequireRecovery.
 	body func(*harness.World, *harness.Injection)
 }
 
-// limpsUntil stalls for the last 4 s of every 6 s.
+// limpsUntil returns a value for stallCase.stalls that stalls the view for the last 4 s of every 6 s, until the fault has lasted for end.
 func limpsUntil(end time.Duration) func(time.Duration) bool {
 	return func(since time.Duration) bool { return since < end && since%(6*time.Second) >= 2*time.Second }
 }
@@ -89,12 +90,20 @@ func TestStallingViewNeverPasses(t *testing.T) {
 		stallCase
 		symptom string
 	}{
-		"RequireRecovery":                {stallCase{stalls: limps}, stalled},
-		"RequireFresh":                   {stallCase{stalls: limps, body: requireFresh}, stalled},
-		"Measure":                        {stallCase{stalls: limps, body: measure}, stalled},
-		"a limit that etcd cannot meet":  {stallCase{stalls: limps, within: limitForFault(time.Millisecond)}, stalled},
-		"a limit beyond the derived one": {stallCase{stalls: limps, within: limitForFault(3 * time.Minute)}, stalled},
-		"stuck after one update":         {stallCase{stalls: stuck, within: harness.Limits{Any: 3 * time.Minute}}, "until the fault ended"},
+		"fails repeated stalls during RequireRecovery": {stallCase{stalls: limps}, stalled},
+		"fails repeated stalls during RequireFresh": {
+			stallCase{stalls: limps, body: requireFresh}, stalled,
+		},
+		"fails repeated stalls during Measure": {stallCase{stalls: limps, body: measure}, stalled},
+		"fails repeated stalls under a user limit of 1 ms that etcd cannot meet": {
+			stallCase{stalls: limps, within: limitForFault(time.Millisecond)}, stalled,
+		},
+		"fails repeated stalls under a user limit above the default failover bound": {
+			stallCase{stalls: limps, within: limitForFault(3 * time.Minute)}, stalled,
+		},
+		"fails a view that stops for good 1 s into the fault": {
+			stallCase{stalls: stuck, within: harness.Limits{Any: 3 * time.Minute}}, "until the fault ended",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := c.run(t)
@@ -112,11 +121,13 @@ func limitForFault(limit time.Duration) harness.Limits {
 func TestRecoveryEndsWithTheLastStall(t *testing.T) {
 	limps := limpsUntil(18 * time.Second)
 	for name, c := range map[string]stallCase{
-		"RequireRecovery":        {stalls: limps},
-		"Measure":                {stalls: limps, body: measure},
-		"in real time":           {stalls: limps, realTime: true},
-		"a far limit":            {stalls: limps, within: harness.Limits{Any: 10 * time.Minute}},
-		"a far limit, one fault": {stalls: limps, within: limitForFault(10 * time.Minute)},
+		"RequireRecovery measures until the last stall ends":                   {stalls: limps},
+		"Measure measures until the last stall ends":                           {stalls: limps, body: measure},
+		"measures until the last stall ends with the timing of real-time runs": {stalls: limps, realTime: true},
+		"measures until the last stall ends under a 10 min limit for all faults": {
+			stalls: limps, within: harness.Limits{Any: 10 * time.Minute},
+		},
+		"measures until the last stall ends under a 10 min limit for this fault": {stalls: limps, within: limitForFault(10 * time.Minute)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := c.run(t)
@@ -153,7 +164,8 @@ func TestShortFaultDuringStallsIsNoted(t *testing.T) {
 	require.NotContains(t, r.String(), "not tested")
 }
 
-// The benchmark's fault begins within 21 s of the start.
+// The benchmark injects its fault within 21 s of the start. The view stalls from 33 s to 38 s, when it has long seemed recovered. A single
+// run of the benchmark must still count that stall in the recovery time.
 func TestBenchFindsLateRelapseInFirstSeed(t *testing.T) {
 	testutil.SkipIfShort(t)
 	candidate := counters.Watching()

@@ -15,14 +15,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// leaser puts a key under a new lease at each beat.
+// leaser is a client that puts a key under a new lease at a fixed interval.
 type leaser struct {
 	ttl   int64
 	every time.Duration
-	lasts time.Duration // zero: until it is closed
-	// pool is how many leases it uses in turn, and batch after how many beats it revokes the old ones; zero: no limit.
+	lasts time.Duration // how long the client keeps putting; zero means until it is closed
+	// pool is the number of leases that the client reuses in turn, and zero means a new lease for each put. batch is the number of puts
+	// after which the client revokes its old leases, and zero means never.
 	pool, batch int
-	// newKeys and newValues make each put differ. deletes removes the key after each put.
+	// newKeys gives each put a new key, and newValues gives each put a new value. deletes removes the key after each put.
 	newKeys, newValues, deletes bool
 }
 
@@ -66,19 +67,20 @@ func TestOnlyAbandonedLeasesPileUp(t *testing.T) {
 		leaser
 		piles bool
 	}{
-		"a lease for each heartbeat":     {leaser{ttl: 10, every: s, lasts: 10 * s}, true},
-		"leases that outlast the run":    {leaser{ttl: 3600, every: s}, true},
-		"three heartbeats in a TTL":      {leaser{ttl: 9, every: 3 * s}, false},
-		"short leases that expire":       {leaser{ttl: 3, every: s / 4}, false},
-		"a key for each job":             {leaser{ttl: 10, every: s, newKeys: true}, false},
-		"the result of the last job":     {leaser{ttl: 10, every: s, newValues: true}, false},
-		"a key that exists during a job": {leaser{ttl: 10, every: s, deletes: true}, false},
-		"a pool":                         {leaser{ttl: 60, every: s, pool: 8}, false},
-		"it revokes them in batches":     {leaser{ttl: 60, every: s, batch: 12}, false},
+		"reports a leak if the same put gets a new 10 s lease every second": {leaser{ttl: 10, every: s, lasts: 10 * s}, true},
+		"reports a leak if the same put gets a new 1 h lease every second":  {leaser{ttl: 3600, every: s}, true},
+		"allows a new lease for each put at three puts per TTL":             {leaser{ttl: 9, every: 3 * s}, false},
+		"allows abandoned leases that expire after 3 s":                     {leaser{ttl: 3, every: s / 4}, false},
+		"allows a new lease for each new key":                               {leaser{ttl: 10, every: s, newKeys: true}, false},
+		"allows a new lease for each new value":                             {leaser{ttl: 10, every: s, newValues: true}, false},
+		"allows a new lease for a key that is deleted after each put":       {leaser{ttl: 10, every: s, deletes: true}, false},
+		"allows a pool of eight leases that are reused in turn":             {leaser{ttl: 60, every: s, pool: 8}, false},
+		"allows old leases that are revoked after every 12 puts":            {leaser{ttl: 60, every: s, batch: 12}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code := concurrently(test.run, func(ctx context.Context, _ *clientv3.Client) error { <-ctx.Done(); return nil })
-			if !test.piles { // the heartbeats alone would not be judged
+			// A client that only puts keys would not be judged, so add a watch.
+			if !test.piles {
 				code = concurrently(code, watching("/shop/", time.Hour))
 			}
 			r := execute(t, oneMember, harness.NewClient("leaser", code, harness.Keys(shopKeys)), func(w *harness.World) {
@@ -92,7 +94,9 @@ func TestOnlyAbandonedLeasesPileUp(t *testing.T) {
 				return
 			}
 			require.NotEqual(t, record.NotJudged, r.Outcome, r)
-			require.NotContains(t, r.String(), "under a new lease") // Go code also has to revoke its leases when it is closed
+			// The run need not pass, because this client does not revoke its leases when it is closed. Only the report of piled-up leases
+			// must be absent.
+			require.NotContains(t, r.String(), "under a new lease")
 		})
 	}
 }

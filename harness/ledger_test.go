@@ -19,8 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A grant whose response is late is tried again, so etcd may carry it out more than once. The resulting leases must not be mistaken for
-// leases of the manager.
+// The workload retries a lease grant whose response is late, so etcd may create several leases for one grant. The leak check must not blame
+// the manager for those extra leases.
 func TestWorkloadLeaseIsNotManagerLeak(t *testing.T) {
 	grants := 0
 	w := counters.Workload()
@@ -44,10 +44,11 @@ func TestWorkloadLeaseIsNotManagerLeak(t *testing.T) {
 	c := plain()
 	c.Workloads = []*harness.Workload{w}
 	timing := bound.Production()
-	timing.Stay = 0 // so that the leases have not expired at the end of the run
+	timing.Stay = 0 // ends the run early, before the extra leases have expired
 	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
-		w.StartManager(harness.WatchOn(alpha.Followers()[0])) // there the manager does not notice the fault
+		// The manager watches a follower, so the fault on the leader does not affect it.
+		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 		hang := w.Inject(fault.HangApply(alpha.Leader()))
 		w.Sleep(10 * w.Timing().Election)
 		hang.Heal()
@@ -57,7 +58,7 @@ func TestWorkloadLeaseIsNotManagerLeak(t *testing.T) {
 	require.Greater(t, grants, 1)
 }
 
-// A program may read a key while the leader hangs: the read is tried again until a member answers.
+// A workload program may call Ledger.Get while the leader's disk hangs. Get then retries until a member answers.
 func TestLedgerGetRetriesWhileLeaderHangs(t *testing.T) {
 	var read []string
 	w := counters.Workload()
@@ -108,11 +109,11 @@ func TestKeyUndoneByRestoreHasLostNoLease(t *testing.T) {
 	subject := harness.Subject{Kind: "else", Name: "key"}
 	var undone, expired error
 	c := withWriter(func(ctx context.Context, l *harness.Ledger) error {
-		time.Sleep(step) // until after the backup
+		time.Sleep(step) // waits until the scenario has taken its backup
 		if err := l.Write(ctx, subject, "v", clientv3.OpPut(key, "v")); err != nil {
 			return err
 		}
-		time.Sleep(2 * step) // until after the restore
+		time.Sleep(2 * step) // waits until the scenario has restored the backup
 		undone = l.Write(ctx, subject, "", clientv3.OpDelete(key))
 
 		lease, err := l.Grant(ctx)

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// batching returns a manager that shows at most one change per interval, and promises a limit unless that is zero.
+// batching returns a manager that publishes at most one view per interval. within is its user limit on staleness, or zero for none.
 func batching(interval, within time.Duration) harness.Candidate {
 	c := counters.Watching()
 	c.Within.Any = within
@@ -58,8 +58,9 @@ func TestWithinInTimingIsTheGeneralLimit(t *testing.T) {
 	require.Equal(t, []string{"freshness"}, failed(10*time.Second, 2*time.Second), "Within.Any takes precedence")
 }
 
-// The control client is cut off too. Its last reads are answered late, which raises the steady-state limit shortly before the heal. Whether
-// that ends a stall depends on the length of the outage.
+// Resetting the connections to all members cuts off the control client too. Its last reads are answered late, which raises the steady-state
+// limit shortly before the heal. The transcript must not report the higher limit as the view catching up. The effect depends on the length
+// of the outage, so the test tries three lengths.
 func TestViewDoesNotCatchUpWhileCutOff(t *testing.T) {
 	for _, outage := range []time.Duration{4500 * time.Millisecond, 5 * time.Second, 5500 * time.Millisecond} {
 		r := execute(t, threeMembers, counters.Watching(), func(w *harness.World) {
@@ -81,7 +82,7 @@ func TestViewDoesNotCatchUpWhileCutOff(t *testing.T) {
 	}
 }
 
-// No client can hold a lease until the fault ends, which must not postpone the deadline for a view.
+// While all members drop lease renewals, no client can keep a lease. That must not give the manager's view more time to recover.
 func TestLeaseOutageKeepsViewDeadline(t *testing.T) {
 	c := watchingWith(func(ctx context.Context, client *clientv3.Client) error {
 		_, err := client.Put(ctx, "/registered/me", "here")
@@ -100,7 +101,8 @@ func TestLeaseOutageKeepsViewDeadline(t *testing.T) {
 }
 
 func TestLateRecoveryReportsPromisedLimit(t *testing.T) {
-	const limit = time.Second // no update is this late, but the first one after the fault arrives later
+	// The fault delays each event by less than this limit, but the first event after the fault's start arrives later than the limit.
+	const limit = time.Second
 	r := execute(t, threeMembers, batching(0, limit), func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Followers()[0]))
@@ -177,7 +179,7 @@ func TestLimitBelowSamplingIntervalIsNotJudged(t *testing.T) {
 	pushing := c.New
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := pushing(s)
-		return struct{ harness.Manager }{m}, err // hides Push
+		return struct{ harness.Manager }{m}, err // hides the Push method, so the harness has to poll the view
 	}
 
 	r := execute(t, threeMembers, c, func(w *harness.World) {

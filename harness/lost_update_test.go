@@ -15,14 +15,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// document is the shared key as a client has read it.
+// document is the value and the revision of sharedKey from one read.
 type document struct {
 	value    string
 	revision int64
 }
 
-// reviser reads the shared key every 430 ms, takes 200 ms to decide, and then calls write with all that it has read, the latest last. It
-// shows each value that it reads.
+// reviser returns a manager that reads sharedKey every 430 ms and publishes the value as its view. 200 ms after each read, the manager
+// calls write with all its reads so far, oldest first.
 func reviser(write func(context.Context, *clientv3.Client, []document) error) harness.Candidate {
 	workload := harness.Writes(map[string]string{sharedKey: "{id}"})
 	follow := func(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
@@ -53,25 +53,27 @@ func TestOnlyABlindWriteBackLosesAnUpdate(t *testing.T) {
 		write func(context.Context, client, []document) error
 		loses bool
 	}{
-		"a put": {func(ctx context.Context, c client, read []document) error { return do(ctx, c, annotate(read)) }, true},
-		"a transaction without a comparison": {func(ctx context.Context, c client, read []document) error {
+		"reports a lost update for a plain put of an edited value": {
+			func(ctx context.Context, c client, read []document) error { return do(ctx, c, annotate(read)) }, true,
+		},
+		"reports a lost update for a transaction without a comparison": {func(ctx context.Context, c client, read []document) error {
 			return do(ctx, c, clientv3.OpTxn(nil, []clientv3.Op{annotate(read)}, nil))
 		}, true},
-		"a comparison around a transaction": {func(ctx context.Context, c client, read []document) error {
+		"passes a nested put guarded by an outer comparison": {func(ctx context.Context, c client, read []document) error {
 			unchanged := clientv3.Compare(clientv3.ModRevision(sharedKey), "=", read[len(read)-1].revision)
 			inner := clientv3.OpTxn(nil, []clientv3.Op{annotate(read)}, nil)
 			return do(ctx, c, clientv3.OpTxn([]clientv3.Cmp{unchanged}, []clientv3.Op{inner}, nil))
 		}, false},
-		"it rolls every third value back": {func(ctx context.Context, c client, read []document) error {
+		"passes a client that deliberately rolls every third value back": {func(ctx context.Context, c client, read []document) error {
 			if n := len(read); n%3 == 0 && read[n-2].value < read[n-1].value {
 				return do(ctx, c, clientv3.OpPut(sharedKey, read[n-2].value))
 			}
 			return nil
 		}, false},
-		"it owns the key, and keeps putting its first value": {func(ctx context.Context, c client, read []document) error {
+		"passes a client that always puts the same value": {func(ctx context.Context, c client, read []document) error {
 			return do(ctx, c, annotate(read[:1]))
 		}, false},
-		"it holds a lock": {func(ctx context.Context, c client, read []document) error {
+		"passes a plain put by a client that holds a lock": {func(ctx context.Context, c client, read []document) error {
 			session, err := concurrency.NewSession(c)
 			if err != nil {
 				return err

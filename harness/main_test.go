@@ -8,7 +8,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// The parallel tests run in real time, and mostly wait. -parallel overrides this.
+	// The parallel tests run in real time and mostly wait, so run twice as many as there are cores. The -parallel flag overrides this.
 	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}

@@ -24,7 +24,7 @@ import (
 
 var twoClusters = []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}}
 
-// applyStub is a manager with a different Apply.
+// applyStub wraps a manager and replaces its Apply method.
 type applyStub struct {
 	harness.Manager
 	apply func(context.Context, []harness.Target) error
@@ -86,7 +86,7 @@ func TestHungMirrorNamesTheLineOfItsFollower(t *testing.T) {
 		report.Problems([]*harness.Result{r}))
 }
 
-// The context of Apply ends when Apply returns, so what continues after Apply must not use it.
+// The harness cancels the context of Apply when Apply returns, so a manager must not use that context for background work.
 func TestApplyContextEndsOnReturn(t *testing.T) {
 	var applied context.Context
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
@@ -139,7 +139,8 @@ func TestRemovedClusterIsFullyReleased(t *testing.T) {
 	require.Positive(t, r.Record.Tenures[1].To)
 }
 
-// When a removed cluster is managed again, a new tenure begins. Its view may begin from an older state, which does not count as a rollback.
+// When a manager is given a cluster again that was taken from it, a new tenure begins. The new tenure's view may start from an older state,
+// which does not count as a rollback.
 func TestReaddedClusterStartsNewTenure(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, c := range []harness.Candidate{plain(), scenarios.Reference()} {
@@ -155,7 +156,7 @@ func TestReaddedClusterStartsNewTenure(t *testing.T) {
 	}
 }
 
-// The first of two tenures is judged like the second.
+// A stale view fails the run even if the manager later loses the cluster and gets it back, which starts a new tenure.
 func TestStaleViewInEarlierTenureFails(t *testing.T) {
 	testutil.SkipIfShort(t)
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
@@ -189,7 +190,8 @@ func TestPlacementAttachesToGivenMember(t *testing.T) {
 	}
 }
 
-// A manager that only reads is attached to the member that it last read from, unless that member has been removed since.
+// The harness regards a manager without a watch as attached to the member that it last read from, unless that member has been removed
+// since.
 func TestPollerDetachesFromRemovedMember(t *testing.T) {
 	const poll = 10 * time.Second
 	reader := harness.NewCandidate("reader",
@@ -208,7 +210,7 @@ func TestPollerDetachesFromRemovedMember(t *testing.T) {
 	reader.Timing = func(harness.ManagerTiming) harness.ManagerTiming { return harness.ManagerTiming{Poll: poll} }
 	r := execute(t, threeMembers, reader, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
-		w.StartManager() // nowhere in particular, so that it is connected to all
+		w.StartManager() // without WatchOn, so the manager connects to all members
 		on := alpha.AttachedMembers()
 		require.Len(t, on, 1)
 		w.Inject(fault.RemoveMember(on[0]))
@@ -222,14 +224,19 @@ func TestRequireSteadyDetectsLeaderChange(t *testing.T) {
 		fault func(*harness.Cluster) harness.Fault
 		want  string
 	}{
-		"another leader": {func(c *harness.Cluster) harness.Fault { return fault.MoveLeader(c.Followers()[0]) }, `alpha: leader "m`},
-		"the same":       {func(c *harness.Cluster) harness.Fault { return fault.Reset(c.Leader()) }, ""},
+		"does not judge the run if the leader changes": {
+			func(c *harness.Cluster) harness.Fault { return fault.MoveLeader(c.Followers()[0]) }, `alpha: leader "m`,
+		},
+		"passes if connections are reset and the leader stays": {
+			func(c *harness.Cluster) harness.Fault { return fault.Reset(c.Leader()) }, "",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := execute(t, threeMembers, plain(), func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Leader()))
-				w.Sleep(5 * w.Timing().Election) // by then the manager can use the links again that StartManager had closed
+				// StartManager had closed the links to the other members. Give the manager time to reconnect to them.
+				w.Sleep(5 * w.Timing().Election)
 				hurt := w.Inject(test.fault(alpha))
 				w.Sleep(w.Timing().Election)
 				hurt.RequireSteady(alpha)
@@ -336,8 +343,8 @@ func TestEachApplyRotatesEndpoints(t *testing.T) {
 	require.ElementsMatch(t, given[0], given[1])
 }
 
-// A manager must revoke every lease that it knows was granted. A lease whose grant was never answered may expire instead, and so may one
-// whose revocation is not carried out.
+// A manager must revoke every lease whose grant etcd has confirmed to it. A lease is no leak if the response to its grant was lost, or if
+// etcd refused the manager's request to revoke it.
 func TestManagerMustRevokeAcknowledgedLeases(t *testing.T) {
 	returns := false
 	c := harness.NewOwner("mine",
@@ -372,7 +379,8 @@ func TestManagerMustRevokeAcknowledgedLeases(t *testing.T) {
 	}
 }
 
-// Apply returns at the instant at which the fault begins, and the cleanup takes as long as a Close may.
+// This manager's Apply returns at once, at the instant at which a fault begins, and releases the removed cluster in the background. The
+// release takes as long as a Close may take. The delay is no leak if the fault is in the removed cluster.
 func TestBackgroundRemovalDuringFaultIsNoLeak(t *testing.T) {
 	var delay time.Duration
 	c := wrapPlain(func(m harness.Manager) harness.Manager {

@@ -14,12 +14,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// dyingEngine is an engine that reports the death of members when a test asks for it.
+// dyingEngine wraps an engine, and lets a test report to the harness that a member has died.
 type dyingEngine struct {
 	harness.Engine
-	// startCause is why m1 dies while its cluster starts; then Start blocks until its context ends. Nil: the cluster starts.
+	// If startCause is not nil, Start reports it as the cause of m1's death and blocks until its context ends.
 	startCause error
-	// died is Env.Died, with which a test reports a death.
+	// died is the harness's callback Env.Died. A test calls it to report that a member has died.
 	died func(member string, cause error)
 }
 

@@ -35,7 +35,7 @@ func TestMirrorKeepsUnknownHealthAfterError(t *testing.T) {
 	}
 }
 
-// A reload brings a password while no member can be reached.
+// A second Apply gives the Mirror a password while no member is reachable, so the login fails. The Mirror must keep its last view.
 func TestMirrorKeepsViewWhileLoginFails(t *testing.T) {
 	known := harness.Facts{{Kind: "instance", Name: "one"}: "here"}
 	m, err := harness.Mirror{
@@ -61,7 +61,7 @@ func TestMirrorKeepsViewWhileLoginFails(t *testing.T) {
 	require.NoError(t, m.Close())
 }
 
-// etcd answers a login only once the member has applied everything before it.
+// etcd answers a login only once the member has applied all earlier entries, so a login can hang. The Mirror must time out and try again.
 func TestMirrorRetriesUnansweredLogin(t *testing.T) {
 	testutil.SkipIfShort(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -69,7 +69,7 @@ func TestMirrorRetriesUnansweredLogin(t *testing.T) {
 	logins, over := make(chan struct{}, 9), make(chan struct{})
 	member := grpc.NewServer(grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error {
 		logins <- struct{}{}
-		<-over // it does not even answer that the client's time is up
+		<-over // the fake member never responds, not even after the request's deadline
 		return nil
 	}))
 	go func() { _ = member.Serve(listener) }()
@@ -90,7 +90,7 @@ func TestMirrorRetriesUnansweredLogin(t *testing.T) {
 	case <-time.After(30 * time.Second):
 		require.Fail(t, "the mirror still waits for its first login")
 	}
-	<-logins // it tries again
+	<-logins // waits for the Mirror's second login
 	require.NoError(t, m.Close())
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// keyOwnerStub is a manager that claims its own key in one cluster.
+// keyOwnerStub wraps a manager, and reports key as an own key (one that the manager maintains) in the given cluster only.
 type keyOwnerStub struct {
 	harness.Manager
 	cluster, key string
@@ -28,8 +28,8 @@ func (o keyOwnerStub) OwnKeys(cluster string) []string {
 	return []string{o.key}
 }
 
-// Keys are checked again at the start of each tenure. A key that exists then, and is missing for a short time much later, has disappeared:
-// it has not been missing since the start of the tenure.
+// The harness looks for the manager's own keys again at the start of each tenure. If a key exists then and is briefly missing much later,
+// the evidence must say that the key disappeared, and not that it was missing since the tenure began.
 func TestOwnKeysAreRecheckedEachTenure(t *testing.T) {
 	const key = "/own"
 	c := wrapPlain(func(m harness.Manager) harness.Manager { return keyOwnerStub{m, "beta", key} })
@@ -49,7 +49,8 @@ func TestOwnKeysAreRecheckedEachTenure(t *testing.T) {
 
 		change(put)
 		w.StartManager()
-		w.Sleep(2 * w.Timing().Election) // keys are checked once every election timeout
+		// The harness looks for own keys once per election timeout, so wait until it has seen the key.
+		w.Sleep(2 * w.Timing().Election)
 		w.Manage(alpha)
 		w.Manage(alpha, beta)
 		w.Sleep(time.Minute)
@@ -68,7 +69,8 @@ func TestOwnKeysAreRecheckedEachTenure(t *testing.T) {
 	}
 }
 
-// A service may announce itself where it looks for the others.
+// A service may register itself under the prefix in which it looks for other services. Its view then has an entry that the workload never
+// wrote, which must not fail the run.
 func TestViewMayIncludeOwnWrites(t *testing.T) {
 	c := counters.Polling()
 	c.New = func(s harness.Setup) (harness.Manager, error) {

@@ -19,10 +19,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The tests in this file are about the effects of overlapping faults on the harness itself. Random schedules found each of them: they
-// failed a good manager, or could not be judged.
+// The tests in this file cover bugs that overlapping faults caused in the harness itself. Random schedules found each bug, as a run that
+// failed a correct manager or could not be judged.
 
-// withWriter returns the plain manager with a workload that has run as an additional program.
+// withWriter returns the candidate of [plain], and adds the function run to its workload as a second program.
 func withWriter(run func(context.Context, *harness.Ledger) error) harness.Candidate {
 	w := counters.Workload()
 	w.Programs = func() []harness.Program {
@@ -44,7 +44,8 @@ func notes(r *harness.Result, text string) (lines []string) {
 	return lines
 }
 
-// A put that waits at a hung member is carried out when the member is healed. By then the key has been deleted, and it must stay deleted.
+// A workload's put that is stuck at a hung member reaches etcd when the member is healed. By then the workload has retried the put
+// elsewhere and deleted the key. The late put must not bring the key back.
 func TestLateWriteHasNoEffect(t *testing.T) {
 	const key = "/else/late"
 	subject := harness.Subject{Kind: "else", Name: "late"}
@@ -65,7 +66,7 @@ func TestLateWriteHasNoEffect(t *testing.T) {
 	execute(t, threeMembers, c, func(w *harness.World) {
 		w.StartManager()
 		alpha := w.Cluster("alpha")
-		// The first attempt goes to the leader, which answers slowly, the second to the first follower, whose disk hangs.
+		// The workload first sends its put to the leader, which answers too slowly. It retries at the first follower, whose disk hangs.
 		hang := w.Inject(fault.HangDisk(alpha.Followers()[0]))
 		slow := w.Inject(fault.SlowApply(alpha.Leader(), w.Timing().Election*9/10))
 		w.Sleep(20 * time.Second)
@@ -86,7 +87,8 @@ func TestLateWriteHasNoEffect(t *testing.T) {
 	require.Zero(t, left)
 }
 
-// The leader carries out every write and answers too late, so that the next attempt must find that the write was carried out.
+// The slow leader applies each of the workload's writes, but answers too late. The workload's retry must notice that the write has taken
+// effect, and must not write a second time.
 func TestRetriedCounterWriteAppliesOnce(t *testing.T) {
 	var version, revision int64
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
@@ -143,11 +145,16 @@ func TestLedgerDistinguishesExpiryFromDeletion(t *testing.T) {
 	require.ErrorIs(t, lost, harness.ErrLeaseLost)
 }
 
-// A leader that applies entries late answers late. If every attempt were given up too early, none would succeed, and the load would stop.
+// A leader that applies entries late also answers late. If the workload always gave up on a write too early, no write would succeed, and
+// the run could not be judged.
 func TestLoadContinuesOnSlowLeader(t *testing.T) {
 	for name, slow := range map[string]func(*harness.Member) fault.Fault{
-		"apply": func(m *harness.Member) fault.Fault { return fault.SlowApply(m, 3*time.Second) },
-		"disk":  func(m *harness.Member) fault.Fault { return fault.SlowDisk(m, 700*time.Millisecond) },
+		"the run is judged although each apply takes 3 s": func(m *harness.Member) fault.Fault {
+			return fault.SlowApply(m, 3*time.Second)
+		},
+		"the run is judged although each disk write takes 700 ms": func(m *harness.Member) fault.Fault {
+			return fault.SlowDisk(m, 700*time.Millisecond)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := execute(t, oneMember, plain(), func(w *harness.World) {
@@ -161,7 +168,7 @@ func TestLoadContinuesOnSlowLeader(t *testing.T) {
 }
 
 // etcd reports the term of the last entry that a member has applied. So a leader that applies nothing reports an older term than the one in
-// which it leads.
+// which it leads. The harness must still recognize that member as the leader.
 func TestLeaderWithHungApplyIsDetected(t *testing.T) {
 	led := false
 	execute(t, threeMembers, plain(), func(w *harness.World) {
@@ -169,15 +176,15 @@ func TestLeaderWithHungApplyIsDetected(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		m := alpha.Followers()[0]
 		w.Inject(fault.HangApply(m))
-		w.Inject(fault.MoveLeader(alpha.Followers()[1])) // so that the term changes
+		w.Inject(fault.MoveLeader(alpha.Followers()[1])) // raises the term, which the hung member does not apply
 		w.Inject(fault.MoveLeader(m))
 		led = alpha.Leader() == m
 	})
 	require.True(t, led)
 }
 
-// A member that was restarted must apply entries before it serves, and may win an election before that. Until it serves, the harness cannot
-// see that it leads, but can write through the other members.
+// A restarted member must apply its log before it serves clients, and may win an election before then. The harness cannot see that such a
+// member leads, so the workload must write through the other members.
 func TestLoadContinuesIfLeaderNotServing(t *testing.T) {
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
@@ -190,7 +197,8 @@ func TestLoadContinuesIfLeaderNotServing(t *testing.T) {
 	require.NotEqual(t, record.NotJudged, r.Outcome, r.String())
 }
 
-// Leftovers of a manager are read from the member that has applied the most: a leader may be slow to apply that a lease was revoked.
+// The harness looks for leaked leases at the member that has applied the most entries. A lagging leader might still list a lease that the
+// manager has revoked.
 func TestLeakCheckIgnoresLaggingLeader(t *testing.T) {
 	c := wrapPlain(func(m harness.Manager) harness.Manager { return &leaseHolder{Manager: m} })
 	clusters := []harness.Spec{{Name: "alpha", Members: 3}, {Name: "beta", Members: 1}}
@@ -203,7 +211,8 @@ func TestLeakCheckIgnoresLaggingLeader(t *testing.T) {
 	require.Empty(t, r.Record.Left)
 }
 
-// leaseHolder is a manager that has a lease in alpha while it manages alpha. It sends its requests to the followers.
+// leaseHolder is a manager that holds a lease in the cluster alpha while it manages alpha. To revoke the lease, it tries one member after
+// another.
 type leaseHolder struct {
 	harness.Manager
 	client *clientv3.Client
@@ -264,7 +273,8 @@ func TestLoadResumesIfPauseFails(t *testing.T) {
 	require.NotEqual(t, record.NotJudged, r.Outcome, r.String())
 }
 
-// A member that is restarted without a quorum serves as soon as there is one. The heal that restarts it does not wait until then.
+// A member that restarts while its cluster has no quorum cannot serve until the quorum is back. Healing a Kill, which restarts the member,
+// must not wait that long.
 func TestRestartWithoutQuorumDoesNotBlock(t *testing.T) {
 	var took time.Duration
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
@@ -286,7 +296,8 @@ func TestRestartWithoutQuorumDoesNotBlock(t *testing.T) {
 	require.Len(t, notes(r, "is running and will serve when it can"), 1)
 }
 
-// The first attempt to add the member times out but is carried out. From then on the cluster has no quorum until the new member runs.
+// The harness's first request to add a member times out, but etcd carries it out. From then on the cluster has no quorum until the new
+// member runs, so the harness must start that member anyway.
 func TestMemberStartsAfterAddTimesOut(t *testing.T) {
 	members := 0
 	r := execute(t, oneMember, plain(), func(w *harness.World) {
@@ -315,7 +326,7 @@ func TestRemovedLeaderIsNoStaleLeader(t *testing.T) {
 	var removed string
 	r := execute(t, threeMembers, plain(), func(w *harness.World) {
 		w.StartManager()
-		w.Sleep(5 * time.Second) // etcd refuses an earlier change of members
+		w.Sleep(5 * time.Second) // etcd refuses a membership change until the members have been connected for 5 s
 		leader := w.Cluster("alpha").Leader()
 		removed = leader.Name()
 		w.Inject(fault.RemoveMember(leader))
@@ -361,8 +372,8 @@ func TestMembershipChangesRequireQuorum(t *testing.T) {
 	})
 }
 
-// A measured recovery includes the time in which nothing is committed. So a new leader must be written through as soon as it leads: after
-// the attempt that is under way, which has half an election timeout, and one pause.
+// A measured recovery time includes any time in which the workload commits nothing. So the workload must write through a new leader
+// promptly. It may only finish its current attempt, which takes up to half an election timeout, and pause once.
 func TestLoadResumesPromptlyAfterElection(t *testing.T) {
 	testutil.SkipIfShort(t)
 	seeds := uint64(5)

@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// own is the example function from the guide.
+// own is the example from docs/locks.md. It takes the lock with a concurrency.Mutex, and reports ownership until its session or ctx ends.
 func own(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
 	session, err := concurrency.NewSession(client)
 	if err != nil {
@@ -70,10 +70,10 @@ func TestNewOwnerJudgesLockingCode(t *testing.T) {
 	require.Contains(t, r.Cause, "the workload services has no locks or elections")
 }
 
-// A job may be done for good.
+// A manager may release a lock for good, for example because its job is finished. The run passes although nobody takes the lock again.
 func TestReleasedLockMayStayVacant(t *testing.T) {
 	testutil.SkipIfShort(t)
-	var done sync.Map // by thing
+	var done sync.Map // keyed by the lock's Subject
 	once := func(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
 		if _, over := done.Load(lock.Subject); over {
 			return nil
@@ -93,10 +93,11 @@ func TestReleasedLockMayStayVacant(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-// The standby's time to start does not hide the vacancy.
+// The second manager never tries to take the lock. When the first manager closes, the lock stays without an owner. The time that the second
+// manager is allowed for its startup must not hide that failure.
 func TestStandbyMustTakeOver(t *testing.T) {
 	testutil.SkipIfShort(t)
-	var taken sync.Map // by thing
+	var taken sync.Map // keyed by the lock's Subject
 	first := func(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
 		if _, late := taken.LoadOrStore(lock.Subject, true); late {
 			return nil
@@ -113,7 +114,7 @@ func TestStandbyMustTakeOver(t *testing.T) {
 	require.Contains(t, r.String(), "manager 2 could have taken over")
 }
 
-// A client that campaigns under a different key layout is told right away why that does not count.
+// If a manager creates its lock keys outside the prefix that the workload declares, the failure names the expected prefix.
 func TestMisplacedLockKeyReportsExpectedPrefix(t *testing.T) {
 	elsewhere := func(ctx context.Context, client *clientv3.Client, lock harness.Lock, owns func(bool)) error {
 		return own(ctx, client, harness.Lock{Subject: lock.Subject, Prefix: "/my/election/" + lock.Subject.Name}, owns)
@@ -133,7 +134,7 @@ func TestErrorFromOwnIsRecorded(t *testing.T) {
 	require.Equal(t, "etcdserver: requested lease not found", r.Record.Errors[0].Text)
 }
 
-// The view and the ownership may come from the same code.
+// One Mirror may have both Follow and Own. The run then records both its views and its ownership of locks.
 func TestMirrorCombinesFollowAndOwn(t *testing.T) {
 	follow := func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		for r := range client.Watch(ctx, "/jobs/", clientv3.WithPrefix(), clientv3.WithRev(1)) {
@@ -156,7 +157,8 @@ func TestMirrorCombinesFollowAndOwn(t *testing.T) {
 	require.NotEmpty(t, r.Record.Views)
 }
 
-// While the target of a cluster changes, the code is called a second time before the first call has ended.
+// When a cluster's endpoints change, the Mirror calls Own again before the first call has returned. If the first call then reports that it
+// no longer owns the lock, the second call's claim must remain.
 func TestClaimSurvivesReleaseByEarlierCall(t *testing.T) {
 	calls, over := make(chan func(bool), 2), make(chan struct{})
 	o, err := harness.Mirror{Own: func(ctx context.Context, _ *clientv3.Client, _ harness.Lock, owns func(bool)) error {

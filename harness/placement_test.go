@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// StartManager closes the other members' links so that the manager attaches as placed, and opens them again before it returns.
+// With WatchOn, StartManager closes the links to all other members, so that the manager has to attach to the chosen one. StartManager must
+// reopen those links before it returns.
 func TestPlacementReopensOtherLinks(t *testing.T) {
 	var given harness.Target
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
@@ -62,7 +63,8 @@ func TestOneEndpointFollowsPlacement(t *testing.T) {
 		w.StartManager(harness.WatchOn(on))
 		require.Equal(t, []string{on.Endpoint()}, given)
 		hang := w.Inject(fault.HangDisk(on))
-		hang.RequireRecovery(alpha) // there is none while its only member hangs
+		// This requires no recovery, because the only member that the manager knows is hung.
+		hang.RequireRecovery(alpha)
 		hang.Heal()
 		w.RequireFresh(alpha)
 	})

@@ -16,8 +16,10 @@ import (
 
 func TestWatchedRoleFailsDetachedManager(t *testing.T) {
 	for name, resolve := range map[string]func(*harness.World){
-		"member": func(w *harness.World) { w.Cluster("alpha").Member(harness.RoleWatched) },
-		"fault": func(w *harness.World) {
+		"fails freshness if the watched member is looked up after the watch has ended": func(w *harness.World) {
+			w.Cluster("alpha").Member(harness.RoleWatched)
+		},
+		"fails freshness if a fault targets the watched member after the watch has ended": func(w *harness.World) {
 			w.Inject(fault.HangDisk(harness.Ref{Cluster: "alpha", Member: harness.RoleWatched}))
 		},
 	} {
@@ -29,7 +31,7 @@ func TestWatchedRoleFailsDetachedManager(t *testing.T) {
 				ctx, cancel := context.WithTimeout(ctx, lasts)
 				defer cancel()
 				_ = counters.Watch(ctx, client, publish)
-				return nil // the watch is not reopened
+				return nil // the manager stops for good, without reopening its watch
 			}}.New
 			r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 				w.StartManager()

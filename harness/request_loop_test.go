@@ -14,8 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A request takes no virtual time. A manager that asks again as soon as it has the answer must not stop that time, or it could never be
-// judged.
+// A request normally takes no virtual time. So a manager that sends requests in a tight loop could keep the virtual clock from advancing.
+// The clock must advance anyway, so that the run ends and the gentleness check can report the loop.
 func TestTightRequestLoopFailsGentleness(t *testing.T) {
 	testutil.Long(t)
 	c := counters.Watching()

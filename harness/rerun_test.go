@@ -43,7 +43,7 @@ func TestRunPrintsRerunCommand(t *testing.T) {
 			}
 		})
 	})
-	t.Run("with switches from outside", func(t *testing.T) {
+	t.Run("the command includes GO_FAILPOINTS if that is set", func(t *testing.T) {
 		t.Setenv("GO_FAILPOINTS", "stormwatch/alpha/m1/wal-save=return(100)")
 		require.True(t, strings.HasPrefix(rerunCommand(t),
 			"GO_FAILPOINTS='stormwatch/alpha/m1/wal-save=return(100)' go test "+pkg+" -run "))

@@ -39,7 +39,7 @@ func TestEachRivalHasItsOwnRecord(t *testing.T) {
 	require.Equal(t, 3, r.Record.Closings[1].Manager)
 }
 
-// A fault of one manager is no excuse for another, and does not reach it.
+// A fault that targets one manager neither affects another manager nor raises the other manager's staleness limit.
 func TestClientFaultAffectsOnlyOneManager(t *testing.T) {
 	testutil.SkipIfShort(t)
 	var cut *harness.Injection
@@ -110,7 +110,7 @@ func TestRivalRequiresFirstManager(t *testing.T) {
 	}
 }
 
-// claimerStub is a manager whose claims the test sets.
+// claimerStub is a manager whose Claims method returns the lock claims that the test has set.
 type claimerStub struct {
 	harness.Manager
 	mu     *sync.Mutex
@@ -131,8 +131,9 @@ type claimPusherStub struct {
 
 func (p claimPusherStub) PushClaims(f func(string, []harness.Claim)) { *p.push = f }
 
-// recordClaims returns the recorded claims of a manager that claims something between two times, in steps of one and a half observation
-// intervals.
+// recordClaims runs a manager that claims a lock for three polling intervals of the harness, starting halfway between two polls. It returns
+// the recorded claims and the polling interval. If pushes is set, the manager also pushes its claims. If until is not nil, it gives the
+// time at which the claim expires.
 func recordClaims(t *testing.T, pushes bool, until func(now time.Time) time.Time) (claimed []record.Ownership, observe time.Duration) {
 	t.Helper()
 	workload := counters.Workload()
@@ -237,7 +238,8 @@ func TestUnclaimedLockFailsRun(t *testing.T) {
 
 var _ harness.ClaimPusher = claimPusherStub{}
 
-// Each manager's dial options are its own, also after a reload.
+// The harness tells managers apart by their dial options, so each manager must keep its own options after a reload. World.Manage reloads
+// only the first manager.
 func TestEachManagerKeepsItsDialOptions(t *testing.T) {
 	c := plain()
 	var mu sync.Mutex

@@ -37,27 +37,27 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 		}
 	}
 	for name, try := range map[string]lockAttempt{
-		"create":           txn(clientv3.Compare(clientv3.CreateRevision(savedLock), "=", 0), true),
-		"create otherwise": txn(clientv3.Compare(clientv3.Version(savedLock), ">", 0), false),
-		"mutex":            tryMutex,
-		"election": func(ctx context.Context, s *concurrency.Session) error {
+		"a put if the key is absent finds no saved key":  txn(clientv3.Compare(clientv3.CreateRevision(savedLock), "=", 0), true),
+		"a put unless the key exists finds no saved key": txn(clientv3.Compare(clientv3.Version(savedLock), ">", 0), false),
+		"Mutex.TryLock succeeds despite a saved key":     tryMutex,
+		"Election.Campaign wins despite a saved key": func(ctx context.Context, s *concurrency.Session) error {
 			return concurrency.NewElection(s, "/job").Campaign(ctx, "me")
 		},
-		"lock service": func(ctx context.Context, s *concurrency.Session) error {
+		"the Lock service grants the lock despite the saved key of an old owner": func(ctx context.Context, s *concurrency.Session) error {
 			request := &v3lockpb.LockRequest{Name: []byte("/job"), Lease: int64(s.Lease())}
 			_, err := v3lockpb.NewLockClient(s.Client().ActiveConnection()).Lock(ctx, request)
 			return err
 		},
-		"election service": func(ctx context.Context, s *concurrency.Session) error {
+		"the Election service elects despite a saved key": func(ctx context.Context, s *concurrency.Session) error {
 			request := &v3electionpb.CampaignRequest{Name: []byte("/job"), Lease: int64(s.Lease())}
 			_, err := v3electionpb.NewElectionClient(s.Client().ActiveConnection()).Campaign(ctx, request)
 			return err
 		},
-		"an observer deletes nothing": func(ctx context.Context, s *concurrency.Session) error {
+		"the saved key stays if the client only looks up the leader": func(ctx context.Context, s *concurrency.Session) error {
 			_, err := concurrency.NewElection(s, "/job").Leader(ctx)
 			return err
 		},
-		"an update deletes nothing": func(ctx context.Context, s *concurrency.Session) error {
+		"the saved key stays if the client only updates an existing key": func(ctx context.Context, s *concurrency.Session) error {
 			exists := clientv3.Compare(clientv3.Version(savedLock), ">", 0)
 			resp, err := s.Client().Txn(ctx).If(exists).Then(clientv3.OpPut(savedLock, "mine")).Commit()
 			if err == nil && !resp.Succeeded {
@@ -73,7 +73,8 @@ func TestSavedKeyNeverBlocksLock(t *testing.T) {
 	}
 }
 
-// Programs run on the embedded engine, which sets up its own servers.
+// The harness deletes a preloaded lock key that would block the client. The embedded engine, on which separate programs are tested, sets up
+// its own etcd servers, so it needs its own test of that deletion.
 func TestEmbeddedMemberDeletesSavedLock(t *testing.T) {
 	testutil.SkipIfShort(t)
 	r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
@@ -88,7 +89,8 @@ func tryMutex(ctx context.Context, s *concurrency.Session) error {
 	return concurrency.NewMutex(s, "/job").TryLock(ctx)
 }
 
-// runContender runs a client that tries to take a lock among saved keys, and fails the test unless it succeeds.
+// runContender preloads etcd with the lock key of an earlier owner, and runs a client that calls try. It fails the test if try returns an
+// error.
 func runContender(t testing.TB, try lockAttempt, run func(harness.Candidate) *harness.Result) *harness.Result {
 	t.Helper()
 	w := harness.Keys(map[string]string{savedLock: "old owner", "/services/1": "address"})
@@ -102,7 +104,8 @@ func runContender(t testing.TB, try lockAttempt, run func(harness.Candidate) *ha
 			return err
 		}
 		got = errors.Join(try(limited, s), s.Close())
-		return watching("/services/", time.Hour)(ctx, c) // it can be judged only if the registration is still there
+		// The watch can be judged only if the other preloaded key, /services/1, has not been deleted along with the lock key.
+		return watching("/services/", time.Hour)(ctx, c)
 	}
 	r := run(harness.NewClient("contender", code, w))
 	assert.NoError(t, got)

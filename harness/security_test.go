@@ -75,11 +75,11 @@ func TestTargetEqualComparesMembersAndCredentials(t *testing.T) {
 	target := harness.Target{Cluster: "alpha", Endpoints: []string{"a", "b"}, TLS: certificates, Username: "u", Password: "p"}
 	require.True(t, target.Equal(target))
 	for name, change := range map[string]func(*harness.Target){
-		"cluster":      func(o *harness.Target) { o.Cluster = "beta" },
-		"endpoints":    func(o *harness.Target) { o.Endpoints = []string{"a"} },
-		"certificates": func(o *harness.Target) { o.TLS = certificates.Clone() },
-		"user":         func(o *harness.Target) { o.Username = "v" },
-		"password":     func(o *harness.Target) { o.Password = "q" },
+		"targets with different clusters are not equal":  func(o *harness.Target) { o.Cluster = "beta" },
+		"targets with different endpoints are not equal": func(o *harness.Target) { o.Endpoints = []string{"a"} },
+		"a target with a cloned TLS config is not equal": func(o *harness.Target) { o.TLS = certificates.Clone() },
+		"targets with different users are not equal":     func(o *harness.Target) { o.Username = "v" },
+		"targets with different passwords are not equal": func(o *harness.Target) { o.Password = "q" },
 	} {
 		other := target
 		change(&other)

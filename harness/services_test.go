@@ -12,7 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// probeServices reports which of the gRPC services linked into this binary, which includes etcd's server, a member offers.
+// probeServices notes which gRPC services a member offers. It tries every service that is linked into the test binary, which includes all
+// services of etcd's server.
 func (tc *testCluster) probeServices() {
 	m := tc.leader()
 	tc.put(m, "/conformance", "connects the client")
@@ -35,7 +36,8 @@ func (tc *testCluster) probeServices() {
 	tc.note("%v", served)
 }
 
-// probeLocks uses the server's lock and election services, like clients that do not implement them.
+// probeLocks calls etcd's server-side Lock and Election services and notes the results. Clients without their own implementation of locks
+// use these services.
 func (tc *testCluster) probeLocks() {
 	member := tc.others(tc.leader())[0]
 	client := tc.client(member)

@@ -17,8 +17,8 @@ import (
 
 const sharedKey = "/shop/document"
 
-// editor polls the written key and shows its value, until it has done so a number of times. It answers each value that it has not written
-// itself with an operation.
+// editor returns a manager that polls sharedKey, which the workload writes too. The manager publishes the value in its first views polls,
+// and then stops publishing. Whenever it reads a value that does not end in "done", it applies the operation that edit returns.
 func editor(views int, edit func(value string) clientv3.Op) harness.Candidate {
 	workload := harness.Writes(map[string]string{sharedKey: "{id}"})
 	follow := func(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
@@ -45,7 +45,8 @@ func editor(views int, edit func(value string) clientv3.Op) harness.Candidate {
 	return harness.NewCandidate("editor", harness.Mirror{Follow: follow}.New, workload)
 }
 
-// The client answers each event a second late, so it writes while the ledger is two values ahead of what it shows next.
+// The manager overwrites the shared key for each event, but lags two events behind. So after its own write, its view shows a value that the
+// workload committed before that write. This must not count as a rollback of the view.
 func TestLaggingWriterDoesNotGoBack(t *testing.T) {
 	workload := harness.Writes(map[string]string{sharedKey: "{id}"})
 	follow := func(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
@@ -80,16 +81,20 @@ func TestClientMayWriteTheWrittenKey(t *testing.T) {
 		client harness.Candidate
 		failed []string
 	}{
-		"it adds its status":    {editor(always, annotate), nil},
-		"it replaces the value": {editor(always, func(string) clientv3.Op { return clientv3.OpPut(sharedKey, "done") }), nil},
-		"it consumes the key":   {editor(always, func(string) clientv3.Op { return clientv3.OpDelete(sharedKey) }), nil},
-		"its view stops":        {editor(20, annotate), []string{"freshness"}},
+		"passes a client that appends to the workload's value": {editor(always, annotate), nil},
+		"passes a client that replaces the workload's value": {
+			editor(always, func(string) clientv3.Op { return clientv3.OpPut(sharedKey, "done") }), nil,
+		},
+		"passes a client that deletes the workload's key": {
+			editor(always, func(string) clientv3.Op { return clientv3.OpDelete(sharedKey) }), nil,
+		},
+		"fails a client that keeps writing but stops updating its view": {editor(20, annotate), []string{"freshness"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := execute(t, []harness.Spec{{Name: "alpha", Members: 1}}, test.client, func(w *harness.World) {
 				alpha := w.Cluster("alpha")
 				w.StartManager()
-				w.Sleep(1300 * time.Millisecond) // the client has edited the last value
+				w.Sleep(1300 * time.Millisecond) // lets the client edit the workload's latest value before the backup
 				w.Inject(fault.Backup(alpha))
 				w.Sleep(2 * time.Second)
 				release := w.HoldValues(alpha)

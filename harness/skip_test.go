@@ -47,7 +47,8 @@ func TestRequirementsAfterOutageAreTried(t *testing.T) {
 	}
 }
 
-// The watch survives the blackhole, so the view catches up before the next update begins.
+// The watch survives the blackhole, so the view catches up right after the heal, before the workload's next update. Measure must still wait
+// for that update, because only a new update shows a recovery.
 func TestMeasureAfterOutageAwaitsNewUpdate(t *testing.T) {
 	testutil.SkipIfShort(t)
 	var recovered bool
@@ -62,7 +63,7 @@ func TestMeasureAfterOutageAwaitsNewUpdate(t *testing.T) {
 		_, recovered = w.Snapshot().Recovery("alpha", ended)
 	}}
 	timing := bound.Production()
-	timing.Stay = 0 // as in bench
+	timing.Stay = 0 // as in package bench, the run does not linger after the view has recovered
 
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, plain(), harness.Options{Seed: 1, Timing: &timing})
 	require.True(t, recovered, r.String())
@@ -71,9 +72,9 @@ func TestMeasureAfterOutageAwaitsNewUpdate(t *testing.T) {
 func TestRequirementsDuringOutageAreNotTested(t *testing.T) {
 	testutil.Long(t)
 	for name, test := range map[string]struct{ noticed, paused bool }{
-		"at its start":       {},
-		"once it is noticed": {noticed: true},
-		"with a paused load": {noticed: true, paused: true},
+		"reports not tested if the outage has only just begun":           {},
+		"reports not tested if the outage has lasted a while":            {noticed: true},
+		"reports not tested if the workload is paused during the outage": {noticed: true, paused: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var held time.Duration

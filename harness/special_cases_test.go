@@ -20,8 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// Each run in this file gets the wrong verdict without one special case of the judge. Runs that need no special client are in
-// scenarios/corpus.
+// Each test in this file covers one special case in the checks, without which its run would get the wrong verdict. Similar runs that need
+// no custom client are in scenarios/corpus.
 
 // watchingWith returns a manager that watches the counters and runs a task on the same client. If the task returns, both start again.
 func watchingWith(task func(context.Context, *clientv3.Client) error, ownKeys ...string) harness.Candidate {
@@ -70,21 +70,23 @@ func TestExpiredKeyExcusedUntilNextRefresh(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-// If a watch is cancelled before etcd has confirmed it, clientv3 leaves it open until its first event.
+// If a watch is cancelled before etcd has confirmed it, clientv3 leaves the watch open until its first event. The manager cannot prevent
+// that, so the watch does not count as a leak.
 func TestWatchLeftByClientv3IsNoLeak(t *testing.T) {
 	c := watchingWith(func(ctx context.Context, client *clientv3.Client) error {
 		first, cancel := context.WithCancel(ctx)
 		defer cancel()
 		<-time.After(5 * time.Second)
 		time.AfterFunc(time.Second, cancel)
-		client.Watch(first, "/quiet") // times out during the fault
+		client.Watch(first, "/quiet") // this watch is cancelled during the fault, before etcd confirms it
 		second := client.Watch(ctx, "/quiet")
 		time.AfterFunc(50*time.Second, func() { _, _ = client.Put(ctx, "/quiet", "no longer") })
-		for range second { // until the manager is closed
+		for range second { // drains the watch until the manager is closed
 		}
 		return ctx.Err()
 	})
-	for _, length := range []time.Duration{10 * time.Second, time.Minute} { // without and with the event
+	// The short run ends before the put to /quiet, and the long run includes that put.
+	for _, length := range []time.Duration{10 * time.Second, time.Minute} {
 		r := execute(t, oneMember, c, func(w *harness.World) {
 			w.StartManager()
 			hole := w.Inject(fault.Blackhole(w.Cluster("alpha").Leader()))
@@ -96,7 +98,8 @@ func TestWatchLeftByClientv3IsNoLeak(t *testing.T) {
 	}
 }
 
-// The leader can change without a fault, for example on a busy machine. Here the client itself asks for the change.
+// The leader can change without a fault, for example on a busy machine, and a manager may then move its watch to the new leader. To get
+// such a change without a fault, this manager calls MoveLeader itself.
 func TestManagerMayFollowNewLeader(t *testing.T) {
 	var leader, next string
 	c := counters.Watching()
@@ -162,7 +165,8 @@ func TestManyKeysAllowTwoGracePeriods(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-// A long backoff, such as kube-apiserver's, is not added again as gRPC's pause before a dial.
+// The failover bound includes a manager's long backoff, such as kube-apiserver's 30 s, only once. If the bound counted the backoff again as
+// gRPC's pause before a dial, this view, which is stale for 55 s, would pass.
 func TestLongBackoffCountsOnce(t *testing.T) {
 	testutil.SkipIfShort(t)
 	c := counters.Watching()

@@ -23,7 +23,7 @@ func TestWakeupDelaysSumOverWindow(t *testing.T) {
 	require.Equal(t, 2*time.Second, path.add(0), "the first is forgotten")
 }
 
-// failedResult is a result in which a check found a mistake.
+// failedResult returns the result of a run that has failed the freshness check.
 func failedResult() Result {
 	return Result{
 		Outcome: record.Failed, Record: record.Empty(),
@@ -59,7 +59,8 @@ func TestStallExcusesOnlyUnsuccessfulRuns(t *testing.T) {
 	}
 }
 
-// While the machine stalls, a view may show an update whose writer has no answer yet.
+// During a scheduling delay, a view may show an update whose writer gets etcd's response only afterwards. When the part of the run before
+// the delay is judged, that update must count as committed, or the view would seem to have invented it.
 func TestCommitAcknowledgedAfterStallCounts(t *testing.T) {
 	one := Subject{Kind: "counter", Name: "one"}
 	recordUntil := func(end time.Duration) *record.Record {
@@ -96,12 +97,18 @@ func TestRepeatRetriesOnlyStalledRuns(t *testing.T) {
 	require.Equal(t, passed, again(passed), "it has passed all the same")
 }
 
-// The proxies and the observers wait for the record too, so a program would look slow.
+// A delay in the harness itself counts as a scheduling delay. For example, the harness's proxies wait while the record is locked, which
+// would make the program under test look slow.
 func TestOwnDelayIsStall(t *testing.T) {
 	const slack = 100 * time.Millisecond
 	for name, delay := range map[string]func(*run.Run){
-		"a locked record": func(r *run.Run) { r.Recorder.Look(func(*record.Record) { <-time.After(3 * slack) }) },
-		"a slow observer": func(r *run.Run) { r.ReportDelay(3 * slack); <-time.After(slack) },
+		"reports a scheduling delay if the record is locked for too long": func(r *run.Run) {
+			r.Recorder.Look(func(*record.Record) { <-time.After(3 * slack) })
+		},
+		"reports a scheduling delay if harness code calls ReportDelay": func(r *run.Run) {
+			r.ReportDelay(3 * slack)
+			<-time.After(slack)
+		},
 	} {
 		r := run.New(t.Context(), "", bound.Compressed(), 0)
 		r.Recorder.Given("alpha")
@@ -112,7 +119,7 @@ func TestOwnDelayIsStall(t *testing.T) {
 	}
 }
 
-// In virtual time no wakeup is late.
+// In virtual time the slack is zero and no goroutine wakes up late, so watchStalls measures nothing.
 func TestNoStallDetectionWithoutSlack(t *testing.T) {
 	require.Nil(t, watchStalls(0, 0, 8, nil)())
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
-// A failure while the process is stopped, as when it gets no CPU time, may be the machine's fault.
+// A run that fails while the test process is stopped is not judged, because a lack of CPU time may have caused the failure.
 func TestStalledRunIsNotJudged(t *testing.T) {
 	testutil.SkipIfShort(t)
 	panicking := wrapPlain(func(m harness.Manager) harness.Manager {
@@ -32,7 +32,7 @@ func TestStalledRunIsNotJudged(t *testing.T) {
 	require.Equal(t, record.Failed, r.Outcome, r.String())
 
 	r = executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
-		w.StartManager() // stalls count only once the manager has a cluster
+		w.StartManager() // scheduling delays count only once the manager has been given a cluster
 		pauseProcess(t, w)
 	})
 	require.Equal(t, record.NotJudged, r.Outcome, r.String())
@@ -40,7 +40,7 @@ func TestStalledRunIsNotJudged(t *testing.T) {
 	require.Regexp(t, `^the machine stalled (for|at) \d.*; without that, .* would have failed$`, r.Cause)
 }
 
-// pauseProcess stops the process for so long that a run is not judged.
+// pauseProcess stops the test process with SIGSTOP for twice the scheduling delay that a run tolerates.
 func pauseProcess(t *testing.T, w *harness.World) {
 	t.Helper()
 	script := fmt.Sprintf("kill -STOP %d; sleep %.1f; kill -CONT %[1]d", os.Getpid(), 2*w.Timing().Slack.Seconds())
@@ -60,7 +60,8 @@ func TestFailureBeforeStallCounts(t *testing.T) {
 			return m.View(cluster)
 		}}
 	})
-	r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result { // the machine may stall before the failure too
+	// Repeat the run if a real scheduling delay comes before the panic, because the run would then not be judged.
+	r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result {
 		panics.Store(false)
 		return executeEmbedded(t, oneMember, panicking, harness.Options{}, func(w *harness.World) {
 			w.StartManager()

@@ -16,10 +16,10 @@ func TestOutageWithoutFaultIsStarvation(t *testing.T) {
 		outage, write time.Duration
 		want          int
 	}{
-		{"an overloaded machine", "alpha", 7 * time.Second, time.Second, 1},
-		{"a fault", "beta", 7 * time.Second, time.Second, 0},
-		{"an election", "alpha", 2 * time.Second, time.Second, 0},
-		{"wrong endpoints", "alpha", 7 * time.Second, time.Millisecond, 0},
+		{"blames the machine for a long outage with slow writes and no fault", "alpha", 7 * time.Second, time.Second, 1},
+		{"does not blame the machine if the cluster has a fault", "beta", 7 * time.Second, time.Second, 0},
+		{"does not blame the machine for an outage as short as an election", "alpha", 2 * time.Second, time.Second, 0},
+		{"does not blame the machine if the workload's writes stay fast", "alpha", 7 * time.Second, time.Millisecond, 0},
 	} {
 		const began = 5 * time.Second
 		r := record.Empty()

@@ -34,13 +34,13 @@ type testCluster struct {
 	members harness.Members
 	names   []string
 	notes   []string
-	// earlierWatch is a watch that was opened before the fault. progress requests progress on it.
+	// earlierWatch is the watch that watchOn opened before the fault. The function progress sends a progress request for that watch.
 	earlierWatch clientv3.WatchChan
 	progress     func() error
 	cleanups     []func()
 }
 
-// observe makes an observation on an engine and returns what it noted.
+// observe starts a cluster of three members on the engine, calls look with it, and returns the notes that look has made, one per line.
 func observe(t testing.TB, e harness.Engine, look func(*testCluster)) string {
 	t.Helper()
 	l := &testCluster{t: t, timing: e.Timing()}
@@ -77,14 +77,14 @@ func (tc *testCluster) inject(member string, n point.Name, k point.Kind) {
 	tc.injectDecision(member, n, point.Decision{Kind: k})
 }
 
-// injectDecision is like inject, for a fault that is healed before the end.
+// injectDecision enables a member's failpoint with the given decision, and returns a handle with which the test can heal the fault.
 func (tc *testCluster) injectDecision(member string, n point.Name, d point.Decision) *point.Thrown {
 	enabled, err := tc.board.Throw(tc.board.Path("alpha", member, n), d.Terms())
 	require.NoError(tc.t, err)
 	return enabled
 }
 
-// direct is a client that no fault point affects.
+// direct returns a client of the member that bypasses all failpoints.
 func (tc *testCluster) direct(member string) harness.Direct {
 	d, err := tc.members.Direct(member)
 	require.NoError(tc.t, err)
@@ -116,7 +116,6 @@ func (tc *testCluster) others(but string) []string {
 	return names
 }
 
-// sleep blocks for d.
 func (tc *testCluster) sleep(d time.Duration) { <-time.After(d) }
 
 func (tc *testCluster) await(what string, holds func() bool) time.Duration {
@@ -129,7 +128,8 @@ func (tc *testCluster) await(what string, holds func() bool) time.Duration {
 	return time.Since(began)
 }
 
-// leader waits until all running members, except but, follow the same leader, and returns it.
+// leader waits until all running members follow the same leader, and returns that leader. If the argument but names a member, that member
+// is ignored.
 func (tc *testCluster) leader(but ...string) (leader string) {
 	tc.t.Helper()
 	tc.await("a leader", func() bool {
@@ -208,14 +208,14 @@ func errorKind(err error) string {
 	case errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded ||
 		errors.Is(err, rpctypes.ErrTimeout) || errors.Is(err, rpctypes.ErrTimeoutDueToConnectionLost) ||
 		errors.Is(err, rpctypes.ErrTimeoutDueToLeaderFail):
-		// The server knows the client's deadline. In real time either of them may report it first, in different words.
+		// The server knows the client's deadline, so in real time either side may report the timeout first, each with a different error.
 		return "timeout"
 	default:
 		return err.Error()
 	}
 }
 
-// watchOn opens a watch on a member before anything happens to it.
+// watchOn opens a watch on a member and stores it in earlierWatch. Call it before injecting a fault.
 func (tc *testCluster) watchOn(m string) {
 	tc.t.Helper()
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(tc.ctx))
@@ -226,7 +226,7 @@ func (tc *testCluster) watchOn(m string) {
 	tc.progress = func() error { return c.RequestProgress(ctx) }
 }
 
-// probe writes through another member, then makes every kind of request to this one, and notes the responses.
+// probe writes a key through a member other than m, then sends every kind of request to m, and notes the responses.
 func (tc *testCluster) probe(m string) {
 	tc.t.Helper()
 	limit := 2 * tc.timing.Election
@@ -331,7 +331,7 @@ func (tc *testCluster) next(watch clientv3.WatchChan, limit time.Duration) strin
 	}
 }
 
-// awaitHealed waits until a member has the data of the others again, and notes that.
+// awaitHealed writes a new value, waits until the member m returns that value, and adds the note "healed".
 func (tc *testCluster) awaitHealed(m string) {
 	tc.t.Helper()
 	tc.leader()

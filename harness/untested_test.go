@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// leasing puts a key under a lease with a TTL in seconds, and revokes the lease at the end. It never renews it.
+// leasing returns a client that puts a key under a lease with the given TTL in seconds. The client never renews the lease, and revokes it
+// when the run ends.
 func leasing(ttl int64) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		lease, err := c.Grant(ctx, ttl)
@@ -41,13 +42,17 @@ func repeating(code clientCode) clientCode {
 func TestPassNamesUntestedParts(t *testing.T) {
 	for name, test := range map[string]struct {
 		code clientCode
-		want string // empty: everything was tested
+		want string // the text after "not tested: ", or "" if the result must have no such note
 	}{
-		"a reopened watch": {repeating(watching("/peers/", 3*time.Second)), "its watch or poll of /peers/* got no update; add a key"},
-		"a missing key":    {polling(time.Second, time.Second, clientv3.OpGet("/flag")), "its watch or poll of /flag got no update"},
-		"a slow renewal":   {leasing(200), "it has not renewed the lease of /subnets/1"},
-		"a finished watch": {watching("/task/", time.Second), ""},
-		"an updated range": {watching("/other/", time.Hour), ""},
+		"names a repeatedly reopened watch that got no update": {
+			repeating(watching("/peers/", 3*time.Second)), "its watch or poll of /peers/* got no update; add a key",
+		},
+		"names a poll of a key that does not exist": {
+			polling(time.Second, time.Second, clientv3.OpGet("/flag")), "its watch or poll of /flag got no update",
+		},
+		"a slow renewal": {leasing(200), "it has not renewed the lease of /subnets/1"},
+		"does not name a short watch that the client has closed": {watching("/task/", time.Second), ""},
+		"does not name a watch that got updates":                 {watching("/other/", time.Hour), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			client := harness.NewClient("mine", concurrently(watching("/shop/", time.Hour), test.code), harness.Keys(shopKeys))

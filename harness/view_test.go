@@ -17,10 +17,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// plain returns the smallest manager, which notices no fault.
+// plain returns the simplest manager: it follows the counters with one ordinary watch, and does nothing to detect faults.
 func plain() harness.Candidate { return counters.Watching() }
 
-// wrapPlain returns the plain manager, wrapped by alter.
+// wrapPlain returns the candidate of [plain], with each of its managers wrapped by alter.
 func wrapPlain(alter func(harness.Manager) harness.Manager) harness.Candidate {
 	c := plain()
 	c.New = func(s harness.Setup) (harness.Manager, error) {
@@ -35,7 +35,7 @@ var (
 	threeMembers = []harness.Spec{{Name: "alpha", Members: 3}}
 )
 
-// execute runs a scenario of this body in virtual time.
+// execute runs body as a scenario in virtual time, and returns the result.
 func execute(t *testing.T, clusters []harness.Spec, c harness.Candidate, body func(*harness.World)) *harness.Result {
 	t.Helper()
 	s := harness.Scenario{Name: "a-test", Clusters: clusters, Body: body}
@@ -57,7 +57,7 @@ func TestPlainManagerPassesWithoutFaults(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-// viewStub is a manager with a different View.
+// viewStub wraps a manager and replaces its View method.
 type viewStub struct {
 	harness.Manager
 	view func(cluster string) (harness.View, bool)
@@ -90,7 +90,7 @@ func TestPanicInViewIsReported(t *testing.T) {
 		"View panicked: at the disco, in github.com/stormwatch/stormwatch/harness_test.TestPanicInViewIsReported")
 }
 
-// closeStub is a manager with a different Close.
+// closeStub wraps a manager and replaces its Close method.
 type closeStub struct {
 	harness.Manager
 	onClose func() error
@@ -146,7 +146,7 @@ func TestMirrorKeepsViewWhileEndpointsChange(t *testing.T) {
 	r := execute(t, threeMembers, c, func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager()
-		w.Sleep(5 * time.Second) // etcd accepts a new member only after all have been connected for as long
+		w.Sleep(5 * time.Second) // etcd accepts a new member only after all members have been connected for 5 s
 		w.Inject(fault.AddMember(alpha))
 		w.Manage(alpha)
 		w.RequireFresh(alpha)

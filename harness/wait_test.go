@@ -17,24 +17,24 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// A run waits for the end of a lease only if the lease may end.
+// After the scenario's body, a run continues long enough for a lease to expire only if the manager has a lease that it does not renew.
 func TestRunWaitsOnlyForExpiringLeases(t *testing.T) {
 	timing := bound.Production().With(counters.Watching().Timing(bound.Manager{}))
 	round := bound.Bounds{Timing: timing}.Round()
 	require.Less(t, round, timing.Stay/2)
 	b := bound.Bounds{Timing: timing}
-	// The overtime tells a late key from one that is not back.
+	// After a lease has expired, the run waits for Overtime beyond the limit, to tell whether the manager restores its key late or never.
 	untilGivenUp := bound.Production().LeaseTTL + b.Registered() - timing.Refresh + b.Overtime()
 	for name, c := range map[string]struct {
 		brief      bool
 		key, renew bool
 		want       time.Duration
 	}{
-		"no key of its own":        {want: round},
-		"a key that is renewed":    {key: true, renew: true, want: round},
-		"a key that is lost":       {key: true, want: untilGivenUp},
-		"a brief run, a lost key":  {key: true, brief: true, want: timing.Brief().Stay},
-		"a brief run without keys": {brief: true, want: timing.Brief().Stay},
+		"waits one round of periodic tasks if the manager has no own key": {want: round},
+		"waits one round of periodic tasks if the lease is renewed":       {key: true, renew: true, want: round},
+		"waits beyond the expiry of a lease that is not renewed":          {key: true, want: untilGivenUp},
+		"a brief run does not wait for an unrenewed lease to expire":      {key: true, brief: true, want: timing.Brief().Stay},
+		"a brief run without own keys waits only for Timing.Stay":         {brief: true, want: timing.Brief().Stay},
 	} {
 		t.Run(name, func(t *testing.T) {
 			manager := harness.Mirror{Follow: counters.Watch}
@@ -63,7 +63,7 @@ func TestLongWaitSaysWhatItIsFor(t *testing.T) {
 	candidate, e := counters.Watching(), virtual.New(t, 1)
 	candidate.New = registeringMirror(false).New
 	timing := e.Timing()
-	timing.Slack = bound.Outside().Slack // as in real time
+	timing.Slack = bound.Outside().Slack // a nonzero Slack makes the harness treat the run as one in real time
 	core, logs := observer.New(zap.InfoLevel)
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) { w.StartManager() }}
 	harness.Execute(t.Context(), e, s, candidate, harness.Options{Seed: 1, Timing: &timing, Log: zap.New(core)})
@@ -72,7 +72,8 @@ func TestLongWaitSaysWhatItIsFor(t *testing.T) {
 	require.Equal(t, "waits up to 1m0s more for a renewal of each lease (own keys)", lines[0].Message)
 }
 
-// registeringMirror writes its own key under a lease before it watches, and may renew that lease.
+// registeringMirror returns a manager that puts an own key under a lease and then watches the counters. It renews the lease only if renew
+// is set.
 func registeringMirror(renew bool) harness.Mirror {
 	const key = "/registered"
 	follow := func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
@@ -89,7 +90,7 @@ func registeringMirror(renew bool) harness.Mirror {
 				return err
 			}
 			go func() {
-				for range renewals { // until ctx ends
+				for range renewals { // drains the responses until ctx ends
 				}
 			}()
 		}

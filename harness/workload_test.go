@@ -41,7 +41,8 @@ func TestInvalidWorkloadNamesMissingField(t *testing.T) {
 	requireFailure(t, execute(t, oneMember, c, startManager), "start")
 }
 
-// A workload that writes once a minute is judged by that pace: a client that follows it passes, and one that trusts a dead watch does not.
+// The checks adapt to a workload that writes only once a minute. A manager passes without a fault, and still fails if it stays on a
+// blackholed watch.
 func TestWorkloadMayWriteRarely(t *testing.T) {
 	testutil.SkipIfShort(t)
 	w := counters.Workload()
@@ -77,7 +78,8 @@ func TestWorkloadMayWriteRarely(t *testing.T) {
 	}
 }
 
-// The pace of this workload is quick, but most of its writes change no fact.
+// This workload writes often, but most of its writes go to a key outside the view, so the view's entries change only in rare bursts. The
+// verdicts must be right despite the long pauses.
 func TestWorkloadMayPauseBetweenFacts(t *testing.T) {
 	testutil.SkipIfShort(t)
 	w := counters.Workload()

@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
-// executeEmbedded runs a scenario of this body on embedded etcd. It requires that afterwards no goroutine and no directory is left.
+// executeEmbedded runs body as a scenario on embedded etcd. It fails the test if the run leaves a goroutine or a directory behind.
 func executeEmbedded(
 	t *testing.T, clusters []harness.Spec, c harness.Candidate, o harness.Options, body func(*harness.World),
 ) *harness.Result {
@@ -57,38 +57,46 @@ func TestInvalidWorldIsClosedWithoutVerdict(t *testing.T) {
 		body     func(*harness.World)
 		want     string
 	}{
-		"no cluster":  {nil, startManager, "a world needs at least one cluster"},
-		"no members":  {[]harness.Spec{{Name: "alpha"}}, startManager, "cluster alpha has 0 members: want 1, 3 or 5"},
-		"two members": {[]harness.Spec{{Name: "alpha", Members: 2}}, startManager, "cluster alpha has 2 members: want 1, 3 or 5"},
-		"a name twice": {
+		"rejects a scenario without clusters": {nil, startManager, "a world needs at least one cluster"},
+		"rejects a cluster without members": {
+			[]harness.Spec{{Name: "alpha"}}, startManager, "cluster alpha has 0 members: want 1, 3 or 5",
+		},
+		"rejects a cluster of two members": {
+			[]harness.Spec{{Name: "alpha", Members: 2}}, startManager, "cluster alpha has 2 members: want 1, 3 or 5",
+		},
+		"rejects two clusters with the same name": {
 			[]harness.Spec{{Name: "alpha", Members: 1}, {Name: "alpha", Members: 3}},
 			startManager,
 			`two clusters are called "alpha"`,
 		},
-		"a name that is a path": {
+		"rejects a cluster name that is a path": {
 			[]harness.Spec{{Name: "../alpha", Members: 1}},
 			startManager,
 			`cluster name "../alpha": want a lower-case letter`,
 		},
-		"no manager": {oneMember, func(*harness.World) {}, "scenario a-test never starts its manager"},
-		"the manager twice": {oneMember, func(w *harness.World) {
+		"rejects a scenario that never starts its manager": {
+			oneMember, func(*harness.World) {}, "scenario a-test never starts its manager",
+		},
+		"rejects a scenario that starts its manager twice": {oneMember, func(w *harness.World) {
 			w.StartManager()
 			w.StartManager()
 		}, "the scenario starts its manager twice"},
-		"an unknown cluster": {oneMember, func(w *harness.World) { w.Cluster("omega") }, `no cluster "omega" in this world, only [alpha]`},
-		"an unknown member": {
+		"rejects the lookup of an unknown cluster": {
+			oneMember, func(w *harness.World) { w.Cluster("omega") }, `no cluster "omega" in this world, only [alpha]`,
+		},
+		"rejects the lookup of an unknown member": {
 			oneMember, func(w *harness.World) { w.Cluster("alpha").Member("m7") },
 			`cluster alpha has no member "m7", only [alpha/m1]`,
 		},
-		"a fault on a member that is down": {threeMembers, func(w *harness.World) {
+		"rejects a fault on a member that is down": {threeMembers, func(w *harness.World) {
 			m := w.Cluster("alpha").Member("m2")
 			w.Inject(fault.Kill(m))
 			w.Inject(fault.HangDisk(m))
 		}, "HangDisk(alpha/m2): member alpha/m2 is down, and restarts only when its fault is healed"},
-		"a partition of nothing": {oneMember, func(w *harness.World) {
+		"rejects a partition with an empty group": {oneMember, func(w *harness.World) {
 			w.Inject(fault.Partition([]harness.Referrer{w.Cluster("alpha").Member("m1")}, nil))
 		}, "Partition([alpha/m1], []): a group is empty"},
-		"a panic": {oneMember, func(*harness.World) { panic("at the disco") }, "panic: at the disco"},
+		"reports a panic in the scenario as not judged": {oneMember, func(*harness.World) { panic("at the disco") }, "panic: at the disco"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := realtime.Repeat(t, func(*realtime.Attempt) *harness.Result {
@@ -158,7 +166,8 @@ func TestWorldClosesAfterGoexit(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	dir := t.TempDir()
 	ended := make(chan struct{})
-	go func() { // Goexit is what FailNow calls; FailNow itself would fail this test
+	// The scenario calls runtime.Goexit to imitate t.FailNow, which would fail this test. So the run needs its own goroutine.
+	go func() {
 		defer close(ended)
 		harness.Execute(context.Background(), embedded.Engine{},
 			harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
@@ -221,7 +230,7 @@ func TestRunNotJudgedIfWorkloadDies(t *testing.T) {
 	}
 }
 
-// If a kind of facts is not written, a run says nothing about a manager that shows that kind.
+// If the workload declares a kind of entry but never writes one, the run cannot judge a manager whose view includes that kind.
 func TestRunNotJudgedIfKindUnwritten(t *testing.T) {
 	w := counters.Workload()
 	w.Kinds = append(w.Kinds, harness.Kind{Name: "sheep", Every: 1})
@@ -230,7 +239,7 @@ func TestRunNotJudgedIfKindUnwritten(t *testing.T) {
 	r := execute(t, oneMember, c, startManager)
 	require.Equal(t, record.NotJudged, r.Outcome, r.String())
 	require.Contains(t, r.Cause, "load: alpha: nothing of kind sheep was written")
-	c.Kinds = []string{"counter"} // a manager that does not show the kind is judged all the same
+	c.Kinds = []string{"counter"} // a manager whose view omits the unwritten kind is still judged
 	require.Equal(t, record.Passed, execute(t, oneMember, c, startManager).Outcome)
 }
 
@@ -246,8 +255,8 @@ type stuckError struct{}
 func (stuckError) Error() string { return "virtual time has stood still" }
 func (stuckError) Stuck() bool   { return true }
 
-// A lock that is held across a wait stops virtual time, but is not the manager's fault. So the run is not judged, even if the manager could
-// not be closed.
+// Virtual time stops if a goroutine blocks on a mutex whose holder is waiting for time to pass. That is a limit of the virtual engine and
+// no bug of the manager. So the run is not judged, even if the manager leaves a goroutine behind.
 func TestRunNotJudgedIfClockStuck(t *testing.T) {
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: startManager}
 	c := wrapPlain(func(m harness.Manager) harness.Manager {
