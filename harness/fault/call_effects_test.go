@@ -47,7 +47,7 @@ func callEffects() []effect {
 			cancel()
 			require.ErrorIs(b.t, <-answered, context.Canceled)
 		}},
-		{"a failed request is not carried out", func(b *fixture) {
+		{"FailRequest returns an error and the put has no effect", func(b *fixture) {
 			m := b.alpha.Leader()
 			c := b.client(m)
 			fail := b.inject(fault.FailRequest(m, "Put"), fmt.Sprintf("FailRequest(%s, Put)", m))
@@ -72,7 +72,7 @@ func callEffects() []effect {
 			drop.Heal()
 			require.NoError(b.t, b.keepAlive(c, kept.ID))
 		}},
-		{"a lost lease takes its keys along", func(b *fixture) {
+		{"LoseLease revokes a lease and deletes its keys", func(b *fixture) {
 			c := b.client(b.alpha.Leader())
 			granted := b.lease(c)
 			_, err := c.Put(context.Background(), "/test", "v", clientv3.WithLease(granted.ID))
@@ -84,7 +84,7 @@ func callEffects() []effect {
 	}
 }
 
-// value is the value of the key that put writes; empty if it does not exist.
+// value reads the key that fixture.put writes, and returns its value, or "" if the key does not exist.
 func (fx *fixture) value(c *clientv3.Client) string {
 	fx.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), fx.limit())
@@ -97,7 +97,7 @@ func (fx *fixture) value(c *clientv3.Client) string {
 	return string(r.Kvs[0].Value)
 }
 
-// lease grants a lease with the TTL of the timing in force.
+// lease grants a lease with the run's Timing.LeaseTTL.
 func (fx *fixture) lease(c *clientv3.Client) *clientv3.LeaseGrantResponse {
 	fx.t.Helper()
 	granted, err := c.Grant(context.Background(), int64(fx.Timing().LeaseTTL/time.Second))
@@ -105,13 +105,15 @@ func (fx *fixture) lease(c *clientv3.Client) *clientv3.LeaseGrantResponse {
 	return granted
 }
 
-// keepAlive asks once to keep a lease alive.
+// keepAlive renews a lease once.
 func (fx *fixture) keepAlive(c *clientv3.Client, id clientv3.LeaseID) error {
 	ctx, cancel := context.WithTimeout(context.Background(), fx.Timing().Election)
 	defer cancel()
 	_, err := c.KeepAliveOnce(ctx, id)
 	if ctx.Err() != nil || status.Code(err) == codes.DeadlineExceeded {
-		return context.DeadlineExceeded // the stream may end with the member's error or with ours, and a moment before our own deadline
+		// The member or the client may report the timeout, and the member may do so just before the client's deadline. Return the same
+		// error in all these cases.
+		return context.DeadlineExceeded
 	}
 	return err
 }

@@ -14,7 +14,7 @@ import (
 // clientEffects covers faults between a member and its clients.
 func clientEffects() []effect {
 	return []effect{
-		{"a black hole stops clients only", func(b *fixture) {
+		{"Blackhole on the leader blocks its clients and causes no election", func(b *fixture) {
 			leader := b.alpha.Leader()
 			c := b.client(leader)
 			_, err := b.put(c)
@@ -28,9 +28,9 @@ func clientEffects() []effect {
 			hole.Heal()
 			b.awaitWritable(c)
 		}},
-		{"a black hole of one manager affects no other client", func(b *fixture) {
+		{"BlackholeManager blocks the chosen manager and no other client", func(b *fixture) {
 			m := b.alpha.Leader()
-			c := b.client(m) // one of the first manager's
+			c := b.client(m) // the fixture's clients count as clients of manager 1
 			other := b.inject(fault.BlackholeManager(b.alpha, 2), "BlackholeManager(alpha, 2)")
 			_, err := b.put(c)
 			require.NoError(b.t, err)
@@ -109,12 +109,12 @@ func clientEffects() []effect {
 			require.NoError(b.t, err)
 			watch.requireSilent("an event came through")
 			require.True(b.t, m.Stranded())
-			b.Manage() // so that only the test has connections
+			b.Manage() // takes the cluster from the manager, so that only the test has connections
 			require.NoError(b.t, watch.client.Close())
 			b.await(func() bool { return !m.Stranded() }, "half-open connections are left")
 			b.awaitWritable(fresh)
 		}},
-		{"a delay of clients delays both ways", func(b *fixture) {
+		{"DelayClients delays both the request and the response", func(b *fixture) {
 			m := b.alpha.Leader()
 			c := b.client(m)
 			_, err := b.put(c)

@@ -35,21 +35,22 @@ func clusterEffects() []effect {
 			refused := <-c.Watch(ctx, "/test", old)
 			require.ErrorIs(b.t, refused.Err(), rpctypes.ErrCompacted)
 		}},
-		{"a second compaction needs no write in between", func(b *fixture) {
+		{"Compact succeeds again without a write in between", func(b *fixture) {
 			c := b.client(b.alpha.Leader())
 			_, err := b.put(c)
 			require.NoError(b.t, err)
 			before, err := c.Get(context.Background(), "/test")
 			require.NoError(b.t, err)
 
-			for range 3 { // a write of the workload may come between two of them
+			// Compact three times, because a write of the workload may happen to separate two of the compactions.
+			for range 3 {
 				b.Inject(fault.Compact(b.alpha))
 			}
 
 			_, err = c.Get(context.Background(), "/test", clientv3.WithRev(before.Header.Revision-1))
 			require.ErrorIs(b.t, err, rpctypes.ErrCompacted)
 		}},
-		{"a defragmentation holds entries back and shrinks the database", func(b *fixture) {
+		{"Defragment delays the events of a member and shrinks its database", func(b *fixture) {
 			m := b.alpha.Followers()[0]
 			c := b.client(b.alpha.Leader())
 			before := b.fill(c, m)
@@ -74,7 +75,7 @@ func clusterEffects() []effect {
 			after, _ := b.size(m)
 			require.Less(b.t, after, before/2)
 		}},
-		{"an alarm refuses writes until it is disarmed, and nothing else", func(b *fixture) {
+		{"Alarm refuses puts and grants but serves reads and renewals until the heal", func(b *fixture) {
 			m := b.alpha.Leader()
 			watch := b.openWatch(m)
 			granted := b.lease(watch.client)
@@ -93,14 +94,14 @@ func clusterEffects() []effect {
 			require.NoError(b.t, err)
 			watch.requireEvent()
 		}},
-		{"an alarm that is healed without a quorum is disarmed with the quorum", func(b *fixture) {
+		{"an Alarm that is healed without a quorum ends when the quorum returns", func(b *fixture) {
 			alarm := b.Inject(fault.Alarm(b.alpha))
 			quorum := b.Inject(fault.LoseQuorum(b.alpha))
 			alarm.Heal()
 			quorum.Heal()
 			b.awaitWritable(b.client(b.alpha.Leader()))
 		}},
-		{"a lost quorum refuses everything that needs one, and comes back", func(b *fixture) {
+		{"LoseQuorum kills the followers and makes writes fail until the heal", func(b *fixture) {
 			leader, followers := b.alpha.Leader(), b.alpha.Followers()
 			c := b.client(leader)
 			lose := b.inject(fault.LoseQuorum(b.alpha), "LoseQuorum(alpha)")
@@ -140,9 +141,10 @@ func clusterEffects() []effect {
 			_, err = b.Begin(fault.Restore(b.alpha))
 			require.EqualError(b.t, err, "cluster alpha has no backup")
 			b.inject(fault.Backup(b.alpha), "Backup(alpha)")
-			b.alpha.PauseLoad() // otherwise the load would soon reach the old revision again
+			b.alpha.PauseLoad() // otherwise the workload would soon reach the revision from before the restore again
 			undone := b.lease(before)
-			for range 100 { // refreshes of leases write too, also after the restore
+			// Raise the revision by 100, because the workload's lease refreshes keep writing after the restore and must not catch up.
+			for range 100 {
 				_, err = before.Put(ctx, "/more", "undone")
 				require.NoError(b.t, err)
 			}
@@ -186,7 +188,7 @@ func clusterEffects() []effect {
 				require.ErrorIs(b.t, resumed.Err(), rpctypes.ErrCompacted)
 			}
 		}},
-		{"the members of a restored cluster have the ids of founding members", func(b *fixture) {
+		{"Restore gives a member that has rejoined its original ID back", func(b *fixture) {
 			m := b.alpha.Followers()[0]
 			founding := m.Status().ID
 			b.Inject(fault.WipeAndRejoin(m))
@@ -204,7 +206,7 @@ func clusterEffects() []effect {
 	}
 }
 
-// fill writes and deletes so much that most of a member's database is free, and returns its size.
+// fill overwrites a large value and compacts, so that most of the member's database is free space. It returns the size of the database.
 func (fx *fixture) fill(c *clientv3.Client, m *harness.Member) (size int64) {
 	fx.t.Helper()
 	value := string(make([]byte, 1<<17))
@@ -213,7 +215,8 @@ func (fx *fixture) fill(c *clientv3.Client, m *harness.Member) (size int64) {
 		require.NoError(fx.t, err)
 	}
 	fx.Inject(fault.Compact(fx.alpha))
-	fx.await(func() bool { // etcd compacts in the background, and commits from time to time
+	// Poll the size, because etcd compacts in the background and commits the result only from time to time.
+	fx.await(func() bool {
 		var used int64
 		size, used = fx.size(m)
 		return size > 1<<20 && used < size/2

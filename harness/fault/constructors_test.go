@@ -37,7 +37,7 @@ func TestEveryFaultHasAConstructor(t *testing.T) {
 	}
 }
 
-// inVirtualWorld calls body in a world with the reference manager and one member.
+// inVirtualWorld calls body during a run in virtual time, with the reference manager and a cluster of one member.
 func inVirtualWorld(t *testing.T, body func(w *harness.World, alpha *harness.Cluster)) *harness.Result {
 	s := harness.Scenario{Name: "faults", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		w.StartManager()

@@ -17,12 +17,13 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// defragmentEffects are what etcd 3.7.4 does in a long defragmentation. To see one, delay its last step:
+// defragmentEffects checks that Defragment imitates what etcd 3.7.4 does during a long defragmentation. To make a defragmentation of a real
+// etcd last long, delay its last step, which renames the database file:
 //
 //	strace -f -P DATA/member/snap/db -e inject=renameat:delay_enter=20s etcd ...
 func defragmentEffects() []effect {
 	return []effect{
-		{"a defragmentation blocks all that needs the database, also on an idle member", func(b *fixture) {
+		{"Defragment blocks every request that needs the database even on an idle member", func(b *fixture) {
 			m := b.alpha.Followers()[0]
 			watch := b.openWatch(m)
 			c := b.client(m)
@@ -35,23 +36,29 @@ func defragmentEffects() []effect {
 			b.stopWrites()
 
 			b.defragmentDuring(m, []timedCall{
-				{"read", waits, func() error { return errorOf(c.Get(ctx, "/test")) }},
-				{"serializable read", waits, func() error { return errorOf(c.Get(ctx, "/test", clientv3.WithSerializable())) }},
-				{"renewal", waits, func() error { return errorOf(c.KeepAliveOnce(ctx, lease.ID)) }},
-				{"TimeToLive", waits, func() error { return errorOf(c.TimeToLive(ctx, lease.ID)) }},
-				{"Leases", waits, func() error { return errorOf(c.Leases(ctx)) }},
-				{"Status", waits, func() error { return errorOf(maintenance.Status(ctx, &pb.StatusRequest{})) }},
-				{"HashKV", waits, func() error { return errorOf(maintenance.HashKV(ctx, &pb.HashKVRequest{})) }},
-				{"new watch", waits, func() error { return awaitResponse(ctx, c.Watch(ctx, "/test", clientv3.WithCreatedNotify())) }},
-				{"progress", waits, func() error {
+				{"a linearizable read waits", waits, func() error { return errorOf(c.Get(ctx, "/test")) }},
+				{"a serializable read waits", waits, func() error { return errorOf(c.Get(ctx, "/test", clientv3.WithSerializable())) }},
+				{"a lease renewal waits", waits, func() error { return errorOf(c.KeepAliveOnce(ctx, lease.ID)) }},
+				{"TimeToLive waits", waits, func() error { return errorOf(c.TimeToLive(ctx, lease.ID)) }},
+				{"listing the leases waits", waits, func() error { return errorOf(c.Leases(ctx)) }},
+				{"Status waits", waits, func() error { return errorOf(maintenance.Status(ctx, &pb.StatusRequest{})) }},
+				{"HashKV waits", waits, func() error { return errorOf(maintenance.HashKV(ctx, &pb.HashKVRequest{})) }},
+				{"creating a watch waits", waits, func() error {
+					return awaitResponse(ctx, c.Watch(ctx, "/test", clientv3.WithCreatedNotify()))
+				}},
+				{"a progress request waits", waits, func() error {
 					if err := watch.client.RequestProgress(watch.ctx); err != nil {
 						return err
 					}
 					return awaitResponse(ctx, watch.channel)
 				}},
-				{"MemberList", proceeds, func() error { return errorOf(c.MemberList(ctx, clientv3.WithSerializable())) }},
-				{"read at another member", proceeds, func() error { return errorOf(other.Get(ctx, "/test")) }},
-				{"renewal at another member", proceeds, func() error { return errorOf(other.KeepAliveOnce(ctx, lease.ID)) }},
+				{"a serializable MemberList does not wait", proceeds, func() error {
+					return errorOf(c.MemberList(ctx, clientv3.WithSerializable()))
+				}},
+				{"a read at another member does not wait", proceeds, func() error { return errorOf(other.Get(ctx, "/test")) }},
+				{"a renewal at another member does not wait", proceeds, func() error {
+					return errorOf(other.KeepAliveOnce(ctx, lease.ID))
+				}},
 			})
 		}},
 		{"a defragmentation lets the other members commit a transaction", func(b *fixture) {
@@ -62,8 +69,12 @@ func defragmentEffects() []effect {
 			defer cancel()
 
 			b.defragmentDuring(m, []timedCall{
-				{"transaction", waits, func() error { return errorOf(c.Txn(ctx).Then(clientv3.OpPut("/test", "v")).Commit()) }},
-				{"its event at another member", proceeds, func() error { return awaitResponse(ctx, watch.channel) }},
+				{"the response to a transaction waits", waits, func() error {
+					return errorOf(c.Txn(ctx).Then(clientv3.OpPut("/test", "v")).Commit())
+				}},
+				{"the event of the transaction reaches another member without waiting", proceeds, func() error {
+					return awaitResponse(ctx, watch.channel)
+				}},
 			})
 		}},
 	}

@@ -8,10 +8,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// diskEffects covers faults in a member's disk and of what it does with committed entries.
+// diskEffects covers faults in a member's disk, and faults in how a member applies committed entries.
 func diskEffects() []effect {
 	return []effect{
-		{"a hung disk replaces a leader that still believes that it leads", func(b *fixture) {
+		{"HangDisk on the leader causes an election that the old leader does not notice", func(b *fixture) {
 			old := b.alpha.Leader()
 			hang := b.inject(fault.HangDisk(old), fmt.Sprintf("HangDisk(%s)", old))
 			b.awaitNewLeader(old)
@@ -59,10 +59,10 @@ func diskEffects() []effect {
 			hang.Heal()
 			watch.requireEvent()
 		}},
-		{"a slow apply is not a dead one", func(b *fixture) {
+		{"a follower under a mild SlowApply still delivers events", func(b *fixture) {
 			leader, follower := b.alpha.Leader(), b.alpha.Followers()[0]
 			watch := b.openWatch(follower)
-			// Slow, but the member can still keep up: the workload commits several entries per load interval.
+			// The workload commits several entries per load interval, so a delay of a tenth of that interval still lets the member keep up.
 			delay := b.Timing().Load / 10
 			b.inject(fault.SlowApply(follower, delay), fmt.Sprintf("SlowApply(%s, %v)", follower, delay)).RequireSteady(b.alpha)
 			_, err := b.put(b.client(leader))
@@ -84,10 +84,11 @@ func diskEffects() []effect {
 	}
 }
 
-// idleDiskEffects need a cluster in which nothing writes after stopWrites.
+// idleDiskEffects covers disk faults on a member that has nothing to write. These cases need a workload that writes nothing after
+// stopWrites.
 func idleDiskEffects() []effect {
 	return []effect{
-		{"a disk that failed nothing is repaired by the heal", func(b *fixture) {
+		{"a member survives a FailDisk that is healed before the next write", func(b *fixture) {
 			b.stopWrites()
 			m := b.alpha.Followers()[0]
 			fail := b.inject(fault.FailDisk(m), fmt.Sprintf("FailDisk(%s)", m))
@@ -105,7 +106,9 @@ func idleDiskEffects() []effect {
 			fail.Heal()
 			c := b.client(m)
 			b.awaitWritable(c)
-			b.value(c) // a member may answer a write before it has saved it, but it answers this read only afterwards
+			// A member may answer a write before it has saved the write, but it answers a read only afterwards. So this read waits for the
+			// disk.
+			b.value(c)
 			require.True(b.t, m.Status().Up)
 		}},
 		{"a member that starts while its disk fails dies again, until the heal", func(b *fixture) {
@@ -113,7 +116,7 @@ func idleDiskEffects() []effect {
 			m := b.alpha.Followers()[0]
 			fail := b.Inject(fault.FailDisk(m))
 			kill := b.Inject(fault.Kill(m))
-			b.Inject(fault.WipeAndRejoin(m)) // the new disk is no better
+			b.Inject(fault.WipeAndRejoin(m)) // FailDisk also applies to the member's new disk
 			b.await(m.Died, "it has written its data")
 			kill.Heal()
 			require.False(b.t, m.Status().Up)
@@ -121,7 +124,7 @@ func idleDiskEffects() []effect {
 			b.awaitOneLeader()
 			b.awaitWritable(b.client(m))
 		}},
-		{"a member that was killed meanwhile stays down when its disk is repaired", func(b *fixture) {
+		{"healing FailDisk does not restart a member that Kill has stopped", func(b *fixture) {
 			b.stopWrites()
 			m := b.alpha.Followers()[0]
 			fail := b.Inject(fault.FailDisk(m))

@@ -21,7 +21,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// effect is what one fault does to a real etcd, as the test's client and the members see it.
+// effect is a test case that injects a fault into a real etcd, and checks what clients and members then observe.
 type effect struct {
 	name string
 	body func(*fixture)
@@ -35,14 +35,14 @@ func effects() []effect {
 	)
 }
 
-// effectCase is an effect and the cluster that it is shown on.
+// effectCase is an effect together with the cluster on which it is tested.
 type effectCase struct {
 	effect
 	cluster harness.Spec
-	idle    bool // the workload writes nothing while the load is paused
+	idle    bool // use a workload that writes nothing at all while it is paused
 }
 
-// allEffects are the effects of all faults.
+// allEffects returns the test cases for all faults, each with the cluster that it needs.
 func allEffects() []effectCase {
 	var list []effectCase
 	add := func(cluster harness.Spec, effects []effect) {
@@ -66,7 +66,8 @@ func TestFaultEffectsInVirtualTime(t *testing.T) {
 	}
 }
 
-// embeddedEffects need code of the embedded engine that its own tests do not reach. The other effects are the same code on all engines.
+// embeddedEffects names the cases that run in real time outside the nightly run too, because they reach code of the embedded engine that no
+// test of that engine covers. The other cases use the same code on all engines.
 var embeddedEffects = []string{
 	"a failed write ends the member, and its data are good",
 	"a disk is also repaired while another fault slows it",
@@ -101,18 +102,19 @@ func TestFaultEffectsInRealTime(t *testing.T) {
 	}
 }
 
-// fixture is a world with one cluster of three members, in which a test injects faults and checks their effects.
+// fixture is a run with one cluster of three members, in which a test injects faults and checks their effects.
 type fixture struct {
 	*harness.World
 	t      *realtime.Attempt
 	alpha  *harness.Cluster
-	target harness.Target // what a client of the cluster needs
-	// cleanups close what the test has opened, when its body ends. t.Cleanup would run after virtual time has ended.
+	target harness.Target // the endpoints and credentials for a client of the cluster
+	// cleanups close the test's clients and watches when the effect's body ends. t.Cleanup would be too late, because it runs after virtual
+	// time has ended.
 	cleanups  []func()
-	completed bool // the story ran to its end
+	completed bool // whether the effect's body ran to its end
 }
 
-// runEffect tests an effect on an engine, and retries if the machine stalled meanwhile.
+// runEffect tests an effect on an engine, and tries again if a scheduling delay of the machine has disturbed the run.
 func runEffect(t *testing.T, e harness.Engine, tc effectCase) {
 	t.Helper()
 	var fx *fixture
@@ -120,7 +122,8 @@ func runEffect(t *testing.T, e harness.Engine, tc effectCase) {
 		fx = &fixture{t: a}
 		r := fx.run(t, e, tc)
 		if fx.completed && r.Stalled != nil {
-			r.Outcome = record.NotAsked // only the story matters, and it completed despite the stall
+			// The effect's body has completed despite the scheduling delay. Change the outcome so that the run is not repeated.
+			r.Outcome = record.NotAsked
 		}
 		return r
 	})
@@ -128,14 +131,16 @@ func runEffect(t *testing.T, e harness.Engine, tc effectCase) {
 	require.True(t, fx.completed, r.String())
 }
 
-// run runs the effect's body. The manager is there because a run needs one; it is not judged.
+// run executes the effect's body as a scenario. It starts a manager only because every run needs one, and the verdict on that manager is
+// ignored.
 func (fx *fixture) run(t *testing.T, e harness.Engine, tc effectCase) *harness.Result {
 	candidate := scenarios.Reference()
 	candidate.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := scenarios.Reference().New(s)
 		return targetRecorder{m, fx}, err
 	}
-	if tc.idle { // the other programs write whenever they refresh a lease
+	// Keep only the workload's advancer programs, because the others write whenever they refresh a lease, even during a load pause.
+	if tc.idle {
 		w := candidate.Workloads[0]
 		advancer := slices.DeleteFunc(w.Programs(), func(p harness.Program) bool { return !strings.HasPrefix(p.Name, "advancer") })
 		w.Programs, candidate.Kinds = func() []harness.Program { return advancer }, []string{tidb.Checkpoint}
@@ -159,7 +164,7 @@ func (fx *fixture) run(t *testing.T, e harness.Engine, tc effectCase) *harness.R
 	}, candidate, harness.Options{Seed: 1, Dir: dir, Timing: &timing})
 }
 
-// targetRecorder is a manager that only passes its targets to the fixture.
+// targetRecorder wraps a manager, and stores the target of each Apply in the fixture, so that the test can create clients of its own.
 type targetRecorder struct {
 	harness.Manager
 	fixture *fixture
@@ -178,15 +183,16 @@ func (fx *fixture) close() {
 	}
 }
 
-// inject injects a fault, checks how it prints, and returns it for healing.
+// inject checks that the fault's String method returns text, injects the fault, and returns the injection so that the test can heal it.
 func (fx *fixture) inject(f harness.Fault, text string) *harness.Injection {
 	fx.t.Helper()
 	require.Equal(fx.t, text, f.String())
 	return fx.Inject(f)
 }
 
-// stopWrites stops everything that writes: the load and the manager. A member may apply an entry before it has saved that the entry is
-// committed, but it answers a read only afterwards.
+// stopWrites stops the workload and the manager, and waits until no member has anything left to write to its disk. A member may apply an
+// entry before it has saved that the entry is committed, but it answers a read only afterwards. So stopWrites ends with a read from each
+// member.
 func (fx *fixture) stopWrites() {
 	fx.t.Helper()
 	fx.Manage()
@@ -207,8 +213,8 @@ func (fx *fixture) limit() time.Duration { return fx.Timing().Election + fx.Timi
 // remaining members must agree. This many failures in a row happen once in a million elections.
 const maxElectionRounds = 20
 
-// awaitTimeout is how long a test waits for what must happen. It is not a bound that checks enforce: raft only promises a leader
-// eventually.
+// awaitTimeout is how long a test waits for something that must happen eventually. It is far longer than the failover bound, because raft
+// sets no limit on how long an election takes.
 func (fx *fixture) awaitTimeout() time.Duration {
 	return fx.Bounds().Failover() + maxElectionRounds*2*fx.Timing().Election
 }
@@ -240,7 +246,7 @@ func (fx *fixture) clientOf(endpoints []string) *clientv3.Client {
 	return c
 }
 
-// put writes through a member and says how long it took.
+// put writes the key /test with the client, and returns how long the write took.
 func (fx *fixture) put(c *clientv3.Client) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fx.limit())
 	defer cancel()
@@ -249,7 +255,7 @@ func (fx *fixture) put(c *clientv3.Client) (time.Duration, error) {
 	return time.Since(began), err
 }
 
-// read reads from a member's own copy and says how long it took.
+// read makes a serializable read, which a member answers without its peers, and returns how long the read took.
 func (fx *fixture) read(c *clientv3.Client) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fx.limit())
 	defer cancel()
@@ -264,7 +270,7 @@ type watch struct {
 	client   *clientv3.Client
 	ctx      context.Context
 	channel  clientv3.WatchChan
-	revision int64 // of the last event
+	revision int64 // the revision of the last event received
 }
 
 // openWatch opens a watch on a member.
@@ -282,7 +288,7 @@ func (fx *fixture) openWatch(m *harness.Member) *watch {
 
 var errNoResponse = errors.New("the watch gives nothing")
 
-// next is the watch's next response, or errNoResponse.
+// next returns the watch's next response, or errNoResponse if none arrives in time.
 func (w *watch) next() (clientv3.WatchResponse, error) {
 	timer := time.NewTimer(w.fixture.limit())
 	defer timer.Stop()
@@ -294,7 +300,7 @@ func (w *watch) next() (clientv3.WatchResponse, error) {
 	}
 }
 
-// requireEvent requires one event, later than the last.
+// requireEvent requires that the watch's next response has exactly one event, with a higher revision than the previous event.
 func (w *watch) requireEvent() {
 	t := w.fixture.t
 	t.Helper()
@@ -305,7 +311,7 @@ func (w *watch) requireEvent() {
 	w.revision = r.Events[0].Kv.ModRevision
 }
 
-// requireSilent requires that nothing comes.
+// requireSilent requires that the watch gets no response within fixture.limit.
 func (w *watch) requireSilent(msg string) {
 	w.fixture.t.Helper()
 	_, err := w.next()
@@ -322,7 +328,7 @@ func (w *watch) requireProgress() {
 	require.True(t, r.IsProgressNotify())
 }
 
-// awaitNewLeader waits for a leader other than old that the others follow.
+// awaitNewLeader waits until every running member except old follows a leader other than old.
 func (fx *fixture) awaitNewLeader(old *harness.Member) {
 	fx.t.Helper()
 	fx.await(func() bool {

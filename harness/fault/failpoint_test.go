@@ -23,7 +23,7 @@ const (
 	hang     = `return("hang")`
 )
 
-// ownPointValue returns the value that the client would get; nil if the failpoint is off.
+// ownPointValue evaluates the failpoint ownPoint, as a user's own code would. It returns nil if the failpoint is disabled.
 func ownPointValue() failpoint.Value {
 	value, _ := failpoint.Eval(ownPoint)
 	return value

@@ -35,11 +35,11 @@ func (fakeEngine) Start(_ context.Context, spec harness.Spec, _ harness.Env) (ha
 }
 
 type fakeMembers struct {
-	engine.Addresses // never used on paper
+	engine.Addresses // nil, because no test on the fake engine needs a member's address
 	mu               sync.Mutex
 	up               []string
-	cut              []string // whose clients were cut
-	stranded         []string // whose clients were stranded
+	cut              []string // the members for which CutClients was called
+	stranded         []string // the members for which StrandClients was called
 }
 
 func (m *fakeMembers) Status(member string) harness.Status {
@@ -103,8 +103,8 @@ func (m *fakeMembers) serve(member string) error {
 	return nil
 }
 
-// onFakeEngine runs a scenario with fakeEngine, on cluster alpha with three members and TLS and beta with one, and returns the run's
-// record.
+// onFakeEngine runs body as a scenario on fakeEngine, and returns the run's record. The cluster alpha has three members and TLS, and the
+// cluster beta has one member.
 func onFakeEngine(t *testing.T, body func(*harness.World)) *record.Record {
 	t.Helper()
 	completed := false

@@ -26,7 +26,7 @@ func memberEffects() []effect {
 			require.True(b.t, m.Status().Up)
 			b.awaitOneLeader()
 		}},
-		{"a restart makes another process of the same member", func(b *fixture) {
+		{"Restart starts a new server that keeps the ID of the member", func(b *fixture) {
 			m := b.alpha.Leader()
 			id := m.Status().ID
 			before, err := m.Direct()
@@ -39,7 +39,7 @@ func memberEffects() []effect {
 			require.NotSame(b.t, before.Client, after.Client)
 			b.awaitOneLeader()
 		}},
-		{"the leader moves to the target", func(b *fixture) {
+		{"MoveLeader makes the chosen follower the leader", func(b *fixture) {
 			to := b.alpha.Followers()[1]
 			b.inject(fault.MoveLeader(to), fmt.Sprintf("MoveLeader(%s)", to))
 			b.awaitOneLeader()
@@ -56,13 +56,14 @@ func memberEffects() []effect {
 			require.Equal(b.t, endpoint, m.Endpoint())
 			require.Contains(b.t, b.alpha.Members(), m)
 			b.awaitOneLeader()
-			b.await(func() bool { // its clients find it where it was
+			// A client from before the wipe must reach the member at its old address, and find the data there.
+			b.await(func() bool {
 				ctx, cancel := context.WithTimeout(context.Background(), b.limit())
 				defer cancel()
 				r, err := before.Get(ctx, "/test")
 				return err == nil && len(r.Kvs) == 1 && string(r.Kvs[0].Value) == "v"
 			}, "it does not have the data")
-			// The links still tell its traffic from the other members'.
+			// The member has a new ID, but a partition must still be able to tell its peer traffic from that of the other members.
 			leader := b.alpha.Leader()
 			require.NotEqual(b.t, m, leader)
 			watch := b.openWatch(m)
@@ -74,7 +75,7 @@ func memberEffects() []effect {
 			watch.requireEvent()
 			b.requireLeaderReplaced(leader, fault.Isolate(leader), fmt.Sprintf("Isolate(%s)", leader))
 		}},
-		{"a member that is restored alone has all data when it serves", func(b *fixture) {
+		{"a member has all data as soon as it serves after RestoreMember", func(b *fixture) {
 			m := b.alpha.Leader()
 			before, err := b.client(m).Put(context.Background(), "/test", "v")
 			require.NoError(b.t, err)
@@ -137,7 +138,7 @@ func memberEffects() []effect {
 			require.Len(b.t, b.alpha.Members(), 4)
 			b.awaitWritable(client)
 		}},
-		{"members come and go", func(b *fixture) {
+		{"AddMember adds a fourth member and RemoveMember removes the leader", func(b *fixture) {
 			b.inject(fault.AddMember(b.alpha), "AddMember(alpha)")
 			require.Len(b.t, b.alpha.Members(), 4)
 			require.Equal(b.t, "alpha/m4", b.alpha.Members()[3].String())
@@ -149,7 +150,7 @@ func memberEffects() []effect {
 	}
 }
 
-// others are all members but one.
+// others returns all members of the cluster except the given one.
 func others(b *fixture, but *harness.Member) []*harness.Member {
 	return slices.DeleteFunc(b.alpha.Members(), func(m *harness.Member) bool { return m == but })
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// inject injects a fault that is given as an expression.
+// inject parses a fault such as "Kill(alpha/m1)", injects it, and returns the function that heals it.
 func inject(t *testing.T, etcd *etcdtest.Cluster, text string) (heal func()) {
 	t.Helper()
 	f, err := fault.Parse(text)
@@ -126,13 +126,17 @@ func TestSilenceWatchHitsAWatchThatWasCutBefore(t *testing.T) {
 	}, etcdtest.Options{Members: 1})
 }
 
-// A follower also calls Save for each heartbeat, with nothing to write.
+// The failpoint in this test fails only one save to the WAL. A follower also calls Save for each heartbeat, with nothing to write. Those
+// empty calls must not use up the one failure.
 func TestCountedLogFailureEndsTheMember(t *testing.T) {
-	for name, healsFirst := range map[string]bool{"at the next write": false, "unless it is healed before": true} {
+	for name, healsFirst := range map[string]bool{
+		"the member dies at its next write":                                false,
+		"the member survives if the fault is healed before its next write": true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				m := etcd.Cluster().Followers()[0]
-				time.Sleep(time.Second) // lets the follower write what the start of the cluster has left
+				time.Sleep(time.Second) // lets the follower finish the writes from the cluster's startup
 				etcd.Inject(fault.SlowDisk(m, time.Millisecond))
 				heal := inject(t, etcd, "Failpoint(alpha, stormwatch/"+m.String()+`/wal-save, 1*return("fail"))`)
 				require.True(t, m.Status().Up)
@@ -148,7 +152,8 @@ func TestCountedLogFailureEndsTheMember(t *testing.T) {
 	}
 }
 
-// clientv3 repeats an unanswered renewal twice a second, so renewals arrive faster than one a second.
+// The failpoint delays each lease renewal by 1 s, and clientv3 repeats an unanswered renewal twice a second. If the delays on one stream
+// added up, the queue of renewals would keep growing, and the leases would expire.
 func TestRenewalDelaysDoNotAddUp(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		const leases, ttl = 3, 10

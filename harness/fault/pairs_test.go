@@ -26,11 +26,13 @@ const sampledPairs = 80
 // tolerance covers how much an operation's time varies between runs without a fault, for example with the phase of raft's heartbeat.
 const tolerance = 250 * time.Millisecond
 
-// The test first runs each fault alone, to see which operations it holds. Two faults form a pair if they hold the same operation. The
-// first fault of a pair is long. The second one either lies within the first, or outlasts it.
+// The test first runs each fault alone, to see which client operations the fault delays or blocks. Two faults form a pair if they affect
+// the same operation. The first fault of a pair lasts 20 s, and the second one either lies within that time or outlasts it. Under both
+// faults, the operation must not succeed earlier than under either fault alone.
 func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
 	testutil.SkipIfShort(t)
-	// Much of a finished run survives one more garbage collection. With the Makefile's GOGC, the heap would therefore keep growing.
+	// Much of a finished run's memory survives one more garbage collection. With the high GOGC that the Makefile sets, the heap would keep
+	// growing without a memory limit.
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30))
 
 	var pairs [][2]period
@@ -54,7 +56,8 @@ func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
 			break
 		}
 		first, second := runs.heldBy(t, pair[0].fault), runs.heldBy(t, pair[1].fault)
-		// Faults that hold exactly the same probes often share a failpoint, so they are the most likely to interfere.
+		// Outside the nightly run, try only pairs whose faults delay exactly the same probes. Such faults often share a failpoint, so they
+		// are the most likely to interfere with each other.
 		if !slices.Equal(first, second) && !testutil.IsNightly() {
 			continue
 		}
@@ -72,7 +75,8 @@ func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
 	}
 }
 
-// checkPair checks the probes that both faults of a pair hold.
+// checkPair runs both faults of a pair together. Each probe in shared must succeed no earlier than under either fault alone, and must be
+// fast again after both faults are healed.
 func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
 	tls := needsTLS(pair[:]...)
 	healthy := runs.of(t, tls)
@@ -98,7 +102,8 @@ func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
 }
 
 // delaysInBatches reports whether a fault delays the applying of entries. An entry that is committed during such a delay is applied when
-// that delay ends, however soon that is. Once a second fault has shifted those moments, the run with one fault gives no limit any more.
+// that delay ends, however soon that is. A second fault shifts the times at which those delays end, so the run with the first fault alone
+// no longer gives a lower bound for an operation.
 func delaysInBatches(p period) bool {
 	isApplyDelay := strings.Contains(p.fault, "/apply,") && !strings.Contains(p.fault, "hang")
 	return isApplyDelay || strings.HasPrefix(p.fault, "SlowApply")
@@ -120,8 +125,8 @@ func earliest(op operation, fault period, alone successTimes) time.Duration {
 	return at
 }
 
-// holdingFaults returns an expression for each fault that may hold an operation, with the given delay. It derives them from the table of
-// faults. In an expression, $M is a follower, $L the leader, $F the other follower, and $T the length of the fault's period.
+// holdingFaults returns an expression for each fault in kinds.All that may delay or block an operation. Faults with a delay parameter get
+// the given delay. In an expression, $M is a follower, $L the leader, $F the other follower, and $T the length of the fault's period.
 func holdingFaults(delay time.Duration) (all []string) {
 	for _, k := range kinds.All {
 		endsConnections := k.Is(kinds.Restarts | kinds.Rebuilds)
@@ -137,7 +142,7 @@ func holdingFaults(delay time.Duration) (all []string) {
 			"METHOD": {"Range", "Put"}, "DELAY": {delay.String()}, "JITTER": {"0s"}, "FAILPOINT": failpointArguments(delay),
 		}
 		if k.Is(kinds.Once) {
-			values["DELAY"] = []string{"$T"} // the delay is how long the fault lasts
+			values["DELAY"] = []string{"$T"} // for a fault that ends by itself, the delay parameter is its duration
 		}
 		parameters := strings.Fields(strings.Replace(k.Arguments, "PATH TERMS", "FAILPOINT", 1))
 		for _, arguments := range combinations(parameters, values) {
@@ -147,7 +152,7 @@ func holdingFaults(delay time.Duration) (all []string) {
 	return all
 }
 
-// combinations returns each list of arguments that the values allow for the parameters.
+// combinations returns every argument list that can be formed by choosing one of the values for each parameter.
 func combinations(parameters []string, values map[string][]string) (all []string) {
 	firsts, known := values[parameters[0]]
 	if !known {
@@ -164,7 +169,8 @@ func combinations(parameters []string, values map[string][]string) (all []string
 	return all
 }
 
-// failpointArguments returns a path and terms for each decision that a failpoint on the way of a probe supports.
+// failpointArguments returns the path and terms arguments of Failpoint faults. There is one entry for each failpoint that a probe's request
+// passes, and each action (such as hang, drop or delay) that the failpoint supports.
 func failpointArguments(delay time.Duration) (all []string) {
 	for _, name := range []point.Name{
 		point.WALSave, point.Apply, point.Resolve, point.ClientAccept, point.ClientRead, point.ClientWrite, point.ProgressRequest,
@@ -184,7 +190,7 @@ func failpointArguments(delay time.Duration) (all []string) {
 	return all
 }
 
-// timings remembers the runs with at most one fault.
+// timings caches the results of measure for runs with no fault or one fault, since many pairs of faults need the same runs.
 type timings map[string]successTimes
 
 func (m timings) of(t *testing.T, tls bool, faults ...period) successTimes {
@@ -195,7 +201,7 @@ func (m timings) of(t *testing.T, tls bool, faults ...period) successTimes {
 	return m[key]
 }
 
-// heldBy returns the probes that a fault delays or loses when it is alone.
+// heldBy returns the names of the probes that the fault blocks, or delays by more than a second, when no other fault is active.
 func (m timings) heldBy(t *testing.T, fault string) (held []string) {
 	long := period{fault, 0, 20 * time.Second}
 	tls := needsTLS(long)

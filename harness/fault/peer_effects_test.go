@@ -13,21 +13,21 @@ import (
 // peerEffects covers faults between members.
 func peerEffects() []effect {
 	return []effect{
-		{"isolation replaces the leader", func(b *fixture) {
+		{"isolating the leader makes the others elect a new one", func(b *fixture) {
 			old := b.alpha.Leader()
 			b.requireLeaderReplaced(old, fault.Isolate(old), fmt.Sprintf("Isolate(%s)", old))
 		}},
-		{"a partition replaces the leader", func(b *fixture) {
+		{"partitioning the leader from its followers makes them elect a new one", func(b *fixture) {
 			old, others := b.alpha.Leader(), b.alpha.Followers()
 			b.requireLeaderReplaced(old, fault.Partition(referrers(old), referrers(others...)),
 				fmt.Sprintf("Partition([%s], [%s %s])", old, others[0], others[1]))
 		}},
-		{"a partition in one direction replaces the leader", func(b *fixture) {
+		{"dropping only the messages from the leader makes the others elect a new one", func(b *fixture) {
 			old, others := b.alpha.Leader(), b.alpha.Followers()
 			b.requireLeaderReplaced(old, fault.PartitionOneWay(referrers(old), referrers(others...)),
 				fmt.Sprintf("PartitionOneWay([%s], [%s %s])", old, others[0], others[1]))
 		}},
-		{"faults that overlap heal one by one", func(b *fixture) {
+		{"a Partition stays active when an overlapping Isolate is healed", func(b *fixture) {
 			leader, others := b.alpha.Leader(), b.alpha.Followers()
 			isolate := b.Inject(fault.Isolate(leader))
 			cut := b.Inject(fault.Partition(referrers(leader), referrers(others...)))
@@ -43,14 +43,14 @@ func peerEffects() []effect {
 			delay := b.Timing().Heartbeat / 2
 			b.inject(fault.SlowLink(leader, delay, delay/2),
 				fmt.Sprintf("SlowLink(%s, %v, %v)", leader, delay, delay/2)).RequireSteady(b.alpha)
-			direct, err := leader.Direct() // so that only the links to peers matter
+			direct, err := leader.Direct() // the direct client bypasses the slow client link, so only the peer links add delay
 			require.NoError(b.t, err)
 			took, err := b.put(direct.Client)
 			require.NoError(b.t, err)
 			require.GreaterOrEqual(b.t, took, 2*delay, "to a peer and back")
 			require.Equal(b.t, leader, b.alpha.Leader())
 		}},
-		{"freezing stops peers and clients", func(b *fixture) {
+		{"Freeze on the leader causes an election and blocks its clients", func(b *fixture) {
 			old := b.alpha.Leader()
 			c := b.client(old)
 			_, err := b.put(c)
@@ -66,7 +66,8 @@ func peerEffects() []effect {
 	}
 }
 
-// requireLeaderReplaced requires that a fault costs a leader its place, and that the cluster is whole again after the heal.
+// requireLeaderReplaced injects a fault, and requires that the other members elect a leader to replace old. It then heals the fault, and
+// requires that all members agree on one leader.
 func (fx *fixture) requireLeaderReplaced(old *harness.Member, f harness.Fault, text string) {
 	fx.t.Helper()
 	cut := fx.inject(f, text)

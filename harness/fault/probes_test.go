@@ -37,7 +37,7 @@ func needsTLS(faults ...period) bool {
 	})
 }
 
-// operation is one execution of a probe.
+// operation identifies one execution of a probe, by the probe's name in [probes] and the time at which the execution starts.
 type operation struct {
 	probe string
 	start time.Duration
@@ -54,22 +54,24 @@ var earlyStarts = []time.Duration{
 // Each probe starts once more at lateStart. By then all faults are healed, and gRPC's backoff has ended.
 const lateStart, runLength = 50 * time.Second, 52 * time.Second
 
-// probeGap separates the probes of one start. Otherwise chance would decide whether a read has to wait for a write.
+// probeGap is the pause between probes that have the same start time. Without it, chance would decide whether a read has to wait for a
+// write.
 const probeGap = 10 * time.Millisecond
 
 // watchedKey is the only key that the probes watch, so that SilenceWatch hits it.
 const watchedKey = "/watched"
 
-// prober is what one operation works with. Each has its own connection, so that no operation queues behind another one.
+// prober holds what one execution of a probe needs. Each execution opens its own connection, so that it does not queue behind another one.
 type prober struct {
 	ctx    context.Context
 	t      *testing.T
 	etcd   *etcdtest.Cluster
 	member *harness.Member
-	value  string // unique to the operation
+	value  string // a value that no other execution of a probe writes
 }
 
-// probes are the operations that a fault may hold. Each function prepares one, and returns a function that carries it out.
+// probes are the client operations that a fault may delay or block. Each function prepares its operation before any fault begins, and
+// returns a function that carries the operation out.
 var probes = map[string]func(prober) func() error{
 	"connecting": func(p prober) func() error {
 		return func() error {
@@ -164,7 +166,7 @@ func awaitMatch(responses clientv3.WatchChan, isAwaited func(*clientv3.WatchResp
 	return context.Canceled
 }
 
-// measure runs all probes against a follower under the given faults.
+// measure runs all probes against a follower under the given faults, and returns the time at which each execution succeeded.
 func measure(t *testing.T, tls bool, faults ...period) successTimes {
 	var mu sync.Mutex
 	times := successTimes{}
@@ -204,7 +206,8 @@ func measure(t *testing.T, tls bool, faults ...period) successTimes {
 			})
 		}
 
-		// etcd answers no progress request for a resumed watch until the revision has reached that watch's start.
+		// etcd answers no progress request for a resumed watch until the store's revision has reached that watch's start revision. So write
+		// a key shortly before the last round of probes.
 		steps = append(steps, func() {
 			time.Sleep(lateStart - time.Second)
 			etcd.Put("/other", "value")

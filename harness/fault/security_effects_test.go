@@ -17,7 +17,7 @@ import (
 // certificateEffects covers faults that need a cluster with certificates.
 func certificateEffects() []effect {
 	return []effect{
-		{"a rotation turns away new connections until the next Apply, and leaves open ones", func(b *fixture) {
+		{"RotateCertificates fails new connections until the next Apply and keeps open ones", func(b *fixture) {
 			m := b.alpha.Leader()
 			watch := b.openWatch(m)
 			b.inject(fault.RotateCertificates(b.alpha), "RotateCertificates(alpha)")
@@ -42,7 +42,7 @@ func certificateEffects() []effect {
 			require.NoError(b.t, err)
 			watch.requireEvent()
 			require.ErrorContains(b.t, b.connect(m), "certificate has expired")
-			b.Inject(fault.Restart(m)) // the certificate outlives the process
+			b.Inject(fault.Restart(m)) // the member still has the expired certificate after a restart
 			require.ErrorContains(b.t, b.connect(m), "certificate has expired")
 			before := b.target.TLS
 			expire.Heal()
@@ -51,7 +51,7 @@ func certificateEffects() []effect {
 			b.Manage(b.alpha)
 			require.Same(b.t, before, b.target.TLS, "nobody needs another configuration")
 		}},
-		{"members refuse clients without a certificate, and their Direct client goes past it", func(b *fixture) {
+		{"a client without a certificate is refused and the Direct client ignores expired ones", func(b *fixture) {
 			m := b.alpha.Leader()
 			b.target.TLS = &tls.Config{RootCAs: b.target.TLS.RootCAs}
 			_, err := b.put(b.client(m))
@@ -95,7 +95,7 @@ func authEffects() []effect {
 			watch.requireEvent()
 			require.NoError(b.t, b.exerciseDirect(m))
 		}},
-		{"a restored cluster does not refuse a token from before, and its requests wait", func(b *fixture) {
+		{"a request with a token from before a Restore hangs instead of being refused", func(b *fixture) {
 			m := b.alpha.Leader()
 			b.Inject(fault.Backup(b.alpha))
 			user := b.client(m)
@@ -106,7 +106,8 @@ func authEffects() []effect {
 			token := b.tokenClient(m)
 			b.Inject(fault.Restore(b.alpha))
 			took, err := b.put(token)
-			// from the client's deadline, or from the member's, which expires at the same time and reports an invalid token
+			// The test accepts any error. The client's deadline and the member's expire at the same time, and the member reports its
+			// timeout as an invalid token.
 			require.Error(b.t, err)
 			require.Greater(b.t, took, b.limit()/2)
 			b.awaitWritable(b.client(m))
@@ -118,19 +119,20 @@ func authEffects() []effect {
 			defer cancel()
 			for range 2 {
 				again := <-watch.client.Watch(ctx, "/test", clientv3.WithCreatedNotify())
-				// clientv3 only passes on the text: this is not an rpctypes error.
+				// For a refused watch, clientv3 passes on only the text of etcd's error, so errors.Is does not match the rpctypes error.
 				require.ErrorContains(b.t, again.Err(), rpctypes.ErrInvalidAuthToken.Error())
 				require.NotErrorIs(b.t, again.Err(), rpctypes.ErrInvalidAuthToken)
-				_, err := b.put(watch.client) // so the client has a valid token, which does not help
+				// The put makes the client fetch a valid token, but the watch stream keeps the expired one.
+				_, err := b.put(watch.client)
 				require.NoError(b.t, err)
 			}
-			own := clientv3.NewWatcher(watch.client) // uses a separate stream
+			own := clientv3.NewWatcher(watch.client) // a new Watcher opens a new stream, which has the valid token
 			defer own.Close()
 			fresh := <-own.Watch(ctx, "/test", clientv3.WithCreatedNotify())
 			require.NoError(b.t, fresh.Err())
 			require.True(b.t, fresh.Created)
 		}},
-		{"authentication that is off needs no password, and must be noticed when it is on again", func(b *fixture) {
+		{"DisableAuth admits a client without a password until the heal", func(b *fixture) {
 			m := b.alpha.Leader()
 			anonymous := b.target
 			anonymous.Username, anonymous.Password = "", ""
@@ -144,12 +146,12 @@ func authEffects() []effect {
 			off.Heal()
 			_, err = b.put(noLogin)
 			require.ErrorIs(b.t, err, rpctypes.ErrUserEmpty)
-			_, err = b.put(watch.client) // which has never had a token
+			_, err = b.put(watch.client) // this client connected while authentication was off, so it has to log in now
 			require.NoError(b.t, err)
 			watch.requireEvent()
 			require.NoError(b.t, b.exerciseDirect(m))
 		}},
-		{"authentication that is healed without a quorum is on again with the quorum", func(b *fixture) {
+		{"a DisableAuth that is healed without a quorum ends when the quorum returns", func(b *fixture) {
 			off := b.Inject(fault.DisableAuth(b.alpha))
 			quorum := b.Inject(fault.LoseQuorum(b.alpha))
 			off.Heal()
@@ -159,8 +161,8 @@ func authEffects() []effect {
 			noLogin := b.clientFor(anonymous, b.alpha.Leader())
 			b.await(func() bool { _, err := b.put(noLogin); return err == rpctypes.ErrUserEmpty }, "authentication stays off")
 		}},
-		{"the harness is root: it adds, removes and asks members, and refreshes leases", func(b *fixture) {
-			b.Sleep(5 * time.Second) // etcd accepts a new member only after all have been connected for that long
+		{"the harness can inject faults that need root in a cluster with authentication", func(b *fixture) {
+			b.Sleep(5 * time.Second) // etcd accepts a new member only after all members have been connected for 5 s
 			add := b.Inject(fault.AddMember(b.alpha))
 			for _, m := range b.alpha.Members() {
 				require.NoError(b.t, b.exerciseDirect(m))
@@ -216,7 +218,7 @@ func (fx *fixture) exerciseDirect(m *harness.Member) error {
 	return err
 }
 
-// tokenClient is a client of a member with a token that it was given once.
+// tokenClient returns a client of the member that has an auth token but no password, so it cannot log in again when the token expires.
 func (fx *fixture) tokenClient(m *harness.Member) *clientv3.Client {
 	fx.t.Helper()
 	c := fx.client(m)
@@ -230,7 +232,7 @@ func (fx *fixture) tokenClient(m *harness.Member) *clientv3.Client {
 	return token
 }
 
-// clientFor is a client of one member of a target.
+// clientFor returns a client that connects only to the member m, with the credentials of the target t.
 func (fx *fixture) clientFor(t harness.Target, m *harness.Member) *clientv3.Client {
 	fx.t.Helper()
 	config := t.Config()

@@ -15,11 +15,13 @@ import (
 // watchEffects covers faults inside a watch.
 func watchEffects() []effect {
 	return []effect{
-		{"dropped progress leaves events", func(b *fixture) { b.requireProgressDropped(fault.DropProgress, "DropProgress") }},
-		{"dropped progress requests leave events", func(b *fixture) {
+		{"DropProgress drops progress responses and still delivers events", func(b *fixture) {
+			b.requireProgressDropped(fault.DropProgress, "DropProgress")
+		}},
+		{"DropProgressRequests leaves progress requests unanswered and still delivers events", func(b *fixture) {
 			b.requireProgressDropped(fault.DropProgressRequests, "DropProgressRequests")
 		}},
-		{"withheld events are overtaken by progress and arrive in order", func(b *fixture) {
+		{"WithholdEvents lets progress through and delivers the events in order after the heal", func(b *fixture) {
 			m := b.alpha.Leader()
 			watch := b.openWatch(m)
 			withhold := b.inject(fault.WithholdEvents(m), fmt.Sprintf("WithholdEvents(%s)", m))
@@ -33,7 +35,7 @@ func watchEffects() []effect {
 				watch.requireEvent()
 			}
 		}},
-		{"one of two watches on a stream is silent", func(b *fixture) {
+		{"SilenceWatch holds back the events of only one of two watches on a stream", func(b *fixture) {
 			b.stopWrites()
 			m := b.alpha.Leader()
 			healthy := b.openWatch(m)
@@ -64,7 +66,7 @@ func watchEffects() []effect {
 			drop.Heal()
 			b.openWatch(m)
 		}},
-		{"a delay of watches delays events", func(b *fixture) {
+		{"DelayWatch delays the event of a put", func(b *fixture) {
 			m := b.alpha.Leader()
 			watch := b.openWatch(m)
 			delay := b.Timing().Heartbeat
@@ -75,11 +77,12 @@ func watchEffects() []effect {
 			watch.requireEvent()
 			require.Greater(b.t, time.Since(began), delay/2)
 		}},
-		{"the end of a delay frees all events", func(b *fixture) {
+		{"healing a long DelayWatch releases all delayed events", func(b *fixture) {
 			const events = 3
 			m := b.alpha.Leader()
 			watch := b.openWatch(m)
-			b.inject(fault.DelayWatch(m, time.Millisecond), fmt.Sprintf("DelayWatch(%s, 1ms)", m)) // the point stays on
+			// This second, short delay keeps the failpoint enabled after the long delay is healed.
+			b.inject(fault.DelayWatch(m, time.Millisecond), fmt.Sprintf("DelayWatch(%s, 1ms)", m))
 			long := b.inject(fault.DelayWatch(m, time.Hour), fmt.Sprintf("DelayWatch(%s, 1h0m0s)", m))
 			for range events {
 				_, err := b.put(watch.client)
