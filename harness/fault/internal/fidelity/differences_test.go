@@ -8,19 +8,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// difference is a known difference between operations and their fault.
+// difference is a known case in which a request ends differently under a real operation on etcd than under the fault that imitates the
+// operation.
 type difference struct {
 	operations []string
-	only       target // empty: every target
+	only       target // the one target to which the difference applies, or "" for all targets
 	requests   []string
 	etcds      outcome
 	ours       outcome
-	reason     string // why it stays
+	reason     string // why the fault is not changed to match etcd
 }
 
 const onlyTheLog = "a hung log alone is real too, and harder for a client to notice; Defragment has the locked database"
 
-// differences are also in docs/reference/schedules.md. Change a fault only if its difference changes the verdict on an ordinary client.
+// differences lists the known differences, which docs/reference/schedules.md documents too. Change a fault to remove a difference only if
+// the difference changes the verdict on an ordinary client.
 var differences = []difference{
 	{
 		operations: []string{"SIGTERM"},
@@ -68,7 +70,7 @@ var differences = []difference{
 	},
 }
 
-// A difference that names nothing would never be seen to have gone.
+// A listed difference with a misspelled operation or request would never be compared, so nobody would notice when it no longer exists.
 func TestDifferencesNameWhatIsCompared(t *testing.T) {
 	var names []string
 	for _, op := range operations {

@@ -18,7 +18,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// target is what an operation is done to. Unless it is the leader, a follower is "here" and the leader is "elsewhere".
+// target is the member, or the whole cluster, that an operation hits. The tests send requests to two members, called "here" and
+// "elsewhere". If the target is the leader, "here" is the leader and "elsewhere" is a follower. Otherwise it is the other way round.
 type target string
 
 const (
@@ -38,7 +39,8 @@ func TestFaultsMatchRealOperations(t *testing.T) {
 				var ours outcomes
 				require.True(t, t.Run("fault", func(t *testing.T) { ours = observeFault(t, op, on) }))
 
-				t.Parallel() // only now, since virtual time needs the process to itself
+				// The subtest above had to finish first, because no other test may run in the process while virtual time is in use.
+				t.Parallel()
 				etcds := observeOperation(t, op, on)
 
 				for _, name := range slices.Sorted(maps.Keys(etcds)) {
@@ -71,7 +73,8 @@ func observeFault(t *testing.T, op operation, on target) (seen outcomes) {
 		o.prepare(t)
 
 		injected := make(chan struct{})
-		go func() { // Defragment blocks for as long as it lasts
+		// Inject in a goroutine, because injecting Defragment blocks until the defragmentation ends.
+		go func() {
 			defer close(injected)
 			etcd.Inject(op.fault(member))
 		}()
@@ -85,8 +88,9 @@ func observeFault(t *testing.T, op operation, on target) (seen outcomes) {
 	return seen
 }
 
-// observeOperation starts again after an election that the operation did not cause, since the members then had other roles. A stalled
-// machine causes those. The outcomes have no say in that.
+// observeOperation applies the operation to real etcd processes, and returns how each request ends. A scheduling delay can cause an
+// unplanned election, which changes the members' roles. observeOperation then starts again with a new cluster. It never retries because of
+// the outcomes themselves.
 func observeOperation(t *testing.T, op operation, on target) outcomes {
 	const attempts = 3
 	for range attempts {
@@ -117,9 +121,9 @@ func observeOperation(t *testing.T, op operation, on target) outcomes {
 // realCluster is three etcd processes.
 type realCluster struct {
 	observer
-	member    *plainetcd.Member // the one that is "here"
+	member    *plainetcd.Member // the member that observer.here is connected to
 	followers []*plainetcd.Member
-	firstTerm uint64 // in which the members had these roles
+	firstTerm uint64 // the raft term in which the leader and the followers were determined
 }
 
 func startRealCluster(t *testing.T, options plainetcd.Options, on target) *realCluster {

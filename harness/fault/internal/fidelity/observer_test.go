@@ -14,12 +14,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// outcomes are by the name of the request. At the other member, the name ends in elsewhereSuffix.
+// outcomes maps the name of each request to how the request ended. For a request to the member that the operation does not hit, the name
+// ends in elsewhereSuffix.
 type outcomes map[string]outcome
 
 const elsewhereSuffix = " elsewhere"
 
-// observer does the same to both kinds of cluster. It has a client at the member that the operation hits, and one at another.
+// observer sends the same requests to a real cluster and to a cluster with an injected fault. The client here is connected to the member
+// that the operation hits, and the client elsewhere to another member.
 type observer struct{ here, elsewhere *client }
 
 // prepare creates the keys, the lease and the streams. Afterwards, both members have applied everything.
@@ -42,7 +44,8 @@ func (o observer) write(t *testing.T, key string) {
 	o.elsewhere.await(t, requests["read"], answered)
 }
 
-// settle makes the event for the open watches. Since that takes a leader, no request races with an election.
+// settle deletes watchedKey, so that the open watches have an event to deliver. The deletion needs a leader, so any election is over before
+// the requests are sent.
 func (o observer) settle(t *testing.T, op operation) {
 	if op.idle || op.leaderless {
 		return
@@ -55,7 +58,7 @@ func (o observer) settle(t *testing.T, op operation) {
 	}, answered)
 }
 
-// observe sends all requests at once.
+// observe sends all requests to both members at the same time, and returns how each request ended.
 func (o observer) observe(op operation) outcomes {
 	seen := make(outcomes)
 	var mu sync.Mutex
@@ -85,7 +88,8 @@ func (o observer) term(t *testing.T) uint64 {
 	return status.RaftTerm
 }
 
-// awaitVersion waits for the last write that a new member makes by itself, which must not fall into an operation.
+// awaitVersion waits until the member has stored its storage version. That is the last write that a new member makes by itself, and it must
+// not happen during the operation under test.
 func (c *client) awaitVersion(t *testing.T) {
 	testutil.Eventually(t, "the storage has its version", func() bool {
 		status, err := c.status()
@@ -93,7 +97,7 @@ func (c *client) awaitVersion(t *testing.T) {
 	})
 }
 
-// await repeats a request until it has an outcome.
+// await repeats a request until its outcome is want.
 func (c *client) await(t *testing.T, r request, want outcome) {
 	t.Helper()
 	testutil.Eventually(t, "the outcome is: "+string(want), func() bool { return c.try(r) == want })

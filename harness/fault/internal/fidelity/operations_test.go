@@ -14,23 +14,23 @@ import (
 )
 
 const (
-	// defragmentTime outlasts the requests.
+	// defragmentTime is how long a defragmentation lasts. It is long enough for the test to observe all requests meanwhile.
 	defragmentTime = 2 * time.Minute
 	quota          = 1 << 20
 )
 
-// operation is something that happens to real etcd, and our fault for it.
+// operation is something that happens to a real etcd, such as a SIGKILL, together with the fault that imitates it.
 type operation struct {
 	name    string
 	options plainetcd.Options
-	do      func(*testing.T, *realCluster) // blocks until the operation is in force
+	do      func(*testing.T, *realCluster) // applies the operation, and blocks until it has taken effect
 
-	// One of these is set.
+	// Exactly one of memberFault and clusterFault is set.
 	memberFault  func(harness.Referrer) fault.Fault
 	clusterFault func(*harness.Cluster) fault.Fault
 
-	deposes    bool // done to the leader, it causes an election
-	idle       bool // nothing is written meanwhile
+	deposes    bool // whether the operation causes an election when it hits the leader
+	idle       bool // whether the test writes nothing during the operation
 	leaderless bool
 }
 
@@ -40,7 +40,9 @@ var (
 	operations = []operation{
 		{name: "defragmentation", do: defragment, memberFault: defragmentFault, options: slowDefragment},
 		{name: "idle defragmentation", do: defragment, memberFault: defragmentFault, options: slowDefragment, idle: true},
-		{name: "SIGTERM", do: terminate, memberFault: fault.Kill}, // the first half of Restart, whose second would race with the requests
+		// The fault for a SIGTERM is Restart. The test uses Kill, which is the first half of Restart, because the member's new start would
+		// race with the requests.
+		{name: "SIGTERM", do: terminate, memberFault: fault.Kill},
 		{name: "SIGKILL", do: kill, memberFault: fault.Kill, deposes: true},
 		{name: "SIGSTOP", do: freeze, memberFault: fault.Freeze, deposes: true},
 		{name: "hung log", do: hangLog, memberFault: fault.HangDisk, deposes: true},
@@ -89,8 +91,8 @@ func hangLog(t *testing.T, c *realCluster) {
 	require.NoError(t, commitDatabase(c.here))
 	c.member.HangDisk()
 
-	// A slow follower may get an entry together with its commit. It would apply that, and hang in the database too. So the entry that
-	// hangs the log lacks a majority until then.
+	// A slow follower may receive an entry together with the news that the entry is committed. It would apply the entry, and so hang in the
+	// database too. Freezing the third member keeps the entry from being committed until the log hangs.
 	third := c.followers[1]
 	third.Freeze()
 	defer third.Resume()
@@ -106,7 +108,7 @@ func hangDatabase(t *testing.T, c *realCluster) {
 	lockDatabase(t, c.here, commitDatabase)
 }
 
-// commitDatabase relies on Hash, which commits first.
+// commitDatabase makes the member commit its database to disk. It sends a Hash request, because etcd commits before it computes the hash.
 func commitDatabase(c *client) error { return errorOf(c.maintenance.Hash(c.ctx, &pb.HashRequest{})) }
 
 func lockDatabase(t *testing.T, c *client, lock request) { require.Equal(t, blocked, c.try(lock)) }
@@ -115,7 +117,8 @@ func remove(t *testing.T, c *realCluster) {
 	status, err := c.here.status()
 	require.NoError(t, err)
 
-	// etcd refuses until the members have been connected for 5 s, and a removed leader may take the response with it.
+	// Repeat the removal until etcd reports that the member is gone. etcd refuses a removal until the members have been connected for 5 s,
+	// and a leader that is removed may stop before it responds.
 	removal := &pb.MemberRemoveRequest{ID: status.Header.MemberId}
 	c.elsewhere.await(t, func(c *client) error { return errorOf(c.cluster.MemberRemove(c.ctx, removal)) }, "member not found")
 	c.here.await(t, serializableRead, disconnected)

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// outcome is how a request ends: one of these, or the text of an error.
+// outcome is how a request ends. It is answered, blocked, disconnected, or the text of etcd's error.
 type outcome string
 
 const (
@@ -24,11 +24,13 @@ const (
 	disconnected outcome = "disconnected"
 )
 
-// patience is the time after which a request is blocked. It lies between etcd's own timeouts, of 1 s and 7 s.
+// patience is how long the test waits for a response before it counts the request as blocked. It lies between etcd's own timeouts of 1 s
+// and 7 s.
 const patience = 5 * time.Second
 
 const (
-	watchedKey = "/watched" // it is deleted during the operation, which even a full database allows
+	// watchedKey is deleted during the operation to cause an event, because etcd allows a deletion even if the database is full.
+	watchedKey = "/watched"
 	writtenKey = "/written"
 	idleKey    = "/idle"
 	leaseID    = 1
@@ -88,7 +90,8 @@ func newClient(ctx context.Context, c *clientv3.Client) *client {
 	}
 }
 
-// try leaves a blocked request running until the client's context ends. A deadline would reach etcd, whose error would race with ours.
+// try sends a request and returns its outcome. A blocked request keeps running until the client's context ends. try sets no deadline,
+// because etcd would see the deadline, and etcd's timeout error would race with the client's.
 func (c *client) try(r request) outcome {
 	done := make(chan error, 1)
 	go func() { done <- r(c) }()
@@ -108,7 +111,7 @@ func outcomeOf(err error) outcome {
 
 	text, fromEtcd := strings.CutPrefix(status.Convert(err).Message(), "etcdserver: ")
 	if !fromEtcd && status.Code(err) == codes.Unavailable {
-		return disconnected // gRPC's text depends on when it notices
+		return disconnected // the text of gRPC's error varies with when gRPC notices the lost connection
 	}
 	return outcome(text)
 }
@@ -131,7 +134,8 @@ func (c *client) openWatch(create *pb.WatchCreateRequest) (pb.Watch_WatchClient,
 		return nil, err
 	}
 
-	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // Recv has the error
+	// If Send fails, the next Recv returns the error.
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
 	return stream, receive(stream)
 }
 
@@ -160,7 +164,7 @@ func transaction(op *pb.RequestOp) request {
 	return func(c *client) error { return errorOf(c.kv.Txn(c.ctx, &pb.TxnRequest{Success: []*pb.RequestOp{op}})) }
 }
 
-// newWatch waits for an old event, as a watch does that resumes.
+// newWatch opens a watch from revision 1 and waits for a past event, as a client does when it resumes a watch.
 func newWatch(c *client) error {
 	stream, err := c.openWatch(&pb.WatchCreateRequest{Key: []byte(watchedKey), StartRevision: 1})
 	if err != nil {
@@ -175,12 +179,12 @@ func emptyWatch(c *client) error {
 
 func progress(c *client) error {
 	message := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
-	_ = c.idle.Send(&pb.WatchRequest{RequestUnion: message}) // Recv has the error
+	_ = c.idle.Send(&pb.WatchRequest{RequestUnion: message}) // if Send fails, the next Recv returns the error
 	return receive(c.idle)
 }
 
 func renew(c *client) error {
-	_ = c.renewals.Send(renewal) // Recv has the error
+	_ = c.renewals.Send(renewal) // if Send fails, the next Recv returns the error
 	response, err := c.renewals.Recv()
 	if err == nil && response.TTL <= 0 {
 		return rpctypes.ErrLeaseNotFound
