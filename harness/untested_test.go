@@ -50,7 +50,7 @@ func TestPassNamesUntestedParts(t *testing.T) {
 		"names a poll of a key that does not exist": {
 			polling(time.Second, time.Second, clientv3.OpGet("/flag")), "its watch or poll of /flag got no update",
 		},
-		"a slow renewal": {leasing(200), "it has not renewed the lease of /subnets/1"},
+		"names a lease that was never renewed":                   {leasing(200), "it has not renewed the lease of /subnets/1"},
 		"does not name a short watch that the client has closed": {watching("/task/", time.Second), ""},
 		"does not name a watch that got updates":                 {watching("/other/", time.Hour), ""},
 	} {

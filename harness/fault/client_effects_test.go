@@ -52,7 +52,7 @@ func clientEffects() []effect {
 			hole.Heal()
 			b.awaitWritable(c)
 		}},
-		{"answers to one manager are late, and its requests are not", func(b *fixture) {
+		{"DelayManager delays the responses to a manager until the heal", func(b *fixture) {
 			c := b.client(b.alpha.Leader())
 			_, err := b.put(c)
 			require.NoError(b.t, err)

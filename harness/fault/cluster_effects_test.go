@@ -116,7 +116,7 @@ func clusterEffects() []effect {
 			b.awaitOneLeader()
 			b.awaitWritable(c)
 		}},
-		{"a rolling restart makes another process of every member, one after another", func(b *fixture) {
+		{"RollingRestart restarts every member and leaves the cluster writable", func(b *fixture) {
 			before := map[*harness.Member]*clientv3.Client{}
 			for _, m := range b.alpha.Members() {
 				d, err := m.Direct()
