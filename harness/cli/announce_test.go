@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// announcement returns what a command prints before its first run, which an interrupt prevents.
+// announcement returns what a command prints before its first run. The context is already cancelled, so no run starts.
 func announcement(t *testing.T, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -75,7 +75,7 @@ func TestResumeShowsWhatTheSoakWillRun(t *testing.T) {
 		announcement(t, "soak", "--resume", "--out", "built-in"))
 }
 
-// A nightly job always passes --resume, so that it can be restarted.
+// A nightly job always passes --resume so that it can be restarted. --resume must therefore also be able to begin a new soak.
 func TestResumeBeginsASoakWithTheFoldersProgram(t *testing.T) {
 	chdirWithFiles(t, map[string]string{"stormwatch.yaml": "exec: shop {alpha}"})
 	for dir, args := range map[string][]string{"night": {"--out", "night"}, "soak-shop": nil} {

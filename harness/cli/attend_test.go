@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// Nothing can listen on port 0, so a flag that is accepted by mistake does no harm.
+// The endpoints use port 0, on which no server can listen. If attend accepts bad flags by mistake, it therefore reaches no real etcd.
 func TestAttendUsageErrors(t *testing.T) {
 	missing, empty := filepath.Join(t.TempDir(), "missing"), filepath.Join(t.TempDir(), "empty")
 	require.NoError(t, os.WriteFile(empty, nil, 0o600))
@@ -66,7 +66,7 @@ func TestAttendUsageErrors(t *testing.T) {
 	}
 }
 
-// serveKeys is a service that reads the keys below a prefix whenever it is asked.
+// serveKeys starts an HTTP server that answers each request with the current keys below prefix, and returns the server's URL.
 func serveKeys(t *testing.T, client *clientv3.Client, prefix string) (view string) {
 	t.Helper()
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -188,7 +188,8 @@ func TestQuietHourDoesNotAffectOutcome(t *testing.T) {
 	}
 }
 
-// A file that is moved or copied with its time may be older than the one that it replaces.
+// A password file that is moved into place keeps its modification time, so it may look older than the file that it replaces. The new
+// password must be loaded all the same.
 func TestCredentialsReloadFromOlderFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "password")
 	c := credentials{endpoints: []string{"http://localhost:0", "https://localhost:0"}, user: "reader", passwordFile: file}
@@ -205,9 +206,9 @@ func TestCredentialsReloadFromOlderFile(t *testing.T) {
 
 func TestAttendJudgesLongSessionByTheHour(t *testing.T) {
 	for name, c := range map[string]struct{ duration, want time.Duration }{
-		"without --for, each hour is a part":  {0, time.Hour},
-		"90 minutes are a single part":        {90 * time.Minute, 91 * time.Minute},
-		"in eight hours, each hour is a part": {8 * time.Hour, time.Hour},
+		"judges each hour separately without --for":            {0, time.Hour},
+		"judges a session of 90 minutes as a whole":            {90 * time.Minute, 91 * time.Minute},
+		"judges each hour of an eight-hour session separately": {8 * time.Hour, time.Hour},
 	} {
 		a := attendFlags{cluster: "etcd", duration: c.duration}
 		o, _ := a.options(nil) // the missing endpoints do not matter here

@@ -10,7 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 )
 
-// envSaveProgram names a file to which a child writes the program that it was given, instead of running it.
+// envSaveProgram is an environment variable that names a file. If it is set, the child process of a run writes the description of the
+// program under test to that file, instead of running the program.
 const envSaveProgram = "STORMWATCH_TEST_SAVE_PROGRAM"
 
 // saveProgramInChild takes the place of [Child] if envSaveProgram is set.

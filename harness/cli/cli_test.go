@@ -46,105 +46,161 @@ func TestUsageErrors(t *testing.T) {
 		args []string
 		want string
 	}{
-		"scenario": {
+		"run refuses an unknown scenario and suggests the nearest": {
 			[]string{"run", "hung-leader-disk", "--json", existing},
 			`no scenario is called "hung-leader-disk"; the nearest: hung-leader`,
 		},
-		"manager": {
+		"run refuses an unknown manager and suggests the nearest": {
 			[]string{"run", "--manager", "poling", "--json", existing},
 			`no manager is called "poling"; the nearest: polling`,
 		},
-		"workload": {
+		"run refuses a workload that the manager does not support": {
 			[]string{"run", "--workload", "tidb", "--json", existing},
 			`the manager polling cannot be run with the workload "tidb"; it supports [counters]`,
 		},
-		"engine": {
+		"run refuses an unknown engine and lists the engines": {
 			[]string{"run", "--engine", "embeded", "--json", existing},
 			`no engine is called "embeded"; there are virtual, embedded, process and all`,
 		},
-		"seed":            {[]string{"run", "--seed", "soon"}, `invalid argument "soon" for "--seed"`},
-		"seeds":           {[]string{"run", "--seeds", "1-"}, "want the first and the last seed, such as 1-100"},
-		"seed and seeds":  {[]string{"run", "--seed", "1", "--seeds", "1-100"}, "[seed seeds]"},
-		"limit":           {[]string{"run", "--within", "HungDisk=3s"}, `no fault is called "HungDisk"; the nearest: HangDisk`},
-		"transcript":      {[]string{"run", "--transcript=long"}, "--transcript=long: want no value, or full"},
-		"flag":            {[]string{"run", "--fast"}, "unknown flag: --fast; see cli.test run --help"},
-		"command":         {[]string{"rum"}, `no command is called "rum"; the nearest: run`},
-		"list of things":  {[]string{"list", "things"}, `list takes no arguments, but got "things"; see cli.test list --help`},
-		"two lists":       {[]string{"list", "--managers", "--faults"}, "[managers faults workloads problems]"},
-		"unwritable file": {[]string{"run", "--json", filepath.Join(dir, "no", "such", "folder")}, "--json: open"},
-		"benched things":  {[]string{"bench", "things"}, `bench takes no arguments, but got "things"; see cli.test bench --help`},
-		"things in a lab": {[]string{"lab", "things"}, `lab takes no arguments, but got "things"; see cli.test lab --help`},
-		"no fault":        {[]string{"fault"}, "fault needs a fault such as 'HangDisk(alpha/leader)'; see cli.test fault --help"},
-		"two heals": {
+		"run refuses a seed that is not a number": {
+			[]string{"run", "--seed", "soon"}, `invalid argument "soon" for "--seed"`,
+		},
+		"run refuses a range of seeds without an end": {
+			[]string{"run", "--seeds", "1-"}, "want the first and the last seed, such as 1-100",
+		},
+		"run refuses --seed together with --seeds": {[]string{"run", "--seed", "1", "--seeds", "1-100"}, "[seed seeds]"},
+		"run refuses --within for an unknown fault": {
+			[]string{"run", "--within", "HungDisk=3s"}, `no fault is called "HungDisk"; the nearest: HangDisk`,
+		},
+		"run refuses an unknown value of --transcript": {
+			[]string{"run", "--transcript=long"}, "--transcript=long: want no value, or full",
+		},
+		"run refuses an unknown flag": {
+			[]string{"run", "--fast"}, "unknown flag: --fast; see cli.test run --help",
+		},
+		"an unknown command is refused and the nearest is suggested": {[]string{"rum"}, `no command is called "rum"; the nearest: run`},
+		"list refuses an argument": {
+			[]string{"list", "things"}, `list takes no arguments, but got "things"; see cli.test list --help`,
+		},
+		"list refuses --managers together with --faults": {
+			[]string{"list", "--managers", "--faults"}, "[managers faults workloads problems]",
+		},
+		"run refuses a --json file in a missing folder": {
+			[]string{"run", "--json", filepath.Join(dir, "no", "such", "folder")}, "--json: open",
+		},
+		"bench refuses an argument": {
+			[]string{"bench", "things"}, `bench takes no arguments, but got "things"; see cli.test bench --help`,
+		},
+		"lab refuses an argument": {
+			[]string{"lab", "things"}, `lab takes no arguments, but got "things"; see cli.test lab --help`,
+		},
+		"the command fault refuses to run without an argument": {
+			[]string{"fault"}, "fault needs a fault such as 'HangDisk(alpha/leader)'; see cli.test fault --help",
+		},
+		"heal refuses two faults at once": {
 			[]string{"heal", "HangDisk(alpha/m1)", "HangDisk(alpha/m2)"},
 			"heal takes one argument, a fault such as 'HangDisk(alpha/leader)'",
 		},
-		"no runs":     {[]string{"report", notASchedule}, notASchedule + ": run 1 was not written by --record"},
-		"no schedule": {[]string{"try"}, "try needs a schedule file, - for standard input, or a schedule such as"},
-		"no file": {
+		"report refuses a file that --record did not write": {
+			[]string{"report", notASchedule}, notASchedule + ": run 1 was not written by --record",
+		},
+		"try refuses to run without a schedule": {
+			[]string{"try"}, "try needs a schedule file, - for standard input, or a schedule such as",
+		},
+		"try refuses an argument that is neither a file nor a schedule": {
 			[]string{"try", "incident.txt"},
 			`"incident.txt" is neither a file nor a schedule; want a file, or a step such as`,
 		},
-		"a wrong file": {[]string{"try", notASchedule}, "schedule " + notASchedule + `: line 2: no fault is called "buy"`},
-		"a wrong schedule": {
+		"try refuses a file with an invalid step and names the line": {
+			[]string{"try", notASchedule}, "schedule " + notASchedule + `: line 2: no fault is called "buy"`,
+		},
+		"try refuses a fault in an unknown cluster": {
 			[]string{"try", "HangDisk(gamma/leader)"},
 			`HangDisk(gamma/leader): no cluster is called "gamma"; there are alpha, beta`,
 		},
-		"an empty schedule": {[]string{"try", "cluster alpha 3;"}, "the schedule has no step and no until"},
-		"a folder":          {[]string{"try", dir}, "is a directory"},
-		"a matrix's row": {
+		"try refuses a schedule without steps":             {[]string{"try", "cluster alpha 3;"}, "the schedule has no step and no until"},
+		"try refuses a folder in place of a schedule file": {[]string{"try", dir}, "is a directory"},
+		"matrix refuses an unknown scenario": {
 			[]string{"matrix", "--scenario", "hung", "--json", existing},
 			`no scenario is called "hung"; the nearest: hung-leader`,
 		},
-		"a matrix's column": {
+		"matrix refuses an unknown manager": {
 			[]string{"matrix", "--manager", "poling", "--json", existing},
 			`no manager is called "poling"; the nearest: polling`,
 		},
-		"matrix workload": {[]string{"matrix", "--workload", "tidb", "--json", existing}, `cannot be run with the workload "tidb"`},
-		"runs":            {[]string{"bench", "--runs", "0"}, "--runs 0: want at least 1"},
-		"picture":         {[]string{"bench", "--plot", "x.gif"}, "--plot: x.gif: want a name that ends in .svg or .png or .pdf"},
-		"swept interval": {
+		"matrix refuses an unsupported workload": {
+			[]string{"matrix", "--workload", "tidb", "--json", existing}, `cannot be run with the workload "tidb"`,
+		},
+		"bench refuses zero runs": {[]string{"bench", "--runs", "0"}, "--runs 0: want at least 1"},
+		"bench refuses a plot in an unsupported format": {
+			[]string{"bench", "--plot", "x.gif"}, "--plot: x.gif: want a name that ends in .svg or .png or .pdf",
+		},
+		"bench refuses to sweep an unknown interval": {
 			[]string{"bench", "--sweep", "elecion=2s"},
 			`--sweep: no interval is called "elecion"; the nearest: election`,
 		},
-		"swept value": {[]string{"bench", "--sweep", "election=200ms"}, "election timeout 200ms is under five heartbeats"},
-		"swept engine": {
+		"bench refuses to sweep an election timeout under five heartbeats": {
+			[]string{"bench", "--sweep", "election=200ms"}, "election timeout 200ms is under five heartbeats",
+		},
+		"bench refuses --sweep on an engine that runs in real time": {
 			[]string{"bench", "--sweep", "election=2s", "--engine", "all"},
 			"--sweep needs the virtual engine",
 		},
-		"benched engine":  {[]string{"bench", "--engine", "real"}, `no engine is called "real"`},
-		"case":            {[]string{"bench", "--case", "hung"}, `no case is called "hung"; the nearest: hung-leader-disk`},
-		"benched manager": {[]string{"bench", "--manager", "nobody"}, `no manager is called "nobody"`},
-		"how much":        {[]string{"soak"}, "say how much to run: --seeds 1-1000, or --for 8h, or both"},
-		"no time":         {[]string{"soak", "--for", "0s"}, "--for 0s: want a positive duration"},
-		"shard": {
+		"bench refuses an unknown engine": {[]string{"bench", "--engine", "real"}, `no engine is called "real"`},
+		"bench refuses an unknown case and suggests the nearest": {
+			[]string{"bench", "--case", "hung"}, `no case is called "hung"; the nearest: hung-leader-disk`,
+		},
+		"bench refuses an unknown manager": {
+			[]string{"bench", "--manager", "nobody"}, `no manager is called "nobody"`,
+		},
+		"soak refuses to run without --seeds or --for": {
+			[]string{"soak"}, "say how much to run: --seeds 1-1000, or --for 8h, or both",
+		},
+		"soak refuses a duration of zero": {[]string{"soak", "--for", "0s"}, "--for 0s: want a positive duration"},
+		"soak refuses a shard index that is out of range": {
 			[]string{"soak", "--seeds", "1-2", "--shard", "4/4"},
 			`shard "4/4": want a zero-based index and the number of shards`,
 		},
-		"two engines": {[]string{"soak", "--seeds", "1-2", "--engine", "all"}, "--engine all: want one engine"},
-		"soaked manager": {
+		"soak refuses more than one engine": {[]string{"soak", "--seeds", "1-2", "--engine", "all"}, "--engine all: want one engine"},
+		"soak refuses an unknown manager": {
 			[]string{"soak", "--seeds", "1-2", "--manager", "poling"},
 			`no manager is called "poling"; the nearest: polling`,
 		},
-		"workers": {[]string{"soak", "--seeds", "1-2", "--workers", "-1"}, "--workers -1: want a positive number"},
-		"a limit": {[]string{"matrix", "--limit", "-1s"}, "must not be negative"},
-		"a full directory": {
+		"soak refuses a negative number of workers": {
+			[]string{"soak", "--seeds", "1-2", "--workers", "-1"}, "--workers -1: want a positive number",
+		},
+		"matrix refuses a negative --limit": {[]string{"matrix", "--limit", "-1s"}, "must not be negative"},
+		"soak refuses an output directory that is not empty": {
 			[]string{"soak", "--seeds", "1-2", "--out", dir},
 			dir + " is not empty: use --resume to continue the soak in it",
 		},
-		"no soak's": {
+		"soak refuses to resume in a directory without soak.json": {
 			[]string{"soak", "--seeds", "1-2", "--out", dir, "--resume"},
 			dir + " has no soak.json: it is not a soak directory",
 		},
-		"nothing to merge":  {[]string{"merge"}, "merge needs the directories of a soak, or of its shards"},
-		"no soak to merge":  {[]string{"merge", dir}, dir + " is not a soak directory"},
-		"no known failures": {[]string{"merge", dir, "--known", filepath.Join(dir, "none")}, "--known: open"},
-		"topic":             {[]string{"help", "rum"}, `no command is called "rum"; the nearest: run`},
-		"shell":             {[]string{"completion", "tcsh"}, `no shell is called "tcsh"; the nearest: `},
-		"a missing member":  {[]string{"bench", "--fault", "Kill(alpha/m7)"}, "there is no member alpha/m7"},
-		"a wrong end":       {[]string{"try", "until 8d"}, `"8d" is not a valid time`},
-		"two schedules":     {[]string{"try", "HangDisk(alpha/leader)", "for", "30s"}, "an argument with spaces needs quotes"},
-		"fault":             {[]string{"bench", "--fault", "HangDisk"}, "--fault: fault \"HangDisk\": want HangDisk(a member"},
+		"merge refuses to run without a directory": {
+			[]string{"merge"}, "merge needs the directories of a soak, or of its shards",
+		},
+		"merge refuses a directory that holds no soak": {[]string{"merge", dir}, dir + " is not a soak directory"},
+		"merge refuses a --known file that does not exist": {
+			[]string{"merge", dir, "--known", filepath.Join(dir, "none")}, "--known: open",
+		},
+		"help refuses an unknown command and suggests the nearest": {
+			[]string{"help", "rum"}, `no command is called "rum"; the nearest: run`,
+		},
+		"completion refuses an unknown shell": {
+			[]string{"completion", "tcsh"}, `no shell is called "tcsh"; the nearest: `,
+		},
+		"bench refuses a fault on a member that does not exist": {
+			[]string{"bench", "--fault", "Kill(alpha/m7)"}, "there is no member alpha/m7",
+		},
+		"try refuses an invalid time after until": {[]string{"try", "until 8d"}, `"8d" is not a valid time`},
+		"try refuses a schedule that is split over several arguments": {
+			[]string{"try", "HangDisk(alpha/leader)", "for", "30s"}, "an argument with spaces needs quotes",
+		},
+		"bench refuses a fault without its arguments": {
+			[]string{"bench", "--fault", "HangDisk"}, "--fault: fault \"HangDisk\": want HangDisk(a member",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := call(t.Context(), c.args...)
@@ -199,7 +255,7 @@ func TestVersionPrintsBuildKind(t *testing.T) {
 func TestOverlayWritesToGivenDirectory(t *testing.T) {
 	toolchain, err := gobuild.Command{}.FindToolchain(t.Context())
 	require.NoError(t, err)
-	if toolchain.Downloaded { // as the command advises
+	if toolchain.Downloaded { // the overlay command refuses a downloaded toolchain, and advises these settings
 		t.Setenv("GOTOOLCHAIN", "local")
 		t.Setenv("GOROOT", toolchain.Root)
 		t.Setenv("PATH", filepath.Dir(toolchain.Program()))

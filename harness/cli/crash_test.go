@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A manager that ends the process of its run has failed, and the evidence says how.
+// If a manager crashes the process of its run, the run fails the check "no crash", and the evidence says how the process ended.
 func TestManagerCrashFailsRun(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Setenv("GOTRACEBACK", "none") // the user's settings must not hide the cause
@@ -79,7 +79,8 @@ func TestWorkloadPanicIsNotJudged(t *testing.T) {
 	require.Contains(t, c.stdout, "not judged: the run's process died: panic: strings: negative Repeat count")
 }
 
-// A replay build has no preemption, so it cannot detect a loop. An idle program simulates such a build here.
+// A replay build cannot preempt a goroutine, so most endless loops just make it hang. The runner then repeats the run in an
+// ordinary build to find the loop. Here a script that only sleeps stands in for the hung replay build.
 func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
 	testutil.Nightly(t)
 	t.Setenv(envCrashMode, "loop")
@@ -131,7 +132,7 @@ func TestCrashEndsOnlyItsTrial(t *testing.T) {
 	require.Regexp(t, `not tested: the rest of \d+ trials? of trials`, c.stdout)
 }
 
-// Scripts stand for both builds.
+// Two shell scripts stand in for the builds. The ordinary build dies in an endless loop, and the replay build prints that it was started.
 func TestBusyLoopIsRepeatedInReplayBuild(t *testing.T) {
 	script := func(text string) string {
 		file := filepath.Join(t.TempDir(), "child")

@@ -138,12 +138,14 @@ func TestTimeEstimateAllowsForFailingTrials(t *testing.T) {
 	}
 }
 
-// unflushed says something new all the time, and grep passes it on when its buffer is full.
+// unflushed is a program that prints a new view every 20 ms, but does not flush its output: grep holds the lines back until its buffer is
+// full.
 const unflushed = `while sleep 0.02; do
 	echo "{\"clusters\": [{\"cluster\": \"alpha\", \"keys\": {\"/services/a\": \"$((n += 1))\"}}]}"
 done | grep clusters # {alpha}`
 
-// A program that printed views in such blocks would be refused after the second one.
+// Stormwatch refuses a program whose views arrive in large buffered blocks, as soon as it sees the second block. Ordinary log lines may
+// arrive in such blocks.
 func TestProgramMayBufferItsLog(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "seq")
@@ -156,7 +158,7 @@ func TestProgramMayBufferItsLog(t *testing.T) {
 	require.Contains(t, r.stdout+r.stderr, "exited")
 }
 
-// A program's mistakes are reported as soon as they are seen.
+// A mistake in how a program is started, or in the views that it prints, ends the command with a usage error that names the mistake.
 func TestProgramMistakesAreUsageErrors(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "grep")
@@ -186,14 +188,15 @@ func TestProgramMistakesAreUsageErrors(t *testing.T) {
 	}
 }
 
-// A program may read JSON, and show it as its own encoder writes it.
+// A program may parse a JSON value and encode it again for its view, so a difference in white space must not count as another value.
 func TestCustomKeyValuesCompareAsJSON(t *testing.T) {
 	w, err := customWorkload([]string{`/app/limit={"limit": {n}}`}, nil)
 	require.NoError(t, err)
 	require.Equal(t, w.Facts(map[string]string{"/app/limit": `{"limit": 7}`}), w.Facts(map[string]string{"/app/limit": `{"limit":7}`}))
 }
 
-// A program that reads its own key layout without declaring it shows none of the workload's writes.
+// If a program reads other keys than the workload writes, its view stays empty. The error must advise naming the program's keys with
+// --write.
 func TestViewWithoutWrittenKeysIsUsageError(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

@@ -16,7 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// onTerminal runs a command with both streams in one, and returns its exit status, its output and the last line of that.
+// onTerminal runs a command line with stdout and stderr merged, as on a terminal. It returns the exit status, the output, and the output's
+// last line.
 func onTerminal(ctx context.Context, line string) (code int, output, last string) {
 	var both strings.Builder
 	code = Execute(ctx, catalogue(), strings.Fields(line), &both, &both)
@@ -25,7 +26,7 @@ func onTerminal(ctx context.Context, line string) (code int, output, last string
 	return code, output, lines[len(lines)-1]
 }
 
-// compared returns a failure with a status.
+// compared returns a failed verdict that has been compared with the baseline, and has got a status such as new or old.
 func compared(check, name, status string) record.Verdict {
 	v := failedVerdict(check, name, 0)
 	v.Baseline = status
@@ -51,13 +52,27 @@ func TestGateEndsWithItsVerdict(t *testing.T) {
 		code            int
 		outcome, counts string
 	}{
-		"green":          {oldRunsAsUsual, hung, exitPassed, "passed", ": 0 new problems, 1 old. 1 of 2 scenarios passed; where"},
-		"red":            {oldPasses, hung, exitFailed, "FAILED", ": 1 new problem, 0 old. 1 of 2 scenarios passed."},
-		"undecided":      {endsEarly, hung, exitNotJudged, "is undecided", ": 0 new problems, 1 undecided, 0 old. 1 of 2 scenarios"},
-		"a usage error":  {oldPasses, hung + " --json old", exitUsage, "could not run", "."},
-		"try":            {oldPasses, "try Freeze(alpha/m1) --manager dying", exitFailed, "FAILED", "1 run passed. First fix “no crash"},
-		"green soak":     {oldRunsAsUsual, soak, exitPassed, "passed", "of 2 runs passed; where one did not"},
-		"undecided soak": {endsEarly, soak, exitNotJudged, "is undecided", "of 2 runs passed"},
+		"passes if the only problem is old": {
+			oldRunsAsUsual, hung, exitPassed, "passed", ": 0 new problems, 1 old. 1 of 2 scenarios passed; where",
+		},
+		"fails if a problem is new": {
+			oldPasses, hung, exitFailed, "FAILED", ": 1 new problem, 0 old. 1 of 2 scenarios passed.",
+		},
+		"is undecided if the baseline ends before any fault": {
+			endsEarly, hung, exitNotJudged, "is undecided", ": 0 new problems, 1 undecided, 0 old. 1 of 2 scenarios",
+		},
+		"reports that it could not run after a usage error": {
+			oldPasses, hung + " --json old", exitUsage, "could not run", ".",
+		},
+		"names the new crash to fix first after try": {
+			oldPasses, "try Freeze(alpha/m1) --manager dying", exitFailed, "FAILED", "1 run passed. First fix “no crash",
+		},
+		"passes a soak whose problems are all old": {
+			oldRunsAsUsual, soak, exitPassed, "passed", "of 2 runs passed; where one did not",
+		},
+		"is undecided after a soak whose baseline ends before any fault": {
+			endsEarly, soak, exitNotJudged, "is undecided", "of 2 runs passed",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			writeOldBuild(t, c.answer)

@@ -16,7 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// fakeGitHubActions pretends that a step runs the test, and returns the file for the summary of the job, which has some text.
+// fakeGitHubActions sets the environment variables of a step in GitHub Actions. It returns the file for the job summary, which already
+// holds a line from an earlier step.
 func fakeGitHubActions(t *testing.T) (summary string) {
 	t.Helper()
 	summary = filepath.Join(t.TempDir(), "summary.md")
@@ -68,7 +69,7 @@ func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
 			[]string{`^::error title=freshness::Seen in 1 run. With seed 2:`, `^::warning title=soak%3A not judged::it died`},
 			[]string{"1 new problem, 0 known"},
 		},
-		"merge --markdown " + merged: {[]string{`freshness::`, `it died`}, nil}, // it may be printed to the summary
+		"merge --markdown " + merged: {[]string{`freshness::`, `it died`}, nil}, // the user may redirect this to the summary
 		"run clam":                   {[]string{`^::error title=cli.test::no scenario is called "clam"`}, nil},
 	} {
 		t.Run(words, func(t *testing.T) {
@@ -96,7 +97,7 @@ func TestGitHubAnnotationsAndJobSummary(t *testing.T) {
 	}
 }
 
-// GitHub shows ten for each step, so the worst problems come first.
+// GitHub shows only ten error annotations for each step, so the worst problems must come first.
 func TestAnnotationsBeginWithTheWorstProblem(t *testing.T) {
 	t.Setenv("GITHUB_ACTIONS", "true")
 	var results []*harness.Result

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/help"
 )
 
-// withSubcommands returns a command and all that are below it.
+// withSubcommands returns cmd and all its subcommands, at any depth.
 func withSubcommands(cmd *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{cmd}
 	for _, sub := range cmd.Commands() {
@@ -39,7 +39,8 @@ func helpAt(t *testing.T, columns int, command ...string) string {
 	return out.String()
 }
 
-// refersToRun reports whether a command's help leaves a flag to that of run, since it describes a program.
+// refersToRun reports whether the help of cmd omits a flag, and points to the help of the command run instead. That happens only for the
+// flags that describe a program.
 func refersToRun(cmd *cobra.Command, flag string) bool {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	new(config.Program).AddFlags(flags)
@@ -147,7 +148,7 @@ func TestHiddenNamesStillComplete(t *testing.T) {
 	require.Contains(t, helpAt(t, 80, "overlay"), "\n  stormwatch overlay DIR")
 }
 
-// The managers and scenarios of a catalogue may be the user's own.
+// Users can build the command with their own managers and scenarios, so the help must not call any of them "built-in".
 func TestHelpCallsNothingBuiltIn(t *testing.T) {
 	require.NotRegexp(t, `(?i)built-in`, call(t.Context(), "--help").stdout)
 	for _, cmd := range catalogue().command("stormwatch").Commands() {

@@ -50,10 +50,10 @@ func TestGeneratedCommandsPageMatchesHelp(t *testing.T) {
 // commandsPage builds docs/reference/commands.md.
 type commandsPage struct {
 	strings.Builder
-	described map[help.Row]firstUse // by the description without its default
+	described map[help.Row]firstUse // the key is a flag's name and its description without the default value
 }
 
-// firstUse is the command at which the page describes a flag, and the full description there.
+// firstUse holds the first command under which the page describes a flag, and the full text of that description.
 type firstUse struct{ command, text string }
 
 func (p *commandsPage) addCommand(cmd *cobra.Command) {
@@ -61,7 +61,7 @@ func (p *commandsPage) addCommand(cmd *cobra.Command) {
 	if cmd.HasSubCommands() {
 		uses := mapSlice(cmd.Commands(), func(sub *cobra.Command) string { return "`" + cmd.Name() + " " + sub.Use + "`" })
 		fmt.Fprintf(p, " Its forms are %s.", strings.Join(uses, ", "))
-		cmd = cmd.Commands()[0] // they all have the same flags
+		cmd = cmd.Commands()[0] // all subcommands have the same flags
 	}
 	var rows, earlier []string
 	shared := map[string][]string{}
@@ -86,7 +86,7 @@ func (p *commandsPage) addCommand(cmd *cobra.Command) {
 				continue
 			}
 			p.described[help.Row{Name: row.Name, Text: meaning}] = firstUse{cmd.Name(), row.Text}
-			if i == 0 && cmd.Name() == "run" { // the only long table
+			if i == 0 && cmd.Name() == "run" { // only the table of run is long enough to need headings
 				rows = append(rows, "| **"+g.Title+"** | |")
 			} else if g.Title == help.HiddenTitle {
 				row.Text = "*hidden*: " + row.Text

@@ -25,7 +25,7 @@ import (
 // outputFlags are the flags that may name a file to write.
 var outputFlags = []string{"json", "report", "record", "junit", "plot", "schedule", "out"}
 
-// fileFlags returns the flags of a command whose help calls their value a file.
+// fileFlags returns the names of the flags that take a file, according to the placeholder in their help text.
 func fileFlags(flags *pflag.FlagSet) (names []string) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		if value, _ := pflag.UnquoteUsage(f); value == "file" {
@@ -36,7 +36,8 @@ func fileFlags(flags *pflag.FlagSet) (names []string) {
 	return names
 }
 
-// callInterrupted runs a command line up to its first run. It must not have keys, whose reading the interrupt would end.
+// callInterrupted runs a command line with a cancelled context, so that the command stops before its first run. The line must not use
+// --keys, because the cancellation would already abort the reading of the keys.
 func callInterrupted(t *testing.T, line string) callResult {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -44,7 +45,7 @@ func callInterrupted(t *testing.T, line string) callResult {
 	return call(ctx, shell.Split(line)...)
 }
 
-// spellings returns several paths of a file in the current folder. The first two end as a plot must.
+// spellings returns several paths that all lead to one file in the current folder. The first two end in .svg, so that --plot accepts them.
 func spellings(t *testing.T, file string) []string {
 	t.Helper()
 	absolute, err := filepath.Abs(file)
@@ -90,7 +91,7 @@ func TestNoOutputReplacesAnInput(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 
-	// The files that some arguments make a command read.
+	// inputs maps extra arguments of a command to the files that the command reads because of them.
 	type inputs map[string][]string
 	withTestbed := func(own inputs) inputs {
 		maps.Copy(own, inputs{
@@ -145,7 +146,8 @@ func TestNoOutputReplacesAnInput(t *testing.T) {
 	}
 }
 
-// requireProtected requires a command line to refuse a file for each of some flags, and every path of it for one of them.
+// requireProtected requires that the command in line refuses to overwrite file, which is one of its inputs. It passes the file to each of
+// the output flags, and tries every spelling of the path with the first flag.
 func requireProtected(t *testing.T, line string, flags []string, file string) {
 	t.Helper()
 	before, err := os.ReadFile(file)

@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
 )
 
-// withInput returns a catalogue whose command has a standard input, and its standard error.
+// withInput returns a catalogue that reads keys from input as its standard input, and the buffer that receives its standard error.
 func withInput(ctx context.Context, input io.Reader) (Catalogue, *bytes.Buffer) {
 	cmd, stderr := &cobra.Command{}, &bytes.Buffer{}
 	cmd.SetContext(ctx)

@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A shell passes such a name for <(COMMAND). The run can mask the value only if it has received the keys.
+// For --keys <(COMMAND), a shell passes a pipe with a name like /dev/fd/63. The run masks the values of loaded keys in the program's
+// output, so the *** shows that the keys have reached the run.
 func TestPipedKeysReachTheRun(t *testing.T) {
 	testutil.Long(t)
 	reader, writer, err := os.Pipe()

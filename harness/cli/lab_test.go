@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// syncBuffer is what a command has written so far. It may be read while the command runs.
+// syncBuffer collects the output of a command. A test may read it while the command is still writing.
 type syncBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -47,7 +47,7 @@ type runningLab struct {
 	done           chan struct{}
 }
 
-// labsStarted lets labs that start side by side try different ports.
+// labsStarted counts the attempts to start a lab. The count selects the port, so that labs in parallel tests use different ports.
 var labsStarted atomic.Int32
 
 // startLab starts a lab on free ports, and waits for the expected output. Cancelling ctx stops it.

@@ -20,18 +20,20 @@ func TestListMarksDefaultScenarios(t *testing.T) {
 		catalogue Catalogue
 		want      []string
 	}{
-		"all lists": {
+		"marks each scenario with the clients whose lists name it": {
 			Catalogue{
 				ForPrograms: []string{"plain", "lock", "login"}, ForProbes: []string{"deleted"}, ForControllers: []string{"lock", "api"},
 			},
 			[]string{"programs", "programs with a lock, controllers", "programs with credentials", "probes", "controllers"},
 		},
-		"controllers like programs": {Catalogue{ForPrograms: []string{"plain"}}, []string{"programs, controllers", "", "", "", ""}},
-		"programs get all": {
+		"marks the programs' scenarios for controllers too if ForControllers is empty": {
+			Catalogue{ForPrograms: []string{"plain"}}, []string{"programs, controllers", "", "", "", ""},
+		},
+		"marks every ordinary scenario for programs if ForPrograms is empty": {
 			Catalogue{ForControllers: []string{"api"}, ForProbes: []string{"deleted"}},
 			[]string{"programs", "programs with a lock", "programs with credentials", "programs", "controllers"},
 		},
-		"no choice": {Catalogue{}, []string{"", "", "", "", ""}},
+		"marks nothing if the catalogue has no lists of defaults": {Catalogue{}, []string{"", "", "", "", ""}},
 	} {
 		test.catalogue.Scenarios = scenarios
 		for i, entry := range test.catalogue.listScenarios() {

@@ -54,8 +54,8 @@ func TestMatrixWithUnjudgedCellExitsNotJudged(t *testing.T) {
 	require.Contains(t, c.stdout, "at the disco")
 }
 
-// matrixWithFailures makes a matrix of one manager with the verdicts that failed in each scenario; "" is a passed run, "?" one that is
-// missing.
+// matrixWithFailures returns a matrix with one manager, which the check named caught is expected to catch. Each element of failed is one
+// scenario, and names the check that failed in it. "" stands for a run that passed, and "?" for a missing run.
 func matrixWithFailures(caught string, failed ...string) *matrix {
 	m := &matrix{managers: []harness.Candidate{{Name: "mine", Caught: caught, Workloads: []*harness.Workload{{Name: "w"}}}}}
 	for _, name := range failed {
@@ -80,18 +80,20 @@ func TestMatrixRequiresExpectedCheck(t *testing.T) {
 		m     *matrix
 		wrong string
 	}{
-		"a good manager that passes": {matrixWithFailures("", "", ""), ""},
-		"a good manager that is caught": {
+		"accepts a correct manager that passes every scenario": {matrixWithFailures("", "", ""), ""},
+		"rejects a correct manager that fails a check": {
 			matrixWithFailures("", "", "freshness"),
 			"mine should pass, but in s it was caught by freshness",
 		},
-		"one that is caught by its oracle": {matrixWithFailures("leaks", "freshness", "leaks"), ""},
-		"one that is caught by another only": {
+		"accepts a buggy manager that its expected check catches": {matrixWithFailures("leaks", "freshness", "leaks"), ""},
+		"rejects a buggy manager that only another check catches": {
 			matrixWithFailures("leaks", "freshness", ""),
 			"mine should be caught by leaks in some scenario",
 		},
-		"one that passes":                 {matrixWithFailures("leaks", "", ""), "mine should be caught by leaks in some scenario"},
-		"one that did not run everywhere": {matrixWithFailures("leaks", "", "?"), ""},
+		"rejects a buggy manager that passes every scenario": {
+			matrixWithFailures("leaks", "", ""), "mine should be caught by leaks in some scenario",
+		},
+		"accepts a buggy manager that was not caught if a run is missing": {matrixWithFailures("leaks", "", "?"), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			wrong := strings.Join(c.m.managerViolations(0, c.m.managers[0]), "\n")
@@ -106,7 +108,8 @@ func TestMatrixRequiresExpectedCheck(t *testing.T) {
 	}
 }
 
-// One of the two managers is caught everywhere, so it does not count for any scenario.
+// With --strict, each scenario must catch a manager that passes most other scenarios. The first manager here fails in every scenario, so
+// catching it does not count.
 func TestStrictMatrixReportsIneffectiveScenarios(t *testing.T) {
 	m := matrixWithFailures("leaks", "leaks", "leaks", "leaks")
 	for i, failed := range []string{"", "freshness", "leaks"} {

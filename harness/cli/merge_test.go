@@ -21,7 +21,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/soak"
 )
 
-// writeShard writes the results of a soak with these lines by hand.
+// writeShard creates the directory of a soak's shard with the given result lines, without running a soak, and returns the directory.
 func writeShard(t *testing.T, shard soak.Shard, lines ...soak.Line) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -90,7 +90,8 @@ func TestMergeFailsOnlyForNewFailures(t *testing.T) {
 	require.Equal(t, exitNotJudged, call(t.Context(), "merge", unjudged, "--known", known).code)
 }
 
-// A machine stall may spoil a nightly run. The summary lists it.
+// A scheduling delay can leave a few runs of a nightly soak not judged. --unjudged tolerates a percentage of such runs, but the summary
+// still lists them.
 func TestMergeToleratesUnjudgedPercentage(t *testing.T) {
 	lines := []soak.Line{{Seed: 1, Outcome: record.NotJudged, Cause: "it died"}}
 	for seed := range uint64(3) {
@@ -161,14 +162,20 @@ func TestIncompleteMergeIsNoPass(t *testing.T) {
 		dirs []string
 		want int
 	}{
-		"no runs":                 {[]string{writeShard(t, soak.Shard{})}, exitNotJudged},
-		"a missing shard":         {[]string{pass(1, 2)}, exitNotJudged},
-		"an empty shard":          {[]string{pass(1, 2), writeShard(t, soak.Shard{Of: 2})}, exitNotJudged},
-		"a missing quarter":       {[]string{pass(1, 2), pass(2, 4)}, exitNotJudged},
-		"a half and two quarters": {[]string{pass(1, 2), pass(2, 4), pass(4, 4)}, exitPassed},
-		"a new failure":           {[]string{writeShard(t, soak.Shard{Index: 1, Of: 2}, failedRun(1, "Kill"))}, exitFailed},
-		"unfinished":              {[]string{interruptedSoak(t, harness.Result{Outcome: record.Passed})}, exitNotJudged},
-		"unfinished and failed":   {[]string{interruptedSoak(t, failure)}, exitFailed},
+		"a soak without runs is not judged":                 {[]string{writeShard(t, soak.Shard{})}, exitNotJudged},
+		"a soak that lacks one of two shards is not judged": {[]string{pass(1, 2)}, exitNotJudged},
+		"a soak with an empty shard is not judged": {
+			[]string{pass(1, 2), writeShard(t, soak.Shard{Of: 2})}, exitNotJudged,
+		},
+		"shards that cover only three quarters of the seeds are not judged": {[]string{pass(1, 2), pass(2, 4)}, exitNotJudged},
+		"shards of different sizes pass if they cover all seeds":            {[]string{pass(1, 2), pass(2, 4), pass(4, 4)}, exitPassed},
+		"a new failure fails the merge although a shard is missing": {
+			[]string{writeShard(t, soak.Shard{Index: 1, Of: 2}, failedRun(1, "Kill"))}, exitFailed,
+		},
+		"an interrupted soak without failures is not judged": {
+			[]string{interruptedSoak(t, harness.Result{Outcome: record.Passed})}, exitNotJudged,
+		},
+		"an interrupted soak with a failure fails": {[]string{interruptedSoak(t, failure)}, exitFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "night.xml")

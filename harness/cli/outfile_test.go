@@ -28,66 +28,96 @@ func TestUsageErrorLeavesFilesUnchanged(t *testing.T) {
 	hang := "HangDisk(alpha/leader) for 2s"
 	for name, c := range map[string]struct {
 		args, files []string
-		failpoint   bool // a switch that the world refuses, so that the mistake is noticed within a run
+		failpoint   bool // whether to set an invalid failpoint, which is noticed only after a run has started
 	}{
-		"run: no such scenario":    {args: []string{"run", "hung"}, files: written},
-		"run: a file in no folder": {args: []string{"run", "calm", "--junit", nowhere}, files: written[:6]},
-		"run: one file twice": {
+		"run writes nothing for an unknown scenario":              {args: []string{"run", "hung"}, files: written},
+		"run writes nothing if one output is in a missing folder": {args: []string{"run", "calm", "--junit", nowhere}, files: written[:6]},
+		"run writes nothing if two flags name the same file": {
 			args:  []string{"run", "calm", "--record", "results.jsonl"},
 			files: []string{"--json", "results.jsonl", "--junit", "junit.xml"},
 		},
-		"run: noticed within a run":    {args: []string{"run", "calm"}, files: written, failpoint: true},
-		"run: both engines":            {args: []string{"run", "calm", "--engine", "all"}, files: written, failpoint: true},
-		"try: no such cluster":         {args: []string{"try", "HangDisk(gamma/leader)"}, files: written},
-		"try: noticed within a run":    {args: []string{"try", hang}, files: written, failpoint: true},
-		"replay: no file":              {args: []string{"replay", "none.txt", "--plain"}, files: written},
-		"replay: noticed within a run": {args: []string{"replay", hang, "--plain"}, files: written, failpoint: true},
-		"shrink: no such manager":      {args: []string{"shrink", hang, "--manager", "poling"}, files: []string{"--json", "shrunk.json"}},
-		"shrink: it does not fail":     {args: []string{"shrink", hang, "--plain", "--brief"}, files: []string{"--json", "shrunk.json"}},
-		"matrix: no such manager":      {args: []string{"matrix", "--manager", "poling"}, files: written},
-		"matrix: a file in no folder":  {args: []string{"matrix", "--scenario", "calm", "--junit", nowhere}, files: written[:6]},
-		"matrix: noticed within a run": {
+		"run writes nothing for an invalid failpoint": {args: []string{"run", "calm"}, files: written, failpoint: true},
+		"run on both engines writes nothing for an invalid failpoint": {
+			args: []string{"run", "calm", "--engine", "all"}, files: written, failpoint: true,
+		},
+		"try writes nothing for an unknown cluster":         {args: []string{"try", "HangDisk(gamma/leader)"}, files: written},
+		"try writes nothing for an invalid failpoint":       {args: []string{"try", hang}, files: written, failpoint: true},
+		"replay writes nothing for a missing schedule file": {args: []string{"replay", "none.txt", "--plain"}, files: written},
+		"replay writes nothing for an invalid failpoint": {
+			args: []string{"replay", hang, "--plain"}, files: written, failpoint: true,
+		},
+		"shrink writes nothing for an unknown manager": {
+			args: []string{"shrink", hang, "--manager", "poling"}, files: []string{"--json", "shrunk.json"},
+		},
+		"shrink writes nothing for a schedule that passes": {
+			args: []string{"shrink", hang, "--plain", "--brief"}, files: []string{"--json", "shrunk.json"},
+		},
+		"matrix writes nothing for an unknown manager": {args: []string{"matrix", "--manager", "poling"}, files: written},
+		"matrix writes nothing if one output is in a missing folder": {
+			args: []string{"matrix", "--scenario", "calm", "--junit", nowhere}, files: written[:6],
+		},
+		"matrix writes nothing for an invalid failpoint": {
 			args: []string{"matrix", "--scenario", "calm", "--manager", "polling"}, files: written,
 			failpoint: true,
 		},
-		"soak: a directory of another": {args: []string{"soak", "--seeds", "1-2", "--out", dir, "--plain"}, files: kept},
-		"soak: another soak":           {args: []string{"soak", "--seeds", "1-3", "--out", merged, "--resume", "--plain"}, files: kept},
-		"soak: a file in no folder": {
+		"soak writes nothing if its directory holds unrelated files": {
+			args: []string{"soak", "--seeds", "1-2", "--out", dir, "--plain"}, files: kept,
+		},
+		"soak writes nothing when it resumes with different parameters": {
+			args: []string{"soak", "--seeds", "1-3", "--out", merged, "--resume", "--plain"}, files: kept,
+		},
+		"soak writes nothing if one output is in a missing folder": {
 			args:  []string{"soak", "--seeds", "1-3", "--out", filepath.Join(dir, "new"), "--junit", nowhere},
 			files: kept[:4],
 		},
-		"bench: no such manager": {
+		"bench writes nothing for an unknown manager": {
 			args:  []string{"bench", "--manager", "poling"},
 			files: []string{"--json", "bench.jsonl", "--plot", "bench.svg"},
 		},
-		"bench: a file in no folder": {args: []string{"bench", "--json", nowhere}, files: []string{"--plot", "bench.svg"}},
-		"bench: noticed within a run": {
+		"bench writes nothing if one output is in a missing folder": {
+			args: []string{"bench", "--json", nowhere}, files: []string{"--plot", "bench.svg"},
+		},
+		"bench writes nothing for an invalid failpoint": {
 			args:  []string{"bench", "--case", "leader-killed", "--runs", "1"},
 			files: []string{"--json", "bench.jsonl", "--plot", "bench.svg"}, failpoint: true,
 		},
-		"merge: no soak":             {args: []string{"merge", dir}, files: []string{"--json", "summary.json", "--plot", "soak.svg"}},
-		"merge: a file in no folder": {args: []string{"merge", merged, "--json", nowhere}, files: []string{"--plot", "soak.svg"}},
-		"merge: no such format":      {args: []string{"merge", merged, "--plot", "soak.txt"}, files: []string{"--json", "summary.json"}},
-		"report: a missing file":     {args: []string{"report", runs, "none.jsonl"}, files: []string{"--out", "page.html"}},
-		"report: no file of runs":    {args: []string{"report", runs, notRuns}, files: []string{"--out", "page.html"}},
-		"lab: an even number": {
+		"merge writes nothing for a directory that holds no soak": {
+			args: []string{"merge", dir}, files: []string{"--json", "summary.json", "--plot", "soak.svg"},
+		},
+		"merge writes nothing if one output is in a missing folder": {
+			args: []string{"merge", merged, "--json", nowhere}, files: []string{"--plot", "soak.svg"},
+		},
+		"merge writes nothing for an unsupported plot format": {
+			args: []string{"merge", merged, "--plot", "soak.txt"}, files: []string{"--json", "summary.json"},
+		},
+		"report writes nothing if one input is missing": {
+			args: []string{"report", runs, "none.jsonl"}, files: []string{"--out", "page.html"},
+		},
+		"report writes nothing if one input holds no recorded runs": {
+			args: []string{"report", runs, notRuns}, files: []string{"--out", "page.html"},
+		},
+		"lab writes nothing for an even number of members": {
 			args:  []string{"lab", "--members", "2", "--port", "25000"},
 			files: append([]string{"--schedule", "done.txt"}, kept...),
 		},
-		"lab: two clusters of one name": {
+		"lab writes nothing for two clusters with the same name": {
 			args:  []string{"lab", "--clusters", "alpha,alpha", "--port", "25000"},
 			files: append([]string{"--schedule", "done.txt"}, kept...),
 		},
-		"lab: no such workload": {
+		"lab writes nothing for an unknown workload": {
 			args:  []string{"lab", "--workload", "none", "--port", "25000"},
 			files: append([]string{"--schedule", "done.txt"}, kept...),
 		},
-		"lab: no such port": {args: []string{"lab", "--port", "65536"}, files: append([]string{"--schedule", "done.txt"}, kept...)},
+		"lab writes nothing for a port that is out of range": {
+			args: []string{"lab", "--port", "65536"}, files: append([]string{"--schedule", "done.txt"}, kept...),
+		},
 		"explain: no such results": {
 			args:  []string{"explain", "calm", "--results", "none.jsonl"},
 			files: []string{"--json", "explained.jsonl"},
 		},
-		"list: two lists": {args: []string{"list", "--faults", "--managers"}, files: []string{"--json", "list.jsonl"}},
+		"list writes nothing for --faults together with --managers": {
+			args: []string{"list", "--faults", "--managers"}, files: []string{"--json", "list.jsonl"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.failpoint {
@@ -146,7 +176,7 @@ func TestOutputCannotOverwriteInput(t *testing.T) {
 	params := filepath.Join(merged, "soak.json")
 	text, err := os.ReadFile(params)
 	require.NoError(t, err)
-	// a manager that a soak can resume with
+	// A soak can resume only with a manager of the catalogue, so replace "mine" with "polling" in its parameters.
 	require.NoError(t, os.WriteFile(params, bytes.ReplaceAll(text, []byte("mine"), []byte("polling")), 0o600))
 	known := filepath.Join(dir, "known.txt")
 	require.NoError(t, os.WriteFile(known, []byte("freshness: Kill\n"), 0o600))

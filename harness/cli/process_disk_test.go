@@ -102,7 +102,8 @@ func TestReadOnlyTempDirIsNotJudged(t *testing.T) {
 	requireNotJudged(t, runToEnd(t, cmd), embeddedName, dir+` \(TMPDIR\): .*read-only file system`)
 }
 
-// fullSizes have no room for a member's database, for its first commits, or for the next member's raft log.
+// fullSizes are tmpfs sizes that fill up at different points while a cluster starts: at a member's database, at that member's first
+// commits, and at the next member's raft log.
 var fullSizes = []string{"size=8k", "size=272k", "size=512k"}
 
 func TestFullTempDirIsNotJudged(t *testing.T) {

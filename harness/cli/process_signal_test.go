@@ -28,7 +28,8 @@ func signalAfterOneRun(t *testing.T, signal syscall.Signal, cmd *exec.Cmd) callR
 	return afterOneRun(t, cmd, func() { require.NoError(t, syscall.Kill(-cmd.Process.Pid, signal)) })
 }
 
-// afterOneRun starts a command and calls then when it has printed that its first run is done. It blocks until the command has ended.
+// afterOneRun starts a command, waits until the command prints that its first run is done, and calls the function then. It blocks until the
+// command has ended.
 func afterOneRun(t *testing.T, cmd *exec.Cmd, then func()) callResult {
 	t.Helper()
 	var stdout bytes.Buffer
@@ -61,7 +62,7 @@ func TestInterruptedRunPrintsPartialResults(t *testing.T) {
 		syscall.SIGHUP: virtualName,
 	} {
 		cmd := cliCommand(t, "run", "calm", "--engine", engine, "--seeds", "1-100000", "--workers", "2")
-		cmd.Env = append(cmd.Env, envEndlessSeeds+"=yes") // or the signal could come between two runs
+		cmd.Env = append(cmd.Env, envEndlessSeeds+"=yes") // so that a run is in progress when the signal comes
 		c := signalAfterOneRun(t, signal, cmd)
 		require.Equal(t, exitNotJudged, c.code, c.stdout+c.stderr)
 		require.Regexp(t, `(?m)^calm +`+engine+` +polling +counters +\d+ +- +- +not judged`, c.stdout)
@@ -120,8 +121,8 @@ func TestInterruptedBenchPrintsPartialResults(t *testing.T) {
 	require.Contains(t, c.stderr, "interrupted after 2 of 4 runs")
 }
 
-// In real time the finished series is kept and plotted, and runs in progress are dropped: the plain watch on a frozen member stays stale
-// for a minute, which is too long to wait.
+// An interrupted bench saves and plots the finished series of the manager "polling", and drops the runs in progress. Those runs are sure to
+// be unfinished, because the view of "watching" stays stale for a minute of real time on a frozen member.
 func TestInterruptedBenchSavesFinishedSeries(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

@@ -17,10 +17,10 @@ func TestDoubtfulSettingsOfAProgram(t *testing.T) {
 		args       []string
 	}{
 		{"a blank probe gets a warning", "warning: --probe is blank", []string{"--probe= "}},
-		{"keys that another workload replaces get a warning", "warning: the keys of --write", []string{write, "--workload=counters"}},
-		{"the mark of a secret in a value gets a warning", "warning: --write contains ***", []string{write + " ***"}},
-		{"the mark of a secret in a lock is refused", "type it again", []string{"--owns=auth=***"}},
-		{"keys beside their own workload get no warning", "", []string{write, "--workload=own"}},
+		{"--write with another workload gets a warning", "warning: the keys of --write", []string{write, "--workload=counters"}},
+		{"a masked secret in --write gets a warning", "warning: --write contains ***", []string{write + " ***"}},
+		{"a masked secret in --owns is refused", "type it again", []string{"--owns=auth=***"}},
+		{"--write with --workload=own gets no warning", "", []string{write, "--workload=own"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := call(t.Context(), append([]string{"run", "hung-leader", "--exec", "false {alpha}"}, c.args...)...)

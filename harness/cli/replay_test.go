@@ -69,7 +69,8 @@ func TestReplayComparisonReportsNotJudged(t *testing.T) {
 	require.Equal(t, "not judged", comparison(&harness.Result{Outcome: record.NotJudged}, "freshness"))
 }
 
-// An exact replay depends on what is in the memory of the child, so a file and the schedule that it was made of must give the same order.
+// An exact replay depends on the memory contents of the run's process. A saved file must therefore give that process the same spec as the
+// typed schedule did, without the file's comments and metadata.
 func TestSpecOmitsScheduleMetadata(t *testing.T) {
 	typed, _, err := readSchedule("try", "cluster alpha 3; 5s for 20s HangDisk(alpha/leader)", nil)
 	require.NoError(t, err)

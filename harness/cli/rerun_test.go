@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The words that program returns start the same program when they are typed where they were printed.
+// selfCommandFor returns the words with which printed commands begin. Typed into the same shell, the words must start the same program.
 func TestSelfCommandMatchesInvocation(t *testing.T) {
 	dir := t.TempDir()
 	file := func(path ...string) string {
@@ -26,17 +26,29 @@ func TestSelfCommandMatchesInvocation(t *testing.T) {
 		invoked, self, path string
 		want                []string
 	}{
-		"in PATH":                       {"mine", inPath, "example.com/mine", []string{"mine"}},
-		"in PATH, by its path":          {inPath, inPath, "example.com/mine", []string{"mine"}},
-		"another of that name in PATH":  {"./mine", elsewhere, "example.com/mine", []string{"./mine"}},
-		"go run for the first time":     {built, built, "example.com/mine", []string{"go", "run", "example.com/mine"}},
-		"go run out of the build cache": {cached, cached, "example.com/mine", []string{"go", "run", "example.com/mine"}},
-		"go run of a file":              {built, built, "command-line-arguments", []string{"go", "run", "."}},
-		"go test": {
+		"a program in PATH is called by its name": {
+			"mine", inPath, "example.com/mine", []string{"mine"},
+		},
+		"a program in PATH is called by its name even if it was started by its path": {
+			inPath, inPath, "example.com/mine", []string{"mine"},
+		},
+		"a program keeps its path if PATH has another program of that name": {
+			"./mine", elsewhere, "example.com/mine", []string{"./mine"},
+		},
+		"a temporary binary of go run becomes go run with its package": {
+			built, built, "example.com/mine", []string{"go", "run", "example.com/mine"},
+		},
+		"a binary in the build cache becomes go run with its package": {
+			cached, cached, "example.com/mine", []string{"go", "run", "example.com/mine"},
+		},
+		"go run of a single file becomes go run of the current folder": {
+			built, built, "command-line-arguments", []string{"go", "run", "."},
+		},
+		"a test binary becomes go run with the package under test": {
 			"/tmp/go-build1/b001/mine.test", "/tmp/go-build1/b001/mine.test", "example.com/mine.test",
 			[]string{"go", "run", "example.com/mine"},
 		},
-		"built by another tool": {"./mine", elsewhere, "", []string{"./mine"}},
+		"a binary without a package path keeps the path by which it was started": {"./mine", elsewhere, "", []string{"./mine"}},
 	} {
 		require.Equal(t, c.want, selfCommandFor(c.invoked, c.self, c.path), name)
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
-// interruptSoak calls a soak that is interrupted before its first run. It returns the output, and the arguments that the soak advises.
+// interruptSoak starts a soak and interrupts it before its first run. It returns the soak's standard error, and the arguments of the
+// command that the soak prints for resuming.
 func interruptSoak(t *testing.T, args ...string) (stderr string, advice []string) {
 	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())

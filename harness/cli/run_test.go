@@ -20,7 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// resultLine has the fields that each line of --json must have, as the documentation promises. A pointer shows whether the field is there.
+// resultLine has the documented fields of a line of --json. A field is a pointer where a test must distinguish a missing field from a zero
+// value.
 type resultLine struct {
 	Scenario     *string  `json:"scenario"`
 	Engine       *string  `json:"engine"`
@@ -78,7 +79,7 @@ func TestRunOverLimitIsNotJudged(t *testing.T) {
 		"shrink Kill(alpha/m1) --plain --manager", "matrix --scenario calm --manager", "bench --case leader-killed --runs 2 --manager",
 		"explain calm --managers",
 	} {
-		for _, limit := range []string{"1ns", "50ms"} { // over before the run has a process, and after that
+		for _, limit := range []string{"1ns", "50ms"} { // the limit expires before and after the run's process has started
 			c := call(t.Context(), append(strings.Fields(words), "dying", "--limit", limit)...)
 			require.Equal(t, exitNotJudged, c.code, words)
 			require.Contains(t, c.stdout+c.stderr, "no result after "+limit, words)
@@ -97,7 +98,7 @@ func TestRunPrintsATableAndWritesResults(t *testing.T) {
 	require.Regexp(t, `(?m)^SCENARIO +ENGINE +MANAGER +WORKLOAD +RECOVERY +BOUND +VERDICT$`, c.stdout)
 	require.Regexp(t, `(?m)^hung-leader +virtual +polling +counters +\d+\.\d{3}s +60\.000s +passed$`, c.stdout)
 	require.Regexp(t, `(?m)^calm +virtual +polling +counters +- +- +passed$`, c.stdout)
-	// A machine that is slow itself adds to the bound there.
+	// The embedded engine runs in real time and adds the machine's scheduling delays to the bound, so the bound may exceed 60 s.
 	require.Regexp(t, `(?m)^hung-leader +embedded +polling +counters +\d+\.\d{3}s +6\d\.\d{3}s +passed$`, c.stdout)
 	require.Contains(t, c.stdout, "idle timeout not checked: the manager has no idle timeout\n")
 	require.Contains(t, c.stdout, "4 passed, 0 failed, 0 not judged\n")
@@ -154,7 +155,7 @@ func TestPlainAndFullTranscripts(t *testing.T) {
 	require.Regexp(t, `\[ *\d+\.\d{9}s\]`, full.stdout)
 }
 
-// A search reports the first seed that does not pass, although later seeds run at the same time and may end earlier.
+// With --seeds, run reports the lowest seed that does not pass, although higher seeds run at the same time and may end earlier.
 func TestSearchStopsAtFirstFailingSeed(t *testing.T) {
 	testutil.SkipIfShort(t)
 	first := uint64(20)
@@ -186,7 +187,7 @@ func TestInvalidScenarioIsUsageError(t *testing.T) {
 		"two-members on virtual with the manager polling: not judged: cluster alpha has 2 members: want 1, 3 or 5\n")
 }
 
-// If the process of a run dies, the result says so with the panic, and the other runs continue.
+// If the process of a run dies of a panic that cannot be traced to the manager, the run is not judged, and the result quotes the panic.
 func TestCrashedChildIsNotJudged(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, engine := range []string{virtualName, embeddedName} {
@@ -201,7 +202,7 @@ func TestCrashedChildIsNotJudged(t *testing.T) {
 	}
 }
 
-// Failed comes before not judged, and not judged before passed.
+// The three runs end as not judged, failed and passed. A failure is the worst of these outcomes, so it decides the exit code.
 func TestTheWorstOutcomeIsTheExitCode(t *testing.T) {
 	testutil.SkipIfShort(t)
 	c := call(t.Context(), "run", "two-members", "hung-leader", "calm", "--manager", "watching")

@@ -202,7 +202,8 @@ func TestSaveFlagUsageErrors(t *testing.T) {
 	require.Contains(t, c.stderr, "--title needs --report")
 }
 
-// TestSaverLimitsRecordsInMemory: a record is some hundred kilobytes.
+// The record of a run takes several hundred kilobytes, so the saver keeps only a limited number of records in memory for the HTML report.
+// The --record file still gets all of them.
 func TestSaverLimitsRecordsInMemory(t *testing.T) {
 	testutil.SkipIfShort(t)
 	dir := t.TempDir()

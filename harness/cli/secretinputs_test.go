@@ -20,7 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// secretSpellings lists, for each input in which docs/reference/programs.md promises to mask secrets, the ways to write one as SECRET.
+// secretSpellings maps each input in which docs/reference/programs.md promises to mask secrets to the ways in which a secret can appear
+// there. SECRET marks the place of the secret.
 var secretSpellings = map[string][]string{
 	"exec": {
 		"http://SECRET@web/", "postgres://app:SECRET@db/shop", "postgres://app{number}:SECRET@db/shop", "'http://web/?sign=SECRET'",
@@ -77,7 +78,8 @@ func numbered(prefix string, values []string) map[string]string {
 	return named
 }
 
-// The program logs every secret, and shows the values of --write and of the setup in a view that never changes, so the run fails.
+// The program logs every secret. Its view shows the values of --write and --setup but never changes, so the run fails and the evidence
+// could quote those values. No output may contain a secret.
 func TestFailedRunMasksSecretsOfEveryInput(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "curl")
@@ -115,7 +117,8 @@ func TestFailedRunMasksSecretsOfEveryInput(t *testing.T) {
 		setup += `curl -sSf "$1/v3/kv/put" -d ` + shell.Quote(put) + "\n"
 	}
 
-	// The view follows no write after the first. Each key has its own range of one million ids.
+	// The program's view shows only the first value written to each key. For key number i, the {id} in that value is 730,000,001 plus i
+	// million.
 	for i, template := range inputs["write"] {
 		key := fmt.Sprint("/shop/write", i)
 		args = append(args, "--write", key+"="+template)

@@ -26,8 +26,9 @@ import (
 // secret must not appear in any output.
 const secret = "hunter2"
 
-// serveFailingView serves a view a few times, and then answers with each kind of error in turn. It repeats what it was sent.
-// Creating the file restart makes it start over, for a run that is repeated after a stall.
+// serveFailingView starts an HTTP server that serves view for the given number of requests, and then answers with each kind of error in
+// turn. The errors echo the request's password and URL. Creating the file restart resets the count, for a run that is repeated after a
+// scheduling delay.
 func serveFailingView(t *testing.T, view string, times int64) (url, restart string) {
 	restart = filepath.Join(t.TempDir(), "restart")
 	var requests atomic.Int64
@@ -44,7 +45,7 @@ func serveFailingView(t *testing.T, view string, times int64) (url, restart stri
 			t.Errorf("the service was sent %s", echo)
 		case n <= 0:
 			_, _ = w.Write([]byte(view))
-		case n <= 2: // each takes as long as a view may
+		case n <= 2: // the first two errors are timeouts
 			<-r.Context().Done()
 		case n%7 == 0:
 			http.Error(w, echo, http.StatusUnauthorized)
@@ -57,14 +58,14 @@ func serveFailingView(t *testing.T, view string, times int64) (url, restart stri
 		case n%7 == 4:
 			http.Redirect(w, r, "http://elsewhere.invalid"+r.URL.String(), http.StatusFound)
 		default:
-			panic(http.ErrAbortHandler) // twice, since a client tries again by itself
+			panic(http.ErrAbortHandler) // abort two requests in a row, because Go's HTTP client retries once
 		}
 	}))
 	t.Cleanup(server.Close)
 	return strings.Replace(server.URL, "://", "://me:"+secret+"@", 1) + "/view?token=" + secret, restart
 }
 
-// requireNoSecret requires that neither what a command has printed nor a file in a directory has the secret.
+// requireNoSecret requires that the secret appears neither in the command's output nor in any file below dir.
 func requireNoSecret(t *testing.T, dir string, r callResult) {
 	t.Helper()
 	require.NotContains(t, r.stdout, secret)
@@ -79,7 +80,7 @@ func requireNoSecret(t *testing.T, dir string, r callResult) {
 	}))
 }
 
-// outputFlagsIn are flags for all files in which a command can keep its results.
+// outputFlagsIn returns the flags that make a command write each kind of result file into dir.
 func outputFlagsIn(dir string) (flags []string) {
 	for _, flag := range []string{"json", "record", "report", "junit"} {
 		flags = append(flags, "--"+flag, filepath.Join(dir, flag))
@@ -97,37 +98,53 @@ func TestOutputHidesSecretsInFlags(t *testing.T) {
 	short := []string{"--ready-within", "1s"}
 	for name, test := range map[string]struct {
 		args     []string // {dir} is a new directory
-		wantText string   // what is still there to recognise
+		wantText string   // text that the output must still contain after masking
 	}{
-		"refused": {
+		"run masks the credentials of a view URL that refuses connections": {
 			append([]string{"run", "calm", "--exec", client, "--view", refused}, short...),
 			"the view at http://***@127.0.0.1:1/view?token=***: ",
 		},
-		"printed": {append([]string{"run", "calm", "--exec", client}, short...), "cannot log in with ***"},
-		"ended":   {[]string{"run", "calm", "--exec", "PASSWORD=" + secret + "; ./no-such-client $PASSWORD {alpha}"}, "no-such-client"},
-		"asked":   {append([]string{"run", "calm", "--exec", client, "--ask", "./ask -p" + secret}, short...), "no view of alpha"},
-		"file":    {[]string{"run", "calm", "--exec", client, "--json", "{dir}/none/x"}, "--json: open"},
-		"no URL":  {[]string{"run", "--exec", client, "--view", "http://me:x/" + secret + "@127.0.0.1"}, "want a URL such as"},
-		"replayed": {
+		"run masks a password that the program prints": {
+			append([]string{"run", "calm", "--exec", client}, short...), "cannot log in with ***",
+		},
+		"run hides a password in a command that cannot start": {
+			[]string{"run", "calm", "--exec", "PASSWORD=" + secret + "; ./no-such-client $PASSWORD {alpha}"}, "no-such-client",
+		},
+		"run hides a password in the --ask command": {
+			append([]string{"run", "calm", "--exec", client, "--ask", "./ask -p" + secret}, short...), "no view of alpha",
+		},
+		"run hides a password when an output file cannot be opened": {
+			[]string{"run", "calm", "--exec", client, "--json", "{dir}/none/x"}, "--json: open",
+		},
+		"run hides a password in an invalid view URL": {
+			[]string{"run", "--exec", client, "--view", "http://me:x/" + secret + "@127.0.0.1"}, "want a URL such as",
+		},
+		"replay masks a password in the schedule's command": {
 			[]string{"replay", "manager --exec 'client --password " + secret + " {alpha}'; until 1s"},
 			"client --password *** {alpha}",
 		},
-		"benched": {
+		"bench masks a password in the program's command": {
 			append([]string{"bench", "--runs", "1", "--case", "leader-killed", "--exec", client}, short...),
 			"--password *** {alpha}",
 		},
-		"soaked": {append([]string{"soak", "--seeds", "1-1", "--out", "{dir}/soak", "--exec", client}, short...), "the results are in"},
-		"shrunk": {append([]string{"shrink", "HangDisk(alpha/leader) for 1s", "--exec", client}, short...), "cannot log in with ***"},
-		"attended": {
+		"soak keeps a password out of its output and its files": {
+			append([]string{"soak", "--seeds", "1-1", "--out", "{dir}/soak", "--exec", client}, short...), "the results are in",
+		},
+		"shrink masks a password that the program prints": {
+			append([]string{"shrink", "HangDisk(alpha/leader) for 1s", "--exec", client}, short...), "cannot log in with ***",
+		},
+		"attend hides the password of an endpoint that does not answer": {
 			[]string{"attend", "--endpoints", "http://me:" + secret + "@127.0.0.1:1", "--watches", "/", "--view", refused},
 			"no endpoint has answered within 5s: 127.0.0.1:1: ",
 		},
-		"wrong endpoint": {[]string{"attend", "--endpoints", "me:" + secret + "@127.0.0.1:1", "--watches", "/"}, "want URLs such as"},
-		"wrong user": {
+		"attend hides the password of an invalid endpoint": {
+			[]string{"attend", "--endpoints", "me:" + secret + "@127.0.0.1:1", "--watches", "/"}, "want URLs such as",
+		},
+		"attend hides a password that is given in --user": {
 			[]string{"attend", "--endpoints", "http://127.0.0.1:1", "--watches", "/", "--user", "me:" + secret},
 			"--password-file",
 		},
-		"lab": {
+		"heal masks the credentials in the address of a lab": {
 			[]string{"heal", "--addr", "http://me:" + secret + "@127.0.0.1:1/?token=" + secret},
 			"no lab answers at http://***@127.0.0.1:1/",
 		},
@@ -165,7 +182,8 @@ func TestUsageErrorsHideSecrets(t *testing.T) {
 	}
 }
 
-// Earlier versions saved the whole command.
+// Earlier versions saved the program's command in soak.json with its secrets. merge and --resume must mask the secret in such a file, and
+// --resume must accept the command when the user types it again.
 func TestSoakResumesWithRetypedSecret(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()

@@ -49,9 +49,13 @@ func TestUnjudgedNeverToleratesAnUndecidedProblem(t *testing.T) {
 		line soak.Line
 		code int
 	}{
-		"a stall":                 {soak.Line{Outcome: record.NotJudged}, exitPassed},
-		"undecided":               {soak.Line{Outcome: record.NotJudged, Failed: []soak.Failure{undecided}}, exitNotJudged},
-		"beside an accepted line": {soak.Line{Outcome: record.Failed, Failed: []soak.Failure{accepted, undecided}}, exitNotJudged},
+		"tolerates a run that was not judged and has no failure": {soak.Line{Outcome: record.NotJudged}, exitPassed},
+		"does not tolerate a run with an undecided problem": {
+			soak.Line{Outcome: record.NotJudged, Failed: []soak.Failure{undecided}}, exitNotJudged,
+		},
+		"does not tolerate an undecided problem beside a known one": {
+			soak.Line{Outcome: record.Failed, Failed: []soak.Failure{accepted, undecided}}, exitNotJudged,
+		},
 	} {
 		c.line.Seed = 2
 		dir := writeShard(t, soak.Shard{}, soak.Line{Seed: 1, Outcome: record.Passed}, c.line)

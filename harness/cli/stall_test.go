@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// endIfStalled ends the test with [testutil.Stalled] if a machine stall has left a run of the command not judged.
+// endIfStalled ends the test with [testutil.Stalled] if a run of the command was not judged because of a scheduling delay on this machine.
 func endIfStalled(t *testing.T, c callResult) {
 	t.Helper()
 	if c.code != exitNotJudged {

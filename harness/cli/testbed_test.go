@@ -23,7 +23,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// programFiles have every key that describes a program. Some keys exclude each other.
+// programFiles together use every key of stormwatch.yaml that describes a program. One file is not enough, because some keys exclude each
+// other.
 var programFiles = map[string]string{
 	"shop.yaml": `{exec: 'true {alpha}', keys: keys.json, view: 'http://127.0.0.1:{port}', owns: a=/a, write: '/k={id}', kinds: none,
   poll: 1s, one-endpoint: true, ready-within: 1s, stop-within: 2s, restart: true, name: shop, env: {A: b}, files: {a: b}, probe: 'true',
@@ -33,7 +34,8 @@ var programFiles = map[string]string{
 	"operator.yaml": `{exec: 'true', kubernetes: true, kube-apiserver: bin/api, crds: crds, any-replica: Pod a/*}`,
 }
 
-// testbedCommands has a command line for each command with --file. In each, the manager polling needs time to recover.
+// testbedCommands has a command line for each command that takes --file. Each line that starts a run injects a fault from which the manager
+// "polling" needs time to recover, so that a tiny user limit shows in the output.
 var testbedCommands = map[string]string{
 	"run":    "run hung-leader",
 	"try":    "try 'cluster alpha 3; HangDisk(alpha/leader) for 9s'",
@@ -41,7 +43,7 @@ var testbedCommands = map[string]string{
 	"shrink": "shrink 'cluster alpha 3; HangDisk(alpha/leader) for 1s at 0s' --plain --brief --tries 1",
 	"soak":   "soak --seeds 13 --plain --explain=false",
 	"bench":  "bench --case leader-killed --runs 1",
-	"lab":    "lab --members 2", // the number ends it before it listens
+	"lab":    "lab --members 2", // two members are invalid, so the lab exits before it opens a port
 }
 
 func callWithFile(t *testing.T, name, content string) callResult {
@@ -75,7 +77,7 @@ func TestProgramKeysReachTheRun(t *testing.T) {
 	t.Setenv("PATH", os.Getenv("PATH")+":"+bin)
 
 	for name := range testbedCommands {
-		if name == "lab" { // it has no child; see TestLabAppliesOrNamesEachKey
+		if name == "lab" { // lab starts no child process; TestLabAppliesOrNamesEachKey covers it
 			continue
 		}
 
@@ -113,8 +115,8 @@ func TestOtherKeysAreAppliedOrNamed(t *testing.T) {
 			require.Contains(t, callInterrupted(t, testbedCommands[name]+" --file test.yaml").stderr, want)
 			require.Contains(t, callWithFile(t, name, "exec: 'true'\nworkload: none").stderr, `the workload "none"`)
 
-			if name != "lab" { // see TestLabAppliesOrNamesEachKey
-				r := callWithFile(t, name, "within: 7ms") // if etcd misses that too, shrink names it in an error
+			if name != "lab" { // TestLabAppliesOrNamesEachKey covers the key "within" for lab
+				r := callWithFile(t, name, "within: 7ms") // if etcd itself misses this limit, shrink prints it in an error
 				require.Regexp(t, `--within 7ms|\s(7ms|0\.01s|0\.007s)\s`, r.stdout+r.stderr)
 			}
 		})

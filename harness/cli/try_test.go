@@ -99,7 +99,7 @@ func TestAScheduleMayHaveThousandsOfSteps(t *testing.T) {
 	require.Equal(t, exitPassed, c.code, c.stdout)
 }
 
-// Commands expect text files. Any other file is rejected at once, and the error names it.
+// A schedule, a --known list and a token must be text files. A command rejects any other file at once, with an error that names the file.
 func TestNonTextInputIsRejected(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Chdir(t.TempDir())

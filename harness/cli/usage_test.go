@@ -57,7 +57,8 @@ func TestListWritesJSON(t *testing.T) {
 	}
 }
 
-// A fault that is impossible with a manager skips the run, which must not look like a pass. A failure in that run still counts.
+// KillManager cannot be applied to a Go manager, so the run counts as skipped and not as passed. If another fault makes the same run fail,
+// the failure still counts.
 func TestImpossibleFaultSkipsRun(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const steps = "KillManager(1); 1s for 20s HangDisk(alpha/leader)"
@@ -85,7 +86,8 @@ func TestScheduleWithoutPossibleStepIsNotJudged(t *testing.T) {
 		`not judged: no step of the schedule was possible: HangDisk(alpha/follower): cluster alpha has no running follower`)
 }
 
-// The help prints the backquoted word of a usage text as the flag's placeholder.
+// pflag prints the backquoted word of a flag's usage text as the placeholder for the flag's value. That word must be a noun that describes
+// the value.
 func TestPlaceholdersNameTheValue(t *testing.T) {
 	nouns := strings.Fields("URL URLs address check command directory duration engine fault file heading interval key kinds limit lock " +
 		"name names number object part path percentage port prefix regexp range revision variable version")
