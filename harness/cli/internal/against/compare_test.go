@@ -45,7 +45,8 @@ func TestPassingTrialsSayWhenTheirKeysWereNotCompared(t *testing.T) {
 	}
 }
 
-// notesAfterComparing compares a passed result with an old build that always gives one answer, and returns the notes of the result.
+// notesAfterComparing compares the passed result r with a baseline that prints answer for every run. It returns the notes that r has
+// afterwards.
 func notesAfterComparing(t *testing.T, r *harness.Result, answer string) (notes []string) {
 	t.Helper()
 	old := &Build{
@@ -118,13 +119,14 @@ func TestDroppedWatchGetsOnlyANote(t *testing.T) {
 	require.Equal(t, want, notesAfterComparing(t, r, answer))
 }
 
-// failedTrial returns a trial that leaks in the way that a rule names.
+// failedTrial returns a trial that has failed the check "leaks". leak is the name of the broken rule.
 func failedTrial(schedule, leak string) *harness.Result {
 	v := record.Verdict{Oracle: check.Leaks, Outcome: record.Failed, Rule: leak, Trial: schedule}
 	return &harness.Result{Outcome: record.Failed, Schedule: schedule, Verdicts: []record.Verdict{v}}
 }
 
-// compareSeries compares a series of trials with an old build that runs a shell script. Further seeds fail as the first did.
+// compareSeries compares a series of failed trials with a baseline that is a shell script. When the comparison repeats a trial with another
+// seed, the trial fails in the same way.
 func compareSeries(t *testing.T, script string, first bool, trials ...*harness.Result) *harness.Result {
 	t.Helper()
 	old := &Build{
@@ -170,16 +172,19 @@ func TestOldProblemInAnUnreachedTrialIsOld(t *testing.T) {
 		second = "trial running; LoseLease(alpha); Compact(alpha)"
 	)
 	for name, c := range map[string]struct{ schedule, leak, want string }{
-		"an old problem after the second fault": {second, rule.LeaseLeft, rank.Old},
-		"another problem after that fault":      {second, rule.WatchLeft, rank.New},
-		"an old problem at a new request":       {"trial running; Compact(alpha)", rule.LeaseLeft, rank.New},
+		"a leak that the baseline shows after one fault is old after two faults": {second, rule.LeaseLeft, rank.Old},
+		"a leak that the baseline never shows is new after two faults":           {second, rule.WatchLeft, rank.New},
+		"a leak that the baseline shows is new in a trial with an unrelated fault": {
+			"trial running; Compact(alpha)", rule.LeaseLeft, rank.New,
+		},
 	} {
 		r := compareSeries(t, script, false, failedTrial(c.schedule, c.leak))
 		require.Equal(t, c.want, rank.RunStatus(r.Verdicts), name)
 	}
 }
 
-// With its first seed, the baseline tests nothing, and so is skipped. With the next one, it has the same rare problem as the change.
+// With its first seed, the baseline's run tests nothing and is skipped. With the next seed, the baseline shows the same rare problem as the
+// current build, so the problem is old.
 func TestBaselineThatTestedNothingIsRunAgain(t *testing.T) {
 	const script = `#!/bin/sh
 if [ -e "$0.ran" ]; then
