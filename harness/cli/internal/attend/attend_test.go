@@ -25,8 +25,8 @@ import (
 
 func TestVerdictsUnderExternalFaults(t *testing.T) {
 	testutil.Long(t)
-	// Silence is sampled once a second, so each end may be off by that much. A read also times out just as the next one is due, and Go's
-	// scheduler decides whether that one is sent.
+	// The session reads each member once a second, so the start and the end of a member's silence may each be measured a second off. In
+	// addition, a read times out just as the next read is due, and Go's scheduler decides whether the next read is sent.
 	const silentForAMinute = `\S+ was silent for (5[89]|1m[0-2])s`
 	calm := time.Minute
 	restarts := 1
@@ -37,16 +37,16 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 
 	for name, test := range map[string]struct {
 		hurt     func(w *harness.World, alpha *harness.Cluster)
-		fails    bool // whether a program that trusts its watch fails
+		fails    bool // whether the program that relies only on its watch must fail
 		wantText string
 		tried    string
 		slow     bool
 	}{
-		"nothing": {
+		"both programs pass without a fault": {
 			tried: "^no member was silent or behind for more than 2s$",
 			hurt:  func(w *harness.World, _ *harness.Cluster) { w.Sleep(calm) },
 		},
-		"the leader's disk": {
+		"only the watching program fails if the leader's disk hangs": {
 			fails: true, wantText: ".alpha answers again", tried: "^" + silentForAMinute + "$",
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				hang := w.Inject(fault.HangDisk(alpha.Leader()))
@@ -54,7 +54,7 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 				hang.Heal()
 			},
 		},
-		"the disk of each member": {
+		"only the watching program fails if each member's disk hangs in turn": {
 			fails: true, tried: "^each member was in trouble: (" + silentForAMinute + "(, )?){3}$", slow: true,
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				for _, m := range alpha.Members() {
@@ -65,18 +65,21 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 				}
 			},
 		},
-		"late updates": {fails: true, tried: `^\S+ was behind for (59|1m0)s$`, hurt: func(w *harness.World, alpha *harness.Cluster) {
-			late := w.Inject(fault.DelayWatch(alpha.Leader(), 30*time.Second))
-			w.Sleep(time.Minute)
-			late.Heal()
-		}},
-		"each member restarts": {hurt: func(w *harness.World, alpha *harness.Cluster) {
+		"only the watching program fails if its member delays watch events": {
+			fails: true, tried: `^\S+ was behind for (59|1m0)s$`,
+			hurt: func(w *harness.World, alpha *harness.Cluster) {
+				late := w.Inject(fault.DelayWatch(alpha.Leader(), 30*time.Second))
+				w.Sleep(time.Minute)
+				late.Heal()
+			},
+		},
+		"both programs pass a rolling restart": {hurt: func(w *harness.World, alpha *harness.Cluster) {
 			for range restarts {
 				w.Inject(fault.RollingRestart(alpha)).Heal()
 				w.Sleep(time.Minute)
 			}
 		}},
-		"a restore from a backup": {
+		"only the watching program fails after a restore from a backup": {
 			fails: true, wantText: "the cluster was restored: its revision fell from",
 			hurt: func(w *harness.World, alpha *harness.Cluster) {
 				w.Inject(fault.Backup(alpha))
@@ -85,11 +88,14 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 				w.Sleep(time.Minute)
 			},
 		},
-		"a lost quorum": {tried: `^no member answered for (4m5[89]|5m\d+)s`, hurt: func(w *harness.World, alpha *harness.Cluster) {
-			lost := w.Inject(fault.LoseQuorum(alpha))
-			w.Sleep(5 * time.Minute)
-			lost.Heal()
-		}},
+		"both programs pass five minutes without a quorum": {
+			tried: `^no member answered for (4m5[89]|5m\d+)s`,
+			hurt: func(w *harness.World, alpha *harness.Cluster) {
+				lost := w.Inject(fault.LoseQuorum(alpha))
+				w.Sleep(5 * time.Minute)
+				lost.Heal()
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if test.slow {
@@ -120,10 +126,11 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 	}
 }
 
-// probeKey is the key that attendances write.
+// probeKey is the key that a session writes when a test sets Options.Write.
 const probeKey = counters.Prefix + "probe"
 
-// A member answers no login while it applies nothing.
+// A member that applies no raft entries cannot answer a login. The session's writer must keep writing through the other members, and remove
+// its key at the end.
 func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
 	testutil.Long(t)
 	written := func(o *attend.Options) { o.Write = probeKey + "={n}" }
@@ -170,7 +177,7 @@ func TestWriterKeepsExistingKey(t *testing.T) {
 	require.Zero(t, s.leftover.Kvs[0].Lease)
 }
 
-// Each member that comes or goes is a change, but a view gets no extra time for it.
+// Members stop and start every 5 s here. These restarts must not extend the staleness limit, or a view that is stuck for 40 s would pass.
 func TestStaleViewFailsDuringMemberRestarts(t *testing.T) {
 	testutil.SkipIfShort(t)
 	stuck := func(ctx context.Context, target harness.Target, report func(map[string]any)) {
@@ -213,7 +220,7 @@ func TestUnreachableEndpointIsReported(t *testing.T) {
 	require.Contains(t, strings.Join(s.reports, "\n"), "one endpoint has not answered yet: nobody: ")
 }
 
-// etcd 3.6.9 tells only administrators who leads.
+// etcd 3.6.9 denies the Status request, which names the leader, to users who are not administrators. An interceptor simulates that here.
 func TestDeniedStatusIsReportedOnce(t *testing.T) {
 	testutil.SkipIfShort(t)
 	refuses := func(
@@ -261,7 +268,8 @@ func TestDiscoverFindsUnlistedMembers(t *testing.T) {
 	require.Len(t, s.results[0].Record.Clusters[0].Members, 4)
 }
 
-// withWrongTLS reaches no member for three minutes, because only the monitor's certificates are wrong. The program keeps working meanwhile.
+// withWrongTLS gives the session wrong TLS settings from its second to its fourth minute, so that the session reaches no member. The
+// program under test has its own settings, and keeps working.
 func withWrongTLS(o *attend.Options) {
 	began, right, other := time.Now(), o.Config, &tls.Config{MinVersion: tls.VersionTLS12}
 	o.Config = func() (clientv3.Config, error) {
@@ -284,8 +292,8 @@ func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
 	}
 
 	for name, rest := range map[string]func(w *harness.World, alpha *harness.Cluster){
-		"to the end": func(*harness.World, *harness.Cluster) {},
-		"and what was written is compacted": func(w *harness.World, alpha *harness.Cluster) {
+		"nothing fails if the session reaches no member until its end": func(*harness.World, *harness.Cluster) {},
+		"nothing fails if the writes that the session missed are compacted": func(w *harness.World, alpha *harness.Cluster) {
 			w.Inject(fault.Compact(alpha))
 			w.Sleep(2 * time.Minute)
 		},
@@ -321,7 +329,7 @@ func TestNoFailureWhileNoMemberAnswers(t *testing.T) {
 	}
 }
 
-// owner owns something, and renews its lease or not.
+// owner returns a program that writes a leased key and claims the lock "leader". The program renews the lease only if renews is set.
 func owner(renews bool) func(context.Context, harness.Target, func(map[string]any)) {
 	return func(ctx context.Context, target harness.Target, report func(map[string]any)) {
 		client, _ := clientv3.New(target.Config())
@@ -336,7 +344,7 @@ func owner(renews bool) func(context.Context, harness.Target, func(map[string]an
 		report(map[string]any{"owns": []string{"leader"}})
 		if renews {
 			renewals, _ := client.KeepAlive(ctx, lease.ID)
-			for range renewals { // until they end
+			for range renewals { // drain the responses until the renewals stop
 			}
 		}
 		<-ctx.Done()
@@ -347,7 +355,7 @@ func withLock(o *attend.Options) {
 	o.ViewPrefixes, o.Locks = nil, []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: "/election/"}}
 }
 
-// An owner that never renews its lease keeps claiming what it has lost.
+// A program that never renews its lease loses its key after 5 s. It still claims the lock, so it fails the check "one owner".
 func TestOwnerWithoutKeyFailsOnExternalCluster(t *testing.T) {
 	testutil.SkipIfShort(t)
 	body := func(w *harness.World) {

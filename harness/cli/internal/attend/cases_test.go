@@ -17,14 +17,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// Each run in this file gets the wrong verdict without one special case of the judge.
+// Each test in this file covers one special case in how attend judges a session. Without that special case, the test's verdict would be
+// wrong.
 
 func runOneMinute(w *harness.World) {
 	w.StartManager()
 	w.Sleep(time.Minute)
 }
 
-// No fault is on record when an operator deletes a key.
+// When an operator deletes a program's own key, the record shows no fault. The program must still get time to write the key again.
 func TestProgramGetsTimeToRewriteDeletedKey(t *testing.T) {
 	const key = "/election/one"
 	s := runSession(t, func(ctx context.Context, target harness.Target, report func(map[string]any)) {

@@ -70,10 +70,10 @@ func TestLongTroubleNeedsAWrite(t *testing.T) {
 		writesAfter bool
 		want        record.Outcome
 	}{
-		"a long hang":                    {hang, 30 * time.Second, true, record.NotJudged},
-		"a short hang":                   {hang, 8 * time.Second, true, record.Passed},
-		"an outage":                      {outage, 30 * time.Second, false, record.NotJudged},
-		"an outage with writes after it": {outage, 30 * time.Second, true, record.Passed},
+		"a 30 s hang of a follower without a write during it is not judged": {hang, 30 * time.Second, true, record.NotJudged},
+		"an 8 s hang of a follower passes without a write during it":        {hang, 8 * time.Second, true, record.Passed},
+		"an outage without a write after it is not judged":                  {outage, 30 * time.Second, false, record.NotJudged},
+		"an outage passes if writes follow it":                              {outage, 30 * time.Second, true, record.Passed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := runSession(t, pollingProgram, nil, func(w *harness.World) {
@@ -107,9 +107,9 @@ func TestOnlyStartingProgramGetsTimeToStart(t *testing.T) {
 		emptyUntil, awayUntil time.Duration
 		want                  record.Outcome
 	}{
-		"it runs already": {want: record.Failed},
-		"it starts":       {emptyUntil: 3 * second, want: record.Passed},
-		"it restarts":     {awayUntil: 12 * second, want: record.Passed},
+		"a program that was already running fails with a view that is stuck for 22 s": {want: record.Failed},
+		"a program that has just started passes with a view that is stuck at first":   {emptyUntil: 3 * second, want: record.Passed},
+		"a program that has restarted passes with a view that is stuck at first":      {awayUntil: 12 * second, want: record.Passed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var first map[string]any
@@ -128,7 +128,7 @@ func TestOnlyStartingProgramGetsTimeToStart(t *testing.T) {
 				return view
 			})
 			s := runSession(t, frozen, nil, func(w *harness.World) {
-				w.Sleep(2 * second) // for the first keys
+				w.Sleep(2 * second) // let the workload write its first keys
 				runOneMinute(w)
 			})
 			require.NoError(t, s.err)

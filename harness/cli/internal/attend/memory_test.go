@@ -26,8 +26,8 @@ func TestMemoryStopsGrowingAfterTwoHours(t *testing.T) {
 	require.Less(t, late, early*1.25)
 }
 
-// sessionMemory returns how many megabytes a session holds after some hours. That is what its end frees: the rest of the heap grows too,
-// since the surrounding run records every request, and etcd keeps each version of a key.
+// sessionMemory returns how many megabytes a session holds after some hours. It measures how much memory the end of the session frees,
+// because the rest of the heap grows too: the surrounding run records every request, and etcd keeps each version of a key.
 func sessionMemory(t *testing.T, hours int) (held float64) {
 	heap := func() float64 {
 		runtime.GC()

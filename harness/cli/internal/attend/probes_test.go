@@ -16,8 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// runProbedSession runs a session in which the second of two programs has a probe. fails and unread say when that fails, and when etcd does
-// not answer. It returns the records of the windows.
+// runProbedSession runs a session with two programs, of which the second has a probe. The probe fails whenever fails returns true, and etcd
+// does not answer whenever unread returns true. It returns the session, and one record for each five-minute window.
 func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at time.Duration) bool) (a *Session, all []*record.Record) {
 	synctest.Test(t, func(*testing.T) {
 		a = New(Options{
@@ -37,7 +37,7 @@ func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at 
 			if fails(now) {
 				probe.Error = "exit status 22"
 			}
-			if now%time.Second == 0 { // m2 is silent, and is read just after m1
+			if now%time.Second == 0 { // once a second, record a read of m1 and an unanswered read of m2
 				a.Sight(sight)
 				a.Sight(record.Sight{Cluster: "etcd", Member: "m2", Sent: now - 900*time.Millisecond, Answered: -1})
 			}
@@ -64,9 +64,9 @@ func TestProbesMayFailBrieflyAfterUnseenFault(t *testing.T) {
 		fails, unread func(time.Duration) bool
 		want          record.Outcome
 	}{
-		"a short outage":      {between(30, 40), never, record.Passed},
-		"a long outage":       {between(30, 60), never, record.Failed},
-		"etcd cannot be read": {between(30, 60), between(30, 60), record.Passed},
+		"passes if probes fail for 10 s":                            {between(30, 40), never, record.Passed},
+		"fails if probes fail for 30 s while etcd answers":          {between(30, 60), never, record.Failed},
+		"passes if probes fail for 30 s while etcd does not answer": {between(30, 60), between(30, 60), record.Passed},
 	} {
 		_, all := runProbedSession(t, 2*time.Minute, c.fails, c.unread)
 		v := oracle.JudgeBy(all[0], oracle.Availability{})[0]
@@ -88,9 +88,9 @@ func TestProbeMustSucceedAgainByTheEnd(t *testing.T) {
 		fails func(time.Duration) bool
 		want  record.Outcome
 	}{
-		"it returns":              {between(110, 118), record.Passed},
-		"it is excused, but away": {between(110, 200), record.NotJudged},
-		"a failure outranks that": {between(30, 200), record.Failed},
+		"passes if the probe succeeds again just before the end":               {between(110, 118), record.Passed},
+		"is not judged if the probe has been failing for only 10 s at the end": {between(110, 200), record.NotJudged},
+		"fails if the probe has been failing for 90 s at the end":              {between(30, 200), record.Failed},
 	} {
 		_, all := runProbedSession(t, 2*time.Minute, c.fails, between(0, 0))
 		require.Equal(t, c.want, harness.Judged(harness.Result{}, all[0]).Outcome, name)

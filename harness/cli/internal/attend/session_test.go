@@ -29,7 +29,7 @@ type sessionOutput struct {
 	reports  []string
 	results  []*harness.Result
 	err      error
-	leftover *clientv3.GetResponse // of the key that the attendance wrote
+	leftover *clientv3.GetResponse // the result of reading probeKey after the session has ended
 }
 
 func (s *sessionOutput) failed() (oracles []string) {
@@ -39,7 +39,8 @@ func (s *sessionOutput) failed() (oracles []string) {
 	return slices.Compact(oracles)
 }
 
-// runSession runs a program in a cluster with injected faults, and a monitoring session that is unaware of them.
+// runSession runs the program follow against a three-member cluster, into which body injects faults. A session of attend judges the program
+// without knowing about the faults. change may adjust the session's options.
 func runSession(
 	t *testing.T, follow func(ctx context.Context, target harness.Target, report func(map[string]any)), change func(*attend.Options),
 	body func(*harness.World),
@@ -74,7 +75,7 @@ func runSessionOn(
 		}
 		var both sync.WaitGroup
 		both.Go(func() { s.err = attend.New(o).Run(ctx, func() {}) })
-		if o.ViewPrefixes == nil { // the surrounding run would wait an hour for the view of a program that only owns things
+		if o.ViewPrefixes == nil { // the program has no view, so publish one here, or the surrounding run would wait an hour
 			client, err := clientv3.New(target.Config())
 			require.NoError(t, err)
 			defer client.Close()
@@ -112,7 +113,8 @@ func runSessionOn(
 	return s
 }
 
-// watchingProgram trusts a watch for as long as it is open.
+// watchingProgram reads the keys and then follows them with a watch. It reads again only if the watch closes, so it misses a silent
+// failure.
 func watchingProgram(ctx context.Context, target harness.Target, report func(map[string]any)) {
 	client, _ := clientv3.New(target.Config())
 	defer client.Close()

@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// A failure of the second program must not be reported an hour late.
+// A session also judges a window, normally an hour long, while the window is still open. That record must include every program, or a
+// failure of the second program would be reported up to an hour late.
 func TestOpenWindowIncludesAllPrograms(t *testing.T) {
 	var judged *record.Record
 	a := New(Options{Timing: bound.Outside(), Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
@@ -22,7 +23,7 @@ func TestOpenWindowIncludesAllPrograms(t *testing.T) {
 	require.Len(t, judged.Others, 1)
 }
 
-// The programs' last views must not be assumed to hold for the whole stall.
+// If the harness itself is suspended, here for 20 s, it cannot know what the programs showed meanwhile. That period must be unchecked.
 func TestHarnessStallIsNotChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var judged *record.Record
@@ -37,7 +38,7 @@ func TestHarnessStallIsNotChecked(t *testing.T) {
 			a.Sight(record.Sight{Sent: a.Now(), Answered: a.Now()})
 			a.tick()
 		}
-		look(time.Second) // opens the window
+		look(time.Second) // the first tick opens the window
 		w := a.windows[0]
 		look(time.Second)
 		look(time.Second)
@@ -54,7 +55,8 @@ func TestHarnessStallIsNotChecked(t *testing.T) {
 	})
 }
 
-// JSON cannot hold invalid UTF-8, so a program cannot show it.
+// Programs report their views as JSON, which cannot hold invalid UTF-8. A value must therefore match a copy in which U+FFFD replaces the
+// invalid bytes.
 func TestInvalidUTF8MatchesReplacementCharacters(t *testing.T) {
 	a := New(Options{Timing: bound.Outside()})
 	written := "\x0a\xe2\x82k8s\xff\xff"
