@@ -38,7 +38,7 @@ func TestArgsSurviveParsingAndJSON(t *testing.T) {
 func TestEveryFieldHasAKeyAndReachesTheProgram(t *testing.T) {
 	p, err := ParseArgs(everyFlag)
 	require.NoError(t, err)
-	p.Dir, p.Files = "app", map[string]string{"a": "b"} // they have no flag
+	p.Dir, p.Files = "app", map[string]string{"a": "b"} // no flag sets these two fields
 	typed := reflect.ValueOf(p.Exec)
 	for field, value := range typed.Fields() {
 		if field.Name != "Workloads" && field.Name != "Within" {

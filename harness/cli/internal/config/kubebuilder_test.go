@@ -26,11 +26,15 @@ func TestKubebuilderProjectGetsDefaults(t *testing.T) {
 		given          harness.Exec
 		crds, webhooks string
 	}{
-		"project":       {harness.Exec{Kubernetes: true, Dir: "full"}, "config/crd/bases", "false"},
-		"no CRDs":       {harness.Exec{Kubernetes: true, Dir: "bare"}, "", "false"},
-		"own settings":  {harness.Exec{Kubernetes: true, Dir: "full", CRDs: "mine", Env: on}, "mine", "true"},
-		"no project":    {harness.Exec{Kubernetes: true, Dir: "other"}, "", ""},
-		"no controller": {harness.Exec{Dir: "full"}, "", ""},
+		"a Kubebuilder project gets its CRD folder and has webhooks disabled": {
+			harness.Exec{Kubernetes: true, Dir: "full"}, "config/crd/bases", "false",
+		},
+		"a project without a CRD folder only has webhooks disabled": {harness.Exec{Kubernetes: true, Dir: "bare"}, "", "false"},
+		"the user's own CRD folder and webhook setting are kept": {
+			harness.Exec{Kubernetes: true, Dir: "full", CRDs: "mine", Env: on}, "mine", "true",
+		},
+		"a folder without a PROJECT file gets no defaults":        {harness.Exec{Kubernetes: true, Dir: "other"}, "", ""},
+		"a program that does not use Kubernetes gets no defaults": {harness.Exec{Dir: "full"}, "", ""},
 	} {
 		p, _ := Program{Exec: c.given}.WithProjectDefaults()
 		require.Equal(t, c.crds, p.CRDs, name)
