@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The entries of an export: /a=1 with a lease, /b={}, and the lock /l/ff.
+// These are entries of an etcdctl export, with keys and values in base64: /a=1 with a lease, /b={}, and the lock key /l/ff.
 const (
 	entryA    = `{"key":"L2E=","value":"MQ==","lease":7}`
 	entryB    = `{"key":"L2I=","value":"e30="}`
@@ -33,7 +33,7 @@ func export(rest string, kvs ...string) string {
 	return `{"header":{"revision":9},"kvs":[` + strings.Join(kvs, ",") + "]" + rest + "}\n"
 }
 
-// withInput returns a loader whose command has a standard input, and its standard error.
+// withInput returns a loader that reads input as its standard input, and the buffer that receives the loader's standard error.
 func withInput(t *testing.T, input string) (*Loader, *bytes.Buffer) {
 	t.Helper()
 
