@@ -18,16 +18,18 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 		params soak.Params
 		want   string
 	}{
-		"to the last seed": {soak.Params{First: 1, Last: 100}, "[40/100] 1m30s, 1.0 per second, 1 failed, 1 not judged, 1m0s left\n"},
-		"for a time": {
+		"estimates the time until the last seed": {
+			soak.Params{First: 1, Last: 100}, "[40/100] 1m30s, 1.0 per second, 1 failed, 1 not judged, 1m0s left\n",
+		},
+		"shows the time that is left of --for": {
 			soak.Params{First: 1, Last: 1 << 30, For: soak.Length(2 * time.Minute)},
 			"[40] 1m30s, 1.0 per second, 1 failed, 1 not judged, 30s left\n",
 		},
-		"after that time": {
+		"says that it is finishing the last runs once --for has passed": {
 			soak.Params{First: 1, Last: 1 << 30, For: soak.Length(80 * time.Second)},
 			"[40] 1m30s, 1.0 per second, 1 failed, 1 not judged, finishing the last runs\n",
 		},
-		"what is first": {
+		"estimates the time until the last seed if that comes before the end of --for": {
 			soak.Params{First: 1, Last: 50, For: soak.Length(2 * time.Minute)},
 			"[40] 1m30s, 1.0 per second, 1 failed, 1 not judged, 10s left\n",
 		},
@@ -37,7 +39,7 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 				var out bytes.Buffer
 				p := NewSoak(&out, c.params)
 				defer p.Close()
-				for range 10 { // in an earlier start, within a minute
+				for range 10 { // ten runs finished in the first minute, before the soak was resumed
 					p.Resumed(soak.Line{Outcome: record.Passed, Elapsed: 60_000})
 				}
 				for range 28 {
@@ -64,7 +66,7 @@ func TestSoakProgressKeepsFailedForNewProblems(t *testing.T) {
 	for want, failure := range map[string]soak.Failure{
 		"old: honesty":      {Oracle: "honesty", Baseline: "old"},
 		"known: leaks":      {Oracle: "leaks", Diagnosis: "close-leak"},
-		"failed freshness":  {Oracle: "freshness"}, // its cause may be the known one
+		"failed freshness":  {Oracle: "freshness"}, // in lower case, because shrinking may yet show the known cause Kill
 		"FAILED gentleness": {Oracle: "gentleness"},
 	} {
 		var out bytes.Buffer
