@@ -37,7 +37,7 @@ func TestParseEnginesExpandsShortForms(t *testing.T) {
 	require.EqualError(t, err, `no engine is called "virtual 3.5.21"; there are virtual, embedded, process and all`)
 }
 
-// In a container, Go counts only the processors that the container may use.
+// In a container, GOMAXPROCS reflects the container's CPU limit, so the number of parallel runs must follow GOMAXPROCS and not NumCPU.
 func TestParallelRunsFollowGOMAXPROCS(t *testing.T) {
 	has := runtime.NumCPU() + 1
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(has))

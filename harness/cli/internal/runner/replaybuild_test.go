@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The repository's program, which the tests compile as a replay build.
+// ownMain is the main package of the stormwatch command, which these tests compile as a replay build.
 const ownMain = module + "/cmd/stormwatch"
 
 const module = "github.com/stormwatch/stormwatch"
@@ -59,7 +59,7 @@ func TestReplayBuildClearsEnvOnlyInVirtualTime(t *testing.T) {
 	}
 }
 
-// fakeGo is a Go command whose build makes a temporary directory as the real one does, and then never ends.
+// fakeGo is a script that stands in for the go command. Its build creates a temporary directory, as a real build does, and then hangs.
 const fakeGo = `#!/bin/sh
 [ "$1" = list ] && echo main && exit
 [ "$1" = env ] && PATH=${PATH#*:} go env GOROOT GOVERSION && echo /no/module/cache && exit
@@ -78,7 +78,7 @@ func TestInterruptedBuildLeavesNoFiles(t *testing.T) {
 	t.Setenv("BEGUN", begun)
 	ctx, interrupt := context.WithCancel(t.Context())
 	go func() {
-		_, _ = os.ReadFile(begun) // until the build has written to it
+		_, _ = os.ReadFile(begun) // blocks until the fake build has started and written to this FIFO
 		interrupt()
 	}()
 	_, err := replayBuild{main: ownMain, cache: cache}.build(ctx)
@@ -106,7 +106,7 @@ func TestReplayBuildNeedsGoAndSources(t *testing.T) {
 	require.Empty(t, left)
 }
 
-// exclusiveGo is a Go command whose build fails if another one is running.
+// exclusiveGo is a script that stands in for the go command. Its build fails if another build is running at the same time.
 const exclusiveGo = `#!/bin/sh
 [ "$1" = list ] && echo main && exit
 [ "$1" = env ] && PATH=${PATH#*:} go env GOROOT GOVERSION && echo /no/module/cache && exit
@@ -135,7 +135,7 @@ func TestSweepSparesBuildOfRunningCommand(t *testing.T) {
 		cache := t.TempDir()
 		built := filepath.Join(t.TempDir(), "built")
 		require.NoError(t, os.WriteFile(built, nil, 0o600))
-		require.NoError(t, os.Chtimes(built, time.Time{}, time.Now())) // by the bubble's clock
+		require.NoError(t, os.Chtimes(built, time.Time{}, time.Now())) // use the fake clock of synctest
 		path, err := store(built, cache, ownMain)
 		require.NoError(t, err)
 

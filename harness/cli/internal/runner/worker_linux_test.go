@@ -36,7 +36,7 @@ func TestChildOutlivesIdleThreadsOfItsParent(t *testing.T) {
 
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for range 5 { // Go never ends the main thread, which may start a child
+	for range 5 { // repeat, because a child that the main thread starts proves nothing: Go never ends that thread
 		r := worker.RunAll(t.Context(), []Spec{programSpec()}, func(string) { wg.Go(endIdleThreads) })[0]
 		require.Equal(t, record.Passed, r.Outcome, r.Cause)
 	}

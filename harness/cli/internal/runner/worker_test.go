@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// scriptedWorker returns a worker whose children send some messages, and then run a shell command.
+// scriptedWorker returns a worker whose child processes are shell scripts. Each child sends the messages to its parent, and then runs the
+// shell command end.
 func scriptedWorker(t *testing.T, end string, messages ...childMessage) Worker {
 	t.Helper()
 
@@ -75,7 +76,8 @@ func TestCrashIsReadFromEachGo(t *testing.T) {
 	}
 }
 
-// WaitGroup.Go recovers from a panic, and repeats it.
+// WaitGroup.Go recovers from a panic and panics again, so its own frame is on top of the stack. The crash must still be named after the
+// user's function further down.
 func TestPanicIsNamedAfterTheUsersFunction(t *testing.T) {
 	script := `printf 'panic: boom\n\ngoroutine 9 [running] {stormwatch: "manager 1"}:\n`
 	for _, function := range []string{"sync.(*WaitGroup).Go.func1.1", "panic", "example.com/shop.(*Cache).run.func2"} {
