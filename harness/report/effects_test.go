@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// withProbes returns a record with two probes a second. An x in pattern is one that fails.
+// withProbes returns a record with one probe for each character of pattern, half a second apart. An x stands for a probe that fails.
 func withProbes(pattern string) *record.Record {
 	r := &record.Record{}
 	for i, c := range pattern {

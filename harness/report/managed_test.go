@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// twoManagers is the result of a run of two managers that want a lock. A fault cuts the second one off.
+// twoManagers returns the result of a run in which two managers compete for a lock. A fault cuts the second manager off from the member m1.
 func twoManagers() *harness.Result {
 	r := testResult()
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
@@ -78,12 +78,12 @@ func TestStoredFaultNamesTargetManager(t *testing.T) {
 func TestNewRunStoresClaimsAndKeys(t *testing.T) {
 	rec := NewRun(twoManagers(), "").Record
 	require.Equal(t, []Claim{
-		{"alpha", "lock backup", "/locks/backup/a", "a1", 1000, 3500}, // it stopped by itself
+		{"alpha", "lock backup", "/locks/backup/a", "a1", 1000, 3500}, // the claim expired at 3.5 s, before it was withdrawn
 		{"alpha", "lock backup", "/locks/backup/c", "c3", 6000, -1},
 	}, rec.Claims)
 	require.Equal(t, []Holding{
 		{"alpha", "lock backup", "/locks/backup/a", "a1", 1000, 5000, "m1"},
-		{"alpha", "/locks/idle/", "/locks/idle/b", "b2", 2000, -1, ""}, // it was never claimed, so it has no name
+		{"alpha", "/locks/idle/", "/locks/idle/b", "b2", 2000, -1, ""}, // no manager claimed this lock, so its prefix is its name
 	}, rec.Holdings)
 	require.Equal(t, []Keys{{1000, "alpha", 2, []string{"/own/1"}, nil}, {2000, "alpha", 2, nil, nil}}, rec.Keys)
 }

@@ -16,7 +16,7 @@ const lines = `{"scenario":"calm","manager":"good","outcome":"passed","killed_by
 var managers = []Manager{{Name: "good", Summary: "No mistake."}, {Name: "stale", Summary: "Forgets to look.", Caught: "freshness"}}
 
 func TestReadMatrixPreservesOrder(t *testing.T) {
-	m, err := ReadMatrix(strings.NewReader("\ufeff" + lines)) // as PowerShell redirects it
+	m, err := ReadMatrix(strings.NewReader("\ufeff" + lines)) // PowerShell adds a byte order mark to redirected output
 	require.NoError(t, err)
 	require.Equal(t, []string{"calm", "hang"}, m.Scenarios)
 	require.Equal(t, []string{"good", "stale"}, m.Managers)

@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// TestOldRunsKeepTheirGroups reads what the fourth release wrote for two scenarios and two seeds, without the field "record".
+// release4.jsonl holds runs that the fourth release wrote for two scenarios and two seeds, with the field "record" removed. These runs must
+// still be grouped by their cause, which gives one group for each scenario.
 func TestOldRunsKeepTheirGroups(t *testing.T) {
 	f, err := os.Open("testdata/release4.jsonl")
 	require.NoError(t, err)

@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// testResult is the result of a ten-second run in which alpha's only update of 2 s was shown at 5 s, in spite of a fault.
+// testResult returns the result of a failed ten-second run with a hung disk. The cluster alpha has one commit, at 2 s, which the view shows
+// only at 5 s.
 func testResult() *harness.Result {
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	subject := record.Subject{Kind: "thing", Name: "t"}
@@ -109,7 +110,7 @@ func TestUnstartedRunHasNoRecord(t *testing.T) {
 }
 
 func TestRunJSONRoundTrip(t *testing.T) {
-	b := bytes.NewBufferString("\ufeff") // as PowerShell redirects it
+	b := bytes.NewBufferString("\ufeff") // PowerShell adds a byte order mark to redirected output
 	want := []Run{NewRun(testResult(), ""), NewRun(testResult(), "cluster alpha 1\n")}
 	want[1].Inevitable = &Inevitable{4000, "from 4 s on"}
 	for _, r := range want {
@@ -119,7 +120,7 @@ func TestRunJSONRoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	for i := range want {
 		for j := range want[i].Verdicts {
-			want[i].Verdicts[j].At, want[i].Verdicts[j].Wrong = 0, nil // the record has them
+			want[i].Verdicts[j].At, want[i].Verdicts[j].Wrong = 0, nil // JSON stores these two fields only in the record
 		}
 	}
 	require.Equal(t, want, got)
@@ -144,7 +145,7 @@ func TestReadReturnsRunsBeforeCorruptEntry(t *testing.T) {
 	}
 }
 
-// TestEveryFieldIsDocumented: readers in other languages have only the document.
+// Anyone who reads recorded runs in another language has only file-formats.md to go by, so that page must list every JSON field.
 func TestEveryFieldIsDocumented(t *testing.T) {
 	text, err := os.ReadFile("../../docs/reference/file-formats.md")
 	require.NoError(t, err)
@@ -161,13 +162,13 @@ func TestEveryFieldIsDocumented(t *testing.T) {
 			if name == "-" {
 				continue
 			}
-			if of.Field(i).Anonymous { // its fields are inlined
+			if of.Field(i).Anonymous { // JSON inlines the fields of an embedded struct
 				named(of.Field(i).Type)
 				continue
 			}
 			require.NotEmpty(t, name, "%v.%s", of, of.Field(i).Name)
 			require.Regexp(t, "(?m)^\\|[^|]*`"+name+"`[^|]*\\|", string(text), "%v.%s", of, of.Field(i).Name)
-			if of.Field(i).Type != reflect.SliceOf(of) { // trials are runs
+			if of.Field(i).Type != reflect.SliceOf(of) { // the trials of a Run are Runs too, so following them would never end
 				named(of.Field(i).Type)
 			}
 		}
@@ -176,14 +177,14 @@ func TestEveryFieldIsDocumented(t *testing.T) {
 	require.Contains(t, string(text), Format)
 }
 
-// TestReadIgnoresUnknownRunFields: within version 1 fields may be added, and then old and new programs read the same files.
+// A later release may add fields without changing the format's version, so Read must ignore fields that it does not know.
 func TestReadIgnoresUnknownRunFields(t *testing.T) {
 	runs, err := Read(strings.NewReader(`{"format": "` + Format + `", "scenario": "calm", "mood": "fine", "verdicts": []}`))
 	require.NoError(t, err)
 	require.Equal(t, "calm", runs[0].Scenario)
 }
 
-// TestOldFaultIsParsedFromText: the first two releases wrote only the text.
+// The first two releases saved a fault's text, but not its kind or its target members. Read must derive those from the text.
 func TestOldFaultIsParsedFromText(t *testing.T) {
 	all := []string{"m1", "m2", "m3"}
 	for text, want := range map[string]Fault{
@@ -201,7 +202,7 @@ func TestOldFaultIsParsedFromText(t *testing.T) {
 	}
 }
 
-// TestOldViolationEndsWhenViewIsFresh: the first three releases wrote only when it began.
+// The first three releases saved only when a violation began. Read must take its end from the time at which the view became fresh again.
 func TestOldViolationEndsWhenViewIsFresh(t *testing.T) {
 	stale := func(points string) string {
 		return `"violations": [{"at_ms": 30, "cluster": "alpha", "oracle": "freshness"}, {"at_ms": 30, "oracle": "leaks"}],
