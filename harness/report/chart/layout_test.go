@@ -39,7 +39,7 @@ func parseSVG(t *testing.T, text string) (p svgPicture) {
 	return p
 }
 
-// find returns the texts with some content.
+// find returns the text elements of the picture whose content equals content.
 func (p svgPicture) find(content string) (list []svgText) {
 	for _, text := range p.Texts {
 		if text.Content == content {
@@ -49,7 +49,7 @@ func (p svgPicture) find(content string) (list []svgText) {
 	return list
 }
 
-// countNeverMarks counts the filled vermilion shapes, among them the legend's.
+// countNeverMarks counts the vermilion marks that stand for runs that never recovered, including the mark in the legend.
 func (p svgPicture) countNeverMarks() (count int) {
 	for _, path := range p.Paths {
 		if path.Style == "fill:#D55E00" {
@@ -75,7 +75,10 @@ func recoveriesPicture(t *testing.T, list ...*bench.Series) svgPicture {
 }
 
 func TestNeverIsDrawnAtRightEdge(t *testing.T) {
-	for name, took := range map[string][]time.Duration{"no run recovers": {-1, -1}, "one run does not": {time.Second, time.Second, -1}} {
+	for name, took := range map[string][]time.Duration{
+		"draws the mark for never if no run recovers":                    {-1, -1},
+		"draws the mark for never if one of three runs does not recover": {time.Second, time.Second, -1},
+	} {
 		p := recoveriesPicture(t, seriesOf("frozen", "naive", took...))
 
 		require.Len(t, p.find("never"), 1, name)
@@ -113,10 +116,10 @@ func TestSweepDrawsNeverAtTopEdge(t *testing.T) {
 func TestTextFitsWithAnyFont(t *testing.T) {
 	long := strings.Repeat("a long name ", 20)
 	for name, p := range map[string]svgPicture{
-		"recoveries":   recoveriesPicture(t, testSeries()[2:]...),
-		"long title":   recoveriesPicture(t, seriesOf(long, "naive", -1)),
-		"long manager": recoveriesPicture(t, seriesOf("frozen", long, -1)),
-		"soak":         parseSVG(t, soakPicture(t, testSummary())),
+		"the texts of a recoveries chart fit": recoveriesPicture(t, testSeries()[2:]...),
+		"a very long title fits":              recoveriesPicture(t, seriesOf(long, "naive", -1)),
+		"a very long manager name fits":       recoveriesPicture(t, seriesOf("frozen", long, -1)),
+		"the texts of a soak chart fit":       parseSVG(t, soakPicture(t, testSummary())),
 	} {
 		width, err := vg.ParseLength(p.Width)
 		require.NoError(t, err)

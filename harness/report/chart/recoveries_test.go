@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bench"
 )
 
-// testSeries are two managers with two values of an interval. One of them fails to recover every fourth time.
+// testSeries returns the measurements of two managers at two election timeouts, followed by a series without measurements. The manager
+// "naive" never recovers in every fourth run.
 func testSeries() (list []*bench.Series) {
 	for _, election := range []time.Duration{2 * time.Second, time.Second} {
 		for _, manager := range []string{"reference", "naive"} {
@@ -86,7 +87,7 @@ func TestSweepChartNamesItsSeries(t *testing.T) {
 	}
 }
 
-// STORMWATCH_PICTURES names a directory for the pictures, for a person to look at.
+// To look at the charts that this test draws, set STORMWATCH_PICTURES to a directory. The test then saves the charts there.
 func TestChartsSupportAllFormats(t *testing.T) {
 	for _, format := range Formats() {
 		for name, draw := range map[string]func(*strings.Builder) error{

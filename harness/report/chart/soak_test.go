@@ -83,7 +83,7 @@ func TestDurationTicksCoverRange(t *testing.T) {
 	}
 }
 
-// height is how far below the upper edge a text is, in a picture whose heights count from below.
+// height returns the vertical position of a text in an SVG chart. A text that is further down has a larger value.
 func height(t *testing.T, svg, text string) float64 {
 	t.Helper()
 	found := regexp.MustCompile(`y="-([0-9.]+)"[^>]*>` + text + "</text>").FindStringSubmatch(svg)
