@@ -18,12 +18,12 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// schema is what the schema of Jenkins (junit-10.xsd) allows in each element: attributes, required attributes, and children. Extensions of
-// Maven and Ant are left out.
+// schema lists the attributes, required attributes and children that Jenkins's schema (junit-10.xsd) allows for each XML element. It leaves
+// out the extensions of Maven and Ant.
 var schema = map[string]struct{ attributes, required, children []string }{
 	"": {children: []string{"testsuites"}},
 	"testsuites": {
-		// GitLab and others write and read skipped here too
+		// Jenkins's schema lacks the attribute "skipped" on this element, but GitLab and other tools write and read it.
 		attributes: []string{"name", "time", "tests", "failures", "disabled", "errors", "skipped"},
 		children:   []string{"testsuite"},
 	},
@@ -45,7 +45,7 @@ var schema = map[string]struct{ attributes, required, children []string }{
 	"skipped": {attributes: []string{"type", "message"}},
 }
 
-// requireValid goes through a document and requires that the schema allows all of it.
+// requireValid requires that a JUnit document has only the elements and attributes that schema allows.
 func requireValid(t *testing.T, document []byte) {
 	t.Helper()
 	in := xml.NewDecoder(bytes.NewReader(document))
@@ -100,7 +100,8 @@ func write(t *testing.T, runs ...report.Run) string {
 	return b.String()
 }
 
-// runs are one of each outcome, of two managers.
+// runs returns five runs of two managers: one that passed, one that failed, a shrunk failure, one that was skipped, and one that was not
+// judged.
 func runs() []report.Run {
 	run := report.Run{Scenario: "hung-leader", Engine: "virtual", Manager: "mine", Seed: 3, Outcome: record.Passed, Wall: 1234.5678}
 	failed := run
