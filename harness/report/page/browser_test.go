@@ -20,7 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/browser"
 )
 
-// open writes the page of runs into a file and opens it. When the test ends, the browser must have had nothing to complain about.
+// open writes the HTML report of runs to a file, and opens the file in a new browser tab. When the test ends, it requires that the browser
+// has reported no errors and has loaded no other file.
 func open(t *testing.T, in context.Context, runs []report.Run, o page.Options) *browser.Tab {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "report.html")
@@ -44,7 +45,8 @@ func text(p *browser.Tab, selector string) string {
 	return browser.Eval[string](p, fmt.Sprintf("document.querySelector(%q).textContent", selector))
 }
 
-// visibleSeconds is how many seconds the picture shows. It defines the function rangeLength in the page.
+// visibleSeconds returns how many seconds of the run the timeline shows. It also defines the JavaScript function rangeLength, which returns
+// the same number, for later use in the page.
 func visibleSeconds(p *browser.Tab) float64 {
 	p.Helper()
 	return browser.Eval[float64](p, `(window.rangeLength = () => {
@@ -53,7 +55,7 @@ func visibleSeconds(p *browser.Tab) float64 {
 	})()`)
 }
 
-// center is the middle of the first element that a selector finds, in the window.
+// center returns the window coordinates of the middle of the first element that matches a selector.
 func center(p *browser.Tab, selector string) (x, y float64) {
 	p.Helper()
 	at := browser.Eval[[]float64](p,
@@ -63,7 +65,7 @@ func center(p *browser.Tab, selector string) (x, y float64) {
 
 func number(n float64) string { return strconv.FormatFloat(n, 'f', -1, 64) }
 
-// focusSeconds is how many seconds of the sample matter.
+// focusSeconds returns the length in seconds of the period around the fault to which the timeline of sample.HungLeader zooms.
 func focusSeconds(t *testing.T) float64 {
 	t.Helper()
 	from, to, ok := lanes.Focus(sample.HungLeader())
@@ -84,5 +86,5 @@ func runJS(expression string) chromedp.Action[chromedp.Void] {
 	return chromedp.Evaluate[chromedp.Void](expression)
 }
 
-// leftButton is an option of a mouse event: the left button.
+// leftButton makes a mouse event use the left button.
 func leftButton(p *input.DispatchMouseEventParams) { p.Button, p.Buttons = input.MouseButtonLeft, 1 }

@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// One browser serves all tests of the page, each in its own tab.
+// All subtests share one browser, and each opens the HTML report in its own tab.
 func TestReportPageInBrowser(t *testing.T) {
 	testutil.Long(t)
 	b := browser.Start(t)
@@ -28,7 +28,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		{Scenario: "no-leader", Manager: "naive", Engine: "embedded", Outcome: "not judged", Cause: "disk full"},
 	}
 
-	t.Run("shows what the runs say", func(t *testing.T) {
+	t.Run("shows the summary and command and verdicts of each run", func(t *testing.T) {
 		p := open(t, b, three, page.Options{})
 		require.Equal(t, []string{"naive", "naive", "reference"},
 			browser.Eval[[]string](p, `[...document.querySelectorAll(".run td:nth-child(3)")].map(e => e.textContent)`))
@@ -50,7 +50,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.True(t, browser.Eval[bool](p, `document.querySelector("#run-2 [data-is=picture]").hidden`), "there is no picture of it")
 	})
 
-	t.Run("begins with what happened, if there is one run", func(t *testing.T) {
+	t.Run("begins with the summary and hides the table if there is only one run", func(t *testing.T) {
 		r := sample.HungLeader()
 		r.Schedule = "# The incident of May:\n# a disk hung.\n" + r.Schedule + "# not this\n"
 		p := open(t, b, []report.Run{r}, page.Options{})
@@ -78,7 +78,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Equal(t, "1 of 2 runs", text(p, "#count"))
 	})
 
-	t.Run("shows what trials have covered", func(t *testing.T) {
+	t.Run("lists the note on how many trials passed after the verdicts", func(t *testing.T) {
 		r := sample.HungLeader()
 		r.Verdicts = append(r.Verdicts,
 			record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Note, Evidence: "9 trials passed"})
@@ -107,7 +107,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Equal(t, 2, browser.Eval[int](p, countPictures))
 	})
 
-	t.Run("gives staleness the scale of what is shown", func(t *testing.T) {
+	t.Run("rescales the staleness axis to the visible period after a zoom", func(t *testing.T) {
 		r := sample.HungLeader()
 		r.Record.Staleness[1].Points[2] = [2]float64{sample.Heals, 18 * 60_000}
 		p := open(t, b, []report.Run{r}, page.Options{})
@@ -119,7 +119,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		p.WaitFor(`parseFloat(document.querySelector("text.top").textContent) < 60`)
 	})
 
-	t.Run("filters", func(t *testing.T) {
+	t.Run("filters the runs by verdict and by search text", func(t *testing.T) {
 		p := open(t, b, three, page.Options{})
 		shown := func() []string {
 			return browser.Eval[[]string](p, `[...document.querySelectorAll(".run:not([hidden])")].map(e => e.id)`)
@@ -135,7 +135,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Equal(t, []string{"run-1"}, shown(), "the text of the evidence is searched")
 	})
 
-	t.Run("sorts", func(t *testing.T) {
+	t.Run("sorts the runs by recovery time after a click on the column heading", func(t *testing.T) {
 		p := open(t, b, three, page.Options{})
 		ids := func() []string {
 			return browser.Eval[[]string](p, `[...document.querySelectorAll(".run")].map(e => e.id)`)
@@ -148,9 +148,9 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Equal(t, []string{"run-1", "run-3", "run-2"}, ids())
 	})
 
-	t.Run("follows the keyboard", func(t *testing.T) {
+	t.Run("moves between runs and zooms the timeline with the keyboard", func(t *testing.T) {
 		p := open(t, b, three, page.Options{})
-		p.Do(click("#run-1 .open")) // closes it
+		p.Do(click("#run-1 .open")) // the first run starts out expanded, so this click collapses it
 		p.Do(focusOn("#run-1 .open"), chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.ArrowDown), chromedp.KeyEvent(kb.ArrowUp))
 		require.Equal(t, "run-2", browser.Eval[string](p, `document.activeElement.closest("tbody").id`))
 		p.Do(chromedp.KeyEvent(kb.ArrowUp), chromedp.KeyEvent(kb.Enter))
@@ -190,7 +190,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		p.WaitFor(`Math.abs(rangeLength() - ` + number(focusSeconds(t)) + `) < 0.01`)
 	})
 
-	t.Run("parts the texts of marks by a zoom", func(t *testing.T) {
+	t.Run("shows both of two overlapping violation labels after zooming in", func(t *testing.T) {
 		r := sample.HungLeader()
 		r.Record.Violations = append(r.Record.Violations, report.Violation{At: sample.Deadline + 500, Cluster: "alpha", Oracle: "honesty"})
 		p := open(t, b, []report.Run{r}, page.Options{})
@@ -204,7 +204,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		p.WaitFor(shown + " === 2")
 	})
 
-	t.Run("leads from the transcript to the picture and back", func(t *testing.T) {
+	t.Run("links a transcript line and its time in the timeline in both directions", func(t *testing.T) {
 		p := open(t, b, []report.Run{sample.HungLeader()}, page.Options{})
 		p.Do(click(`.log [data-i="2"]`))
 		require.Equal(t, "visible", browser.Eval[string](p, `document.querySelector(".cursor.chosen").getAttribute("visibility")`))
@@ -271,7 +271,7 @@ func TestReportPageInBrowser(t *testing.T) {
 		require.Equal(t, "50 runs", text(p, "#count"))
 		t.Logf("the page was complete %v after its start by the browser's clock, and %v with its making and a new tab",
 			time.Duration(browser.Eval[float64](p, `performance.getEntriesByType("navigation")[0].loadEventEnd`)*1e6), time.Since(begin))
-		// A page opens in under two seconds. Here it may take five times as long, since the machine has other tests to run.
+		// The report should open in under two seconds. The test allows five times as long, because other tests load the machine.
 		const most = 5 * 2000
 		require.Less(t, browser.Eval[float64](p, `performance.getEntriesByType("navigation")[0].loadEventEnd`), float64(most))
 		began := browser.Eval[float64](p,

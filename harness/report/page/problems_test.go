@@ -92,7 +92,8 @@ func TestPageNamesOnlyRemediesThatHelp(t *testing.T) {
 	require.Regexp(t, `HAProxy.*That does not fix: silent<`, header(t, silent, hung))
 }
 
-// Problems about failover come last, even if they have more runs.
+// The report lists failover problems such as stale-watch last, even if they occur in more runs. The first run in the table must be one with
+// the problem that is listed first.
 func TestFirstRunShowsFirstProblem(t *testing.T) {
 	runs := []report.Run{diagnosedRun("a", "stale-watch"), diagnosedRun("b", "stale-watch"), diagnosedRun("c", "watch-gap")}
 	require.Regexp(t, `Problems">\n<li><h2>watch-gap`, header(t, runs...))
