@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 )
 
-// markup is a program's output that must stay text.
+// markup is output of a program that the picture must escape, so that a browser does not read it as HTML.
 const markup = `<script>"&`
 
 func runOf(outcome record.Outcome, r report.Record, verdicts ...record.Verdict) report.Run {

@@ -26,7 +26,7 @@ func render(t *testing.T, r report.Run, o lanes.Options) string {
 	return b.String()
 }
 
-// tips are what the picture says under the pointer, in the order in which it is drawn.
+// tips returns the tooltips of a picture, in the order in which their elements are drawn.
 func tips(picture string) (list []string) {
 	for _, found := range regexp.MustCompile(`data-tip="([^"]*)"`).FindAllStringSubmatch(picture, -1) {
 		list = append(list, found[1])
@@ -34,7 +34,7 @@ func tips(picture string) (list []string) {
 	return list
 }
 
-// position is the number that an expression finds in a picture.
+// position returns the number that the first group of a regular expression matches in a picture.
 func position(t *testing.T, picture, expression string) int {
 	t.Helper()
 	found := regexp.MustCompile(expression).FindStringSubmatch(picture)
@@ -44,7 +44,7 @@ func position(t *testing.T, picture, expression string) int {
 	return n
 }
 
-// requireWellFormed requires that every element of a picture is closed, and that every pattern that one refers to is there.
+// requireWellFormed requires that a picture is well-formed XML, and that it defines every fill pattern that it refers to.
 func requireWellFormed(t *testing.T, picture string) {
 	t.Helper()
 	d := xml.NewDecoder(strings.NewReader(picture))

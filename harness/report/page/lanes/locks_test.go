@@ -32,7 +32,8 @@ func TestLockOwnersGetSeparateRows(t *testing.T) {
 	require.Contains(t, picture, `data-long="claimed without its key, claimed by two"`)
 }
 
-// TestExcusedOwnerIsNotMarked: when a lease is revoked, its owner keeps its claim until it finds out.
+// When a lease is revoked, its owner keeps claiming the lock until it notices the loss. The checks allow that delay, so the picture must
+// not mark the claim as wrong.
 func TestExcusedOwnerIsNotMarked(t *testing.T) {
 	testutil.SkipIfShort(t)
 	s, err := schedule.Parse("cluster alpha 1\n8s LoseLease(alpha)\nuntil 40s")

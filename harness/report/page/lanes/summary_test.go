@@ -10,7 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
 )
 
-// A check without a sentence still gets a page, which quotes its evidence. That has to be a decision.
+// The HTML report sums up a failure in a sentence written for the failed check, and otherwise quotes the evidence. This test makes the
+// author of a new check choose: write a sentence, or add the check to the list quoted.
 func TestEachCheckHasASentence(t *testing.T) {
 	quoted := []string{
 		"load", "watch promises", "no way back", "nothing lost", "idle timeout", "own keys", "end state", "leaks", "gentleness", "honesty",
