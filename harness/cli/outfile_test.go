@@ -111,7 +111,7 @@ func TestUsageErrorLeavesFilesUnchanged(t *testing.T) {
 		"lab writes nothing for a port that is out of range": {
 			args: []string{"lab", "--port", "65536"}, files: append([]string{"--schedule", "done.txt"}, kept...),
 		},
-		"explain: no such results": {
+		"explain writes nothing for --results without --dir": {
 			args:  []string{"explain", "calm", "--results", "none.jsonl"},
 			files: []string{"--json", "explained.jsonl"},
 		},
