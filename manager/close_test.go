@@ -15,12 +15,13 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// Close returns in time and leaves nothing behind, even if no member answers, or if no member even reads.
+// Manager.Close returns within its time limit and leaves no goroutine or connection behind, even if no etcd member answers requests, or
+// even reads them.
 func TestCloseIsBoundedWhileMembersHang(t *testing.T) {
 	for name, inject := range map[string]func(*testcluster.FakeMember){
-		"nothing is answered": func(m *testcluster.FakeMember) { m.Hang.Store(true) },
-		"nothing is read":     (*testcluster.FakeMember).Freeze,
-		"refused":             func(m *testcluster.FakeMember) { m.Refuse.Store(true) },
+		"closes in time if no member answers requests":     func(m *testcluster.FakeMember) { m.Hang.Store(true) },
+		"closes in time if all members are frozen":         (*testcluster.FakeMember).Freeze,
+		"closes in time if all members refuse connections": func(m *testcluster.FakeMember) { m.Refuse.Store(true) },
 	} {
 		for _, hedged := range []bool{false, true} {
 			for _, late := range []time.Duration{0, time.Minute} {
@@ -78,19 +79,21 @@ func TestHungClustersCloseConcurrently(t *testing.T) {
 	})
 }
 
-// A member that has only just become silent has no failures yet, so it is asked first. Here CloseTimeout equals the timeout of
-// one request, so waiting for that member would use it up.
+// A member that has only just become silent has no recorded failures, so the manager may send the lease revocation to that member first. In
+// this test CloseTimeout equals the timeout of one request, so the manager must not wait for the silent member before it tries another.
 func TestLeaseRevokedDespiteSilentMembers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for name, inject := range map[string]func(*testcluster.FakeMember){
-		"nothing is answered": func(m *testcluster.FakeMember) { m.Hang.Store(true) },
-		"nothing is read":     (*testcluster.FakeMember).Freeze,
+		"revokes the lease although some members answer no request": func(m *testcluster.FakeMember) { m.Hang.Store(true) },
+		"revokes the lease although some members are frozen":        (*testcluster.FakeMember).Freeze,
 	} {
 		for silent := 1; silent <= 2; silent++ {
 			for first := range 3 {
 				for what, end := range map[string]func(m *manager.Manager) error{
-					"removed": func(m *manager.Manager) error { return m.Apply(context.Background(), nil) },
-					"closed":  (*manager.Manager).Close,
+					"revokes the lease when the cluster is removed": func(m *manager.Manager) error {
+						return m.Apply(context.Background(), nil)
+					},
+					"revokes the lease when the manager is closed": (*manager.Manager).Close,
 				} {
 					t.Run(fmt.Sprintf("%s/%s/%d from m%d on", what, name, silent, first), func(t *testing.T) {
 						synctest.Test(t, func(t *testing.T) {
@@ -118,7 +121,7 @@ func TestLeaseRevokedDespiteSilentMembers(t *testing.T) {
 	}
 }
 
-// A member that refuses for a moment is asked again.
+// If the only member hangs for the first 2.5 s of Close, the manager repeats the request to revoke its lease until the member answers.
 func TestLeaseRevokedAfterMemberRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 1)

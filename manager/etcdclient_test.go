@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// workingEtcdClient returns alpha's client after a read through it. The context that it was created with has ended.
+// workingEtcdClient returns the etcd client of the cluster alpha, after checking that a read through the client succeeds. The context that
+// was passed to Cluster.Client is canceled on return, so callers also test that the client outlives that context.
 func workingEtcdClient(t *testing.T, m *manager.Manager) *clientv3.Client {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
@@ -34,9 +35,11 @@ func workingEtcdClient(t *testing.T, m *manager.Manager) *clientv3.Client {
 
 func TestEtcdClientEndsWithItsHandle(t *testing.T) {
 	for name, end := range map[string]func(r *registrant){
-		"replaced": (*registrant).retarget,
-		"removed":  func(r *registrant) { require.NoError(r.t, r.Apply(r.t.Context(), nil)) },
-		"closed":   func(r *registrant) { require.NoError(r.t, r.Close()) },
+		"ends the session when the target of the cluster changes": (*registrant).retarget,
+		"ends the session when the cluster is removed": func(r *registrant) {
+			require.NoError(r.t, r.Apply(r.t.Context(), nil))
+		},
+		"ends the session when the manager is closed": func(r *registrant) { require.NoError(r.t, r.Close()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			runRegistrant(t, func(t *testing.T, r *registrant) {
@@ -62,7 +65,8 @@ func TestEtcdClientEndsWithItsHandle(t *testing.T) {
 
 func TestEtcdClientIsCreatedAgain(t *testing.T) {
 	runRegistrant(t, func(t *testing.T, r *registrant) {
-		r.retarget() // with a login, creating a client needs an answer
+		// The new target has a user name and a password, so creating an etcd client now needs an answer from etcd.
+		r.retarget()
 		time.Sleep(5 * time.Second)
 		c, err := r.Cluster("alpha")
 		require.NoError(t, err)
@@ -123,7 +127,8 @@ func TestUnboundHandleHasNoEtcdClient(t *testing.T) {
 	require.ErrorIs(t, err, manager.ErrNoCluster)
 }
 
-// The standby campaigns as ExampleCluster_Client does.
+// A candidate that is waiting to become leader loses its campaign when the configuration is reloaded. If the candidate campaigns again with
+// the same lease, as in ExampleCluster_Client, it does not have to wait for its own old key to expire.
 func TestStandbyLeadsAtOnceAfterReload(t *testing.T) {
 	runRegistrant(t, func(t *testing.T, r *registrant) {
 		leader, err := concurrency.NewSession(r.admin)

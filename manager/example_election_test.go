@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// This holds an election across a reload. The reload ends the session, and the next session resumes its lease, so no rival gets a turn.
+// This example keeps the leadership of an election while the configuration is reloaded. The reload ends the etcd session, but the next
+// session reuses the same lease, so no other candidate becomes leader in between.
 func ExampleCluster_Client() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -47,15 +48,15 @@ func ExampleCluster_Client() {
 	// leading again, with the same lease: true
 }
 
-// candidate remembers its lease, also after an error. A reload ends a campaign without deleting its key, and under a new lease the
-// candidate would wait behind that key until it expires.
+// candidate takes part in an election, and remembers its lease even after an error. A reload of the configuration ends a campaign without
+// deleting the candidate's key. With a new lease, the candidate would have to wait until that old key expires.
 type candidate struct {
 	manager *manager.Manager
 	lease   clientv3.LeaseID
 }
 
-// campaign blocks until this process leads. It resumes the lease, unless that has expired or belongs to another cluster. Call it again
-// after an error.
+// campaign blocks until this process is the leader. It reuses the previous lease, unless the lease has expired or belongs to another
+// cluster. Call campaign again after an error.
 func (c *candidate) campaign(ctx context.Context) (*concurrency.Session, error) {
 	cluster, err := c.manager.Cluster("alpha")
 	if err != nil {

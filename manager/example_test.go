@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager"
 )
 
-// This follows two clusters of a lab until Ctrl-C. README.md has the command that starts the lab.
+// This example watches two etcd clusters until Ctrl-C. README.md has the "stormwatch lab" command that starts the clusters.
 func Example() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()

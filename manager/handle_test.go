@@ -63,7 +63,7 @@ func TestHandlesWithZeroOneOrManyClusters(t *testing.T) {
 	}
 }
 
-// requireGone checks that all methods of an invalid handle fail.
+// requireGone checks that the methods of c, a handle whose cluster was removed, replaced or closed, fail with the error want.
 func requireGone(t *testing.T, c *manager.Cluster, want manager.ClusterGoneError) {
 	t.Helper()
 	check := func(err error) {
@@ -166,7 +166,7 @@ func TestRemovalCancelsCallsInFlight(t *testing.T) {
 	require.NoError(t, response.Body.Close())
 }
 
-// site is a cluster with a web server on one network, reached through one set of endpoints.
+// site is a fake etcd cluster together with a web server. Both report the site's name, so a test can see which site a request has reached.
 type site struct {
 	name  string
 	fake  *testcluster.Fake
@@ -200,7 +200,7 @@ func (s *site) target(cluster string) manager.Target {
 	}
 }
 
-// siteNames asks a site for its name in every way that a handle offers.
+// siteNames reads the name of the site behind the handle c twice: once from etcd, and once from the site's web server.
 func siteNames(ctx context.Context, c *manager.Cluster) (names []string, err error) {
 	got, err := c.Get(ctx, "/who", clientv3.WithSerializable())
 	if err != nil {
@@ -223,7 +223,7 @@ func siteNames(ctx context.Context, c *manager.Cluster) (names []string, err err
 	return append(names, string(body)), nil
 }
 
-// TestConcurrentHandlesNeverCrossClusters should be run with -race.
+// A cluster handle must only ever reach one etcd cluster, even while Apply keeps changing the targets. Run this test with -race.
 func TestConcurrentHandlesNeverCrossClusters(t *testing.T) {
 	testutil.Long(t)
 	one, two := startSite(t, "one"), startSite(t, "two")
@@ -278,7 +278,7 @@ func assertNoError(t *testing.T, err error) bool {
 	return err == nil
 }
 
-// useHandle asks a handle until it is invalid. All its answers must be from one site.
+// useHandle sends requests through the handle c until the handle becomes invalid. It fails the test if the answers come from two sites.
 func useHandle(ctx context.Context, t *testing.T, c *manager.Cluster, answers, gone *atomic.Int64) {
 	first := ""
 	for ctx.Err() == nil && !t.Failed() {
@@ -327,7 +327,8 @@ func TestGetFailsOverToNextMember(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-// A call of a dialer that ignores its context does not end when it is canceled.
+// The dialer in this test ignores its context, so canceling a request does not end the dial. Apply, which removes the cluster, must wait
+// until the dial returns.
 func TestRuntimeCloseWaitsForCallsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		entered, release := make(chan struct{}), make(chan struct{})

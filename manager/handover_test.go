@@ -21,7 +21,7 @@ func pointAlphaAt(t *testing.T, m *manager.Manager, endpoints []string) {
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{{Cluster: "alpha", Endpoints: endpoints}}))
 }
 
-// soleGauge returns a gauge of a manager with one cluster.
+// soleGauge returns the value of the named gauge. The manager must have only one cluster, so that the gauge has only one series.
 func soleGauge(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := registry.Gather()
@@ -35,9 +35,14 @@ func soleGauge(t *testing.T, registry *prometheus.Registry, name string) float64
 	return 0
 }
 
-// The new member is always a few writes behind the old one. The other prefix is quiet, so its revision moves only with probes.
+// The test points the manager at a member whose watch events are always a few writes behind those of the old member. The manager must still
+// switch, and its view must not go back. The second watched prefix gets no writes, so only probes advance its revision.
 func TestHandoverToSlowerMemberUnderWrites(t *testing.T) {
-	for name, options := range map[string]guard.Options{"default": {}, "hedged": {Hedged: true}, "no probe": {WithoutProbe: true}} {
+	for name, options := range map[string]guard.Options{
+		"switches members and undoes no write with the default options": {},
+		"switches members and undoes no write with hedged watches":      {Hedged: true},
+		"switches members and undoes no write without probes":           {WithoutProbe: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				slow := etcd.Cluster().Followers()[0]
@@ -133,12 +138,16 @@ func TestBacklogMetricCountsWaitingChanges(t *testing.T) {
 	}, etcdtest.Options{Members: 1})
 }
 
-// The old target is cut off, and the new one's keys could all have been written since.
+// The manager loses contact with one member and is then pointed at another, where the watched key has been overwritten since. The current
+// keys cannot show whether the cluster was restored from a backup, so the manager must look for a write that it saw earlier.
 func TestHandoverChecksKnownWrite(t *testing.T) {
 	for name, test := range map[string]struct {
 		fault   func(*harness.Cluster) fault.Fault
 		history int
-	}{"restored": {fault.Restore, 1}, "compacted": {fault.Compact, 0}} {
+	}{
+		"counts a restore that has undone a write that the manager saw":          {fault.Restore, 1},
+		"counts no restore if the write that the manager saw was only compacted": {fault.Compact, 0},
+	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				etcd.Put(jobKey, "saved")

@@ -21,7 +21,7 @@ const (
 	ownPrefix     = "/instances/"
 )
 
-// fastConfig has short timeouts, for real clusters with an election timeout of 500 ms.
+// fastConfig returns a config with short timeouts, for tests in real time whose etcd clusters have an election timeout of 500 ms.
 func fastConfig() manager.Config {
 	return manager.Config{
 		Prefixes: []string{servicePrefix, jobPrefix},
@@ -42,12 +42,12 @@ func fastConfig() manager.Config {
 	}
 }
 
-// configWith is the production config, for virtual time.
+// configWith returns a config with the given watch options and otherwise the default timeouts, for tests in virtual time.
 func configWith(o guard.Options) manager.Config {
 	return manager.Config{Prefixes: []string{servicePrefix, jobPrefix}, Watch: o}
 }
 
-// instance is the registration of an instance with a name.
+// instance returns the keys with which a service instance of the given name registers itself in etcd.
 func instance(name string) manager.Registration {
 	return manager.Registration{
 		Keys: []manager.KeyValue{{Key: ownPrefix + name + "/info", Value: "I am " + name}}, Heartbeat: ownPrefix + name + "/ttl",
@@ -63,7 +63,7 @@ func startManager(t *testing.T, cfg manager.Config, targets ...manager.Target) *
 	return m
 }
 
-// targetOf returns the target for a real cluster; fakeTarget does the same for a fake.
+// targetOf returns the manager.Target that connects to the real etcd cluster c.
 func targetOf(c *testcluster.Cluster) manager.Target {
 	return manager.Target{Cluster: c.Name, Endpoints: c.Hosts(), DialOptions: c.DialOptions()}
 }
@@ -79,7 +79,7 @@ func view(t *testing.T, m *manager.Manager, cluster string) manager.View {
 	return v
 }
 
-// job returns the value of the only job, or "" if it is missing.
+// job returns the value of jobKey in the view v, or "" if the view lacks that key.
 func job(v manager.View) string { return v.Prefixes[jobPrefix].Values[jobKey].Value }
 
 func awaitHealthy(t *testing.T, m *manager.Manager, cluster string) {
@@ -94,7 +94,7 @@ func awaitJob(t *testing.T, m *manager.Manager, cluster, want string) {
 
 func requireNoLeaks(t *testing.T, clusters ...*testcluster.Cluster) {
 	t.Helper()
-	// A goroutine may still be ending after it has closed its last channel.
+	// Poll for the goroutines to end, because a goroutine can still be running for a moment after it has signaled that it is done.
 	testutil.Eventually(t, "no goroutine", func() bool { return len(testcluster.Goroutines()) == 0 })
 	for _, c := range clusters {
 		require.Zero(t, c.Network.Open(), "open connections to %s", c.Name)

@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// Before 3.7, etcd counts a keepalive stream as Unavailable if the client cancels it before it has ended.
+// The manager must let each lease keepalive stream end normally. If a client cancels the stream instead, etcd before 3.7 counts the stream
+// as a request that failed with the code Unavailable.
 func TestRenewalIsNotCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ended, cancelled atomic.Int64
@@ -24,7 +25,8 @@ func TestRenewalIsNotCancelled(t *testing.T) {
 			}
 
 			select {
-			case <-time.After(time.Millisecond): // the server is busy
+			// Simulate a busy server, which ends the stream 1 ms late.
+			case <-time.After(time.Millisecond):
 				ended.Add(1)
 			case <-stream.Context().Done():
 				cancelled.Add(1)

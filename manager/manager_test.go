@@ -24,24 +24,31 @@ func TestConfigValidationErrors(t *testing.T) {
 		want string
 	}{
 		{
-			"progress", configWith(guard.Options{ProgressInterval: 10 * time.Second}),
+			"rejects a progress interval that equals the idle timeout", configWith(guard.Options{ProgressInterval: 10 * time.Second}),
 			"progress interval 10s must be shorter than idle timeout 10s",
 		},
-		{"negative", configWith(guard.Options{ProbeGrace: -1}), "probe grace is negative: -1ns"},
-		{"backoff", configWith(guard.Options{BackoffBase: time.Minute}), "backoff base 1m0s must not exceed backoff cap 3s"},
-		{"escalation", configWith(guard.Options{Escalation: -1}), "escalation must be at least 1, not -1"},
-		{"no prefix", manager.Config{}, "there is no prefix to watch"},
-		{"empty prefix", manager.Config{Prefixes: []string{""}}, "a prefix is empty"},
-		{"same prefix", manager.Config{Prefixes: []string{"/a", "/a"}}, `prefix "/a" occurs twice`},
-		{"tries", manager.Config{Prefixes: []string{"/a"}, RegisterTries: -1}, "register tries must be at least 1, not -1"},
-		{"close", manager.Config{Prefixes: []string{"/a"}, CloseTimeout: -1}, "close timeout is negative: -1ns"},
+		{"rejects a negative probe grace period", configWith(guard.Options{ProbeGrace: -1}), "probe grace is negative: -1ns"},
 		{
-			"key",
+			"rejects a backoff base above the backoff cap",
+			configWith(guard.Options{BackoffBase: time.Minute}), "backoff base 1m0s must not exceed backoff cap 3s",
+		},
+		{"rejects a negative escalation of timeouts", configWith(guard.Options{Escalation: -1}), "escalation must be at least 1, not -1"},
+		{"rejects a config without a prefix", manager.Config{}, "there is no prefix to watch"},
+		{"rejects an empty prefix", manager.Config{Prefixes: []string{""}}, "a prefix is empty"},
+		{"rejects a prefix that occurs twice", manager.Config{Prefixes: []string{"/a", "/a"}}, `prefix "/a" occurs twice`},
+		{
+			"rejects a negative number of registration tries",
+			manager.Config{Prefixes: []string{"/a"}, RegisterTries: -1},
+			"register tries must be at least 1, not -1",
+		},
+		{"rejects a negative close timeout", manager.Config{Prefixes: []string{"/a"}, CloseTimeout: -1}, "close timeout is negative: -1ns"},
+		{
+			"rejects a registration with an empty key",
 			manager.Config{Prefixes: []string{"/a"}, Registration: manager.Registration{Keys: []manager.KeyValue{{}}}},
 			"a key of the registration is empty",
 		},
 		{
-			"lease",
+			"rejects a lease TTL that is no longer than the slowest refresh",
 			manager.Config{Prefixes: []string{"/a"}, Registration: instance("one"), LeaseTTL: 38 * time.Second},
 			"lease TTL 38s must exceed the slowest refresh, 38s",
 		},
@@ -65,27 +72,27 @@ func TestApplyRejectsInvalidTargets(t *testing.T) {
 		want    manager.TargetError
 	}{
 		{
-			"empty name",
+			"rejects a blank cluster name",
 			[]manager.Target{{Cluster: " ", Endpoints: good.Endpoints}},
 			manager.TargetError{Reason: "the name is empty"},
 		},
 		{
-			"duplicate name",
+			"rejects two cluster names that differ only in spaces",
 			[]manager.Target{good, {Cluster: " alpha", Endpoints: good.Endpoints}},
 			manager.TargetError{Cluster: "alpha", Reason: "the name occurs twice"},
 		},
 		{
-			"no endpoint",
+			"rejects a cluster without endpoints",
 			[]manager.Target{{Cluster: "alpha"}},
 			manager.TargetError{Cluster: "alpha", Reason: "there is no endpoint"},
 		},
 		{
-			"empty endpoint",
+			"rejects an empty endpoint",
 			[]manager.Target{{Cluster: "alpha", Endpoints: []string{""}}},
 			manager.TargetError{Cluster: "alpha", Reason: "it is empty"},
 		},
 		{
-			"foreign scheme",
+			"rejects an endpoint with the scheme ftp",
 			[]manager.Target{{Cluster: "alpha", Endpoints: []string{"ftp://a"}}},
 			manager.TargetError{Cluster: "alpha", Endpoint: "ftp://a", Reason: "its scheme is not http, https, unix or unixs"},
 		},

@@ -19,7 +19,7 @@ type registry struct{ *prometheus.Registry }
 
 func newRegistry() registry { return registry{prometheus.NewPedanticRegistry()} }
 
-// configWithMetrics is the production config with metrics.
+// configWithMetrics returns the config of configWith, and makes the manager register its metrics with r.
 func configWithMetrics(r registry, o guard.Options) manager.Config {
 	cfg := configWith(o)
 	cfg.Registerer = r
@@ -87,8 +87,9 @@ func TestMetricsCountProbesAndReattaches(t *testing.T) {
 
 		alpha.Members[1].DropProgress.Store(true)
 		time.Sleep(11 * time.Second)
-		// Both watches become silent at the same instant. Each may leave for its own silence, or the second because of the
-		// quarantine that the first imposed.
+		// Both watches stop getting responses at the same instant. The first watch leaves the member after its idle timeout, and
+		// quarantines the member. The second watch leaves either after its own idle timeout or because of the quarantine, so the test
+		// accepts both.
 		idle := metrics.sum(t, "stormwatch_manager_idle_timeouts_total", "alpha")
 		require.Equal(t, idle, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "idle"))
 		require.GreaterOrEqual(t, idle, 1.0)
@@ -172,7 +173,7 @@ func TestLogLinesHaveLocationFields(t *testing.T) {
 	})
 }
 
-// requireLogFields checks that each message was logged, and that its lines have the fields of a Where.
+// requireLogFields checks that each message was logged, and that each of its log lines has the fields cluster, endpoint, key and elapsed.
 func requireLogFields(t *testing.T, logs *observer.ObservedLogs, messages ...string) {
 	t.Helper()
 	for _, message := range messages {
@@ -223,7 +224,7 @@ func TestMetricsCountBrokenConnections(t *testing.T) {
 		metrics := newRegistry()
 		startManager(t, configWithMetrics(metrics, guard.Options{IdleTimeout: time.Hour, WithoutProbe: true}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
-		// gRPC's keepalive closes the connection.
+		// A frozen member answers no pings, so gRPC's keepalive closes the connection, which breaks both watches.
 		alpha.Members[0].Freeze()
 		time.Sleep(30 * time.Second)
 		require.Equal(t, 2.0, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "broken"))

@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// handle returns a cluster that is managed and need not answer.
+// handle starts a manager for target, and returns the handle of the target's cluster. No etcd needs to run at the target's endpoints.
 func handle(t *testing.T, target manager.Target) *manager.Cluster {
 	t.Helper()
 	if target.Endpoints == nil {
@@ -32,7 +32,7 @@ func handle(t *testing.T, target manager.Target) *manager.Cluster {
 	return c
 }
 
-// echo accepts connections and holds them until the test ends.
+// echo starts an HTTP server that answers each request with the request's Host header, and returns the server's port.
 func echo(t *testing.T) (port string) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Host) }))
@@ -104,7 +104,7 @@ func TestResolverCachesNamesAndSkipsIPs(t *testing.T) {
 	}
 	require.Equal(t, []string{"a.test"}, server.Names())
 
-	// A DNS answer whose addresses were unreachable is not used again.
+	// After a failed dial, the resolver drops the cached DNS answer, so the next dial looks the name up again.
 	unused := testcluster.FreeHosts(t, 1)[0]
 	_, refused, err := net.SplitHostPort(unused)
 	require.NoError(t, err)
@@ -222,11 +222,12 @@ func TestUnreachableClusterRetriedWithBackoff(t *testing.T) {
 		mu.Lock()
 		require.Greater(t, dials, 100, "it must be tried at least every few seconds")
 		require.Less(t, dials, 1000, "it must not be tried without pauses")
-		// Each of the two watches doubles its pause up to 3 s, with 10 % jitter.
+		// Each of the two watches doubles its pause between attempts up to 3 s, with 10 % jitter. So each makes about 600/3 attempts in
+		// 600 s.
 		require.InDelta(t, 2*600/3, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "not-attached"), 60)
 		up = true
 		mu.Unlock()
-		// The connection may be at the start of a pause of 3 s, and the watch may pause for 3 s after that, both with 10 % jitter.
+		// In the worst case, gRPC waits 3 s before it dials again, and the watch then waits another 3 s. Both pauses have 10 % jitter.
 		time.Sleep(7 * time.Second)
 		require.True(t, view(t, m, "alpha").Healthy, "a cluster that came back must appear by itself")
 	})

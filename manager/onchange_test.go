@@ -19,7 +19,7 @@ import (
 type changeRecorder struct {
 	mu    sync.Mutex
 	views []manager.View
-	// inCall is true during a call. Calls block until block is closed.
+	// inCall is true while onChange is running. If block is not nil, onChange does not return until block is closed.
 	inCall bool
 	block  chan struct{}
 	t      *testing.T
@@ -119,7 +119,7 @@ func TestReaddedClusterStartsNewTenure(t *testing.T) {
 	})
 }
 
-// OnChange may block and may call the manager: neither views nor other clusters wait for it.
+// While the OnChange callback is blocked, Manager.View must still return the latest writes. Close waits for the last callback.
 func TestBlockedOnChangeDoesNotDelayViews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)

@@ -10,7 +10,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// After two quick changes of a target, the first and the third registrar share a lease, whose keys only one goroutine may use.
+// Each change of a cluster's target starts a new registrar, the goroutine that writes the manager's own keys. After two quick changes, the
+// first and the third registrar share a lease, and must not run at the same time. The third waits only for the second, so the second must
+// not end before the first has ended.
 func TestReplacedRegistrarStopsAfterItsPredecessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := Config{Logger: zap.NewNop()}

@@ -24,15 +24,15 @@ import (
 
 const registeredKey, otherRegisteredKey = ownPrefix + "a", ownPrefix + "b"
 
-// registrant is a manager with production timings that has registered registeredKey with the value "first".
+// registrant is a manager with the default timeouts that has written the value "first" to its own key, registeredKey.
 type registrant struct {
 	*manager.Manager
 	t     *testing.T
 	etcd  *etcdtest.Cluster
 	admin *clientv3.Client
-	// leaseCalls counts grants and revocations.
+	// leaseCalls counts the manager's LeaseGrant and LeaseRevoke requests.
 	leaseCalls atomic.Int64
-	// While holding is set, writes time out without reaching etcd. held is the last of them.
+	// While holding is true, the manager's writes time out without reaching etcd. held is the last such write, which a test can send late.
 	holding atomic.Bool
 	held    atomic.Pointer[pb.TxnRequest]
 }
@@ -79,7 +79,8 @@ func (r *registrant) set(key, value string) {
 	require.NoError(r.t, r.SetRegistration(manager.Registration{Keys: []manager.KeyValue{{Key: key, Value: value}}}))
 }
 
-// retarget changes the target without changing the cluster. An etcd without users accepts any login.
+// retarget adds a user name and a password to the target, so that the manager reconnects to the same cluster. etcd has no users in these
+// tests, and therefore accepts any login.
 func (r *registrant) retarget() {
 	changed := r.target()
 	changed.Username = "user"
@@ -103,12 +104,12 @@ func TestRegistrationKeepsItsLease(t *testing.T) {
 		}
 	}
 	for name, disturb := range map[string]func(r *registrant){
-		"value changes while etcd is full": func(r *registrant) {
+		"keeps the lease if the value changes while etcd is out of space": func(r *registrant) {
 			defer r.etcd.Inject(fault.Alarm(r.etcd.Cluster()))()
 			r.set(registeredKey, "refused")
 			time.Sleep(time.Minute)
 		},
-		"key and target change while etcd is full": func(r *registrant) {
+		"keeps the lease if the key and the target change while etcd is out of space": func(r *registrant) {
 			defer r.etcd.Inject(fault.Alarm(r.etcd.Cluster()))()
 			old, err := r.Cluster("alpha")
 			require.NoError(r.t, err)
@@ -120,11 +121,11 @@ func TestRegistrationKeepsItsLease(t *testing.T) {
 			r.set(registeredKey, "first")
 			time.Sleep(10 * time.Second)
 		},
-		"value changes faster than etcd answers": func(r *registrant) {
+		"keeps the lease if the value changes faster than etcd answers": func(r *registrant) {
 			defer r.etcd.Inject(fault.DelayManager(r.etcd.Cluster(), 1, 150*time.Millisecond))()
 			changeOften(r, 600)
 		},
-		"outage just before a refresh": func(r *registrant) {
+		"keeps the lease through an outage that begins just before the keys are refreshed": func(r *registrant) {
 			time.Sleep(28 * time.Second)
 			defer r.etcd.Inject(fault.BlackholeManager(r.etcd.Cluster(), 1))()
 			changeOften(r, 180)
@@ -155,11 +156,17 @@ func TestLateWriteDoesNotUndoRegistration(t *testing.T) {
 		last         string
 		delay, grace time.Duration
 	}{
-		"older value":        {late: []manager.KeyValue{{Key: registeredKey, Value: "late"}}, last: "last"},
-		"value changed back": {late: []manager.KeyValue{{Key: registeredKey, Value: "late"}}, last: "first"},
-		"deletion":           {last: "first"},
-		"dropped key":        {late: []manager.KeyValue{{Key: otherRegisteredKey, Value: "late"}}, last: "first", grace: 2 * time.Second},
-		"key dropped long ago": {
+		"a late write of an older value does not overwrite the current value": {
+			late: []manager.KeyValue{{Key: registeredKey, Value: "late"}}, last: "last",
+		},
+		"a late write does not overwrite a value that was changed back to the original": {
+			late: []manager.KeyValue{{Key: registeredKey, Value: "late"}}, last: "first",
+		},
+		"a late deletion does not remove a key that was registered again": {last: "first"},
+		"a late write of a key that was just unregistered is gone within 2 s": {
+			late: []manager.KeyValue{{Key: otherRegisteredKey, Value: "late"}}, last: "first", grace: 2 * time.Second,
+		},
+		"a late write of a key that was unregistered a minute ago is gone within 31 s": {
 			late: []manager.KeyValue{{Key: otherRegisteredKey, Value: "late"}}, last: "first", delay: time.Minute, grace: 31 * time.Second,
 		},
 	} {
@@ -167,7 +174,8 @@ func TestLateWriteDoesNotUndoRegistration(t *testing.T) {
 			runRegistrant(t, func(t *testing.T, r *registrant) {
 				r.holding.Store(true)
 				require.NoError(t, r.SetRegistration(manager.Registration{Keys: c.late}))
-				time.Sleep(7 * time.Second) // the last try is under way
+				// After 7 s, the manager is in its last attempt to write the registration.
+				time.Sleep(7 * time.Second)
 				r.holding.Store(false)
 				r.set(registeredKey, c.last)
 				time.Sleep(3*time.Second + c.delay)
@@ -273,7 +281,8 @@ func TestLeaseConfirmedLateDoesNotExpire(t *testing.T) {
 		require.NoError(t, r.SetRegistration(manager.Registration{}))
 		time.Sleep(11 * time.Second)
 
-		// The lease is granted at 12 s, and confirmed after the renewal at 45 s. The one at 60 s would be too late.
+		// etcd grants the lease 12 s into the test, but the manager gets the answer only after 45 s, and so misses the regular renewal at
+		// 45 s. The lease would expire before the next regular renewal at 60 s, so the manager must renew the lease earlier.
 		heal := r.etcd.Inject(fault.DropAnswer(r.etcd.Leader(), "LeaseGrant"))
 		r.set(registeredKey, "second")
 		time.Sleep(34 * time.Second)

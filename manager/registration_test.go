@@ -148,7 +148,7 @@ func TestCloseIsBoundedWhileDisksHang(t *testing.T) {
 	}
 	begun := time.Now()
 	require.NoError(t, m.Close())
-	// Machine stalls are added to the bound.
+	// The extra second allows for scheduling delays on a busy machine.
 	require.Less(t, time.Since(begun), cfg.CloseBound()+time.Second)
 	requireLogFields(t, logs, "registration remains until its lease expires")
 	requireNoLeaks(t, alpha)

@@ -19,7 +19,8 @@ func TestViewKeepsItsProofUntilAChangeArrives(t *testing.T) {
 		require.NoError(t, err)
 		defer client.Close()
 
-		w := client.Watch(prefix, nil) // the test delivers its changes
+		// The watch has no callback, because the test itself passes the watch's changes to the runtime.
+		w := client.Watch(prefix, nil)
 		r := &runtime{watches: []*guard.Watch{w}, latest: newView([]string{prefix}, 1), proofs: make([]guard.Snapshot, 1)}
 		r.values = newPrefixValues(r.latest)
 		synctest.Wait()

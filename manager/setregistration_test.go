@@ -16,7 +16,7 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 	alpha, beta := testcluster.StartCluster(t, "alpha", 1), testcluster.StartCluster(t, "beta", 1)
 	alpha.Put(t, ownPrefix+"stranger:6000/info", "{}")
 	cfg := configWithInstance("10.0.0.1:6000")
-	// Old keys must be deleted: no lease expires within the test.
+	// The lease outlasts the test, so an old key can disappear only because the manager deletes the key.
 	cfg.LeaseTTL = 2 * testutil.Timeout
 	m := startManager(t, cfg, targetOf(alpha), targetOf(beta))
 	awaitRegistered(t, alpha, m)
@@ -44,7 +44,7 @@ func TestSetRegistrationReplacesOldKeys(t *testing.T) {
 	testutil.Eventually(t, "no registration", func() bool { return len(alpha.Leases(t)) == 0 && len(beta.Leases(t)) == 0 })
 	require.Equal(t, []string{ownPrefix + "stranger:6000/info"}, alpha.Keys(t, ownPrefix))
 
-	// Change it back and forth faster than it can be written.
+	// Switch between two registrations faster than the manager can write them to etcd. Only the keys of the last one must remain.
 	for _, address := range []string{"a:1", "b:1", "a:1", "b:1", "a:1"} {
 		require.NoError(t, m.SetRegistration(instance(address)))
 	}

@@ -12,13 +12,15 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// While the old runtime reaches no member, the cluster is restored from a backup. The new one begins below the old revision: it must not
-// wait until the cluster has reached that again, which may never happen.
+// The cluster is restored from a backup while the manager reaches no member, and the manager then gets new endpoints. The revision at the
+// new endpoints is lower than the view's. The manager must switch to them without waiting for the old revision, which the restored cluster
+// may never reach again.
 func TestSuccessorTakesOverRestoredCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
 		for _, m := range alpha.Members[1:] {
-			m.Unlisted.Store(true) // otherwise the old runtime reaches them too
+			// Hide this member from the member list. Otherwise the manager would discover the member before the endpoints change.
+			m.Unlisted.Store(true)
 		}
 		target := fakeTarget(alpha, "alpha")
 		everywhere := target.Endpoints
@@ -54,8 +56,8 @@ func TestSuccessorTakesOverRestoredCluster(t *testing.T) {
 	})
 }
 
-// The members that the new target leads to first deliver nothing. The old runtime serves until a probe has shown that the new one misses
-// nothing.
+// The manager gets new endpoints, and the first of them leads to a member that withholds watch events. The view must keep coming from the
+// old endpoints until a probe has shown that the watches on the new endpoints miss no write.
 func TestStaleSuccessorDoesNotTakeOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)

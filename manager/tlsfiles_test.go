@@ -54,7 +54,7 @@ func newAuthority(t *testing.T, name string) *authority {
 	return &authority{cert: cert, key: key, pem: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})}
 }
 
-// issue makes a certificate for loopback, for servers and clients.
+// issue returns a certificate and its key, in PEM. The certificate is valid for 127.0.0.1 and pd.test, for both servers and clients.
 func (a *authority) issue(t *testing.T, name string) (certificate, key []byte) {
 	t.Helper()
 	own, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -125,7 +125,8 @@ func TestNextConnectionUsesRotatedCertificate(t *testing.T) {
 	require.ErrorContains(t, view(t, m, "alpha").Err, files.CA, "the error must name the file that is missing")
 
 	certificate, key := one.issue(t, "manager")
-	write(t, files.CA, append([]byte("\ufeff"), one.pem...)) // as Notepad saves it
+	// The CA file starts with a byte order mark, as a file that Notepad has saved does.
+	write(t, files.CA, append([]byte("\ufeff"), one.pem...))
 	write(t, files.Cert, certificate)
 	write(t, files.Key, key)
 	awaitHealthy(t, m, "alpha")
@@ -172,7 +173,7 @@ func TestHTTPClientReloadsTLSFiles(t *testing.T) {
 	get := func() (string, error) {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
 		require.NoError(t, err)
-		// Each request needs a new connection.
+		// Close the connection after each request, so that the next request makes a new TLS handshake with the current files.
 		request.Close = true
 		response, err := c.HTTPClient().Do(request)
 		if err != nil {
@@ -231,11 +232,11 @@ func TestAnyNameSkipsOnlyHostnameCheck(t *testing.T) {
 		own     *tls.Config
 		want    string
 	}{
-		{name: "names count", ca: one, want: "not other.test"},
-		{name: "any name", ca: one, anyName: true},
-		{name: "any name, other roots", ca: two, anyName: true, want: "unknown authority"},
+		{name: "rejects a certificate for another host name without AnyName", ca: one, want: "not other.test"},
+		{name: "accepts a certificate for another host name with AnyName", ca: one, anyName: true},
+		{name: "rejects a certificate from an unknown authority even with AnyName", ca: two, anyName: true, want: "unknown authority"},
 		{
-			name: "any name, with the caller's verifier", ca: one, anyName: true, want: refused.Error(),
+			name: "rejects a certificate that VerifyConnection refuses even with AnyName", ca: one, anyName: true, want: refused.Error(),
 			own: &tls.Config{VerifyConnection: func(tls.ConnectionState) error { return refused }},
 		},
 	} {

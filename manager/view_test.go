@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// viewAt is a view of two prefixes at these revisions.
+// viewAt returns a view in which the prefix /a is at revision a, and /b at revision b. The view is healthy unless endpoint is empty.
 func viewAt(clusterID uint64, endpoint string, a, b int64) View {
 	v := newView([]string{"/a", "/b"}, 1)
 	v = v.with("/a", guard.Snapshot{Revision: a, Healthy: endpoint != "", Endpoint: endpoint, ClusterID: clusterID})
