@@ -53,7 +53,8 @@ func TestDialsBackOffUntilPromotionHasSettled(t *testing.T) {
 
 func TestSeriesOfWatchMovesSlowsDown(t *testing.T) {
 	moves := watchMoves{settle: 10}
-	// stall returns the number of rounds until the watches leave a stall that begins some rounds after the last move.
+	// stall simulates a member that stops answering probes the given number of rounds after the watches last moved. It returns how many
+	// probe rounds pass until the watches may move to another member.
 	stall := func(after round) round {
 		began := moves.last + after
 		now := began + proof - 1

@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// play runs one round for each letter: "a" is an answer within the round, "e" an error, "r" a refusal, and "." no end of the probe yet.
+// play returns the health of a connection after one probe round for each letter. "a" means that the probe is answered in that round, "e"
+// that the probe fails, "r" that the server refuses the probe, and "." that the probe is still waiting.
 func play(rounds string) *health {
 	results := map[rune]result{'a': {answered: true}, 'e': {}, 'r': {refused: true}}
 	h := new(health)
@@ -27,17 +28,17 @@ func TestOvertakingNeedsThreeAnswersDuringWait(t *testing.T) {
 		good, bad string
 		want      bool
 	}{
-		"a hung member":                    {"aaaaa", "aa...", true},
-		"after two answers":                {"aaaa", "aa..", false},
-		"a member that only fails":         {"aaaaa", "aaeee", true},
-		"a learner":                        {"aaa", "rrr", true},
-		"a late answer":                    {"aaaaa", "aa..a", false},
-		"an election":                      {"aaeeaaa", "aaeeeaa", false},
-		"the end of an outage":             {"aa.....a", "aa......", false},
-		"an outage that one member stays":  {"aa.....aaa", "aa........", true},
-		"an error between the answers":     {"aaaeaa", "a.....", false},
-		"an overloaded cluster":            {"..a..a..a", "...a...a.", false},
-		"an answer to a probe from before": {"a.aaa", "aa...", false},
+		"leaves a hung member once another has answered three probes":                   {"aaaaa", "aa...", true},
+		"stays on a hung member while another has answered only two probes":             {"aaaa", "aa..", false},
+		"leaves a member whose probes fail once another has answered three":             {"aaaaa", "aaeee", true},
+		"leaves a learner that refuses probes once another member has answered three":   {"aaa", "rrr", true},
+		"stays on a member that answers its probe two rounds late":                      {"aaaaa", "aa..a", false},
+		"stays on a member that recovers from an election one round after another":      {"aaeeaaa", "aaeeeaa", false},
+		"stays on a silent member if another has answered only once since an outage":    {"aa.....a", "aa......", false},
+		"leaves a silent member once another has answered three times since an outage":  {"aa.....aaa", "aa........", true},
+		"stays on a hung member if an error interrupts the answers of the other member": {"aaaeaa", "a.....", false},
+		"stays if both members take several rounds for each probe":                      {"..a..a..a", "...a...a.", false},
+		"stays if one of the other member's three probes began before this member hung": {"a.aaa", "aa...", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			require.Equal(t, c.want, play(c.good).overtakes(play(c.bad)))
@@ -119,7 +120,8 @@ func TestOnlyStuckCallsMove(t *testing.T) {
 }
 
 func TestPingsAreNoLargeResponse(t *testing.T) {
-	const pings = 360 * 39 // one every 10 s, with TLS
+	// pings is the size in bytes of an hour of keepalive pings: one every 10 s, each of 39 bytes with TLS.
+	const pings = 360 * 39
 	require.False(t, activity{bytes: pings - upkeep(0, time.Hour)}.stays())
 	require.True(t, activity{bytes: 1<<20 - upkeep(0, time.Hour)}.stays())
 }

@@ -16,19 +16,21 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// These tests need no etcd, so a copy of the folder can run them with its own versions of clientv3 and gRPC.
+// The tests in this folder use a fake etcd. A user who copies the folder can therefore run them with other versions of clientv3 and gRPC.
 
 const (
 	compactedRevision = 40
 	currentRevision   = 90
 )
 
-// cluster has two members. They answer until they hang, and end the watches that start before the compaction.
+// cluster is a fake etcd cluster with two members. A member answers probes until its hangs flag is set, and cancels each watch that starts
+// before the revision in compaction.
 type cluster struct {
 	config       clientv3.Config
 	compaction   atomic.Int64
 	tokenExpired atomic.Bool
-	// watches reports each watch that a member accepts, and progress some of the members that have answered a progress request.
+	// watches receives each watch that a member accepts. progress receives a member that has just answered a progress request, but only if
+	// the test is waiting on that channel.
 	watches  chan acceptedWatch
 	progress chan *member
 }
@@ -60,7 +62,8 @@ func (*member) Status(context.Context, *pb.StatusRequest) (*pb.StatusResponse, e
 	return &pb.StatusResponse{Version: "3.5.21"}, nil
 }
 
-// Range refuses the token until the client has logged in again. As in etcd 3.5.21, the probes do not show that it has expired.
+// Range rejects an expired auth token until the client has logged in again. As in etcd 3.5.21, MemberList, which the client uses as its
+// probe, still succeeds with the expired token.
 func (m *member) Range(_ context.Context, request *pb.RangeRequest) (*pb.RangeResponse, error) {
 	switch {
 	case m.cluster.tokenExpired.Load():
@@ -76,7 +79,7 @@ func (m *member) Authenticate(context.Context, *pb.AuthenticateRequest) (*pb.Aut
 	return &pb.AuthenticateResponse{Token: "simple.1"}, nil
 }
 
-// Watch ignores the errors of Send, since Recv then fails too.
+// Watch serves a watch stream. It ignores the errors of Send, because the next Recv on a broken stream fails too.
 func (m *member) Watch(stream pb.Watch_WatchServer) error {
 	header := headerAt(currentRevision)
 	for id := int64(0); ; id++ {
@@ -156,7 +159,9 @@ func TestWatchLeavesHungMember(t *testing.T) {
 	require.NotSame(t, first, await(t, c.watches).member)
 }
 
-// This depends on how clientv3 applies responses, and on its login before each stream.
+// When idle watches move to another member, each gets a bookmark: a made-up progress notification that lets the watch resume after the
+// compaction. The test checks two things that package failover assumes about clientv3: how clientv3 applies such a notification, and that
+// clientv3 logs in before it opens each stream.
 func TestIdleWatchesResumeAfterBookmarks(t *testing.T) {
 	c := startCluster(t)
 	client := c.connect(t)
@@ -165,7 +170,8 @@ func TestIdleWatchesResumeAfterBookmarks(t *testing.T) {
 		watches = append(watches, client.Watch(context.Background(), "key", clientv3.WithRev(5)))
 		await(t, c.watches)
 	}
-	await(t, c.progress) // its request may be older than the last watch
+	// Skip the first progress response, because its request may have been sent before the last watch was created.
+	await(t, c.progress)
 	first := await(t, c.progress)
 
 	c.compaction.Store(compactedRevision)

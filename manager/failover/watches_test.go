@@ -13,7 +13,7 @@ func headerAt(revision int64) *pb.ResponseHeader {
 	return &pb.ResponseHeader{ClusterId: 7, RaftTerm: 3, Revision: revision}
 }
 
-// step is a message on a stream, whose watch has the id 0.
+// step records one request or response of a watch stream in a watchSet. The watch in these tests has the id 0.
 type step func(*watchSet)
 
 func create(from int64) step {
@@ -36,7 +36,8 @@ func event(revision int64, fragment bool) step {
 	return respond(&pb.WatchResponse{Header: headerAt(90), Events: events, Fragment: fragment})
 }
 
-// ownRequest works without a confirmed watch, as if the stream had another.
+// ownRequest records a progress request that package failover sends for itself. Unlike watchSet.ownRequest, it does so even if no watch is
+// confirmed yet, as would happen on a stream that has a second watch.
 func ownRequest(s *watchSet) {
 	s.requests++
 	s.hasOwnRequests = true
@@ -67,24 +68,60 @@ func TestBookmarkOnlyWhereNeededAndSafe(t *testing.T) {
 		steps []step
 		want  string
 	}{
-		"a quiet watch":                      {[]step{confirm(8), ownRequest, answer(60)}, skips},
-		"an answer at the compaction":        {[]step{confirm(8), ownRequest, answer(40)}, skips},
-		"an old event with a new header":     {[]step{confirm(8), event(20, false), ownRequest, answer(60)}, skips},
-		"an idle cluster":                    {[]step{confirm(40), ownRequest, answer(40)}, skips},
-		"a new answer to an old request":     {[]step{ownRequest, confirm(8), answer(60)}, skips},
-		"no answer":                          {[]step{confirm(8), ownRequest}, waits},
-		"an answer before the compaction":    {[]step{confirm(8), ownRequest, answer(39)}, waits},
-		"an answer before the confirmation":  {[]step{ownRequest, answer(60), confirm(50)}, waits},
-		"an overtaken answer":                {[]step{ownRequest, confirm(60), answer(60)}, waits},
-		"a missing fragment":                 {[]step{confirm(8), ownRequest, answer(60), event(70, true)}, waits},
-		"the last fragment":                  {[]step{confirm(8), event(70, true), event(70, false)}, resumes},
-		"an event just before":               {[]step{confirm(8), event(39, false), ownRequest, answer(40)}, resumes},
-		"a periodic notification":            {[]step{confirm(8), respond(&pb.WatchResponse{Header: headerAt(60)})}, resumes},
-		"the caller's progress":              {[]step{confirm(8), ownRequest, callersRequest, answer(60)}, resumes},
-		"a watch that the caller canceled":   {[]step{confirm(8), ownRequest, answer(60), cancelWatch}, resumes},
-		"a watch that etcd canceled":         {[]step{confirm(8), respond(&pb.WatchResponse{Canceled: true})}, resumes},
-		"a watch from now after a refusal":   {[]step{create(0), refusal, confirm(40)}, resumes},
-		"a watch from before the compaction": {[]step{create(0), refusal, confirm(39)}, waits},
+		"a watch without events gets a bookmark if its progress is past the compaction": {
+			[]step{confirm(8), ownRequest, answer(60)}, skips,
+		},
+		"a watch gets a bookmark if its progress is exactly at the compaction": {
+			[]step{confirm(8), ownRequest, answer(40)}, skips,
+		},
+		"a watch gets a bookmark if its last event is compacted but came with a recent header": {
+			[]step{confirm(8), event(20, false), ownRequest, answer(60)}, skips,
+		},
+		"a watch gets a bookmark if an idle cluster is still at the compacted revision": {
+			[]step{confirm(40), ownRequest, answer(40)}, skips,
+		},
+		"a watch gets a bookmark from an earlier progress request if the answer is newer than the watch": {
+			[]step{ownRequest, confirm(8), answer(60)}, skips,
+		},
+		"a compacted watch cannot move while its progress request is unanswered": {
+			[]step{confirm(8), ownRequest}, waits,
+		},
+		"a watch cannot move if its progress is one revision before the compaction": {
+			[]step{confirm(8), ownRequest, answer(39)}, waits,
+		},
+		"a compacted watch cannot move if the only progress response came before etcd confirmed the watch": {
+			[]step{ownRequest, answer(60), confirm(50)}, waits,
+		},
+		"a compacted watch cannot move if the only progress response may be older than the watch": {
+			[]step{ownRequest, confirm(60), answer(60)}, waits,
+		},
+		"a compacted watch cannot move between two fragments of a response": {
+			[]step{confirm(8), ownRequest, answer(60), event(70, true)}, waits,
+		},
+		"a watch needs no bookmark once the last fragment of a recent event has arrived": {
+			[]step{confirm(8), event(70, true), event(70, false)}, resumes,
+		},
+		"a watch needs no bookmark if its last event is one revision before the compaction": {
+			[]step{confirm(8), event(39, false), ownRequest, answer(40)}, resumes,
+		},
+		"a watch needs no bookmark after a recent periodic progress notification": {
+			[]step{confirm(8), respond(&pb.WatchResponse{Header: headerAt(60)})}, resumes,
+		},
+		"a watch needs no bookmark after the application's own progress request is answered": {
+			[]step{confirm(8), ownRequest, callersRequest, answer(60)}, resumes,
+		},
+		"a watch that the application canceled needs no bookmark": {
+			[]step{confirm(8), ownRequest, answer(60), cancelWatch}, resumes,
+		},
+		"a watch that etcd canceled needs no bookmark": {
+			[]step{confirm(8), respond(&pb.WatchResponse{Canceled: true})}, resumes,
+		},
+		"a watch without a start revision needs no bookmark if etcd confirmed it at the compaction": {
+			[]step{create(0), refusal, confirm(40)}, resumes,
+		},
+		"a watch without a start revision cannot move if etcd confirmed it before the compaction": {
+			[]step{create(0), refusal, confirm(39)}, waits,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := setAfter(append([]step{create(5)}, c.steps...)...)
@@ -106,12 +143,12 @@ func TestWatchResumesAtLastProgress(t *testing.T) {
 		start, progress int64
 		want            []int64
 	}{
-		"nothing to skip":            {5, 8, nil},
-		"one revision":               {5, 9, []int64{8}},
-		"many revisions":             {5, 1900, []int64{1899}},
-		"an earlier compaction":      {500, 510, []int64{509}},
-		"a compaction at the answer": {500, 500, []int64{499}},
-		"a member that was restored": {5, 3000, nil},
+		"gets no bookmark if there is no progress since the watch began":                         {5, 8, nil},
+		"resumes at the last progress one revision after the watch began":                        {5, 9, []int64{8}},
+		"resumes at the last progress many revisions after the watch began":                      {5, 1900, []int64{1899}},
+		"resumes at the last progress if the compaction is before that revision":                 {500, 510, []int64{509}},
+		"resumes at the last progress if the compaction is exactly at that revision":             {500, 500, []int64{499}},
+		"gets no bookmark if the new member was restored to a revision before the last progress": {5, 3000, nil},
 	} {
 		s := setAfter(create(0), confirm(8), ownRequest, answer(c.progress))
 		var got []int64
@@ -127,13 +164,27 @@ func TestCallerGetsNoAnswerFromBeforeWatch(t *testing.T) {
 		steps []step
 		want  action
 	}{
-		"a past revision":        {[]step{ownRequest, create(5), confirm(60)}, dropAndRepeat},
-		"a future revision":      {[]step{ownRequest, create(70), confirm(60)}, dropAndRepeat},
-		"no revision":            {[]step{ownRequest, create(0), confirm(60)}, deliver},
-		"after its events":       {[]step{ownRequest, create(5), confirm(60), event(20, false)}, deliver},
-		"a later revision":       {[]step{ownRequest, create(5), confirm(59)}, deliver},
-		"after the older answer": {[]step{ownRequest, create(5), confirm(60), answer(60)}, deliver},
-		"no request of our own":  {[]step{callersRequest, create(5), confirm(60)}, deliver},
+		"drops a progress response that may be older than a watch from a past revision": {
+			[]step{ownRequest, create(5), confirm(60)}, dropAndRepeat,
+		},
+		"drops a progress response that may be older than a watch from a future revision": {
+			[]step{ownRequest, create(70), confirm(60)}, dropAndRepeat,
+		},
+		"delivers a progress response if the watch has no start revision": {
+			[]step{ownRequest, create(0), confirm(60)}, deliver,
+		},
+		"delivers a progress response that follows an event of the watch": {
+			[]step{ownRequest, create(5), confirm(60), event(20, false)}, deliver,
+		},
+		"delivers a progress response whose revision is later than the creation of the watch": {
+			[]step{ownRequest, create(5), confirm(59)}, deliver,
+		},
+		"delivers a progress response once the request from before the watch has been answered": {
+			[]step{ownRequest, create(5), confirm(60), answer(60)}, deliver,
+		},
+		"delivers a progress response if only the application has requested progress": {
+			[]step{callersRequest, create(5), confirm(60)}, deliver,
+		},
 	} {
 		s := setAfter(append(c.steps, callersRequest)...)
 		require.Equal(t, c.want, s.receiveProgress(headerAt(60)), name)
@@ -157,11 +208,15 @@ func TestRequestIsRepeatedOnlySoOften(t *testing.T) {
 func TestNoBookmarkIntoAnotherHistory(t *testing.T) {
 	s := setAfter(create(5), confirm(8), ownRequest, answer(60))
 	for name, h := range map[string]history{
-		"unknown":          unknownHistory,
-		"without a header": {start: 40},
-		"a lower revision": {40, headerAt(59)},
-		"a lower term":     {40, &pb.ResponseHeader{ClusterId: 7, RaftTerm: 2, Revision: 90}},
-		"another cluster":  {40, &pb.ResponseHeader{ClusterId: 8, RaftTerm: 3, Revision: 90}},
+		"no bookmark if nothing is known about the new member":                unknownHistory,
+		"no bookmark if the new member's response has no header":              {start: 40},
+		"no bookmark if the new member's revision is below the last progress": {40, headerAt(59)},
+		"no bookmark if the new member has a lower raft term": {
+			40, &pb.ResponseHeader{ClusterId: 7, RaftTerm: 2, Revision: 90},
+		},
+		"no bookmark if the new member has another cluster id": {
+			40, &pb.ResponseHeader{ClusterId: 8, RaftTerm: 3, Revision: 90},
+		},
 	} {
 		require.False(t, s.survives(h), name)
 		require.Empty(t, s.bookmarks(h), name)
