@@ -63,7 +63,8 @@ func TestAdvertisedEndpointCannotDowngradeTLS(t *testing.T) {
 	secure := Config{TLS: &tls.Config{}, Endpoints: []string{"a:1"}}
 	require.True(t, secure.downgradesTLS("http://b:1"))
 	require.False(t, secure.downgradesTLS("https://b:1"))
-	secure.Endpoints = append(secure.Endpoints, "http://c:1") // the caller asks for it
+	// Once the caller has configured a plain-text endpoint, an advertised plain-text endpoint no longer counts as a downgrade.
+	secure.Endpoints = append(secure.Endpoints, "http://c:1")
 	require.False(t, secure.downgradesTLS("http://b:1"))
 	require.False(t, Config{Endpoints: []string{"a:1"}}.downgradesTLS("http://b:1"))
 }

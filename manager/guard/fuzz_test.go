@@ -10,8 +10,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// FuzzMemberList merges any member list: configured endpoints stay first and without duplicates, and requesting a client for any endpoint
-// may fail but not panic.
+// FuzzMemberList merges arbitrary member lists into a pool of endpoints. The configured endpoint must stay first, and no endpoint may occur
+// twice. Creating a client for an endpoint may fail, but must not panic.
 func FuzzMemberList(f *testing.F) {
 	f.Add("http://b:1\nhttp://a:1/", "m2", uint64(1), false)
 	f.Add("b:1\n\nunix:///tmp/s\n://", "m2", uint64(0), true)

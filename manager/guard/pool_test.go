@@ -21,7 +21,7 @@ func poolOf(endpoints ...string) (*pool, []*member) {
 	return p, p.members
 }
 
-// listOf is a member list of cluster 1.
+// listOf returns a MemberList response with the given members and the cluster id 1.
 func listOf(members ...*pb.Member) *pb.MemberListResponse {
 	return &pb.MemberListResponse{Header: &pb.ResponseHeader{ClusterId: 1}, Members: members}
 }
@@ -159,7 +159,9 @@ func TestWitnessPrefersQuarantinedOverFailed(t *testing.T) {
 	})
 }
 
-// A round waits for each member, so an old one without a quorum can keep it running past the time at which a minority may be followed.
+// If the old cluster stays unavailable for abandonAfter, the client may switch to a new cluster that only a minority of its endpoints lead
+// to. A round of checks waits for every member, so an old member without a quorum can make the round last past that deadline. The next
+// round must then start at once.
 func TestRoundFollowsAtOnceIfMinorityBecameDue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		options, err := Options{}.Complete()

@@ -14,7 +14,8 @@ import (
 )
 
 func TestDeliveredComparesReaderWithProbe(t *testing.T) {
-	// At revision 10 the watch held a, b and c, and a witness was asked what happened after it.
+	// At revision 10 the watch had the keys a, b and c. A probe then read the prefix from another member at revision 20. In the first case
+	// the probe found that a key was deleted, and in the second that a key was written at revision 15.
 	deleted := probe{since: 10, result: result{at: 20, count: 2}}
 	written := probe{since: 10, result: result{at: 20, count: 4, newest: 15}}
 	for _, c := range []struct {
@@ -24,13 +25,33 @@ func TestDeliveredComparesReaderWithProbe(t *testing.T) {
 		held     map[string]int64
 		want     bool
 	}{
-		{"nothing came", deleted, 10, map[string]int64{"a": 4, "b": 5, "c": 6}, false},
-		{"the deletion came", deleted, 12, map[string]int64{"a": 4, "b": 5}, true},
-		{"another key came and went, the deletion did not", deleted, 12, map[string]int64{"a": 4, "b": 5, "c": 6}, false},
-		{"a key that was to go again came, the deletion did not", deleted, 12, map[string]int64{"a": 4, "b": 5, "c": 6, "d": 12}, false},
-		{"the watch is past the read", deleted, 21, map[string]int64{"a": 21}, true},
-		{"the write did not come", written, 14, map[string]int64{"a": 4, "b": 5, "c": 6, "d": 14}, false},
-		{"the write came", written, 15, map[string]int64{"a": 4, "b": 5, "c": 6, "d": 15}, true},
+		{"is behind a probe that found a deletion if no event has arrived", deleted, 10, map[string]int64{"a": 4, "b": 5, "c": 6}, false},
+		{"has caught up once the deletion that the probe found has arrived", deleted, 12, map[string]int64{"a": 4, "b": 5}, true},
+		{
+			"is behind if its revision has advanced but it still has the deleted key",
+			deleted, 12,
+			map[string]int64{"a": 4, "b": 5, "c": 6},
+			false,
+		},
+		{
+			"is behind if a new key has arrived but it still has the deleted key",
+			deleted, 12,
+			map[string]int64{"a": 4, "b": 5, "c": 6, "d": 12},
+			false,
+		},
+		{"has caught up once its revision is past the revision of the probe", deleted, 21, map[string]int64{"a": 21}, true},
+		{
+			"is behind one revision before the write that the probe found",
+			written, 14,
+			map[string]int64{"a": 4, "b": 5, "c": 6, "d": 14},
+			false,
+		},
+		{
+			"has caught up once the write that the probe found has arrived",
+			written, 15,
+			map[string]int64{"a": 4, "b": 5, "c": 6, "d": 15},
+			true,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := &position{reached: c.revision, values: make(map[string]Value)}
@@ -43,7 +64,8 @@ func TestDeliveredComparesReaderWithProbe(t *testing.T) {
 	}
 }
 
-// BenchmarkProbe measures the two reads of a probe on 1 kB values, which it writes to the etcd at ENDPOINT.
+// BenchmarkProbe measures the two kinds of probe: a read of the whole prefix, and a read of one key. It first writes values of 1 kB to the
+// etcd whose address is in the environment variable ENDPOINT.
 // These are milliseconds for a read of the whole prefix, by etcd version, on a single member and two idle cores:
 //
 //	   keys   3.4.23   3.5.21   3.6.17   3.7.4   one key, any version

@@ -24,7 +24,8 @@ func TestCallbacksRunSeriallyInOrder(t *testing.T) {
 			s.load(0, 1, nil)
 		}()
 		synctest.Wait()
-		s.load(1, 2, nil) // does not wait for the blocked call
+		// The callback for revision 1 is still blocked. The next two updates must be queued, and must not wait for that callback.
+		s.load(1, 2, nil)
 		s.load(1, 3, nil)
 		close(block)
 		<-ended
