@@ -17,12 +17,13 @@ import (
 	"github.com/stormwatch/stormwatch/internal/plainetcd"
 )
 
-// etcdBinary returns the path of the etcd that -etcd names. The first use of a version builds it.
+// etcdBinary returns the path of the etcd binary whose version the -etcd flag selects. The binary is built when a version is first used.
 func etcdBinary(t testing.TB) string {
 	return process.New(t, cmp.Or(*etcdVersion, version.Version)).Binary
 }
 
-// startBareCluster starts three plain processes. The proxies and the recorder of etcdtest would distort a benchmark.
+// startBareCluster starts three etcd processes, and returns a client config for them. It does not use etcdtest, whose proxies and recording
+// of requests would distort a benchmark.
 func startBareCluster(b *testing.B) clientv3.Config {
 	config := clientv3.Config{Logger: zap.NewNop()}
 	for _, m := range plainetcd.Start(b, plainetcd.Options{Binary: etcdBinary(b)}) {
@@ -36,7 +37,7 @@ func startBareCluster(b *testing.B) clientv3.Config {
 	return config
 }
 
-// sumMetrics returns each metric of etcd, summed over the members and its labels.
+// sumMetrics scrapes the etcd members at endpoints, and returns each metric by name, summed over all members and label values.
 func sumMetrics(t testing.TB, endpoints []string) map[string]float64 {
 	sums := make(map[string]float64)
 	for _, endpoint := range endpoints {

@@ -11,12 +11,13 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// pairsPerMember is how many plain subjects begin on each member, and how many protected ones.
+// pairsPerMember is how many pairs of test clients begin on each member. One client of a pair uses failover.Protect, and one does not.
 const pairsPerMember = 3
 
 type fleet []*subject
 
-// startFleet leaves nothing to the load balancer: a subject learns the other endpoints only once all its streams are open.
+// startFleet starts pairsPerMember plain and protected clients on each member. A client gets the other members' endpoints only after its
+// streams are open, so that gRPC's load balancer cannot choose the member of a stream.
 func startFleet(t *testing.T, o *operator) (f fleet) {
 	for _, m := range o.members {
 		for i := range pairsPerMember {
@@ -45,17 +46,17 @@ func (f fleet) split() (plain, protected fleet) {
 	return plain, protected
 }
 
-// watching returns the subjects whose busy watch is open.
+// watching returns the clients whose watch of busyKey is still open.
 func (f fleet) watching() fleet {
 	return f.filter(func(s *subject) bool { return !s.busy.hasEnded() })
 }
 
-// on returns the subjects whose busy watch is open, and got its latest event from m.
+// on returns the clients whose watch of busyKey is still open and got its latest event from the member m.
 func (f fleet) on(m *member) fleet {
 	return f.watching().filter(func(s *subject) bool { return s.busy.memberID.Load() == m.id })
 }
 
-// behind returns the subjects whose busy watch has not reached a revision.
+// behind returns the clients whose watch of busyKey has not reached revision.
 func (f fleet) behind(revision int64) fleet {
 	return f.filter(func(s *subject) bool { return s.busy.revision.Load() < revision })
 }
@@ -65,7 +66,8 @@ func (f fleet) awaitRevision(t *testing.T, revision int64) {
 	testutil.Eventually(t, "the open watches catch up", func() bool { return len(f.watching().behind(revision)) == 0 })
 }
 
-// checkLosses completes all watches and locks. It logs each loss of a plain subject, and fails the test for each of a protected one.
+// checkLosses writes the last value to the watched keys and releases all locks. It then checks whether each client has lost a watch, its
+// wait for a lock, or its session. A loss fails the test if the client uses failover.Protect, and is only logged otherwise.
 func (f fleet) checkLosses(t *testing.T, o *operator) {
 	via := o.leader()
 	o.put(via, key, lastValue)

@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-// BenchmarkGet reports the time of a protected client's Get, divided by a plain client's. A serializable read is etcd's fastest, so it
-// shows the most overhead.
+// BenchmarkGet reports the time of a Get with failover.Protect, divided by the time without. A serializable read is etcd's fastest request,
+// so the overhead is largest there.
 func BenchmarkGet(b *testing.B) {
 	config := startBareCluster(b)
 	b.Run("linearizable", func(b *testing.B) { compareGets(b, config) })
@@ -25,12 +25,14 @@ func compareGets(b *testing.B, config clientv3.Config, options ...clientv3.OpOpt
 	protected := &reader{client: connect(b, failover.Protect(config))}
 	readers := []*reader{plain, protected}
 	for _, r := range readers {
-		_, err := r.client.Get(bounded(b), key) // waits for a connection
+		// The first read waits for a connection, so it is not measured.
+		_, err := r.client.Get(bounded(b), key)
 		require.NoError(b, err)
 	}
 
 	for b.Loop() {
-		// In a fixed order, one client could always follow the other to a member that is awake.
+		// Pick the client at random. In a fixed order, one client could always reach a member that the other client's read has just woken
+		// up, and so seem faster.
 		r := readers[rand.IntN(len(readers))]
 		began := time.Now()
 		_, err := r.client.Get(b.Context(), key, options...)
@@ -45,7 +47,7 @@ func compareGets(b *testing.B, config clientv3.Config, options ...clientv3.OpOpt
 	b.ReportMetric(protected.mean()/plain.mean(), "mean-ratio")
 }
 
-// reader is a client with the times of its reads.
+// reader is an etcd client together with the duration of each of its reads.
 type reader struct {
 	client *clientv3.Client
 	times  []time.Duration

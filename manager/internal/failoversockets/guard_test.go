@@ -21,13 +21,14 @@ import (
 
 const (
 	guardedPrefix = "/guarded/"
-	// The prefix has 10 MB, so its first comparison is due after 200 s.
+	// The watched prefix holds 10 MB. At that size, package guard waits 200 s before it first compares all keys with another member's.
 	guardedKeys      = 10_000
 	guardedValueSize = 1000
 	guardedInstances = 20
 )
 
-// A quiet watch that resumed at its last comparison would make a healthy member read the whole history, under the lock that writes need.
+// A watch without events must resume at a recent revision when it moves to another member. If the watch resumed at the revision at which
+// its keys were last compared, the new member would read all later history, and meanwhile hold the lock that writes need.
 func TestMoveOfGuardReplaysNothing(t *testing.T) {
 	testutil.Nightly(t)
 	o := startWithoutLogins(t)
@@ -43,7 +44,8 @@ func TestMoveOfGuardReplaysNothing(t *testing.T) {
 	fleet := startGuardedFleet(t, o, nil)
 	writeHistory(t, leader)
 	written := o.put(leader, busyKey, "")
-	require.Zero(t, fleet.tap.Take().Values, "values that were read again") // so many writes can make a member late, and a watch move
+	// So many writes can make a member fall behind, so that a watch moves already. Such a move must not reread any values either.
+	require.Zero(t, fleet.tap.Take().Values, "values that were read again")
 	moved := writesDuringPause(t, o, follower, func() {})
 
 	t.Logf("the slowest write of another client: %v with plain watches, and %v with guarded ones", slices.Max(stayed), slices.Max(moved))
@@ -77,7 +79,9 @@ func TestMaintenanceCausesGuardNoReread(t *testing.T) {
 	}
 }
 
-// The prefix changes early or late in each pause, and is quiet in between, so that the watches resume from progress.
+// The test freezes one follower after another for 3 s, and changes the watched prefix in the first, second or third second. The prefix does
+// not change between the freezes, so a watch that moves resumes at the revision of a progress response. Every snapshot must equal what etcd
+// held at the snapshot's revision.
 func TestMoveOfGuardShowsOnlyTrueSnapshots(t *testing.T) {
 	testutil.Nightly(t)
 	o := startWithoutLogins(t)
@@ -123,13 +127,14 @@ func TestMoveOfGuardShowsOnlyTrueSnapshots(t *testing.T) {
 	t.Logf("%d snapshots of %d revisions, across %d moves", count, len(shown), moves)
 }
 
-// guardedFleet has the watches of several clients, spread over the members.
+// guardedFleet holds one watch for each of several guard clients, which are spread over the members. tap counts the clients' traffic.
 type guardedFleet struct {
 	watches []*guard.Watch
 	tap     testcluster.Tap
 }
 
-// startGuardedFleet starts one instance after the other. The tap does not count their first reads.
+// startGuardedFleet starts guardedInstances clients that watch guardedPrefix, one after the other. It then resets the traffic counts, so
+// that they leave out the clients' initial reads.
 func startGuardedFleet(t *testing.T, o *operator, onChange func(guard.Snapshot)) *guardedFleet {
 	f := &guardedFleet{}
 	endpoints := o.endpoints()
@@ -148,7 +153,7 @@ func startGuardedFleet(t *testing.T, o *operator, onChange func(guard.Snapshot))
 	return f
 }
 
-// awaitChange changes the prefix, and waits until all watches have that.
+// awaitChange writes a key under guardedPrefix, and waits until every watch has received that write.
 func (f *guardedFleet) awaitChange(t *testing.T, o *operator) {
 	revision := o.put(o.leader(), guardedPrefix+"marker", "")
 	for _, w := range f.watches {
@@ -168,7 +173,7 @@ func fillGuardedPrefix(t *testing.T, via *member) {
 	}
 }
 
-// changeGuardedPrefix updates one key and replaces another, which leaves their number unchanged.
+// changeGuardedPrefix updates one key, deletes another and creates a third, so that the number of keys does not reveal the change.
 func changeGuardedPrefix(t *testing.T, via *member, round int) {
 	for _, op := range []clientv3.Op{
 		clientv3.OpPut(fmt.Sprint(guardedPrefix, 2*round), "updated"),

@@ -26,8 +26,8 @@ listen etcd
   timeout server 1h
 `
 
-// startHAProxy is a route through an HAProxy without health checks. It does not wait for HAProxy to listen: a test connection would take
-// the first member's turn, and clientv3 dials again by itself.
+// startHAProxy starts an HAProxy without health checks in front of members, and returns its address. It does not wait for HAProxy to
+// listen, because a test connection would use up the first member's turn in the round robin, and clientv3 redials by itself.
 func startHAProxy(t *testing.T, members []string) []string {
 	endpoints := testcluster.FreeHosts(t, 1)
 	text := fmt.Sprintf(haproxyConfig, endpoints[0])
@@ -45,14 +45,15 @@ func writeConfig(t testing.TB, text string) (path string) {
 	return path
 }
 
-// startProcess starts a command that has the test's context, and logs its output if the test fails.
+// startProcess starts cmd, which must have been created with the test's context. It logs the command's stderr if the test fails.
 func startProcess(t testing.TB, cmd *exec.Cmd) {
 	var output strings.Builder
 	cmd.Stderr = &output
 	require.NoError(t, cmd.Start())
 
 	t.Cleanup(func() {
-		_ = cmd.Wait() // the context has killed it
+		// The end of the test's context has killed the process, so Wait always returns an error.
+		_ = cmd.Wait()
 		if t.Failed() {
 			t.Logf("%s:\n%s", cmd, &output)
 		}

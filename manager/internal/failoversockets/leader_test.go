@@ -25,7 +25,8 @@ const (
 	sessionTTL = 15 * time.Second
 )
 
-// route returns the endpoints of one client, given those of the members. The client's first connection must lead to the first member.
+// route returns the endpoints through which one client reaches the given members, either directly or through a proxy. The client's first
+// connection must lead to members[0].
 type route func(t *testing.T, members []string) []string
 
 func direct(_ *testing.T, members []string) []string { return members }
@@ -42,7 +43,8 @@ func TestLeavesIsolatedLeaderBehindHAProxy(t *testing.T) {
 	testLeavesLeader(t, fault.Isolate, startHAProxy)
 }
 
-// testLeavesLeader logs the times and does not bound them, since they depend on the machine.
+// testLeavesLeader injects a fault into the leader, and checks that a client with failover.Protect moves its watch, lease renewals and
+// reads to other members. It logs how long each takes, but sets no limit, because the times depend on the machine.
 func testLeavesLeader(t *testing.T, newFault func(harness.Referrer) fault.Fault, via route) {
 	testutil.Nightly(t)
 	t.Parallel()
@@ -58,7 +60,8 @@ func testLeavesLeader(t *testing.T, newFault func(harness.Referrer) fault.Fault,
 
 	etcd.Inject(newFault(leader))
 	began := time.Now()
-	require.NoError(t, putAfterElection(bounded(t), writer)) // until this write, a leader with a hung disk still serves reads
+	// Write through the new leader. Until there is a write, the old leader still serves reads even if its disk hangs.
+	require.NoError(t, putAfterElection(bounded(t), writer))
 	t.Logf("new leader: %.1f s", time.Since(began).Seconds())
 
 	ctx := bounded(t)
@@ -75,7 +78,7 @@ func testLeavesLeader(t *testing.T, newFault func(harness.Referrer) fault.Fault,
 	measure("reads", func() error { return protected.readFromEach(ctx) })
 	require.NoError(t, steps.Wait())
 
-	// The old leader would answer a serializable read.
+	// The old leader would still answer a serializable read, so the member id in the response shows whether the client avoids it.
 	for range members {
 		response, err := protected.client.Get(bounded(t), key, clientv3.WithSerializable())
 		require.NoError(t, err)

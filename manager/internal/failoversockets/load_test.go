@@ -15,10 +15,10 @@ import (
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-// longInterval is the interval for a large fleet, and the length of one iteration of BenchmarkIdleLoad.
+// longInterval is the probe interval that suits a large number of clients. It is also the length of one iteration of BenchmarkIdleLoad.
 const longInterval = 10 * time.Second
 
-// BenchmarkIdleLoad reports the load on three members together, from clients that each have one silent watch.
+// BenchmarkIdleLoad reports the total load on a cluster of three members from idle clients, each of which has one watch without events.
 func BenchmarkIdleLoad(b *testing.B) {
 	config := startBareCluster(b)
 	var traffic atomic.Int64
@@ -42,7 +42,8 @@ func BenchmarkIdleLoad(b *testing.B) {
 	}
 }
 
-// startIdleClients spreads the starts over an interval, as in a fleet. Simultaneous probes would be cheaper, since etcd batches them.
+// startIdleClients starts clients that each open one watch. It spreads their starts over one probe interval, as in production. If all
+// clients probed at the same instant, etcd would batch the probes, and the measured load would be too low.
 func startIdleClients(b *testing.B, config clientv3.Config, clients int, interval time.Duration) {
 	for range clients {
 		created := <-connect(b, config).Watch(b.Context(), key, clientv3.WithCreatedNotify())
@@ -66,7 +67,8 @@ func measureLoad(b *testing.B, endpoints []string, traffic *atomic.Int64) {
 		return (after[metric] - before[metric]) / seconds
 	}
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(rate("grpc_server_msg_received_total"), "requests/s") // calls, and progress requests on open streams
+	// This metric counts both unary calls and the progress requests on open watch streams.
+	b.ReportMetric(rate("grpc_server_msg_received_total"), "requests/s")
 	b.ReportMetric(100*rate("process_cpu_seconds_total"), "%core")
 	b.ReportMetric(rate("etcd_network_peer_sent_bytes_total")/1000, "peer-kB/s")
 	b.ReportMetric(float64(clientBytes)/seconds/1000, "client-kB/s")

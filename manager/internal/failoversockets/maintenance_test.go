@@ -16,13 +16,14 @@ import (
 const (
 	// stall is how long a member defragments or is frozen.
 	stall = 15 * time.Second
-	// subjectTTL makes a renewal due in each stall, and outlasts a stall that begins just before one. With a TTL under one and a half
-	// stalls, chance would decide which sessions survive.
+	// subjectTTL is the TTL of each client's session. A renewal falls due during each stall, and the lease outlasts even a stall that
+	// begins just before a renewal. With a TTL below 1.5 times stall, chance would decide which sessions survive.
 	subjectTTL = 2 * stall
 )
 
-// Chance decides where a stream resumes, and whether a plain client's login works there at once. A comparison of two counts would
-// therefore be flaky. Instead, each operation is one that a plain client can survive, and protected clients must lose nothing at all.
+// The test does not compare the losses of clients with and without failover.Protect. That would be flaky, because chance decides on which
+// member a stream resumes, and whether a login works there at once. Instead, each maintenance operation is one that a plain client can
+// survive, and the protected clients must lose no watch, lock or session.
 func TestMaintenanceCostsProtectedClientsNothing(t *testing.T) {
 	testutil.Nightly(t)
 	binary := etcdBinary(t)
@@ -32,10 +33,10 @@ func TestMaintenanceCostsProtectedClientsNothing(t *testing.T) {
 		run             func(*testing.T, *operator, fleet)
 		defragmentDelay time.Duration
 	}{
-		{"defragmentation", compactAndDefragment, stall},
-		{"restart", restartEach, 0},
-		{"frozen-leader", compactAndFreezeLeader, 0},
-		{"frozen-follower", freezeFollowerAndCompact, 0},
+		{"loses nothing when each member is defragmented after a compaction", compactAndDefragment, stall},
+		{"loses nothing in a rolling restart", restartEach, 0},
+		{"loses nothing when the leader freezes after a compaction", compactAndFreezeLeader, 0},
+		{"loses nothing when etcd compacts while a follower is frozen", freezeFollowerAndCompact, 0},
 	} {
 		t.Run(operation.name, func(t *testing.T) {
 			t.Parallel()
@@ -68,7 +69,9 @@ func compactAndDefragment(t *testing.T, o *operator, clients fleet) {
 
 		_, waited := observeStall(t, o, clients, m)
 		require.NoError(t, defragmentation.Wait())
-		if i > 0 { // the first member may not have reported progress since the compaction
+		// The first member is defragmented right after the compaction, and may not have reported progress since. Its streams may therefore
+		// have to wait. The streams on the other members must move.
+		if i > 0 {
 			assert.Zero(t, waited, "streams that waited for %s", m.Name)
 		}
 
@@ -76,7 +79,8 @@ func compactAndDefragment(t *testing.T, o *operator, clients fleet) {
 	}
 }
 
-// restartEach does not compact, since a restart would then end the quiet watches of any client.
+// restartEach restarts the members one by one. It does not compact first, because after a compaction a restart would end every watch
+// without recent events, with or without failover.Protect.
 func restartEach(t *testing.T, o *operator, clients fleet) {
 	for _, m := range o.leaderLast() {
 		plain, protected := clients.on(m).split()
@@ -93,7 +97,8 @@ func restartEach(t *testing.T, o *operator, clients fleet) {
 
 func compactAndFreezeLeader(t *testing.T, o *operator, clients fleet) {
 	o.compact(o.leader())
-	time.Sleep(5 * time.Second) // the age of the compaction: several intervals, in each of which a stream learns its progress
+	// Wait several probe intervals, so that each watch stream gets a progress response from after the compaction.
+	time.Sleep(5 * time.Second)
 
 	leader := o.leader()
 	leader.Freeze()
@@ -105,7 +110,8 @@ func compactAndFreezeLeader(t *testing.T, o *operator, clients fleet) {
 	leader.Resume()
 }
 
-// freezeFollowerAndCompact compacts revisions that the follower has not sent, so no other member can continue its watches.
+// freezeFollowerAndCompact freezes a follower, and compacts revisions that the follower has not yet sent to its watches. No other member
+// can continue those watches, so they must wait for the follower.
 func freezeFollowerAndCompact(t *testing.T, o *operator, clients fleet) {
 	leader := o.leader()
 	follower := o.other(leader)
@@ -120,8 +126,9 @@ func freezeFollowerAndCompact(t *testing.T, o *operator, clients fleet) {
 	follower.Resume()
 }
 
-// observeStall takes most of a stall that has just begun, and counts what the member's protected streams do. It writes through another
-// member. If a plain stream on the stalled one gets that write, there was no stall, and the test fails.
+// observeStall is called when the member m has just stopped serving. It writes through another member, and returns how many protected
+// clients on m have moved and received the write, and how many still wait for m. It takes four fifths of stall. If a plain client on m
+// receives the write, m was serving after all, and the test fails.
 func observeStall(t *testing.T, o *operator, clients fleet, m *member) (moved, waited int) {
 	const margin = stall / 5
 	plain, protected := clients.on(m).split()

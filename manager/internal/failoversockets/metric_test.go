@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// This is etcd's bug, so a plain client shows it. A protected one requests progress all the time.
+// In etcd 3.7.4, a progress request makes one of etcd's watch metrics infinite. The bug is etcd's, so the test uses a plain client. It
+// matters here because a client with failover.Protect requests progress all the time.
 func TestProgressMakesMetricInfinite(t *testing.T) {
 	testutil.Nightly(t)
 	const metric = "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds_sum"

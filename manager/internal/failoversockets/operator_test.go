@@ -17,12 +17,12 @@ import (
 
 const (
 	rootUser = "root"
-	// serviceUser may use only the keys that begin with a slash.
+	// serviceUser is an etcd user that may read and write only the keys that begin with a slash.
 	serviceUser = "service"
 	password    = "password"
 )
 
-// operator works on a cluster as root. It names the member for each request, so that it can avoid a stalled one.
+// operator administers a cluster as the user root. Each request goes to a chosen member, so that a test can avoid a member that hangs.
 type operator struct {
 	t       *testing.T
 	members []*member
@@ -30,17 +30,19 @@ type operator struct {
 
 type member struct {
 	*plainetcd.Member
-	id   uint64
-	root *clientv3.Client // has no other endpoint
+	id uint64
+	// root is a client of the user root that connects only to this member.
+	root *clientv3.Client
 }
 
-// newOperator turns logins on.
+// newOperator enables authentication on the cluster, and returns an operator for the cluster.
 func newOperator(t *testing.T, members []*plainetcd.Member) *operator {
 	enableLogins(t, connect(t, clientv3.Config{Endpoints: []string{members[0].Endpoint}, Logger: zap.NewNop()}))
 	return connectOperator(t, members)
 }
 
-// startWithoutLogins starts a cluster for a test that measures times. Checking passwords would take most of a processor.
+// startWithoutLogins starts a cluster without authentication. Tests that measure times use it, because checking passwords would take most
+// of a processor.
 func startWithoutLogins(t *testing.T) *operator {
 	return connectOperator(t, plainetcd.Start(t, plainetcd.Options{Binary: etcdBinary(t)}))
 }
@@ -92,7 +94,7 @@ func (o *operator) endpoints() (endpoints []string) {
 	return endpoints
 }
 
-// leader needs all members to answer.
+// leader returns the current leader. It reads the members' metrics, so it must not be called while a member is frozen or stopped.
 func (o *operator) leader() *member {
 	var i int
 	testutil.Eventually(o.t, "a leader", func() bool {
@@ -102,7 +104,7 @@ func (o *operator) leader() *member {
 	return o.members[i]
 }
 
-// leaderLast returns the members in the usual order of maintenance.
+// leaderLast returns the followers and then the leader, which is the usual order for maintenance.
 func (o *operator) leaderLast() []*member {
 	leader := o.leader()
 	followers := slices.DeleteFunc(slices.Clone(o.members), func(m *member) bool { return m == leader })
@@ -135,14 +137,15 @@ func (o *operator) keepWriting(key string) {
 	for _, m := range o.members {
 		writers.Go(func() {
 			for ctx.Err() == nil {
-				_, _ = m.tryPut(ctx, key, "") // the key's version counts the writes that took effect
+				// A failed write is harmless. The watches check the key's version, which counts only the writes that took effect.
+				_, _ = m.tryPut(ctx, key, "")
 				time.Sleep(500 * time.Millisecond)
 			}
 		})
 	}
 }
 
-// compact writes twice and compacts up to there, so that no watch can resume after an earlier event.
+// compact writes busyKey twice and compacts up to the second write, so that no watch can resume from an event that it received earlier.
 func (o *operator) compact(via *member) {
 	o.put(via, busyKey, "")
 	revision := o.put(via, busyKey, "")

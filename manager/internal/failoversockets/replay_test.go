@@ -20,14 +20,15 @@ import (
 
 const (
 	quietWatches = 3000
-	// The history has 200,000 writes.
+	// writeHistory commits historyRevisions transactions of writesPerRevision puts each, which makes 200,000 writes.
 	historyRevisions  = 2000
 	writesPerRevision = 100
-	// shortPause is just long enough for a move.
+	// shortPause is how long a member is frozen. It is just long enough for a client with failover.Protect to move to another member.
 	shortPause = 5 * time.Second
 )
 
-// A quiet watch that resumed at its last event would make a healthy member read the whole history, under the lock that writes need.
+// A watch without recent events must resume at a recent revision when it moves to another member. If the watch resumed at its last event,
+// the new member would read all later history, and meanwhile hold the lock that writes need.
 func TestMoveSparesHealthyMembers(t *testing.T) {
 	testutil.Nightly(t)
 	o := startWithoutLogins(t)
@@ -38,12 +39,13 @@ func TestMoveSparesHealthyMembers(t *testing.T) {
 	protected := startQuietWatches(t, failover.Protect(config))
 	early := writeHistory(t, leader)
 
-	// With a single endpoint, the protected client cannot move yet.
+	// Measure a freeze without a move first. The protected client still has only the follower's endpoint, so its watches cannot move.
 	plain.client.SetEndpoints(o.endpoints()...)
 	stayed := writesDuringPause(t, o, follower, func() {})
 	protected.client.SetEndpoints(o.endpoints()...)
 	moved := writesDuringPause(t, o, follower, func() {
-		_, err := leader.root.Compact(bounded(t), early) // ends each watch that is still in line for a long replay
+		// The compaction cancels each watch that is still waiting to replay old history, so the test would count that watch as lost.
+		_, err := leader.root.Compact(bounded(t), early)
 		assert.NoError(t, err)
 	})
 
@@ -59,11 +61,11 @@ func TestMoveSparesHealthyMembers(t *testing.T) {
 	assert.Zero(t, protected.on(follower), "protected watches that have stayed")
 }
 
-// watchGroup is a client with many watches of key. Each finishes at its first event or error.
+// watchGroup is a client with many watches of the same key. Each watch finishes at its first event or error.
 type watchGroup struct {
 	client         *clientv3.Client
 	finished, lost atomic.Int64
-	// memberIDs has the member that sent each watch its event.
+	// memberIDs holds, for each watch, the id of the member that sent the watch its event.
 	memberIDs [quietWatches]atomic.Uint64
 }
 
@@ -98,7 +100,7 @@ func (g *watchGroup) on(m *member) (count int) {
 	return count
 }
 
-// writeHistory writes other keys than the watched one, and returns an early revision.
+// writeHistory commits historyRevisions transactions on keys that nobody watches. It returns the revision of the eleventh transaction.
 func writeHistory(t *testing.T, via *member) (early int64) {
 	var puts []clientv3.Op
 	for i := range writesPerRevision {
@@ -115,10 +117,11 @@ func writeHistory(t *testing.T, via *member) (early int64) {
 	return early
 }
 
-// writesDuringPause freezes a follower briefly, and then calls next. It returns the times of writes through the other members, during the
-// pause and for as long again.
+// writesDuringPause freezes the member paused for shortPause, resumes the member, and calls next. It returns the latencies of writes
+// through the other members, measured from the start of the freeze for twice shortPause.
 func writesDuringPause(t *testing.T, o *operator, paused *member, next func()) (times []time.Duration) {
-	time.Sleep(3 * time.Second) // several intervals, in each of which a stream learns its progress
+	// Wait several probe intervals, so that each watch stream gets a recent progress response.
+	time.Sleep(3 * time.Second)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*shortPause)
 	defer cancel()
 
@@ -149,7 +152,7 @@ func writesDuringPause(t *testing.T, o *operator, paused *member, next func()) (
 	return times
 }
 
-// atRate starts call so many times a second until ctx ends, however long each takes. Then it waits for them.
+// atRate runs call in a new goroutine rate times a second until ctx ends. It then waits for all the calls to return.
 func atRate(ctx context.Context, rate int, call func()) {
 	var calls sync.WaitGroup
 	defer calls.Wait()

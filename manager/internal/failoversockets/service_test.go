@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// service is a client with a watch and a session.
+// service is an etcd client with one watch and one session, as a typical application has.
 type service struct {
 	client   *clientv3.Client
 	events   clientv3.WatchChan
@@ -23,7 +23,8 @@ type service struct {
 	renewals <-chan *clientv3.LeaseKeepAliveResponse
 }
 
-// startService opens both streams through the first endpoint, which must lead to the given member. Then it adds the other endpoints.
+// startService opens a watch stream and a lease renewal stream through endpoints[0], which must lead to the member memberID. Only then does
+// the client get the other endpoints.
 func startService(t *testing.T, config clientv3.Config, endpoints []string, memberID uint64, ttl time.Duration) *service {
 	config.Endpoints = endpoints[:1]
 	s := &service{client: connect(t, config)}
@@ -35,7 +36,7 @@ func startService(t *testing.T, config clientv3.Config, endpoints []string, memb
 	require.NoError(t, created.Err())
 	require.Equal(t, memberID, created.Header.GetMemberId(), "the member of the watch")
 
-	// A session hides its renewals, but it shares them with this channel.
+	// A concurrency.Session does not expose its lease renewals, but a second KeepAlive call for the same lease receives the same responses.
 	s.renewals, err = s.client.KeepAlive(t.Context(), lease.ID)
 	require.NoError(t, err)
 	s.session, err = concurrency.NewSession(s.client, concurrency.WithLease(lease.ID))
@@ -55,7 +56,8 @@ func (s *service) awaitEvent(ctx context.Context) error {
 			if len(response.Events) > 0 {
 				return nil
 			}
-			if !response.IsProgressNotify() { // the bookmark of a move is one
+			// Skip progress notifications, because package failover sends one when the watch moves to another member.
+			if !response.IsProgressNotify() {
 				return fmt.Errorf("the watch has ended: %w", response.Err())
 			}
 		case <-ctx.Done():
@@ -80,7 +82,8 @@ func (s *service) awaitRenewalElsewhere(ctx context.Context, memberID uint64) er
 	}
 }
 
-// awaitNextRenewal shows that the session is still renewed. A dead one would look alive for up to a TTL.
+// awaitNextRenewal waits for a new renewal of the session's lease. Checking Session.Done would not be enough, because a session that is no
+// longer renewed looks alive for up to one TTL.
 func (s *service) awaitNextRenewal(ctx context.Context) error {
 	for len(s.renewals) > 0 {
 		<-s.renewals
@@ -90,7 +93,7 @@ func (s *service) awaitNextRenewal(ctx context.Context) error {
 	return s.awaitRenewalElsewhere(ctx, noMember)
 }
 
-// readFromEach makes as many reads at once as there are endpoints. The client sends them to its connections in turn.
+// readFromEach makes one concurrent read for each endpoint. gRPC uses its connections in turn, so every connection in use gets a read.
 func (s *service) readFromEach(ctx context.Context) error {
 	var reads errgroup.Group
 	for range s.client.Endpoints() {

@@ -16,23 +16,25 @@ import (
 
 const (
 	busyKey = "/busy"
-	// lastValue is the value with which a watch is complete.
+	// lastValue is the last value that a test writes to a watched key. A watch that receives this value has succeeded.
 	lastValue = "last"
-	// watchesPerSubject includes the watch of the lock. They share one stream.
+	// watchesPerSubject counts the watches of one test client: of key, of busyKey, and for its lock. All three share one stream.
 	watchesPerSubject = 3
 )
 
-// subject is a service that also watches a busy key, and waits for a lock of its own.
+// subject is a client under test. Besides the watch and the session of a service, it watches busyKey and waits for a lock that no other
+// client under test uses.
 type subject struct {
 	*service
 	name        string
 	isProtected bool
 	quiet, busy *watch
 	lock        *task
-	ownerKey    string // holds the lock
+	// ownerKey is the key that holds the lock until releaseLock deletes the key.
+	ownerKey string
 }
 
-// startSubject returns a subject whose only endpoint is m. The watched keys must not exist yet.
+// startSubject starts a client under test whose only endpoint is the member m. The keys that the client watches must not exist yet.
 func startSubject(t *testing.T, o *operator, m *member, name string, isProtected bool) *subject {
 	config := loginConfig(serviceUser, m.Endpoint)
 	if isProtected {
@@ -46,11 +48,13 @@ func startSubject(t *testing.T, o *operator, m *member, name string, isProtected
 	s.ownerKey = prefix + "/owner"
 	o.put(m, s.ownerKey, "")
 	s.lock = startTask(t, func() error { return concurrency.NewMutex(s.session, prefix).Lock(t.Context()) })
-	t.Cleanup(func() { _ = s.client.Close() }) // a canceled Lock unlocks without a deadline, perhaps on a frozen member
+	// Close the client before the cleanup that waits for Lock. A canceled Lock calls Unlock without a deadline, which would block forever
+	// on a frozen member.
+	t.Cleanup(func() { _ = s.client.Close() })
 	return s
 }
 
-// releaseLock ends the subject's wait for its lock.
+// releaseLock deletes the key that holds the lock for which s is waiting, so that s can acquire the lock.
 func (s *subject) releaseLock(t *testing.T, via *member) {
 	if s.lock.hasEnded() {
 		require.Error(t, s.lock.err, "%s got a lock that was held", s.name)
@@ -63,7 +67,7 @@ func (s *subject) releaseLock(t *testing.T, via *member) {
 // watch is a task that succeeds if it gets each version of a key once and in order, up to lastValue.
 type watch struct {
 	*task
-	// revision and memberID are those of the latest event.
+	// revision is the revision of the watch's latest event, and memberID is the id of the member that sent that event.
 	revision atomic.Int64
 	memberID atomic.Uint64
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-// These tests log the times that the manual states, with etcd's default timeouts. They only compare times within one run.
+// The tests in this file measure and log the failover times that manager/failover/README.md quotes, with etcd's default timeouts. The times
+// depend on the machine, so the tests only compare times from the same run, and set no absolute limits.
 
 func TestMoveOfBusyClient(t *testing.T) {
 	testutil.Nightly(t)
@@ -28,7 +29,7 @@ func TestMoveOfBusyClient(t *testing.T) {
 	writing := startServiceOn(t, o, leader, config)
 	keepBusy(t, reading.client, clientv3.OpGet(busyKey))
 	keepBusy(t, writing.client, clientv3.OpPut(busyKey, ""))
-	time.Sleep(2500 * time.Millisecond) // the first probes
+	time.Sleep(2500 * time.Millisecond) // Let the clients complete their first probes.
 
 	leader.HangDisk()
 	began := time.Now()
@@ -61,7 +62,8 @@ func keepBusy(t *testing.T, client *clientv3.Client, op clientv3.Op) {
 	})
 }
 
-// Until the election, a follower forwards renewals to the frozen leader. It fails them after 7 s.
+// When the leader freezes, a follower keeps forwarding lease renewals to the leader until the election, and fails those renewals after 7 s.
+// Clients with failover.Protect must keep their sessions, whether they are connected to a follower or to the leader.
 func TestMoveOfRenewals(t *testing.T) {
 	testutil.Nightly(t)
 	const sessions = 25
@@ -74,13 +76,15 @@ func TestMoveOfRenewals(t *testing.T) {
 		plain = append(plain, startServiceOn(t, o, follower, plainConfig(follower)))
 		onFollower = append(onFollower, startServiceOn(t, o, follower, failover.Protect(plainConfig(follower))))
 		onLeader = append(onLeader, startServiceOn(t, o, leader, failover.Protect(plainConfig(leader))))
-		time.Sleep(sessionTTL / 3 / sessions) // spreads the renewals over their period, as in a fleet
+		// Stagger the clients, so that their renewals are spread over the renewal period of a third of the TTL, as in production.
+		time.Sleep(sessionTTL / 3 / sessions)
 	}
-	time.Sleep(1500 * time.Millisecond) // the first probes
+	time.Sleep(1500 * time.Millisecond) // Let the clients complete their first probes.
 
 	leader.Freeze()
 	frozen := time.Now()
-	time.Sleep(100 * time.Millisecond) // the responses that were on their way
+	// Let the renewal responses that were sent before the freeze arrive, so that they are not measured.
+	time.Sleep(100 * time.Millisecond)
 	var groups sync.WaitGroup
 	groups.Go(func() { measureRenewals(t, "plain, on a follower", plain, frozen) })
 	groups.Go(func() {
@@ -113,7 +117,7 @@ func measureRenewals(t *testing.T, name string, services []*service, since time.
 	return lost
 }
 
-// startServiceOn starts a service whose streams are on m, and which knows all members.
+// startServiceOn starts a client whose watch and session use the member m, and which has the endpoints of all members.
 func startServiceOn(t *testing.T, o *operator, m *member, config clientv3.Config) *service {
 	return startService(t, config, append([]string{m.Endpoint}, o.endpoints()...), m.id, sessionTTL)
 }
