@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// compactPastWatches ends each watch of key that resumes without a bookmark.
+// compactPastWatches writes an unwatched key three times and then compacts. Afterwards, a watch that resumes at its last event fails with
+// ErrCompacted.
 func compactPastWatches(etcd *etcdtest.Cluster) {
 	for range 3 {
 		etcd.Put("/other", "x")
@@ -53,7 +54,8 @@ func TestQuietWatchesMoveAfterCompaction(t *testing.T) {
 	}
 }
 
-// etcd answers no progress request while a watch of the stream starts after the current revision.
+// etcd answers no progress request on a stream while one of the stream's watches starts after the current revision. Another watch on that
+// stream must still survive a move to another member after a compaction.
 func TestWatchFromNextRevisionSparesItsNeighbour(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c := open(t, etcd.Config())
@@ -94,7 +96,8 @@ func TestWatchWaitsForMemberThatDefragments(t *testing.T) {
 	}
 }
 
-// The member has never seen the compacted revisions, so the watch may have missed an event.
+// The client loses contact with its member before the compacted revisions are written, so the watch may have missed an event. The watch
+// waits 30 s for that member, and then moves to another member and fails with ErrCompacted.
 func TestWaitEndsWithErrCompacted(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		watch := open(t, etcd.Config()).Watch(within(t, time.Minute), key)
@@ -124,7 +127,8 @@ func TestCallerGetsOnlyItsOwnProgress(t *testing.T) {
 	})
 }
 
-// gRPC would end the stream at the next progress request.
+// Package failover must stop sending progress requests on a watch stream once the caller has called CloseSend. Otherwise gRPC would end the
+// stream at the next such request.
 func TestWatchOutlivesCloseSend(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		stream, err := pb.NewWatchClient(open(t, etcd.Config()).ActiveConnection()).Watch(t.Context())

@@ -27,16 +27,18 @@ func TestFailoverWithOtherSettings(t *testing.T) {
 		"server-name": func(_ *testing.T, c *clientv3.Config) {
 			c.TLS.ServerName, _, _ = net.SplitHostPort(hostPort(c.Endpoints[0]))
 		},
-		"auto-sync": func(_ *testing.T, c *clientv3.Config) {
+		"leaves an isolated member if AutoSyncInterval finds the other members": func(_ *testing.T, c *clientv3.Config) {
 			c.Endpoints = c.Endpoints[:1]
 			c.AutoSyncInterval = time.Second
 		},
-		"auto-sync-past-balancer": func(t *testing.T, c *clientv3.Config) {
+		"leaves an isolated member if AutoSyncInterval replaces a load balancer's address": func(t *testing.T, c *clientv3.Config) {
 			behindBalancer(t, c)
 			c.AutoSyncInterval = time.Second
 		},
-		"repeated-endpoints": func(_ *testing.T, c *clientv3.Config) { c.Endpoints = append(c.Endpoints, c.Endpoints...) },
-		"protected-twice":    func(_ *testing.T, c *clientv3.Config) { *c = failover.Protect(*c) },
+		"leaves an isolated member if each endpoint is listed twice": func(_ *testing.T, c *clientv3.Config) {
+			c.Endpoints = append(c.Endpoints, c.Endpoints...)
+		},
+		"leaves an isolated member if Protect is applied twice": func(_ *testing.T, c *clientv3.Config) { *c = failover.Protect(*c) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {

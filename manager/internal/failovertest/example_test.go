@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-// A client of a large fleet probes less often. manager/failover/README.md shows this.
+// When a cluster has very many clients, each should probe less often, here every 10 s. manager/failover/README.md shows this call.
 func Example_largeFleet() {
 	config := clientv3.Config{Endpoints: []string{"etcd-0:2379", "etcd-1:2379", "etcd-2:2379"}}
 	client, err := clientv3.New(failover.Protect(config, 10*time.Second))

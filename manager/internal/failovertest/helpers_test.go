@@ -1,4 +1,5 @@
-// These tests run package failover on real etcd, in virtual time. They are not in its folder, since that must work as a copy.
+// The tests in this folder run package failover against real etcd, in virtual time. They are not in manager/failover, because users copy
+// that folder, so it must not import the harness.
 package failover_test
 
 import (
@@ -25,18 +26,19 @@ import (
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-// promised is how soon a client leaves a bad member.
+// promised is the longest time that a client with failover.Protect may take to leave a faulty member.
 const promised = 6 * time.Second
 
 const key = "/key"
 
-// client is a protected client, with its log and what its own interceptors have seen.
+// client is an etcd client that uses failover.Protect. It records its log, and counts the calls that pass its gRPC interceptors.
 type client struct {
 	*clientv3.Client
 	log *observer.ObservedLogs
 
-	mu    sync.Mutex
-	calls map[string]int // by the short name of the method
+	mu sync.Mutex
+	// calls counts the gRPC calls by method name, such as "Watch".
+	calls map[string]int
 }
 
 func open(t *testing.T, config clientv3.Config, interval ...time.Duration) *client {
@@ -94,18 +96,20 @@ func within(t *testing.T, limit time.Duration) context.Context {
 	return ctx
 }
 
-// requireDelivery writes the key, and requires that the watch shows it within a limit, counted from before the write.
+// requireDelivery writes key, and requires watch to deliver the event within limit. The time of the write counts towards the limit.
 func requireDelivery(t *testing.T, etcd *etcdtest.Cluster, watch clientv3.WatchChan, limit time.Duration) {
 	t.Helper()
 	late := time.After(limit)
 	began := time.Now()
-	etcd.Put("/other", "x") // a member that hangs in its apply may still have sent the first write
+	// Write another key first, because a member whose apply loop hangs may still send the event of the first write.
+	etcd.Put("/other", "x")
 	etcd.Put(key, "x")
 
 	for {
 		select {
 		case response := <-watch:
-			if response.IsProgressNotify() { // the bookmark of a move
+			// Skip progress notifications, because package failover sends one when the watch moves to another member.
+			if response.IsProgressNotify() {
 				continue
 			}
 			require.Len(t, response.Events, 1, response.Err())
@@ -117,7 +121,7 @@ func requireDelivery(t *testing.T, etcd *etcdtest.Cluster, watch clientv3.WatchC
 	}
 }
 
-// turnTo reads until a read goes to m, so that the next request goes to the member after it.
+// turnTo repeats a read until the member m answers. The client uses its members in turn, so its next request goes to the member after m.
 func turnTo(t *testing.T, c *clientv3.Client, m *harness.Member) {
 	t.Helper()
 	for last := uint64(0); last != m.Status().ID; {
@@ -145,7 +149,7 @@ func keepSending(t *testing.T, c *clientv3.Client, op clientv3.Op, rate int, tim
 
 type dialer = func(ctx context.Context, address string) (net.Conn, error)
 
-// simulatedDialer returns the dialer of the test's network, which gRPC passes to each resolver.
+// simulatedDialer returns the dialer of the test's simulated network. It gets the dialer from gRPC, which passes it to every resolver.
 func simulatedDialer(t *testing.T) dialer {
 	t.Helper()
 	found := make(chan dialer, 1)
@@ -160,7 +164,8 @@ func simulatedDialer(t *testing.T) dialer {
 
 func hostPort(url string) string { return url[strings.LastIndex(url, "/")+1:] }
 
-// behindBalancer replaces the endpoints with one address, which leads to each of them in turn. It returns the number of dials.
+// behindBalancer replaces the endpoints in config with the address of a simulated load balancer, which sends each new connection to the
+// next member. It returns a counter of the connections to the load balancer.
 func behindBalancer(t *testing.T, config *clientv3.Config) *atomic.Int64 {
 	t.Helper()
 	const address = "balancer.invalid:2379"

@@ -20,8 +20,9 @@ import (
 )
 
 type memberFault struct {
-	inject   func(harness.Referrer) fault.Fault
-	onLeader bool // false if etcd would not replace such a leader
+	inject func(harness.Referrer) fault.Fault
+	// onLeader is true if the fault is injected into the leader. It is false if etcd would not replace a leader that has the fault.
+	onLeader bool
 }
 
 var memberFaults = map[string]memberFault{
@@ -52,7 +53,9 @@ func TestWatchAndSessionLeaveBadMember(t *testing.T) {
 					limit := promised
 					if setup == "balanced" {
 						behindBalancer(t, &config)
-						limit += 2 * time.Second // a trial may lead to the same member
+						// Allow for one more dial, because the load balancer may send the client's first new connection to the same faulty
+						// member.
+						limit += 2 * time.Second
 					}
 					c := open(t, config)
 					session, err := concurrency.NewSession(c.Client, concurrency.WithTTL(15))
@@ -90,7 +93,8 @@ func TestReadsLeaveAndWritesStay(t *testing.T) {
 		c.Watch(t.Context(), key)
 		time.Sleep(time.Second)
 
-		// Three calls in a row go to the three members. Each write is applied, and the response of one is held back.
+		// The client uses its members in turn, so one of every three calls goes to the blackholed follower. That follower still applies a
+		// write, but its response is held back until the fault is healed.
 		heal := etcd.Inject(fault.Blackhole(etcd.Cluster().Followers()[0]))
 		var reads, writes sync.WaitGroup
 		for _, op := range []clientv3.Op{clientv3.OpGet(key), clientv3.OpTxn(nil, []clientv3.Op{clientv3.OpGet(key)}, nil)} {
@@ -109,7 +113,8 @@ func TestReadsLeaveAndWritesStay(t *testing.T) {
 			})
 		}
 		reads.Wait()
-		synctest.Wait() // the log's line waits for the watch
+		// The client logs that it has left the member only after the watch has moved too, so wait for that.
+		synctest.Wait()
 		require.Len(t, c.moves(), 1)
 
 		time.Sleep(10 * time.Second)
@@ -121,14 +126,16 @@ func TestReadsLeaveAndWritesStay(t *testing.T) {
 	})
 }
 
-// A member without a quorum still answers serializable reads, and their bytes must not pass for a large response of the watch.
+// A watch stays on its member while a large response seems to be arriving. An isolated member still answers serializable reads, and the
+// client must not mistake the bytes of those reads for a large response to the watch.
 func TestWatchLeavesMemberThatSendsMuch(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put("/large", strings.Repeat("x", 10_000))
 		c := open(t, etcd.Config())
 		watch := c.Watch(t.Context(), key)
 		go func() {
-			// A read at the instant of a probe would race with the decision to leave, and its bytes can keep the watch for one more round.
+			// Offset the reads from the probes. A read at the same instant as a probe would race with the client's decision to leave the
+			// member, and could delay the move by one probe round.
 			time.Sleep(50 * time.Millisecond)
 			for t.Context().Err() == nil {
 				_, _ = c.Get(t.Context(), "/large", clientv3.WithSerializable())
@@ -142,10 +149,12 @@ func TestWatchLeavesMemberThatSendsMuch(t *testing.T) {
 	})
 }
 
-// A member that answers nothing still sends a ping for each request, and an error for each that expires.
+// A hung member still sends a gRPC ping for each request, and an error for each request that expires. A busy client must not mistake that
+// traffic for a large response, and must leave the member as soon as an idle client does.
 func TestBusyClientLeavesWithIdleClient(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		bad := etcd.Cluster().Followers()[0] // an election would cost either client a round, by chance
+		// The faulty member is a follower, because an election could delay either client by one probe round, at random.
+		bad := etcd.Cluster().Followers()[0]
 		idle := open(t, etcd.Config(bad))
 		busy := open(t, etcd.Config(bad))
 		idleWatch := idle.Watch(within(t, time.Minute), key)
@@ -186,7 +195,8 @@ func TestWatchLeavesMemberThatSendsSnapshot(t *testing.T) {
 	})
 }
 
-// A leader that hangs in its apply keeps the renewals, so their bytes never end.
+// A leader whose apply loop hangs still renews leases, so the renewal stream stays on the leader and keeps receiving data. That data must
+// not keep the watch from moving to another member.
 func TestWatchLeavesLeaderThatRenewsManyLeases(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		leader := etcd.Leader()
@@ -195,7 +205,8 @@ func TestWatchLeavesLeaderThatRenewsManyLeases(t *testing.T) {
 		for range 150 {
 			_, err := concurrency.NewSession(c.Client, concurrency.WithTTL(15))
 			require.NoError(t, err)
-			time.Sleep(35 * time.Millisecond) // so that each round has renewals
+			// Stagger the sessions, so that there are lease renewals in every probe round.
+			time.Sleep(35 * time.Millisecond)
 		}
 		c.SetEndpoints(etcd.Endpoints()...)
 		time.Sleep(time.Second)
@@ -238,7 +249,8 @@ func TestRecoveredMemberIsUsedAgain(t *testing.T) {
 	})
 }
 
-// gRPC lets a stream run on when its endpoint is removed.
+// gRPC keeps a stream open when the stream's endpoint is removed with SetEndpoints. The watch must stay on that member while the member is
+// healthy, and move once the member is isolated.
 func TestWatchOnRemovedEndpointStaysUntilItHangs(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		members := etcd.Cluster().Members()
@@ -282,7 +294,8 @@ func TestIntervalScalesFailover(t *testing.T) {
 	}
 }
 
-// Renewals that fail at once say nothing about the leader. On the frozen member they would wait for two intervals.
+// When a connection is reset, the lease renewals fail at once, which is no sign that the leader has changed. The client must not retry them
+// on a frozen member that it already avoids. There they would wait for two probe intervals, and the lease would expire.
 func TestBrokenRenewalsAvoidBadMember(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		followers := etcd.Cluster().Followers()

@@ -18,7 +18,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-// etcd logs a warning for each request with an expired token.
+// When the auth token of an idle client expires, the client must log in again, exactly once. Otherwise etcd would log a warning for every
+// probe that has the expired token.
 func TestIdleClientRenewsTokenOnce(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c := open(t, etcd.Config())
@@ -34,7 +35,7 @@ func TestIdleClientRenewsTokenOnce(t *testing.T) {
 	}, etcdtest.Options{Auth: true})
 }
 
-// beforeLogin returns config with a function that sees each login first.
+// beforeLogin returns a copy of config whose client calls hook with each Authenticate request before it sends the request.
 func beforeLogin(config clientv3.Config, hook func(*pb.AuthenticateRequest)) clientv3.Config {
 	config.DialTimeout = time.Minute
 	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(
@@ -134,16 +135,17 @@ func TestIntervalMayOutlastToken(t *testing.T) {
 	}, etcdtest.Options{Auth: true})
 }
 
-// A member refuses a token until it has applied the login (etcd #18437).
+// A member rejects an auth token until the member has applied the login that created the token (etcd #18437). With failover.Protect, a new
+// stream waits for that, and so succeeds on a slow member where a plain client's stream fails.
 func TestNewStreamsAwaitTheirLogin(t *testing.T) {
 	for name, use := range map[string]func(context.Context, *clientv3.Client, clientv3.LeaseID) error{
-		"Watch": func(ctx context.Context, c *clientv3.Client, _ clientv3.LeaseID) error {
+		"a new watch succeeds on a slow member": func(ctx context.Context, c *clientv3.Client, _ clientv3.LeaseID) error {
 			watcher := clientv3.NewWatcher(c)
 			defer watcher.Close()
 			created := <-watcher.Watch(ctx, key, clientv3.WithCreatedNotify())
 			return created.Err()
 		},
-		"KeepAliveOnce": func(ctx context.Context, c *clientv3.Client, lease clientv3.LeaseID) error {
+		"KeepAliveOnce succeeds on a slow member": func(ctx context.Context, c *clientv3.Client, lease clientv3.LeaseID) error {
 			_, err := c.KeepAliveOnce(ctx, lease)
 			return err
 		},
@@ -175,9 +177,13 @@ func TestNewStreamsAwaitTheirLogin(t *testing.T) {
 	}
 }
 
-// The renewal logs in at the leader, and then waits for the bad member to apply that.
+// The client logs in at the leader, and then sends a lease renewal to a follower that never applies the login. The renewal must move to
+// another member in time.
 func TestRenewalLeavesMemberWhileAwaitingLogin(t *testing.T) {
-	for name, dies := range map[string]bool{"hangs": false, "dies": true} {
+	for name, dies := range map[string]bool{
+		"renews the lease elsewhere if the member hangs":                    false,
+		"renews the lease elsewhere if the member hangs and is then killed": true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				bad := etcd.Cluster().Followers()[0]
@@ -203,10 +209,15 @@ func TestRenewalLeavesMemberWhileAwaitingLogin(t *testing.T) {
 	}
 }
 
-// The manual states this limit, and advises NewWatcher.
+// A watch stream keeps the auth token with which it was opened. If the client logs in again after the stream has moved, that token expires
+// unused, and new watches on the stream fail. manager/failover/README.md describes this limitation, and recommends a separate stream from
+// clientv3.NewWatcher.
 func TestOwnWatcherSparesLaterWatchesAfterAMove(t *testing.T) {
 	testutil.Long(t)
-	for name, ownWatcher := range map[string]bool{"shared": false, "own": true} {
+	for name, ownWatcher := range map[string]bool{
+		"a later watch fails if it shares the stream that has moved":             false,
+		"a later watch succeeds if the watch that has moved has its own Watcher": true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				follower := etcd.Cluster().Followers()[0]
@@ -227,10 +238,12 @@ func TestOwnWatcherSparesLaterWatchesAfterAMove(t *testing.T) {
 				c.SetEndpoints(etcd.Config().Endpoints...)
 				time.Sleep(5 * time.Second)
 
-				heal := etcd.Inject(fault.Blackhole(follower)) // just before a renewal, which then logs in again
+				// The fault begins just before a lease renewal, so the renewal stream also moves, and logs in again.
+				heal := etcd.Inject(fault.Blackhole(follower))
 				time.Sleep(6 * time.Second)
 				heal()
-				time.Sleep(6 * time.Minute) // an unused token expires
+				// Wait until the watch stream's token has expired. etcd expires a token after five minutes without use.
+				time.Sleep(6 * time.Minute)
 
 				later := <-c.Watch(t.Context(), "/later", clientv3.WithCreatedNotify())
 				require.Equal(t, ownWatcher, later.Err() == nil, later.Err())

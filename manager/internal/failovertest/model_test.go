@@ -26,7 +26,8 @@ var (
 	seedCount = flag.Uint64("seeds", 8, "its number of seeds")
 )
 
-// Each watch must show the writes to its keys, once and in order. It may end with ErrCompacted only if etcd compacts during a fault.
+// Under random writes and faults, each watch must deliver every write to its keys exactly once and in order. A watch may end with
+// ErrCompacted only if etcd compacts during a fault.
 func TestWatchesShowExactlyTheWrites(t *testing.T) {
 	testutil.Long(t)
 	var runs, bookmarks int
@@ -50,10 +51,10 @@ func TestWatchesShowExactlyTheWrites(t *testing.T) {
 	}
 }
 
-// modelKeys go from busy to quiet.
+// modelKeys are the watched keys, ordered from the most to the least often written.
 var modelKeys = []string{"/a/1", "/a/2", "/b/1", "/b/2"}
 
-// model plays random writes, watches, compactions and faults, and knows the outcome of each write.
+// model runs a random sequence of writes, watches, compactions and faults. It records each write, to compare the watches' events with.
 type model struct {
 	t      *testing.T
 	etcd   *etcdtest.Cluster
@@ -76,10 +77,11 @@ type write struct {
 }
 
 type modelWatch struct {
-	prefix    string
-	start     int64
-	cancel    context.CancelFunc
-	canceled  bool // before the end
+	prefix string
+	start  int64
+	cancel context.CancelFunc
+	// canceled is true if the watch was canceled before the end of the run, so that it may lack the later writes.
+	canceled  bool
 	responses []clientv3.WatchResponse
 }
 
@@ -106,9 +108,11 @@ func (m *model) play() {
 	m.goroutines.Wait()
 }
 
-// breakMember compacts, and then breaks the watched member for a while. That is no leader, so that each write succeeds.
+// breakMember compacts, and then injects a random fault for a while into the member that serves the watches. If that member is the leader,
+// it first hands over the leadership, so that every write succeeds.
 func (m *model) breakMember() {
-	m.watch() // the others may all have ended
+	// Open a new watch, because all earlier watches may have ended, and the fault needs a member that serves a watch.
+	m.watch()
 	time.Sleep(time.Second)
 	bad := m.etcd.Watched()
 	if bad.Leads() {
@@ -123,7 +127,8 @@ func (m *model) breakMember() {
 	names := slices.Sorted(maps.Keys(memberFaults))
 	heal := m.etcd.Inject(memberFaults[names[m.random.IntN(len(names))]].inject(bad))
 	defer heal()
-	seconds := 3 + m.random.IntN(7) // a keepalive would close the connection after that, and end a plain client's watches too
+	// The fault lasts at most 9 s. After that, gRPC's keepalive would close the connection, which can end the watches of any client.
+	seconds := 3 + m.random.IntN(7)
 	if m.compactsDuringFaults {
 		seconds *= 1 + m.random.IntN(5)
 	}
@@ -197,7 +202,8 @@ func (m *model) watch() {
 	})
 }
 
-// check compares a watch with the writes, and returns the number of its bookmarks.
+// check compares the events of w with the recorded writes. It returns how many bookmarks w received. A bookmark is the progress
+// notification that package failover makes up when a watch moves to another member.
 func (m *model) check(w *modelWatch) (bookmarks int) {
 	t := m.t
 	missing := slices.DeleteFunc(slices.Clone(m.writes), func(x write) bool {

@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-// addRevisions writes another key that many times, and returns the last revision.
+// addRevisions writes an unwatched key count times, and returns the revision of the last write.
 func addRevisions(t *testing.T, etcd *etcdtest.Cluster, count int) int64 {
 	t.Helper()
 	writer := etcd.DirectClient()
@@ -36,7 +36,8 @@ func addRevisions(t *testing.T, etcd *etcdtest.Cluster, count int) int64 {
 	return last.Header.Revision
 }
 
-// A few revisions can hold a bulk load.
+// A watch that moves to another member must skip the revisions without events for it, even if there are only three. A few revisions can
+// hold a lot of data, which the new member would otherwise have to read.
 func TestQuietWatchSkipsEvenFewRevisions(t *testing.T) {
 	testResumesAtCurrentRevision(t, func(t *testing.T, etcd *etcdtest.Cluster) int64 { return addRevisions(t, etcd, 3) })
 }
@@ -49,7 +50,8 @@ func TestProgressOutlivesCompactionOfIdleCluster(t *testing.T) {
 	})
 }
 
-// testResumesAtCurrentRevision moves a quiet watch after a history, which returns its last revision.
+// testResumesAtCurrentRevision opens a watch that gets no events, calls history, and freezes the watch's member. The watch must resume on
+// another member at the cluster's current revision, which history returns.
 func testResumesAtCurrentRevision(t *testing.T, history func(*testing.T, *etcdtest.Cluster) int64) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		follower := etcd.Cluster().Followers()[0]
@@ -64,7 +66,8 @@ func testResumesAtCurrentRevision(t *testing.T, history func(*testing.T, *etcdte
 		require.True(t, bookmark.IsProgressNotify(), bookmark.Err())
 		require.Equal(t, current-1, bookmark.Header.Revision)
 
-		// The cluster is idle, so etcd would drop this request if the watch had resumed after the current revision.
+		// etcd ignores progress requests while a watch starts after the current revision. The cluster is idle, so an answer to this request
+		// proves that the watch has not resumed too far ahead.
 		time.Sleep(time.Second)
 		require.NoError(t, c.RequestProgress(t.Context()))
 		answer := <-watch
@@ -86,7 +89,8 @@ func requireEventAfterProgress(t *testing.T, etcd *etcdtest.Cluster, watch clien
 	t.Fatal("the watch has shown no event")
 }
 
-// overtakingStream lets the confirmation of a watch overtake the answer to an earlier progress request, as etcd does by chance.
+// overtakingStream reorders the responses of a watch stream, as etcd occasionally does. The confirmation of a new watch arrives before the
+// answer to a progress request that was sent earlier.
 type overtakingStream struct {
 	grpc.ClientStream
 	// unconfirmed has an element for each watch that etcd has yet to confirm.
@@ -96,7 +100,8 @@ type overtakingStream struct {
 
 func (s *overtakingStream) SendMsg(m any) error {
 	if m.(*pb.WatchRequest).GetCreateRequest() != nil {
-		time.Sleep(time.Microsecond) // the answer is on its way by now
+		// Delay the request that creates the watch, so that etcd answers the earlier progress request first.
+		time.Sleep(time.Microsecond)
 		s.unconfirmed <- struct{}{}
 	}
 	return s.ClientStream.SendMsg(m)
@@ -105,7 +110,8 @@ func (s *overtakingStream) SendMsg(m any) error {
 func (s *overtakingStream) RecvMsg(m any) error {
 	response := m.(*pb.WatchResponse)
 	if s.overtaken != nil {
-		time.Sleep(time.Millisecond) // the caller requests progress meanwhile
+		// Hold the old progress response back for 1 ms, so that the test sends its own progress request before the response arrives.
+		time.Sleep(time.Millisecond)
 		proto.Merge(response, s.overtaken)
 		s.overtaken = nil
 		return nil
@@ -123,7 +129,8 @@ func (s *overtakingStream) RecvMsg(m any) error {
 	return err
 }
 
-// openOvertaking returns a protected client whose stream of watches is an overtakingStream, and already requests progress.
+// openOvertaking returns a client with failover.Protect whose watch stream is an overtakingStream. The stream already has one watch, so
+// package failover is already sending its own progress requests.
 func openOvertaking(t *testing.T, etcd *etcdtest.Cluster) *clientv3.Client {
 	t.Helper()
 	overtake := func(
@@ -142,7 +149,8 @@ func openOvertaking(t *testing.T, etcd *etcdtest.Cluster) *clientv3.Client {
 	return c
 }
 
-// clientv3 would resume the watch after such an answer, and so lose the event if the connection broke.
+// The answer to a progress request that package failover sent before a watch was created must not reach that watch ahead of its events.
+// clientv3 would resume the watch after the answer's revision, and so lose the events if the connection broke.
 func TestOwnAnswerNeverOvertakesEvents(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put(key, "old")
@@ -157,7 +165,8 @@ func TestOwnAnswerNeverOvertakesEvents(t *testing.T) {
 	})
 }
 
-// etcd has dropped many requests, so the answer to the caller's request might be an older one.
+// etcd has ignored many progress requests of package failover, so the client cannot know whether the next progress response answers the
+// application's request or an older one. The client must request progress again at once, and not wait for the next probe round.
 func TestDoubtfulAnswerIsRequestedAgain(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c := open(t, etcd.Config())
@@ -166,7 +175,8 @@ func TestDoubtfulAnswerIsRequestedAgain(t *testing.T) {
 		time.Sleep(2*time.Minute + 100*time.Millisecond)
 
 		watch := c.Watch(within(t, 700*time.Millisecond), key, clientv3.WithRev(1))
-		time.Sleep(200 * time.Millisecond) // etcd catches it up
+		// Give etcd time to bring the new watch up to the current revision.
+		time.Sleep(200 * time.Millisecond)
 		require.NoError(t, c.RequestProgress(t.Context()))
 		answer, ok := <-watch
 		require.True(t, ok, "no answer before the next round")

@@ -18,10 +18,13 @@ import (
 	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
-// Until the election, a follower forwards renewals to the frozen leader, and fails them after 7 s. A visit to that leader would cost at
-// least two intervals more.
+// When the leader freezes, a follower keeps forwarding lease renewals to the leader until the election, and fails those renewals after 7 s.
+// The client must not retry them on the frozen leader, which would cost at least two more probe intervals.
 func TestRenewalsAvoidFormerLeader(t *testing.T) {
-	for name, interval := range map[string]time.Duration{"already left": time.Second, "not left yet": 4 * time.Second} {
+	for name, interval := range map[string]time.Duration{
+		"renews in about 8 s if the probes have already ruled out the frozen leader": time.Second,
+		"renews in about 8 s if the probes have not yet ruled out the frozen leader": 4 * time.Second,
+	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				var leases []<-chan *clientv3.LeaseKeepAliveResponse
@@ -32,7 +35,8 @@ func TestRenewalsAvoidFormerLeader(t *testing.T) {
 					time.Sleep(10 * time.Millisecond)
 					turnTo(t, c.Client, etcd.Cluster().Members()[turn])
 				}
-				time.Sleep(5300 * time.Millisecond) // the second renewals are about to be sent
+				// Wait until just before each client sends its second lease renewal.
+				time.Sleep(5300 * time.Millisecond)
 				for _, renewals := range leases {
 					<-renewals
 				}
@@ -48,11 +52,13 @@ func TestRenewalsAvoidFormerLeader(t *testing.T) {
 	}
 }
 
-// The leader freezes before the first probe, so the client never learns its term.
+// The leader freezes before the client's first probe, so the client never learns the leader's raft term. Failed lease renewals must still
+// not be retried on that member.
 func TestRenewalsAvoidLeaderThatNeverAnswered(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		config := etcd.Config(etcd.Cluster().Followers()[0])
-		config.DialTimeout = time.Minute // it limits the first renewal
+		// clientv3 derives the time limit for the first renewal of a lease from DialTimeout.
+		config.DialTimeout = time.Minute
 		c := open(t, config, time.Second)
 		keepAlive(t, c.Client)
 		lease, err := c.Grant(t.Context(), 60)
@@ -69,7 +75,8 @@ func TestRenewalsAvoidLeaderThatNeverAnswered(t *testing.T) {
 	})
 }
 
-// The new leader's last answer is from the old term, but only that member can renew a lease.
+// A member wins an election and then its apply loop hangs, so its last answer to a probe is from the old raft term. The client must still
+// send its lease renewals to that member, because no other member can renew a lease.
 func TestRenewalsFindLeaderThatHangsAfterElection(t *testing.T) {
 	testutil.Long(t)
 	for _, interval := range []time.Duration{time.Second, 10 * time.Second} {
@@ -97,14 +104,16 @@ func TestRenewalsFindLeaderThatHangsAfterElection(t *testing.T) {
 	}
 }
 
-// The caller's deadline ends a renewal on a follower that the client has yet to leave. That is no reason to return there.
+// A lease renewal on a frozen follower fails because the caller's deadline passes, before the client has left that follower. Once the
+// client has left, the failure must not make the client send the next renewal to the frozen follower.
 func TestMissedDeadlineSendsNoRenewalBack(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		follower := etcd.Cluster().Followers()[0]
 		c := open(t, etcd.Config(follower))
 		lease, err := c.Grant(t.Context(), 60)
 		require.NoError(t, err)
-		time.Sleep(2 * time.Second) // the probes learn the term
+		// Wait for the first probes, from which the client learns the follower's raft term.
+		time.Sleep(2 * time.Second)
 
 		etcd.Inject(fault.Freeze(follower))
 		_, err = c.KeepAliveOnce(within(t, time.Second), lease.ID)
@@ -119,7 +128,7 @@ func TestMissedDeadlineSendsNoRenewalBack(t *testing.T) {
 	})
 }
 
-// keepAlive renews a new lease every 5 s.
+// keepAlive grants a lease with a TTL of 15 s, which the client then renews every 5 s. It returns the channel of renewal responses.
 func keepAlive(t *testing.T, c *clientv3.Client) <-chan *clientv3.LeaseKeepAliveResponse {
 	t.Helper()
 	lease, err := c.Grant(t.Context(), 15)
@@ -127,11 +136,13 @@ func keepAlive(t *testing.T, c *clientv3.Client) <-chan *clientv3.LeaseKeepAlive
 	renewals, err := c.KeepAlive(t.Context(), lease.ID)
 	require.NoError(t, err)
 
-	time.Sleep(10 * time.Millisecond) // the stream opens
+	// Give the client time to open its lease renewal stream.
+	time.Sleep(10 * time.Millisecond)
 	return renewals
 }
 
-// clientv3 ends a session whose first renewal takes a second longer than DialTimeout. No member is better than the others.
+// clientv3 ends a session if the first lease renewal takes longer than DialTimeout plus 1 s. Here all members are equally slow, so moving
+// cannot help. Clients with failover.Protect must lose hardly more new sessions than plain clients.
 func TestNewSessionsSurviveSlowCluster(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		config := etcd.Config()
@@ -161,11 +172,13 @@ func TestNewSessionsSurviveSlowCluster(t *testing.T) {
 	}, etcdtest.Options{Auth: true})
 }
 
-// A member that takes that long for a login would not answer a probe in time either.
+// A new lease renewal stream normally waits up to 500 ms for its member to apply the client's login. If the login itself took longer than
+// that, the wait would only time out, so the client must skip the wait.
 func TestRenewalSkipsWaitAfterSlowLogin(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		plain := newClient(t, etcd.Config())
-		protected := open(t, etcd.Config(), time.Minute) // on such a link, a probe delays what follows it
+		// Probe only once a minute, because on the slow link of this test a probe would delay the requests behind it.
+		protected := open(t, etcd.Config(), time.Minute)
 		lease, err := plain.Grant(t.Context(), 600)
 		require.NoError(t, err)
 		for _, m := range etcd.Cluster().Members() {

@@ -21,19 +21,19 @@ import (
 
 func TestTroubleOfAllMembersMovesNothing(t *testing.T) {
 	for name, trouble := range map[string]func(*etcdtest.Cluster){
-		"elections": func(etcd *etcdtest.Cluster) {
+		"stays on its member through repeated leader changes": func(etcd *etcdtest.Cluster) {
 			for range 10 {
 				etcd.Inject(fault.MoveLeader(etcd.Cluster().Followers()[0]))
 				time.Sleep(1300 * time.Millisecond)
 			}
 		},
-		"outage": func(etcd *etcdtest.Cluster) {
+		"stays on its member while all members are isolated": func(etcd *etcdtest.Cluster) {
 			for _, m := range etcd.Cluster().Members() {
 				defer etcd.Inject(fault.Isolate(m))()
 			}
 			time.Sleep(2 * time.Minute)
 		},
-		"overload": func(etcd *etcdtest.Cluster) {
+		"stays on its member while all members are slow": func(etcd *etcdtest.Cluster) {
 			for i, m := range etcd.Cluster().Members() {
 				defer etcd.Inject(fault.DelayClients(m, time.Second+time.Duration(i)*100*time.Millisecond))()
 			}
@@ -62,7 +62,8 @@ func TestTroubleOfAllMembersMovesNothing(t *testing.T) {
 	}
 }
 
-// A move repeats a read, so reads get more time than writes.
+// The members' delays keep changing, so the client keeps moving between members, but no request may fail. A read starts over when it moves,
+// so reads get a longer timeout than writes, which never move.
 func TestChangingDelaysFailNoRequest(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c := open(t, etcd.Config())
@@ -96,7 +97,7 @@ func TestChangingDelaysFailNoRequest(t *testing.T) {
 	})
 }
 
-// narrowConn receives 10 kB per second.
+// narrowConn is a connection that receives at most 10 kB per second.
 type narrowConn struct{ net.Conn }
 
 func (c narrowConn) Read(buffer []byte) (int, error) {
@@ -116,7 +117,8 @@ func narrowConfig(t *testing.T, etcd *etcdtest.Cluster) clientv3.Config {
 	return config
 }
 
-// A value takes 20 s, and the probes wait behind it.
+// On a link of 10 kB per second, a value of 200 kB takes 20 s to arrive, and the answers to probes are queued behind the value. The client
+// must not mistake that for a hung member and start over on another one.
 func TestLargeResponseArrivesOverNarrowLink(t *testing.T) {
 	value := strings.Repeat("x", 200_000)
 	run := func(name string, body func(*testing.T, *etcdtest.Cluster, *client)) {
@@ -127,19 +129,20 @@ func TestLargeResponseArrivesOverNarrowLink(t *testing.T) {
 		})
 	}
 
-	run("read", func(t *testing.T, etcd *etcdtest.Cluster, c *client) {
+	run("a Get of 200 kB completes without starting over", func(t *testing.T, etcd *etcdtest.Cluster, c *client) {
 		etcd.Put(key, value)
 		_, err := c.Get(within(t, 21*time.Second), key)
 		require.NoError(t, err)
 	})
-	run("watch", func(t *testing.T, etcd *etcdtest.Cluster, c *client) {
+	run("a watch event of 200 kB arrives without starting over", func(t *testing.T, etcd *etcdtest.Cluster, c *client) {
 		watch := c.Watch(within(t, 21*time.Second), key)
 		etcd.Put(key, value)
 		require.Len(t, (<-watch).Events, 1)
 	})
 }
 
-// At this interval, the response arrives too slowly to count as a large one.
+// With a probe interval of 100 ms, so few bytes arrive in each interval that the client does not notice that a large response is arriving.
+// The read therefore moves to other members, but must eventually stay on one and complete.
 func TestReadThatDelaysProbesCompletes(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put(key, strings.Repeat("x", 200_000))
@@ -150,7 +153,8 @@ func TestReadThatDelaysProbesCompletes(t *testing.T) {
 	})
 }
 
-// The event stalls each connection in turn, as the replay of a long history stalls each member.
+// A large event on a slow link delays the probes on whichever connection the watch moves to, as the replay of a long history would on any
+// member. The watch must wait longer after each move, so that the event eventually arrives.
 func TestWatchThatDelaysProbesCompletes(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c := open(t, narrowConfig(t, etcd), 100*time.Millisecond)
@@ -162,7 +166,8 @@ func TestWatchThatDelaysProbesCompletes(t *testing.T) {
 	})
 }
 
-// Only the leader itself can renew a lease meanwhile. A follower fails after 7 s.
+// While the leader's apply loop hangs, only renewals that are sent directly to the leader succeed. A follower fails a renewal after 7 s.
+// The sessions must survive, whichever member they began on.
 func TestSessionsSurviveLeaderThatAppliesNothing(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		var sessions []*concurrency.Session
