@@ -49,7 +49,7 @@ func startSingle(t *testing.T, scheme string, change func(*embed.Config)) string
 	return scheme + "://" + hosts[0]
 }
 
-// putThrough writes through a separate client.
+// putThrough writes a key through a temporary etcd client that it creates from cfg.
 func putThrough(t *testing.T, cfg clientv3.Config, key, value string) {
 	t.Helper()
 	client, err := clientv3.New(cfg)
@@ -63,11 +63,12 @@ func putThrough(t *testing.T, cfg clientv3.Config, key, value string) {
 
 func TestPasswordAuthSurvivesTokenExpiry(t *testing.T) {
 	testutil.SkipIfShort(t)
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	const ttl = 1
 	endpoint := startSingle(t, "http", func(cfg *embed.Config) {
 		cfg.AuthTokenTTL = ttl
-		cfg.BcryptCost = uint(bcrypt.MinCost) // each probe needs a token, and the default cost takes seconds with the race detector
+		// Use the cheapest password hash. Each probe in this test logs in again, which at the default cost takes seconds under -race.
+		cfg.BcryptCost = uint(bcrypt.MinCost)
 	})
 	admin, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
 	require.NoError(t, err)
@@ -102,7 +103,7 @@ func TestPasswordAuthSurvivesTokenExpiry(t *testing.T) {
 	require.NoError(t, anonymous.Close())
 
 	target.Username, target.Password = "watcher", "secret-watcher"
-	// The token is used so rarely that it expires between two probes.
+	// The probe interval is three times the TTL of the auth token, so the token expires between any two probes.
 	target.Options.ProbeInterval = 3 * ttl * time.Second
 	target.Options.ProbeTimeout = 2 * time.Second
 	target.Options.SyncInterval = time.Minute
@@ -118,7 +119,7 @@ func TestPasswordAuthSurvivesTokenExpiry(t *testing.T) {
 }
 
 func TestWatchOverMutualTLS(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	ca := newCA(t)
 	server := ca.issue(t, "server")
 	endpoint := startSingle(t, "https", func(cfg *embed.Config) {
@@ -143,7 +144,7 @@ func TestWatchOverMutualTLS(t *testing.T) {
 	awaitCheckpoint(t, m, 2)
 }
 
-// certAuthority issues certificates for loopback.
+// certAuthority is a certificate authority that issues test certificates for 127.0.0.1.
 type certAuthority struct {
 	dir, file string
 	pool      *x509.CertPool

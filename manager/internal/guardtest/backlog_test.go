@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// While one reader is in the callback, the other goes on queueing changes.
+// A hedged watch reads from two members. While one reader is inside the slow callback, the other keeps queueing changes. Close must merge
+// the queued changes, and not wait for one callback for each.
 func TestHedgedCloseCombinesItsBacklog(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c, err := guard.Open(guard.Config{Endpoints: etcd.Endpoints(), Options: guard.Options{Hedged: true}})

@@ -18,7 +18,7 @@ import (
 // Behind a load balancer one endpoint is several members, and only a new connection leads to another one.
 func TestWatchLeavesHungMemberBehindBalancer(t *testing.T) {
 	testutil.SkipIfShort(t)
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
 	alpha.Put(t, checkpointKey, encode(1))

@@ -12,14 +12,15 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// Close returns in time and leaves nothing behind, even if no member answers, or if no member even reads, from the start or later.
+// Client.Close returns within CloseGrace and leaves no goroutine or connection behind, even if no etcd member answers requests, or even
+// reads them. The fault begins either before the client starts or a minute later.
 func TestCloseLeaksNothingWhileMembersHang(t *testing.T) {
 	for name, inject := range map[string]func(*testcluster.FakeMember){
-		"nothing is answered": func(m *testcluster.FakeMember) { m.Hang.Store(true) },
-		"nothing is read":     (*testcluster.FakeMember).Freeze,
-		"refused":             func(m *testcluster.FakeMember) { m.Refuse.Store(true) },
+		"leaks nothing if no member answers requests":     func(m *testcluster.FakeMember) { m.Hang.Store(true) },
+		"leaks nothing if all members are frozen":         (*testcluster.FakeMember).Freeze,
+		"leaks nothing if all members refuse connections": func(m *testcluster.FakeMember) { m.Refuse.Store(true) },
 	} {
-		// After 20 s keepalive has given up on the connections, and gRPC closes them in the background.
+		// The longest fault lasts 20 s. By then gRPC's keepalive has timed out, and gRPC is closing the connections in the background.
 		for _, healthy := range []time.Duration{0, time.Minute} {
 			for _, faulty := range []time.Duration{time.Second, 13*time.Second + time.Millisecond, 20 * time.Second} {
 				t.Run(name, func(t *testing.T) {
@@ -57,7 +58,8 @@ func requireNoLeaks(t *testing.T, c *testcluster.Fake) {
 	}
 }
 
-// A token is fetched while the client is created, which a frozen member can delay for the dial timeout.
+// clientv3.New logs in to get an auth token, and a frozen member can block that login for the whole dial timeout, here an hour. Close must
+// not wait for the login.
 func TestCloseDoesNotWaitForAToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)
@@ -97,7 +99,7 @@ func TestWatchCloseKeepsOtherWatches(t *testing.T) {
 	})
 }
 
-// A member that never issues a token costs no more time than a member that never answers a read.
+// A login that a member never answers must fail after RequestTimeout, as a read does, and not only after the much longer DialTimeout.
 func TestHungLoginFailsAfterRequestTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)

@@ -11,14 +11,16 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// A member that reports a compaction is working, so there is no reason to wait, even if it is the only member.
+// A member that cancels a watch because of a compaction is healthy. The watch must therefore reread its keys at once, without a backoff,
+// even if the cluster has no other member.
 func TestCompactedWatchRereadsWithoutBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 1)
 		m := start(t, fakeConfig(alpha, guard.Options{BackoffBase: 30 * time.Second, BackoffCap: 30 * time.Second}))
 		time.Sleep(time.Minute)
 		alpha.Cut()
-		synctest.Wait() // the watches have resumed
+		// Wait until the watches have resumed on a new connection.
+		synctest.Wait()
 		alpha.Put(checkpointKey, encode(1))
 		alpha.Compact()
 		time.Sleep(time.Second)
@@ -31,7 +33,7 @@ func TestCompactedWatchRereadsWithoutBackoff(t *testing.T) {
 	})
 }
 
-// If history is compacted faster than a watch can be created, reads must not follow each other without a pause.
+// If etcd compacts again after every read, before the watch can be created, the client must pause between its reads.
 func TestRepeatedCompactionBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 1)

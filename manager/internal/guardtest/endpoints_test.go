@@ -52,7 +52,8 @@ func TestUnreachableAdvertisedAddressesAreTolerated(t *testing.T) {
 				for m.view().Checkpoints["backup"] != 1 {
 					time.Sleep(10 * time.Millisecond)
 				}
-				// The probe that noticed it, and at most both other addresses tried before the good member.
+				// The limit allows for the probe that detects the withheld event, the grace period of 300 ms, and a timeout of 2 s at each
+				// of the two unreachable addresses before the watch tries the healthy member.
 				require.LessOrEqual(t, time.Since(begun), 2*time.Second+300*time.Millisecond+2*2*time.Second)
 			})
 		}
@@ -73,11 +74,11 @@ func TestMemberServesAgainAfterQuarantine(t *testing.T) {
 	})
 }
 
-// A real learner refuses watches and linearizable reads alike, so it is neither watched nor a witness, though
-// it is configured first.
+// An etcd learner refuses both watches and linearizable reads. The client must use the learner for neither watches nor probes, even though
+// the learner is its first endpoint.
 func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
 	testutil.SkipIfShort(t)
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 1)
 	hosts := testcluster.FreeHosts(t, 2)
 	client, peer := url.URL{Scheme: "http", Host: hosts[0]}, url.URL{Scheme: "http", Host: hosts[1]}
@@ -95,7 +96,7 @@ func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
 		}
 	}
 	var learner *embed.Etcd
-	// etcd asks its peer for its version, and gives up at once if a busy machine does not answer within a second.
+	// Retry the start. A new member requests its peer's version, and fails to start if a busy machine delays the answer by a second.
 	testutil.Eventually(t, "the learner", func() bool {
 		if learner, err = embed.StartEtcd(cfg); err != nil {
 			t.Logf("start the learner: %v", err)
@@ -191,7 +192,8 @@ func TestOneMemberWithOldRevisionIsIgnored(t *testing.T) {
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Minute + time.Second/2)
 		require.NoError(t, m.view().Err)
-		// After each probe that returns an old revision, the watched member itself is asked, and disagrees.
+		// Whenever m1 answers a probe with an old revision, the next probe goes to the watched member, which shows that the cluster has not
+		// gone back. So half of the 60 probes have each outcome.
 		require.Equal(t, uint64(30), m.probes(guard.ProbePast))
 		require.Equal(t, uint64(30), m.probes(guard.ProbeComplete))
 		require.Zero(t, m.services.Snapshot().History)

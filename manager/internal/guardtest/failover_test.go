@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// These tests use production timings in virtual time. In a bubble time.Sleep advances the clock, and time does not pass while any goroutine
-// can run.
+// The tests in this file use the default timeouts, in the virtual time of testing/synctest. There, time.Sleep advances the clock, and no
+// time passes while any goroutine can run.
 
 func TestIdleTimeoutCountsFromLastResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -23,7 +23,7 @@ func TestIdleTimeoutCountsFromLastResponse(t *testing.T) {
 		synctest.Wait()
 		require.True(t, m.view().Healthy)
 
-		// Answers come at 3 s, 6 s and 9 s after the start; later requests go unanswered.
+		// The member answers the progress requests at 3 s, 6 s and 9 s, and none after that. So the idle timeout of 10 s expires at 19 s.
 		time.Sleep(10 * time.Second)
 		alpha.Members[0].DropProgress.Store(true)
 		time.Sleep(9*time.Second - time.Nanosecond)
@@ -38,7 +38,7 @@ func TestIdleTimeoutCountsFromLastResponse(t *testing.T) {
 		require.Equal(t, "alpha", idle.Cluster)
 		require.Equal(t, "http://m0", idle.Endpoint)
 
-		// There is no other member, so the quarantine has no effect.
+		// The only member is now quarantined, but the watch must return to that member, because there is no other.
 		alpha.Members[0].DropProgress.Store(false)
 		time.Sleep(time.Second)
 		require.True(t, m.view().Healthy)
@@ -92,7 +92,8 @@ func TestSlowOnlyMemberIsNotStale(t *testing.T) {
 		alpha := testcluster.StartFake(t, 1)
 		alpha.Members[0].Lag, alpha.Members[0].SlowProbes = 800*time.Millisecond, 800*time.Millisecond
 		m := start(t, fakeConfig(alpha, guard.Options{}))
-		time.Sleep(1700 * time.Millisecond) // the first probe is on its way, and will show the write
+		// At 1.7 s the first probe has been sent but not yet answered, so its response will include the following write.
+		time.Sleep(1700 * time.Millisecond)
 		alpha.Put(checkpointKey, encode(1))
 		time.Sleep(5 * time.Second)
 		require.NoError(t, m.view().Err)
@@ -103,16 +104,18 @@ func TestSlowOnlyMemberIsNotStale(t *testing.T) {
 func TestWithheldEventsDetectedAfterProbeGrace(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		// change makes the change that is withheld; it must show in the view later.
+		// change makes the write whose event the member withholds. shows reports whether a view includes that write.
 		change func(*testcluster.Fake)
 		shows  func(watchView) bool
 	}{
 		{
-			"put", func(c *testcluster.Fake) { c.Put(checkpointKey, encode(2)) },
+			"leaves a member that withholds a put when the grace period after the next probe ends",
+			func(c *testcluster.Fake) { c.Put(checkpointKey, encode(2)) },
 			func(v watchView) bool { return v.Checkpoints["backup"] == 2 },
 		},
 		{
-			"delete", func(c *testcluster.Fake) { c.Delete(checkpointKey) },
+			"leaves a member that withholds a deletion when the grace period after the next probe ends",
+			func(c *testcluster.Fake) { c.Delete(checkpointKey) },
 			func(v watchView) bool { return len(v.Checkpoints) == 0 },
 		},
 	} {
@@ -125,7 +128,7 @@ func TestWithheldEventsDetectedAfterProbeGrace(t *testing.T) {
 				alpha.Members[0].Withhold.Store(true)
 				c.change(alpha)
 
-				// The next probe is at 11 s.
+				// The next probe is in 900 ms, and is followed by a grace period of 300 ms. Stop 1 ns before the grace period ends.
 				time.Sleep(900*time.Millisecond + 300*time.Millisecond - time.Nanosecond)
 				synctest.Wait()
 				require.False(t, c.shows(m.view()))
@@ -144,7 +147,8 @@ func TestWithheldEventsDetectedAfterProbeGrace(t *testing.T) {
 	}
 }
 
-// startAfterFailover starts watches that have just found the first of two members stale.
+// startAfterFailover starts a fake cluster of two members, and a client. It returns once the client's watches have moved to the second
+// member, because the first one withholds events.
 func startAfterFailover(t *testing.T) (*testcluster.Fake, *testClient) {
 	t.Helper()
 	alpha := testcluster.StartFake(t, 2)

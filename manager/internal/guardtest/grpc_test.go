@@ -31,7 +31,7 @@ func TestReconnectIsFastAfterLongOutage(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		require.InDelta(t, 600/1.5, alpha.Members[0].Refusals.Load()-before, 40, "gRPC tries every 1.5 s, 10 % more or less")
 		alpha.Members[0].Refuse.Store(false)
-		// gRPC's backoff and then the manager's, both with jitter.
+		// Allow for gRPC's pause before it redials, and then for the watch's own pause. Each takes at most 3 s plus 10 % jitter.
 		time.Sleep(2*3300*time.Millisecond + time.Second)
 		require.True(t, m.view().Healthy)
 	})
@@ -89,8 +89,8 @@ func TestCallerDialOptionsOverrideDefaults(t *testing.T) {
 	})
 }
 
-// A write after the read and before the creation of the watch is in neither, unless the watch begins at the revision of the
-// read. There is no probe, since it would notice the missing write.
+// A write that comes between the client's initial read and the creation of its watch would be lost, unless the watch starts at the revision
+// of the read. Probes are turned off, because they would find the lost write and so hide the bug.
 func TestWatchStartsAtSnapshotRevision(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 1)

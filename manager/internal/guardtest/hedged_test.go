@@ -29,11 +29,11 @@ func TestHedgedStreamsStayOnTwoMembers(t *testing.T) {
 
 func TestHedgedFaultyMemberCausesNoDelay(t *testing.T) {
 	for name, inject := range map[string]func(*testcluster.FakeMember){
-		"withholds": func(m *testcluster.FakeMember) { m.Withhold.Store(true) },
-		"freezes":   (*testcluster.FakeMember).Freeze,
+		"delivers each write at once despite withheld events": func(m *testcluster.FakeMember) { m.Withhold.Store(true) },
+		"delivers each write at once despite a freeze":        (*testcluster.FakeMember).Freeze,
 	} {
 		for i := range 2 {
-			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
+			t.Run(fmt.Sprint(name, " on member ", i), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					alpha := testcluster.StartFake(t, 3)
 					m := start(t, fakeConfig(alpha, hedged()))
@@ -53,15 +53,16 @@ func TestHedgedFaultyMemberCausesNoDelay(t *testing.T) {
 	}
 }
 
-// etcd itself once left out deletions, in issues 18089 and 19179.
+// A hedged watch reads from two members, and must keep an event that only one of them sends. etcd has had bugs that dropped deletion events
+// (etcd #18089 and #19179).
 func TestHedgedKeepsEventOneMemberDrops(t *testing.T) {
 	for name, change := range map[string]func(*testcluster.Fake){
-		"put":     func(alpha *testcluster.Fake) { alpha.Put(servicePrefix+"a", "2") },
-		"deleted": func(alpha *testcluster.Fake) { alpha.Delete(servicePrefix + "a") },
-		"created": func(alpha *testcluster.Fake) { alpha.Put(servicePrefix+"b", "1") },
+		"keeps an update whose event is dropped":  func(alpha *testcluster.Fake) { alpha.Put(servicePrefix+"a", "2") },
+		"keeps a deletion whose event is dropped": func(alpha *testcluster.Fake) { alpha.Delete(servicePrefix + "a") },
+		"keeps a new key whose event is dropped":  func(alpha *testcluster.Fake) { alpha.Put(servicePrefix+"b", "1") },
 	} {
 		for i := range 2 {
-			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
+			t.Run(fmt.Sprint(name, " on member ", i), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					alpha := testcluster.StartFake(t, 3)
 					alpha.Put(servicePrefix+"a", "1")
@@ -108,7 +109,8 @@ func TestHedgedTreatsAliasesAsOneMember(t *testing.T) {
 		m := start(t, fakeConfig(alpha, hedged()))
 		time.Sleep(time.Minute)
 		require.True(t, m.view().Healthy)
-		// Both readers may attach to the member before either knows its id; then one of them leaves it.
+		// The two endpoints lead to the same member. Both streams of a hedged watch may be opened there before the client learns the
+		// member's id, and one is then closed. So the test only requires that no further streams are opened later.
 		var total int64
 		for _, n := range alpha.Creates() {
 			total += n

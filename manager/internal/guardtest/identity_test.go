@@ -19,8 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// configWithForeignMember adds an address to alpha's member list at which a member of another cluster answers. The returned config lists
-// alpha's only member.
+// configWithForeignMember adds an address to the member list of the cluster alpha, and routes that address to a member of the cluster
+// other. The only endpoint in the returned config is alpha's real member.
 func configWithForeignMember(alpha, other *testcluster.Fake, id uint64) guard.Config {
 	alpha.ExtraMembers = []*pb.Member{{ID: id, Name: "m1", ClientURLs: []string{"http://advertised"}}}
 	cfg := fakeConfig(alpha, guard.Options{})
@@ -36,12 +36,14 @@ func configWithForeignMember(alpha, other *testcluster.Fake, id uint64) guard.Co
 
 func TestForeignServerAtAdvertisedAddressIsRejected(t *testing.T) {
 	for name, test := range map[string]struct {
-		cluster, member uint64 // the ids of the other server
+		// cluster and member are the cluster id and the member id that the foreign server reports.
+		cluster, member uint64
 		passwords       int64
 	}{
-		"another cluster": {2, 2, 0},
-		"another member":  {1, 3, 0},
-		"the same ids":    {1, 2, 1}, // still a different server, as with two clusters that use default names and addresses
+		"rejects a server with another cluster id before sending the password": {2, 2, 0},
+		"rejects a server with another member id before sending the password":  {1, 3, 0},
+		// Two separate clusters have the same ids if both use etcd's default names and addresses.
+		"rejects a server that has the expected ids but other data": {1, 2, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -81,8 +83,8 @@ func TestForeignServerAtAdvertisedAddressIsRejected(t *testing.T) {
 	}
 }
 
-// With nothing to compare but the revision, a server with the same ids that is behind could be the cluster after a restore. Only a
-// configured endpoint can confirm that.
+// A discovered server has the expected ids but a lower revision, and the watched prefixes have no keys to compare. The server could be the
+// same cluster after a restore, or a different cluster. The client must not assume a restore unless a configured endpoint confirms it.
 func TestRestoreDetectionNeedsConfiguredEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, other := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
@@ -108,7 +110,8 @@ func TestWatchFailsOverToDiscoveredMember(t *testing.T) {
 		cfg.Endpoints, cfg.Username, cfg.Password = cfg.Endpoints[:1], "user", "secret"
 		m := start(t, cfg)
 		time.Sleep(time.Minute)
-		for range 3 { // each round uses a new connection, which is verified again
+		// Each iteration cuts the connections, so the client has to verify the identity of the discovered member again.
+		for range 3 {
 			alpha.Members[0].Refuse.Store(true)
 			alpha.Cut()
 			time.Sleep(5 * time.Second)
@@ -131,10 +134,10 @@ func TestWithoutSyncUsesOnlyConfiguredEndpoints(t *testing.T) {
 	})
 }
 
-// A user name alone, and the empty prefix for all keys, mean the same as in clientv3.
+// As in clientv3, a user name without a password means that the client does not log in, and the empty prefix means all keys.
 func TestEmptyPasswordAndPrefixAreAccepted(t *testing.T) {
 	testutil.SkipIfShort(t)
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	endpoint := startSingle(t, "http", func(*embed.Config) {})
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}}, "a", "1")
 	c, err := guard.Open(guard.Config{Endpoints: []string{endpoint}, Username: "user", Options: fastOptions()})

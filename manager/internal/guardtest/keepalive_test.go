@@ -12,12 +12,12 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// etcd closes the connection of a client that pings it without a stream, and gRPC then pings half as often everywhere. The
-// fake does the same. The client then dials again, which shows in the number of dials.
+// etcd closes the connection of a client that sends keepalive pings without an open stream, and gRPC then halves its ping rate on all
+// connections. The fake cluster closes such connections too, so an unwanted ping would show as a second dial.
 func TestIdleConnectionIsNotPinged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
-		// With one probe an hour, the witness's connection is idle.
+		// Probes are 10 minutes apart, so the connections to the members that serve no watch are idle in between.
 		m := start(t, fakeConfig(alpha, guard.Options{ProbeInterval: 10 * time.Minute, SyncInterval: 24 * time.Hour}))
 		time.Sleep(time.Hour + time.Second)
 		require.NoError(t, m.view().Err)
@@ -27,8 +27,8 @@ func TestIdleConnectionIsNotPinged(t *testing.T) {
 	})
 }
 
-// etcd does not allow pings on a connection without streams. If such a connection is broken, the next request on it times
-// out and makes gRPC's keepalive ping, which closes the connection.
+// etcd allows no keepalive pings on a connection without streams, so the client does not notice when an idle connection breaks. The next
+// request on that connection times out, and triggers a keepalive ping. When the ping times out too, gRPC closes the connection.
 func TestNextRequestClosesFrozenIdleConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)
@@ -38,7 +38,7 @@ func TestNextRequestClosesFrozenIdleConnection(t *testing.T) {
 		alpha.Members[1].Freeze()
 		time.Sleep(20*time.Minute - 2*time.Second)
 		require.Zero(t, m.probes(guard.ProbeUnanswered))
-		// The probe's timeout is 1 s, keepalive's 3 s.
+		// The next probe is sent in 1 s. The probe times out after another 1 s, and gRPC's keepalive ping after 3 s more.
 		time.Sleep(2*time.Second + 3*time.Second + 100*time.Millisecond)
 		require.Positive(t, m.probes(guard.ProbeUnanswered))
 		require.Greater(t, alpha.Members[1].Dials.Load(), int64(1), "it was given up, and gRPC tries again")
@@ -46,7 +46,8 @@ func TestNextRequestClosesFrozenIdleConnection(t *testing.T) {
 	})
 }
 
-// After a long time without any events the watched member freezes. It is noticed as fast as usual.
+// The watched member freezes after a long time without events. The client must still notice within one probe interval of 1 s plus the grace
+// period of 300 ms.
 func TestFreezeDetectedAfterLongSilence(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {

@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// manyKeys is a fake with more keys than a watch compares with each probe.
+// manyKeys starts a fake cluster with 101 keys under servicePrefix. With more than 100 keys, most probes only read the cluster's revision,
+// and the client compares all keys only every 30 s.
 func manyKeys(t *testing.T) *testcluster.Fake {
 	t.Helper()
 	alpha := testcluster.StartFake(t, 3)
@@ -44,7 +45,7 @@ func TestBriefProbeDetectsStaleMember(t *testing.T) {
 		alpha := manyKeys(t)
 		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(10*time.Second + 100*time.Millisecond)
-		// Its disk hangs: it answers progress requests with the revision from before the write.
+		// Simulate a hung disk on the watched member, which sends no events and reports the revision from before the write as its progress.
 		alpha.Members[0].Withhold.Store(true)
 		alpha.Members[0].RevisionLag.Store(1)
 		alpha.Put(checkpointKey, encode(2))
@@ -57,7 +58,7 @@ func TestBriefProbeDetectsStaleMember(t *testing.T) {
 	})
 }
 
-// A follower applies what the leader has committed a little later.
+// A healthy follower applies a write slightly later than the leader. A lag of 200 ms during a probe must not make the watch move.
 func TestBriefProbeToleratesShortLag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
@@ -65,7 +66,8 @@ func TestBriefProbeToleratesShortLag(t *testing.T) {
 		time.Sleep(10*time.Second + 900*time.Millisecond)
 		alpha.Put("/elsewhere", "x")
 		alpha.Members[0].RevisionLag.Store(1)
-		time.Sleep(200 * time.Millisecond) // the next probe is at 11 s
+		// The member lags from 10.9 s to 11.1 s, which includes the probe at 11 s.
+		time.Sleep(200 * time.Millisecond)
 		alpha.Members[0].RevisionLag.Store(0)
 		time.Sleep(5 * time.Second)
 		require.NoError(t, m.view().Err)
@@ -97,7 +99,8 @@ func TestFullComparisonDetectsWithheldEvents(t *testing.T) {
 		alpha.Put(checkpointKey, encode(2))
 		time.Sleep(15 * time.Second)
 		require.Empty(t, m.view().Checkpoints, "the member's word is taken")
-		time.Sleep(7 * time.Second) // the comparison is 30 s after the first
+		// Wait for the next comparison of all keys, which is due about 30 s after the start.
+		time.Sleep(7 * time.Second)
 		require.Equal(t, uint64(2), m.view().Checkpoints["backup"])
 		require.NotNil(t, m.stale("http://m0"))
 	})

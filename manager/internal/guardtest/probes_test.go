@@ -22,7 +22,7 @@ func TestWatchesOnOneMemberShareProbe(t *testing.T) {
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
-		// There are more prefixes than etcd accepts operations in one transaction, so a probe takes two.
+		// etcd accepts at most 128 operations in a transaction, so each probe of these 200 prefixes needs two transactions.
 		var last *guard.Watch
 		for i := range 200 {
 			last = c.Watch("/k/"+strconv.Itoa(i)+"/", nil)
@@ -50,7 +50,8 @@ func TestEachWatchProbesAnotherMember(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		alpha.Members[0].Withhold.Store(true)
 		alpha.Put("/first/key", "1")
-		time.Sleep(33 * time.Second) // past the end of the quarantine
+		// Wait until the 30 s quarantine of the first member has ended.
+		time.Sleep(33 * time.Second)
 		alpha.Members[0].Withhold.Store(false)
 		second := c.Watch("/second/", nil)
 		time.Sleep(10*time.Second + 500*time.Millisecond)
@@ -89,7 +90,8 @@ func TestForbiddenPrefixDoesNotBlockOtherProbes(t *testing.T) {
 	})
 }
 
-// A hung member keeps answering progress requests. A client that reaches no other member cannot know what has been written since.
+// All members hang, but still answer progress requests. Those answers do not prove that the watch has seen every write, so the watch must
+// become unhealthy once no probe has been answered for 11 s.
 func TestUnansweredProbesMakeWatchUnhealthy(t *testing.T) {
 	for _, hedged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -121,8 +123,8 @@ func TestUnansweredProbesMakeWatchUnhealthy(t *testing.T) {
 	}
 }
 
-// The other members refuse connections for longer than a watch may be unproven. The watched member is healthy, and answers the probes
-// itself.
+// Probes normally go to the members that do not serve the watch. Here those members refuse connections for a minute. The client must probe
+// the watched member instead, so that the watch stays healthy.
 func TestOverdueProbeUsesWatchedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 5)
@@ -144,7 +146,8 @@ func TestOverdueProbeUsesWatchedMember(t *testing.T) {
 	})
 }
 
-// The watch reads its keys through the first member, and resumes from them on the last, after six creations have timed out.
+// The client reads the keys from the first member. Creating the watch then times out on six members, and succeeds on the seventh. By then
+// the keys are more than 11 s old, so the watch must not be healthy until a probe has confirmed them.
 func TestResumedWatchIsUnhealthyUntilProbed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 7)
@@ -165,7 +168,8 @@ func TestResumedWatchIsUnhealthyUntilProbed(t *testing.T) {
 	})
 }
 
-// In real time, every probe starts a little late.
+// Here a slow callback delays one probe by 10 ms. The next probe must not be skipped because of that, since in real time every probe starts
+// slightly late.
 func TestLateProbeDoesNotCostTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 1)
@@ -196,8 +200,8 @@ func TestProbeFindsLostEventBehindLaterOnes(t *testing.T) {
 		return serve(server, lossyStream{s})
 	})
 	for name, lost := range map[string]func(*testcluster.Fake){
-		"a write":    func(alpha *testcluster.Fake) { alpha.Put(ownerKey, "new") },
-		"a deletion": func(alpha *testcluster.Fake) { alpha.Delete(ownerKey) },
+		"finds a lost write although later events keep arriving":    func(alpha *testcluster.Fake) { alpha.Put(ownerKey, "new") },
+		"finds a lost deletion although later events keep arriving": func(alpha *testcluster.Fake) { alpha.Delete(ownerKey) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

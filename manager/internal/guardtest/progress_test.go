@@ -20,7 +20,8 @@ func writeElsewhere(alpha *testcluster.Fake, d time.Duration) {
 	}
 }
 
-// The connection breaks within the grace after the comparison, which is 30 s after the start.
+// A member withholds a write but keeps reporting progress. The comparison of all keys at 30 s finds the missing write, and the connection
+// breaks 100 ms later. The watch must not resume at the false progress revision, which would skip the write.
 func TestRefutedProgressIsNotResumedFrom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := manyKeys(t)
@@ -34,7 +35,10 @@ func TestRefutedProgressIsNotResumedFrom(t *testing.T) {
 }
 
 func TestComparisonFindsWriteThatMoveSkipped(t *testing.T) {
-	for name, next := range map[string]string{"quiet": "/elsewhere", "later event": servicePrefix + "2"} {
+	for name, next := range map[string]string{
+		"finds the skipped write if the watch gets no further event": "/elsewhere",
+		"finds the skipped write if the watch gets a later event":    servicePrefix + "2",
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				alpha := manyKeys(t)
@@ -46,7 +50,8 @@ func TestComparisonFindsWriteThatMoveSkipped(t *testing.T) {
 				require.NotEqual(t, "new", m.view().Services[servicePrefix+"1"].Value, "the stated limit")
 
 				alpha.Put(next, "later")
-				writeElsewhere(alpha, 13*time.Second) // until the next comparison
+				// Keep writing until the client's next comparison of all keys, about 30 s after the start.
+				writeElsewhere(alpha, 13*time.Second)
 				require.Equal(t, "new", m.view().Services[servicePrefix+"1"].Value)
 			})
 		})
@@ -65,7 +70,7 @@ func TestOneEarlyProgressResponseSkipsNothing(t *testing.T) {
 	})
 }
 
-// withholdAndCut makes the first member withhold a write while it reports progress, and then cuts all connections.
+// withholdAndCut makes the first member withhold the event of a write, and keep reporting progress for d. It then cuts all connections.
 func withholdAndCut(alpha *testcluster.Fake, d time.Duration) {
 	alpha.Members[0].Withhold.Store(true)
 	alpha.Put(servicePrefix+"1", "new")

@@ -46,10 +46,11 @@ func startProxy(
 	return listener.Addr().String(), errorLogs
 }
 
-// etcd's gRPC proxy ignores progress requests, and up to 3.4.18 crashes on them.
+// etcd's gRPC proxy ignores progress requests, and up to version 3.4.18 crashes on them. A watch behind the proxy must therefore stay
+// healthy without sending any.
 func TestIdleWatchBehindProxyStaysHealthy(t *testing.T) {
 	testutil.SkipIfShort(t)
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))
 	address, errorLogs := startProxy(t, alpha, func(s pb.WatchServer) pb.WatchServer { return s })
@@ -66,8 +67,8 @@ func TestIdleWatchBehindProxyStaysHealthy(t *testing.T) {
 	awaitCheckpoint(t, m, 2)
 }
 
-// rejectFirstWatch refuses the first watch as a member does when the token has expired: the answer creates and cancels it, and the stream
-// stays open.
+// rejectFirstWatch is a watch server that rejects the first watch as etcd does when the auth token has expired. It sends one response with
+// both Created and Canceled set, and leaves the stream open.
 type rejectFirstWatch struct {
 	pb.WatchServer
 	refused atomic.Bool
@@ -92,7 +93,7 @@ func (r *rejectFirstWatch) Watch(s pb.Watch_WatchServer) error {
 }
 
 func TestRejectedWatchIsRetried(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))
 	address, _ := startProxy(t, alpha, func(s pb.WatchServer) pb.WatchServer { return &rejectFirstWatch{WatchServer: s} })

@@ -20,10 +20,11 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// busyRate is how many writes a second the cluster of a quietClient gets.
+// busyRate is how many times a second runQuietClient writes a key that no watch covers.
 const busyRate = 5
 
-// quietClient watches 1.2 MB and an empty prefix on a follower. Neither changes, but the rest of the cluster does.
+// quietClient has two watches on a follower: one of a prefix with 1.2 MB of values, and one of an empty prefix. Neither prefix changes, but
+// other keys of the cluster are written all the time.
 type quietClient struct {
 	*testClient
 	etcd   *etcdtest.Cluster
@@ -31,7 +32,7 @@ type quietClient struct {
 	tap    testcluster.Tap
 }
 
-// runQuietClient calls body half a minute after the client's last read of all keys.
+// runQuietClient starts a cluster and a quietClient, and calls body 30 s after the client has read its keys.
 func runQuietClient(t *testing.T, body func(*testing.T, *quietClient)) {
 	testutil.SkipIfShort(t)
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -75,7 +76,7 @@ func (c *quietClient) compact(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// requireChangeWithin changes a key of the large watch, and waits for that.
+// requireChangeWithin writes a key under servicePrefix, and requires the client's watch to show the new value within limit.
 func (c *quietClient) requireChangeWithin(t *testing.T, limit time.Duration) {
 	_, err := c.etcd.Client(c.etcd.Leader()).Put(t.Context(), servicePrefix+"0", "new")
 	require.NoError(t, err)
@@ -84,8 +85,8 @@ func (c *quietClient) requireChangeWithin(t *testing.T, limit time.Duration) {
 
 func TestMovesAndScoutsStartAtRecentRevision(t *testing.T) {
 	for name, inject := range map[string]func(*quietClient){
-		"one late member": func(c *quietClient) { c.etcd.Inject(fault.Freeze(c.member)) },
-		"all members late": func(c *quietClient) {
+		"a watch that leaves a frozen member resumes at a recent revision": func(c *quietClient) { c.etcd.Inject(fault.Freeze(c.member)) },
+		"trial watches on other members start at a recent revision if no member reports progress": func(c *quietClient) {
 			for _, m := range c.etcd.Cluster().Members() {
 				c.etcd.Inject(fault.DropProgress(m))
 			}
@@ -106,7 +107,8 @@ func TestMovesAndScoutsStartAtRecentRevision(t *testing.T) {
 	}
 }
 
-// The empty watch leaves at once, and quarantines the member.
+// When the member starts to defragment, the watch of the empty prefix leaves at once and quarantines the member. The watch of the large
+// prefix must get through the compaction and the defragmentation without reading its values again.
 func TestDefragmentationAfterCompactionCausesNoReread(t *testing.T) {
 	for _, gap := range []time.Duration{0, 5 * time.Second} {
 		t.Run(gap.String(), func(t *testing.T) {
@@ -124,7 +126,8 @@ func TestDefragmentationAfterCompactionCausesNoReread(t *testing.T) {
 	}
 }
 
-// The watch is behind all the time, and so its own progress revision is seconds old.
+// All members delay their progress responses, so the watch's last progress revision is always seconds old. The scouts, which are short
+// trial watches on the other members, must still start at a recent revision, and find a member that has recovered.
 func TestScoutOfQuietPrefixFindsRecoveredMember(t *testing.T) {
 	runQuietClient(t, func(t *testing.T, c *quietClient) {
 		heals := map[string]func(){}
@@ -148,7 +151,7 @@ func TestScoutOfQuietPrefixFindsRecoveredMember(t *testing.T) {
 	})
 }
 
-// delayProgress delays a member's progress responses for longer than a grace.
+// delayProgress is a fault that delays a member's progress responses by 900 ms, which is longer than the default ProbeGrace.
 type delayProgress struct{ member *harness.Member }
 
 func (delayProgress) Name() string   { return "DelayProgress" }
@@ -159,14 +162,16 @@ func (d delayProgress) Resolve(*harness.World) (harness.Plan, error) {
 	return harness.Plan{Switches: []harness.Switch{{Member: d.member, Point: point.ProgressResponse, Decision: delay}}}, nil
 }
 
-// Whichever member would be the next witness, it is stalled in one of the runs.
+// The watched member stops reporting progress, and the member that gets the next probe is blackholed. The test does not know which of the
+// two other members gets that probe, so it runs once for each.
 func TestStalledWitnessCausesNoReread(t *testing.T) {
 	for i := range 2 {
 		runQuietClient(t, func(t *testing.T, c *quietClient) {
 			others := []*harness.Member{c.etcd.Leader(), c.etcd.Cluster().Followers()[1]}
 			c.compact(t)
 			healMember := c.etcd.Inject(fault.DropProgress(c.member))
-			time.Sleep(600 * time.Millisecond) // the probe has been answered, and its grace is running
+			// After 600 ms a probe has been answered, and the watch is in the grace period in which it must catch up with that probe.
+			time.Sleep(600 * time.Millisecond)
 			healOther := c.etcd.Inject(fault.Blackhole(others[i]))
 			time.Sleep(4 * time.Second)
 			healMember()

@@ -12,7 +12,8 @@ import (
 )
 
 func TestRestoredConnectionEndsPause(t *testing.T) {
-	const longestDial = 2 * time.Second // gRPC's own backoff
+	// longestDial is the longest time that gRPC's own backoff delays a new connection.
+	const longestDial = 2 * time.Second
 	fewKeys := func(t *testing.T) *testcluster.Fake { return testcluster.StartFake(t, 3) }
 
 	for name, c := range map[string]struct {
@@ -20,9 +21,9 @@ func TestRestoredConnectionEndsPause(t *testing.T) {
 		outage  time.Duration
 		isWoken bool
 	}{
-		"large watch resumes": {manyKeys, 20 * time.Second, true},
-		"small watch rereads": {fewKeys, time.Minute, true},
-		"large watch rereads": {manyKeys, time.Minute, false},
+		"a watch of many keys that can resume ends its backoff when the connection returns":      {manyKeys, 20 * time.Second, true},
+		"a watch of few keys that must reread them ends its backoff when the connection returns": {fewKeys, time.Minute, true},
+		"a watch of many keys that must reread them waits out its backoff":                       {manyKeys, time.Minute, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

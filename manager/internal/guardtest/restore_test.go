@@ -12,9 +12,13 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// After a restore a watch is silent until its cluster has reached the watch's revision again, so only probes find it.
+// After a restore from a backup, etcd sends a watch no events until the cluster has reached the watch's revision again. Only the probes can
+// therefore detect the restore.
 func TestRestoredClusterIsReread(t *testing.T) {
-	for name, o := range map[string]guard.Options{"plain": {}, "hedged": {Hedged: true}} {
+	for name, o := range map[string]guard.Options{
+		"an ordinary watch rereads its keys after a restore": {},
+		"a hedged watch rereads its keys after a restore":    {Hedged: true},
+	} {
 		for _, size := range []int{1, 3} {
 			t.Run(fmt.Sprintf("%s, %d members", name, size), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -54,8 +58,8 @@ func TestRestoredClusterIsReread(t *testing.T) {
 	}
 }
 
-// Both readers of a hedged watch notice a restore, one after the other. It is still a single restore. If it counted as two, the watch would
-// go back to an older state of the new history.
+// A hedged watch reads from two members, and its two readers notice a restore one after the other. The watch must count only one restore.
+// If it counted two, it would go back to an older state of the restored cluster.
 func TestHedgedReadersCountRestoreOnce(t *testing.T) {
 	const ms = time.Millisecond
 	for _, slow := range [][3]time.Duration{
@@ -92,7 +96,8 @@ func TestHedgedReadersCountRestoreOnce(t *testing.T) {
 	}
 }
 
-// A client that reconnects after the restored cluster has passed the old revision can tell only from the keys.
+// If a client reconnects only after the restored cluster has passed the client's old revision, the revision does not reveal the restore.
+// The client must detect the restore by comparing the keys.
 func TestRestoreDetectedAfterRevisionCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
@@ -120,7 +125,7 @@ func TestRestoreDetectedAfterRevisionCatchesUp(t *testing.T) {
 	})
 }
 
-// With a new token a restored cluster has a different id.
+// A cluster that is restored with a new --initial-cluster-token has a different cluster id, which must make the client reread its keys.
 func TestChangedClusterIDTriggersReread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)

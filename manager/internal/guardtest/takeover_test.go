@@ -21,7 +21,7 @@ import (
 
 const ownerKey = servicePrefix + "owner"
 
-// takeover is a client of alpha, whose addresses beta can take.
+// takeover is a client of the cluster alpha. Its take method reroutes some of alpha's addresses to a second cluster, beta.
 type takeover struct {
 	*guard.Client
 	alpha, beta *testcluster.Fake
@@ -67,7 +67,11 @@ func TestTakeoverNeedsMajority(t *testing.T) {
 	for name, test := range map[string]struct {
 		betaID   uint64
 		password string
-	}{"another id": {2, ""}, "the same id": {1, ""}, "a login": {2, "secret"}} {
+	}{
+		"switches to a cluster with another id only when it has two of three addresses":  {2, ""},
+		"switches to a cluster with the same id only when it has two of three addresses": {1, ""},
+		"logs in to another cluster only when it has two of three addresses":             {2, "secret"},
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startTakeover(t, test.betaID, test.password)
@@ -120,12 +124,17 @@ func TestTakeoverDuringCallFailsIt(t *testing.T) {
 	})
 }
 
-// The restored cluster passes the watch's revision before the watch has failed on every member.
+// The cluster is restored from a backup, and passes the watch's revision before the watch has failed on every member. The revision
+// therefore does not reveal the restore, but the watch must still detect it and increase Snapshot.History.
 func TestQuickRestoreBeginsHistory(t *testing.T) {
 	for name, test := range map[string]struct{ undone, afterwards, want string }{
-		"an undone change":           {ownerKey, "/elsewhere", "saved"},
-		"an undone key":              {servicePrefix + "other", "/elsewhere", "saved"},
-		"a write at a used revision": {"/elsewhere", ownerKey, "afterwards"},
+		"detects a restore that undoes an update of a watched key": {ownerKey, "/elsewhere", "saved"},
+		"detects a restore that undoes the creation of a watched key": {
+			servicePrefix + "other", "/elsewhere", "saved",
+		},
+		"detects a restore after which a watched key is written at a revision that the watch has passed": {
+			"/elsewhere", ownerKey, "afterwards",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {

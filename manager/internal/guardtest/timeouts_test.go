@@ -50,8 +50,16 @@ func TestRequestTimeoutEscalates(t *testing.T) {
 		cfg  guard.Options
 		want []time.Duration
 	}{
-		{"br", brPreset(), []time.Duration{5 * time.Second, 10 * time.Second, 15 * time.Second, 15 * time.Second}},
-		{"default", guard.Options{}, []time.Duration{2 * time.Second, 2 * time.Second, 2 * time.Second}},
+		{
+			"the timeout grows from 5 s to 15 s with the options of TiDB's backup tool",
+			brPreset(),
+			[]time.Duration{5 * time.Second, 10 * time.Second, 15 * time.Second, 15 * time.Second},
+		},
+		{
+			"the timeout stays at 2 s with the default options",
+			guard.Options{},
+			[]time.Duration{2 * time.Second, 2 * time.Second, 2 * time.Second},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -63,15 +71,15 @@ func TestRequestTimeoutEscalates(t *testing.T) {
 	}
 }
 
-// requireFailures lets the attempts of watches fail one after another. It requires that each watch failed at op, after the
-// given times, and at nothing else.
+// requireFailures starts a client with two watches on a cluster that hangs. It requires that each watch fails once for each element of
+// after, that each failed attempt took that long, and that the operation that failed was always op.
 func requireFailures(t *testing.T, c *testcluster.Fake, o guard.Options, op string, after []time.Duration) *testClient {
 	t.Helper()
 	core, logs := observer.New(zap.WarnLevel)
 	cfg := fakeConfig(c, o)
 	cfg.Logger = zap.New(core)
 	m := start(t, cfg)
-	// The pauses in between take less than a second together, and the next failure comes later than that.
+	// The extra second covers all backoff pauses between the attempts, and is too short for one more attempt to time out.
 	time.Sleep(time.Second)
 	for _, d := range after {
 		time.Sleep(d)

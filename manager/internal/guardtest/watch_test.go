@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// follow is all that a service needs, as shown in the docs.
+// follow is the minimal use of package guard. It calls use with all keys under /services/ whenever they change, until ctx ends.
 func follow(ctx context.Context, endpoints []string, use func(map[string]guard.Value)) error {
 	c, err := guard.Open(guard.Config{Endpoints: endpoints})
 	if err != nil {
@@ -31,7 +31,7 @@ func follow(ctx context.Context, endpoints []string, use func(map[string]guard.V
 }
 
 func TestCallbackReceivesFullSnapshot(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	var latest atomic.Value
@@ -50,7 +50,7 @@ func TestCallbackReceivesFullSnapshot(t *testing.T) {
 
 func TestRevisionAdvancesWithoutEvents(t *testing.T) {
 	testutil.SkipIfShort(t)
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := start(t, clusterConfig(alpha, fastOptions()))
 	awaitHealthy(t, m)
@@ -59,12 +59,13 @@ func TestRevisionAdvancesWithoutEvents(t *testing.T) {
 }
 
 func TestWatchResumesAfterMemberStops(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	core, logs := observer.New(zap.WarnLevel)
 	cfg, leader := clusterConfig(alpha, neverIdle()), alpha.Leader(t)
 	cfg.Logger = zap.New(core)
-	// The member that stops must not lead. Otherwise no other member may confirm a watch for a while, and then the watch does not resume.
+	// Keep the watch off the leader, because the test kills the watched member. During an election no other member might confirm the watch,
+	// and the client would then reread the keys instead of resuming.
 	cfg.Endpoints = slices.DeleteFunc(cfg.Endpoints, func(host string) bool { return host == leader.Host })
 	m := start(t, cfg)
 	awaitHealthy(t, m)
@@ -83,7 +84,8 @@ func TestWatchResumesAfterMemberStops(t *testing.T) {
 	var err *guard.OpError
 	require.ErrorAs(t, m.view().Err, &err)
 	require.Equal(t, "alpha", err.Cluster)
-	// The last error may be from the next member, which was still without a leader; the first was from the one that stopped.
+	// The view's last error may come from the next member that the watch tried, if that member had no leader yet. So the test looks for the
+	// killed member's endpoint in the log instead.
 	require.NotEmpty(t, err.Endpoint)
 	left := logs.FilterMessage("watch left its member").
 		FilterField(zap.String("endpoint", endpoint)).FilterField(zap.String("cluster", "alpha"))
@@ -91,18 +93,19 @@ func TestWatchResumesAfterMemberStops(t *testing.T) {
 }
 
 func TestCompactedWatchReloadsSnapshot(t *testing.T) {
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	options := neverIdle()
-	options.WithoutProbe = true // otherwise a probe would notice the withheld events first
+	// Turn probes off. Otherwise a probe would notice the withheld events, and move the watch before the compaction.
+	options.WithoutProbe = true
 	target := clusterConfig(alpha, options)
 	leader := alpha.Leader(t)
-	// A watch begins at the first endpoint. When that member stops, the others must still have a leader.
+	// Keep the watches off the leader, so that the other members still have a leader when the test kills the watched member.
 	target.Endpoints = slices.DeleteFunc(target.Endpoints, func(host string) bool { return host == leader.Host })
 	m := start(t, target)
 	// Wait until both watches are attached; otherwise they would have nothing to resume.
 	awaitHealthy(t, m)
-	// etcd cancels a new watch that has not caught up when a compaction comes. An event shows that it has.
+	// A compaction cancels a new watch that has not yet caught up. Wait for one event on each watch, which proves that it has caught up.
 	alpha.Put(t, servicePrefix+"web/1", "10.0.0.1:80")
 	alpha.Put(t, checkpointKey, encode(1))
 	testutil.Eventually(t, "the service", func() bool { return len(m.view().Services) == 1 })
@@ -127,7 +130,7 @@ func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 
 func TestWatchLeavesMemberWithholdingEvents(t *testing.T) {
 	testutil.SkipIfShort(t)
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	m := start(t, clusterConfig(alpha, neverIdle()))
 	awaitHealthy(t, m)
@@ -150,11 +153,11 @@ func TestWatchLeavesMemberWithholdingEvents(t *testing.T) {
 
 func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
 	testutil.SkipIfShort(t)
-	t.Parallel() // it mostly waits
+	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
 	target := clusterConfig(alpha, neverIdle())
-	// A watch begins at the first endpoint.
+	// Put the leader first, because a watch starts on the first endpoint.
 	target.Endpoints = append([]string{leader.Host}, target.Endpoints...)
 	m := start(t, target)
 	awaitHealthy(t, m)
@@ -170,7 +173,8 @@ func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
 		}
 	}
 	alpha.Admin.SetEndpoints(others...)
-	testutil.Eventually(t, "a write", func() bool { // the hung leader may have taken the first
+	// Retry the write, because the first attempts may be forwarded to the hung leader and get lost.
+	testutil.Eventually(t, "a write", func() bool {
 		_, err := alpha.Admin.Put(t.Context(), checkpointKey, encode(2))
 		return err == nil
 	})
