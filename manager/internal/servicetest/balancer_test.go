@@ -23,7 +23,8 @@ func dialedTarget(dial func(context.Context, string) (net.Conn, error), endpoint
 	}}
 }
 
-// behindBalancer returns a target whose connections go to the members in turn. Their own addresses are out of reach.
+// behindBalancer returns a target with the address of a simulated load balancer, which sends each new connection to the next member of c.
+// The members' own addresses are unreachable.
 func behindBalancer(c *testcluster.Fake) manager.Target {
 	var dials atomic.Int64
 	return dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
@@ -37,9 +38,11 @@ func behindBalancer(c *testcluster.Fake) manager.Target {
 
 func TestBalancerIsRedialedForBadMember(t *testing.T) {
 	for name, breakMember := range map[string]func(*testcluster.FakeMember){
-		"answers nothing":   func(m *testcluster.FakeMember) { m.Hang.Store(true) },
-		"confirms no watch": func(m *testcluster.FakeMember) { m.HangCreate.Store(true) },
-		"withholds events":  func(m *testcluster.FakeMember) { m.Withhold.Store(true) },
+		"reconnects through the load balancer if the member answers no request": func(m *testcluster.FakeMember) { m.Hang.Store(true) },
+		"reconnects through the load balancer if the member confirms no watch": func(m *testcluster.FakeMember) {
+			m.HangCreate.Store(true)
+		},
+		"reconnects through the load balancer if the member withholds events": func(m *testcluster.FakeMember) { m.Withhold.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -69,7 +72,9 @@ func TestHealthyBalancerKeepsConnectionAndProofs(t *testing.T) {
 			synctest.Wait()
 			require.Zero(t, time.Since(s.view().Proven()))
 
-			time.Sleep(time.Second) // the next read races with a probe, and must keep the last read's proof
+			// The next call of view runs at the same instant as a probe. Whichever is first, Proven must be no older than the previous
+			// probe.
+			time.Sleep(time.Second)
 			require.LessOrEqual(t, time.Since(s.view().Proven()), time.Second)
 		}
 		require.Zero(t, alpha.Members[1].Dials.Load())

@@ -72,7 +72,7 @@ func (s service) view() manager.View {
 
 func (s service) values() map[string]guard.Value { return s.view().Prefixes[prefix].Values }
 
-// requireValue requires a healthy view with a value of key.
+// requireValue requires that the manager's view is healthy, and that key has the value want in the view.
 func (s service) requireValue(want string) {
 	s.t.Helper()
 	require.Equal(s.t, want, s.values()[key].Value, s.view().Err)
@@ -112,7 +112,7 @@ func putMany(t *testing.T, etcd *etcdtest.Cluster, count int) {
 	}
 }
 
-// countCalls makes a target count its requests of one method.
+// countCalls adds an interceptor to target, and returns the interceptor's count of the calls of the gRPC method name, such as "Range".
 func countCalls(target *manager.Target, name string) *atomic.Int64 {
 	var calls atomic.Int64
 	target.DialOptions = append(target.DialOptions, grpc.WithChainUnaryInterceptor(func(

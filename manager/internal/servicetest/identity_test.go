@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// runTwo runs a test with two clusters, each of which has its name in key.
+// runTwo runs body with two etcd clusters, alpha and beta. In each cluster, the value of key is the cluster's name.
 func runTwo(t *testing.T, body func(t *testing.T, alpha, beta *etcdtest.Cluster)) {
 	etcdtest.Run(t, func(t *testing.T, alpha *etcdtest.Cluster) {
 		beta := alpha.StartAnother("beta")
@@ -74,7 +74,8 @@ func TestReloadMovesToClusterWithMinorityDown(t *testing.T) {
 	})
 }
 
-// The old cluster keeps running, and its members stay within reach under their own names.
+// The only configured address is rerouted from the cluster blue to the cluster green. The manager must switch to green, although blue keeps
+// running and its members are still reachable at the addresses that the manager has discovered.
 func TestOnlyConfiguredNameMovesViewAndClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		blue, green := testcluster.StartFake(t, 3), testcluster.StartFake(t, 1)
@@ -148,7 +149,8 @@ func TestPendingTargetCountsEachRestore(t *testing.T) {
 	})
 }
 
-// The restore undoes only a deletion, so the newest write is still there.
+// The cluster is restored from a backup while the manager is pointed at another member. The restore undoes only a deletion, so the newest
+// write that the manager saw still exists. The manager must detect the restore by comparing all keys with its old view.
 func TestSuccessorComparesKeysWithPredecessor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)

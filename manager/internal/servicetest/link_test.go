@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// narrowConn receives rate bytes per second.
+// narrowConn is a connection that receives at most rate bytes per second.
 type narrowConn struct {
 	net.Conn
 	rate int
@@ -36,7 +36,8 @@ func overNarrowLink(alpha *testcluster.Fake, rate int) manager.Target {
 	}, alpha.Endpoints()...)
 }
 
-// startBurst starts a service on a narrow link, and writes 2 MB of events. key is the last.
+// startBurst starts a manager whose link receives rate bytes per second. It then writes 2 MB under the watched prefix, and finally sets key
+// to "last".
 func startBurst(t *testing.T, alpha *testcluster.Fake, rate int) service {
 	s := start(t, overNarrowLink(alpha, rate))
 	time.Sleep(5 * time.Second)
@@ -63,7 +64,8 @@ func TestWatchWaitsForNarrowLink(t *testing.T) {
 	})
 }
 
-// With most of these sizes, the response ends just as the idle timeout is handled, and leaves no queue on the link.
+// A large event takes about 8 s to arrive over the slow link. With most of the sizes below, the event is complete just as the manager
+// handles the idle timeout, when no more data is queued on the link. The manager must keep the watch and the event.
 func TestResponseThatEndsAtIdleTimeoutKeepsWatch(t *testing.T) {
 	for size := 800_000; size < 830_000; size += 5_000 {
 		synctest.Test(t, func(t *testing.T) {
@@ -72,7 +74,8 @@ func TestResponseThatEndsAtIdleTimeoutKeepsWatch(t *testing.T) {
 			time.Sleep(5 * time.Second) // the last progress response came at 3 s, so the idle timeout is due in 8 s
 
 			alpha.Put(key, strings.Repeat("x", size))
-			time.Sleep(10 * time.Second) // enough for this response, but not for a second read
+			// 10 s is enough to receive the event, but not to read the value a second time.
+			time.Sleep(10 * time.Second)
 			require.Equal(t, size, len(s.values()[key].Value), s.view().Err)
 		})
 	}
@@ -84,12 +87,15 @@ func TestWatchLeavesMemberThatFreezesDuringBurst(t *testing.T) {
 		s := startBurst(t, alpha, 100_000)
 		time.Sleep(5 * time.Second)
 		alpha.Members[0].Freeze()
-		time.Sleep(5 * time.Second) // two extensions of the grace, each a ping and a wait of up to a second, and a read
+		// Allow for two extensions of the watch's grace period, each of which is a ping and a wait of up to 1 s, and then for a read of the
+		// keys from another member.
+		time.Sleep(5 * time.Second)
 		s.requireValue("last")
 	})
 }
 
-// Other responses keep arriving in bulk, but the link has room.
+// A watch that is behind stays on its member while data is queued on the link. Here large Get responses keep arriving, but the link is fast
+// and has no queue, so the watch must leave the member that withholds its events.
 func TestWatchLeavesStaleMemberThatSendsMuch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
@@ -124,7 +130,8 @@ func TestWatchStaysOnSlowLink(t *testing.T) {
 	}, etcdtest.Options{Members: 5})
 }
 
-// The probes wait behind the events, and time out.
+// On the slow link, the answers to probes are queued behind 2 MB of events, so the probes time out. The manager must keep its only
+// connection all the same, because data is still arriving.
 func TestOnlyConnectionIsKeptWhileBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 1)

@@ -18,7 +18,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// site has the addresses m0, m1 and m2. Each leads to a fake cluster, at first to the one called "old", or to nothing.
+// site is a network with the addresses m0, m1 and m2. A test can route each address to any fake cluster, or to no server. At first, all
+// three lead to the cluster old.
 type site struct {
 	t      *testing.T
 	old    *testcluster.Fake
@@ -32,7 +33,7 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
-// cluster starts a cluster that has its name in key.
+// cluster starts a fake cluster with the given cluster id, in which the value of key is name.
 func (s *site) cluster(name string, id uint64) *testcluster.Fake {
 	c := testcluster.StartFake(s.t, 3)
 	c.ClusterID = id
@@ -40,7 +41,8 @@ func (s *site) cluster(name string, id uint64) *testcluster.Fake {
 	return c
 }
 
-// route makes addresses lead to a cluster, or to nothing if it is nil. It cuts the connections to the clusters that they led to.
+// route makes addresses lead to the cluster to, or to no server if to is nil. It cuts all connections to the clusters that the addresses
+// led to before.
 func (s *site) route(to *testcluster.Fake, addresses ...string) {
 	for _, address := range addresses {
 		before, _ := s.routes.Swap(address, to)
@@ -60,7 +62,7 @@ func (s *site) target(addresses ...string) manager.Target {
 	}, addresses...)
 }
 
-// runSite runs a test with a service that follows the old cluster through all addresses.
+// runSite runs body with a manager whose three endpoints all lead to the site's cluster old.
 func runSite(t *testing.T, body func(t *testing.T, at *site, s service)) {
 	synctest.Test(t, func(t *testing.T) {
 		at := newSite(t)
@@ -70,7 +72,8 @@ func runSite(t *testing.T, body func(t *testing.T, at *site, s service)) {
 	})
 }
 
-// requireRefusal requires a view that still shows the old cluster, is unhealthy, and says why.
+// requireRefusal requires that the manager has refused to switch to another cluster: the view counts no restore, is unhealthy, and has the
+// error ErrRevisionWentBack.
 func (s service) requireRefusal() {
 	s.t.Helper()
 	v := s.view()
@@ -80,7 +83,10 @@ func (s service) requireRefusal() {
 }
 
 func TestMinorityIsFollowedAfterThirtySeconds(t *testing.T) {
-	for name, id := range map[string]uint64{"another id": 2, "the same id": 1} {
+	for name, id := range map[string]uint64{
+		"switches after 30 s to a lone restored member with another cluster id":  2,
+		"switches after 30 s to a lone restored member with the same cluster id": 1,
+	} {
 		t.Run(name, func(t *testing.T) {
 			runSite(t, func(t *testing.T, at *site, s service) {
 				restored := at.cluster("restored", id)
@@ -103,7 +109,8 @@ func TestMinorityIsFollowedAfterThirtySeconds(t *testing.T) {
 	}
 }
 
-// Only the new target leads to the restored member, so the old one cannot move the view.
+// The manager switches to a minority of its endpoints once the old cluster has been unreachable for 30 s. Here the endpoints are reloaded
+// after 20 s, and only the new endpoints lead to the restored member. The switch must still happen 30 s after the outage began.
 func TestReloadDoesNotRestartTheThirtySeconds(t *testing.T) {
 	runSite(t, func(t *testing.T, at *site, s service) {
 		at.route(nil, "m0", "m1", "m2")
@@ -124,8 +131,12 @@ func TestReloadDoesNotRestartTheThirtySeconds(t *testing.T) {
 
 func TestStrangerBesideLiveClusterHasNoSay(t *testing.T) {
 	for name, lift := range map[string]func(*site, service){
-		"until its id changes": func(at *site, _ service) { at.route(at.cluster("next", 3), "m0") },
-		"until a reload":       func(at *site, s service) { s.reload(at.target("m0", "m1")) },
+		"ignores a foreign cluster that answered beside the live one until its cluster id changes": func(at *site, _ service) {
+			at.route(at.cluster("next", 3), "m0")
+		},
+		"ignores a foreign cluster that answered beside the live one until the endpoints are reloaded": func(at *site, s service) {
+			s.reload(at.target("m0", "m1"))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runSite(t, func(t *testing.T, at *site, s service) {
@@ -187,7 +198,8 @@ func TestOldClusterReturnsJustAfterStranger(t *testing.T) {
 	})
 }
 
-// Without probes, the last linearizable read of a healthy cluster may be long ago.
+// The manager may switch to a foreign cluster once its own has answered no linearizable read for 30 s. Without probes, even a healthy
+// cluster gets no such read for much longer than that, and the manager must not mistake this for an outage.
 func TestLiveClusterIsKeptWithoutProbes(t *testing.T) {
 	for _, outage := range []time.Duration{0, 20 * time.Second} {
 		t.Run(outage.String(), func(t *testing.T) {
@@ -214,7 +226,8 @@ func TestLiveClusterIsKeptWithoutProbes(t *testing.T) {
 	}
 }
 
-// The survivor still answers pings and serializable reads. Beta stands for the cluster that was restored on another address.
+// The cluster alpha loses two of its three members. The remaining member has no quorum, but still answers pings and serializable reads. The
+// manager must switch after 30 s to the cluster beta, which stands for a backup of alpha that was restored at another address.
 func TestRestoreBesideSurvivorWithoutQuorum(t *testing.T) {
 	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
 		restore := beta.Inject(fault.Refuse(beta.Cluster().Members()[0]))

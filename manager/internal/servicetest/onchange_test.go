@@ -57,7 +57,8 @@ func TestReloadsFromCallbackKeepViewAndLease(t *testing.T) {
 			last = v
 			calls++
 			if calls%17 == 0 || calls%41 == 0 {
-				_ = s.Apply(t.Context(), []manager.Target{mixedTarget(endpoints[calls%3:])}) // it fails after Close
+				// Ignore the error, because the callback can still run during Close, when Apply fails.
+				_ = s.Apply(t.Context(), []manager.Target{mixedTarget(endpoints[calls%3:])})
 			}
 		}
 		var err error

@@ -19,10 +19,11 @@ import (
 	"github.com/stormwatch/stormwatch/manager"
 )
 
-// behindProxy starts etcd's gRPC proxy, and returns its target.
+// behindProxy starts etcd's gRPC proxy in front of the cluster, and returns a target whose only endpoint is the proxy.
 func behindProxy(t *testing.T, etcd *etcdtest.Cluster) manager.Target {
 	upstream := etcd.Client()
-	upstream.ActiveConnection().Connect() // to all members, before the first request
+	// Make the proxy connect to all members before its first request.
+	upstream.ActiveConnection().Connect()
 	server := grpc.NewServer(grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second}))
 	kv, _ := grpcproxy.NewKvProxy(upstream)
 	pb.RegisterKVServer(server, kv)
@@ -39,18 +40,29 @@ func behindProxy(t *testing.T, etcd *etcdtest.Cluster) manager.Target {
 	return dialedTarget(func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }, "proxy")
 }
 
-// The connection to the proxy outlasts the restore, and the cluster passes its old revision before the proxy is back.
+// The manager's connection to the gRPC proxy stays open while the cluster is restored from a backup. The cluster passes its old revision
+// before the proxy reaches it again. So neither a broken connection nor a lower revision reveals the restore, and a probe must find it.
 func TestProbeFindsRestoreBehindProxy(t *testing.T) {
 	nothing := func(*etcdtest.Cluster) {}
 	write := func(key, value string) func(*etcdtest.Cluster) {
 		return func(etcd *etcdtest.Cluster) { etcd.Put(key, value) }
 	}
 	for name, test := range map[string]struct{ undone, first, last func(*etcdtest.Cluster) }{
-		"an undone write":            {write(key, "undone"), nothing, nothing},
-		"and then an event":          {write(key, "undone"), nothing, write(prefix+"other", "new")},
-		"the same revision again":    {write(key, "undone"), write(key, "new"), nothing},
-		"an undone deletion":         {func(etcd *etcdtest.Cluster) { etcd.Delete(key) }, nothing, nothing},
-		"a write at a used revision": {write("/elsewhere", ""), write(key, "new"), nothing},
+		"finds a restore that undoes a write of a watched key": {
+			write(key, "undone"), nothing, nothing,
+		},
+		"finds a restore that undoes a write even if an event for another key follows": {
+			write(key, "undone"), nothing, write(prefix+"other", "new"),
+		},
+		"finds a restore after which the undone revision holds another value of the same key": {
+			write(key, "undone"), write(key, "new"), nothing,
+		},
+		"finds a restore that undoes the deletion of a watched key": {
+			func(etcd *etcdtest.Cluster) { etcd.Delete(key) }, nothing, nothing,
+		},
+		"finds a restore after which a watched key is written at a revision that the watch has passed": {
+			write("/elsewhere", ""), write(key, "new"), nothing,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -78,7 +90,8 @@ func TestProbeFindsRestoreBehindProxy(t *testing.T) {
 	}
 }
 
-// Every third request times out.
+// The gRPC proxy sends every third request to the member whose disk hangs, where the request times out. The manager must still finish
+// reading a snapshot of many pages.
 func TestSnapshotLoadsBehindProxyWithHungMember(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		const keys = 10_000
@@ -96,7 +109,8 @@ func TestSnapshotLoadsBehindProxyWithHungMember(t *testing.T) {
 	})
 }
 
-// The proxy reports no progress, and each probe sees a later write outside the prefix.
+// The gRPC proxy answers no progress requests, and each probe sees a revision after the last write to the watched prefix. The watch's
+// events must be enough to confirm that the view is recent, even for a prefix with too many keys to compare in each probe.
 func TestEventsProveManyKeysBehindProxy(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		putMany(t, etcd, 200)

@@ -15,18 +15,18 @@ import (
 func TestLeaseOutlivesTrouble(t *testing.T) {
 	testutil.Long(t)
 	for name, trouble := range map[string]func(service, *etcdtest.Cluster){
-		"slow writes": func(_ service, etcd *etcdtest.Cluster) {
+		"keeps the lease while all members apply writes slowly": func(_ service, etcd *etcdtest.Cluster) {
 			for _, m := range etcd.Cluster().Members() {
 				defer etcd.Inject(fault.SlowApply(m, 3*time.Second))()
 			}
 			time.Sleep(90 * time.Second)
 		},
-		"half-open connections": func(_ service, etcd *etcdtest.Cluster) {
+		"keeps the lease when all connections become half-open": func(_ service, etcd *etcdtest.Cluster) {
 			for _, m := range etcd.Cluster().Members() {
 				etcd.Inject(fault.HalfOpen(m))
 			}
 		},
-		"outages": func(_ service, etcd *etcdtest.Cluster) {
+		"keeps the lease through four outages of 22 s each": func(_ service, etcd *etcdtest.Cluster) {
 			for n := range 4 {
 				heal := etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
 				time.Sleep(22 * time.Second)
@@ -34,7 +34,7 @@ func TestLeaseOutlivesTrouble(t *testing.T) {
 				time.Sleep(time.Duration(20+4*n) * time.Second)
 			}
 		},
-		"new secrets": func(s service, etcd *etcdtest.Cluster) {
+		"keeps the lease when the password and the certificates change and the tokens expire": func(s service, etcd *etcdtest.Cluster) {
 			c := etcd.Cluster()
 			for _, f := range []harness.Fault{fault.ChangePassword(c), fault.RotateCertificates(c), fault.ExpireTokens(c)} {
 				etcd.Inject(f)
@@ -91,7 +91,8 @@ func TestFullEtcdDeletesDroppedKeyUnlessReplaced(t *testing.T) {
 		require.NoError(t, s.SetRegistration(registration(ownKey, "/ready/1")))
 		time.Sleep(time.Second)
 		etcd.Inject(fault.Alarm(etcd.Cluster()))
-		time.Sleep(40 * time.Second) // the heartbeat is overdue
+		// Wait until the manager is due to rewrite its heartbeat key, which etcd refuses because it is out of space.
+		time.Sleep(40 * time.Second)
 
 		require.NoError(t, s.SetRegistration(registration(ownKey)))
 		time.Sleep(10 * time.Second)
