@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tidb"
 )
 
-// advance is the result of one wait.
+// advance is the result of one call of WaitCheckpointAdvance.
 type advance struct {
 	value uint64
 	err   error
@@ -218,9 +218,10 @@ func TestWaitSurvivesCompaction(t *testing.T) {
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	alpha.Put(t, checkpointKey, encode(1))
 	options := fastOptions()
-	options.WithoutProbe = true // otherwise a probe would notice the withheld events first
+	// Turn probes off. Otherwise a probe would notice the withheld events, and move the watch before the compaction.
+	options.WithoutProbe = true
 	target, leader := targetOf(alpha), alpha.Leader(t)
-	// The member that stops must not lead, so that the watch can resume on the next one at once.
+	// Keep the watch off the leader, because the test kills the watched member. An election would delay the watch's move to another member.
 	target.Endpoints = slices.DeleteFunc(target.Endpoints, func(host string) bool { return host == leader.Host })
 	cfg, metrics := configWith(options), prometheus.NewPedanticRegistry()
 	cfg.Manager.Registerer = metrics
@@ -241,8 +242,8 @@ func TestWaitSurvivesCompaction(t *testing.T) {
 	require.NotZero(t, compactions(t, metrics), "the watch resumed although its revision was compacted")
 }
 
-// compactions counts the watches that could not resume because their revision was compacted. The view's last error would not do: an error
-// of the cluster's other watch may have replaced it.
+// compactions returns, from the metrics, how often a watch could not resume because its revision was compacted. The view's last error
+// cannot show that reliably, because an error of the cluster's other watch may have replaced it.
 func compactions(t *testing.T, metrics *prometheus.Registry) (n float64) {
 	t.Helper()
 	families, err := metrics.Gather()

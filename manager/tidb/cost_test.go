@@ -19,7 +19,8 @@ import (
 
 const busyKey = topologyPrefix + "0/info"
 
-// watchers follow the topology until the test ends. Each returns a function that reports the revision of busyKey that it has seen.
+// watchers lists the ways to watch topologyPrefix whose costs are compared. Each start function watches until the test ends, and returns a
+// function that reports the latest revision of busyKey that the watcher has seen.
 var watchers = []struct {
 	name  string
 	start func(testing.TB, *etcdtest.Cluster) func() int64
@@ -73,7 +74,7 @@ func manage(t testing.TB, m *manager.Manager, etcd *etcdtest.Cluster) func() int
 	}
 }
 
-// fillTopology writes a multiple of 100 keys, two for each server.
+// fillTopology writes the given number of keys under topologyPrefix, two for each TiDB server. The number must be a multiple of 100.
 func fillTopology(t testing.TB, client *clientv3.Client, keys int) {
 	for batch := range keys / 100 {
 		var puts []clientv3.Op
@@ -97,7 +98,8 @@ func updateBusyKey(t testing.TB, client *clientv3.Client, n int, seen func() int
 	require.Eventually(t, func() bool { return seen() >= last }, time.Minute, 10*time.Millisecond)
 }
 
-// BenchmarkUpdate measures a write whose view nobody asks for, among 100,000 keys. The figures include the writer and the three members.
+// BenchmarkUpdate measures the cost of one write to a watched prefix of 100,000 keys, while nobody reads the view. The figures include the
+// writing client and the three etcd members.
 // A write allocated 64 kB with a plain watch, 94 kB with guard or manager, and 103 kB with this package. None took more than 1.3 times as
 // long as the plain watch (etcd 3.7.4, two busy cores):
 //
@@ -117,13 +119,15 @@ func BenchmarkUpdate(b *testing.B) {
 	}
 }
 
-// The watchers join one by one, and the last has blocked callbacks. A single copy of the keys for each update would exceed the limit.
+// No kind of watcher may copy all 3000 keys for each update. The test adds the watchers one by one, and finally one whose callbacks are
+// blocked. Each may add to an update's allocations less than twice what a plain watch needs, which one copy of the keys would exceed.
 func TestUpdatesCopyNoKeys(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client(etcd.Leader())
 		fillTopology(t, client, 3000)
 		seen := watchPlainly(t, etcd)
-		// allocated returns the median bytes of an update, which leaves out probes and the refilling of pools.
+		// allocated returns the median number of bytes that one update allocates. The median leaves out the occasional allocations for
+		// probes and for refilling buffer pools.
 		allocated := func() uint64 {
 			time.Sleep(2 * time.Second)
 			samples := make([]uint64, 21)

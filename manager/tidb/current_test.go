@@ -60,7 +60,8 @@ func TestStateDoesNotWaitForOnChange(t *testing.T) {
 	}, oneMember)
 }
 
-// The keys of both clusters have the same revisions.
+// The manager is pointed at another cluster, whose checkpoint is lower but was written at the same revision. Checkpoints must still yield
+// the new cluster's checkpoint.
 func TestCheckpointsStartOverInAnotherCluster(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, first *etcdtest.Cluster) {
 		second := first.StartAnother("beta")
@@ -81,7 +82,8 @@ func TestCheckpointsStartOverInAnotherCluster(t *testing.T) {
 	}, oneMember)
 }
 
-// The restore raises the revision, and the key is written before the manager is back.
+// A restore from a backup undoes the checkpoint 9. The restore also raises the revision, and the checkpoint 2 is written before the manager
+// reconnects. A wait for a checkpoint above 5 must then not return the undone 9.
 func TestWaitReturnsNoCheckpointThatRestoreUndid(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put(checkpointKey, encode(1))
@@ -99,7 +101,7 @@ func TestWaitReturnsNoCheckpointThatRestoreUndid(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded, "it returned %d", next)
 		require.Equal(t, uint64(2), view(t, m, "alpha").Checkpoints["backup"])
 
-		// Without a restore, a step back is invalid. The checkpoint that it replaced is not current either.
+		// A checkpoint that decreases without a restore is malformed. The wait must then fail, and not return the previous checkpoint.
 		etcd.Put(checkpointKey, encode(1))
 		time.Sleep(time.Second)
 		_, err = m.WaitCheckpointAdvance(forAMinute(t), "alpha", "backup", 0)

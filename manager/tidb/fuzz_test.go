@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
-// Whatever is written under the prefix, the view shows only 8-byte checkpoints, by plain task name. They never decrease unless their key is
-// recreated.
+// FuzzCheckpoint writes two arbitrary values to an arbitrary key. The parser must accept only 8-byte values, and only under the checkpoint
+// key of a task whose name has no slash. It must reject a second value that is lower than the first.
 func FuzzCheckpoint(f *testing.F) {
 	f.Add("/tidb/br-stream/checkpoint/backup/central_global", []byte{0, 0, 0, 0, 0, 0, 0, 1}, []byte{0, 0, 0, 0, 0, 0, 0, 2})
 	f.Add("/tidb/br-stream/checkpoint/backup/central_global", []byte("seven b"), []byte{})
@@ -47,7 +47,8 @@ func FuzzCheckpoint(f *testing.F) {
 	})
 }
 
-// FuzzTopology puts any value at any key and takes it away again.
+// FuzzTopology writes an arbitrary value to an arbitrary key, and then deletes all keys. The write must not change which TiDB servers are
+// listed, and the deletion must leave no state behind.
 func FuzzTopology(f *testing.F) {
 	f.Add(topologyPrefix+"a:1/info", []byte(`{"version":"1","labels":{"zone":"a"}}`))
 	f.Add(topologyPrefix+"a:1/ttl", []byte("1700000000000000000"))
@@ -59,7 +60,8 @@ func FuzzTopology(f *testing.F) {
 		servers := newServers()
 		server, isInfo := strings.CutSuffix(key, "/info")
 		watched := guard.Change{Keys: map[string]*guard.Value{
-			server + "/info": {Value: "{}", CreateRevision: 1, ModRevision: 1}, // a server needs both keys
+			// A TiDB server is listed only if both its info key and its ttl key exist.
+			server + "/info": {Value: "{}", CreateRevision: 1, ModRevision: 1},
 			server + "/ttl":  {CreateRevision: 1, ModRevision: 1},
 		}}
 		servers.update("alpha", watched, feed.Edits[Backend]{})

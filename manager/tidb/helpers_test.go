@@ -21,7 +21,7 @@ const (
 	checkpointKey    = checkpointPrefix + "backup/central_global"
 )
 
-// fastOptions is a timing for real clusters with a 500 ms election timeout.
+// fastOptions returns short timeouts, for tests in real time whose etcd clusters have an election timeout of 500 ms.
 func fastOptions() guard.Options {
 	return guard.Options{
 		ProgressInterval: 300 * time.Millisecond,
@@ -45,7 +45,7 @@ func startManager(t *testing.T, cfg tidb.Config, targets ...manager.Target) *tid
 	return m
 }
 
-// targetOf returns the target for a real cluster; fakeTarget does the same for a fake.
+// targetOf returns the manager.Target that connects to the real etcd cluster c.
 func targetOf(c *testcluster.Cluster) manager.Target {
 	return manager.Target{Cluster: c.Name, Endpoints: c.Hosts(), DialOptions: c.DialOptions()}
 }

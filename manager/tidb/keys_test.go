@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/feed"
 )
 
-// topologyAt returns a change of keys under the topology prefix.
+// topologyAt returns a guard.Change that writes keys, whose names are relative to topologyPrefix. history is the number of restores so far.
 func topologyAt(history int, keys map[string]guard.Value) guard.Change {
 	all := guard.Change{Status: guard.Snapshot{History: history}, Keys: make(map[string]*guard.Value)}
 	for key, value := range keys {
@@ -23,7 +23,7 @@ func topologyAt(history int, keys map[string]guard.Value) guard.Change {
 	return all
 }
 
-// checkpointAt returns a change of the single task t.
+// checkpointAt returns a guard.Change that sets the checkpoint of the backup task named "t" to value.
 func checkpointAt(history int, value uint64, created, revision int64) guard.Change {
 	return guard.Change{Status: guard.Snapshot{History: history}, Keys: map[string]*guard.Value{checkpointPrefix + "t/central_global": {
 		Value: string(binary.BigEndian.AppendUint64(nil, value)), CreateRevision: created, ModRevision: revision,
@@ -141,7 +141,8 @@ func TestNothingIsCurrentOnceAnotherWatchFindsRestore(t *testing.T) {
 	require.Zero(t, m.backendsProven(v))
 }
 
-// A restore keeps the keys' original revisions, and reuses later revisions for different writes.
+// After a restore from a backup, etcd reuses revisions for different writes. So a key must be parsed again after a restore, even if its
+// ModRevision is unchanged.
 func TestValuesReparsedAfterRestore(t *testing.T) {
 	servers, tasks := newServers(), newValues(parseCheckpoint)
 	read := func(history int, version string, checkpoint uint64) {

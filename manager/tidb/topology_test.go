@@ -24,7 +24,7 @@ func announce(c *testcluster.Fake, prefix, address, version string) {
 	c.Put(prefix+address+"/ttl", "1")
 }
 
-// withHangSwitch makes all unary requests to a cluster hang once on is set. Open streams are not affected.
+// withHangSwitch returns a copy of target whose unary requests hang while the flag on is true. Open streams are not affected.
 func withHangSwitch(target manager.Target, on *atomic.Bool) manager.Target {
 	target.DialOptions = append(target.DialOptions, grpc.WithChainUnaryInterceptor(
 		func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
@@ -65,7 +65,8 @@ func TestTopologyMergesClustersAndMarksStale(t *testing.T) {
 			Address: "tidb-2:4000", Cluster: "beta", Version: "2", Labels: map[string]string{"zone": "z1"},
 		}, got["beta/tidb-2:4000"])
 
-		// Its watches stay attached and get progress responses, but there is no longer any proof that they are complete.
+		// Make the probes of the cluster beta hang. Its watches stay open and get progress responses, but without probes nothing confirms
+		// that they are up to date, so beta's backends must be marked as stale.
 		hung.Store(true)
 		time.Sleep(20 * time.Second)
 		announce(alpha, topologyPrefix, "tidb-3:4000", "3")
@@ -165,7 +166,7 @@ func TestTopologyHonorsStaleAfter(t *testing.T) {
 			announce(alpha, topologyPrefix, "tidb-1:4000", "1")
 			var hung atomic.Bool
 			m := startManager(t, c.cfg, withHangSwitch(fakeTarget(alpha, "alpha"), &hung))
-			// The last proof is the probe at 10 s.
+			// The probe at 10 s is the last one that is answered, so the backend's age counts from then.
 			time.Sleep(10*time.Second + 100*time.Millisecond)
 			hung.Store(true)
 			time.Sleep(c.want - 100*time.Millisecond)

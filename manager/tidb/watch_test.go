@@ -85,7 +85,7 @@ func TestIgnoredValueIsLoggedWithLocation(t *testing.T) {
 	})
 }
 
-// The manager remembers the previous valid value of a key, even when a changed target replaces the runtime.
+// When a key has a malformed value, the view keeps showing the key's last valid value, even after the cluster's endpoints have changed.
 func TestLastValidValueSurvivesTargetChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)
@@ -103,7 +103,8 @@ func TestLastValidValueSurvivesTargetChange(t *testing.T) {
 	})
 }
 
-// After the target leads to another etcd cluster with the same keys, a lower checkpoint is not a step back.
+// When the manager is pointed at an etcd cluster with another id, it must accept that cluster's lower checkpoint, and not reject the
+// checkpoint for having decreased.
 func TestNewClusterIDResetsCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, other := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
