@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
 
-// startPrometheus serves one answer to every query and announces itself in the cluster.
+// startPrometheus starts a fake Prometheus that handles every query with answer, and writes its address to the cluster c.
 func startPrometheus(t *testing.T, c *testcluster.Fake, answer http.HandlerFunc) {
 	t.Helper()
 	server := httptest.NewServer(answer)
@@ -60,7 +60,7 @@ func startManager(t *testing.T, targets ...manager.Target) *manager.Manager {
 	return m
 }
 
-// startClusters manages a fake cluster for each name.
+// startClusters starts a fake etcd cluster for each name, and one manager for all of them.
 func startClusters(t *testing.T, names ...string) (*manager.Manager, map[string]*testcluster.Fake) {
 	t.Helper()
 	fakes := make(map[string]*testcluster.Fake)
@@ -171,7 +171,7 @@ func TestQueryToleratesHungPrometheus(t *testing.T) {
 	m, fakes := startClusters(t, "alpha", "beta", "gamma")
 	startPrometheus(t, fakes["alpha"], vector(`{"metric":{},"value":[1,"1"]}`))
 	startPrometheus(t, fakes["beta"], func(_ http.ResponseWriter, r *http.Request) {
-		// The server notices the end of a request only after the request's body has been read.
+		// Read the body first, because net/http cancels the context of an abandoned request only after the request's body has been read.
 		_ = r.ParseForm()
 		<-r.Context().Done()
 	})
@@ -215,7 +215,7 @@ func TestQueryRunsClustersConcurrently(t *testing.T) {
 	asked.Add(len(fakes))
 	for _, c := range fakes {
 		startPrometheus(t, c, func(w http.ResponseWriter, r *http.Request) {
-			// Neither answers until both have been asked.
+			// Neither Prometheus answers until both have received the query, so querying the clusters one after the other would hang.
 			asked.Done()
 			asked.Wait()
 			vector(`{"metric":{},"value":[1,"1"]}`)(w, r)
