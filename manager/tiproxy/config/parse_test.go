@@ -20,18 +20,23 @@ func TestParseAcceptsTiProxyFormats(t *testing.T) {
 		name, text string
 		want       []manager.Target
 	}{
-		{"nothing", "", []manager.Target{{Cluster: "default", Endpoints: []string{"127.0.0.1:2379"}}}},
 		{
-			"an empty list", "[proxy]\nbackend-clusters = []\n",
+			"an empty file gives the default cluster on localhost",
+			"",
 			[]manager.Target{{Cluster: "default", Endpoints: []string{"127.0.0.1:2379"}}},
 		},
-		{"no clusters", "[proxy]\naddr = \"0.0.0.0:6000\"\npd-addrs = \"\"\n[api]\naddr = \"x\"\n", nil},
 		{
-			"older form", "[Proxy]\nPD-Addrs = \" a:2379 , http://b:2379,, :2379, https://c:2379/\"\n",
+			"an empty list of backend clusters gives the default cluster on localhost", "[proxy]\nbackend-clusters = []\n",
+			[]manager.Target{{Cluster: "default", Endpoints: []string{"127.0.0.1:2379"}}},
+		},
+		{"an empty pd-addrs gives no cluster", "[proxy]\naddr = \"0.0.0.0:6000\"\npd-addrs = \"\"\n[api]\naddr = \"x\"\n", nil},
+		{
+			"the older key proxy.pd-addrs gives one cluster named default",
+			"[Proxy]\nPD-Addrs = \" a:2379 , http://b:2379,, :2379, https://c:2379/\"\n",
 			[]manager.Target{{Cluster: "default", Endpoints: []string{"a:2379", "http://b:2379", ":2379", "https://c:2379/"}}},
 		},
 		{
-			"clusters win over the older form", `
+			"backend-clusters takes precedence over the older key proxy.pd-addrs", `
 [proxy]
 pd-addrs = "old:2379"
 [[proxy.backend-clusters]]
@@ -51,7 +56,7 @@ pd-addrs = "b:2379"
 			},
 		},
 		{
-			"TLS, shared and own", `
+			"a cluster uses its own TLS table if it has one and otherwise the shared table", `
 [proxy]
 backend-clusters = [
   { name = "alpha", pd-addrs = "a:1" },
@@ -77,7 +82,8 @@ cert-allowed-cn = ["pd"]
 			},
 		},
 		{
-			"a certificate is not verified", "security.cluster-tls = { skip-ca = true, min-tls-version = \"TLS1.3\" }",
+			"skip-ca without a CA gives TLS that does not verify the server",
+			"security.cluster-tls = { skip-ca = true, min-tls-version = \"TLS1.3\" }",
 			[]manager.Target{{
 				Cluster: "default", Endpoints: []string{"127.0.0.1:2379"},
 				TLS: &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13},
@@ -87,7 +93,7 @@ cert-allowed-cn = ["pd"]
 			"certificates without ca or skip-ca mean plain text", "security.cluster-tls = { cert = \"c\" }",
 			[]manager.Target{{Cluster: "default", Endpoints: []string{"127.0.0.1:2379"}}},
 		},
-		{"unrelated and newer keys", unrelatedKeys + "[proxy]\npd-addrs = \"\"\n", nil},
+		{"unrelated and unknown keys are ignored", unrelatedKeys + "[proxy]\npd-addrs = \"\"\n", nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got, err := config.Parse("", []byte(c.text))
@@ -97,7 +103,8 @@ cert-allowed-cn = ["pd"]
 	}
 }
 
-// unrelatedKeys has TiProxy keys that resemble cluster keys but are unrelated, and some keys that TiProxy may add one day.
+// unrelatedKeys is TOML that Parse must ignore: TiProxy settings that only resemble those of a cluster, and settings that a later TiProxy
+// might add.
 const unrelatedKeys = `
 workdir = "work"
 [api]
@@ -149,79 +156,102 @@ func TestParseReusesTLSConfigPointers(t *testing.T) {
 func TestParseErrorsGiveLineAndReason(t *testing.T) {
 	const good = "[[proxy.backend-clusters]]\nname = \"alpha\"\npd-addrs = \"a:1\"\n"
 	for _, c := range []struct{ name, text, want string }{
-		{"syntax", good + "name = = 1\n", `line 4: proxy.backend-clusters.name: expected value but found '=' instead`},
-		{"type", "[proxy]\n\npd-addrs = 7\n", `line 3: proxy.pd-addrs: it is a number, want a quoted string`},
 		{
-			"type in the first of two", strings.ReplaceAll(good, `"a:1"`, `["a:1"]`) + strings.ReplaceAll(good, "alpha", "beta"),
+			"reports the line of a TOML syntax error",
+			good + "name = = 1\n", `line 4: proxy.backend-clusters.name: expected value but found '=' instead`,
+		},
+		{
+			"reports a number where pd-addrs needs a string",
+			"[proxy]\n\npd-addrs = 7\n", `line 3: proxy.pd-addrs: it is a number, want a quoted string`,
+		},
+		{
+			"reports the line of a wrong type in the first of two clusters",
+			strings.ReplaceAll(good, `"a:1"`, `["a:1"]`) + strings.ReplaceAll(good, "alpha", "beta"),
 			`line 3: proxy.backend-clusters.pd-addrs: it is a list, want a quoted string`,
 		},
-		{"one table", "\n[proxy.backend-clusters]\nname = \"alpha\"\n", `line 2: proxy.backend-clusters: it is a table, want a list`},
-		{"names only", "[proxy]\nbackend-clusters = [\"alpha\"]\n", `line 2: proxy.backend-clusters: it is a quoted string, want a table`},
-		{"empty name", good + "[[proxy.backend-clusters]]\npd-addrs = \"b:1\"\nname = \" \"\n", `line 6: name: the name is empty`},
-		{"no name", "\n[[ proxy . 'backend-clusters' ]]\npd-addrs = \"b:1\"\n", `line 2: name: the name is empty`},
-		{"duplicate name", good + good, `line 5: cluster "alpha": name: the name occurs twice`},
 		{
-			"duplicate name in an inline list",
+			"reports backend-clusters written as a table instead of a list",
+			"\n[proxy.backend-clusters]\nname = \"alpha\"\n", `line 2: proxy.backend-clusters: it is a table, want a list`,
+		},
+		{
+			"reports a list of names where backend-clusters needs tables",
+			"[proxy]\nbackend-clusters = [\"alpha\"]\n", `line 2: proxy.backend-clusters: it is a quoted string, want a table`,
+		},
+		{
+			"reports a blank cluster name at the line of the name",
+			good + "[[proxy.backend-clusters]]\npd-addrs = \"b:1\"\nname = \" \"\n", `line 6: name: the name is empty`,
+		},
+		{
+			"reports a missing cluster name at the line of the table header",
+			"\n[[ proxy . 'backend-clusters' ]]\npd-addrs = \"b:1\"\n", `line 2: name: the name is empty`,
+		},
+		{"reports a repeated cluster name at its second occurrence", good + good, `line 5: cluster "alpha": name: the name occurs twice`},
+		{
+			"reports the line of a repeated cluster name in an inline list",
 			"[proxy]\nbackend-clusters = [\n{ name = \"a\", pd-addrs = \"a:1\" },\n{ pd-addrs = \"a:1\", name = \"a\" },\n]",
 			`line 4: cluster "a": name: the name occurs twice`,
 		},
 		{
-			"no address", "[[proxy.backend-clusters]]\nname = \"alpha\"\n",
+			"reports a cluster without pd-addrs at the line of the table header", "[[proxy.backend-clusters]]\nname = \"alpha\"\n",
 			`line 1: cluster "alpha": pd-addrs: there is no address, want host:port`,
 		},
 		{
-			"no port", "[[proxy.backend-clusters]]\nname = \"alpha\"\n# a remark\npd-addrs = \"a:1,b\"\n",
+			"reports an address without a port", "[[proxy.backend-clusters]]\nname = \"alpha\"\n# a remark\npd-addrs = \"a:1,b\"\n",
 			`line 4: cluster "alpha": pd-addrs: address "b": it is not host:port`,
 		},
 		{
-			"bad port", "[proxy]\npd-addrs = \"a:70000\"",
+			"reports a port above 65535", "[proxy]\npd-addrs = \"a:70000\"",
 			`line 2: cluster "default": pd-addrs: address "a:70000": its port is not between 1 and 65535`,
 		},
 		{
-			"older form, dotted", "proxy.pd-addrs = \"ftp://a:1\"",
+			"reports the scheme ftp in the dotted key proxy.pd-addrs", "proxy.pd-addrs = \"ftp://a:1\"",
 			`line 1: cluster "default": pd-addrs: address "ftp://a:1": its scheme is neither http nor https`,
 		},
 		{
-			"scheme", strings.ReplaceAll(good, "a:1", "http://a:1"),
+			"reports an address with a scheme in backend-clusters", strings.ReplaceAll(good, "a:1", "http://a:1"),
 			`line 3: cluster "alpha": pd-addrs: address "http://a:1": it has a scheme, want host:port`,
 		},
 		{
-			"bad host", "[proxy]\npd-addrs = \"a b:1\"",
+			"reports a host name that contains a space", "[proxy]\npd-addrs = \"a b:1\"",
 			`line 2: cluster "default": pd-addrs: address "a b:1": its host is not a valid host name`,
 		},
 		{
-			"name server", good + "ns-servers = [\"1.1.1.1\", \"1.1.1.1:0\"]\n",
+			"reports a name server with the port 0", good + "ns-servers = [\"1.1.1.1\", \"1.1.1.1:0\"]\n",
 			`line 4: cluster "alpha": ns-servers: "1.1.1.1:0": invalid target: cluster "alpha", name server "1.1.1.1:0": the name ` +
 				`server's port is not between 1 and 65535`,
 		},
 		{
-			"half a pair", good + "cluster-tls = { cert = \"c\" }\n",
+			"reports a certificate without a key in the TLS table of a cluster", good + "cluster-tls = { cert = \"c\" }\n",
 			`line 4: cluster "alpha": cluster-tls: invalid target: cluster "alpha": certificate and key file must be set together`,
 		},
 		{
-			"half a pair for all", good + "[security.cluster-tls]\nca = \"ca\"\nkey = \"k\"",
+			"reports a key without a certificate in the shared TLS table", good + "[security.cluster-tls]\nca = \"ca\"\nkey = \"k\"",
 			`line 4: cluster "alpha": security.cluster-tls: invalid target: cluster "alpha": certificate and key ` +
 				`file must be set together`,
 		},
 		{
-			"misspelt key", good + "ns-server = [\"1.1.1.1\"]\n",
+			"suggests ns-servers for the misspelt key ns-server", good + "ns-server = [\"1.1.1.1\"]\n",
 			`line 4: proxy.backend-clusters.ns-server: there is no such key; the nearest is proxy.backend-clusters.ns-servers`,
 		},
 		{
-			"misspelt table", "[proxy]\naddr = \"\"\n[[proxy.backend-cluster]]\nname = \"a\"\npd-addrs = \"a:1\"",
+			"suggests backend-clusters for the misspelt table backend-cluster",
+			"[proxy]\naddr = \"\"\n[[proxy.backend-cluster]]\nname = \"a\"\npd-addrs = \"a:1\"",
 			`line 3: proxy.backend-cluster: there is no such key; the nearest is proxy.backend-clusters`,
 		},
 		{
-			"no table above", "[[backend-clusters]]\nname = \"a\"",
+			"suggests proxy.backend-clusters for backend-clusters at the top level", "[[backend-clusters]]\nname = \"a\"",
 			`line 1: backend-clusters: there is no such key; the nearest is proxy.backend-clusters`,
 		},
-		{"misspelt above", "[proxi]\npd_addrs = \"a:1\"", `line 2: proxi.pd_addrs: there is no such key; the nearest is proxy.pd-addrs`},
 		{
-			"another word for the table", "[[proxy.clusters]]\nname = \"a\"\npd-addrs = \"a:1\"",
+			"suggests proxy.pd-addrs if both the table and the key are misspelt",
+			"[proxi]\npd_addrs = \"a:1\"", `line 2: proxi.pd_addrs: there is no such key; the nearest is proxy.pd-addrs`,
+		},
+		{
+			"suggests backend-clusters for pd-addrs in a table named clusters", "[[proxy.clusters]]\nname = \"a\"\npd-addrs = \"a:1\"",
 			`line 3: proxy.clusters.pd-addrs: there is no such key; the nearest is proxy.backend-clusters.pd-addrs`,
 		},
 		{
-			"misspelt for TLS", "[security.cluster-tls]\nskipca = true",
+			"suggests skip-ca for the misspelt TLS key skipca", "[security.cluster-tls]\nskipca = true",
 			`line 2: security.cluster-tls.skipca: there is no such key; the nearest is security.cluster-tls.skip-ca`,
 		},
 	} {

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tiproxy/config"
 )
 
-// waitTimeout is how long a test waits for something that must happen. It is not a measurement: it is long, for slow machines.
+// waitTimeout is how long a test waits for something that must happen. It is generous, so that the tests pass on slow machines.
 const waitTimeout = 20 * time.Second
 
 const (
@@ -22,7 +22,7 @@ const (
 	alphaAndBeta = alphaOnly + "[[proxy.backend-clusters]]\nname = \"beta\"\npd-addrs = \"127.0.0.1:1,127.0.0.1:2\"\n"
 )
 
-// runningWatcher is a running watcher.
+// runningWatcher holds the updates and errors of a config.Watcher that runs in the background, and a function that stops the watcher.
 type runningWatcher struct {
 	updates chan []manager.Target
 	reports chan error
@@ -48,7 +48,7 @@ func startWatcher(t *testing.T, w config.Watcher) *runningWatcher {
 	return f
 }
 
-// next returns the names of the next update's clusters.
+// next waits for the watcher's next update, and returns the names of the update's clusters, separated by spaces.
 func (w *runningWatcher) next(t *testing.T) string {
 	t.Helper()
 	select {
@@ -185,7 +185,8 @@ func TestManagerFollowsConfigFile(t *testing.T) {
 	beta, err := m.Cluster("beta")
 	require.NoError(t, err)
 
-	// The same clusters and addresses in another order, and a new cluster that shows that the file was read.
+	// Rewrite the file with the same clusters and addresses in another order, which must not restart them. The new cluster gamma shows when
+	// the manager has applied the file.
 	replace(t, file, `
 [[proxy.backend-clusters]]
 name = "beta"
