@@ -17,13 +17,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 )
 
-// only returns the options for a few runs with one kind of fault.
+// only returns options that allow the given number of runs, each with at most one fault of the given kind.
 func only(kind string, runs int) etcdtest.Options {
 	others := slices.DeleteFunc(chaos.KindNames(), func(name string) bool { return name == kind })
 	return etcdtest.Options{With: kind, Without: strings.Join(others, " "), Faults: 1, Runs: runs, Strict: true}
 }
 
-// heartbeat reads a key every second. Its check fails while it has had no response for three.
+// heartbeat reads a key every second in the background. The returned check fails if no read has succeeded in the last 3 s.
 func heartbeat(t *testing.T, etcd *etcdtest.Cluster) (check func() error) {
 	client := etcd.Client()
 	var last atomic.Value
@@ -61,18 +61,18 @@ func TestWhichFaultsExcuseACheck(t *testing.T) {
 		assert  assertion
 		excused bool
 	}{
-		"always-outage":    {"outage", always, false},
-		"recovers-outage":  {"outage", recovers, true},
-		"recovers-cut-off": {"cut-off", recovers, true},
-		"recovers-silence": {"half-open", recovers, false},
-		"other-cut-off":    {"cut-off", other, false},
-		"rival-cut-off":    {"cut-off", rival, false},
-		"rival-outage":     {"outage", rival, true},
+		"Always fails during an outage":                                 {"outage", always, false},
+		"Recovers passes during an outage":                              {"outage", recovers, true},
+		"Recovers passes while its own instance is cut off":             {"cut-off", recovers, true},
+		"Recovers fails on a half-open connection":                      {"half-open", recovers, false},
+		"Recovers of instance 2 fails while only instance 1 is cut off": {"cut-off", other, false},
+		"Recovers fails during a cut-off if a rival could take over":    {"cut-off", rival, false},
+		"Recovers with a rival passes during an outage of both":         {"outage", rival, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			limit := 5 * time.Second
 			if !c.excused {
-				limit = 5 * time.Minute // longer than any fault, unless that waits for the check
+				limit = 5 * time.Minute // No fault lasts for 5 minutes, unless the fault stays active for as long as the check fails.
 			}
 			if !c.excused && !isChild() {
 				require.Regexp(t, `assertions_test.go:\d+: etcdtest: the check of \w+ failed for longer than 5m0s: no heartbeat`,
@@ -155,17 +155,20 @@ func TestRequestsCountsOnlyThoseOfTheCode(t *testing.T) {
 func TestOnlyALoopWithoutPauseOrChangeIsAFlood(t *testing.T) {
 	read := func(client *clientv3.Client, key int) { _, _ = client.Get(context.Background(), fmt.Sprint("/", key)) }
 	for name, step := range map[string]func(*clientv3.Client, int){
-		"flood":   func(client *clientv3.Client, _ int) { read(client, 0) },
-		"backlog": read,
-		"crowd":   func(client *clientv3.Client, _ int) { go read(client, 0) },
-		"changes": func(client *clientv3.Client, _ int) { must(client.Put(context.Background(), "/k", "")) },
-		"pauses": func(client *clientv3.Client, _ int) {
+		"repeating one read without a pause is a flood": func(client *clientv3.Client, _ int) { read(client, 0) },
+		"reading a different key each time is no flood": read,
+		"concurrent reads of one key are no flood":      func(client *clientv3.Client, _ int) { go read(client, 0) },
+		"repeating a write that succeeds is no flood": func(client *clientv3.Client, _ int) {
+			must(client.Put(context.Background(), "/k", ""))
+		},
+		"repeating one read with pauses of 5 ms is no flood": func(client *clientv3.Client, _ int) {
 			read(client, 0)
 			time.Sleep(5 * time.Millisecond)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name == "flood" && !inChild(t, "FAIL", `Strict: in 1, a request flooded etcd.*Range /0 at assertions_test.go:\d+`) {
+			isFlood := strings.HasSuffix(name, "is a flood")
+			if isFlood && !inChild(t, "FAIL", `Strict: in 1, a request flooded etcd.*Range /0 at assertions_test.go:\d+`) {
 				return
 			}
 			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {

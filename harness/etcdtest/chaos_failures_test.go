@@ -40,7 +40,7 @@ func TestChaosShowsEachGroupAndWhatAcceptsIt(t *testing.T) {
 	require.Equal(t, "refused@Range:other.go refused@Put "+printedWithout(t, output), printedWithout(t, extended))
 }
 
-// printedWithout returns the value in the only line of a failure that sets Options.Without.
+// printedWithout returns the value for Options.Without that the output of a failed test suggests. There must be exactly one suggestion.
 func printedWithout(t *testing.T, output string) string {
 	t.Helper()
 	lines := regexp.MustCompile(`Without: "(.*)"`).FindAllStringSubmatch(output, -1)
@@ -75,9 +75,9 @@ func TestChaosStopsWhenTheOuterTestFails(t *testing.T) {
 
 func TestBadEntryIsExplained(t *testing.T) {
 	for name, c := range map[string]struct{ entry, advice string }{
-		"kind":   {"hung-leeder", "hung-leader"},
-		"method": {"refused@Rnage", "Range"},
-		"line":   {"refused@Range:cache.go:12", "without a folder or a line"},
+		"a misspelled kind of fault gets the nearest kind":           {"hung-leeder", "hung-leader"},
+		"a misspelled method gets the nearest method":                {"refused@Rnage", "Range"},
+		"a file with a line number gets the advice to drop the line": {"refused@Range:cache.go:12", "without a folder or a line"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if inChild(t, "FAIL", `Options.Without has "\S+": .*`+c.advice) {
@@ -90,7 +90,7 @@ func TestBadEntryIsExplained(t *testing.T) {
 func TestSearchFailsBeforeItsDeadline(t *testing.T) {
 	testutil.Long(t)
 	for _, isolate := range []bool{false, true} {
-		t.Run(fmt.Sprint(isolate), func(t *testing.T) {
+		t.Run(fmt.Sprint("isolate=", isolate), func(t *testing.T) {
 			if isChild() {
 				etcdtest.Chaos(t, cacheBody(flawless), etcdtest.Options{Members: 5, Isolate: isolate, Without: "hung-leader"})
 				return

@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// effect is what a probe reports when a fault hits the first point that it can.
+// effect describes how to observe a kind of fault: on a cluster with this many members, probe must return want if the fault is injected at
+// the first opportunity.
 type effect struct {
 	members int
 	probe   probe
@@ -73,7 +74,7 @@ const (
 	compacted        = "etcdserver: mvcc: required revision has been compacted"
 )
 
-// requireEffect makes the healthy run, and one with a fault.
+// requireEffect runs e.probe twice, without a fault and with a fault of the given kind. Only the second run may return e.want.
 func requireEffect(t *testing.T, kind string, e effect) {
 	t.Helper()
 	options := only(kind, 2)
@@ -139,7 +140,8 @@ func TestRefusedReadUnderAMutexSkipsNoRun(t *testing.T) {
 	}, etcdtest.Options{Strict: true})
 }
 
-// renewAndReport renews a lease and writes in one loop. A lease of 15 s survives a slow write or its pause after an error, but not both.
+// renewAndReport renews a lease and writes a status key in the same loop, and sleeps for 9 s if the write fails. A lease of 15 s survives
+// either a slow write or that sleep, but expires if a write is slow and then fails.
 func renewAndReport(ctx context.Context, client *clientv3.Client, lease clientv3.LeaseID) {
 	for ; ctx.Err() == nil; time.Sleep(time.Second) {
 		_, _ = client.KeepAliveOnce(ctx, lease)

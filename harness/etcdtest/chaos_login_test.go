@@ -25,7 +25,7 @@ func lateLogins() etcdtest.Options {
 	return options
 }
 
-// connected waits until a client uses all its endpoints.
+// connected returns the client after giving it a second to connect to all its endpoints.
 func connected(client *clientv3.Client) *clientv3.Client {
 	client.ActiveConnection().Connect()
 	time.Sleep(time.Second)
@@ -44,7 +44,8 @@ func renewNewLease(ctx context.Context, client *clientv3.Client) error {
 	return err
 }
 
-// renewAmidWrites logs in while the members still have earlier entries to apply.
+// renewAmidWrites renews a lease during concurrent writes. The login that precedes the renewal then reaches members that still have those
+// writes to apply.
 func renewAmidWrites(ctx context.Context, client *clientv3.Client) error {
 	var writer sync.WaitGroup
 	defer writer.Wait()
@@ -56,7 +57,8 @@ func renewAmidWrites(ctx context.Context, client *clientv3.Client) error {
 	return renewNewLease(ctx, client)
 }
 
-// openWatchOnce logs in while another goroutine waits for a mutex, which stops the clock.
+// openWatchOnce opens a watch inside a sync.Once. A second goroutine waits for that Once's mutex, which stops virtual time during the
+// login.
 func openWatchOnce(ctx context.Context, client *clientv3.Client) (err error) {
 	var once sync.Once
 	var callers sync.WaitGroup
@@ -86,7 +88,7 @@ func TestLateLoginFailsOnlyUnprotectedCalls(t *testing.T) {
 		return c
 	}
 	retryWatch := func(ctx context.Context, client *clientv3.Client) error {
-		for range 2 { // once for each fault of a run
+		for range 2 { // Each fault refuses one attempt, so two retries are enough.
 			if openWatch(ctx, client) == nil {
 				return nil
 			}
@@ -95,7 +97,7 @@ func TestLateLoginFailsOnlyUnprotectedCalls(t *testing.T) {
 		return openWatch(ctx, client)
 	}
 	writeAfterLogin := func(ctx context.Context, client *clientv3.Client) error {
-		_ = openWatch(ctx, client) // it replaces the token
+		_ = openWatch(ctx, client) // Opening a watch logs in again, which gives the client a new token.
 		_, err := client.Put(ctx, "/k", "v")
 		return err
 	}
@@ -106,15 +108,15 @@ func TestLateLoginFailsOnlyUnprotectedCalls(t *testing.T) {
 		call   func(context.Context, *clientv3.Client) error
 		want   string
 	}{
-		{"watch", plain, openWatch, refusedWatch},
-		{"watch under a mutex", plain, openWatchOnce, refusedWatch},
-		{"renewal", plain, renewNewLease, rpctypes.ErrInvalidAuthToken.Error()},
-		{"renewal amid writes", plain, renewAmidWrites, rpctypes.ErrInvalidAuthToken.Error()},
-		{"write", plain, writeAfterLogin, ""},
-		{"retried watch", plain, retryWatch, ""},
-		{"protected watch", protected, openWatch, ""},
-		{"protected renewal", protected, renewNewLease, ""},
-		{"one endpoint", oneEndpoint, openWatch, ""},
+		{"a new watch is refused", plain, openWatch, refusedWatch},
+		{"a watch that is opened under a mutex is refused", plain, openWatchOnce, refusedWatch},
+		{"a lease renewal is refused", plain, renewNewLease, rpctypes.ErrInvalidAuthToken.Error()},
+		{"a lease renewal during concurrent writes is refused", plain, renewAmidWrites, rpctypes.ErrInvalidAuthToken.Error()},
+		{"a write with the new token succeeds", plain, writeAfterLogin, ""},
+		{"a watch that is retried succeeds", plain, retryWatch, ""},
+		{"a watch succeeds with failover.Protect", protected, openWatch, ""},
+		{"a lease renewal succeeds with failover.Protect", protected, renewNewLease, ""},
+		{"a watch succeeds if the client has only one endpoint", oneEndpoint, openWatch, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			failure := ""

@@ -100,30 +100,60 @@ func TestChaosFindsBugs(t *testing.T) {
 	testutil.Long(t)
 	never := func(*etcdtest.Cluster) bool { return false }
 	for _, c := range []struct {
-		name, run string // run is a pattern for the one that fails
+		name, run string // run is a pattern for the name of the run that must fail
 		body      chaosBody
 		options   etcdtest.Options
 		slow      bool
 	}{
-		{name: "gap", run: `late-\S+`, body: cacheBody(watchesFromNow)},
-		{name: "ends", run: `compacted@Watch`, body: cacheBody(neverRecovers), slow: true},
-		{name: "merge", run: `\S*compacted@\S+`, body: cacheBody(keepsDeletedKeys), slow: true},
-		{name: "reload", run: `\S*compacted@\S+,refused@Range\S+`, body: cacheBody(stopsAtFailedRecovery)},
-		{name: "reloads-once", run: `\S*compacted@\S+,\S*compacted@\S+`, body: cacheBody(recoversOnce), slow: true},
-		{name: "plain-watch", run: `hung-leader@\S+`, body: cacheBody(flawless), options: etcdtest.Options{Members: 3}, slow: true},
-		{name: "long-limit", run: `hung-leader@\S+`, body: awaitPlainWatch, options: etcdtest.Options{Members: 3}, slow: true},
-		{name: "slow-retry", run: `refused@Put\S+`, body: retrySlowly},
-		{name: "lease-ends", run: `\S+`, body: registryBody(neverRecovers), slow: true},
-		{name: "regrant", run: `\S+,\S+`, body: registryBody(stopsAtFailedRecovery), slow: true},
-		{name: "regrants-once", run: `\S+,\S+`, body: registryBody(recoversOnce), slow: true},
-		{name: "holder-sleeps", run: `\S*cut-off\S+`, body: lockBody(never), slow: true},
-		{name: "revoked", run: `expired@\S+`, body: trustLease, options: etcdtest.Options{ExpireLeases: true}},
-		{name: "lag", run: `late-event@event`, body: trustLaggingCache},
-		{name: "setup", run: `refused@Put\S+:key51`, body: ignoreErrorAfterSetup, options: etcdtest.Options{Runs: 30}, slow: true},
-		{name: "timeout", run: `delayed@Put\S+`, body: trustTimeout, options: etcdtest.Options{DelayWrites: true}},
-		{name: "old-lease", run: `overtaken@Put\S+`, body: registryBody(flawless), options: etcdtest.Options{DelayWrites: true}},
-		{name: "new-token", run: `late-login@Authenticate\S*`, body: trustNewWatch, options: lateLogins()},
-		{name: "spin", run: `compacted@Watch`, body: spinOnCompactedWatch, slow: true},
+		{name: "a cache that misses changes between its read and its watch", run: `late-\S+`, body: cacheBody(watchesFromNow)},
+		{name: "a cache that never reopens its watch", run: `compacted@Watch`, body: cacheBody(neverRecovers), slow: true},
+		{name: "a cache that keeps deleted keys when it reloads", run: `\S*compacted@\S+`, body: cacheBody(keepsDeletedKeys), slow: true},
+		{
+			name: "a cache that gives up if its reload fails",
+			run:  `\S*compacted@\S+,refused@Range\S+`, body: cacheBody(stopsAtFailedRecovery),
+		},
+		{
+			name: "a cache that reloads only after the first compaction",
+			run:  `\S*compacted@\S+,\S*compacted@\S+`, body: cacheBody(recoversOnce), slow: true,
+		},
+		{
+			name: "a plain watch that stays on a hung leader",
+			run:  `hung-leader@\S+`, body: cacheBody(flawless), options: etcdtest.Options{Members: 3}, slow: true,
+		},
+		{
+			name: "a plain watch on a hung leader even with a limit of 5 minutes",
+			run:  `hung-leader@\S+`, body: awaitPlainWatch, options: etcdtest.Options{Members: 3}, slow: true,
+		},
+		{name: "a write that is retried after the limit of Eventually", run: `refused@Put\S+`, body: retrySlowly},
+		{name: "a registration that never replaces a lost lease", run: `\S+`, body: registryBody(neverRecovers), slow: true},
+		{
+			name: "a registration that gives up if registering again fails",
+			run:  `\S+,\S+`, body: registryBody(stopsAtFailedRecovery), slow: true,
+		},
+		{name: "a registration that replaces only its first lost lease", run: `\S+,\S+`, body: registryBody(recoversOnce), slow: true},
+		{name: "a lock holder that keeps working while it is cut off", run: `\S*cut-off\S+`, body: lockBody(never), slow: true},
+		{
+			name: "code that assumes that its lease cannot end early",
+			run:  `expired@\S+`, body: trustLease, options: etcdtest.Options{ExpireLeases: true},
+		},
+		{name: "a test that assumes that events arrive within 100 ms", run: `late-event@event`, body: trustLaggingCache},
+		{
+			name: "an ignored error of the last write after 50 setup writes",
+			run:  `refused@Put\S+:key51`, body: ignoreErrorAfterSetup, options: etcdtest.Options{Runs: 30}, slow: true,
+		},
+		{
+			name: "code that assumes that a write is never applied after its timeout",
+			run:  `delayed@Put\S+`, body: trustTimeout, options: etcdtest.Options{DelayWrites: true},
+		},
+		{
+			name: "a late write that puts a key back under an old lease",
+			run:  `overtaken@Put\S+`, body: registryBody(flawless), options: etcdtest.Options{DelayWrites: true},
+		},
+		{
+			name: "a watch that assumes that every member knows its new token",
+			run:  `late-login@Authenticate\S*`, body: trustNewWatch, options: lateLogins(),
+		},
+		{name: "a loop that retries a compacted revision without a pause", run: `compacted@Watch`, body: spinOnCompactedWatch, slow: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if isChild() {
@@ -141,7 +171,7 @@ func TestChaosFindsBugs(t *testing.T) {
 }
 
 func TestStoryShowsOutageAfterRequestsThatEscapedIt(t *testing.T) {
-	if !isChild() { // inChild would want the same times again, but gRPC's redial has jitter
+	if !isChild() { // inChild would rerun the failure and require the same timestamps, but gRPC adds random jitter when it reconnects.
 		require.Regexp(t, `Range /second +0 keys.*\n.*FAULT: etcd is unreachable`, runChild(t, t.Name()))
 		return
 	}

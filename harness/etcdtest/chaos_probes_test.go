@@ -15,14 +15,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 )
 
-// probe uses a cluster, and describes what it has seen.
+// probe is a function that sends requests to a cluster and returns a description of the results, for a test to compare.
 type probe func(context.Context, *etcdtest.Cluster) string
 
 func roughlySince(began time.Time) time.Duration {
 	return time.Since(began).Round(100 * time.Millisecond)
 }
 
-// shortRead reads from one member, with a deadline of a second.
+// shortRead makes a serializable read with a deadline of 1 s. Such a read needs only the member that receives it.
 func shortRead(ctx context.Context, client *clientv3.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -30,7 +30,7 @@ func shortRead(ctx context.Context, client *clientv3.Client) error {
 	return err
 }
 
-// nextResponse describes what a watch gets within 15 s.
+// nextResponse describes the next response on a watch, or returns "nothing" if none arrives within 15 s.
 func nextResponse(watch clientv3.WatchChan) string {
 	began := time.Now()
 	select {
@@ -49,7 +49,7 @@ func nextResponse(watch clientv3.WatchChan) string {
 	}
 }
 
-// leaseKey gets a lease through a client. The write of its key is no point.
+// leaseKey grants a lease through client and puts key under that lease. The put uses the direct client, so no fault can hit it.
 func leaseKey(ctx context.Context, etcd *etcdtest.Cluster, client *clientv3.Client, key string, ttl int64) clientv3.LeaseID {
 	lease := must(client.Grant(ctx, ttl)).ID
 	must(etcd.DirectClient().Put(ctx, key, "v", clientv3.WithLease(lease)))
@@ -151,7 +151,8 @@ func probeLeasedKey(ctx context.Context, etcd *etcdtest.Cluster) string {
 	return fmt.Sprintf("lease: %t, key: %t", err == nil, etcd.Get("/k") != "")
 }
 
-// probeOldLeases lists the leased keys after a second renewal. It requires that a fault excuses the longest TTL.
+// probeOldLeases creates three keys with leases, renews one lease twice, and lists the keys that remain. After a fault it also requires
+// that the limit of Eventually does not count the time that the longest lease needs to expire.
 func probeOldLeases(ctx context.Context, etcd *etcdtest.Cluster) string {
 	client := etcd.Client()
 	renewed := leaseKey(ctx, etcd, client, "/renewed", 10)
@@ -161,7 +162,7 @@ func probeOldLeases(ctx context.Context, etcd *etcdtest.Cluster) string {
 
 	must(client.KeepAliveOnce(ctx, renewed))
 	_, _ = client.KeepAliveOnce(ctx, renewed)
-	must(client.Get(ctx, "/k")) // it waits for a connection
+	must(client.Get(ctx, "/k")) // This read blocks until the client is connected again.
 	left := slices.Sorted(maps.Keys(etcd.List("/")))
 
 	if etcd.Faulted() {
@@ -171,22 +172,24 @@ func probeOldLeases(ctx context.Context, etcd *etcdtest.Cluster) string {
 	return fmt.Sprint("left: ", left)
 }
 
-// probeLeaseEnd reports how long a lease of 10 s lasts once its client is served after a second renewal.
+// probeLeaseEnd renews a lease of 10 s twice, so that a fault can hit the second renewal. It reports how long the lease lasts from the
+// moment at which etcd serves the client again.
 func probeLeaseEnd(ctx context.Context, etcd *etcdtest.Cluster) string {
 	client := etcd.Client()
 	lease := leaseKey(ctx, etcd, client, "/k", 10)
 	must(client.KeepAliveOnce(ctx, lease))
-	short, cancel := context.WithTimeout(ctx, time.Second) // it must not be repeated after an outage
+	short, cancel := context.WithTimeout(ctx, time.Second) // The deadline keeps clientv3 from repeating the renewal after an outage.
 	defer cancel()
 	_, _ = client.KeepAliveOnce(short, lease)
-	must(client.Get(ctx, "/k")) // it waits for a connection
+	must(client.Get(ctx, "/k")) // This read blocks until the client is connected again.
 
 	served := time.Now()
 	<-etcd.DirectClient().Watch(ctx, "/k")
 	return fmt.Sprint("the lease ends after ", time.Since(served).Truncate(time.Second)) // etcd looks for expired leases twice a second
 }
 
-// probeOutage describes two instances shortly before 70 s have passed, and etcd's history afterwards. It requires that the first recovers.
+// probeOutage reports which of two instances etcd serves just before the end of a fault of 70 s, whether the first instance is connected
+// then, and whether etcd has been compacted afterwards. It requires that the first instance recovers.
 func probeOutage(ctx context.Context, etcd *etcdtest.Cluster) string {
 	first := etcd.Client()
 	go first.Watch(ctx, "/k")
@@ -251,7 +254,8 @@ func probeSilentWatch(ctx context.Context, etcd *etcdtest.Cluster) string {
 	return fmt.Sprintf("new term: %t, the watch gets %s", after > before, nextResponse(watch))
 }
 
-// A hung member would keep this watch open.
+// probeWatchWithLeader describes the next response on a watch that requires a leader. An isolated member ends such a watch, whereas a hung
+// member would keep it open.
 func probeWatchWithLeader(ctx context.Context, etcd *etcdtest.Cluster) string {
 	watch := etcd.Client(etcd.Leader()).Watch(clientv3.WithRequireLeader(ctx), "/k")
 	etcd.Put("/k", "v")

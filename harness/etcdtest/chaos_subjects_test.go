@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// flaw is the bug of a subject of Chaos.
+// flaw selects a deliberate bug in the sample cache and registration that the tests of Chaos run.
 type flaw int
 
 const (
@@ -24,7 +24,8 @@ const (
 	stopsAtFailedRecovery
 )
 
-// keepTrying repeats an attempt after random pauses. An attempt returns nil if it has worked for a while.
+// keepTrying calls attempt repeatedly, with random pauses, until ctx ends or bug makes it give up. attempt returns nil if it has worked for
+// a while before it ended, and an error if it could not start.
 func keepTrying(ctx context.Context, bug flaw, attempt func() error) {
 	for worked := 0; ctx.Err() == nil; time.Sleep(time.Second + rand.N(time.Second)) {
 		err := attempt()
@@ -76,7 +77,7 @@ func mirrorKeys(ctx context.Context, client *clientv3.Client, bug flaw) (view fu
 	return func() map[string]string { return published.Load().(map[string]string) }
 }
 
-// inSessions calls work with one session after another. Its context ends with the session.
+// inSessions calls work with a new session each time the previous call has returned. The context passed to work ends with the session.
 func inSessions(ctx context.Context, client *clientv3.Client, bug flaw, work func(context.Context, *concurrency.Session) error) {
 	keepTrying(ctx, bug, func() error {
 		session, err := concurrency.NewSession(client, concurrency.WithContext(ctx), concurrency.WithTTL(10))
@@ -88,7 +89,7 @@ func inSessions(ctx context.Context, client *clientv3.Client, bug flaw, work fun
 	})
 }
 
-// stayRegistered keeps a random key below /nodes/.
+// stayRegistered keeps a key with a random name below /nodes/ under a lease, and writes the key again when the lease is lost.
 func stayRegistered(ctx context.Context, client *clientv3.Client, bug flaw) {
 	key := fmt.Sprint("/nodes/", rand.N(100))
 	inSessions(ctx, client, bug, func(ctx context.Context, s *concurrency.Session) error {
@@ -100,7 +101,7 @@ func stayRegistered(ctx context.Context, client *clientv3.Client, bug flaw) {
 	})
 }
 
-// campaign counts itself among the leaders while it leads.
+// campaign competes for leadership until ctx ends. It adds one to leaders for as long as it leads.
 func campaign(ctx context.Context, client *clientv3.Client, leaders *atomic.Int64) {
 	inSessions(ctx, client, flawless, func(ctx context.Context, s *concurrency.Session) error {
 		if err := concurrency.NewMutex(s, "/leader").Lock(ctx); err != nil {

@@ -21,7 +21,7 @@ import (
 
 type chaosBody = func(*testing.T, *etcdtest.Cluster)
 
-// passesChaos has the runs of the options, or with -all the default.
+// passesChaos requires that body passes a strict Chaos test. The flag -all replaces o.Runs by the larger default number of runs.
 func passesChaos(t *testing.T, o etcdtest.Options, body chaosBody) {
 	t.Helper()
 	testutil.SkipIfShort(t)
@@ -56,7 +56,8 @@ func registryBody(bug flaw) chaosBody {
 	}
 }
 
-// lockBody requires that a lock has one holder, unless that is excused.
+// lockBody returns a test in which two instances compete for a lock. The test fails if both hold the lock at once, unless excused returns
+// true.
 func lockBody(excused func(*etcdtest.Cluster) bool) chaosBody {
 	return func(t *testing.T, etcd *etcdtest.Cluster) {
 		var holders atomic.Int64
@@ -95,7 +96,8 @@ func TestChaosPassesWithTLSAndLogin(t *testing.T) {
 
 func TestChaosPassesRegistry(t *testing.T) {
 	testutil.Long(t)
-	// An overtaken write puts the key back under an old lease: see TestChaosFindsBugs.
+	// The fault "overtaken" is left out because it exposes a real bug in stayRegistered: a late write puts the key back under an old lease.
+	// TestChaosFindsBugs covers that bug.
 	options := etcdtest.Options{Runs: 2, Members: 3, ExpireLeases: true, DelayWrites: true, Without: "overtaken"}
 	passesChaos(t, options, registryBody(flawless))
 }
@@ -158,7 +160,7 @@ func plainValues(s guard.Snapshot) map[string]string {
 	return values
 }
 
-// everyFault is for a cluster without logins.
+// everyFault lists all kinds of faults except late-login, which needs a cluster with authentication.
 var everyFault = strings.Replace(strings.Join(chaos.KindNames(), " "), "late-login", "", 1)
 
 func TestChaosPassesGuard(t *testing.T) {

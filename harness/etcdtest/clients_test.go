@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// ownClient returns a client such as the code under test makes for itself.
+// ownClient builds a client from the cluster's endpoints, as code under test does if it does not use etcd.Client.
 func ownClient(etcd *etcdtest.Cluster, options ...grpc.DialOption) *clientv3.Client {
 	return must(clientv3.New(clientv3.Config{Endpoints: etcd.Endpoints(), DialOptions: options, Logger: zap.NewNop()}))
 }
@@ -92,8 +92,10 @@ func TestEachRunMayLookUpNames(t *testing.T) {
 func TestWatchesOnOneStreamKeepTheirCallers(t *testing.T) {
 	const steps = `1 +A +Watch\W+a1.*clients_test.go(?s:.*) B +Watch\W+b1(?s:.*) C +Watch\W+c1(?s:.*) A +Watch\W+a2(?s:.*) B +Watch\W+b2`
 	for name, connect := range map[string]func(*etcdtest.Cluster) *clientv3.Client{
-		"given": func(etcd *etcdtest.Cluster) *clientv3.Client { return etcd.Client() },
-		"own":   func(etcd *etcdtest.Cluster) *clientv3.Client { return ownClient(etcd) },
+		"a client from etcd.Client shows the caller of each watch": func(etcd *etcdtest.Cluster) *clientv3.Client { return etcd.Client() },
+		"a client built by the test shows the caller of each watch": func(etcd *etcdtest.Cluster) *clientv3.Client {
+			return ownClient(etcd)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if !inChild(t, "FAIL", steps) {
@@ -123,7 +125,7 @@ func TestTimelineSaysThatDelayWatchReorders(t *testing.T) {
 	}
 }
 
-// closeSpy notes when its client is closed.
+// closeSpy is a Watcher that calls onClose when the client that contains it is closed.
 type closeSpy struct {
 	clientv3.Watcher
 	onClose func()

@@ -23,7 +23,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// leavesHungLeader reports whether a cache gets an update within a minute, although its member is a leader whose disk hangs.
+// leavesHungLeader makes the member that a cache watches the leader, hangs that member's disk, and writes a key. It reports whether the
+// cache has the new value a minute later.
 func leavesHungLeader(t *testing.T, seed uint64, open func(context.Context, []string) *Cache) (fresh bool) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		cache := open(t.Context(), etcd.Endpoints())
@@ -42,7 +43,8 @@ func leavesHungLeader(t *testing.T, seed uint64, open func(context.Context, []st
 	return fresh
 }
 
-// The cache on manager/guard left the leader in 30 of 30 seeds, and the plain one in none (etcd 3.7.4, two shared cores):
+// The cache that uses package manager/guard moved away from the hung leader with 30 of 30 seeds, and the cache with a plain watch never did
+// (etcd 3.7.4, two shared cores):
 //
 //	go test -v ./harness/etcdtest -run OnlyGuarded -all
 func TestOnlyGuardedCacheLeavesHungLeader(t *testing.T) {
@@ -60,7 +62,8 @@ func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
 	testutil.Long(t)
 	for _, kind := range kinds.All {
 		needsProgram := strings.HasPrefix(kind.Arguments, "MANAGER") || kind.Name == "DeleteParent"
-		if kind.Name == "RefuseConnections" || kind.Name == "ChangeAfterReadBusy" { // only trials have them
+		// Inject rejects these two faults, which only a trial of the scenario request-faults can use.
+		if kind.Name == "RefuseConnections" || kind.Name == "ChangeAfterReadBusy" {
 			continue
 		}
 		if needsProgram || kind.Is(kinds.TLS|kinds.Auth|kinds.Job) || kind.Name == "Upgrade" {
@@ -90,7 +93,8 @@ func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
 	}
 }
 
-// testClientFaults requires that faults on client 1 hit the test's clients, and neither Put nor another cluster.
+// testClientFaults requires that faults aimed at client 1 hit the clients from etcd.Client, but neither the helper etcd.Put nor the clients
+// of another cluster.
 func testClientFaults(t *testing.T, etcd *etcdtest.Cluster) {
 	client := etcd.Client()
 	etcd.Inject(fault.RefuseRequest(etcd.Cluster(), 1, "Put"))

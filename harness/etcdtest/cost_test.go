@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/cputime"
 )
 
-// leakyCallers are three callers whose watches never end, as in a library without Close.
+// leakyCallers describes a race of three callers that open watches and never close them, as a library without a Close method does.
 type leakyCallers struct {
 	name       string
 	watches    int
@@ -44,18 +44,18 @@ func (l leakyCallers) race(t *testing.T, etcd *etcdtest.Cluster) {
 	etcd.Race(caller, caller, caller)
 }
 
-// BenchmarkLeak compares the processor time of the first and the last 50 of 200 runs. Give each case a process of its own.
-// With three callers whose watches never end, the runs reserved 0.36 to 0.44 GB, and in the worst case a run slowed from 41 to 104 ms
-// (etcd 3.7.4, two shared cores):
+// BenchmarkLeak measures whether leaked watches slow Explore down, by comparing the processor time of the first and the last 50 of 200
+// runs. Run each case in a separate process, because the leaks add up. The runs reserved 0.36 to 0.44 GB, and in the worst case a run
+// slowed from 41 to 104 ms (etcd 3.7.4, two shared cores):
 //
 //	go test ./harness/etcdtest -run '^$' -benchtime 1x -bench Leak
 func BenchmarkLeak(b *testing.B) {
 	const runs, sample = 200, 50
 	for _, callers := range []leakyCallers{
-		{name: "given", watches: 1},
-		{name: "mutex", watches: 1, mutex: true},
-		{name: "own", watches: 1, ownClients: true},
-		{name: "twice", watches: 2, ownClients: true},
+		{name: "one watch per caller on a shared client", watches: 1},
+		{name: "one watch per caller and a shared mutex", watches: 1, mutex: true},
+		{name: "one watch per caller on separate clients", watches: 1, ownClients: true},
+		{name: "two watches per caller on separate clients", watches: 2, ownClients: true},
 	} {
 		b.Run(callers.name, func(b *testing.B) {
 			var starts []time.Duration
@@ -84,7 +84,7 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// BenchmarkChaos reports the processor time of a run with a cache.
+// BenchmarkChaos reports the average processor time of one run of Chaos that tests a correct cache.
 func BenchmarkChaos(b *testing.B) {
 	runs := 0
 	before := cputime.Used()

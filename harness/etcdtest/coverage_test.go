@@ -17,7 +17,7 @@ import (
 
 var strict = etcdtest.Options{Strict: true}
 
-// reader returns a caller that reads keys, and ignores errors.
+// reader returns a function for Race that reads the given keys in order and ignores errors.
 func reader(client *clientv3.Client, keys ...string) func() {
 	return func() {
 		for _, key := range keys {
@@ -32,33 +32,51 @@ func TestStrictFailsOnWhatWasNotTested(t *testing.T) {
 		name, want string
 		body       func(*testing.T, *etcdtest.Cluster)
 	}{
-		{"late worker", `after Race.*\(Range /late at coverage_test.go:\d+\)`, func(_ *testing.T, etcd *etcdtest.Cluster) {
-			time.AfterFunc(time.Second, reader(etcd.Client(), "/late"))
-			etcd.Race(reader(etcd.Client(), "/a"))
-			time.Sleep(2 * time.Second)
-		}},
-		{"watch without caller", `no known caller.*\(Watch /w at coverage_test.go:\d+\)`, func(t *testing.T, etcd *etcdtest.Cluster) {
-			time.AfterFunc(time.Second, func() { etcd.Client().Watch(t.Context(), "/w") })
-			etcd.Race(reader(etcd.Client(), "/a"), func() { time.Sleep(2 * time.Second) })
-		}},
-		{"order of keys", `another order.*\(Range /b at coverage_test.go:\d+\)`, func(_ *testing.T, etcd *etcdtest.Cluster) {
-			etcd.Race(reader(etcd.Client(), keys...))
-			keys = []string{"/b", "/a"}
-		}},
-		{"skip", `1 more skipped: the first was refused@1`, func(t *testing.T, etcd *etcdtest.Cluster) {
-			etcd.Race(func() { _, _ = etcd.Client().Put(t.Context(), "/a", "1") })
-			if etcd.Get("/a") == "" {
-				t.SkipNow()
-			}
-		}},
-		{"no lease", `LoseLease tested nothing`, func(_ *testing.T, etcd *etcdtest.Cluster) {
-			etcd.Inject(fault.LoseLease(etcd.Cluster()))
-			etcd.Race(reader(etcd.Client(), "/a"))
-		}},
-		{"missed fault", `RefuseRequest tested nothing`, func(_ *testing.T, etcd *etcdtest.Cluster) {
-			etcd.Inject(fault.RefuseRequest(etcd.Cluster(), 1, "Put"))
-			etcd.Race(reader(etcd.Client(), "/a"))
-		}},
+		{
+			"fails if a request comes after Race has returned", `after Race.*\(Range /late at coverage_test.go:\d+\)`,
+			func(_ *testing.T, etcd *etcdtest.Cluster) {
+				time.AfterFunc(time.Second, reader(etcd.Client(), "/late"))
+				etcd.Race(reader(etcd.Client(), "/a"))
+				time.Sleep(2 * time.Second)
+			},
+		},
+		{
+			"fails if a watch during Race belongs to no caller", `no known caller.*\(Watch /w at coverage_test.go:\d+\)`,
+			func(t *testing.T, etcd *etcdtest.Cluster) {
+				time.AfterFunc(time.Second, func() { etcd.Client().Watch(t.Context(), "/w") })
+				etcd.Race(reader(etcd.Client(), "/a"), func() { time.Sleep(2 * time.Second) })
+			},
+		},
+		{
+			"fails if a caller reads its keys in another order in later runs", `another order.*\(Range /b at coverage_test.go:\d+\)`,
+			func(_ *testing.T, etcd *etcdtest.Cluster) {
+				etcd.Race(reader(etcd.Client(), keys...))
+				keys = []string{"/b", "/a"}
+			},
+		},
+		{
+			"fails if the test skips a run", `1 more skipped: the first was refused@1`,
+			func(t *testing.T, etcd *etcdtest.Cluster) {
+				etcd.Race(func() { _, _ = etcd.Client().Put(t.Context(), "/a", "1") })
+				if etcd.Get("/a") == "" {
+					t.SkipNow()
+				}
+			},
+		},
+		{
+			"fails if LoseLease finds no lease to revoke", `LoseLease tested nothing`,
+			func(_ *testing.T, etcd *etcdtest.Cluster) {
+				etcd.Inject(fault.LoseLease(etcd.Cluster()))
+				etcd.Race(reader(etcd.Client(), "/a"))
+			},
+		},
+		{
+			"fails if RefuseRequest matches no request", `RefuseRequest tested nothing`,
+			func(_ *testing.T, etcd *etcdtest.Cluster) {
+				etcd.Inject(fault.RefuseRequest(etcd.Cluster(), 1, "Put"))
+				etcd.Race(reader(etcd.Client(), "/a"))
+			},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if inChild(t, "FAIL", `Options.Strict: .*`+c.want) {
@@ -159,7 +177,10 @@ func TestCallerWithoutItsLabelIsExplained(t *testing.T) {
 }
 
 func TestFailureOfTheOuterTestHasAStory(t *testing.T) {
-	for name, fail := range map[string]func(*testing.T){"assert": (*testing.T).Fail, "require": (*testing.T).FailNow} {
+	for name, fail := range map[string]func(*testing.T){
+		"Fail on the outer t prints the steps of the run":    (*testing.T).Fail,
+		"FailNow on the outer t prints the steps of the run": (*testing.T).FailNow,
+	} {
 		t.Run(name, func(outer *testing.T) {
 			if !inChild(outer, "FAIL", `run 2 failed:\n +1  A  Range /a +FAULT`) {
 				return

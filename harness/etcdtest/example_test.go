@@ -72,7 +72,8 @@ func ExampleStart() {
 	// Output: true
 }
 
-// passes runs a test for an example or a benchmark, which has no t. Its log goes to standard error.
+// passes runs test and reports whether it passed. Examples and benchmarks need this because they have no *testing.T. The test's log goes to
+// standard error.
 func passes(test func(*testing.T)) bool {
 	stdout := os.Stdout
 	defer func() { os.Stdout = stdout }()

@@ -43,10 +43,10 @@ func addTwice(t *testing.T, etcd *etcdtest.Cluster, add func(context.Context, *c
 	require.Equal(t, "2", etcd.Get("/counter"))
 }
 
-// writer returns a caller that puts a key for each letter.
+// writer returns a function for Race that puts one key for each of the letters, in order.
 type writer func(letters string) func()
 
-// orders returns for each run the order in which etcd has applied the writes.
+// orders explores every interleaving of the callers. For each run, it returns the written keys in the order in which etcd applied them.
 func orders(t *testing.T, callers func(writer) []func()) (all []string) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()
@@ -210,7 +210,8 @@ func TestHeldRequestKeepsItsDeadline(t *testing.T) {
 	})
 }
 
-// The barrier names its keys after the time, and each caller waits for the other on a watch.
+// etcd's double barrier is hard to explore: its key names contain the current time, and each caller blocks on a watch until the other
+// arrives.
 func TestDoubleBarrierPasses(t *testing.T) {
 	testutil.SkipIfShort(t)
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -301,7 +302,8 @@ func TestFaultsHitEarlierLeasesBehindALogin(t *testing.T) {
 	require.Equal(t, want, outcomes, "without a fault, refused, lost, expired, delayed, killed")
 }
 
-// manyRuns explores two callers that have more orders than runs.
+// manyRuns makes Explore do exactly the given number of runs, by racing two callers that have more interleavings than that. It calls each
+// at the start of every run.
 func manyRuns(t *testing.T, runs int, each func()) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		each()
@@ -322,7 +324,7 @@ func manyRuns(t *testing.T, runs int, each func()) {
 //	go test -v ./harness/etcdtest -run MemoryStaysFlat -all
 func TestMemoryStaysFlat(t *testing.T) {
 	testutil.Nightly(t)
-	if !isChild() { // on top of what other tests leave behind, the heap varies by more than the limit
+	if !isChild() { // The test needs its own process, because memory left by other tests makes the heap vary by more than the limit.
 		output := runChild(t, "^"+t.Name()+"$", "-all", "-test.timeout=30m")
 		results := regexp.MustCompile(`(?m)^(=== |    --- PASS).*\n`).ReplaceAllString(output, "")
 		require.Contains(t, results, "--- PASS: "+t.Name()+" ")
@@ -338,7 +340,7 @@ func TestMemoryStaysFlat(t *testing.T) {
 		if n%(runs/4) == 0 {
 			var stats runtime.MemStats
 			runtime.GC()
-			runtime.GC() // which also empties the pools
+			runtime.GC() // The second collection also empties every sync.Pool.
 			runtime.ReadMemStats(&stats)
 			heap = append(heap, int(stats.HeapAlloc))
 			goroutines = append(goroutines, runtime.NumGoroutine())

@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// The tests in this file have habits of real services that need no process of their own.
+// The tests in this file cover things that real services do, such as using their own dialer or handling signals, and that must work without
+// Options.Isolate.
 
 type dialer = func(context.Context, string) (net.Conn, error)
 

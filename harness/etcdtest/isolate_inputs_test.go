@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// go test decides from the log of -test.testlogfile whether a cached pass still holds.
+// go test reuses a cached pass unless a file or variable in the log of -test.testlogfile has changed. So that log must also list what the
+// child processes of Isolate have read.
 func TestIsolatedInputsReachTheTestCache(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if isChild() {

@@ -19,7 +19,7 @@ import (
 
 var isolated = etcdtest.Options{Isolate: true, Runs: 3, Strict: true}
 
-// onError returns a body that reacts in the background to a failed read.
+// onError returns a test body that makes one read in a background goroutine, and calls react there if the read fails.
 func onError(react func()) chaosBody {
 	return func(t *testing.T, etcd *etcdtest.Cluster) {
 		go func() {
@@ -64,9 +64,13 @@ func TestIsolatedCrashIsOneRunWithItsStory(t *testing.T) {
 		react func()
 		want  string
 	}{
-		"panic": {func() { panic("no etcd") }, `(?s)panic: no etcd.*ended during the run \(exit status 2\)`},
-		"fatal": {func() { log.Fatal("no etcd") }, `(?s)no etcd.*ended during the run \(exit status 1\)`},
-		"exit":  {func() { os.Exit(0) }, `ended during the run \(exit status 0\)`},
+		"a panic fails the run and reports exit status 2": {
+			func() { panic("no etcd") }, `(?s)panic: no etcd.*ended during the run \(exit status 2\)`,
+		},
+		"log.Fatal fails the run and reports exit status 1": {
+			func() { log.Fatal("no etcd") }, `(?s)no etcd.*ended during the run \(exit status 1\)`,
+		},
+		"os.Exit fails the run even with exit status 0": {func() { os.Exit(0) }, `ended during the run \(exit status 0\)`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if inChild(t, "FAIL", c.want, `run 2 failed:\n.* Range /0 +FAULT: times out`) {
@@ -103,17 +107,17 @@ func TestMisuseOfIsolateFailsWithAdvice(t *testing.T) {
 		advice string
 		test   func(*testing.T)
 	}{
-		"run":     {"only Chaos has Options.Isolate", func(t *testing.T) { etcdtest.Run(t, readOnce, isolated) }},
-		"explore": {"only Chaos has Options.Isolate", func(t *testing.T) { etcdtest.Explore(t, readOnce, isolated) }},
-		"start":   {"only Chaos has Options.Isolate", func(t *testing.T) { etcdtest.Start(t, isolated) }},
-		"twice": {"give each call a subtest", func(t *testing.T) {
+		"Run rejects Isolate":     {"only Chaos has Options.Isolate", func(t *testing.T) { etcdtest.Run(t, readOnce, isolated) }},
+		"Explore rejects Isolate": {"only Chaos has Options.Isolate", func(t *testing.T) { etcdtest.Explore(t, readOnce, isolated) }},
+		"Start rejects Isolate":   {"only Chaos has Options.Isolate", func(t *testing.T) { etcdtest.Start(t, isolated) }},
+		"two isolated calls of Chaos in one test are rejected": {"give each call a subtest", func(t *testing.T) {
 			etcdtest.Chaos(t, readOnce, isolated)
 			etcdtest.Chaos(t, readOnce, isolated)
 		}},
-		"name": {"the test must keep its name", func(t *testing.T) {
+		"a subtest whose name differs in the child process is rejected": {"the test must keep its name", func(t *testing.T) {
 			t.Run(fmt.Sprint(os.Getpid()), func(t *testing.T) { etcdtest.Chaos(t, readOnce, isolated) })
 		}},
-		"cleanup": {"the body passed, but its process failed", func(t *testing.T) {
+		"a cleanup that fails in the child process is reported": {"the body passed, but its process failed", func(t *testing.T) {
 			t.Cleanup(t.Fail)
 			etcdtest.Chaos(t, readOnce, isolated)
 		}},
@@ -128,8 +132,8 @@ func TestMisuseOfIsolateFailsWithAdvice(t *testing.T) {
 	}
 }
 
-// TestCostOfIsolation logs the time of a run with and without Isolate. Use -parallel 1 for one worker.
-// A run took 37 ms without it, and 89 ms with it (etcd 3.7.4, two shared cores):
+// TestCostOfIsolation logs the time of a run with and without Isolate. Use -parallel 1 for one worker. A run took 37 ms without Isolate,
+// and 89 ms with Isolate (etcd 3.7.4, two shared cores):
 //
 //	go test -v ./harness/etcdtest -run CostOfIsolation -all -parallel 1
 func TestCostOfIsolation(t *testing.T) {
@@ -138,7 +142,7 @@ func TestCostOfIsolation(t *testing.T) {
 	took := map[bool]time.Duration{}
 	for _, isolate := range []bool{false, true} {
 		began := time.Now()
-		t.Run(fmt.Sprint(isolate), func(t *testing.T) {
+		t.Run(fmt.Sprint("isolate=", isolate), func(t *testing.T) {
 			etcdtest.Chaos(t, cacheBody(flawless), etcdtest.Options{Isolate: isolate, Runs: runs})
 		})
 		took[isolate] = time.Since(began) / runs

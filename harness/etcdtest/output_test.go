@@ -24,7 +24,8 @@ const childVariable = "STORMWATCH_TEST_CHILD"
 
 func isChild() bool { return os.Getenv(childVariable) != "" }
 
-// inChild reports whether this is the child process. Otherwise it runs the test there, and requires its result and output.
+// inChild returns true in a child process, where the caller goes on to run its body. In the parent, it runs the current test in a child,
+// requires the given result ("PASS" or "FAIL") and output that matches each pattern, and returns false.
 func inChild(t *testing.T, result string, patterns ...string) bool {
 	t.Helper()
 	testutil.SkipIfShort(t)
@@ -47,7 +48,7 @@ func runChild(t *testing.T, pattern string, flags ...string) string {
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=2m", "-test.run="+pattern)
 	child.Args = append(child.Args, flags...)
 	child.Env = append(os.Environ(), childVariable+"=1")
-	output, _ := child.CombinedOutput() // which has the result
+	output, _ := child.CombinedOutput() // The exit status is ignored, because the output shows whether the test failed.
 	require.NotContains(t, string(output), "DATA RACE")
 	return string(output)
 }
@@ -128,7 +129,7 @@ func TestWriteBetweenReadAndWatchIsFound(t *testing.T) {
 	}
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()
-		client.Watch(t.Context(), "/other") // so the stream belongs to no caller
+		client.Watch(t.Context(), "/other") // This opens the shared watch stream before Race, so that no caller owns the stream.
 		etcd.Race(func() {
 			if must(client.Get(t.Context(), "/ready")).Count == 0 {
 				<-client.Watch(t.Context(), "/ready")
@@ -197,7 +198,8 @@ func addUnderMutex(mu *sync.Mutex, onError func(*sync.Mutex)) func(context.Conte
 
 func exploreMutex(t *testing.T, onError func(*sync.Mutex)) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		openPlainCache(t.Context(), etcd.Endpoints()) // an idle goroutine, which does not hold the mutex
+		// This adds an idle goroutine, which must not be mistaken for the holder of the mutex.
+		openPlainCache(t.Context(), etcd.Endpoints())
 		addTwice(t, etcd, addUnderMutex(new(sync.Mutex), onError))
 	})
 }
@@ -243,7 +245,8 @@ func TestStoppedClockFailsTheFirstRun(t *testing.T) {
 	})
 }
 
-// exploreErratic runs a caller that makes a request only in its first run, and then calls later.
+// exploreErratic explores a caller that does not repeat its behaviour. In the first run it makes a request, and in all other runs it calls
+// later instead.
 func exploreErratic(t *testing.T, later func(*testing.T)) {
 	first := true
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {

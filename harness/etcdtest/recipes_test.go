@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// This file has recipes for common promises. docs/chaos.md shows the first, and links to the others.
+// This file shows how to test common requirements with Chaos. docs/chaos.md quotes the first test, and links to the others.
 
 // A cache cannot be fresh during an outage, but it can know that it is not. With three members, the faults include a hung leader.
 func TestRecipeForIdleTimeout(t *testing.T) {
@@ -61,7 +61,8 @@ func TestRecipesForElection(t *testing.T) {
 	})
 }
 
-// The code stops at a fixed time, so in some runs etcd is unreachable then. Afterwards it must send nothing, and its key must go.
+// The test stops the registration after a fixed 15 s, so in some runs etcd is unreachable at that moment. Afterwards the registration must
+// send no requests, and its key must disappear.
 func TestRecipeForShutdown(t *testing.T) {
 	passesChaos(t, etcdtest.Options{Runs: 2}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		ctx, stop := context.WithCancel(t.Context())
@@ -73,7 +74,7 @@ func TestRecipeForShutdown(t *testing.T) {
 		time.Sleep(15 * time.Second) // if an outage has begun by now, the code is recovering
 
 		stop()
-		time.Sleep(5 * time.Second) // unlike Await, this gives no extra time for an outage
+		time.Sleep(5 * time.Second) // unlike Await, a sleep allows no extra time for an outage
 		require.True(t, stopped.Load(), "it has not stopped")
 
 		etcd.Settle() // when it reconnects, clientv3 may still send a watch that was cancelled

@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// inRunAndStart calls a body with one member that requires TLS and a login, in virtual and in real time.
+// inRunAndStart runs body twice, in virtual time with Run and in real time with Start. The cluster has one member, which requires TLS and a
+// login.
 func inRunAndStart(t *testing.T, body func(*testing.T, *etcdtest.Cluster)) {
 	options := etcdtest.Options{Members: 1, TLS: true, Auth: true}
 	t.Run("Run", func(t *testing.T) { etcdtest.Run(t, body, options) })
@@ -40,7 +41,7 @@ func TestSetupBypassesFaults(t *testing.T) {
 		requireCutOff(t, etcd.Client())
 		require.Equal(t, map[string]string{}, etcd.List(""))
 
-		for range 2 { // closing a direct client does not harm the next
+		for range 2 { // The second round shows that a new direct client works after the first was closed.
 			direct := etcd.DirectClient()
 			session := must(concurrency.NewSession(direct))
 			changes := direct.Watch(t.Context(), "/s/a")

@@ -54,9 +54,9 @@ func TestRepeatedLinesAreFolded(t *testing.T) {
 		name, want string
 		body       chaosBody
 	}{
-		{"keys", `/n499 .*\(the last of 500 since `, putManyKeys},
-		{"leases", `/lock/\w+ .*\(the last of 50 since `, retryWithNewLeases},
-		{"bursts", `/k .*\(the last of 100 since `, reopenInBursts},
+		{"puts of 500 keys fold into one line", `/n499 .*\(the last of 500 since `, putManyKeys},
+		{"50 retries with new leases fold into one round", `/lock/\w+ .*\(the last of 50 since `, retryWithNewLeases},
+		{"100 watches that are opened in bursts fold into one line", `/k .*\(the last of 100 since `, reopenInBursts},
 	} {
 		body := func(t *testing.T, etcd *etcdtest.Cluster) {
 			c.body(t, etcd)

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
-// This file has the code under test.
+// This file has the sample caches and counters that the tests of this package use as their code under test.
 
 // Cache mirrors the keys of a cluster.
 type Cache struct{ values sync.Map }
@@ -77,7 +77,7 @@ func Add(ctx context.Context, client *clientv3.Client) error {
 	}
 }
 
-// addBlindly is Add without the comparison.
+// addBlindly adds one to the counter with a plain read and write, so two concurrent calls can lose an update.
 func addBlindly(ctx context.Context, client *clientv3.Client) error {
 	count, _, err := readCounter(ctx, client)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// etcd serves 512 watches in a pass, and a stream buffers 128 responses.
+// etcd catches up at most 512 watches at a time, and a watch stream buffers 128 responses. The test opens enough watches to exceed both
+// limits.
 func TestManyWatchesCatchUp(t *testing.T) {
 	testutil.Long(t)
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// inRun calls a test in virtual time, with a run that has no cluster.
+// inRun calls test in virtual time, with a Run that has begun but has no etcd cluster.
 func inRun(t *testing.T, test func(*testing.T, *Run)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewRun(nil, new(Shared))
@@ -23,12 +23,14 @@ func TestSettleWaitsLongerAfterAFault(t *testing.T) {
 		hits               int
 		trouble, ttl, want time.Duration
 	}{
-		"no fault":        {ttl: 2 * time.Minute, want: 90 * time.Second},
-		"short trouble":   {hits: 1, trouble: time.Minute, ttl: 10 * time.Second, want: 90 * time.Second},
-		"long trouble":    {hits: 2, trouble: 150 * time.Second, want: 150 * time.Second},
-		"endless trouble": {hits: 1, trouble: time.Hour, want: 190 * time.Second},
-		"long lease":      {hits: 1, ttl: 2 * time.Minute, want: 3 * time.Minute},
-		"endless lease":   {hits: 1, ttl: time.Hour, want: 450 * time.Second},
+		"waits 90 s without a fault even if a lease is long": {ttl: 2 * time.Minute, want: 90 * time.Second},
+		"waits 90 s after a disruption of a minute": {
+			hits: 1, trouble: time.Minute, ttl: 10 * time.Second, want: 90 * time.Second,
+		},
+		"waits 150 s after a disruption of 150 s":                         {hits: 2, trouble: 150 * time.Second, want: 150 * time.Second},
+		"waits only 190 s after a disruption of an hour":                  {hits: 1, trouble: time.Hour, want: 190 * time.Second},
+		"waits 3 minutes after a fault if a lease has a TTL of 2 minutes": {hits: 1, ttl: 2 * time.Minute, want: 3 * time.Minute},
+		"waits only 450 s after a fault if a lease has a TTL of an hour":  {hits: 1, ttl: time.Hour, want: 450 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inRun(t, func(t *testing.T, r *Run) {
@@ -51,8 +53,8 @@ func TestSettleWaitsLongerAfterAFault(t *testing.T) {
 func TestFaultOutlastsEventually(t *testing.T) {
 	const limit = 5 * time.Minute
 	for name, c := range map[string]struct{ holdsAfter, want time.Duration }{
-		"it holds":       {holdsAfter: 2 * time.Minute, want: 2 * time.Minute},
-		"it never holds": {holdsAfter: time.Hour, want: limit},
+		"the fault lasts until the condition holds after 2 minutes":    {holdsAfter: 2 * time.Minute, want: 2 * time.Minute},
+		"the fault lasts until the limit if the condition never holds": {holdsAfter: time.Hour, want: limit},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inRun(t, func(t *testing.T, r *Run) {

@@ -45,14 +45,14 @@ func TestQueueMatchesGoldenFiles(t *testing.T) {
 	}
 }
 
-// fakeSearch is a search whose results are written by hand.
+// fakeSearch drives a Queue with the results that a golden file describes, instead of running a test.
 type fakeSearch struct {
 	t      *testing.T
 	queue  Queue
-	offers map[string][]offer // by run
-	totals map[string]int     // of the healthy run
+	offers map[string][]offer // the possible further faults, by the name of the run that found them
+	totals map[string]int     // how often the run without faults reached each source of faults
 	fails  map[string]bool
-	unused map[string]bool // the runs of the description that have not come
+	unused map[string]bool // the runs that the golden file mentions, but that the queue has not yet returned
 	output strings.Builder
 }
 
@@ -111,7 +111,7 @@ func (s *fakeSearch) addOffer(run, point string, faults []string) {
 	}
 }
 
-// transcript makes the runs as Chaos does, and returns them with the queue's summary.
+// transcript takes runs from the queue in the same way as Chaos. It returns their names, followed by a summary of the queue's final state.
 func (s *fakeSearch) transcript() string {
 	s.try(nil)
 	for {

@@ -14,7 +14,8 @@ const offers = `{"Offers": [
 	{"Line": "Range:a.go:1", "N": 1, "Faults": "late-request@Range:a.go:1,late-response@Range:a.go:1,outage@Range:a.go:1"}
 ]}`
 
-// runAll searches through the healthy run and its three offers. A run passes unless outcomes has its name.
+// runAll runs a search that has one run without faults and the three runs with a fault that offers lists. A run passes unless outcomes has
+// another result under its name.
 func runAll(t *testing.T, outcomes map[string]search.Outcome) (names string, report search.Report) {
 	s := search.Search{Strategy: search.Faults(search.FaultOptions{Faults: 1, Runs: 10, Members: 1})}
 	s.Execute = func(a search.Attempt) search.Outcome {
@@ -40,29 +41,31 @@ func TestSearchActsOnEachStatus(t *testing.T) {
 		end      search.End
 		summary  string
 	}{
-		"all pass": {
+		"tries every fault if all runs pass": {
 			nil, "healthy late-request late-response outage", search.Complete,
 			"4 runs passed, 3 with a fault; that is every fault of a single member at every point; only with Members: 3: leader-moves, ",
 		},
-		"a failure leaves out its like": {
+		"skips the similar fault late-response after late-request has failed": {
 			outcomes{"late-request": failed}, "healthy late-request healthy-again outage", search.Complete, "2 runs passed",
 		},
-		"an excused failure leaves out nothing": {
+		"still tries similar faults after a failure that another promise explains": {
 			outcomes{"late-request": {Status: search.Excused}},
 			"healthy late-request late-response outage", search.Complete,
 			"limits: 1 more failed for the flaw of another promise",
 		},
-		"a skipped run": {
+		"completes the search and counts a skipped run": {
 			outcomes{"outage": {Status: search.Skipped}}, "healthy late-request late-response outage", search.Complete, "1 more skipped",
 		},
-		"an unsafe run": {
+		"stops the search after a run that makes further runs unsafe": {
 			outcomes{"late-request": {Status: search.Skipped, Unsafe: "it spins"}}, "healthy late-request", search.Cut, "since it spins",
 		},
-		"the deadline": {
+		"stops the search when a run hits the timeout": {
 			outcomes{"late-request": {Status: search.OutOfTime}}, "healthy late-request", search.Deadline, "stopped by -timeout",
 		},
-		"the first run fails":      {outcomes{"healthy": failed}, "healthy", search.FirstFailure, "0 runs passed"},
-		"the first run is skipped": {outcomes{"healthy": {Status: search.Skipped}}, "healthy", search.NoStart, "0 runs passed"},
+		"tries no fault if the run without faults fails": {outcomes{"healthy": failed}, "healthy", search.FirstFailure, "0 runs passed"},
+		"tries no fault if the run without faults is skipped": {
+			outcomes{"healthy": {Status: search.Skipped}}, "healthy", search.NoStart, "0 runs passed",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runs, report := runAll(t, c.outcomes)
