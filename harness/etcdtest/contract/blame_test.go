@@ -82,7 +82,7 @@ func TestFailureDuringSetupBreaksRecovers(t *testing.T) {
 	r := inChild(t, func(t *testing.T) {
 		contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
 			if _, err := p.Client.Get(p.Context, "/version"); err != nil {
-				return new(contract.View).Values, nil, nil // it stays empty
+				return new(contract.View).Values, nil, nil // After a failed read, this cache stays empty forever.
 			}
 			return flawless.cache(p)
 		}, contract.Options{Chaos: etcdtest.Options{Runs: 3}})
@@ -115,7 +115,7 @@ func TestCommandRepeatsOnlyItsRun(t *testing.T) {
 				return flaw("lost-lease").registration(p)
 			}
 			if _, err := p.Client.Get(p.Context, "/version"); err != nil && state != "fixed" {
-				return nil, nil // it never registers
+				return nil, nil // After a failed read, this component never registers.
 			}
 			return flaw("lost-lease").registration(p)
 		})
@@ -148,7 +148,7 @@ func TestRowNamesItsWaivedFaults(t *testing.T) {
 	require.Regexp(t, `kept +lost-lease .*\(without outage\)`, r)
 }
 
-// spinAfter keeps receiving from a watch that has ended with a context.
+// spinAfter becomes a busy loop once ctx ends, because it keeps receiving from the closed channel of its watch.
 func spinAfter(ctx context.Context, client *clientv3.Client) {
 	changes := client.Watch(ctx, "/config")
 	for {
@@ -156,7 +156,7 @@ func spinAfter(ctx context.Context, client *clientv3.Client) {
 	}
 }
 
-// Its first busy loop takes 30 s. The second is in the same function.
+// Detecting the first busy loop takes 30 s. A second busy loop in the same function must be recognized much sooner.
 func TestBusyLoopIsReportedOnce(t *testing.T) {
 	testutil.Nightly(t)
 	r := inChild(t, func(t *testing.T) {
@@ -175,7 +175,7 @@ func TestBusyLoopIsReportedOnce(t *testing.T) {
 	require.Less(t, 3*r.duration(t, "no-leaks"), r.duration(t, "stops"))
 }
 
-// duration returns the time that a broken promise has taken.
+// duration returns how long the subtest of a broken promise took, according to the output of go test.
 func (r report) duration(t *testing.T, promise string) time.Duration {
 	_, rest, _ := strings.Cut(string(r), t.Name()+"/"+promise+" (")
 	text, _, _ := strings.Cut(rest, ")")

@@ -33,7 +33,7 @@ func hostInKey(_, addr string) (key, value string) {
 	return "/peers/" + host, addr
 }
 
-// crashOnly follows /peers/, and gives up at any error. It takes pause to load each key.
+// crashOnly returns a cache of the keys below /peers/ that exits at any error. At its start, it sleeps for pause after loading each key.
 func crashOnly(pause time.Duration) cacheAdapter {
 	return func(p contract.Process) (func() []string, func() error, error) {
 		list, err := p.Client.Get(p.Context, "/peers/", clientv3.WithPrefix())
@@ -58,7 +58,8 @@ func crashOnly(pause time.Duration) cacheAdapter {
 	}
 }
 
-// leaseKeeper keeps a key, and gives up with its lease. Only its stop ends its renewals, so each exit leaves goroutines behind.
+// leaseKeeper is a registration that exits when its lease is lost. Its goroutines end only when stop is called, so each exit leaves some
+// behind.
 func leaseKeeper(p contract.Process) (stop func() error, err error) {
 	lease, err := p.Client.Grant(p.Context, int64(p.TTL.Seconds()))
 	if err != nil {
@@ -83,7 +84,7 @@ func leaseKeeper(p contract.Process) (stop func() error, err error) {
 	}, err
 }
 
-// before calls f with each process's number, from 1, before it starts the adapter.
+// before returns an adapter that calls f and then start. f gets the number of the process, counting from 1.
 func before(start cacheAdapter, f func(p contract.Process, number int64)) cacheAdapter {
 	var started atomic.Int64
 	return func(p contract.Process) (func() []string, func() error, error) {
@@ -133,10 +134,14 @@ func requireFailure(t *testing.T, r *harness.Result, texts ...string) {
 
 func TestCandidatePassesWithAnyEncoding(t *testing.T) {
 	for name, entry := range map[string]func(name, addr string) (key, value string){
-		"name in key":    nameInKey,
-		"address in key": func(_, addr string) (key, value string) { return "/peers/" + addr, `{"url": "grpc://` + addr + `"}` },
-		"host in key":    hostInKey,
-		"one key":        func(_, addr string) (key, value string) { return "/peers/leader", addr },
+		"passes if the key holds the name of the instance": nameInKey,
+		"passes if the key holds the address and the value is JSON": func(_, addr string) (key, value string) {
+			return "/peers/" + addr, `{"url": "grpc://` + addr + `"}`
+		},
+		"passes if the key holds only the host": hostInKey,
+		"passes if all addresses are written to one key": func(_, addr string) (key, value string) {
+			return "/peers/leader", addr
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			requireRestart(t, runCandidate(t, contract.NewCache("c", entry, crashOnly(0)), missCompaction))
@@ -198,8 +203,8 @@ func TestStopThatBlocksIsAHungClose(t *testing.T) {
 		return values, func() error { <-p.Client.Ctx().Done(); return nil }, err
 	})
 	for name, body := range map[string]func(*harness.World, *harness.Cluster){
-		"close":  stayCalm,
-		"reload": func(w *harness.World, _ *harness.Cluster) { w.Manage() },
+		"a stop that blocks at the end of the run is a hung close":             stayCalm,
+		"a stop that blocks when a reload removes the cluster is a hung close": func(w *harness.World, _ *harness.Cluster) { w.Manage() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := runCandidate(t, blocks, body)
@@ -209,13 +214,14 @@ func TestStopThatBlocksIsAHungClose(t *testing.T) {
 	}
 }
 
-// It revokes its lost lease, which otherwise gives a key up.
+// The client loses its registration key for good, and revokes the lost lease. A revocation normally shows that a client gave a key up on
+// purpose. The run must still fail, although the client keeps writing an election key under new leases.
 func TestElectionDoesNotReplaceARegistration(t *testing.T) {
 	hold := func(p contract.Process, key string) {
 		if session, err := concurrency.NewSession(p.Client, concurrency.WithTTL(5), concurrency.WithContext(p.Context)); err == nil {
-			_, _ = p.Client.Put(p.Context, key, "", clientv3.WithLease(session.Lease())) // no fault fails it
+			_, _ = p.Client.Put(p.Context, key, "", clientv3.WithLease(session.Lease())) // None of this test's faults makes the put fail.
 			<-session.Done()
-			_, _ = p.Client.Revoke(p.Context, session.Lease()) // it has expired
+			_, _ = p.Client.Revoke(p.Context, session.Lease()) // The error is ignored, because the lease has already expired.
 		}
 	}
 	c := contract.NewRegistration("c", func(p contract.Process) (func() error, error) {
@@ -245,7 +251,7 @@ func TestLeaseTTLRequiresAKey(t *testing.T) {
 	requireFailure(t, runCandidate(t, c, stayCalm), "<any key with a lease>")
 }
 
-// The events come exactly as late as a view may be.
+// Events are delayed by exactly the steady-state limit, so the run would fail if sampling the view added any staleness.
 func TestSamplingAddsNoStaleness(t *testing.T) {
 	r := runCandidate(t, contract.NewCache("c", nameInKey, crashOnly(0)), func(w *harness.World, alpha *harness.Cluster) {
 		w.Inject(fault.DelayWatch(alpha.Leader(), w.Bounds().Usual()))
@@ -288,7 +294,7 @@ func TestSymptomNamesAMistakeOfTheAdapter(t *testing.T) {
 	}
 }
 
-// The cache reads again after a pause, and keeps the keys that were deleted meanwhile.
+// The cache has a bug: when it reloads after its watch has ended, it keeps the keys that were deleted in the meantime.
 func TestTrialFindsADeletionThatWasMissed(t *testing.T) {
 	testutil.Long(t)
 	merges := func(p contract.Process) (func() []string, func() error, error) {
@@ -328,7 +334,7 @@ func TestCandidateRejectsMissingArguments(t *testing.T) {
 func TestBenchHasNoViewOfARegistration(t *testing.T) {
 	testutil.SkipIfShort(t)
 	all := bench.Cases()
-	for _, c := range []bench.Case{all[0], all[len(all)-1]} { // the last has a scenario of its own
+	for _, c := range []bench.Case{all[0], all[len(all)-1]} { // The last benchmark case uses a different scenario from the others.
 		m := bench.Measure(t.Context(), virtual.New(t, 2), c, contract.NewRegistration("c", leaseKeeper), bench.Options{Seed: 2})
 		require.Contains(t, m.Failure, "no view to measure", c.Name)
 	}
@@ -390,7 +396,7 @@ func TestOldValuesAreToldFromIgnoredUpdates(t *testing.T) {
 
 func TestClientFollowsShorterKeepAlive(t *testing.T) {
 	for declared, want := range map[time.Duration]time.Duration{
-		5 * time.Second:  13 * time.Second, // gRPC cannot ping that often
+		5 * time.Second:  13 * time.Second, // gRPC pings at most every 10 s, so the default of 13 s stays.
 		11 * time.Second: 11 * time.Second,
 		time.Minute:      13 * time.Second,
 	} {

@@ -18,9 +18,11 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// These tests check that a row claims only what was checked, and blames the promise whose flaw it is.
+// The tests in this file check the table of promises that a contract test prints. A row may claim only what was checked, and a flaw must be
+// reported under the promise that it breaks.
 
-// releasedBy tests a sessionLock whose unlock is replaced. ctx is that of the call for the lock.
+// releasedBy returns a contract test of a sessionLock that calls release in place of unlock. release gets the context with which the lock
+// was acquired, and the real unlock.
 func releasedBy(release func(ctx context.Context, unlock func() error) error, o contract.Options) func(*testing.T) {
 	return func(t *testing.T) {
 		contract.TestLock(t, func(p contract.Process) (contract.LockFunc, func() error, error) {
@@ -46,12 +48,20 @@ func TestSlowHandoverIsMeasured(t *testing.T) {
 	within := func(limit time.Duration) contract.Options { return contract.Options{Handover: limit} }
 
 	testCases(t, map[string]modelCase{
-		"no limit": {releasedBy(late, within(0)), "handover", "", `note +handover .* no holder for 5s: set Options.Handover`},
-		"beyond":   {releasedBy(late, within(3*time.Second)), "handover", "handover", `there is no holder for 5\S*s, although`},
-		"within":   {releasedBy(late, within(6*time.Second)), "handover", "", "its scripted run has passed"},
-		"context":  {releasedBy(lateIfCancelled, within(3*time.Second)), "handover", "handover", "the holder's context has ended"},
+		"a release that is 5 s late only gets a note without a limit": {
+			releasedBy(late, within(0)), "handover", "", `note +handover .* no holder for 5s: set Options.Handover`,
+		},
+		"a release that is 5 s late breaks a limit of 3 s": {
+			releasedBy(late, within(3*time.Second)), "handover", "handover", `there is no holder for 5\S*s, although`,
+		},
+		"a release that is 5 s late keeps a limit of 6 s": {
+			releasedBy(late, within(6*time.Second)), "handover", "", "its scripted run has passed",
+		},
+		"a release that is late only after cancellation breaks the limit": {
+			releasedBy(lateIfCancelled, within(3*time.Second)), "handover", "handover", "the holder's context has ended",
+		},
 	})
-	t.Run("context lives without the option", func(t *testing.T) {
+	t.Run("a release that is late only after cancellation gets no note without a limit", func(t *testing.T) {
 		r := inChild(t, releasedBy(lateIfCancelled, within(0)), "^handover$", "-test.short")
 		require.Contains(t, r, "its scripted run has passed")
 		require.Empty(t, r.promises("note"), r)
@@ -75,12 +85,15 @@ func TestHandoverLeavesOutRetryPause(t *testing.T) {
 		}
 	}
 	testCases(t, map[string]modelCase{
-		"prompt": {tryLock(0), "handover", "", "its scripted run has passed"},
-		"slow":   {tryLock(2 * time.Second), "handover", "handover", "there is no holder for"},
+		"a lock that is polled and released at once keeps a limit of 500 ms": {tryLock(0), "handover", "", "its scripted run has passed"},
+		"a lock that takes 2 s to release breaks a limit of 500 ms": {
+			tryLock(2 * time.Second), "handover", "handover", "there is no holder for",
+		},
 	})
 }
 
-// slowElection tests a sound election whose leader goes on leading for drain after stop is called, and then leaves a gap.
+// slowElection returns a contract test of a correct election, with limit as Options.Handover. The old leader keeps leading for drain after
+// stop is called, and its successor waits for gap before it begins to lead.
 func slowElection(drain, gap, limit time.Duration) func(*testing.T) {
 	slowLock := func(client *clientv3.Client, p contract.Process) contract.LockFunc {
 		return func(ctx context.Context) (func() error, <-chan struct{}, error) {
@@ -108,9 +121,11 @@ func slowElection(drain, gap, limit time.Duration) func(*testing.T) {
 func TestHandoverCountsOnlyTimeWithoutLeader(t *testing.T) {
 	const ms, both = time.Millisecond, "handover|stable"
 	testCases(t, map[string]modelCase{
-		"just within": {slowElection(0, 450*ms, 480*ms), both, "", "its scripted run has passed"},
-		"beyond":      {slowElection(0, 750*ms, 480*ms), both, "handover", "there is no leader for"},
-		"draining":    {slowElection(3*time.Second, 0, time.Second), both, "", "its scripted run has passed"},
+		"450 ms without a leader keep a limit of 480 ms":  {slowElection(0, 450*ms, 480*ms), both, "", "its scripted run has passed"},
+		"750 ms without a leader break a limit of 480 ms": {slowElection(0, 750*ms, 480*ms), both, "handover", "there is no leader for"},
+		"a leader that keeps leading for 3 s while it stops keeps a limit of 1 s": {
+			slowElection(3*time.Second, 0, time.Second), both, "", "its scripted run has passed",
+		},
 	})
 }
 
@@ -131,15 +146,15 @@ func TestRowOfBlindLockHasItsLimit(t *testing.T) {
 	require.Regexp(t, `kept +exclusive .*\(checked only until a lease is lost`, r)
 }
 
-// announcer keeps two keys under one session.
+// announcer is a registration that writes two keys under one lease. A term is the time for which one such lease lasts.
 type announcer struct {
-	// guarded are the prefixes of the keys that it reads each second.
+	// guarded lists the prefixes of the keys that the announcer reads each second. It registers again if such a key is missing.
 	guarded []string
-	// maxTerms and maxFailures are after how many lost sessions, or failed attempts in a row, it gives up. Zero: never.
+	// The announcer gives up silently after losing maxTerms leases, or after maxFailures failed attempts in a row. Zero means never.
 	maxTerms, maxFailures int
-	// exitsAfter is the term whose end it reports. Zero: none.
+	// exitsAfter is the number of lost leases after which the announcer exits with an error. Zero means never.
 	exitsAfter int
-	// hasSpareLease gives it a second lease, without keys.
+	// hasSpareLease makes the announcer renew a second lease, which has no keys.
 	hasSpareLease bool
 }
 
@@ -176,7 +191,7 @@ func (a announcer) run(p contract.Process) {
 	}
 }
 
-// announce blocks for one term. It returns an error if that has not begun.
+// announce writes both keys, and blocks until their lease or a guarded key is lost. It returns an error only if it could not register.
 func (a announcer) announce(p contract.Process) error {
 	ctx, cancel := context.WithTimeout(p.Context, 3*time.Second)
 	defer cancel()
@@ -208,12 +223,14 @@ func (a announcer) announce(p contract.Process) error {
 func TestKeysAreDeletedOneByOne(t *testing.T) {
 	wrongKey := announcer{guarded: []string{"/health/"}}
 	testCases(t, map[string]modelCase{
-		"registration": {
+		"a registration that checks only one of its two keys gets a note": {
 			wrongKey.test, "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/service/10.0.0.1:80" is`,
 		},
-		"lock": {lockOn(withBadge), "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/badge/`},
+		"a lock holder that does not watch its second key gets a note": {
+			lockOn(withBadge), "keys-deleted", "", `(?s)kept +keys-deleted.*note +keys-deleted +if only "/badge/`,
+		},
 	})
-	t.Run("both keys", func(t *testing.T) {
+	t.Run("a registration that checks both of its keys gets no note", func(t *testing.T) {
 		r := inChild(t, announcer{guarded: []string{"/health/", "/service/"}}.test, "^keys-deleted$", "-test.short")
 		require.Equal(t, []string{"keys-deleted"}, r.promises("kept"), r)
 		require.Empty(t, r.promises("note"), r)
@@ -235,7 +252,7 @@ func TestRowCountsKeysThatWereSkipped(t *testing.T) {
 	require.Regexp(t, `kept +keys-deleted .*\(only 2 of its 3 keys`, r)
 }
 
-// withBadge is a keyLock whose holder has a second key, which it does not watch.
+// withBadge is a keyLock whose holder also writes a key below /badge/, and does not notice if that key is deleted.
 func withBadge(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	return func(ctx context.Context) (func() error, <-chan struct{}, error) {
 		unlock, lost, err := keyLock(true)(client, p)(ctx)
@@ -252,7 +269,7 @@ func withBadge(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	}
 }
 
-// exitingLock cannot report its loss, but ends its process with its session.
+// exitingLock is a lock without a channel that reports its loss. Instead, its process exits when its session ends.
 func exitingLock(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	return func(ctx context.Context) (func() error, <-chan struct{}, error) {
 		session, err := sessionOf(p)
@@ -269,11 +286,11 @@ func exitingLock(client *clientv3.Client, p contract.Process) contract.LockFunc 
 func TestRestartAfterLostLeaseIsNoted(t *testing.T) {
 	const note = `(?s)kept +lost-lease.*note +lost-lease .* gives up`
 	testCases(t, map[string]modelCase{
-		"first loss":  {announcer{exitsAfter: 1}.test, "lost-lease", "", note},
-		"second loss": {announcer{exitsAfter: 2}.test, "lost-lease", "", note},
-		"blind lock":  {lockOn(exitingLock), "lost-lease", "", note},
+		"a registration that exits at its first lost lease gets a note":  {announcer{exitsAfter: 1}.test, "lost-lease", "", note},
+		"a registration that exits at its second lost lease gets a note": {announcer{exitsAfter: 2}.test, "lost-lease", "", note},
+		"a lock that exits instead of reporting its loss gets a note":    {lockOn(exitingLock), "lost-lease", "", note},
 	})
-	t.Run("recovers", func(t *testing.T) {
+	t.Run("a registration that replaces its lease without exiting gets no note", func(t *testing.T) {
 		r := inChild(t, announcer{}.test, "^lost-lease$", "-test.short")
 		require.Equal(t, []string{"lost-lease"}, r.promises("kept"), r)
 		require.Empty(t, r.promises("note"), r)
@@ -296,14 +313,22 @@ func TestExitInOutageHasItsOwnNote(t *testing.T) {
 func TestLaterLossExcusesNoFirstLoss(t *testing.T) {
 	const both = "lost-lease|long-outage"
 	testCases(t, map[string]modelCase{
-		"two flaws":   {announcer{maxTerms: 2, maxFailures: 4}.test, both, "lost-lease long-outage", ""},
-		"spare lease": {announcer{maxTerms: 2, maxFailures: 4, hasSpareLease: true}.test, both, "lost-lease long-outage", ""},
-		"first loss":  {announcer{maxTerms: 1}.test, both, "lost-lease", `blocked +long-outage +by lost-lease`},
-		"second loss": {announcer{maxTerms: 2}.test, both, "lost-lease", `kept +long-outage`},
+		"giving up at the second lost lease and after four errors breaks two promises": {
+			announcer{maxTerms: 2, maxFailures: 4}.test, both, "lost-lease long-outage", "",
+		},
+		"two ways of giving up still break two promises if a spare lease exists": {
+			announcer{maxTerms: 2, maxFailures: 4, hasSpareLease: true}.test, both, "lost-lease long-outage", "",
+		},
+		"giving up at the first lost lease breaks lost-lease and blocks long-outage": {
+			announcer{maxTerms: 1}.test, both, "lost-lease", `blocked +long-outage +by lost-lease`,
+		},
+		"giving up at the second lost lease breaks lost-lease and keeps long-outage": {
+			announcer{maxTerms: 2}.test, both, "lost-lease", `kept +long-outage`,
+		},
 	})
 }
 
-// quittingLock never tries again in a process that has had an error.
+// quittingLock is a lock that refuses all later calls in a process once one of its writes has failed.
 func quittingLock(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	var quit sync.Once
 	hasQuit := make(chan struct{})
@@ -331,11 +356,12 @@ func TestFlawOfRecoverySparesHandover(t *testing.T) {
 	require.Contains(t, r, "although a new instance can win")
 }
 
-// idleInQueue stops waiting for the lock if a request fails, but keeps its place in the queue.
+// idleInQueue is a lock with a bug in the successor: if a request fails after it has won the lock, it keeps its key in etcd but never
+// reports that it has won.
 func idleInQueue(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	return func(ctx context.Context) (func() error, <-chan struct{}, error) {
 		unlock, lost, err := flawless.lockWith(client, p)(ctx)
-		if err != nil || !strings.HasSuffix(p.Addr, ":8000") { // the successor in the script
+		if err != nil || !strings.HasSuffix(p.Addr, ":8000") { // In the script of handover, the successor has the port 8000.
 			return unlock, lost, err
 		}
 		if _, err := client.Delete(ctx, "/vacant"); err != nil {
@@ -352,7 +378,8 @@ func TestIdleWaiterSparesHandover(t *testing.T) {
 	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
 }
 
-// loadsOnce is a cache whose start is correct. When its watch ends, it either quits or watches from the present.
+// loadsOnce returns a contract test of a cache that reads its keys only at its start. When its watch ends, the cache stops following etcd
+// if quits is set, and otherwise watches from the current revision.
 func loadsOnce(quits bool) func(*testing.T) {
 	return cacheOn(func(p contract.Process) (func() []string, func() error, error) {
 		list, err := p.Client.Get(p.Context, "/services/", clientv3.WithPrefix())
@@ -381,8 +408,12 @@ func loadsOnce(quits bool) func(*testing.T) {
 
 func TestCompactionTellsQuittingFromSkipping(t *testing.T) {
 	testCases(t, map[string]modelCase{
-		"quits": {loadsOnce(true), "compaction", "compaction", "it misses a later change too"},
-		"skips": {loadsOnce(false), "compaction", "compaction", "it does follow a later change"},
+		"a cache that quits after a compaction is said to miss later changes too": {
+			loadsOnce(true), "compaction", "compaction", "it misses a later change too",
+		},
+		"a cache that resumes at the current revision is said to follow later changes": {
+			loadsOnce(false), "compaction", "compaction", "it does follow a later change",
+		},
 	})
 }
 
@@ -394,7 +425,7 @@ func TestEndedWatchSparesStart(t *testing.T) {
 	require.Equal(t, []string{"recovers"}, r.promises("broken"), r)
 }
 
-// exitingCache is a plain cache that also gives up at each event of the given type, and when its watch ends.
+// exitingCache returns a contract test of a plain cache whose process exits at each event of the type fatal, and when its watch ends.
 func exitingCache(fatal mvccpb.Event_EventType) func(*testing.T) {
 	return cacheOn(func(p contract.Process) (func() []string, func() error, error) {
 		go func() {
@@ -421,10 +452,14 @@ func TestExitsWithoutFaultAreCounted(t *testing.T) {
 		})
 	}
 	testCases(t, map[string]modelCase{
-		"deletion": {exitingCache(mvccpb.DELETE), "deletes", "", `(?s)kept +deletes.*note +deletes +without any fault, .* \d+ times? in`},
-		"start":    {failsTwice, "follows", "", `note +follows +without any fault, its process exits 2 times in one run`},
+		"notes the exits of a cache that gives up at a deletion": {
+			exitingCache(mvccpb.DELETE), "deletes", "", `(?s)kept +deletes.*note +deletes +without any fault, .* \d+ times? in`,
+		},
+		"notes two exits of a cache whose start fails twice": {
+			failsTwice, "follows", "", `note +follows +without any fault, its process exits 2 times in one run`,
+		},
 	})
-	t.Run("after a fault", func(t *testing.T) {
+	t.Run("notes no exits of a cache that gives up only after a fault", func(t *testing.T) {
 		const noEvent = -1
 		r := inChild(t, exitingCache(noEvent), "^(follows|stops|compaction)$", "-test.short")
 		require.Subset(t, r.promises("kept"), []string{"follows", "compaction"}, r)

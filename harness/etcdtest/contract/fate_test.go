@@ -15,14 +15,15 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// drawnRun is a run of a drawn component. Its problem is nil if it passes.
+// drawnRun is the randomly generated result of one run of a contract test. problem is nil if the run passes.
 type drawnRun struct {
 	problem    *chaos.Problem
 	violations []search.Violation
-	group      int // a failure can prune the later runs of its group
+	group      int // after a failure, the search may skip the later runs with the same group
 }
 
-// drawnTest is a component, its options and its flags. The first run of each promise is the scripted one.
+// drawnTest is a randomly generated contract test: its promises with their options, the results of their runs, and the flag -failfast. The
+// first run of each promise stands for its scripted run.
 type drawnTest struct {
 	trials   []trial
 	runs     [][]drawnRun
@@ -31,16 +32,17 @@ type drawnTest struct {
 
 func pick[T any](random *rand.Rand, all []T) T { return all[random.IntN(len(all))] }
 
-// drawProblem returns one that fits a cause or two, or nearly does.
+// drawProblem returns a random problem whose check and triggers come from the given causes, so that it often matches one or two of them. A
+// few problems match none.
 func drawProblem(random *rand.Rand, causes []cause) chaos.Problem {
 	c := pick(random, causes)
 	p := chaos.Problem{Check: pick(random, c.checks), Text: "a problem"}
 	p.Triggers = slices.Concat(c.triggers, pick(random, causes).triggers)
 	if random.IntN(10) == 0 {
-		p.Check = checkPiles // which no cause has
+		p.Check = checkPiles // No cause lists this check, so the problem matches none.
 	}
 	if random.IntN(100) == 0 {
-		return chaos.Problem{} // an assertion in the adapter
+		return chaos.Problem{} // An empty problem stands for a failed assertion in the user's adapter.
 	}
 	return p
 }
@@ -79,16 +81,16 @@ func drawTest(random *rand.Rand) (d drawnTest) {
 	return d
 }
 
-// simulation makes the runs of a drawn test as the suite and its searches do.
+// simulation plays through the runs of a drawnTest with the decisions of a real contract test, but without running etcd.
 type simulation struct {
 	drawnTest
 	reports       []search.Report
 	subtestFailed bool
 	deferrals     int
-	prunedByOther bool // an accepted failure has pruned the search of another promise
+	prunedByOther bool // an accepted failure of one promise made the search of another promise skip runs
 }
 
-// simulate returns a test that has ended. Its searches get one run at a time, in a random order.
+// simulate plays d to its end. After the scripted runs, turns picks the promise whose search makes the next run.
 func simulate(d drawnTest, turns *rand.Rand) *simulation {
 	s := &simulation{drawnTest: d, reports: make([]search.Report, len(d.trials))}
 	s.trials = slices.Clone(d.trials)
@@ -110,7 +112,8 @@ func simulate(d drawnTest, turns *rand.Rand) *simulation {
 	return s
 }
 
-// step makes the next run of a promise, unless its fate is deferred. It reports whether the promise has more.
+// step makes the next run of promise i, unless the decision on that run's failure has to wait for another promise. It reports whether
+// promise i has runs left.
 func (s *simulation) step(i int) bool {
 	report := &s.reports[i]
 	if len(s.runs[i]) == 0 || s.failFast && s.subtestFailed {
@@ -158,7 +161,7 @@ func (s *simulation) fail(i int, run drawnRun, rest []drawnRun) []drawnRun {
 
 func (s *simulation) table() string { return judge(s.trials).table(nil) }
 
-// isRed returns what the exit status says.
+// isRed reports whether go test would exit with a failure.
 func (s *simulation) isRed() bool { return s.subtestFailed || judge(s.trials).failsTest() }
 
 func (s *simulation) countRuns() (runs int) {
@@ -168,7 +171,7 @@ func (s *simulation) countRuns() (runs int) {
 	return runs
 }
 
-// draws returns how many tests to draw.
+// draws returns how many random contract tests each property test generates.
 func draws() uint64 {
 	if testutil.IsNightly() {
 		return 40_000
@@ -228,7 +231,7 @@ func TestPrintedLineMakesTestGreenProperty(t *testing.T) {
 		green := simulate(d, random)
 		isPartial := slices.ContainsFunc(d.trials, func(p trial) bool { return p.unselected })
 		if isPartial && green.countRuns() != red.countRuns() {
-			continue // as the line says, there may be more to find
+			continue // The suggested Known line warns that it may be incomplete if only some promises were selected.
 		}
 		require.False(t, green.isRed(), "seed %d: Known: %q after %s\ngives %s", seed, strings.Join(names, " "), red.table(), green.table())
 	}

@@ -21,7 +21,7 @@ import (
 
 const quiet = "-test.v=false"
 
-// shabbyCache breaks many promises, each with a long story.
+// shabbyCache is a cache that breaks many promises. It makes 20 extra reads before each load, so that each failure prints a long timeline.
 func shabbyCache(p contract.Process) (func() []string, func() error, error) {
 	var view contract.View
 	go pause(p.Context, 24*time.Hour)
@@ -73,12 +73,22 @@ func TestKnownAcceptsOnlyItsPromises(t *testing.T) {
 	losesLease := with("registration", "lost-lease", known("lost-lease"))
 
 	testCases(t, map[string]modelCase{
-		"blocked":       {losesLease, "lost-lease|long-outage", "", `blocked +long-outage +by lost-lease`},
-		"cause not run": {losesLease, "long-outage", "", `blocked +long-outage +by lost-lease`},
-		"another":       {with("registration", "expires", known("stops")), "expires", "expires", `Known: "stops expires",`},
-		"invariant":     {with("cache", "steady", known("steady")), "compaction", "", `known +steady`},
-		"crash":         {registrationAfter(crashes, isolated), "long-outage", "", `blocked +long-outage +by recovers`},
-		"first promise": {
+		"a failure that a known flaw causes is shown as blocked": {
+			losesLease, "lost-lease|long-outage", "", `blocked +long-outage +by lost-lease`,
+		},
+		"a known flaw blocks another promise even if its own test is not selected": {
+			losesLease, "long-outage", "", `blocked +long-outage +by lost-lease`,
+		},
+		"a broken promise that is not in Known fails the test": {
+			with("registration", "expires", known("stops")), "expires", "expires", `Known: "stops expires",`,
+		},
+		"a known promise is accepted when it breaks in the run of another promise": {
+			with("cache", "steady", known("steady")), "compaction", "", `known +steady`,
+		},
+		"a panic in a long outage is accepted if recovers is known": {
+			registrationAfter(crashes, isolated), "long-outage", "", `blocked +long-outage +by recovers`,
+		},
+		"an adapter that never returns fails although registers is known": {
 			registrationAfter(blocks, known("registers")), "registers", "registers",
 			`(?s)Fail\(nil\).*the adapter +has not returned.*Known cannot accept this failure.*hung-leader[^\n]*\n--- FAIL`,
 		},
@@ -107,7 +117,7 @@ func TestFailfastGoesOnAfterKnownFailure(t *testing.T) {
 	r := inChild(t, func(t *testing.T) {
 		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
 			if _, err := p.Client.Get(p.Context, "/version"); err != nil {
-				return nil, nil // it never registers
+				return nil, nil // After a failed read, this component never registers.
 			}
 			return stuckAfterRefusal(p)
 		}, contract.Options{Known: "recovers", Chaos: etcdtest.Options{Runs: 50}})
@@ -135,7 +145,7 @@ func TestOrderOfTurnsChangesNoVerdict(t *testing.T) {
 
 func TestRecoversNotesItsOneMember(t *testing.T) {
 	for members, hasNote := range map[int]bool{0: true, 3: false} {
-		t.Run(fmt.Sprint(members), func(t *testing.T) {
+		t.Run(fmt.Sprintf("Members=%d gives hasNote=%t", members, hasNote), func(t *testing.T) {
 			options := contract.Options{Chaos: etcdtest.Options{Members: members, Runs: 2}}
 			r := inChild(t, with("registration", flawless, options), "^recovers$")
 			require.Equal(t, []string{"recovers"}, r.promises("kept"), r)
@@ -204,18 +214,18 @@ func TestPanicInBackgroundAdvisesIsolate(t *testing.T) {
 func TestWaiveRejectsComponentThatNeverStarts(t *testing.T) {
 	errStart := errors.New("no such file")
 	for name, subject := range map[string]func(*testing.T){
-		"cache": func(t *testing.T) {
+		"a cache whose start returns an error fails despite the waiver": func(t *testing.T) {
 			start := func(contract.Process) (func() []string, func() error, error) { return nil, nil, errStart }
 			contract.TestCache(t, entry, start, contract.Options{Waive: "follows"})
 		},
-		"registration that fails in the background": func(t *testing.T) {
+		"a registration that exits right after its start fails despite the waiver": func(t *testing.T) {
 			start := func(p contract.Process) (func() error, error) {
 				go p.Fail(errStart)
 				return nil, nil
 			}
 			contract.TestRegistration(t, start, contract.Options{Waive: "registers"})
 		},
-		"registration": func(t *testing.T) {
+		"a registration whose start returns an error fails despite the waiver": func(t *testing.T) {
 			start := func(contract.Process) (func() error, error) { return nil, errStart }
 			contract.TestRegistration(t, start, contract.Options{Waive: "registers"})
 		},

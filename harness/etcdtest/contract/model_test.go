@@ -24,7 +24,8 @@ func sessionOf(p contract.Process) (*concurrency.Session, error) {
 	return concurrency.NewSession(p.Client, concurrency.WithTTL(int(p.TTL.Seconds())), concurrency.WithContext(p.Context))
 }
 
-// keyLock is a lock on one key, which its holder watches. Without compare, it only reads that key before it writes.
+// keyLock is a lock on a single key, which its holder watches. If compare is false, the lock has a race: it reads that the key is absent,
+// and then writes the key unconditionally.
 func keyLock(compare bool) lockMaker {
 	return func(client *clientv3.Client, p contract.Process) contract.LockFunc {
 		return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
@@ -49,14 +50,14 @@ func keyLock(compare bool) lockMaker {
 				session.Orphan()
 			}()
 			return func() error {
-				_, err := client.Delete(ctx, "/lock") // whoever has it by now
+				_, err := client.Delete(ctx, "/lock") // This is a bug: the key may belong to another holder by now.
 				return errors.Join(err, session.Close())
 			}, session.Done(), nil
 		}
 	}
 }
 
-// trustingLock ignores that its key has expired while it waited, but reports the loss.
+// trustingLock reports that it has won even if its lease expired while it waited. It does report the loss afterwards.
 func trustingLock(_ *clientv3.Client, p contract.Process) contract.LockFunc {
 	return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
 		session, err := sessionOf(p)
@@ -67,7 +68,7 @@ func trustingLock(_ *clientv3.Client, p contract.Process) contract.LockFunc {
 	}
 }
 
-// pagedCache loads 1,000 keys at a time. bug may be empty.
+// pagedCache returns a contract test of a cache that loads 1,000 keys at a time. bug names a deliberate mistake, or is empty for none.
 func pagedCache(bug string) func(*testing.T) {
 	load := func(ctx context.Context, client *clientv3.Client, view *contract.View) (revision int64, err error) {
 		for from := "/services/"; ; {
@@ -113,7 +114,7 @@ func cacheOn(start func(contract.Process) (func() []string, func() error, error)
 	return func(t *testing.T) { contract.TestCache(t, entry, start) }
 }
 
-// registrationAfter is a plain registration, after a step that may change its process.
+// registrationAfter returns a contract test of a plain registration that first calls step. step may modify the Process.
 func registrationAfter(step func(*contract.Process), options ...contract.Options) func(*testing.T) {
 	return func(t *testing.T) {
 		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
@@ -133,7 +134,7 @@ func every(interval time.Duration, step func(contract.Process)) func(*contract.P
 	}
 }
 
-// awaitVacancy looks for the key of a predecessor at an interval.
+// awaitVacancy returns a step that polls at the given interval until the key of an earlier instance with the same address is gone.
 func awaitVacancy(interval time.Duration) func(*contract.Process) {
 	return func(p *contract.Process) {
 		for {
@@ -145,7 +146,7 @@ func awaitVacancy(interval time.Duration) func(*contract.Process) {
 	}
 }
 
-// putSideKey writes a key under a lease of its own, which no other instance looks at.
+// putSideKey writes a key below /metrics/ under a separate lease. That key plays no part in the component's registration or election.
 func putSideKey(p contract.Process, ttl time.Duration) {
 	p.TTL = ttl
 	if session, err := sessionOf(p); err == nil {
@@ -157,7 +158,8 @@ func with(kind string, f flaw, o contract.Options) func(*testing.T) {
 	return func(t *testing.T) { kinds[kind](f, t, o) }
 }
 
-// modelCase is a subject, the promises to run, those that it breaks, and a pattern that the output has.
+// modelCase is a row for testCases. subject is a contract test, run selects its promises, broken lists those that must be reported as
+// broken, and output is a pattern that the output must match.
 type modelCase struct {
 	subject             func(*testing.T)
 	run, broken, output string
@@ -175,7 +177,7 @@ func testCases(t *testing.T, cases map[string]modelCase) {
 }
 
 func TestModelOfContest(t *testing.T) {
-	if !isChild() { // the child runs with -short
+	if !isChild() { // The child process runs with -short, so testutil.Long would skip it.
 		testutil.Long(t)
 	}
 	type wrapper = func(p contract.Process, leads func() bool) func() bool
@@ -222,7 +224,7 @@ func TestModelOfContest(t *testing.T) {
 	forAMinute := func(resigns bool) func(*testing.T) {
 		return electionOn(func(client *clientv3.Client, p contract.Process) contract.LockFunc {
 			return func(ctx context.Context) (func() error, <-chan struct{}, error) {
-				session, _ := sessionOf(p) // there is no fault
+				session, _ := sessionOf(p) // The error is ignored, because this run has no fault.
 				err := concurrency.NewMutex(session, "/lock").Lock(ctx)
 				time.AfterFunc(time.Minute, session.Orphan)
 				if resigns {
@@ -236,27 +238,53 @@ func TestModelOfContest(t *testing.T) {
 	const ttl = 10 * time.Second
 	var none contract.Options
 	testCases(t, map[string]modelCase{
-		"no compare":           {lockOn(keyLock(false)), "stable|exclusive", "stable exclusive", "at the same instant"},
-		"compare":              {lockOn(keyLock(true)), "stable|exclusive", "", `kept +stable`},
-		"deletes successor":    {lockOn(keyLock(true)), "takeover", "stable", "a run of takeover shows otherwise"},
-		"expired and lost":     {lockOn(trustingLock), "expired-waiter", "expired-waiter", "had expired before its last request"},
-		"stale winner":         {staleWinner, "lost-lease", "lost-lease", "no instance had got a new lease"},
-		"longer after a fault": {longerLater, "lost-lease", "takeover", "more than twice"},
-		"resigns":              {forAMinute(true), "stable", "", `note +stable`},
-		"stops renewing":       {forAMinute(false), "stable", "stable", "for only 1m0s"},
-		"no grace":             {election(hopeful, ttl, none), "exclusive", "exclusive", "for more than 250ms"},
-		"hides no other":       {with("election", "stable", none), "takeover", "stable", `kept +takeover`},
-		"waived everywhere":    {with("election", "stable", contract.Options{Waive: "stable"}), "takeover", "", `kept +takeover`},
-		"fixed term":           {with("lock", "stable", none), "stable", "", `note +stable +the holder ends its term`},
-		"leads after stop":     {election(sticky, ttl, contract.Options{Waive: "exclusive"}), "stops", "", `note +stops +leads is still`},
-		"longer lease":         {slowWaiter, "expired-waiter", "expired-waiter", `note +takeover +its lease lasts 1m0s`},
-		"other leases":         {election(sideKeys, 2*ttl, contract.Options{TTL: ttl}), "takeover", "", "its lease lasts 20s"},
-		"over twice the TTL":   {election(sideKeys, 3*ttl, contract.Options{TTL: ttl}), "takeover", "takeover", "more than twice"},
+		"a lock that writes its key without a comparison breaks stable and exclusive": {
+			lockOn(keyLock(false)), "stable|exclusive", "stable exclusive", "at the same instant",
+		},
+		"a lock that writes its key with a comparison keeps stable and exclusive": {
+			lockOn(keyLock(true)), "stable|exclusive", "", `kept +stable`,
+		},
+		"an unlock that deletes the key of the successor breaks stable": {
+			lockOn(keyLock(true)), "takeover", "stable", "a run of takeover shows otherwise",
+		},
+		"a lock that is won with an expired lease breaks expired-waiter": {
+			lockOn(trustingLock), "expired-waiter", "expired-waiter", "had expired before its last request",
+		},
+		"a leader that never gets a new lease breaks lost-lease": {
+			staleWinner, "lost-lease", "lost-lease", "no instance had got a new lease",
+		},
+		"a lock that triples its TTL after the first call breaks takeover": {longerLater, "lost-lease", "takeover", "more than twice"},
+		"a leader that resigns after a minute only gets a note":            {forAMinute(true), "stable", "", `note +stable`},
+		"a leader that stops renewing after a minute without resigning breaks stable": {
+			forAMinute(false), "stable", "stable", "for only 1m0s",
+		},
+		"an instance that claims to lead during its first second breaks exclusive": {
+			election(hopeful, ttl, none), "exclusive", "exclusive", "for more than 250ms",
+		},
+		"a leader that breaks stable can still keep takeover": {with("election", "stable", none), "takeover", "stable", `kept +takeover`},
+		"a waiver of stable also applies in the runs of takeover": {
+			with("election", "stable", contract.Options{Waive: "stable"}), "takeover", "", `kept +takeover`,
+		},
+		"a lock holder that ends its term after a fixed time only gets a note": {
+			with("lock", "stable", none), "stable", "", `note +stable +the holder ends its term`,
+		},
+		"an instance that still claims to lead after its stop gets a note": {
+			election(sticky, ttl, contract.Options{Waive: "exclusive"}), "stops", "", `note +stops +leads is still`,
+		},
+		"a waiter with a lease of a minute is still caught winning after its expiry": {
+			slowWaiter, "expired-waiter", "expired-waiter", `note +takeover +its lease lasts 1m0s`,
+		},
+		"the note on the TTL ignores the leases of unrelated keys": {
+			election(sideKeys, 2*ttl, contract.Options{TTL: ttl}), "takeover", "", "its lease lasts 20s",
+		},
+		"a leader with three times the configured TTL breaks takeover": {
+			election(sideKeys, 3*ttl, contract.Options{TTL: ttl}), "takeover", "takeover", "more than twice",
+		},
 	})
 }
 
 func TestModelOfRegistration(t *testing.T) {
-	if !isChild() { // the child runs with -short
+	if !isChild() { // The child process runs with -short, so testutil.Long would skip it.
 		testutil.Long(t)
 	}
 	rewrites := every(time.Minute, func(p contract.Process) {
@@ -306,24 +334,46 @@ func TestModelOfRegistration(t *testing.T) {
 	isolated := contract.Options{Chaos: etcdtest.Options{Isolate: true}}
 
 	testCases(t, map[string]modelCase{
-		"instant gap":         {registrationAfter(rewrites), "registers", "registers", "is gone after"},
-		"slow successor":      {registrationAfter(awaitVacancy(30 * time.Second)), "predecessor", "predecessor", "has not written its own"},
-		"patient successor":   {registrationAfter(awaitVacancy(9 * time.Second)), "predecessor", "", `kept +predecessor`},
-		"lingers":             {lingers, "stops", "stops", "is in etcd 20s after"},
-		"several endpoints":   {givesUpWithSeveral, "lost-lease", "lost-lease", "no key or value has"},
-		"watches pile up":     {registrationAfter(watches), "no-leaks", "no-leaks", "the watches of client 1 pile up"},
-		"leases pile up":      {registrationAfter(leases), "no-leaks", "no-leaks", "the leases of client 1 pile up"},
-		"encoded address":     {registrationAfter(encodes, isolated), "neighbours|expires|lost-lease", "", `note +registers`},
-		"slow start":          {registrationAfter(ramp), "registers", "", `kept +registers`},
-		"panic in the survey": {registrationAfter(panicsOnce), "registers", "registers", "it panics: at first"},
-		"side key":            {keepsOnlySideKey, "lost-lease", "lost-lease", "no key or value has"},
-		"longer lease":        {registrationAfter(triples), "expires", "", `note +expires +its lease lasts 30s`},
-		"over twice the TTL":  {registrationAfter(triples, contract.Options{TTL: 5 * time.Second}), "expires", "expires", "twice"},
+		"a key that is deleted and at once rewritten breaks registers": {
+			registrationAfter(rewrites), "registers", "registers", "is gone after",
+		},
+		"a successor that checks every 30 s for the old key breaks predecessor": {
+			registrationAfter(awaitVacancy(30 * time.Second)), "predecessor", "predecessor", "has not written its own",
+		},
+		"a successor that checks every 9 s for the old key keeps predecessor": {
+			registrationAfter(awaitVacancy(9 * time.Second)), "predecessor", "", `kept +predecessor`,
+		},
+		"a key that is still renewed for 30 s after the stop breaks stops": {lingers, "stops", "stops", "is in etcd 20s after"},
+		"giving up a lost lease only with several endpoints still breaks lost-lease": {
+			givesUpWithSeveral, "lost-lease", "lost-lease", "no key or value has",
+		},
+		"opening another watch every 5 minutes breaks no-leaks": {
+			registrationAfter(watches), "no-leaks", "no-leaks", "the watches of client 1 pile up",
+		},
+		"renewing another lease every minute breaks no-leaks": {
+			registrationAfter(leases), "no-leaks", "no-leaks", "the leases of client 1 pile up",
+		},
+		"a key with a hex-encoded address only gets a note": {
+			registrationAfter(encodes, isolated), "neighbours|expires|lost-lease", "", `note +registers`,
+		},
+		"adding eight leases one by one after the start keeps registers": {registrationAfter(ramp), "registers", "", `kept +registers`},
+		"a panic in the very first start breaks registers": {
+			registrationAfter(panicsOnce), "registers", "registers", "it panics: at first",
+		},
+		"writing only unrelated keys after a lost lease breaks lost-lease": {
+			keepsOnlySideKey, "lost-lease", "lost-lease", "no key or value has",
+		},
+		"a lease of 30 s only gets a note if no TTL is configured": {
+			registrationAfter(triples), "expires", "", `note +expires +its lease lasts 30s`,
+		},
+		"a lease with three times the configured TTL breaks expires": {
+			registrationAfter(triples, contract.Options{TTL: 5 * time.Second}), "expires", "expires", "twice",
+		},
 	})
 }
 
 func TestModelOfCache(t *testing.T) {
-	if !isChild() { // the child runs with -short
+	if !isChild() { // The child process runs with -short, so testutil.Long would skip it.
 		testutil.Long(t)
 	}
 	lockedRead := cacheOn(func(p contract.Process) (func() []string, func() error, error) {
@@ -344,23 +394,37 @@ func TestModelOfCache(t *testing.T) {
 	var none contract.Options
 	const rest = "follows|deletes|bursts|compaction"
 	testCases(t, map[string]modelCase{
-		"drops a key":     {with("cache", "steady", none), "compaction", "steady", `kept +compaction`},
-		"ignores changes": {with("cache", "follows", none), rest, "follows", `(?s)kept +deletes.*kept +compaction`},
-		"changes waived":  {with("cache", "follows", contract.Options{Waive: "follows"}), rest, "", `kept +bursts`},
-		"mutex":           {lockedRead, "long-outage", "", `kept +long-outage`},
+		"a cache that empties itself before a reload breaks steady and keeps compaction": {
+			with("cache", "steady", none), "compaction", "steady", `kept +compaction`,
+		},
+		"a cache that ignores changed values breaks only follows": {
+			with("cache", "follows", none), rest, "follows", `(?s)kept +deletes.*kept +compaction`,
+		},
+		"a cache that ignores changed values passes if follows is waived": {
+			with("cache", "follows", contract.Options{Waive: "follows"}), rest, "", `kept +bursts`,
+		},
+		"a cache that holds its mutex during a read keeps long-outage": {lockedRead, "long-outage", "", `kept +long-outage`},
 	})
 }
 
 func TestModelOfPagedCache(t *testing.T) {
-	if !isChild() { // the child runs with -short
+	if !isChild() { // The child process runs with -short, so testutil.Long would skip it.
 		testutil.Long(t)
 	}
 	testCases(t, map[string]modelCase{
-		"pages":         {pagedCache(""), "bursts", "", `note +follows +it also takes in "/services2/x"`},
-		"last revision": {pagedCache("last revision"), "bursts", "bursts", "changes keys of the first page"},
-		"prefix":        {pagedCache("prefix"), "bursts", "bursts", `it lacks the current value of "/services/n34`},
-		"order":         {pagedCache("order"), "bursts", "bursts", `it lacks the current value of "/services/b"`},
-		"header":        {pagedCache("header"), "bursts", "bursts", "and 999 more"},
+		"correct paging keeps bursts and gets a note for watching too wide a prefix": {
+			pagedCache(""), "bursts", "", `note +follows +it also takes in "/services2/x"`,
+		},
+		"watching from the revision of the last page breaks bursts": {
+			pagedCache("last revision"), "bursts", "bursts", "changes keys of the first page",
+		},
+		"skipping keys that begin with the last key of a page breaks bursts": {
+			pagedCache("prefix"), "bursts", "bursts", `it lacks the current value of "/services/n34`,
+		},
+		"applying the puts of a response before its deletions breaks bursts": {
+			pagedCache("order"), "bursts", "bursts", `it lacks the current value of "/services/b"`,
+		},
+		"dropping a response whose header revision is not new breaks bursts": {pagedCache("header"), "bursts", "bursts", "and 999 more"},
 	})
 }
 

@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// forgetsUnlock is a registration that deadlocks if its first request fails. With floods, it repeats the second without a pause.
+// forgetsUnlock returns a registration that deadlocks if its first write fails, because it does not unlock its mutex. If floods is set, it
+// also retries its second write without a pause.
 func forgetsUnlock(floods bool) func(contract.Process) (func() error, error) {
 	return func(p contract.Process) (func() error, error) {
 		var mu sync.Mutex
@@ -75,7 +76,7 @@ func TestRowAgreesWithNoteOnDeadlock(t *testing.T) {
 	var starts atomic.Int64
 	r := inChild(t, func(t *testing.T) {
 		contract.TestRegistration(t, func(p contract.Process) (func() error, error) {
-			if starts.Add(1) > 2 { // after those of the survey and the script
+			if starts.Add(1) > 2 { // The first two starts, which observe the component and run the script, do not deadlock.
 				var mu sync.Mutex
 				for range 2 {
 					mu.Lock()
@@ -90,7 +91,7 @@ func TestRowAgreesWithNoteOnDeadlock(t *testing.T) {
 	require.False(t, r.hasFailed(), r)
 }
 
-// stopClock makes a goroutine wait for a mutex while its holder sleeps, after some time.
+// stopClock stops virtual time once after has passed: one goroutine then sleeps while it holds mu, and another waits for mu.
 func stopClock(mu *sync.Mutex, after time.Duration) {
 	hold := func() {
 		mu.Lock()
@@ -101,7 +102,7 @@ func stopClock(mu *sync.Mutex, after time.Duration) {
 	time.AfterFunc(after+time.Millisecond, hold)
 }
 
-// Only the run of long-outage lasts this long.
+// lateInOutage is a time that only the scripted run of the promise long-outage reaches, because all other runs end sooner.
 const lateInOutage = 9 * time.Minute
 
 func TestStalledScriptIsRepeatedWithOtherSeeds(t *testing.T) {
@@ -109,7 +110,7 @@ func TestStalledScriptIsRepeatedWithOtherSeeds(t *testing.T) {
 	const seed = 7
 	drawsOfSeed := map[int64]bool{}
 	source := rand.NewSource(seed)
-	for range 1000 { // etcd draws some too
+	for range 1000 { // etcd uses the same random source, so the component may get any of the seed's first numbers.
 		drawsOfSeed[source.Int63()] = true
 	}
 	stallsWithFirstSeed := func(p contract.Process) (func() error, error) {
@@ -141,8 +142,8 @@ func TestAdviceOnMutexesIsPrintedOnce(t *testing.T) {
 		mutex        func() *sync.Mutex
 		namesIsolate int
 	}{
-		"own":    {func() *sync.Mutex { return new(sync.Mutex) }, 0},
-		"global": {func() *sync.Mutex { return &global }, 1},
+		"a mutex of one instance gets one hint to use stormwatch test": {func() *sync.Mutex { return new(sync.Mutex) }, 0},
+		"a mutex that all runs share gets one hint to use Isolate":     {func() *sync.Mutex { return &global }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stalls := func(*contract.Process) { stopClock(c.mutex(), time.Second) }

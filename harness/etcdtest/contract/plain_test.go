@@ -15,7 +15,7 @@ import (
 
 // This file has plain components, as most people write them. Each can have one flaw.
 
-// flaw is the name of the promise that a component breaks, or empty.
+// flaw selects a deliberate bug by the name of the promise that the bug breaks. The empty flaw selects none.
 type flaw string
 
 func pause(ctx context.Context, d time.Duration) bool {
@@ -26,7 +26,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// repeat makes attempts until it is stopped. An attempt returns nil if it has worked for a while.
+// repeat calls attempt again and again in the background, until stop is called or the flaw makes it give up. attempt returns nil if it has
+// worked for a while before it ended.
 func (f flaw) repeat(p contract.Process, attempt func(context.Context, *clientv3.Client) error) (stop func() error) {
 	client := f.client(p)
 	ctx, cancel := context.WithCancel(p.Context)
@@ -88,7 +89,7 @@ func (f flaw) client(p contract.Process) *clientv3.Client {
 	default:
 		return p.Client
 	}
-	client, _ := clientv3.New(config) // it has no login that could fail
+	client, _ := clientv3.New(config) // New cannot fail here, because the config has no login.
 	return client
 }
 
@@ -117,7 +118,7 @@ func (f flaw) cache(p contract.Process) (values func() []string, stop func() err
 			from = 1
 		case "steady":
 			defer view.Replace()
-		case "long-outage": // it reads again each minute, and so notices the outage
+		case "long-outage": // The cache reloads every minute, so one of its reads blocks during the outage.
 			var cancel func()
 			ctx, cancel = context.WithTimeout(ctx, time.Minute)
 			defer cancel()
@@ -220,7 +221,7 @@ func (f flaw) election(p contract.Process) (leads func() bool, stop func() error
 
 type lockMaker = func(*clientv3.Client, contract.Process) contract.LockFunc
 
-// campaign leads for as long as it holds a lock.
+// campaign builds an election from a lock: an instance is the leader for as long as it holds the lock.
 func (f flaw) campaign(p contract.Process, newLock lockMaker) (leads func() bool, stop func() error, err error) {
 	var leading atomic.Bool
 	return leading.Load, f.repeat(p, func(ctx context.Context, client *clientv3.Client) error {
@@ -235,7 +236,7 @@ func (f flaw) campaign(p contract.Process, newLock lockMaker) (leads func() bool
 		}
 		leading.Store(false)
 		if unlock != nil {
-			_ = unlock() // or its lease runs out
+			_ = unlock() // If unlock fails, the lock is released when its lease expires.
 		}
 		return nil
 	}), nil

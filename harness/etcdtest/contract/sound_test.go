@@ -35,7 +35,7 @@ func guardedCache(p contract.Process) (values func() []string, stop func() error
 	return view.Values, client.Close, nil
 }
 
-// briefly gives a request two short attempts. Round robin takes the second to another member.
+// briefly tries a request up to twice, with a timeout of 1 s each. gRPC's round robin sends the second attempt to another member.
 func briefly[T any](ctx context.Context, request func(context.Context) (T, error)) (response T, err error) {
 	for range 2 {
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
@@ -92,7 +92,8 @@ func rewritingRegistration(p contract.Process) (stop func() error, err error) {
 
 var errTaken = errors.New("another has the lock")
 
-// holdWhile holds a lock while confirm succeeds, until a TTL after the start of its last success. The first has begun at a given time.
+// holdWhile calls confirm three times per TTL, and returns a channel that is closed when the lock must be considered lost. That is when
+// confirm fails, or one TTL after the start of its last successful call. began is when the request that won the lock started.
 func holdWhile(ctx context.Context, ttl time.Duration, began time.Time, confirm func(context.Context) error) <-chan struct{} {
 	ctx, lose := context.WithCancel(ctx)
 	deadline := time.AfterFunc(time.Until(began.Add(ttl)), lose)
@@ -136,7 +137,7 @@ func leasedLock(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	}
 }
 
-// doIf returns errTaken if the comparison fails.
+// doIf runs op in a transaction if condition holds, and returns errTaken otherwise.
 func doIf(ctx context.Context, client *clientv3.Client, condition clientv3.Cmp, op clientv3.Op) (revision int64, err error) {
 	response, err := do(ctx, client, clientv3.OpTxn([]clientv3.Cmp{condition}, []clientv3.Op{op}, nil))
 	if err != nil {
@@ -148,7 +149,8 @@ func doIf(ctx context.Context, client *clientv3.Client, condition clientv3.Cmp, 
 	return response.Txn().Header.Revision, nil
 }
 
-// swappedLock renews no lease. Its holder keeps rewriting the key, and another takes over once it has seen no change for a TTL.
+// swappedLock is a lock that renews no lease. Its holder keeps rewriting the key with a compare-and-swap, and a rival takes over once the
+// key has not changed for a TTL.
 func swappedLock(client *clientv3.Client, p contract.Process) contract.LockFunc {
 	return func(ctx context.Context) (unlock func() error, lost <-chan struct{}, err error) {
 		held, err := do(ctx, client, clientv3.OpGet("/lock"))
@@ -162,7 +164,7 @@ func swappedLock(client *clientv3.Client, p contract.Process) contract.LockFunc 
 		}
 
 		swap := func(ctx context.Context) error {
-			lease, err := grant(ctx, p) // which only cleans up
+			lease, err := grant(ctx, p) // The lease only serves to remove the key after the last holder has gone.
 			if err == nil {
 				put := clientv3.OpPut("/lock", p.Addr, clientv3.WithLease(lease.ID))
 				revision, err = doIf(ctx, client, clientv3.Compare(clientv3.ModRevision("/lock"), "=", revision), put)

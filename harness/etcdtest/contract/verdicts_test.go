@@ -16,7 +16,8 @@ func failed(check chaos.Check, triggers ...chaos.Trigger) search.Failure {
 	return search.Failure{Faults: 1, Problem: chaos.Problem{Check: check, Triggers: triggers, Text: "a problem"}}
 }
 
-// electionTrials returns the trials of an election in which every run has passed, apart from the given failures.
+// electionTrials returns made-up results for the promises of an election. The promises in waive are waived, and every run has passed except
+// for the given failures.
 func electionTrials(waive string, failures map[string][]search.Failure) (trials []trial) {
 	for _, p := range contestRules("leader") {
 		t := trial{rule: p, waived: slices.Contains(strings.Fields(waive), p.name)}
@@ -29,7 +30,8 @@ func electionTrials(waive string, failures map[string][]search.Failure) (trials 
 	return trials
 }
 
-// rowsOf returns the rows that are not plainly kept, with the check of each story.
+// rowsOf returns a line for each verdict, except for promises that were kept without a remark. Each line ends with the failed checks of the
+// runs that would be printed.
 func rowsOf(all verdicts) (rows []string) {
 	for _, v := range all {
 		row := strings.TrimSpace(string(v.status) + " " + v.name + " " + v.detail)
@@ -51,51 +53,51 @@ func TestFailureIsPutDownOnlyIfTriggerAndCheckFit(t *testing.T) {
 		failures map[string][]search.Failure
 		want     []string
 	}{
-		"to a broken promise": {
+		"a failure is put down to a broken promise with the same check and trigger": {
 			failures: map[string][]search.Failure{"steps-down": {twoLeaders}, "exclusive": {twoLeaders}},
 			want:     []string{"broken steps-down [single]", "blocked exclusive by steps-down"},
 		},
-		"to a waived promise": {
+		"a failure is put down to a waived promise with the same check and trigger": {
 			waive: "steps-down", failures: map[string][]search.Failure{"exclusive": {twoLeaders}},
 			want: []string{"waived steps-down", "blocked exclusive by steps-down"},
 		},
-		"another check": {
+		"a waived promise does not explain a failure of a different check": {
 			waive: "steps-down", failures: map[string][]search.Failure{"lost-lease": {noLeader}},
 			want: []string{"waived steps-down", "broken lost-lease [works]"},
 		},
-		"another trigger": {
+		"a waived promise does not explain a failure with a different trigger": {
 			waive: "steps-down", failures: map[string][]search.Failure{"exclusive": {twoLeaders, failed(checkSingle, faulted)}},
 			want: []string{"waived steps-down", "broken exclusive [single]"},
 		},
-		"a kept promise": {
+		"a kept promise does not explain the failure of another promise": {
 			failures: map[string][]search.Failure{"exclusive": {twoLeaders}},
 			want:     []string{"broken exclusive [single]"},
 		},
-		"a later promise that fits no better": {
+		"a later waived promise does not explain a failure that it fits no better": {
 			waive: "lost-lease", failures: map[string][]search.Failure{"takeover": {failed(checkWorks, faulted, cutOff, leaseLost)}},
 			want: []string{"broken takeover [works]", "waived lost-lease"},
 		},
-		"a promise that another check has broken": {
+		"two promises that fail different checks are both broken": {
 			failures: map[string][]search.Failure{"takeover": {failed(checkSuccessor)}, "recovers": {failed(checkWorks, faulted, died)}},
 			want:     []string{"broken takeover [successor]", "broken recovers [works]"},
 		},
-		"stops explains a leak": {
+		"a leak after a stop is put down to the waived promise stops": {
 			waive: "stops", failures: map[string][]search.Failure{"no-leaks": {failed(checkLeaks, stopped)}},
 			want: []string{"waived stops", "blocked no-leaks by stops"},
 		},
-		"one story for each check": {
+		"three failures of two checks print one run for each check": {
 			failures: map[string][]search.Failure{"stops": {failed(checkQuiet), failed(checkReturns), failed(checkQuiet)}},
 			want:     []string{"broken stops [quiet] [returns]"},
 		},
-		"a busy loop": {
+		"a busy loop in any run is put down to no-flood": {
 			failures: map[string][]search.Failure{"stops": {failed(chaos.BusyLoop)}, "no-flood": {failed(chaos.BusyLoop)}},
 			want:     []string{"blocked stops by no-flood", "broken no-flood [busy loop]"},
 		},
-		"a waived promise that it would break": {
+		"a failed setup under a fault is put down to the waived promise recovers": {
 			waive: "recovers", failures: map[string][]search.Failure{"stops": {failed(checkWorks, faulted, stopped, settingUp)}},
 			want: []string{"blocked stops by recovers", "waived recovers"},
 		},
-		"a setup that fails": {
+		"a failed setup without a fault breaks one-leader and blocks the others": {
 			failures: map[string][]search.Failure{
 				"takeover": {failed(checkWorks, healthy, settingUp)}, "steps-down": {failed(checkWorks, healthy, settingUp)},
 			},
