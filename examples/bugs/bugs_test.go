@@ -28,10 +28,12 @@ var stormwatch = flag.String("stormwatch", "", "run the benchmark with the comma
 // program is a row of the table in README.md.
 type program struct {
 	name, language, given string
-	diagnosis             string // "yes" if the bug need only be caught, "no" if it is missed, and "not run" until that is known
+	// diagnosis is the diagnosis that the bug must get. It is "yes" if any failure will do, "no" if Stormwatch misses the bug, and "not
+	// run" if the program has not been tried yet.
+	diagnosis string
 }
 
-// flags are what an operator tells Stormwatch, by the table's column "given".
+// flags maps each value of the README table's column "given" to the extra flags that stormwatch run gets for such a program.
 var flags = map[string][]string{
 	"probe": {"--env", "PORT={port}", "--probe", "curl -sf 127.0.0.1:{port}/app/limit", "--write", "/app/limit={id}"},
 	"works": {"--env", "NAME=shop-{number}", "--works", "working as the leader"},
@@ -91,7 +93,7 @@ func TestTableListsEveryProgram(t *testing.T) {
 	assert.ElementsMatch(t, listed, files)
 }
 
-// result is what a default run found.
+// result summarizes the output of stormwatch run with the default scenarios for one program.
 type result struct {
 	outcomes  map[record.Outcome]int
 	failures  []string // scenarios, each with its failed checks
@@ -116,7 +118,7 @@ func (p program) run(t *testing.T, goPrograms, variant string) result {
 	output, exit := exec.CommandContext(t.Context(), *stormwatch, args...).CombinedOutput()
 	r := result{outcomes: map[record.Outcome]int{}, output: string(output), wall: time.Since(start)}
 	lines, err := os.ReadFile(file)
-	if os.IsNotExist(err) { // the program cannot be judged
+	if os.IsNotExist(err) { // Stormwatch writes no results if it cannot judge the program.
 		return r
 	}
 	require.NoError(t, err, "%v\n%s", exit, output)
@@ -146,7 +148,7 @@ func (p program) run(t *testing.T, goPrograms, variant string) result {
 	return r
 }
 
-// tally prints each result as it arrives, and counts them by their word.
+// tally prints each result as it arrives, and counts the results by outcome, such as "caught" or "missed".
 type tally struct {
 	mu     sync.Mutex
 	counts map[string]int

@@ -53,11 +53,12 @@ func TestDeletesNewLeader(t *testing.T) {
 			_, err = client.Put(ctx, leaderKey, "a", clientv3.WithLease(earlier.ID))
 			require.NoError(t, err)
 
-			var a, b bool // a campaign that fails is not won
+			var a, b bool // whether each candidate was elected; an error counts as not elected
 			etcd.Race(func() {
 				a, _ = campaign(ctx, client, "a", bug)
 			}, func() {
-				_, _ = client.Revoke(ctx, earlier.ID) // stands for its expiry, at any step
+				// The revocation simulates that a's earlier lease expires, which Explore tries at every step.
+				_, _ = client.Revoke(ctx, earlier.ID)
 				b, _ = campaign(ctx, client, "b", bug)
 			})
 

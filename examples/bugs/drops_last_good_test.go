@@ -18,7 +18,7 @@ const limitKey = "/app/limit"
 
 // followLimit loads a setting, and follows it until the watch ends. It keeps the last good value if the setting becomes invalid.
 //
-// The bug: a load starts from nothing, so an invalid setting disappears.
+// The bug: each load first resets the limit, so the last good value is lost if the setting is invalid at that time.
 func followLimit(ctx context.Context, client *clientv3.Client, limit *atomic.Int64, bug bool) error {
 	accept := func(value []byte) {
 		if n, err := strconv.ParseInt(string(value), 10, 64); err == nil {

@@ -63,7 +63,7 @@ func TestGrantWithoutLimit(t *testing.T) {
 // repeat calls step until ctx ends, with a pause after each call.
 func repeat(ctx context.Context, step func() error) {
 	for ctx.Err() == nil {
-		_ = step() // the next call is the retry
+		_ = step() // The error is ignored, because the loop calls step again anyway.
 		time.Sleep(time.Second / 2)
 	}
 }

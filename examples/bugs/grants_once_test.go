@@ -15,7 +15,7 @@ const agentKey = "/agents/shop"
 
 // recordHeartbeat writes a heartbeat to a key that expires.
 //
-// The bug: it retries the write but not the grant, so "too many requests" there drops the heartbeat.
+// The bug: the write is retried but the lease grant is not, so one refused grant drops the heartbeat.
 func recordHeartbeat(ctx context.Context, client *clientv3.Client, beat string, bug bool) error {
 	const tries = 4
 	grantTries := tries

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// showBugs is the environment variable that lets the tests of the bugs fail.
+// showBugs names an environment variable. If it is set, the tests run the buggy code in this process, so that they fail and show their
+// output.
 const showBugs = "SHOW_BUGS"
 
 // testTwins requires that a test passes with the fixed code, and fails with the bug. The bug runs in a child process, whose output must

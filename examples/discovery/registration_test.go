@@ -29,7 +29,8 @@ func TestSuccessorKeepsItsKey(t *testing.T) {
 		successor, err := Start(cluster, testPrefix, "a", testTTL)
 		require.NoError(t, err)
 		defer successor.Close()
-		time.Sleep(testTTL/5 - 500*time.Millisecond) // the old instance has refreshed last
+		// At this time, the old instance has refreshed its registration more recently than the successor.
+		time.Sleep(testTTL/5 - 500*time.Millisecond)
 
 		require.NoError(t, old.Close())
 		require.Equal(t, "a", etcd.Get(testPrefix+"a"))
@@ -48,7 +49,7 @@ func TestSuccessorTakesItsKeyBack(t *testing.T) {
 		defer successor.Close()
 		time.Sleep(500 * time.Millisecond)
 
-		etcd.Delete(testPrefix + "a") // the old instance is the first to notice
+		etcd.Delete(testPrefix + "a") // The old instance notices the deletion before the successor does.
 		time.Sleep(testTTL)
 		require.NoError(t, old.Close())
 		require.Equal(t, "a", etcd.Get(testPrefix+"a"))

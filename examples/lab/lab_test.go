@@ -50,13 +50,13 @@ func try(t *testing.T, e harness.Engine, interpreter, file string) {
 			return harness.Execute(t.Context(), e, hung, client.Candidate(), harness.Options{})
 		})
 	}
-	t.Run("goes stale", func(t *testing.T) {
+	t.Run("fails freshness on a hung leader without the flag --check", func(t *testing.T) {
 		testutil.Nightly(t)
 		r := run(t, "")
 		require.Equal(t, record.Failed, r.Outcome, r)
 		require.Equal(t, []string{"freshness"}, r.FailedOracles())
 	})
-	t.Run("notices with a check", func(t *testing.T) {
+	t.Run("passes on a hung leader with the flag --check", func(t *testing.T) {
 		r := run(t, "--check")
 		require.Equal(t, record.Passed, r.Outcome, r)
 	})

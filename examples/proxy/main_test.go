@@ -17,7 +17,8 @@ func configuration(t *testing.T, text string) string {
 	return file
 }
 
-// If no clusters are configured, TiProxy defaults to one on this machine.
+// noClusters is a configuration without any cluster. An empty file would not do, because TiProxy then defaults to a cluster on this
+// machine.
 const noClusters = "proxy.pd-addrs = ''"
 
 func TestUnknownClusterErrorListsKnownClusters(t *testing.T) {

@@ -24,7 +24,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// The JSON API leaves an empty value out, and a value need not be text.
+// etcd's JSON API omits the field of an empty value, and a value may be invalid UTF-8. The Python clients in the documentation must handle
+// both.
 func TestDocumentedClientsSurviveOddValues(t *testing.T) {
 	testutil.Long(t)
 	testutil.NeedTool(t, "python3")
@@ -41,7 +42,7 @@ func TestDocumentedClientsSurviveOddValues(t *testing.T) {
 			client.Stderr = os.Stderr
 			views := bufio.NewScanner(must(client.StdoutPipe()))
 			require.NoError(f, client.Start())
-			defer func() { cancel(); _ = client.Wait() }() // it never exits by itself
+			defer func() { cancel(); _ = client.Wait() }() // The Python client never exits by itself.
 			require.True(f, views.Scan(), "it printed no view")
 			require.Contains(f, views.Text(), `"/services/empty": ""`)
 			watched := fmt.Sprint("/services/watched", i)

@@ -23,9 +23,20 @@ const key, value = "/settings/key", "value"
 func TestClientv3(t *testing.T) {
 	testutil.Long(t)
 	for name, run := range map[string]func(context.Context, *goFixture){
-		"watch": watchEvents, "keepalive": keepalive, "require-leader": requireLeader, "token": expiredToken, "reads": reads,
-		"restore": restore, "lease": leaseLifetime, "lock": lockOwner, "waiter": expiredWaiter, "lock-key": lockKeyLease,
-		"compare": compareAndPut, "backoff": cappedBackoff, "progress": quietProgress, "previous-value": compactedPreviousValue,
+		"a watch delivers missed events until they are compacted":         watchEvents,
+		"keepalive drops the connection to a frozen member":               keepalive,
+		"a watch that requires a leader ends on an isolated member":       requireLeader,
+		"only a new watcher replaces an expired token":                    expiredToken,
+		"only a serializable read returns stale data":                     reads,
+		"a watch resumes without an error after a restore":                restore,
+		"a key lasts only while its lease is renewed":                     leaseLifetime,
+		"a holder that is cut off loses its lock to a rival":              lockOwner,
+		"Campaign succeeds with an expired lease but Lock fails":          expiredWaiter,
+		"a put without a lease detaches an election key from its lease":   lockKeyLease,
+		"a put that compares the revision succeeds only once":             compareAndPut,
+		"a capped backoff reconnects within 4 s after a long outage":      cappedBackoff,
+		"a watch gets progress only on its own stream and before a reset": quietProgress,
+		"a compaction removes the previous value from a deletion":         compactedPreviousValue,
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, virtual.New(t, 1), bound.Production().Brief(), name, func(base *fixture) {
@@ -34,7 +45,7 @@ func TestClientv3(t *testing.T) {
 				defer func() {
 					cancel()
 					for _, client := range f.clients {
-						_ = client.Close() // a case may have closed it
+						_ = client.Close() // The error is ignored, because the test case may already have closed the client.
 					}
 				}()
 				f.healthy = f.connect(clientv3.Config{Endpoints: f.target.Endpoints[2:]})
@@ -289,7 +300,7 @@ func lockOwner(ctx context.Context, f *goFixture) {
 	require.Zero(f, keys(), "closing a session revokes its lease")
 	session = must(concurrency.NewSession(client))
 	require.NoError(f, concurrency.NewMutex(session, key).Lock(ctx))
-	_, _ = client.Close(), session.Close() // in this order, the lease cannot be revoked
+	_, _ = client.Close(), session.Close() // The client is closed first, so the session cannot revoke its lease.
 	require.NotZero(f, keys())
 }
 

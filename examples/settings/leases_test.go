@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 )
 
-// This is the advice of lock-without-lease.
+// This test checks the fix that "stormwatch explain lock-without-lease" recommends: a holder updates the lock's key only if the key still
+// has the holder's lease.
 func TestOnlyAGuardedPutSparesTheSuccessor(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		ctx := t.Context()
@@ -42,7 +43,8 @@ func TestOnlyAGuardedPutSparesTheSuccessor(t *testing.T) {
 	})
 }
 
-// This is the advice of lease-left.
+// This test checks the fix that "stormwatch explain lease-left" recommends: once a session's context is canceled, Close cannot revoke the
+// lease, so the code must call Revoke with a new context.
 func TestOnlyRevokeEndsACanceledSession(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()

@@ -30,13 +30,13 @@ var programs = flag.String("programs", "", "the folder that examples/programs/in
 const explanations = "../../harness/internal/judge/diagnosis/explain"
 
 var libraries = []struct {
-	label       string // a pattern for its name in an explanation's list
+	label       string // a pattern for the library's name in the list of settings in an explanation
 	file        string
 	interpreter string
 }{
 	{"clientv3", "clientv3_test.go", ""},
 	{"etcdctl", "etcdctl.sh", "bash"},
-	{"Python|etcd3gw|JSON API", "python.py", "/usr/bin/python3"}, // Debian's packages are installed for this one
+	{"Python|etcd3gw|JSON API", "python.py", "/usr/bin/python3"}, // Debian installs its Python packages for this interpreter
 	{"Node", "node.cjs", "node"},
 }
 
@@ -48,7 +48,8 @@ var (
 	caseName    = regexp.MustCompile(`(?m)^(?:def |async function )?case_(\w+)\(`)
 )
 
-// Letter case is ignored, so that the variable session stands for the type Session.
+// Each setting that an explanation recommends for a library must occur in that library's test cases. The comparison ignores letter case, so
+// that a variable named session matches the type Session.
 func TestEverySettingOccursInACase(t *testing.T) {
 	files, err := filepath.Glob(explanations + "/*.md")
 	require.NoError(t, err)
@@ -171,7 +172,8 @@ func (r targetRecorder) Apply(ctx context.Context, targets []harness.Target) err
 	return r.Manager.Apply(ctx, targets)
 }
 
-// inCluster runs a case in a cluster of its own, with authentication if the case is about tokens. A manager runs only to get a target.
+// inCluster calls run with a new cluster, which has authentication if name contains "token". It briefly starts the reference manager, only
+// to obtain the cluster's endpoints and credentials.
 func inCluster(t *testing.T, e harness.Engine, timing bound.Timing, name string, run func(*fixture)) {
 	f, candidate, completed := &fixture{}, scenarios.Reference(), false
 	candidate.New = func(s harness.Setup) (harness.Manager, error) {

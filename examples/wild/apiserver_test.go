@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 )
 
-// Without a quorum each watch fails at once. The watch cache opens the next one without a pause: thousands in the few seconds of this
-// scenario. With a pause of a second between two attempts there would be about ten.
+// Without a quorum each watch fails at once. The watch cache of the Kubernetes API server opens the next watch without a pause, which makes
+// thousands in the few seconds of this scenario. A pause of a second between attempts would make about ten.
 func TestWatchCacheRetriesWithoutBackoff(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short leaves out what takes seconds of real time")

@@ -15,7 +15,8 @@ import (
 	strict "sigs.k8s.io/yaml"
 )
 
-// The manifest of the nightly soak has only fields that Kubernetes knows. The test is here since this module has Kubernetes' types.
+// The manifest of the nightly soak job must have only fields that Kubernetes knows. The test is in this module because the module already
+// depends on Kubernetes' types.
 func TestSoakJobManifestIsValid(t *testing.T) {
 	text, err := os.ReadFile("../../deploy/soak-job.yaml")
 	require.NoError(t, err)

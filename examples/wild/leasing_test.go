@@ -10,10 +10,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli"
 )
 
-// While the leader hangs, the reader loses its session, and the next one reacquires the keys.
+// While the leader hangs, the client of etcd's package leasing loses its session. Its next session acquires the same keys again, but the
+// watches of the old session stay open.
 func TestLeasingLeaksWatchesOfExpiredLease(t *testing.T) {
 	var out bytes.Buffer
-	for seed := range 20 { // a third of them show it
+	for seed := range 20 { // About a third of the seeds show the leak.
 		args := []string{"try", "3s for 2m HangDisk(alpha/leader)", "--manager", "leasing", "--seed", strconv.Itoa(seed)}
 		cli.Execute(t.Context(), catalogue(), append(args, "--verbose"), &out, &out)
 	}

@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli"
 )
 
-// The session checks for expiry once a second, and counts from the arrival of the last response.
+// A concurrency.Session checks for expiry only once a second, and counts its TTL from the arrival of the last response. So an owner notices
+// the loss of its lease late, and briefly overlaps with its successor.
 func TestConcurrencyLockAllowsTwoOwners(t *testing.T) {
 	for scenario, long := range map[string]string{"owner-blackholed": `([1-4]?\d\d|500)ms`, "owner-frozen": `1(\.[0-4]\d*|\.5)?s`} {
 		var out bytes.Buffer
@@ -18,7 +19,8 @@ func TestConcurrencyLockAllowsTwoOwners(t *testing.T) {
 	}
 }
 
-// A standby may lose its lease while it starts. If our adapter gave up then, Vitess' old leader would stay the only one, and pass.
+// A standby may lose its lease while it starts, and our adapter for Vitess must then campaign again. Otherwise the old leader would have no
+// rival, and would pass scenarios that it should fail.
 func TestVitessCampaignsAgainAfterAnError(t *testing.T) {
 	failed := run(t, "try", "trial startup; LoseLeaseBeforeWrite(alpha, 1, CompareAndPut)", "--manager", "vitess-election")
 	require.Equal(t, map[string][]string{"schedule": nil}, failed)

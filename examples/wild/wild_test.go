@@ -17,13 +17,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli"
 )
 
-// The tests call the command, which runs each scenario in a child process of the test binary.
+// The stormwatch command runs each scenario in a child process. In these tests the child is the test binary, so TestMain must call
+// cli.Child.
 func TestMain(m *testing.M) {
 	cli.Child(catalogue())
 	os.Exit(m.Run())
 }
 
-// trackRecord lists the pages whose rows say what these libraries fail.
+// trackRecord lists the Markdown pages whose tables say which checks each third-party library fails.
 var trackRecord = []string{"../../docs/track-record/go-libraries.md", "README.md"}
 
 // finding is a row of the track record: a command, and what fails in each of its scenarios.
@@ -110,7 +111,8 @@ func TestTrackRecordMatchesLibraryFailures(t *testing.T) {
 			}
 			for scenario, failed := range run(t, "run", "--manager", c.Name, "--engine", rows[0].engine) {
 				must, may := expected(t, rows, scenario)
-				// If a run can only sometimes be judged, one of these retries must be.
+				// The track record allows "not judged" for some scenarios. Such a scenario is repeated up to eight times, to get a run with
+				// verdicts.
 				for try := 0; try < 8 && slices.Contains(failed, notJudged) && slices.Contains(may, notJudged); try++ {
 					failed = run(t, "run", scenario, "--manager", c.Name, "--engine", rows[0].engine)[scenario]
 				}
@@ -178,7 +180,7 @@ func once(t *testing.T, args ...string) (failed map[string][]string, stalled []s
 			Verdicts          []struct{ Oracle, Outcome string }
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &r))
-		if r.Outcome == "not asked" { // the scenario is only for owners
+		if r.Outcome == "not asked" { // The scenario was skipped, for example because it needs a manager that holds locks.
 			continue
 		}
 		failed[r.Scenario] = nil

@@ -17,7 +17,7 @@ import (
 const prefix = "/services/"
 
 func TestManagerPassesCatalogue(t *testing.T) {
-	var first *Manager // of the current scenario, which may also start and close a second one
+	var first *Manager // the first manager of the current scenario; some scenarios also start and close a second one
 	candidate := harness.NewCandidate("multicluster", func(s harness.Setup) (harness.Manager, error) {
 		m := New(prefix)
 		if s.Number == 1 {
@@ -44,7 +44,7 @@ func timing(harness.ManagerTiming) harness.ManagerTiming {
 	}
 }
 
-// adapter makes a Manager a [harness.Manager]. Close fits as it is.
+// adapter makes a Manager implement [harness.Manager]. It inherits Close unchanged.
 type adapter struct {
 	*Manager
 	setup harness.Setup
@@ -75,7 +75,8 @@ func (a adapter) View(cluster string) (harness.View, bool) {
 	return view, ok
 }
 
-// checkInstances compares the list of all clusters, which no view shows, with the keys of one cluster.
+// checkInstances returns an error unless Manager.Instances agrees with etcd about the instances of one cluster. Stormwatch's own checks
+// read only View, so they would miss a bug in Instances.
 func checkInstances(ctx context.Context, m *Manager, cluster string, client *clientv3.Client) error {
 	response, err := client.Get(ctx, prefix, clientv3.WithPrefix())
 	if err != nil {

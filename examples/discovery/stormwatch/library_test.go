@@ -28,7 +28,7 @@ func subscribe(ctx context.Context, endpoints []string, changed func(map[string]
 	return registry.Run(ctx)
 }
 
-// subscriber is the plain client behind another adapter.
+// subscriber returns the candidate of the plain client, with its adapter replaced by the given one.
 func subscriber(adapter harness.Mirror) harness.Candidate {
 	c := plain()
 	c.New = adapter.New

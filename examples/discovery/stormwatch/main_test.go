@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// The tests call the command, which runs each scenario in a child process of the test binary.
+// The stormwatch command runs each scenario in a child process. In these tests the child is the test binary, so TestMain must call
+// cli.Child.
 func TestMain(m *testing.M) {
 	cli.Child(catalogue())
 	os.Exit(m.Run())
@@ -45,7 +46,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 		"advertised-address-unreachable": "gentleness", "member-frozen": "gentleness", "client-blackholed": "gentleness",
 		"quiet-then-frozen": "gentleness", "revision-goes-back": "nothing lost", "repeated-failovers": "gentleness",
 	}
-	// These depend on which member gRPC picks, and on its backoff.
+	// Whether the plain client passes these scenarios depends on which member gRPC picks, and on gRPC's random backoff.
 	byLuck := map[string]bool{"cluster-removed-while-hung": true, "compacted-while-away": true, "certificate-expired": true}
 	for _, s := range catalogue().Scenarios {
 		t.Run(s.Name, func(t *testing.T) {

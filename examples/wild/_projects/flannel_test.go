@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 )
 
-// newNode returns the manager of a node. All nodes prefer one subnet, so that a collision needs no luck.
+// newNode returns flannel's subnet manager for a new node. All nodes prefer the same subnet, so that two nodes always compete for it.
 func newNode(t *testing.T, etcd *etcdtest.Cluster) subnet.Manager {
 	config := &flannel.EtcdConfig{Endpoints: etcd.Endpoints(), Prefix: "/net"}
 	previous := ip.IP4Net{IP: ip.MustParseIP4("10.3.1.0"), PrefixLen: 24}

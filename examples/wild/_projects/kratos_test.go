@@ -20,7 +20,7 @@ func TestWatcherReportsEachChange(t *testing.T) {
 		}
 
 		var count atomic.Int64
-		go func() { // as Kratos' gRPC resolver does
+		go func() { // This loop retries after an error, as Kratos' gRPC resolver does.
 			for t.Context().Err() == nil {
 				instances, err := watcher.Next()
 				if err != nil {

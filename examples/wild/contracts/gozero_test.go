@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 )
 
-// go-zero keeps its clients in global variables.
+// go-zero keeps its clients in global variables, so each run needs its own process.
 var isolated = etcdtest.Options{Isolate: true}
 
 func TestGoZeroSubscriber(t *testing.T) {

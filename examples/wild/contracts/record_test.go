@@ -27,7 +27,7 @@ func matchesRecord(t *testing.T) bool {
 	row := regexp.MustCompile("`" + t.Name() + "` \\|([^|]*)\\|").FindStringSubmatch(string(page))
 	require.NotNil(t, row, "%s has no row for this test", trackRecord)
 	listed := submatches("`(.+?)`", row[1])
-	always := submatches("[^(]`(\\S+?)`", row[1]) // those in parentheses break only at times
+	always := submatches("[^(]`(\\S+?)`", row[1]) // The track record puts a promise in parentheses if it breaks only in some runs.
 
 	output, err := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$").Output()
 	require.NoError(t, err, string(output))
@@ -53,7 +53,7 @@ func hostsOf(endpoints []string) (hosts []string) {
 	return hosts
 }
 
-// noError returns a stop that calls functions without a result.
+// noError returns a stop function that calls each of the steps in order, and returns nil.
 func noError(steps ...func()) func() error {
 	return func() error {
 		for _, step := range steps {

@@ -39,11 +39,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// pullRequest are the first ten scenarios of the list pull-request, without request-faults.
+// pullRequest holds the first ten scenarios of the scenario list "pull-request", except for request-faults.
 var pullRequest = strings.Fields(`leader-moved compacted-while-away registration-lease-revoked leader-isolated close-while-everything-hangs
 	auth-token-expired registration-lease-lost compacted-then-isolated hung-leader-disk`)
 
-// The adapters of the ready-made tests run the scenarios unchanged. The problems are model-labelled as true.
+// The adapters that were written for the contract tests also run the scenarios, without any change. A language model, and not a person, has
+// judged the problems listed here to be real.
 func TestAdaptersRunTheScenarios(t *testing.T) {
 	noClose := []string{"close-leak", "leaks: goroutine-left"}
 	for _, c := range []struct {
@@ -59,9 +60,10 @@ func TestAdaptersRunTheScenarios(t *testing.T) {
 		},
 		{name: "go-kit-instancer", always: []string{"compacted-revision", "no-require-leader", "stale-watch"}, atTimes: noClose},
 		{
-			name:    "go-zero-subscriber",
-			always:  []string{"nothing lost: vanished", "stale-watch"},
-			atTimes: append([]string{"freshness", "no way back"}, noClose...), // the instance that has vanished stays away
+			name:   "go-zero-subscriber",
+			always: []string{"nothing lost: vanished", "stale-watch"},
+			// An instance that has vanished from the subscriber's list never returns, which can also fail these two checks.
+			atTimes: append([]string{"freshness", "no way back"}, noClose...),
 		},
 		{
 			name:    "go-kit-register",
@@ -72,7 +74,7 @@ func TestAdaptersRunTheScenarios(t *testing.T) {
 			name:        "go-zero-publisher",
 			always:      []string{"no-retry"},
 			atTimes:     append([]string{"own keys", "leaks: watch-left", "leaks: lease-left"}, noClose...),
-			hasNoTrials: true, // trials share a process, and its package proc has a global WaitGroup
+			hasNoTrials: true, // The trials of request-faults share a process, which go-zero's global WaitGroup does not allow.
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -22,7 +22,7 @@ func TestVitessElection(t *testing.T) {
 		if err != nil {
 			return nil, nil, err
 		}
-		participation, _ := server.NewLeaderParticipation("scheduler", p.Addr) // it only fills a struct
+		participation, _ := server.NewLeaderParticipation("scheduler", p.Addr) // This call only fills a struct, and cannot fail.
 		var leading atomic.Bool
 		var waiting sync.WaitGroup
 		waiting.Go(func() {

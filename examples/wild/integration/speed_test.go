@@ -1,4 +1,4 @@
-// Package integration_test times etcdtest beside etcd's own integration package.
+// Package integration_test compares the speed of etcdtest with that of etcd's own package for integration tests.
 package integration_test
 
 import (
@@ -18,14 +18,15 @@ import (
 
 var rounds = flag.Int("rounds", 1, "how often each test is timed")
 
-// task starts a cluster and writes. With failover it then stops the leader, and writes through another member.
+// task describes the work that is timed: starting a cluster and writing a key. If failover is set, the work also includes stopping the
+// leader and writing through another member.
 type task struct {
 	name     string
 	members  int
 	failover bool
 }
 
-// This is no benchmark, because etcdtest.Run needs a testing.T.
+// TestSpeed is a test and not a benchmark, because etcdtest.Run needs a *testing.T.
 func TestSpeed(t *testing.T) {
 	for _, k := range []task{{"one member", 1, false}, {"three members", 3, false}, {"failover", 3, true}} {
 		options := etcdtest.Options{Members: k.members}
@@ -36,7 +37,7 @@ func TestSpeed(t *testing.T) {
 	}
 }
 
-// median returns how long a test takes, with its cleanup.
+// median runs test as often as the flag -rounds says, and returns the median duration, including the test's cleanup.
 func median(t *testing.T, test func(*testing.T)) time.Duration {
 	var times []time.Duration
 	for range max(*rounds, 1) {

@@ -11,7 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 )
 
-// One caller waits for a mutex while the other's requests are held, and their short deadline must not pass meanwhile.
+// One caller waits for a mutex while Explore holds back the other caller's requests. Holding them back must not use up their deadline of 50
+// ms.
 func TestSharedClientUnderMutexCountsOnce(t *testing.T) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()

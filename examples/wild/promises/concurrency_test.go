@@ -58,7 +58,7 @@ func TestMutexIsFreeAfterFailedLock(t *testing.T) {
 	})
 }
 
-// Closing the session releases the key, whatever Lock has returned.
+// Each caller closes its session, which removes its key from the lock even if Lock has returned an error.
 func TestMutexWithOwnSessionExcludes(t *testing.T) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		var shared resource
@@ -77,7 +77,7 @@ func TestMutexWithOwnSessionExcludes(t *testing.T) {
 	})
 }
 
-// "Resign lets a leader start a new election."
+// etcd's documentation promises: "Resign lets a leader start a new election."
 func TestResignEndsLeadership(t *testing.T) {
 	if failsInChild(t, `1  A .*FAULT: refused`, `Resign returned nil, but the caller still leads`) {
 		return

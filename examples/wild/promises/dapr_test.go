@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 )
 
-// The store lists ETags among its features, so a write with an outdated ETag must fail.
+// Dapr's etcd state store lists ETags among its features, so a write with an outdated ETag must fail.
 func TestDaprRejectsOutdatedETag(t *testing.T) {
 	if failsInChild(t, `a successful increment was lost`) {
 		return

@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 )
 
-// CAS swaps atomically, and "if that doesn't succeed will try again".
+// dskit documents that CAS swaps a value atomically, and "if that doesn't succeed will try again". So one call must apply its change only
+// once.
 func TestDskitCASAppliesOnce(t *testing.T) {
 	if failsInChild(t, `CompareAndPut /counter +FAULT: response lost`, `an increment counted twice`) {
 		return

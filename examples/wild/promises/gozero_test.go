@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-// "KeepAlive keeps key:value alive", and "Stop stops the renewing and revokes the registration". The library keeps its clients for the life
-// of the process, so the test runs in real time.
+// go-zero's documentation promises that "KeepAlive keeps key:value alive", and that "Stop stops the renewing and revokes the registration".
+// The library keeps its clients for the life of the process, so the test runs in real time.
 func TestGoZeroPublisherSurvivesLostLease(t *testing.T) {
 	const poll = 50 * time.Millisecond
 	ttl := time.Duration(discov.TimeToLive) * time.Second
@@ -33,7 +33,7 @@ func TestGoZeroPublisherSurvivesLostLease(t *testing.T) {
 	require.Eventually(t, func() bool { return !isRegistered() }, ttl/2, poll)
 }
 
-// The same promise under each fault. Isolate gives each run its own copy of the library's clients.
+// go-zero's publisher must keep its key registered under each fault. Isolate gives each run its own copy of the library's global clients.
 func TestGoZeroPublisherStaysRegistered(t *testing.T) {
 	logx.Disable()
 	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {

@@ -18,7 +18,8 @@ func newLeasingKV(t *testing.T, etcd *etcdtest.Cluster) clientv3.KV {
 	return kv
 }
 
-// "If another leasing client writes to a leased key, then the owner relinquishes its exclusive access."
+// The documentation of etcd's package leasing promises: "If another leasing client writes to a leased key, then the owner relinquishes its
+// exclusive access."
 func TestLeasingReaderYieldsToWriter(t *testing.T) {
 	if failsInChild(t, `1  A .*FAULT: response lost`, `caller B has not returned`) {
 		return

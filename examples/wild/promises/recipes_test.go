@@ -18,7 +18,7 @@ func TestQueueDeliversAnItemAtMostOnce(t *testing.T) {
 		items := []string{"first", "second"}
 		for _, item := range items {
 			require.NoError(t, queue.Enqueue(item))
-			time.Sleep(time.Millisecond) // an item's key is the current time
+			time.Sleep(time.Millisecond) // The queue uses the current time as an item's key, so two items need different times.
 		}
 
 		delivered := make(chan string, len(items))
@@ -48,7 +48,7 @@ func TestPriorityQueueStoresAnItemOnce(t *testing.T) {
 	})
 }
 
-// Faults are off, since a caller rightly waits for a partner that has failed.
+// Faults are off, because a caller at a barrier is right to wait forever if its partner's request has failed.
 func TestDoubleBarrierWaitsForBoth(t *testing.T) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		var entering, leaving atomic.Int32

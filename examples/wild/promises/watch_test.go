@@ -15,8 +15,8 @@ const (
 	catchUp = 10 * time.Minute
 )
 
-// changeWhileDisconnected sets watchedKey to "new" while the clients cannot connect, and injects the faults before they can again. It
-// first sees the watcher deliver a value, so that a later silence is due to the faults.
+// changeWhileDisconnected disconnects the clients, sets watchedKey to "new", injects the faults, and lets the clients reconnect. Before
+// that, it requires that the watcher delivers a value, so that a later silence can only be due to the faults.
 func changeWhileDisconnected(t *testing.T, etcd *etcdtest.Cluster, values <-chan string, faults ...fault.Fault) {
 	t.Helper()
 	member := etcd.Watched()
@@ -25,7 +25,7 @@ func changeWhileDisconnected(t *testing.T, etcd *etcdtest.Cluster, values <-chan
 
 	reconnect := etcd.Inject(fault.Reset(member))
 	etcd.Put(watchedKey, "new")
-	etcd.Put("/other", "") // a compaction keeps the newest revision
+	etcd.Put("/other", "") // A compaction keeps the newest revision, so this write lets it remove the one before.
 	for _, f := range faults {
 		etcd.Inject(f)
 	}
@@ -53,7 +53,7 @@ func requireValue(t *testing.T, values <-chan string, want string, limit time.Du
 // requireRecovery changes watchedKey once more, and requires the watcher to deliver at least that change.
 func requireRecovery(t *testing.T, etcd *etcdtest.Cluster, values <-chan string, limit time.Duration) {
 	t.Helper()
-	time.Sleep(limit) // for the watcher to start again
+	time.Sleep(limit) // This gives the watcher time to start again.
 	etcd.Put(watchedKey, "newest")
 	requireValue(t, values, "newest", limit)
 }
@@ -63,7 +63,7 @@ const silentWatcher = `has not delivered "newest" after \w+; other values and er
 
 // forward returns a channel with the text of each event, until the test ends.
 func forward[E any](t *testing.T, events <-chan E, text func(E) string) <-chan string {
-	values := make(chan string, 16) // more than any test causes
+	values := make(chan string, 16) // No test causes as many as 16 events.
 	go func() {
 		for {
 			select {
