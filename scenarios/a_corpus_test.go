@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// go test runs tests in file name order, so the corpus runs first: past failures are the most likely to recur.
+// The name of this file makes the corpus run first, because go test runs tests in file name order. Past failures are the most likely to
+// recur.
 
 // corpus is the directory of schedules that once failed; see its README.
 const corpus = "corpus"
@@ -47,7 +48,8 @@ func TestCorpusCatchesFlawedManagers(t *testing.T) {
 	})
 }
 
-// corpusCandidate returns the manager that a corpus schedule is for. The schedule must have an explanatory comment.
+// corpusCandidate returns the manager that a schedule of the corpus names. It fails the test unless the schedule has a seed, a workload,
+// and a comment that explains the past failure.
 func corpusCandidate(t *testing.T, s schedule.Schedule) harness.Candidate {
 	t.Helper()
 	require.NotEmpty(t, s.About, "the story of the schedule")

@@ -19,9 +19,10 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// The benchmark stops as soon as it has decided whether a client recovers. A schedule with the same fault, as the command try runs it, just
-// watches for three minutes, and must see the same. The nightly run tries each case with every built-in client. Other runs draw three of
-// those clients for each case, and all runs also try three seeds with a watcher that follows only a few of the workload's keys.
+// The commands bench and try must agree on whether and when a client recovers. The benchmark stops as soon as it has decided, whereas try
+// runs a schedule with the same fault and watches for three minutes. The nightly run tests each benchmark case with every built-in client,
+// and other runs draw three of those clients for each case. All runs also test three seeds with a watcher that follows only a few of the
+// workload's keys.
 func TestBenchAgreesWithTry(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
@@ -43,9 +44,9 @@ func TestBenchAgreesWithTry(t *testing.T) {
 	}
 }
 
-// requireAgreement compares a measurement with a schedule, in a subtest. The seed does not decide gRPC's choice of a member, or its pauses
-// between dials, and some clients recover only by such luck. So if the two disagree, both are repeated until each measurement fits some run
-// of the schedule. The test fails if a fifth of 20 measurements still do not.
+// requireAgreement checks, in a subtest, that the benchmark and a schedule with the same fault show the same recovery time. Two runs with
+// one seed can differ, because the seed decides neither gRPC's choice of a member nor its pauses between dials. So after a disagreement,
+// both runs are repeated until each measurement fits some run of the schedule. The test fails if at least 4 of 20 measurements fit none.
 func requireAgreement(t *testing.T, c bench.Case, client harness.Candidate, seed uint64) {
 	const attempts = 20
 	t.Run(fmt.Sprintf("%s/%s/%d", c.Name, client.Name, seed), func(t *testing.T) {
@@ -107,11 +108,12 @@ func sameFault(t *testing.T, c bench.Case, r *record.Record) schedule.Schedule {
 	return s
 }
 
-// observation is what the staleness in a schedule's record says about a recovery. It does not use the harness's definition of one.
+// observation describes a recovery, as derived from the staleness in the record of a schedule's run. It deliberately does not use the
+// harness's definition of a recovery, which is under test.
 type observation struct {
-	// stuck means that the client got no update during watchTime, or that it still lacked one of the first.
+	// stuck means that the client got no update during watchTime, or that at the end its view still lacked an update from the first 2 s.
 	stuck bool
-	// took is when the view had shown a new update and was stale for the last time.
+	// took is the time until the view had shown a new update and stayed fresh. It counts from the same event as the benchmark does.
 	took time.Duration
 	// relapsed means that the view was stale again after it had caught up.
 	relapsed bool
@@ -149,8 +151,8 @@ func observe(c bench.Case, r *record.Record) (o observation) {
 	return o
 }
 
-// fitsAny reports whether a recovery time of the benchmark fits one of the observations. It may differ from that observation by 2 s, or by
-// as much as the observations differ from each other.
+// fitsAny reports whether the recovery time that the benchmark measured fits one of the observations. The two times may differ by 2 s, or
+// by as much as the observations differ from each other.
 func fitsAny(took time.Duration, seen []observation) bool {
 	tolerance := 2 * time.Second
 	for _, o := range seen {
@@ -165,7 +167,7 @@ func fitsAny(took time.Duration, seen []observation) bool {
 			return took < 0
 		case took < 0:
 			return o.took > watchTime/2
-		case o.relapsed: // the benchmark can miss a relapse that comes after its end, as its guide says
+		case o.relapsed: // The benchmark may end before the view becomes stale again, and then measures a shorter time.
 			return took <= o.took+tolerance
 		}
 		return (took - o.took).Abs() <= tolerance

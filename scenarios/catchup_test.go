@@ -55,7 +55,8 @@ func TestOnlyTheClientsOwnCallsCountAsRequests(t *testing.T) {
 	require.Contains(t, r.FailedOracles(), "gentleness", r)
 }
 
-// This client's second read removes only the keys that its first read had returned.
+// When this client reads again, it removes from its cache only the keys that its previous read returned. So it keeps a deleted key that it
+// learned of through the watch, which must be diagnosed as merged-snapshot.
 func TestKeyDeletedBeforeTheReloadCameOnlyFromTheWatch(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {

@@ -16,10 +16,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// sideTask runs beside a manager, for one cluster. ctx ends when that is removed.
+// sideTask is a function that runs beside a manager, once for each cluster. ctx ends when the cluster is removed.
 type sideTask func(ctx context.Context, target harness.Target)
 
-// sideManager starts a task for each cluster, and waits for it when the cluster is removed.
+// sideManager wraps a manager, and starts a task for each cluster. When a cluster is removed, it waits for that cluster's task to end.
 type sideManager struct {
 	harness.Manager
 	task sideTask
@@ -69,7 +69,8 @@ func (m *sideManager) setTasks(targets []harness.Target) {
 	}
 }
 
-// callsClosedClient closes a client, and then calls it after each pause, for some time.
+// callsClosedClient returns a task that closes an etcd client, and then keeps calling the closed client for length. The task waits for
+// pause before each call.
 func callsClosedClient(t *testing.T, pause, length time.Duration) sideTask {
 	return func(ctx context.Context, target harness.Target) {
 		client, err := clientv3.New(target.Config())
@@ -103,10 +104,10 @@ func TestCallsOnClosedClientMustStop(t *testing.T) {
 		pause, length time.Duration
 		fails         bool
 	}{
-		{"one late call", time.Second, 2 * time.Second, false},
-		{"up to the limit", time.Millisecond, 2 * time.Minute, false},
-		{"for good", 5 * time.Second, time.Hour, true},
-		{"rarely", 55 * time.Second, time.Hour, true},
+		{"passes if the calls stop 2 s after the close", time.Second, 2 * time.Second, false},
+		{"passes if the calls stop at the limit of 2 minutes", time.Millisecond, 2 * time.Minute, false},
+		{"fails if a call comes every 5 s and the calls never stop", 5 * time.Second, time.Hour, true},
+		{"fails if a call comes only every 55 s but the calls never stop", 55 * time.Second, time.Hour, true},
 	} {
 		r := execute(t, s, withSideTask(callsClosedClient(t, test.pause, test.length)))
 		if !test.fails {

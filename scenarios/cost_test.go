@@ -58,7 +58,8 @@ type idleCost struct {
 	cpu                time.Duration
 }
 
-// measureIdle runs clusters with a manager, or without one if cfg is nil, and returns what that cost after the first minute.
+// measureIdle runs idle clusters with a manager, or without one if cfg is nil. It returns the requests, stream messages and CPU time that
+// are spent during idleDuration, after a warm-up of one minute.
 func measureIdle(b *testing.B, clusters, members int, cfg *tidb.Config) (spent idleCost) {
 	b.Helper()
 	passed := bench.InTest(b.Name(), func(t *testing.T) {

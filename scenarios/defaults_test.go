@@ -18,7 +18,8 @@ import (
 
 var quota = harness.Subject{Kind: "setting", Name: "quota"}
 
-// quotaWorkload sets and deletes a key whose default is "none". It gives the ledger the values of deleted in turn.
+// quotaWorkload returns a workload that sets and deletes a key whose default value is "none". For each deletion, the workload records one
+// of the values in deleted as the value that a view should show.
 func quotaWorkload(deleted ...string) *harness.Workload {
 	write := func(ctx context.Context, l *harness.Ledger) (err error) {
 		pace := l.Pace()
@@ -63,7 +64,7 @@ func TestViewMayShowTheWorkloadsDefault(t *testing.T) {
 			show := func(value string) { publish(harness.View{Facts: harness.Facts{quota: cmp.Or(value, test.shown)}}) }
 			show("")
 			for response := range client.Watch(ctx, "/quota", clientv3.WithRev(1)) {
-				if response.Header.Revision%10 == 0 { // it falls behind by several updates
+				if response.Header.Revision%10 == 0 { // The client pauses, so that its view falls behind by several updates.
 					pause(ctx, 1700*time.Millisecond)
 				}
 				for _, e := range response.Events {

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// watcher is a plain client that reads and watches, or polls. Its other fields are bugs.
+// watcher is a plain client that reads its keys and then watches them, or polls them if polls is set. Each other field turns on a bug.
 type watcher struct {
 	polls bool
 
@@ -107,7 +107,7 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// registrar keeps a key under a lease. Each field is a bug.
+// registrar is a client that keeps a key under a lease. Each field turns on a bug.
 type registrar struct{ nanoseconds, stopsAtError bool }
 
 func (r registrar) candidate() harness.Candidate {
@@ -136,7 +136,8 @@ func (r registrar) run(ctx context.Context, client *clientv3.Client) error {
 	return nil
 }
 
-// locker takes a lock, and works whether or not it got it unless it checks.
+// locker returns a client that tries to take a lock with a transaction. If checks is false, the client has a bug: it claims the lock even
+// if the transaction's comparison failed.
 func locker(checks bool) harness.Candidate {
 	own := func(ctx context.Context, client *clientv3.Client, target harness.Lock, owns func(bool)) error {
 		lease, err := client.Grant(ctx, 60)

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A plain client sees the error that the scenario is named for, whichever member it happens to choose.
+// Each scenario must cause the error that it is meant to cause in a plain client, whichever member the client happens to choose.
 func TestPlainClientsSeeTheExpectedErrors(t *testing.T) {
 	testutil.SkipIfShort(t)
 	testutil.Parallel(t)
@@ -87,10 +87,10 @@ func TestNoteNamesOnlyTheFaultsThatMissed(t *testing.T) {
 		shape, steps string
 		isNoted      bool
 	}{
-		"an alarm misses a registration":              {"registration", "5s for 5s Alarm(alpha)", true},
-		"an alarm silences a watch":                   {"watcher", "5s for 5s Alarm(alpha)", false},
-		"the leader's failpoint for Put misses reads": {"watcher", dropPuts, true},
-		"the leader's failpoint for Put hits a write": {"writer", dropPuts, false},
+		"notes that an alarm did not affect a client that only renews a lease":   {"registration", "5s for 5s Alarm(alpha)", true},
+		"has no note if an alarm stops the updates on the client's watch":        {"watcher", "5s for 5s Alarm(alpha)", false},
+		"notes that a failpoint for Put did not affect a client that only reads": {"watcher", dropPuts, true},
+		"has no note if a failpoint for Put hits the client's writes":            {"writer", dropPuts, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {
@@ -105,7 +105,8 @@ func TestNoteNamesOnlyTheFaultsThatMissed(t *testing.T) {
 	}
 }
 
-// The client has no lease, and leaves a goroutine behind.
+// A scenario about leases is normally skipped for a client without a lease. This client also leaks a goroutine, and the skip must not hide
+// that failure.
 func TestSkipWithoutLeaseHidesNoFailure(t *testing.T) {
 	testutil.SkipIfShort(t)
 	leaky := harness.NewClient("leaky", func(ctx context.Context, client *clientv3.Client) error {

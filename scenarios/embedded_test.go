@@ -24,11 +24,16 @@ func TestFailpointsInRealTime(t *testing.T) {
 	runs.SetLimit(testutil.MaxParallel())
 	defer runs.Wait()
 	for _, run := range []struct{ name, scenario, manager string }{
-		{"dropped-progress", "progress-dropped", "reference"},   // progress-response is dropped
-		{"dropped-progress", "progress-dropped", "no-progress"}, // its idle timeout fires in the healthy cluster too
-		{"leader-change", "hung-leader-disk", "reference"},      // wal-save hangs
-		{"leader-change", "hung-leader-disk", "naive"},          // misses the failover bound
-		{"io-delay", "slow-leader-deposed", "reference"},        // wal-save is delayed
+		// The failpoint progress-response drops the progress responses, and the reference manager passes.
+		{"dropped-progress", "progress-dropped", "reference"},
+		// The manager no-progress fails, because its idle timeout fires in the healthy cluster too.
+		{"dropped-progress", "progress-dropped", "no-progress"},
+		// The failpoint wal-save hangs on the leader, and the reference manager passes.
+		{"leader-change", "hung-leader-disk", "reference"},
+		// The manager naive fails, because its view is still stale after the failover bound.
+		{"leader-change", "hung-leader-disk", "naive"},
+		// The failpoint wal-save delays the leader's writes, and the reference manager passes.
+		{"io-delay", "slow-leader-deposed", "reference"},
 	} {
 		runs.Go(func() error {
 			t.Run(run.name+"/"+run.manager, func(t *testing.T) {
@@ -45,7 +50,8 @@ func runOnEmbeddedClusters(t *testing.T, s harness.Scenario, c harness.Candidate
 	r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
 		r := harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Seed: 1, Dir: t.TempDir()})
 		if isFlawed {
-			assert.Contains(a, r.FailedOracles(), c.Caught) // only what precedes a stall is judged
+			// A scheduling delay can hide the flaw, because the rest of the run is not judged. Repeat then tries again.
+			assert.Contains(a, r.FailedOracles(), c.Caught)
 		}
 		return r
 	})

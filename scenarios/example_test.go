@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// This tests a program with the default scenarios, one after the other. The comment of harness.Exec shows it.
+// This example tests a program with the default scenarios, one after the other. The doc comment of harness.Exec shows the same code.
 func ExampleForPrograms() {
 	var t *testing.T // the argument of your test
 	testShop(t)

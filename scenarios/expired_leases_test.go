@@ -88,18 +88,22 @@ func TestExpiredLeaseIsShownAndCounted(t *testing.T) {
 		steps  string
 		want   int
 	}{
-		"a lease expires while the client is cut off": {registerAgain, cutOff, 1},
-		"a lease expires after its keys were deleted": {registerAgain, "4900ms DeleteKeys(alpha); " + cutOff, 1},
-		"a short loss of renewals counts none":        {registerAgain, onAllMembers("5s for 1s DropKeepAlives($)") + "until 25s", 0},
+		"counts a lease that expires while the client is cut off": {registerAgain, cutOff, 1},
+		"counts a lease that expires after its keys were deleted": {registerAgain, "4900ms DeleteKeys(alpha); " + cutOff, 1},
+		"counts no lease if renewals are dropped for only 1 s": {
+			registerAgain, onAllMembers("5s for 1s DropKeepAlives($)") + "until 25s", 0,
+		},
 		"a lease that a fault revokes is not counted": {registerAgain, "5s LoseLease(alpha); until 25s", 0},
-		"a lease that a trap revokes is not counted":  {registerSlowly, "trial startup; 0s LoseLeaseBeforeWrite(alpha, 1, Put)", 0},
-		"a revocation without an answer is not counted": {
+		"does not count a lease that a fault revokes just before a write": {
+			registerSlowly, "trial startup; 0s LoseLeaseBeforeWrite(alpha, 1, Put)", 0,
+		},
+		"does not count a lease that the client revoked without getting an answer": {
 			registerAndRevoke, onAllMembers("5s for 15s DropAnswer($, LeaseRevoke)") + "until 25s", 0,
 		},
-		"a lease that a restore keeps expires": {
+		"counts a lease that survives a restore and then expires": {
 			registerAgain, "2s Backup(alpha); 5s for 30s BlackholeManager(alpha, 1); 6s Restore(alpha); until 40s", 1,
 		},
-		"a lease that a restore loses is not counted": {
+		"does not count a lease that disappears in a restore from an older backup": {
 			registerAgain, "1s LoseLease(alpha); 8s Backup(alpha); 9s LoseLease(alpha); 20s Restore(alpha); until 40s", 0,
 		},
 	} {

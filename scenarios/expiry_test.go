@@ -16,8 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// A manager that is closed while no member answers leaves its lease to expire. A leader elected afterwards extends the lease to its TTL
-// plus an election timeout.
+// A manager that is closed while no member answers cannot revoke its lease, and leaves it to expire. A leader that is elected afterwards
+// extends the lease to its TTL plus an election timeout. The longer life of the lease must not count as a leak.
 func TestLeaseExtendedByElectionIsNotLeak(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {

@@ -1,7 +1,9 @@
 package scenarios
 
-// LogOrSkip lets TestScenarios, whose subtests run in workers, report as Test does.
+// LogOrSkip exports logOrSkip, so that TestScenarios can report each result in the same way as scenarios.Test. TestScenarios cannot call
+// scenarios.Test, because its subtests run in worker processes.
 var LogOrSkip = logOrSkip
 
-// SlowLeaderDeposed lets a test choose a delay that is too short.
+// SlowLeaderDeposed exports the body of the scenario slow-leader-deposed, so that a test can run it with a disk delay that is too short to
+// depose the leader.
 var SlowLeaderDeposed = slowLeaderDeposed

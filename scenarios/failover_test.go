@@ -18,8 +18,9 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// BenchmarkFailover matches the bench command, with the same code and seeds, starting at 1. -benchtime 100x runs each case a hundred times.
-// All figures are recoveries in virtual time, and ns/op is their mean. A run that never recovers fails the benchmark.
+// BenchmarkFailover measures the same recovery times as the bench command, because it uses the same code and the same seeds, starting at 1.
+// -benchtime 100x runs each case a hundred times. All figures are in virtual time, and ns/op is the mean recovery time. A run that never
+// recovers fails the benchmark.
 func BenchmarkFailover(b *testing.B) {
 	for _, c := range bench.Cases() {
 		for _, name := range []string{"reference", "hedged"} {
@@ -53,7 +54,7 @@ func reportRecoveries(b *testing.B, all bench.Durations) {
 	}
 }
 
-// failover measures one seed.
+// failover runs one benchmark case with the named built-in manager and one seed, and returns the measurement.
 func failover(c bench.Case, manager string, seed uint64) (m bench.Measurement) {
 	all := scenarios.Managers()
 	i := slices.IndexFunc(all, func(c harness.Candidate) bool { return c.Name == manager })
@@ -95,7 +96,8 @@ func TestBenchDistinguishesCappedBackoff(t *testing.T) {
 	}
 
 	require.False(t, isEverLate("sound", 3))
-	require.True(t, isEverLate("grpc-default-backoff", 20)) // a dial may come just after the outage
+	// With some seeds, gRPC happens to dial just after the outage despite its long backoff, so try up to 20 seeds.
+	require.True(t, isEverLate("grpc-default-backoff", 20))
 	require.True(t, isEverLate("naive", 20), "it declares no cap, and so gets the default")
 }
 
@@ -125,7 +127,7 @@ func TestBenchDistinguishesStallingFromStuck(t *testing.T) {
 	require.InDelta(t, 0.97, share(stuck), 0.03)
 	require.Greater(t, stuck.Stale, stuck.Stalled)
 
-	// Its events come in batches, 3 s apart, and a view may be 2 s old.
+	// With the slow disk, events arrive in batches 3 s apart. A view may be 2 s old, so this view is stalled for about a third of the time.
 	stalling := failover(bench.Case{Name: "slow", Fault: "SlowDisk(alpha/leader, 3s)"}, "naive", 1)
 	require.Negative(t, stalling.Took)
 	require.InDelta(t, 0.3, share(stalling), 0.1)
@@ -141,7 +143,8 @@ func TestViewWithoutAnOldFactNeverRecovers(t *testing.T) {
 		began := time.Now()
 		return watcher{}.follow(ctx, client, func(v harness.View) {
 			if time.Since(began) > 5*time.Second {
-				delete(v.Facts, harness.Subject{Kind: services.Instance, Name: "orders/2"}) // it is never written again
+				// The workload never writes this key again, so the view lacks it for good.
+				delete(v.Facts, harness.Subject{Kind: services.Instance, Name: "orders/2"})
 			}
 			publish(v)
 		})
@@ -153,7 +156,8 @@ func TestViewWithoutAnOldFactNeverRecovers(t *testing.T) {
 	require.Greater(t, m.Stale, time.Minute)
 }
 
-// prefixWatcher returns a plain watcher of one prefix in the workload of services. It is judged by its traffic.
+// prefixWatcher returns a plain client that watches one prefix of the services workload. The client publishes no view, so the harness
+// judges it by its etcd traffic.
 func prefixWatcher(prefix string) harness.Candidate {
 	watch := func(ctx context.Context, client *clientv3.Client) error {
 		list, err := client.Get(ctx, prefix, clientv3.WithPrefix())
@@ -192,10 +196,11 @@ func TestUpdatesOfOtherKeysProveNoRecovery(t *testing.T) {
 	})
 }
 
-// Both clients get an update of the rare key or of another key after the fault, but have no live watch on the rare key.
+// After the fault, each of these clients still gets some data through a read, but its watch on rareKeys is dead. The benchmark must not
+// take such a read for a recovery.
 func TestDeadWatchOnRareKeysNeverRecovers(t *testing.T) {
 	clients := map[string]func(context.Context, *clientv3.Client) error{
-		"reads once more": func(ctx context.Context, client *clientv3.Client) error {
+		"does not recover by reading the watched keys once more": func(ctx context.Context, client *clientv3.Client) error {
 			go drain(client.Watch(ctx, rareKeys, clientv3.WithPrefix()))
 			drain(client.Watch(clientv3.WithRequireLeader(ctx), "/other"))
 			time.Sleep(3 * time.Second)
@@ -204,7 +209,7 @@ func TestDeadWatchOnRareKeysNeverRecovers(t *testing.T) {
 			<-ctx.Done()
 			return nil
 		},
-		"polls other keys": func(ctx context.Context, client *clientv3.Client) error {
+		"does not recover by polling other keys": func(ctx context.Context, client *clientv3.Client) error {
 			go drain(client.Watch(ctx, rareKeys, clientv3.WithPrefix()))
 			for ctx.Err() == nil {
 				_ = read(ctx, client, "/services/orders/")
@@ -238,7 +243,8 @@ func read(ctx context.Context, client *clientv3.Client, prefix string) error {
 	return err
 }
 
-// The keepalive of br ends the connection after 13 s, which also ends the fault.
+// The manager br closes the half-open connection after 13 s, when its keepalive times out. Closing the connection also ends the fault, and
+// the benchmark must still measure the recovery.
 func TestBenchMeasuresAFaultThatEndsItself(t *testing.T) {
 	all := scenarios.Managers()
 	br := all[slices.IndexFunc(all, func(c harness.Candidate) bool { return c.Name == "br" })]
@@ -248,7 +254,8 @@ func TestBenchMeasuresAFaultThatEndsItself(t *testing.T) {
 	})
 }
 
-// A client that needs all members at its start cannot be started on the leader. The harness moves it there with faults of its own.
+// A client that needs all members at its start cannot be started on the leader alone, so the harness moves it there with extra faults. The
+// benchmark must measure from the fault of its case, and not from those extra faults.
 func TestBenchMeasuresFromItsOwnFault(t *testing.T) {
 	watch := func(ctx context.Context, client *clientv3.Client) error {
 		for _, endpoint := range client.Endpoints() {

@@ -28,7 +28,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// This file tests adapters like the one that stormwatch init writes.
+// This file tests what a new user sees after wrapping their etcd code in an adapter like the one that stormwatch init generates.
 
 type runFunc = func(context.Context, *clientv3.Client) error
 
@@ -67,7 +67,8 @@ func withOwnClient(config clientv3.Config, run runFunc) runFunc {
 	}
 }
 
-// readsUnderMutex holds a mutex during its requests, which stops virtual time as soon as a request hangs.
+// readsUnderMutex is client code that holds a mutex during its requests. Virtual time cannot advance while a goroutine waits for a mutex,
+// so the run gets stuck as soon as a request hangs.
 func readsUnderMutex(ctx context.Context, client *clientv3.Client) error {
 	var mu sync.Mutex
 	for range 2 {
@@ -99,7 +100,7 @@ func givesUpWithoutSettings(ctx context.Context, client *clientv3.Client) error 
 	return cmp.Or(err, errors.New("no settings"))
 }
 
-// Most of these tests fail, so each runs in a process of its own.
+// Each row is a user's test whose output is checked. Most of those tests fail on purpose, so each runs in a child process.
 func TestOutputOfAFirstGoTest(t *testing.T) {
 	testutil.Long(t)
 	const transcript = `manager started`
@@ -132,7 +133,8 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 			only: "hung-leader-disk", counts: map[string]int{`freshness: its data`: 1, transcript: 1},
 		},
 		{
-			name: "a selected scenario of a second call prints its transcript", run: ownClient, scenarios: []string{"pull-request"},
+			name: "prints the transcript if -run selects a scenario of the second call of Test",
+			run:  ownClient, scenarios: []string{"pull-request"},
 			calls: 2, only: "hung-leader-disk#01", counts: map[string]int{transcript: 1},
 		},
 		{
@@ -141,25 +143,27 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 			counts:    map[string]int{`not tested \(reads-fail, compacted-while-away\): the scenario is about watches`: 1},
 		},
 		{
-			name: "keys that do not match are reported beside a returned error", run: givesUpWithoutSettings,
+			name: "a client that returns an error also learns that it reads undeclared keys", run: givesUpWithoutSettings,
 			scenarios: []string{"leader-moved", "no-leader"},
 			counts:    map[string]int{`returned: no settings; it reads /settings, but its keys are /config/limit`: 1},
 		},
 		{
-			name: "the variable brings back the log of clientv3", run: ownClient, scenarios: []string{"reads-fail"},
+			name: "prints the log of clientv3 if ETCD_CLIENT_DEBUG is set", run: ownClient, scenarios: []string{"reads-fail"},
 			env: "ETCD_CLIENT_DEBUG=warn", counts: map[string]int{`(?s)"logger":"etcd-client".*`: 1},
 		},
 		{
-			name: "keys that do not match are reported once", run: plainWatcher("/settings/"), scenarios: []string{"pull-request"},
+			name: "reports only once that the client reads other keys than it declares",
+			run:  plainWatcher("/settings/"), scenarios: []string{"pull-request"},
 			counts: map[string]int{`it reads /settings/\*?, but its keys are /config/limit`: 1, `0 passed, 0 failed, \d+ not judged`: 1},
 		},
 		{
-			name: "with -v a later unjudged run refers to the first", run: plainWatcher("/settings/"), verbose: true,
+			name: "with -v a run that is not judged refers to an earlier run with the same cause",
+			run:  plainWatcher("/settings/"), verbose: true,
 			scenarios: []string{"leader-moved", "no-leader"},
 			counts:    map[string]int{`no-leader was not judged, for the same reason as leader-moved`: 1},
 		},
 		{
-			name: "runs that a mutex stops share one remedy", run: readsUnderMutex,
+			name: "prints the advice once if a mutex stops virtual time in several runs", run: readsUnderMutex,
 			scenarios: []string{"leader-moved", "client-blackholed", "no-leader"},
 			counts:    map[string]int{`1 passed, 0 failed, 2 not judged`: 1, `use stormwatch test`: 1},
 		},
@@ -190,7 +194,7 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 	}
 }
 
-// failureLog is a test that records its messages, and does not fail.
+// failureLog is a testing.TB that records the messages that it gets, and ignores failures.
 type failureLog struct {
 	testing.TB
 	messages []string
@@ -301,12 +305,13 @@ func TestNoKeepaliveSaysWhoBuiltTheClient(t *testing.T) {
 	r := executeAdapter(t, "client-blackholed", plainWatcher("/config/"))
 	require.Regexp(t, `(?s)no-keepalive.*Stormwatch built that client.*client.Endpoints\(\)`, r.String())
 
-	// This follows the advice.
+	// A client that follows the advice, and builds its own clientv3 client with a keepalive, passes.
 	config := clientv3.Config{DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second, Logger: zap.NewNop()}
 	r = executeAdapter(t, "client-blackholed", withOwnClient(config, plainWatcher("/config/")))
 	require.Equal(t, record.Passed, r.Outcome, r)
 
-	// Pings show that the code has built its own client.
+	// This keepalive is too slow, so the run fails. The pings show that the code has built its own client, so the advice must not claim
+	// that Stormwatch built it.
 	config.DialKeepAliveTimeout = time.Minute
 	r = executeAdapter(t, "client-blackholed", withOwnClient(config, plainWatcher("/config/")))
 	require.Contains(t, r.String(), "no-keepalive")

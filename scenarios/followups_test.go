@@ -18,14 +18,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// enrollee registers again whenever its session ends.
+// enrollee is a client that keeps a key under a session, and registers again whenever the session ends.
 type enrollee struct {
-	backoff     time.Duration // before each further attempt
-	watchesKey  bool          // it notices the loss of its key at once
-	retriesOnce bool          // bug: a failed attempt to register again is its last
-	keepsLease  bool          // bug: it repeats a failed put with the same lease
-	leaksWatch  bool          // bug: each lease leaves a watch behind
-	enrollsOnce bool          // bug: it never registers again
+	backoff     time.Duration // the pause before each new attempt to register
+	watchesKey  bool          // The client notices the loss of its key at once.
+	retriesOnce bool          // Bug: the client gives up if one attempt to register again fails.
+	keepsLease  bool          // Bug: the client repeats a failed put with the same lease.
+	leaksWatch  bool          // Bug: the client leaks a watch with each lease.
+	enrollsOnce bool          // Bug: the client never registers a second time.
 }
 
 func (e enrollee) candidate() harness.Candidate {
@@ -54,7 +54,7 @@ func (e enrollee) run(ctx context.Context, client *clientv3.Client) error {
 	return nil
 }
 
-// register blocks while the registration lasts.
+// register puts the client's key under a new session, and blocks until the registration is lost.
 func (e enrollee) register(ctx context.Context, client *clientv3.Client) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -85,8 +85,8 @@ func (e enrollee) register(ctx context.Context, client *clientv3.Client) error {
 	return nil
 }
 
-// heartbeats renews or replaces its lease before each write, and leaves a failed write to the next beat. With fatal, it returns if the
-// lease has gone in between.
+// heartbeats returns a client that writes a key every 2 s, and renews or replaces its lease before each write. The client does not retry a
+// failed write. If fatal is true, the client exits when the lease is lost between the renewal and the write.
 func heartbeats(fatal bool) harness.Candidate {
 	return harness.NewClient("heartbeats", func(ctx context.Context, client *clientv3.Client) error {
 		var lease clientv3.LeaseID
@@ -99,7 +99,8 @@ func heartbeats(fatal bool) harness.Candidate {
 				lease = granted.ID
 			}
 
-			_, _ = client.Txn(ctx).Then(clientv3.OpPut("/seen", "")).Commit() // of the same kind, but without a lease
+			// This write is the same kind of request as the next one, but uses no lease.
+			_, _ = client.Txn(ctx).Then(clientv3.OpPut("/seen", "")).Commit()
 			_, err := client.Txn(ctx).Then(clientv3.OpPut("/seen", ""), clientv3.OpPut("/me", "", clientv3.WithLease(lease))).Commit()
 			if fatal && errors.Is(err, rpctypes.ErrLeaseNotFound) {
 				return err
@@ -109,7 +110,7 @@ func heartbeats(fatal bool) harness.Candidate {
 	}, harness.Keys(nil))
 }
 
-// reloadsOnce retries its first read, but not the one after its watch has failed.
+// reloadsOnce is client code with a bug: it retries a failed read at its start, but gives up if a read fails after its watch has ended.
 func reloadsOnce(ctx context.Context, client *clientv3.Client) error {
 	for (shop{}).follow(ctx, client) == "read" && ctx.Err() == nil {
 		pause(ctx, time.Second)
@@ -122,7 +123,8 @@ func reloadsOnce(ctx context.Context, client *clientv3.Client) error {
 	return nil
 }
 
-// followUps returns the schedules of the follow-up trials with an outcome.
+// followUps returns the schedules of the follow-up trials that had the given outcome. A follow-up trial injects a second fault during the
+// recovery from a first one, or revokes a lease just before a write.
 func followUps(r *harness.Result, outcome record.Outcome) (schedules []string) {
 	for _, trial := range r.Trials {
 		isFollowUp := strings.Contains(trial.Schedule, "); ") || strings.Contains(trial.Schedule, "LoseLeaseBeforeWrite")
@@ -147,9 +149,13 @@ func TestCorrectClientsPassFollowUps(t *testing.T) {
 		client harness.Candidate
 		want   []string
 	}{
-		"two backoffs exceed the limit": {enrollee{backoff: 50 * time.Second}.candidate(), ofRegistration},
-		"recovers at once":              {enrollee{watchesKey: true}.candidate(), ofRegistration},
-		"ignores a failed write":        {heartbeats(false), []string{"trial running; LoseLeaseBeforeWrite(alpha, 1, TxnPut:/seen)"}},
+		"passes with a backoff of 50 s although two such pauses exceed the limit": {
+			enrollee{backoff: 50 * time.Second}.candidate(), ofRegistration,
+		},
+		"passes if the client watches its key and registers again at once": {enrollee{watchesKey: true}.candidate(), ofRegistration},
+		"passes if the client leaves a failed write to its next heartbeat": {
+			heartbeats(false), []string{"trial running; LoseLeaseBeforeWrite(alpha, 1, TxnPut:/seen)"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {
@@ -171,18 +177,20 @@ func TestFollowUpsFindTheirBugs(t *testing.T) {
 		bug                harness.Candidate
 		diagnosis, symptom string
 	}{
-		"registers again once": {
+		"reports error-not-retried if the client tries only once to register again": {
 			enrollee{retriesOnce: true}.candidate(), "error-not-retried",
 			"After etcd revoked its leases and then refused one LeaseGrant, it had no key /me under a lease",
 		},
-		"reloads once": {
+		"reports error-not-retried if the client tries only once to read again": {
 			harness.NewClient("reloads-once", reloadsOnce, shop{}.candidate().Workloads[0]), "error-not-retried",
 			"After etcd ended its watch of /shop/* and then let one Range of /shop/* time out, it had no watch",
 		},
-		"keeps a dead lease": {
+		"reports lease-not-replaced if the client repeats a put with a revoked lease": {
 			enrollee{keepsLease: true}.candidate(), "lease-not-replaced", "After etcd revoked the lease just before one Put of /me",
 		},
-		"a lost lease is fatal": {heartbeats(true), "", "After etcd revoked the lease just before one TxnPut of /seen"},
+		"fails without a diagnosis if the client exits when a write finds its lease revoked": {
+			heartbeats(true), "", "After etcd revoked the lease just before one TxnPut of /seen",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {

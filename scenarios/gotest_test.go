@@ -16,10 +16,11 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// userTestVariable is set in a process that runs a user's test for TestGoTestOutput.
+// userTestVariable is the environment variable that marks a child process, in which a test acts as a user's test so that the parent can
+// check its output.
 const userTestVariable = "STORMWATCH_USER_TEST"
 
-// Most of these tests fail, so each runs in a process of its own.
+// Each row is a user's test whose output is checked. Most of those tests fail on purpose, so each runs in a child process.
 func TestGoTestOutput(t *testing.T) {
 	testutil.Long(t)
 	const timeline = `\[ *[\d.]+s\] .* a line of the timeline`
@@ -49,7 +50,7 @@ func TestGoTestOutput(t *testing.T) {
 		absent string
 	}{
 		{
-			name:   "pass-and-skip",
+			name:   "prints the recovery time of a pass and the reason for a skip",
 			test:   withOptions(scenarios.Options{Scenarios: []string{"leader-killed", "owner-blackholed"}, Workload: "services"}),
 			passes: true,
 			want: []string{
@@ -58,13 +59,13 @@ func TestGoTestOutput(t *testing.T) {
 			},
 		},
 		{
-			name:   "engine",
+			name:   "names the engine that the options choose",
 			test:   withOptions(scenarios.Options{Scenarios: []string{"owner-blackholed"}, Engine: embedded.Engine{}}),
 			passes: true,
 			want:   []string{"owner-blackholed on embedded"},
 		},
 		{
-			name: "problems",
+			name: "prints the masked log of a failing manager and then the list of problems",
 			test: func(t *testing.T) {
 				naive := managerByName(t, "naive")
 				c := naive
@@ -82,7 +83,7 @@ func TestGoTestOutput(t *testing.T) {
 			},
 		},
 		{
-			name: "story-once",
+			name: "explains a failure once and refers to it from the next scenario",
 			test: withKnown("false-health"),
 			want: []string{
 				`: hung-follower-disk FAILED: stale-watch \(see hung-leader-disk\)\n`, `\n +known: false-health\n`,
@@ -93,49 +94,55 @@ func TestGoTestOutput(t *testing.T) {
 			absent: `hung-follower-disk on virtual|\d\. false-health`,
 		},
 		{
-			name:   "known",
+			name:   "passes with a short line if all failures are listed as known",
 			test:   withKnown("stale-watch # see the tracker\nfalse-health"),
 			passes: true,
 			want:   []string{`: hung-leader-disk failed as known: stale-watch, false-health\n`},
 			absent: `problem|incident`,
 		},
 		{
-			name:   "misspelt-known",
+			name:   "fails before any run if the known failures misspell a scenario",
 			test:   withKnown("hung-leader-dsk: stale-watch"),
 			want:   []string{`Options.Known: no scenario is called "hung-leader-dsk"; the nearest: hung-leader-disk`},
 			absent: `hung-follower-disk`,
 		},
 		{
-			name: "unknown-scenario",
+			name: "suggests the nearest name for a misspelt scenario",
 			test: withOptions(scenarios.Options{Scenarios: []string{"leader-kiled"}}),
 			want: []string{`no scenario is called "leader-kiled"; the nearest: leader-killed`},
 		},
 		{
-			name: "misspelt-list",
+			name: "suggests the nearest name for a misspelt list of scenarios",
 			test: withOptions(scenarios.Options{Scenarios: []string{"pull-request", "pull_request"}}),
 			want: []string{`no scenario is called "pull_request"; the nearest: pull-request`},
 		},
-		{name: "two-options", test: withOptions(scenarios.Options{}, scenarios.Options{}), want: []string{"want at most one"}},
-		{name: "shared-engine", test: withOptions(scenarios.Options{Engine: virtual.New(t, 1)}), want: []string{"leave Engine nil"}},
 		{
-			name: "not-judged",
+			name: "fails if it is given two Options",
+			test: withOptions(scenarios.Options{}, scenarios.Options{}), want: []string{"want at most one"},
+		},
+		{
+			name: "fails if the options share one virtual engine among the scenarios",
+			test: withOptions(scenarios.Options{Engine: virtual.New(t, 1)}), want: []string{"leave Engine nil"},
+		},
+		{
+			name: "prints the cause and the timeline of a run that is not judged",
 			test: func(t *testing.T) {
 				runBody(t, virtual.New(t, 1), func(w *harness.World) { w.Abort(errors.New("gave up")) })
 			},
 			want: []string{"not judged: gave up", timeline},
 		},
 		{
-			name: "error",
+			name: "prints the timeline if the scenario calls Error",
 			test: func(t *testing.T) { runBody(t, virtual.New(t, 1), func(*harness.World) { t.Error("wrong") }) },
 			want: []string{timeline},
 		},
 		{
-			name: "fatal",
+			name: "prints the timeline if the scenario calls Fatal",
 			test: func(t *testing.T) { runBody(t, virtual.New(t, 1), func(*harness.World) { t.Fatal("wrong") }) },
 			want: []string{timeline},
 		},
 		{
-			name: "fatal-in-real-time",
+			name: "prints the timeline if the scenario calls Fatal in real time",
 			test: func(t *testing.T) { runBody(t, embedded.Engine{}, func(*harness.World) { t.Fatal("wrong") }) },
 			want: []string{timeline},
 		},

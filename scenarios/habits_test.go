@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// nameServer is a connection on which no query gets an answer.
+// nameServer is a fake connection to a DNS server, which records each query and never answers.
 type nameServer struct {
 	net.Conn
 	record func(query string)
@@ -31,7 +31,7 @@ func (n nameServer) Write(query []byte) (int, error) {
 	return 0, net.ErrClosed
 }
 
-// resolverOf returns a resolver whose queries go to record, and no further.
+// resolverOf returns a DNS resolver that passes its queries to record, and sends nothing over the network.
 func resolverOf(record func(query string)) *net.Resolver {
 	return &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		conn, _ := net.Pipe()
@@ -39,7 +39,8 @@ func resolverOf(record func(query string)) *net.Resolver {
 	}}
 }
 
-// The second run would crash if the first had made the channels of package net or signal.
+// Packages net and os/signal create global channels on first use. The test makes two runs, because the second would crash if those channels
+// had been created inside the virtual time of the first.
 func TestClientMayDialLookUpAndHandleSignals(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {
@@ -99,7 +100,8 @@ func TestClientThatNeedsALookupIsNotJudged(t *testing.T) {
 	require.Contains(t, r.Cause, "use the embedded engine")
 }
 
-// Session.Close revokes with the session's context, so the request never leaves once that has ended.
+// Session.Close revokes the lease with the session's context. If that context has already ended, the request is never sent, and the lease
+// is left behind.
 func TestRevocationWithAnEndedContextLeavesTheLease(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {

@@ -52,7 +52,8 @@ func TestHarmToAKeyIsHowLongItWasMissing(t *testing.T) {
 	require.Less(t, outage.Harm.Keys["/announced"], 10_000.0)
 }
 
-// The second key gets a new lease after each deletion, which is not the lease of the first.
+// The client has two keys with separate leases. It never rewrites the first key, but gets a new lease for the second key after each
+// deletion. The report must blame the loss of the first key on the deletion, and not on the other key's lease.
 func TestDeletedKeyIsNotBlamedOnAnotherLease(t *testing.T) {
 	testutil.SkipIfShort(t)
 	candidate := harness.NewClient("two-keys", func(ctx context.Context, client *clientv3.Client) error {
@@ -61,9 +62,9 @@ func TestDeletedKeyIsNotBlamedOnAnotherLease(t *testing.T) {
 				if got, err := client.Get(ctx, "/second"); err != nil || got.Count > 0 {
 					continue
 				}
-				pause(ctx, 2*time.Second) // so that the run sees the loss before the grant
+				pause(ctx, 2*time.Second) // Wait, so that the harness sees the key missing before the new lease is granted.
 				if lease, err := client.Grant(ctx, int64(shortTTL.Seconds())); err == nil {
-					_, _ = client.Put(ctx, "/second", "", clientv3.WithLease(lease.ID)) // the next round looks for it
+					_, _ = client.Put(ctx, "/second", "", clientv3.WithLease(lease.ID)) // If this put fails, the next iteration repeats it.
 					_, _ = client.KeepAlive(ctx, lease.ID)
 				}
 			}

@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// With two streams on two members, views stay as fresh as without a fault, whichever member has the fault.
+// The hedged manager watches on two members at once. So its view must stay as fresh as without a fault, whichever member has the fault.
 func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
@@ -37,7 +37,8 @@ func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
 				Clusters: []harness.Spec{{Name: "alpha", Members: 3}},
 				Body: func(w *harness.World) {
 					w.StartManager(harness.WatchOn(harness.Ref{Cluster: "alpha", Member: on}))
-					// Links that were closed to place the manager are retried after gRPC's and the manager's backoff.
+					// To start the manager on one member, the harness blocked the other members. Wait for the backoffs of gRPC and of the
+					// manager, so that the manager has connected to those members too.
 					w.Sleep(2*w.Timing().BackoffCap + w.Timing().RequestTimeout)
 					w.Sleep(time.Duration(w.Rand.Int64N(int64(w.Timing().IdleTimeout))))
 					w.Inject(f).RequireRecovery(w.Cluster("alpha"))

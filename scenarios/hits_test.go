@@ -27,7 +27,7 @@ func TestPassedFaultsHitOrAreNoted(t *testing.T) {
 
 	for _, s := range scenarios.All() {
 		if s.Trials != nil {
-			continue // the result of a series keeps no record of a trial that has passed
+			continue // A scenario with trials keeps no record of the trials that passed.
 		}
 
 		for _, shape := range []string{"watcher", "registration", "writer"} {
@@ -72,7 +72,8 @@ func (c *plainClient) silentMisses(r *harness.Result) (misses []string) {
 		if !isStep(rec, f) && !c.wasHit(rec, f) && !isNoted(r, f) {
 			misses = append(misses, fmt.Sprintf("%s at %s missed the client, and no note says so", f.Text, f.From))
 		}
-		// The client does not know which member has failed its call, so only a fault on the whole cluster can be checked for the converse.
+		// Conversely, no note may claim that a fault missed the client if it did hit. This can only be checked for a fault on the whole
+		// cluster, because the client does not know which member failed its call.
 		if f.Name == "Alarm" && c.wasHit(rec, f) && strings.Contains(r.String(), f.Text+" touched nothing") {
 			misses = append(misses, fmt.Sprintf("%s at %s hit the client, but a note denies that", f.Text, f.From))
 		}
@@ -126,18 +127,19 @@ func (c *plainClient) wasHit(rec *record.Record, f record.Fault) bool {
 	case "DeleteKeys":
 		return called("LeaseKeepAlive")
 	case "Alarm":
-		return failed("Put") || failed("LeaseGrant") || called("Watch") // a watch gets no updates while nothing is written
+		// An alarm blocks all writes, so it also affects a watch, which then gets no updates.
+		return failed("Put") || failed("LeaseGrant") || called("Watch")
 	case "Compact":
 		return called("Watch")
 	case "DropProgress", "DropProgressRequests":
-		return false // the client never requests progress
+		return false // plainClient never requests progress, so these faults cannot hit it.
 	case "DropWatchCreate":
 		return during.sent(record.Watches)
 	case "DelayWatch", "SilenceWatch", "WithholdEvents":
 		return during.hadWatch()
-	case "HangApply", "HangDisk", "Isolate", "SlowApply", "SlowDisk": // these leave an idle connection alone
+	case "HangApply", "HangDisk", "Isolate", "SlowApply", "SlowDisk": // These faults do not affect an idle connection.
 		return during.hadWatch() || during.targetsLeader() || during.sent(record.Requests)
-	case "Backup", "MoveLeader", "Restore", "RestoreBumped": // these change the cluster for all later calls
+	case "Backup", "MoveLeader", "Restore", "RestoreBumped": // These faults affect every later call to the cluster.
 		return slices.ContainsFunc(c.calls, func(call plainCall) bool { return call.isTo(f.Scope.Cluster) && f.From <= call.to })
 	}
 

@@ -21,10 +21,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// firedInTime is the end of a pass with a correct timer.
+// firedInTime matches the end of the report of a passed run, in which an idle timeout of 10 s fired on time.
 const firedInTime = `passed\n  idle timeout fired after 10(\.0\d+)?s of silence, with 10s declared.*$`
 
-// topologyClient follows TiDB's servers, with a correct idle timeout of 10 s.
+// topologyClient returns a client that watches the keys of TiDB's servers, and has a correct idle timeout of 10 s.
 func topologyClient() *timedClient {
 	return &timedClient{
 		workload: tidb.Workload(), prefixes: []string{tidb.TopologyPrefix}, kinds: []string{tidb.Backend},
@@ -32,7 +32,8 @@ func topologyClient() *timedClient {
 	}
 }
 
-// unreported makes a client end its silent watch after some time without a report, and declare that.
+// unreported returns an option that makes a client end a silent watch after the given time, without reporting an error. The client declares
+// this behaviour with IdleUnreported.
 func unreported(after time.Duration) func(*timedClient) {
 	return func(c *timedClient) {
 		c.hidesError = true
@@ -51,19 +52,52 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 		outcome record.Outcome
 		text    string
 	}{
-		{"early", func(c *timedClient) { c.idleTimer = 4 * second }, record.Failed, "10s had passed .* silent for more than 4s"},
-		{"late", func(c *timedClient) { c.idleTimer = 15 * second }, record.Failed, "after 15s of silence: its idle timeout of 10s"},
-		{"never", func(c *timedClient) { c.idleTimer = 0 }, record.Failed, "did not report"},
-		{"frequent writes", func(c *timedClient) { c.writeEvery = 4 * second }, record.NotAsked, "own writes to /topology/tidb/heartbeat"},
-		{"rare writes", func(c *timedClient) { c.writeEvery = 14 * second }, record.Passed, firedInTime},
-		{"plain error", func(c *timedClient) { c.plainError = true }, record.NotJudged, `the method IdleTimeout\(\)`},
-		{"hidden", func(c *timedClient) { c.hidesError = true }, record.Failed, "set IdleUnreported"},
-		{"unreported", unreported(10 * second), record.Passed, "not tested: whether .* fires early"},
-		{"unreported and coarse", unreported(7 * second), record.Passed, "ended its watch after 7s of silence, with 10s declared"},
-		{"unreported and late", unreported(11 * second), record.Failed, "too slow to end .* upper bound"},
-		{"unreported and missing", unreported(0), record.Failed, "too slow to end"},
-		{"no timing", func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.NotAsked, "IdleTimeout .* Timing"},
-		{"no kinds", func(c *timedClient) { c.kinds = nil }, record.Failed, `Kinds to \[\]string{"backend"}`},
+		{
+			"fails if a timeout declared as 10 s fires after 4 s",
+			func(c *timedClient) { c.idleTimer = 4 * second }, record.Failed, "10s had passed .* silent for more than 4s",
+		},
+		{
+			"fails if a timeout declared as 10 s fires after 15 s",
+			func(c *timedClient) { c.idleTimer = 15 * second }, record.Failed, "after 15s of silence: its idle timeout of 10s",
+		},
+		{"fails if the declared idle timeout never fires", func(c *timedClient) { c.idleTimer = 0 }, record.Failed, "did not report"},
+		{
+			"is skipped if the client's own writes keep its watch from being idle",
+			func(c *timedClient) { c.writeEvery = 4 * second }, record.NotAsked, "own writes to /topology/tidb/heartbeat",
+		},
+		{
+			"passes if the client's own writes are further apart than its timeout",
+			func(c *timedClient) { c.writeEvery = 14 * second }, record.Passed, firedInTime,
+		},
+		{
+			"is not judged if the client's error lacks the method IdleTimeout",
+			func(c *timedClient) { c.plainError = true }, record.NotJudged, `the method IdleTimeout\(\)`,
+		},
+		{
+			"fails and suggests IdleUnreported if the client never shows its error",
+			func(c *timedClient) { c.hidesError = true }, record.Failed, "set IdleUnreported",
+		},
+		{
+			"passes with a note if the client ends its watch on time without an error",
+			unreported(10 * second), record.Passed, "not tested: whether .* fires early",
+		},
+		{
+			"passes if the client ends its watch 3 s early without an error",
+			unreported(7 * second), record.Passed, "ended its watch after 7s of silence, with 10s declared",
+		},
+		{
+			"fails if the client ends its watch 1 s late without an error",
+			unreported(11 * second), record.Failed, "too slow to end .* upper bound",
+		},
+		{"fails if the client declares IdleUnreported but never ends its watch", unreported(0), record.Failed, "too slow to end"},
+		{
+			"is skipped if the client declares no idle timeout",
+			func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.NotAsked, "IdleTimeout .* Timing",
+		},
+		{
+			"fails and suggests Kinds if the client omits the kinds that it follows",
+			func(c *timedClient) { c.kinds = nil }, record.Failed, `Kinds to \[\]string{"backend"}`,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if testutil.Delegated(t) {
@@ -105,7 +139,8 @@ func TestDroppedProgressRequestsMakeTimeoutDue(t *testing.T) {
 	require.Contains(t, r.String(), "fired late")
 }
 
-// The member does not see the client end its watch.
+// While the client is cut off, the member cannot see the client end its watch. The harness must not conclude that the client's idle timeout
+// failed to fire.
 func TestCutOffMemberAccusesNoUnreportedTimeout(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
@@ -117,7 +152,7 @@ func TestCutOffMemberAccusesNoUnreportedTimeout(t *testing.T) {
 	r := runFollower(t, client.candidate(), "watch alpha/m1; 1s for 40s Rest(alpha); 5s for 30s BlackholeManager(alpha, 1)")
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 
-	r.Record.Told = nil // as for a client with a resolver of its own
+	r.Record.Told = nil // Remove the deliveries, which the harness cannot record for a client with its own resolver.
 	unseen := harness.Judged(*r, r.Record)
 	require.Equal(t, record.Passed, unseen.Outcome, unseen.String())
 	require.Contains(t, unseen.String(), "not tested: whether it ends the watch")
@@ -145,7 +180,7 @@ func TestRunLogsWhatIdleRequirementLeftUntested(t *testing.T) {
 	}
 }
 
-// testLog keeps what a test logs.
+// testLog is a testing.TB that collects everything that is logged to it.
 type testLog struct {
 	testing.TB
 	text string
@@ -174,11 +209,15 @@ func TestLaterIdleTimeoutsAreJudged(t *testing.T) {
 		outcome    record.Outcome
 		text       string
 	}{
-		"equal errors":        {true, 0, record.Passed, firedInTime},
-		"late":                {false, 12 * time.Second, record.Failed, "fired late"},
-		"late, equal errors":  {true, 12 * time.Second, record.Failed, "had fired before"},
-		"early":               {false, 8 * time.Second, record.Failed, "fired early"},
-		"early, equal errors": {true, 8 * time.Second, record.Failed, "fired early"},
+		"passes if every timeout fires on time and reports the same error value": {true, 0, record.Passed, firedInTime},
+		"fails if the timeouts after the first fire 2 s late":                    {false, 12 * time.Second, record.Failed, "fired late"},
+		"fails if the timeouts after the first fire 2 s late with the same error value": {
+			true, 12 * time.Second, record.Failed, "had fired before",
+		},
+		"fails if the timeouts after the first fire 2 s early": {false, 8 * time.Second, record.Failed, "fired early"},
+		"fails if the timeouts after the first fire 2 s early with the same error value": {
+			true, 8 * time.Second, record.Failed, "fired early",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {
@@ -205,11 +244,19 @@ func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
 		outcome                           record.Outcome
 		text                              string
 	}{
-		"new errors":             {clearsError: true, outcome: record.Passed, text: "manager timed: passed"},
-		"equal errors, cleared":  {sameError: true, clearsError: true, outcome: record.NotAsked, text: bothCauses},
-		"repeats too late":       {repeatTimer: 30 * time.Second, outcome: record.NotAsked, text: bothCauses},
-		"fires once":             {firesOnce: true, outcome: record.NotAsked, text: bothCauses},
-		"fires once and cleared": {firesOnce: true, clearsError: true, outcome: record.Failed, text: "had fired before"},
+		"passes if each timeout reports a new error value": {clearsError: true, outcome: record.Passed, text: "manager timed: passed"},
+		"is skipped if each timeout reports the same error value and a response clears it": {
+			sameError: true, clearsError: true, outcome: record.NotAsked, text: bothCauses,
+		},
+		"is skipped if the timer fires again only after 30 s of the same silence": {
+			repeatTimer: 30 * time.Second, outcome: record.NotAsked, text: bothCauses,
+		},
+		"is skipped if the timer fires only once and its error stays in the view": {
+			firesOnce: true, outcome: record.NotAsked, text: bothCauses,
+		},
+		"fails if the timer fires only once and a response clears its error": {
+			firesOnce: true, clearsError: true, outcome: record.Failed, text: "had fired before",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {
@@ -229,7 +276,8 @@ func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
 	}
 }
 
-// The client requests progress, so the fix of false-idle-timeout would not help it.
+// The diagnosis false-idle-timeout advises the user to request progress. This client already does, and fails only because its timer is too
+// short, so it must not get that diagnosis.
 func TestEarlyTimerOnQuietClusterHasNoDiagnosis(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
@@ -257,7 +305,8 @@ func TestOneTaskWorkloadSuitsWaiterOfOneTask(t *testing.T) {
 	}
 }
 
-// An expired lease would delete keys, and so raise the revision too.
+// While the load is paused, the cluster's revision must not change. The workload must therefore keep renewing its leases, because an
+// expired lease would delete keys and so raise the revision.
 func TestPausedWorkloadKeepsTheRevision(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {

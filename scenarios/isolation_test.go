@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The next reload may repair what a removal has broken.
+// The scenario must hang alpha while beta is still removed. If removing beta breaks the manager's failover in alpha, a later reload might
+// repair the damage and hide the bug.
 func TestClusterHangsWhileOtherIsRemoved(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {
@@ -28,7 +29,8 @@ func TestClusterHangsWhileOtherIsRemoved(t *testing.T) {
 	require.Equal(t, []string{"alpha"}, hung)
 }
 
-// A client may serve its clusters in either order.
+// The scenario must hang each of the two clusters while the other is down. A client that serves its clusters one after the other may do so
+// in either order.
 func TestEachClusterHangsWhileOtherIsDown(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {

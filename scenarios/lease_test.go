@@ -19,7 +19,8 @@ func TestRevokedLeaseIsLostTwice(t *testing.T) {
 		return
 	}
 
-	// registersUpTo returns a client that stops for good once it has lost that many leases.
+	// registersUpTo returns a client that registers again after a lost lease, but stops for good once it has lost the given number of
+	// leases.
 	registersUpTo := func(leases int) harness.Candidate {
 		return harness.NewClient("registers", func(ctx context.Context, client *clientv3.Client) error {
 			for used := 0; used < leases && ctx.Err() == nil; pause(ctx, time.Second) {

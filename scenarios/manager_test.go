@@ -28,7 +28,7 @@ import (
 	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
 
-// testCluster is one cluster of three members in virtual time, without a world around it.
+// testCluster is one cluster of three members in virtual time. It runs without a scenario, a workload or any checks.
 type testCluster struct {
 	t       *testing.T
 	timing  bound.Timing
@@ -69,7 +69,7 @@ func (c *testCluster) target(options ...grpc.DialOption) manager.Target {
 	return target
 }
 
-// hang blocks a member at the given fault points, and returns a function that heals them.
+// hang blocks a member at the given failpoints, and returns a function that releases the member.
 func (c *testCluster) hang(member string, points ...point.Name) (heal func()) {
 	var enabled []*point.Thrown
 	for _, p := range points {
@@ -84,10 +84,10 @@ func (c *testCluster) hang(member string, points ...point.Name) (heal func()) {
 	}
 }
 
-// clientPoints are the fault points between a member and its clients.
+// clientPoints are the failpoints between a member and its clients.
 var clientPoints = []point.Name{point.ClientAccept, point.ClientRead, point.ClientWrite}
 
-// peerPoints returns the fault points between a member and its peers.
+// peerPoints returns the failpoints between a member and its peers.
 func peerPoints(member string) (points []point.Name) {
 	for _, m := range memberNames {
 		if m != member {
@@ -134,8 +134,9 @@ func (s *connStats) HandleConn(_ context.Context, event stats.ConnStats) {
 	}
 }
 
-// etcd answers pings on a connection without a stream with a GOAWAY, too_many_pings, and the connection ends. Probes are so rare here
-// that two of three connections have nothing to do for minutes.
+// If a client sends keepalive pings on a connection without a stream, etcd closes the connection with the GOAWAY too_many_pings. In this
+// test the manager probes so rarely that two of its three connections are idle for minutes. They must stay open, and the manager must still
+// leave a frozen member.
 func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
@@ -149,7 +150,7 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 		require.NoError(t, err)
 		defer m.Close()
 		require.NoError(t, m.Apply(context.Background(), []manager.Target{c.target(grpc.WithStatsHandler(&seen))}))
-		idle := 21 * time.Minute // a probe has then used each of the other members
+		idle := 21 * time.Minute // After this time, the manager has probed each of the other two members once.
 		if testutil.IsNightly() {
 			idle = time.Hour
 		}
@@ -161,7 +162,8 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 		member := memberNames[0]
 		require.Contains(t, before.Endpoint, c.running.Endpoint(member))
 		defer c.hang(member, append(peerPoints(member), clientPoints...)...)()
-		// With such rare probes, the idle timeout fires first. The next attempt, on another member, may run into an election.
+		// The probes are so rare that the idle timeout detects the frozen member first. The manager's next attempt, on another member, may
+		// have to wait for an election.
 		b := bound.Bounds{Timing: c.timing}
 		time.Sleep(c.timing.IdleTimeout + b.Election() + b.Attach())
 		after, _ := m.View("alpha")
@@ -170,27 +172,27 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 	})
 }
 
-// Closing the manager or removing a cluster while a member hangs must finish within the harness's bound, and leak nothing. The test uses
-// the catalogue's timing, where the whole budget is one request timeout.
+// Closing the manager or removing a cluster while a member hangs must finish within the harness's bound, and leak nothing. The manager is
+// configured as in the built-in scenarios, where it has one request timeout for its whole cleanup.
 func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
 	for _, fault := range []struct {
 		name   string
 		points func(member string) []point.Name
-		// settle is how long the cluster is given to elect another leader, without which no lease can be revoked.
+		// settle makes the test wait for a new leader if the hung member was the leader. Without a leader, no lease can be revoked.
 		settle bool
 	}{
-		{"blackholed", func(string) []point.Name { return clientPoints }, false},
-		{"frozen", func(member string) []point.Name { return append(peerPoints(member), clientPoints...) }, true},
-		{"hung disk", func(string) []point.Name { return []point.Name{point.WALSave} }, true},
+		{"is cut off from its clients", func(string) []point.Name { return clientPoints }, false},
+		{"is frozen", func(member string) []point.Name { return append(peerPoints(member), clientPoints...) }, true},
+		{"has a hung disk", func(string) []point.Name { return []point.Name{point.WALSave} }, true},
 	} {
 		for _, member := range memberNames {
 			for name, end := range map[string]func(m *tidb.Manager) error{
-				"closed":  func(m *tidb.Manager) error { return m.Close() },
-				"removed": func(m *tidb.Manager) error { return m.Apply(context.Background(), nil) },
+				"Close leaks nothing":                func(m *tidb.Manager) error { return m.Close() },
+				"removing the cluster leaks nothing": func(m *tidb.Manager) error { return m.Apply(context.Background(), nil) },
 			} {
-				t.Run(fmt.Sprintf("%s/%s %s", name, member, fault.name), func(t *testing.T) {
+				t.Run(fmt.Sprintf("%s while %s %s", name, member, fault.name), func(t *testing.T) {
 					if testutil.Delegated(t) {
 						return
 					}

@@ -20,7 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// idleWatcher is an ordinary client that reads and watches again after 3 s of silence. It does so on a watcher that newWatcher returns.
+// idleWatcher returns an ordinary client that reads its keys and watches them again after 3 s of silence. For each attempt, it gets a
+// clientv3.Watcher from newWatcher.
 func idleWatcher(newWatcher func(*clientv3.Client) (_ clientv3.Watcher, release func())) harness.Candidate {
 	prefix := services.Workload().Prefixes[0]
 	follow := func(ctx context.Context, client *clientv3.Client) {
@@ -50,7 +51,7 @@ func idleWatcher(newWatcher func(*clientv3.Client) (_ clientv3.Watcher, release 
 func TestUnansweredWatchNeedsANewWatcher(t *testing.T) {
 	testutil.Long(t)
 	plain := harness.NewClient("plain", func(ctx context.Context, client *clientv3.Client) error {
-		pause(ctx, 3*time.Second) // by the fault, it is then connected to the other members too
+		pause(ctx, 3*time.Second) // Wait, so that the client is connected to all members when the fault starts.
 		for range client.Watch(ctx, "/plain/", clientv3.WithPrefix()) {
 		}
 		return nil
@@ -108,7 +109,7 @@ func TestElectionsLeaseIsNotThatOfTheKey(t *testing.T) {
 	hold := func(ctx context.Context, client *clientv3.Client, key string) {
 		session, err := concurrency.NewSession(client, concurrency.WithTTL(int(shortTTL.Seconds())), concurrency.WithContext(ctx))
 		if err == nil {
-			_, _ = client.Put(ctx, key, "", clientv3.WithLease(session.Lease())) // no fault fails it
+			_, _ = client.Put(ctx, key, "", clientv3.WithLease(session.Lease())) // No fault in this test makes the put fail.
 			<-session.Done()
 		}
 	}
@@ -148,7 +149,7 @@ func TestStopThatTheMirrorUnblocksIsNotTested(t *testing.T) {
 			_ = announcer{keepsLease: true}.announce(ctx, client)
 			ctx, cancel := context.WithTimeout(context.Background(), deadline)
 			defer cancel()
-			_, _ = client.Delete(ctx, "/announced") // only the wait matters
+			_, _ = client.Delete(ctx, "/announced") // The test only needs this call to block during the outage.
 			return nil
 		}, harness.Keys(nil))
 
@@ -183,7 +184,8 @@ func TestBusyRetryOfACompactedRevisionIsNamedInATrial(t *testing.T) {
 	require.Equal(t, "compacted-revision", r.Failed()[0].Diagnosis, r)
 }
 
-// It cannot resume, as missed-updates would advise.
+// This client misses updates because it ignores a failed read after a compaction. The diagnosis must be compacted-revision. The diagnosis
+// missed-updates would advise it to resume from its last revision, which has been compacted.
 func TestFailedReadAfterACompactionIsNamed(t *testing.T) {
 	testutil.SkipIfShort(t)
 	r := runFollower(t, follower{ignoresRead: true}.candidate(), "compacted-then-reads-fail")

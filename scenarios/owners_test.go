@@ -26,7 +26,7 @@ import (
 func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 	testutil.Long(t)
 	besideWorkers(t)
-	// One run at a time: a stall would make a view stale, and its owner with it.
+	// The runs are not parallel, because a scheduling delay on a busy machine would make the owner's view and its claim to the lock stale.
 	for _, name := range []string{"owner-blackholed", "two-managers-one-closes"} {
 		t.Run(name, func(t *testing.T) {
 			requireClaims(t, harness.Run(t, embedded.Engine{}, scenarioByName(t, name), owning.Right(),
@@ -35,7 +35,7 @@ func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 	}
 }
 
-// requireClaims fails the test if the check had nothing to judge.
+// requireClaims fails the test unless the check "one owner" passed. The check does not pass if it had no claim of a lock to judge.
 func requireClaims(t *testing.T, r *harness.Result) {
 	t.Helper()
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Oracle == oracle.OneOwner{}.Name() })
@@ -91,7 +91,8 @@ func untilSessionEnds(ctx context.Context, session *concurrency.Session) {
 	}
 }
 
-// When its session has ended, this owner checks its key before it steps down. It never steps down if etcd stays silent for 8 s more.
+// When its session has ended, this owner reads its key before it gives up the lock, and never gives it up if the read gets no answer for 8
+// s. The scenario finds this bug only if it keeps the owner cut off after the rival has taken over.
 func TestOwnerStaysCutOffAfterTheTakeover(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
@@ -121,7 +122,8 @@ func TestWrongLockPrefixIsNamed(t *testing.T) {
 	require.Contains(t, r.String(), "the declared prefix /day/ never had a key, and the client's key /night/* lies outside it")
 	require.Empty(t, r.Failed()[0].Ending, "the client is not known to be stuck")
 
-	// The gate prints this verdict even if the failure is an old problem.
+	// The hint about SetLocks must also be a verdict of its own, because the command gate prints such a verdict even if the failure is not
+	// new.
 	isNote := func(v record.Verdict) bool {
 		return v.Outcome == record.NotAsked && strings.Contains(v.Evidence, "SetLocks")
 	}

@@ -19,15 +19,17 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// A check that was proved under one fault says little about two. So a flawed client gets a long fault that it fails, and one more.
+// A check that finds a flaw under one fault might miss it under two. So the tests in this file give a flawed client a long fault that it
+// cannot handle, and add a second fault.
 
-// longFault is a fault from 20 s to 80 s, which some flawed clients fail. Each client starts on m1.
+// longFault is a fault that is active from 20 s to 80 s, and that makes some flawed clients fail a check. Each client starts on m1.
 type longFault struct {
 	check, steps string
-	// doubt begins the line with which a run says that it has not tested the check.
+	// doubt is the text that follows "not tested: " in the report of a run that could not exercise the check.
 	doubt   string
 	clients func(*testing.T) []harness.Candidate
-	// isCured reports whether the extra fault has given the client what it lacked; nil if none can.
+	// isCured reports whether the extra fault happened to repair the flawed client, for example by moving its watch to a healthy member. It
+	// is nil if no fault can do that.
 	isCured func(*record.Record) bool
 }
 
@@ -57,7 +59,7 @@ var longFaults = []longFault{
 	{check: "leaks", doubt: "whether it leaks", steps: removal + "50s Close(); ", clients: leakers},
 }
 
-// removal removes alpha just after the later extra faults have begun.
+// removal is the part of a schedule that removes the cluster alpha from the manager at 24.1 s, just after an extra fault at 24 s has begun.
 const removal = "cluster beta 1; 24100ms Apply(beta); "
 
 func leakers(t *testing.T) []harness.Candidate {
@@ -75,7 +77,8 @@ func hasLeaseAgain(r *record.Record) bool {
 	return isNew || isRestored
 }
 
-// extraFaults have a step for each kind. $T is its time, and $M a member. A delay lasts to the end, since it might excuse anything.
+// extraFaults has a schedule step for each kind of fault. $T stands for the step's time, and $M for a member. Faults that only add a delay
+// stay active to the end of the run, because the harness might wrongly blame any failure on an active delay.
 var extraFaults = []string{
 	"$T for 6s AddLearner(alpha)", "$T AddMember(alpha)", "$T for 6s Alarm(alpha)", "$T for 70s Alarm(alpha)", "$T Backup(alpha)",
 	"$T for 6s Blackhole($M)", "$T for 6s BlackholeManager(alpha, 1)", "$T ChangePassword(alpha); $T Apply(alpha)", "$T Compact(alpha)",
@@ -94,10 +97,11 @@ var extraFaults = []string{
 	"$T WipeAndRejoin(alpha/m2)", "$T for 6s WithholdEvents($M)",
 }
 
-// fewExtraFaults are those of the long tier.
+// fewExtraFaults is the subset of extraFaults that is tested outside the nightly run.
 var fewExtraFaults = []string{"$T Compact(alpha)", "$T for 70s DelayClients($M, 250ms)", "$T for 70s Alarm(alpha)"}
 
-// noExtraFaults need a trial, a program, a controller, a failpoint in the client, or real etcd processes.
+// noExtraFaults lists the kinds of faults that extraFaults leaves out. They need a trial, a program, a controller, a failpoint in the
+// client, or real etcd processes.
 const noExtraFaults = `ChangeAfterRead ChangeAfterReadBusy DelayCache DeleteAfterWrite DeleteParent Failpoint HalfOpenAPIServer
 	HangAPIServer HangManagerDisk HoldWrite KillAPIServer KillAfterWrite KillJob KillJobBefore KillManager LoseLeaseBeforeWrite Pause
 	RefuseConnections RefuseFrom Upgrade`
@@ -141,38 +145,38 @@ func TestExcusedWaitIsNotTested(t *testing.T) {
 		client      harness.Candidate
 		steps, want string
 	}{
-		"hidden reconnect": {
+		"notes an untested idle timer if a reconnect interrupts the silence": {
 			withTimer(0).candidate(),
 			"1s for 30s Rest(alpha); " + onAllMembers("5s for 16s DropProgress($)") + "12s for 100ms Reset(alpha/m1)",
 			"whether its watch of /topology/tidb/* has an idle timer",
 		},
-		"report of another watch": {
+		"notes an untested idle timer on one watch if only another watch reported a timeout": {
 			oneTimer.candidate(), "1s for 50s Rest(alpha); " + onAllMembers("5s for 45s DropProgress($)") + "until 50s",
 			"whether its watch of /untimed/* has an idle timer",
 		},
-		"late timer behind a reconnect": {
+		"notes an untested idle timeout if a reconnect may explain why it fired late": {
 			withTimer(15 * time.Second).candidate(),
 			"1s for 30s Rest(alpha); " + onAllMembers("5s for 20s DropProgress($)") + "12s for 100ms Reset(alpha/m1)",
 			"whether its idle timeout fires in time: it fired at",
 		},
-		"gap between faults": {
+		"notes an untested idle timer if a short gap between two faults splits the silence": {
 			untimed.candidate(), "3s for 40s Rest(alpha); 3s for 9400ms DropProgress(alpha/m1); 13300ms for 25s DropProgress(alpha/m1)",
 			"whether its watch of /services/* has an idle timer",
 		},
-		"dropped renewals": {
+		"notes that the return of a deleted key is untested while renewals are dropped": {
 			managerByName(t, "writes-once"), "5s DeleteKeys(alpha); " + onAllMembers("10s for 70s DropKeepAlives($)") + "until 80s",
 			"whether a key returns in time",
 		},
-		"closed while the removed cluster has a fault": {
+		"notes that leaks are untested if the manager closes while the removed cluster has a fault": {
 			managerByName(t, "leaks-runtime"), removal + "20s for 40s SlowDisk(alpha/m2, 1ms); 30s Close()",
 			"whether it leaks a removed cluster",
 		},
-		"a fault cuts what it has leaked": {
+		"notes that leaks are untested if a fault resets the leaked connections": {
 			managerByName(t, "leaks-runtime"),
 			removal + "20s for 6s SlowDisk(alpha/m2, 1ms); " + onAllMembers("49s for 5s Reset($)") + "50s Close()",
 			"whether it leaks a removed cluster",
 		},
-		"slow reads": {
+		"notes that failover is untested if the control client's reads are too slow": {
 			topologyClient().candidate(), "5s for 60s WithholdEvents(alpha/m1); 5s for 60s DelayManager(alpha, 1, 3s)",
 			"failover, since the control client's reads failed or took longer than the request timeout",
 		},
@@ -215,7 +219,8 @@ func TestHarmlessFaultLeavesIsolationUntested(t *testing.T) {
 	require.NoError(t, err)
 
 	coupled := managerByName(t, "one-lock")
-	coupled.Workloads = []*harness.Workload{services.Workload()} // with the others, its stalls outlast the excuse
+	// With the other workloads, this manager's view stalls for so long that the run fails.
+	coupled.Workloads = []*harness.Workload{services.Workload()}
 	r := executeBriefly(t, 1, steps.Scenario("pair"), coupled)
 	require.Contains(t, fmt.Sprint(r.Verdicts), "isolation, since the view of beta stalled")
 	r = executeBriefly(t, 1, steps.Scenario("pair"), scenarios.Reference())
@@ -232,7 +237,8 @@ func TestStaleRunHasNoShortFault(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(r.Verdicts), "keep the fault")
 }
 
-// Its timer goes on while gRPC waits to dial again.
+// The client's idle timer keeps running while gRPC waits to dial again, after the fault has been healed. A timeout in that period is
+// correct, although no fault is active.
 func TestTimeoutDuringBackoffIsNoFalseAlarm(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
@@ -247,7 +253,8 @@ func TestTimeoutDuringBackoffIsNoFalseAlarm(t *testing.T) {
 	require.NotContains(t, r.FailedOracles(), "idle timeout", r.String())
 }
 
-// extraSteps places each extra fault before the long one and during it, on the watched member and on another.
+// extraSteps returns the schedule steps for the extra faults. Each extra fault starts once before the long fault and once during it. It
+// hits the watched member, and in the nightly run another member too.
 func extraSteps() (all []string) {
 	templates := fewExtraFaults
 	members := []string{"alpha/m1"}
@@ -282,7 +289,7 @@ func (l longFault) test(t *testing.T, extra string) {
 	assert.Equal(t, record.Passed, r.Outcome, "%s\n%s", text, r)
 }
 
-// securityFor returns what the cluster of a schedule needs for some steps.
+// securityFor returns the options "tls" and "auth" that a schedule's cluster needs for the faults in steps.
 func securityFor(steps string) (words string) {
 	for _, kind := range fault.All() {
 		if !strings.Contains(steps, " "+kind.Name+"(") {

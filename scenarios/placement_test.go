@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// watcherAfter is a plain watcher that first lets prepare use or change its configuration, and gives up after an error.
+// watcherAfter returns a plain watcher that calls prepare with its configuration before it connects. The watcher exits if prepare fails.
 func watcherAfter(prepare func(context.Context, *clientv3.Config) error) harness.Candidate {
 	follow := func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 		config := target.Config()
@@ -58,7 +58,8 @@ func readEachEndpoint(ctx context.Context, config *clientv3.Config) error {
 	return nil
 }
 
-// placeOn runs a scenario that only places a client. It also returns where that was attached, and how often the scenario began.
+// placeOn runs a scenario that only starts the client c with its watch on the given member. It returns the result, the members on which the
+// client then had a watch, and how many times the harness started the scenario.
 func placeOn(t *testing.T, member string, c harness.Candidate) (r *harness.Result, attached []string, runs int) {
 	body := func(w *harness.World) {
 		runs++

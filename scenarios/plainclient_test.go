@@ -19,7 +19,7 @@ import (
 type plainClient struct {
 	shape string // "watcher", "registration" or "writer"
 
-	world *harness.World // the clock of the run
+	world *harness.World // The client takes the times of its calls from this run.
 
 	mu    sync.Mutex
 	calls []plainCall
@@ -139,16 +139,16 @@ func (c *plainClient) write(ctx context.Context, client *clientv3.Client) {
 	})
 }
 
-// request is call with a timeout.
+// request runs send with a timeout of 1 s, and adds the call to the client's history.
 func (c *plainClient) request(ctx context.Context, client *clientv3.Client, method string, send func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return c.call(client, method, func() error { return send(ctx) })
 }
 
-// call runs do, and adds it to the history.
+// call runs do, and adds the times and the error of that call to the client's history.
 func (c *plainClient) call(client *clientv3.Client, method string, do func() error) error {
-	if c.world == nil { // the runs that precede a trial do not call the scenario's body
+	if c.world == nil { // world is unset in the runs before a trial, which do not call the scenario's body.
 		return do()
 	}
 

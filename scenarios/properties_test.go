@@ -56,7 +56,7 @@ func TestIdleTimeoutProperty(t *testing.T) {
 
 func TestFailoverBoundProperty(t *testing.T) {
 	testutil.Long(t)
-	const promiseAfterElection = 204 // a limit for one fault, whose election keeps all reads waiting
+	const promiseAfterElection = 204 // This seed draws a user limit for one fault, and an election that blocks all reads.
 	forEachDraw(t, []uint64{promiseAfterElection}, func(t *testing.T, seed uint64, r *rand.Rand) {
 		f := timedFailover{
 			client: drawKeys(r),
@@ -118,15 +118,16 @@ func TestTighterLimitProperty(t *testing.T) {
 			return result
 		}
 
-		// Jitter can give two runs of one seed very different recovery times, so each record is then only compared with itself.
+		// With jitter, two runs of one seed can have very different recovery times. So instead of comparing two runs, judge the record of
+		// one run again under another limit.
 		if hasJitter {
 			requireLooserLimitPasses(t, run(tight), loose)
 			requireFarLimitChangesNothing(t, executeBriefly(t, seed, scenario, unlimited))
 			return
 		}
 
-		// Only separate runs show a limit that changes the run itself. Go's scheduler can give one seed different elections, so a
-		// counterexample has to repeat.
+		// A limit might also change how the run itself proceeds, which only a comparison of separate runs can show. Go's scheduler can give
+		// two runs of one seed different elections, so the test fails only if three comparisons in a row find a problem.
 		var problem string
 		for range 3 {
 			derived := executeBriefly(t, seed, scenario, unlimited)
@@ -149,18 +150,19 @@ func TestTighterLimitProperty(t *testing.T) {
 	})
 }
 
-// withoutJitter returns a watcher for which neither gRPC nor clientv3 draws the length of a pause.
+// withoutJitter returns the watcher w, configured so that neither gRPC nor clientv3 adds random jitter to its backoff.
 func withoutJitter(w watcher) harness.Candidate {
 	configure := func(c *clientv3.Config) {
 		setKeepalive(c)
-		c.BackoffJitterFraction = math.SmallestNonzeroFloat64 // zero selects the default
+		c.BackoffJitterFraction = math.SmallestNonzeroFloat64 // Zero would select clientv3's default jitter.
 		steady := backoff.Config{BaseDelay: time.Second / 2, Multiplier: 1, MaxDelay: time.Second / 2}
 		c.DialOptions = append(c.DialOptions, grpc.WithConnectParams(grpc.ConnectParams{Backoff: steady, MinConnectTimeout: time.Second}))
 	}
 	return harness.NewCandidate("steady", harness.Mirror{Follow: w.follow, Client: configure}.New, services.Workload())
 }
 
-// requireLooserLimitPasses judges the record of a passed run again under a looser limit, which leaves nothing to chance.
+// requireLooserLimitPasses judges the record of a passed run again under a looser user limit, and fails the test if a check then fails.
+// Unlike a second run, the same record cannot differ by chance.
 func requireLooserLimitPasses(t *testing.T, result *harness.Result, limit time.Duration) {
 	if result.Outcome != record.Passed {
 		return
@@ -180,7 +182,8 @@ func requireLooserLimitPasses(t *testing.T, result *harness.Result, limit time.D
 	}
 }
 
-// requireFarLimitChangesNothing measures the record of a passed run again under a limit of an hour. A second run would have other times.
+// requireFarLimitChangesNothing fails the test if the recovery times of a passed run change when they are computed under a user limit of an
+// hour. It reuses the run's record, because a second run would have other times anyway.
 func requireFarLimitChangesNothing(t *testing.T, result *harness.Result) {
 	if result.Outcome != record.Passed {
 		return
@@ -223,11 +226,12 @@ type timedFailover struct {
 	client  *timedClient
 	fault   func(harness.Referrer) fault.Fault
 	role    string
-	delay   time.Duration // between the client's start and the fault
-	promise time.Duration // the client's own limit; zero: T
+	delay   time.Duration // the time from the client's start to the fault
+	promise time.Duration // the user limit, or zero for the default failover bound
 }
 
-// scenario moves the client to the healthy members when a share of its limit has passed.
+// scenario returns a scenario that injects the fault, and moves the client to the healthy members once the given share of its limit has
+// passed. For example, with a share of 1.2 the client recovers 20% too late.
 func (f timedFailover) scenario(share float64) harness.Scenario {
 	body := func(w *harness.World) {
 		alpha := w.Cluster("alpha")
@@ -259,7 +263,8 @@ func (f timedFailover) scenario(share float64) harness.Scenario {
 	return harness.Scenario{Name: "failover", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: body}
 }
 
-// moveTime returns when a share of the limit is over. It starts with the fault. T starts again after a long election.
+// moveTime returns the time at which the given share of the client's limit has passed. A user limit counts from the start of the fault. The
+// default failover bound counts again from the end of an outage, such as a long election.
 func (f timedFailover) moveTime(w *harness.World, start time.Duration, share float64) time.Duration {
 	limit := f.promise
 	if limit == 0 {
@@ -271,7 +276,8 @@ func (f timedFailover) moveTime(w *harness.World, start time.Duration, share flo
 	return start + time.Duration(share*float64(limit))
 }
 
-// forEachDraw runs a subtest for the given seeds, and for -draws more from -seed on.
+// forEachDraw runs test in a subtest for each of the given seeds. It adds as many consecutive seeds as the flag -draws says, starting at
+// the flag -seed.
 func forEachDraw(t *testing.T, seeds []uint64, test func(t *testing.T, seed uint64, r *rand.Rand)) {
 	testutil.SkipIfShort(t)
 	testutil.Parallel(t)
@@ -289,7 +295,8 @@ func forEachDraw(t *testing.T, seeds []uint64, test func(t *testing.T, seed uint
 	}
 }
 
-// This client sees few updates, and the last fault ends while it has yet to get one.
+// The manager topology-only gets few updates, and has not yet received one when the last fault is healed. The run must wait for that update
+// instead of failing the manager at the heal.
 func TestRecoveryIsNotJudgedAtTheHeal(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
@@ -305,7 +312,7 @@ func executeBriefly(t *testing.T, seed uint64, s harness.Scenario, c harness.Can
 	return harness.Execute(t.Context(), virtual.New(t, seed), s, c, harness.Options{Seed: seed, Timing: &timing})
 }
 
-// drawKeys returns a client with a workload and the keys that it watches.
+// drawKeys returns a client with a random choice of a workload and of the prefixes that it watches.
 func drawKeys(r *rand.Rand) *timedClient {
 	return oneOf(r,
 		&timedClient{workload: tidb.Workload(), prefixes: []string{tidb.TopologyPrefix}, kinds: []string{tidb.Backend}},
@@ -323,7 +330,7 @@ func drawIdleTiming(r *rand.Rand, longest time.Duration) harness.ManagerTiming {
 	return harness.ManagerTiming{IdleTimeout: timeout, ProgressInterval: drawDuration(r, timeout/20, timeout/2)}
 }
 
-// drawDuration gives each order of magnitude the same chance.
+// drawDuration returns a random duration between least and most. Each order of magnitude has the same chance.
 func drawDuration(r *rand.Rand, least, most time.Duration) time.Duration {
 	factor := math.Pow(float64(most)/float64(least), r.Float64())
 	return time.Duration(factor * float64(least)).Truncate(time.Millisecond)

@@ -16,7 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// lapsingManager ignores what one reload does to one cluster. The next reload repairs that.
+// lapsingManager is a manager with a bug: in the reload with the given number, it ignores the change to one cluster. The next reload
+// applies the change.
 type lapsingManager struct {
 	harness.Manager
 	reload  int
@@ -92,7 +93,8 @@ func TestFailureDuringAFaultNamesNoReload(t *testing.T) {
 	require.NotContains(t, r.String(), "after reload")
 }
 
-// The limit for a takeover runs out long after the reload.
+// The manager loses its lock in the first reload, but the check fails only several reloads later, when the time for a takeover is up. The
+// report must still name the first reload.
 func TestVacancyNamesTheReloadThatEndedTheLastClaim(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {

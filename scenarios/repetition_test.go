@@ -14,7 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// spawningManager starts a goroutine in each Apply. lifetime returns how long that of the nth call runs, unless the manager is closed.
+// spawningManager is a manager that starts a goroutine in each call of Apply. The goroutine of the nth call runs for lifetime(n), or until
+// the manager is closed.
 type spawningManager struct {
 	harness.Manager
 	lifetime func(n int) time.Duration
@@ -61,9 +62,13 @@ func TestOnlyLastingGrowthIsALeak(t *testing.T) {
 		lifetime func(n int) time.Duration
 		failed   []string
 	}{
-		{"every third round", func(n int) time.Duration { return untilCloseIf(n%3 == 0) }, []string{"leaks"}},
-		{"pool", func(n int) time.Duration { return untilCloseIf(n <= 20) }, nil},
-		{"late release", func(int) time.Duration { return time.Minute }, nil},
+		{
+			"fails if every third reload leaves a goroutine behind",
+			func(n int) time.Duration { return untilCloseIf(n%3 == 0) },
+			[]string{"leaks"},
+		},
+		{"passes if the goroutines stop growing after 20 reloads", func(n int) time.Duration { return untilCloseIf(n <= 20) }, nil},
+		{"passes if each reload's goroutine ends a minute later", func(int) time.Duration { return time.Minute }, nil},
 	} {
 		c := flawed.Naive()
 		c.New = func(setup harness.Setup) (harness.Manager, error) {
@@ -94,7 +99,8 @@ func TestUndeclaredBackoffGetsDefaultCap(t *testing.T) {
 	requireCaught(t, r, c)
 	require.Contains(t, r.Failed()[0].Symptom, "the failover bound is 5 s")
 
-	c.Within = harness.Limits{Of: map[string]time.Duration{"Reset": 150 * time.Second}} // as explain advises
+	// The explanation of the diagnosis long-backoff advises this user limit for a client that keeps gRPC's backoff.
+	c.Within = harness.Limits{Of: map[string]time.Duration{"Reset": 150 * time.Second}}
 	r = execute(t, s, c)
 	require.NotContains(t, r.FailedOracles(), "freshness", r.String())
 }
@@ -113,7 +119,8 @@ func TestBackoffOfDefaultClientIsNotJudged(t *testing.T) {
 	}
 }
 
-// defaultClient is a watch on the client that the harness makes.
+// defaultClient returns a manager that watches one key through the clientv3 client that the harness builds, which has gRPC's default
+// backoff.
 func defaultClient() harness.Candidate {
 	watch := func(ctx context.Context, client *clientv3.Client) error {
 		for range client.Watch(ctx, "/key") {

@@ -16,17 +16,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// shop creates its own key, and then follows its settings. The zero value has no bug.
+// shop is a client that creates its own key, and then reads and watches its settings. The zero value has no bug.
 type shop struct {
-	returnsErrors     bool // no bug: it leaves a failed start to its supervisor
-	waitsForOwnKey    bool // it takes an existing key for another instance's
+	returnsErrors     bool // Not a bug: the client exits after a failed start, to be restarted.
+	waitsForOwnKey    bool // Bug: the client assumes that an existing key is another instance's.
 	watchesFromNow    bool
 	rereadsWhenSilent bool
-	stopsAfter        string // the step whose failure ends it: "create", "read" or "watch"
-	watchesFirst      bool   // no bug, unless it leaksWatch
-	leaksWatch        bool   // it does not cancel its watch if the read fails
+	stopsAfter        string // Bug: the client gives up if this step fails: "create", "read" or "watch".
+	watchesFirst      bool   // The client watches before it reads, which is a bug only with leaksWatch.
+	leaksWatch        bool   // Bug: the client does not cancel its watch if the read fails.
 	ignoresCompaction bool
-	serializable      bool // no bug
+	serializable      bool // Not a bug: the client's reads are serializable.
 }
 
 func (s shop) candidate() harness.Candidate {
@@ -61,7 +61,7 @@ func (s shop) create(ctx context.Context, client *clientv3.Client) error {
 	return err
 }
 
-// follow reads and watches, and returns the step that has failed.
+// follow reads the settings and watches them until something goes wrong. It returns why it stopped: "read", "watch" or "silence".
 func (s shop) follow(parent context.Context, client *clientv3.Client) (step string) {
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
@@ -116,7 +116,8 @@ func (s shop) drain(events clientv3.WatchChan) (compacted, silent bool) {
 	}
 }
 
-// publisher holds a lock, and meanwhile keeps withdrawing and publishing a key under its lease. With fenced, it withdraws only its own.
+// publisher returns a client that takes a lock, and then repeatedly deletes the key /primary and puts it again under its lease. If fenced
+// is true, the client deletes the key only if the key has the client's own lease.
 func publisher(fenced bool) harness.Candidate {
 	own := func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
 		session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
@@ -156,7 +157,8 @@ func oneLock() *harness.Workload {
 	return w
 }
 
-// jobs takes a new lease and a lock for each job, at irregular times, and keeps a watch only during the job.
+// jobs is client code that runs jobs at irregular times. For each job it takes a new lease and a lock, and opens a watch that ends with the
+// job.
 func jobs(ctx context.Context, client *clientv3.Client) error {
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -168,14 +170,14 @@ func jobs(ctx context.Context, client *clientv3.Client) error {
 			if concurrency.NewMutex(session, "/jobs/lock").Lock(job) == nil {
 				pause(job, time.Second)
 			}
-			_ = session.Close() // if that fails, the lease expires
+			_ = session.Close() // If Close cannot revoke the lease, the lease expires.
 		}
 		cancel()
 	}
 	return nil
 }
 
-// fallsBack watches until its first error, and polls from then on.
+// fallsBack is client code that watches its keys until the first error, and polls them every 20 s from then on.
 func fallsBack(ctx context.Context, client *clientv3.Client) error {
 	for (shop{}).follow(ctx, client); ctx.Err() == nil; pause(ctx, 20*time.Second) {
 		_, _ = attempt(ctx, func(ctx context.Context) (*clientv3.GetResponse, error) {
@@ -185,7 +187,7 @@ func fallsBack(ctx context.Context, client *clientv3.Client) error {
 	return nil
 }
 
-// listens only wants the events from its start on, and reads nothing.
+// listens is client code that only watches for new events, and never reads its keys.
 func listens(ctx context.Context, client *clientv3.Client) error {
 	for ; ctx.Err() == nil; pause(ctx, time.Second) {
 		for range client.Watch(clientv3.WithRequireLeader(ctx), "/shop/", clientv3.WithPrefix()) {

@@ -38,36 +38,59 @@ func TestEachRequestFaultFindsItsBug(t *testing.T) {
 		diagnosis, symptom string
 	}{
 		{
-			"refused", "trial startup; RefuseRequest(alpha, 1, CompareAndPut:/owner)",
+			"reports error-not-retried if the client gives up after a refused write",
+			"trial startup; RefuseRequest(alpha, 1, CompareAndPut:/owner)",
 			shop{stopsAfter: "create"},
 			"error-not-retried",
 			"After etcd refused one CompareAndPut of /owner at startup, it had no watch of /shop/* after 75 s.",
 		},
 		{
-			"lost response", "trial startup; LoseResponse(alpha, 1, CompareAndPut)", shop{waitsForOwnKey: true}, "", // it does retry
+			"fails if the client waits for its own key after a lost response", "trial startup; LoseResponse(alpha, 1, CompareAndPut)",
+			shop{waitsForOwnKey: true},
+			"", // The client does retry, so the diagnosis error-not-retried would be wrong.
 			"After etcd lost the response to one CompareAndPut of /owner at startup, it had no watch of /shop/*",
 		},
-		{"stalled", "trial startup; StallRead(alpha, 1, Range)", shop{stopsAfter: "read"}, "error-not-retried", "/shop/* time out"},
 		{
-			"leak", "trial startup; StallRead(alpha, 1, Range)",
+			"reports error-not-retried if the client gives up after a read times out",
+			"trial startup; StallRead(alpha, 1, Range)",
+			shop{stopsAfter: "read"},
+			"error-not-retried", "/shop/* time out",
+		},
+		{
+			"reports leak-after-error if a failed read leaves a watch open", "trial startup; StallRead(alpha, 1, Range)",
 			shop{watchesFirst: true, leaksWatch: true},
 			"leak-after-error",
 			"it had 2 open watches (at most 1 without a fault)",
 		},
 		{
-			"gap", "trial startup; ChangeAfterRead(alpha, 1, Range)",
+			"reports watch-gap if a key changes between the read and the watch", "trial startup; ChangeAfterRead(alpha, 1, Range)",
 			shop{watchesFromNow: true},
 			"watch-gap",
 			"After /shop/limit changed between its read and its watch of /shop/* at startup, it had not received that change",
 		},
 		{
-			"busy gap", "trial startup; ChangeAfterReadBusy(alpha, 1, Range)",
+			"reports watch-gap if constant writes keep the client from rereading", "trial startup; ChangeAfterReadBusy(alpha, 1, Range)",
 			shop{watchesFromNow: true, rereadsWhenSilent: true},
 			"watch-gap", "its watch of the busy range /shop/*",
 		},
-		{"ended", "trial running; EndWatch(alpha, 1, Watch)", shop{stopsAfter: "watch"}, "watch-not-reopened", "etcd ended its watch"},
-		{"compacted", "trial running; CompactWatch(alpha, 1, Watch)", shop{ignoresCompaction: true}, "compacted-revision", "kept asking"},
-		{"unreachable", "trial startup; RefuseConnections(alpha, 1)", shop{stopsAfter: "create"}, "", "etcd was unreachable for 7 s"},
+		{
+			"reports watch-not-reopened if the client gives up when etcd ends its watch",
+			"trial running; EndWatch(alpha, 1, Watch)",
+			shop{stopsAfter: "watch"},
+			"watch-not-reopened", "etcd ended its watch",
+		},
+		{
+			"reports compacted-revision if the client keeps watching a compacted revision",
+			"trial running; CompactWatch(alpha, 1, Watch)",
+			shop{ignoresCompaction: true},
+			"compacted-revision", "kept asking",
+		},
+		{
+			"fails if the client gives up when etcd is unreachable at startup",
+			"trial startup; RefuseConnections(alpha, 1)",
+			shop{stopsAfter: "create"},
+			"", "etcd was unreachable for 7 s",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if testutil.Delegated(t) {
@@ -102,13 +125,19 @@ func TestCorrectClientsPassAllTrials(t *testing.T) {
 		client harness.Candidate
 		note   string
 	}{
-		"plain":          {shop{}.candidate(), "12 trials passed, 0 failed"},
-		"serializable":   {shop{serializable: true}.candidate(), "12 trials passed, 0 failed"},
-		"watches first":  {shop{watchesFirst: true}.candidate(), "trials passed, 0 failed"},
-		"returns errors": {shop{returnsErrors: true}.candidate(), "it needs a supervisor"},
-		"a lock per job": {harness.NewClient("jobs", jobs, workload), "trials passed, 0 failed"},
-		"falls back":     {harness.NewClient("falls-back", fallsBack, workload), "slow: it took 20s to recover after etcd ended its watch"},
-		"listens":        {harness.NewClient("listens", listens, workload), "5 trials passed, 0 failed"},
+		"passes a client that reads and then watches":          {shop{}.candidate(), "12 trials passed, 0 failed"},
+		"passes a client whose reads are serializable":         {shop{serializable: true}.candidate(), "12 trials passed, 0 failed"},
+		"passes a client that opens its watch before it reads": {shop{watchesFirst: true}.candidate(), "trials passed, 0 failed"},
+		"passes a client that exits after a failed start and notes that it needs a supervisor": {
+			shop{returnsErrors: true}.candidate(), "it needs a supervisor",
+		},
+		"passes a client that takes a new lease and lock for each job": {
+			harness.NewClient("jobs", jobs, workload), "trials passed, 0 failed",
+		},
+		"passes a client that polls after its watch fails and notes that it is slow": {
+			harness.NewClient("falls-back", fallsBack, workload), "slow: it took 20s to recover after etcd ended its watch",
+		},
+		"passes a client that only watches and never reads": {harness.NewClient("listens", listens, workload), "5 trials passed, 0 failed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if testutil.Delegated(t) {
@@ -152,7 +181,7 @@ func TestCheckRunsAfterEachTrial(t *testing.T) {
 	if testutil.Delegated(t) {
 		return
 	}
-	// After an error it counts again, although the increment may have been applied.
+	// This client has a bug: it repeats its increment after an error, although etcd may have applied the first attempt.
 	counter := harness.NewClient("counter", func(ctx context.Context, client *clientv3.Client) error {
 		for count := true; count && ctx.Err() == nil; pause(ctx, time.Second) {
 			_, err := attempt(ctx, func(ctx context.Context) (*clientv3.TxnResponse, error) {
@@ -251,7 +280,7 @@ func TestPromiseLeavesTimeForTheNextRenewal(t *testing.T) {
 	if testutil.Delegated(t) {
 		return
 	}
-	sound := managerByName(t, "sound") // it renews its lease every 30 s
+	sound := managerByName(t, "sound") // This manager renews its lease only every 30 s, which is longer than the user limit below.
 	sound.Within.Any = 15 * time.Second
 	r := runTrial(t, "trial running; EndWatch(alpha, 1, Watch)", sound)
 	require.Equal(t, record.Passed, r.Outcome, r)
@@ -285,13 +314,14 @@ func TestTrialBoundLeavesOutTheStart(t *testing.T) {
 	require.Equal(t, c.Within.Any, r.Bound)
 }
 
-// A client that has the fix, and fails for another reason, must not be told to apply it.
+// A client that already has the fix of a diagnosis, and fails a trial for another reason, must not get that diagnosis.
 func TestTrialDiagnosesSpareTheirNeighbours(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
-	// It replaces a lost lease and retries a refused grant, but puts its key only under the first lease that it asks for.
+	// This client replaces a lost lease and retries a refused grant, but puts its key only if its very first grant succeeds, and never
+	// again.
 	putsOnce := harness.NewClient("puts-once", func(ctx context.Context, client *clientv3.Client) error {
 		for first := true; ctx.Err() == nil; first = false {
 			if session, err := concurrency.NewSession(client, concurrency.WithTTL(10), concurrency.WithContext(ctx)); err == nil {
@@ -317,7 +347,8 @@ func TestTrialFailsOnlyIfTheSameFailureRepeats(t *testing.T) {
 	if testutil.Delegated(t) {
 		return
 	}
-	// After a lost lease it puts only one of its keys again: the other one each time, if step is 1.
+	// After a lost lease, this client puts only one of its two keys again. If step is 0, the same key is missing when the trial is
+	// repeated, so the trial fails. If step is 1, the other key is missing, so the trial is skipped.
 	for step, want := range []record.Outcome{record.Failed, record.NotAsked} {
 		next := 0
 		fickle := harness.NewClient("fickle", func(ctx context.Context, client *clientv3.Client) error {
@@ -346,7 +377,7 @@ func TestRetryAndExitAreNotCalledRunningOn(t *testing.T) {
 		return
 	}
 
-	// It starts over after an error, and then waits for the lock of its first attempt.
+	// After an error this client starts over, and then waits forever for the key that its own first attempt created.
 	startsOver := func(ctx context.Context, client *clientv3.Client) error {
 		for ; ctx.Err() == nil; pause(ctx, time.Second) {
 			if (shop{waitsForOwnKey: true}).create(ctx, client) != nil {

@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// A soak runs thousands. These few show that random schedules can run, apart from occasional steps that are impossible when they are due.
+// A soak runs thousands of random schedules. This test runs a few, to show that the reference manager passes them, and that fewer than a
+// tenth of their steps are left out as impossible.
 func TestReferencePassesRandomSchedules(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {

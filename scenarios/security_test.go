@@ -19,7 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// The part of the manager that has the old certificates loses its connections before it has revoked its lease, and cannot connect again.
+// After a certificate rotation, the manager's client with the old certificates loses its connections before it has revoked its lease, and
+// cannot connect again. That lease is left to expire, which must not count as a leak.
 func TestLeaseMayExpireAfterCertificateRotation(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
@@ -47,13 +48,14 @@ func TestLeaseMayExpireAfterCertificateRotation(t *testing.T) {
 		},
 	}
 	timing := bound.Production()
-	timing.Stay = 0 // otherwise the lease expires before the manager is closed
+	timing.Stay = 0 // End the run at once, or the lease would expire before the manager is closed.
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, scenarios.Reference(), harness.Options{Seed: 1, Timing: &timing})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
-// A follower forwards a login to the leader. If that crashes just then, the login gets no answer until its timeout. The test uses the short
-// intervals of real time, and moves the crash across the round trips of the logins that follow a reload.
+// A follower forwards a login to the leader. If the leader crashes just then, the login gets no answer until it times out, and the manager
+// must still recover in time. The subtests kill the leader at different moments during the logins that follow a reload. They use the short
+// timing of real-time runs.
 func TestReferenceRepeatsLostLoginInTime(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)

@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The delay is longer than a calm cluster allows, but shorter than the time between two probes.
+// The member delays events by 2.2 s, which is more than the steady-state limit, but less than the time between two of the manager's probes.
+// The manager second-look must still leave that member.
 func TestSecondLookLeavesLateMember(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {

@@ -14,7 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// archiver reads the orders once, and writes a key for each in batches. With halves, a refusal makes its batches smaller.
+// archiver returns a client that reads the orders once, and writes a key for each order, in transactions of batch puts. If halves is true,
+// the client halves the batch size whenever etcd refuses a transaction.
 func archiver(batch int, halves bool, keys map[string]string) harness.Candidate {
 	return harness.NewClient("archiver", func(ctx context.Context, client *clientv3.Client) error {
 		client.Watch(ctx, "/limit")
@@ -53,7 +54,7 @@ func TestLargePrefixesFindAnOversizedTransaction(t *testing.T) {
 	}
 
 	s := scenarioByName(t, "large-prefixes")
-	s.Programs = false // so that Go code can stand in, in virtual time
+	s.Programs = false // The scenario is meant for programs. Let it run Go code in virtual time instead.
 	keys := map[string]string{"/limit": "17", "/orders/1": "open"}
 
 	for name, c := range map[string]struct {
@@ -61,11 +62,15 @@ func TestLargePrefixesFindAnOversizedTransaction(t *testing.T) {
 		want   record.Outcome
 		text   string
 	}{
-		"one transaction":   {archiver(1000, false, keys), record.Failed, "too many operations"},
-		"a request per key": {archiver(1, false, keys), record.Passed, "299 copies of the given keys, such as /orders/10"},
-		"shrinking batches": {archiver(1000, true, keys), record.Passed, "299 copies"},
-		"an empty prefix":   {archiver(1000, false, map[string]string{"/limit": "17"}), record.NotAsked, "reads no prefix"},
-		"no keys":           {archiver(1000, false, nil), record.NotAsked, "and there are none"},
+		"fails a client that writes all keys in one transaction": {archiver(1000, false, keys), record.Failed, "too many operations"},
+		"passes a client that writes each key in its own request": {
+			archiver(1, false, keys), record.Passed, "299 copies of the given keys, such as /orders/10",
+		},
+		"passes a client that halves its batches after a refusal": {archiver(1000, true, keys), record.Passed, "299 copies"},
+		"is skipped if the prefix that the client reads has no keys": {
+			archiver(1000, false, map[string]string{"/limit": "17"}), record.NotAsked, "reads no prefix",
+		},
+		"is skipped if the client declares no keys": {archiver(1000, false, nil), record.NotAsked, "and there are none"},
 	} {
 		r := execute(t, s, c.client)
 		require.Equal(t, c.want, r.Outcome, "%s: %s", name, r)

@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// daemon is a plain watcher that has no way to stop. upkeep runs beside it.
+// daemon returns a plain watcher that cannot be stopped, and so sets StartsOnce. The function upkeep runs in a goroutine beside the
+// watcher.
 func daemon(upkeep func(context.Context, *clientv3.Client)) harness.Candidate {
 	follow := func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 		config := target.Config()
@@ -59,7 +60,8 @@ func TestStartsOnceGetsWhatApplies(t *testing.T) {
 	}
 }
 
-// Real code panics or exits where this client counts.
+// A client that cannot be stopped must not see its requests fail when the harness shuts etcd down after the run. This client only counts
+// such failures, but real code might panic or exit.
 func TestStartsOnceDoesNotSeeTheEnd(t *testing.T) {
 	if testutil.Delegated(t) {
 		return

@@ -17,7 +17,8 @@ const switchKey = "/switch"
 
 var switchSubject = harness.Subject{Kind: "switch", Name: "main"}
 
-// switchClient returns a client whose workload turns one key on and off. follow shows the key's values.
+// switchClient returns a client whose workload flips one key between "on" and "off". follow is the client's code, and calls show with each
+// value that it sees.
 func switchClient(follow func(ctx context.Context, client *clientv3.Client, show func([]byte))) harness.Candidate {
 	flip := func(ctx context.Context, l *harness.Ledger) error {
 		pace := l.Pace()
@@ -64,7 +65,8 @@ func TestSwitchFailsOnlyIfFrozen(t *testing.T) {
 	require.Equal(t, record.Passed, live.Outcome, live)
 }
 
-// Its view never changes either, since it polls once in two flips.
+// This client polls once per two flips of the key, so it always reads the same value. Its view never changes, but is fresh, and must not be
+// taken for a frozen view.
 func TestPolledSwitchIsNotFrozen(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {

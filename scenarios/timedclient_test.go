@@ -18,26 +18,26 @@ import (
 // timedClient is a client whose timers and keys a test chooses. It shares no code and no timing with the built-in clients.
 type timedClient struct {
 	workload *harness.Workload
-	prefixes []string // each gets a watch
-	kinds    []string // the kinds of facts below them
+	prefixes []string // The client opens one watch for each prefix.
+	kinds    []string // the kinds of view entries under the prefixes
 
 	declared   harness.ManagerTiming
-	idleTimer  time.Duration // when its idle timeout really fires; zero: never
-	plainError bool          // its idle error lacks the method IdleTimeout
-	hidesError bool          // its view never has an error
-	sameError  bool          // each idle error equals the one before
-	laterTimer time.Duration // replaces idleTimer once that has fired; zero: it does not
-	writeEvery time.Duration // how often it writes to a key that it watches; zero: never
-	// untimedPrefix is one of prefixes whose watch has no timer.
+	idleTimer  time.Duration // the real idle timeout, or zero if the timer never fires
+	plainError bool          // The client's idle error lacks the method IdleTimeout.
+	hidesError bool          // The client never reports an error in its view.
+	sameError  bool          // The client reports the same error value for each idle timeout.
+	laterTimer time.Duration // If set, laterTimer replaces idleTimer after the first timeout.
+	writeEvery time.Duration // If set, the client writes this often to a key that it watches.
+	// If untimedPrefix is one of the prefixes, the watch on that prefix has no idle timer.
 	untimedPrefix string
 
-	keepsWatch  bool // it reports a timeout without ending its watch
-	firesOnce   bool // with keepsWatch, it never sets its timer again
-	clearsError bool // a response clears its view's error
-	// repeatTimer is, with keepsWatch, the time from a report to the next one in the same silence; zero: idleTimer.
+	keepsWatch  bool // The client reports an idle timeout without ending its watch.
+	firesOnce   bool // With keepsWatch, the client never restarts its timer after a timeout.
+	clearsError bool // Any watch response clears the error in the client's view.
+	// repeatTimer is the time between two reports of an idle timeout while a kept watch stays silent. If it is zero, idleTimer is used.
 	repeatTimer time.Duration
 
-	// move makes it start over on other endpoints. The scenario's body creates the channel.
+	// Sending endpoints on move makes the client reconnect to those endpoints. The scenario's body creates the channel.
 	move chan []string
 }
 

@@ -27,17 +27,17 @@ func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 		cause   string
 	}{
 		{
-			"a response comes twice", (*corruptStream).repeat,
+			"is not judged if a watch response arrives twice", (*corruptStream).repeat,
 			`^watch promises: etcd or a link, not the manager, broke a promise of the watch of \S+ on (alpha|beta)/m\d, created at ` +
 				`.*: at .* the event of key .* came twice`,
 		},
-		{"a response is lost", (*corruptStream).lose, `never came on a watch that should have delivered it`},
+		{"is not judged if a watch response is lost", (*corruptStream).lose, `never came on a watch that should have delivered it`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			if testutil.Delegated(t) {
 				return
 			}
-			c := scenarios.Hedged() // with two watches on a key, each reveals what the other misses
+			c := scenarios.Hedged() // The hedged manager watches each key twice, so one watch reveals what the other missed.
 			good := c.New
 			c.New = func(s harness.Setup) (harness.Manager, error) {
 				m, err := good(s)
@@ -50,7 +50,8 @@ func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 	}
 }
 
-// corruptingManager is a manager whose clients receive, beneath the harness, what etcd never sent.
+// corruptingManager wraps a manager, and corrupts one watch response before the harness records it. To the harness, that looks like a bug
+// in etcd.
 type corruptingManager struct {
 	harness.Manager
 	corrupt func(*corruptStream, *pb.WatchResponse) error
@@ -60,7 +61,7 @@ type corruptingManager struct {
 // Apply makes the clients of the targets corrupt a watch response.
 func (m corruptingManager) Apply(ctx context.Context, targets []harness.Target) error {
 	for i := range targets {
-		if targets[i].Cluster != "alpha" { // beta has one member, and so one watch of each key
+		if targets[i].Cluster != "alpha" { // beta has only one member, so no second watch could reveal a lost event there.
 			continue
 		}
 		targets[i].DialOptions = append(targets[i].DialOptions, grpc.WithChainStreamInterceptor(func(
@@ -73,8 +74,8 @@ func (m corruptingManager) Apply(ctx context.Context, targets []harness.Target) 
 	return m.Manager.Apply(ctx, targets)
 }
 
-// corruptStream corrupts the thirtieth response with events, when both watches of each key are open. Only one stream does, since an event
-// that both watches miss cannot be detected.
+// corruptStream corrupts the thirtieth response that has events. By then, both watches of each key are open. Only one stream corrupts a
+// response, because an event that both watches miss cannot be detected.
 type corruptStream struct {
 	grpc.ClientStream
 	corrupt   func(*corruptStream, *pb.WatchResponse) error

@@ -31,7 +31,8 @@ func TestRecreateScenarioSkipsWithoutRecreatedKeys(t *testing.T) {
 	require.Equal(t, record.NotAsked, r.Outcome, r.String())
 }
 
-// The two clients differ only in needing the previous value.
+// The managers guarded and needs-prev-kv differ only in that the second needs the previous value of a deleted key. A compaction at the
+// deletion removes that value, so only the second must fail.
 func TestCompactionAtDeletionRemovesPreviousValue(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
@@ -61,7 +62,8 @@ func TestMisplacedCompactionIsNoPass(t *testing.T) {
 	withoutDeletions := scenarios.Reference()
 	withoutDeletions.Workloads = []*harness.Workload{staying}
 
-	// Its writes come between the revision that the client has and the deletion.
+	// This workload also writes an unrelated key all the time, so a deletion never directly follows the last revision that the client has
+	// seen.
 	busy := services.Workload()
 	busy.Programs = func() []harness.Program { return append(programs(), writer("/elsewhere")) }
 	withOtherWrites := scenarios.Reference()
@@ -105,7 +107,8 @@ func TestStartRevisionIsNotBlamedAfterWrites(t *testing.T) {
 	require.NotContains(t, text, "without writes")
 }
 
-// rereaderWithoutProgress reads again after each event, so each of its watches begins ahead of its member.
+// rereaderWithoutProgress returns a client that never requests progress, and reads its keys again after each event. Each of its watches
+// therefore begins at a revision that its member has not reached yet.
 func rereaderWithoutProgress() harness.Candidate {
 	const timeout = 10 * time.Second
 	workload := services.Workload()
