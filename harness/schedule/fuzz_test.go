@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule/draw"
 )
 
-// FuzzScheduleRoundTrip checks that a saved file and a rerun command mean the schedule that was run.
+// FuzzScheduleRoundTrip checks that a schedule is unchanged after it is printed and parsed again, both as a file and as one line. Otherwise
+// a saved failure would not repeat the original run.
 func FuzzScheduleRoundTrip(f *testing.F) {
 	f.Add("HangDisk(alpha/leader) for 30s")
 	f.Add("> # a story\r\nmanager naive; seed 7; workload services; fails freshness\n1.5s Rival(); 9s Close(); until 1m")

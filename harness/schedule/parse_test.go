@@ -67,10 +67,12 @@ func TestParseAcceptsPastedText(t *testing.T) {
 	want, err := Parse("# The disk.\nHangDisk(alpha/leader) for 30s\n12s Apply(alpha)")
 	require.NoError(t, err)
 	for name, written := range map[string]string{
-		"by Notepad":           "\ufeff# The disk.\r\nHangDisk(alpha/leader) for 30s\r\n12s Apply(alpha)\r\n",
-		"with comments":        "# The disk.\nHangDisk(alpha/leader) for 30s # since 9:00; hung\n12s Apply(alpha)\t# beta is taken away",
-		"from an issue":        "> ```text\n> # The disk.\n> HangDisk(alpha/leader) for 30s\n>\n> 12s Apply(alpha)\n> ```\n",
-		"with spaces in calls": "# The disk.\nHangDisk (alpha/leader) for 30s\n12s Apply ( alpha )",
+		"ignores a byte order mark and CRLF": "\ufeff# The disk.\r\nHangDisk(alpha/leader) for 30s\r\n12s Apply(alpha)\r\n",
+		"ignores trailing comments": "# The disk.\nHangDisk(alpha/leader) for 30s # since 9:00; hung\n" +
+			"12s Apply(alpha)\t# beta is taken away",
+		"ignores Markdown quotes and fences": "> ```text\n> # The disk.\n> HangDisk(alpha/leader) for 30s\n>\n" +
+			"> 12s Apply(alpha)\n> ```\n",
+		"ignores spaces around parentheses": "# The disk.\nHangDisk (alpha/leader) for 30s\n12s Apply ( alpha )",
 	} {
 		read, err := Parse(written)
 		require.NoError(t, err, name)
@@ -184,7 +186,8 @@ func TestParseSuppliesUntilForEndlessFaults(t *testing.T) {
 	}
 }
 
-// A run's process and a rerun command get the schedule without its fails line.
+// The child process of a run and the command that repeats a run both get the schedule as one line, without its "fails" statement. That line
+// must give a run of the same length as the saved file.
 func TestSavedFailureKeepsItsLengthOnOneLine(t *testing.T) {
 	saved, err := Parse("fails freshness; 1s Kill(alpha/m1); 9s Compact(alpha)")
 	require.NoError(t, err)

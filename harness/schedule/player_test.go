@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// play runs steps on a cluster of three members in virtual time. Every step must be possible.
+// play runs a schedule's steps on a cluster of three members in virtual time, and returns the record. It fails the test if a step was left
+// out as impossible.
 func play(t *testing.T, steps string) *record.Record {
 	t.Helper()
 	r := playForResult(t, steps)
@@ -47,8 +48,10 @@ func faultOf(t *testing.T, r *record.Record, text string) record.Fault {
 func TestSlowStepDoesNotDelayOthers(t *testing.T) {
 	for _, slow := range []string{
 		"2s Defragment(alpha/m1, 8s)",
-		"0s for 9s Isolate(alpha/m1); 1s for 1s Kill(alpha/m1)",                                 // it cannot serve after its restart
-		"0s for 4s Isolate(alpha/m1); 0s for 4s Isolate(alpha/m3); 2500ms Refuse(alpha/leader)", // it waits for a leader
+		// The end of Kill is slow, because the isolated member cannot serve after its restart.
+		"0s for 9s Isolate(alpha/m1); 1s for 1s Kill(alpha/m1)",
+		// Refuse is slow, because it has to wait until the cluster has a leader again.
+		"0s for 4s Isolate(alpha/m1); 0s for 4s Isolate(alpha/m3); 2500ms Refuse(alpha/leader)",
 	} {
 		t.Run(slow, func(t *testing.T) {
 			r := play(t, "1s for 3s Blackhole(alpha/m2); "+slow+"; 3s for 2s DelayClients(alpha/m2, 1ms); until 10s")
