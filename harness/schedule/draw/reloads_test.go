@@ -23,7 +23,7 @@ func TestEveryReloadPairIsDrawn(t *testing.T) {
 	}
 }
 
-// reloadsOf returns the kinds in each reload of a schedule, sorted.
+// reloadsOf returns one sorted list for each reload in a schedule. The list has the kind of change that the reload makes to each cluster.
 func reloadsOf(s schedule.Schedule) (all [][]reload.Kind) {
 	absent := map[string]bool{}
 	lastFault := map[string]string{}

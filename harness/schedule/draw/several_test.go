@@ -10,7 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// staleCircumstances returns what has happened before a schedule's first fault on a watched member.
+// staleCircumstances describes the cluster that gets a schedule's first fault on a watched member. The result says whether that cluster is
+// not the first one, whether a reload has added or changed it, and whether another cluster is down meanwhile.
 func staleCircumstances(s schedule.Schedule) map[string]bool {
 	i := slices.IndexFunc(s.Steps, func(step schedule.Step) bool {
 		inject, ok := step.Action.(schedule.Inject)
