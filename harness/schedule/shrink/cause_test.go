@@ -12,7 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// searchFor makes the search for the cause of a schedule that is bad.
+// searchFor returns a search for the cause of the failure of the schedule text. Nothing is really run: a schedule fails if bad returns true
+// for it.
 func searchFor(t *testing.T, text string, bad func(schedule.Schedule) bool) *search {
 	t.Helper()
 	s := parse(t, text)
@@ -26,7 +27,7 @@ func searchFor(t *testing.T, text string, bad func(schedule.Schedule) bool) *sea
 	}
 }
 
-// stepLength says for how long a step lasts.
+// stepLength returns how long the step with the given action lasts, or zero if s has no such step.
 func stepLength(s schedule.Schedule, action string) time.Duration {
 	found, ok := findStep(s, action)
 	if !ok {
@@ -41,32 +42,32 @@ func TestCauseIsEarliestUnhealableInstant(t *testing.T) {
 		bad  func(schedule.Schedule) bool
 		want time.Duration
 	}{
-		"a fault for long enough": {
+		"is 7.3 s into a fault that must last that long to cause the failure": {
 			"cluster alpha 3; 5s for 30s HangDisk(alpha/m1); until 1m",
 			func(s schedule.Schedule) bool { return stepLength(s, "HangDisk(alpha/m1)") >= 7300*time.Millisecond },
 			12300 * time.Millisecond,
 		},
-		"a fault without an end": {
+		"is 40 s into an endless fault that must last that long to cause the failure": {
 			"cluster alpha 3; 5s HangDisk(alpha/m1); until 1m",
 			func(s schedule.Schedule) bool { return stepLength(s, "HangDisk(alpha/m1)") >= 40*time.Second },
 			45 * time.Second,
 		},
-		"the first moment of a fault": {
+		"is the start of a fault that causes the failure however short it is": {
 			"cluster alpha 3; 5s for 30s HangDisk(alpha/m1)",
 			func(s schedule.Schedule) bool { return stepLength(s, "HangDisk(alpha/m1)") > 0 },
 			5 * time.Second,
 		},
-		"what cannot be healed": {
+		"is the time of a compaction that the failure needs": {
 			"cluster alpha 3; 5s for 3s Reset(alpha/m1); 20s Compact(alpha)",
 			func(s schedule.Schedule) bool { return len(s.Steps) == 2 },
 			20 * time.Second,
 		},
-		"a reload stays, and the fault before it does not matter any more": {
+		"is the time of a reload that causes the failure regardless of the faults around it": {
 			"cluster alpha 3; cluster beta 3; 5s for 3s Reset(alpha/m1); 20s Apply(alpha); 30s for 20s Freeze(beta/m1)",
 			func(s schedule.Schedule) bool { _, applied := findStep(s, "Apply(alpha)"); return applied },
 			20 * time.Second,
 		},
-		"a heal in the middle of the fault would help, one soon after its begin would not, and one late neither": {
+		"is after the last heal that prevents the failure even if a very early heal does not prevent it": {
 			"cluster alpha 3; 5s for 30s HangDisk(alpha/m1); 25s for 1s Reset(alpha/m1)",
 			func(s schedule.Schedule) bool {
 				d := stepLength(s, "HangDisk(alpha/m1)")
@@ -74,7 +75,7 @@ func TestCauseIsEarliestUnhealableInstant(t *testing.T) {
 			},
 			26 * time.Second,
 		},
-		"only the end of the run counts": {
+		"is the end of a fault if the failure needs its whole length": {
 			"cluster alpha 3; 5s for 30s HangDisk(alpha/m1); until 40s",
 			func(s schedule.Schedule) bool {
 				return stepLength(s, "HangDisk(alpha/m1)") == 30*time.Second && s.End() == 40*time.Second
@@ -127,7 +128,7 @@ func recordWith(faults ...record.Fault) *record.Record {
 	return rec
 }
 
-// recordedFault is a fault on members of a cluster.
+// recordedFault returns the record of a fault on the members on. from and to are in seconds.
 func recordedFault(text, cluster string, from, to time.Duration, on ...string) record.Fault {
 	name, _, _ := strings.Cut(text, "(")
 	return record.Fault{
@@ -136,7 +137,7 @@ func recordedFault(text, cluster string, from, to time.Duration, on ...string) r
 	}
 }
 
-// withAgainst is a fault between two groups.
+// withAgainst turns f into a fault between two groups of members, such as a partition. others is the second group.
 func withAgainst(f record.Fault, others ...string) record.Fault {
 	f.Against = others
 	return f
@@ -150,7 +151,7 @@ func TestCauseTextAndKind(t *testing.T) {
 		from       time.Duration
 		text, kind string
 	}{
-		"in force": {
+		"names an active fault with its duration and the role of its member": {
 			"5s for 30s HangDisk(alpha/leader)",
 			[]record.Fault{recordedFault("HangDisk(alpha/m2)", "alpha", 6, 36, "m2")},
 			12300 * time.Millisecond,
@@ -158,7 +159,7 @@ func TestCauseTextAndKind(t *testing.T) {
 				"alpha/m3, HangDisk(alpha/m2) in force for 7.3s.",
 			"HangDisk on the watched leader",
 		},
-		"two, in two clusters, and a third that is over": {
+		"names the active faults of two clusters and omits a healed fault": {
 			"2s for 1s Reset(alpha/m3); 10s for 30s Freeze(alpha/m3); 11s Kill(beta/m1)",
 			[]record.Fault{
 				recordedFault("Reset(alpha/m3)", "alpha", 3, 4, "m3"), recordedFault("Freeze(alpha/m3)", "alpha", 11, 41, "m3"),
@@ -170,7 +171,7 @@ func TestCauseTextAndKind(t *testing.T) {
 				"Freeze(alpha/m3) in force for 3.0s, Kill(beta/m1) in force for 2.0s.",
 			"Freeze on a follower and Kill on the only member",
 		},
-		"just begun, and healed at that instant": {
+		"describes a partition that started 1 ms earlier as just begun": {
 			"5s for 1s Partition([alpha/m2 alpha/m1], [alpha/m3])",
 			[]record.Fault{withAgainst(recordedFault("Partition([alpha/m2 alpha/m1], [alpha/m3])", "alpha", 6, 7, "m2", "m1"), "m3")},
 			5*time.Second + epsilon,
@@ -178,7 +179,7 @@ func TestCauseTextAndKind(t *testing.T) {
 				"Partition([alpha/m2 alpha/m1], [alpha/m3]) just begun.",
 			"Partition of a follower, the watched leader",
 		},
-		"over": {
+		"names the latest fault if no fault is active any more": {
 			"5s for 1s SlowDisk(alpha/m1, 50ms); 7s Compact(alpha)",
 			[]record.Fault{recordedFault("SlowDisk(alpha/m1, 50ms)", "alpha", 6, 7, "m1"), recordedFault("Compact(alpha)", "alpha", 8, 8)},
 			9 * time.Second,
@@ -186,7 +187,7 @@ func TestCauseTextAndKind(t *testing.T) {
 				"alpha/m2, Compact(alpha) 2.0s before.",
 			"after Compact",
 		},
-		"two that have just begun, of which one is over at once": {
+		"names both a lasting and an instant fault that have just begun together": {
 			"5s for 1s Reset(alpha/m2); 5s Compact(alpha)",
 			[]record.Fault{recordedFault("Reset(alpha/m2)", "alpha", 6, 7, "m2"), recordedFault("Compact(alpha)", "alpha", 6, 6)},
 			5*time.Second + epsilon,
@@ -194,13 +195,13 @@ func TestCauseTextAndKind(t *testing.T) {
 				"Reset(alpha/m2) just begun, Compact(alpha) just begun.",
 			"Reset on the watched leader and Compact",
 		},
-		"a reload": {
+		"names a reload that has just removed a cluster": {
 			"5s Apply(beta)", nil, 5*time.Second + epsilon,
 			"From 5.0s on (6.001s in the transcript) healing everything no longer prevents it: alpha/m2 led, the watch was on " +
 				"alpha/m2, Apply(beta) just begun.",
 			"a reload that removes a cluster",
 		},
-		"a second reload": {
+		"names only the later of two past reloads": {
 			"5s Apply(beta); 7s Apply(alpha, beta)", nil, 9 * time.Second,
 			"From 9.0s on (10.000s in the transcript) healing everything no longer prevents it: alpha/m1 led, the watch was on alpha/m2, " +
 				"Apply(alpha, beta) 2.0s before.",

@@ -18,7 +18,7 @@ import (
 
 var update = flag.Bool("update", false, "write the golden file again")
 
-// example is a failure that was found.
+// example returns a shrunk failure on the given engine, as the shrinker would report it.
 func example(t *testing.T, engine string) Found {
 	t.Helper()
 	found := Found{Oracle: "no way back", Cause: Cause{
@@ -74,7 +74,7 @@ func TestGoTestUsesDirectoryPackage(t *testing.T) {
 		if file != "" {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte("package main\n"), 0o600))
 		}
-		for range 2 { // the second finds what the first has written
+		for range 2 { // The second Write must not be misled by the test file that the first one wrote.
 			_, err := example(t, "virtual").Write(dir)
 			require.NoError(t, err)
 			text, err := os.ReadFile(filepath.Join(dir, "no_way_back_resume_from_zero_17_test.go"))
@@ -106,7 +106,8 @@ func TestFoundWriteErrorIncludesPath(t *testing.T) {
 	require.ErrorContains(t, err, file)
 }
 
-// The golden files are what a user pastes, so they must be formatted and compile as they are. make lint compiles them.
+// The golden files hold the Go tests that a user would paste, so they must be formatted and compile without changes. This test checks the
+// formatting, and make lint compiles them.
 func TestGoTestMatchesGoldenFiles(t *testing.T) {
 	for _, engine := range []string{"virtual", "embedded", "process 3.5.21"} {
 		golden := filepath.Join("testdata", strings.Fields(engine)[0], "pasted_test.go")

@@ -21,7 +21,7 @@ import (
 
 const oracle = "freshness"
 
-// fakeTry makes a Try that runs nothing: the check fails if a schedule is bad.
+// fakeTry returns a Try that runs nothing. Its result fails the check freshness if bad returns true for the schedule, and passes otherwise.
 func fakeTry(bad func(schedule.Schedule) bool) Try {
 	return func(_ context.Context, s schedule.Schedule) (*harness.Result, error) {
 		r := &harness.Result{
@@ -37,7 +37,7 @@ func fakeTry(bad func(schedule.Schedule) bool) Try {
 	}
 }
 
-// shrinkWith shrinks a schedule as a Shrinker with only a Try does.
+// shrinkWith shrinks a schedule with a Shrinker that uses try, and has the defaults for all other settings.
 func shrinkWith(ctx context.Context, s schedule.Schedule, oracle string, try Try) (Found, error) {
 	return Shrinker{Try: try}.Shrink(ctx, s, oracle)
 }
@@ -49,7 +49,7 @@ func parse(t *testing.T, text string) schedule.Schedule {
 	return s
 }
 
-// findStep finds the step with an action.
+// findStep returns the first step of s whose action has the given text, and whether there is one.
 func findStep(s schedule.Schedule, action string) (schedule.Step, bool) {
 	i := slices.IndexFunc(s.Steps, func(step schedule.Step) bool { return step.Action.String() == action })
 	if i < 0 {
@@ -79,7 +79,7 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 		bad  func(schedule.Schedule) bool
 		want string
 	}{
-		"one fault, for long enough": {
+		"keeps the one needed fault and shortens it to the needed length": {
 			func(s schedule.Schedule) bool {
 				for _, step := range s.Steps {
 					if strings.HasPrefix(step.Action.String(), "HangDisk(alpha/m") &&
@@ -91,7 +91,7 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 			},
 			"cluster alpha 1\nwatch alpha/leader\n0s for 9.5s HangDisk(alpha/m1)\n",
 		},
-		"two faults, one while the other lasts, with a majority": {
+		"keeps two overlapping faults and three members if the failure needs them": {
 			func(s schedule.Schedule) bool {
 				hang, hangs := findStep(s, "HangDisk(alpha/m1)")
 				freeze, freezes := findStep(s, "Freeze(alpha/m3)")
@@ -99,14 +99,14 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 			},
 			"cluster alpha 3\nwatch alpha/leader\n0s for 100ms HangDisk(alpha/m1)\n50ms for 100ms Freeze(alpha/m3)\n",
 		},
-		"what cannot be healed": {
+		"keeps a compaction and TLS if the failure needs both": {
 			func(s schedule.Schedule) bool {
 				_, compacted := findStep(s, "Compact(alpha)")
 				return compacted && s.Clusters[0].TLS
 			},
 			"cluster alpha 1 tls\nwatch alpha/leader\n0s Compact(alpha)\n",
 		},
-		"a cluster that is taken away and given back": {
+		"keeps both reloads if the failure needs a cluster to be removed and added again": {
 			func(s schedule.Schedule) bool {
 				away, taken := findStep(s, "Apply(alpha)")
 				back, given := findStep(s, "Apply(alpha, beta)")
@@ -114,15 +114,17 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 			},
 			"cluster alpha 1\ncluster beta 1\nwatch alpha/leader\n0s Apply(alpha)\n2s Apply(alpha, beta)\n",
 		},
-		"how long it runs": {
+		"keeps only the length of the run if the failure needs 35 s and no step": {
 			func(s schedule.Schedule) bool { return s.End() >= 35*time.Second },
 			"cluster alpha 1\nwatch alpha/leader\nuntil 35s\n",
 		},
-		"nothing": {func(schedule.Schedule) bool { return true }, "cluster alpha 1\nwatch alpha/leader\nuntil 1s\n"},
+		"shrinks to an empty run of 1 s if every schedule fails": {
+			func(schedule.Schedule) bool { return true }, "cluster alpha 1\nwatch alpha/leader\nuntil 1s\n",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := parse(t, largeSchedule)
-			if name == "two faults, one while the other lasts, with a majority" {
+			if name == "keeps two overlapping faults and three members if the failure needs them" {
 				s = parse(t, strings.ReplaceAll(largeSchedule, "alpha/m4", "alpha/m1"))
 			}
 			found, err := shrinkWith(t.Context(), s, oracle, fakeTry(c.bad))
@@ -137,7 +139,8 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 	}
 }
 
-// randomSchedule returns a schedule with up to nine steps. Some are needed for the failure, each with its own minimum length.
+// randomSchedule returns the text of a schedule with up to nine steps, and a function that reports whether a shrunk version still fails.
+// The failure needs a random subset of the steps, each with its own minimum length.
 func randomSchedule(r *rand.Rand) (text string, bad func(schedule.Schedule) bool) {
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster alpha %d\ncluster beta 3\n", 1+2*r.IntN(3))
@@ -262,7 +265,7 @@ func TestShrinkIgnoresUnjudgedRuns(t *testing.T) {
 			case len(s.Steps) == 0:
 				return nil, errors.New("no disk")
 			case len(s.Clusters) == 1:
-				r.Outcome = record.NotJudged // although a verdict failed
+				r.Outcome = record.NotJudged // The run is not judged, although it has a failed verdict.
 			}
 			return r, err
 		})
@@ -301,7 +304,7 @@ func TestConfirmRejectsFlakyCandidates(t *testing.T) {
 	luck := fakeTry(func(s schedule.Schedule) bool {
 		_, hangs := findStep(s, "HangDisk(alpha/m4)")
 		ran[s.String()]++
-		return hangs || ran[s.String()] == 1 // the others fail only the first time
+		return hangs || ran[s.String()] == 1 // A schedule without HangDisk fails only in its first run.
 	})
 	found, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, largeSchedule), oracle)
 	require.NoError(t, err)
@@ -316,7 +319,8 @@ func TestConfirmRetriesFlakyOriginal(t *testing.T) {
 	require.NoError(t, err, "the second run fails")
 }
 
-// Steps are moved to the start while they are long: a short fault may do what a long one does only at the instant that was drawn.
+// The shrinker must move a step to the start before it shortens the step. A short fault may cause the failure only at its original time, so
+// it could not be moved afterwards.
 func TestShrinkMovesStepsBeforeShortening(t *testing.T) {
 	bad := func(s schedule.Schedule) bool {
 		hang, hangs := findStep(s, "HangDisk(alpha/m1)")
