@@ -25,15 +25,21 @@ func TestUnshrunkFailureNeedsALineOrAKnownTwin(t *testing.T) {
 		known string
 		isNew bool
 	}{
-		"same problem":                {diagnosedLine(3, "", "stale-watch"), "", false},
-		"same without a diagnosis":    {diagnosedLine(3, "", ""), "", false},
-		"other problem":               {diagnosedLine(3, "", "no-keepalive"), "", true},
-		"other problem in shrunk run": {halfShrunk, "", true},
-		"other trigger":               {otherTrigger, "", true},
-		"problem listed":              {diagnosedLine(3, "", "no-keepalive"), "no-keepalive", false},
-		"check listed":                {diagnosedLine(3, "", "no-keepalive"), "freshness", false},
-		"undiagnosed listed":          {otherTrigger, "freshness: undiagnosed", false},
-		"listed for a scenario":       {diagnosedLine(3, "", "no-keepalive"), "hung-leader: no-keepalive", true},
+		"is known if a shrunk known failure has the same diagnosis":                 {diagnosedLine(3, "", "stale-watch"), "", false},
+		"is known if it and a shrunk known failure both lack a diagnosis":           {diagnosedLine(3, "", ""), "", false},
+		"is new if no shrunk failure has its diagnosis":                             {diagnosedLine(3, "", "no-keepalive"), "", true},
+		"is new if its run was shrunk only for another diagnosis":                   {halfShrunk, "", true},
+		"is new if it has no diagnosis and another trigger than the shrunk failure": {otherTrigger, "", true},
+		"is known if the known file lists its diagnosis": {
+			diagnosedLine(3, "", "no-keepalive"), "no-keepalive", false,
+		},
+		"is known if the known file lists its check": {diagnosedLine(3, "", "no-keepalive"), "freshness", false},
+		"is known if it has no diagnosis and the known file lists undiagnosed failures of its check": {
+			otherTrigger, "freshness: undiagnosed", false,
+		},
+		"is new if the known file lists its diagnosis only for one scenario": {
+			diagnosedLine(3, "", "no-keepalive"), "hung-leader: no-keepalive", true,
+		},
 	} {
 		s := summaryOf(t, append(shrunk, test.last)...)
 		s.Compare([]string{"freshness: Freeze", cmp.Or(test.known, "leaks")})

@@ -91,7 +91,8 @@ func TestRunLocksResultsDirectory(t *testing.T) {
 	require.NoError(t, Run(t.Context(), c))
 }
 
-// corruptResults runs a soak, changes its results by hand, and returns the errors of their readers.
+// corruptResults runs a soak, and rewrites the lines of its results file with change. It returns the file's path, and the errors from
+// resuming and from merging that soak.
 func corruptResults(t *testing.T, change func(lines []string) []string) (file string, resuming, merging error) {
 	dir := t.TempDir()
 	c := testConfig(dir)
@@ -113,12 +114,14 @@ func TestCorruptLineErrorHasLineNumber(t *testing.T) {
 		want   string
 		merges bool
 	}{
-		"no JSON": {func(l []string) []string { l[6] = l[6][:20] + "\n"; return l }, "line 7: unexpected end of JSON input", false},
-		"another version": {
+		"rejects a line that is not valid JSON": {
+			func(l []string) []string { l[6] = l[6][:20] + "\n"; return l }, "line 7: unexpected end of JSON input", false,
+		},
+		"rejects a line with an unknown format version": {
 			func(l []string) []string { l[0] = `{"version":9}` + "\n"; return l },
 			"line 1: it has version 9, but this program reads 1", false,
 		},
-		"another draw": {
+		"refuses to resume but still merges if a line has another schedule than its seed draws": {
 			func(l []string) []string { l[4] = strings.Replace(l[4], "until 1m", "until 2m", 1); return l },
 			"line 5: seed 5 has a schedule that this program does not draw: another version of it began the soak", true,
 		},
@@ -138,7 +141,7 @@ func TestCorruptLineErrorHasLineNumber(t *testing.T) {
 	}
 }
 
-// An editor ends a file with a blank line, and a resumed soak writes after it.
+// Blank lines in the results file must be ignored. An editor may add one at the end, and a resumed soak then appends its lines after it.
 func TestBlankResultLinesAreIgnored(t *testing.T) {
 	_, resuming, merging := corruptResults(t, func(l []string) []string { return append(l, "\r\n", " \n") })
 	require.NoError(t, resuming)
@@ -198,7 +201,8 @@ func TestTimedSoakStopsAtDeadline(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := testConfig(dir)
 			c.Last, c.For, c.Workers, c.Resume = 1000, Length(10*time.Second), 2, true
-			// Each run takes 2 s. The first start is interrupted after 9 s, and two runs with it. Their time does not count.
+			// Each run takes 2 s. The first start of the soak is interrupted after 9 s, in the middle of two runs. The time of those two
+			// runs does not count towards the soak's 10 s.
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			if start == 0 {
@@ -256,7 +260,8 @@ func TestCauseSearchStopsAtDeadline(t *testing.T) {
 	})
 }
 
-// Every run takes a second, and fails.
+// A timed soak may spend only half of its time on searching for the causes of failures, as long as it has new schedules to run. Here the
+// soak lasts 20 s, and every run takes 1 s and fails.
 func TestTimedSoakGivesHalfItsTimeToNewSchedules(t *testing.T) {
 	for name, test := range map[string]struct {
 		workers              int
@@ -265,12 +270,18 @@ func TestTimedSoakGivesHalfItsTimeToNewSchedules(t *testing.T) {
 		search               time.Duration // how long the search for one cause takes
 		wantRuns, wantCauses int
 	}{
-		"an endless search stops after half the time": {workers: 1, seeds: 1000, search: time.Hour, wantRuns: 10},
-		"each worker keeps half its time":             {workers: 3, seeds: 1000, search: time.Hour, wantRuns: 30},
-		"several searches share the half":             {workers: 1, seeds: 1000, search: 4 * time.Second, wantRuns: 10, wantCauses: 2},
-		"short searches leave the rest to new runs":   {workers: 1, seeds: 1000, search: time.Second, wantRuns: 15, wantCauses: 5},
-		"after the last seed, a search gets the rest": {workers: 1, seeds: 1, search: 15 * time.Second, wantRuns: 1, wantCauses: 1},
-		"after a run that is enough, it gets the rest": {
+		"an endless search for a cause stops after half the time": {workers: 1, seeds: 1000, search: time.Hour, wantRuns: 10},
+		"each of three workers keeps half its time for new runs":  {workers: 3, seeds: 1000, search: time.Hour, wantRuns: 30},
+		"several searches for causes together get half the time": {
+			workers: 1, seeds: 1000, search: 4 * time.Second, wantRuns: 10, wantCauses: 2,
+		},
+		"short searches for causes leave their unused time to new runs": {
+			workers: 1, seeds: 1000, search: time.Second, wantRuns: 15, wantCauses: 5,
+		},
+		"a search for a cause gets all remaining time after the last seed": {
+			workers: 1, seeds: 1, search: 15 * time.Second, wantRuns: 1, wantCauses: 1,
+		},
+		"a search for a cause gets all remaining time once Enough has stopped the runs": {
 			workers: 1, seeds: 1000, stopsAtFirst: true, search: 15 * time.Second, wantRuns: 1, wantCauses: 1,
 		},
 	} {
@@ -330,16 +341,17 @@ func TestSoakRecordsWhetherItEndedByItself(t *testing.T) {
 	}
 
 	for name, test := range map[string]struct {
-		length              time.Duration
-		interruptAt, enough uint64 // seeds
+		length time.Duration
+		// The soak is interrupted after the seed interruptAt, and Config.Enough returns true for the seed enough.
+		interruptAt, enough uint64
 		wantUnfinished      bool
 	}{
-		"all seeds":                       {},
-		"time is up":                      {length: 5 * time.Second},
-		"a line is enough":                {enough: 3},
-		"interrupted":                     {interruptAt: 3, wantUnfinished: true},
-		"interrupted with time left":      {length: 5 * time.Second, interruptAt: 3, wantUnfinished: true},
-		"interrupted after the last seed": {interruptAt: 10},
+		"is finished after it has run all seeds":                      {},
+		"is finished when its time is up":                             {length: 5 * time.Second},
+		"is finished when Enough returns true for a run":              {enough: 3},
+		"is unfinished if it is interrupted with seeds left":          {interruptAt: 3, wantUnfinished: true},
+		"is unfinished if a timed soak is interrupted with time left": {length: 5 * time.Second, interruptAt: 3, wantUnfinished: true},
+		"is finished if it is interrupted only after the last seed":   {interruptAt: 10},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

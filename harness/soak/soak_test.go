@@ -21,21 +21,21 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// fakeDraw draws a schedule that says its seed.
+// fakeDraw returns a schedule without steps, whose comment contains the seed.
 func fakeDraw(seed uint64) schedule.Schedule {
 	return schedule.Schedule{
 		About: []string{fmt.Sprint("seed ", seed)}, Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Until: time.Minute,
 	}
 }
 
-// digestOf is a number that follows from a schedule.
+// digestOf returns a hash of a schedule.
 func digestOf(s schedule.Schedule) uint64 {
 	h := fnv.New64()
 	fmt.Fprint(h, s)
 	return h.Sum64()
 }
 
-// fakeRun makes a result that follows from the schedule: some fail, some cannot be judged.
+// fakeRun returns a result without running anything. The schedule's hash decides whether the result is passed, failed or not judged.
 func fakeRun(_ context.Context, seed uint64, s schedule.Schedule) *harness.Result {
 	r := &harness.Result{
 		Engine: "virtual", Manager: "mine", Workload: "counters", Seed: seed, Outcome: record.Passed,
@@ -65,7 +65,7 @@ func fakeExplain(_ context.Context, seed uint64, _ schedule.Schedule, oracle str
 	}
 }
 
-// testConfig is a soak of a few hundred fake runs.
+// testConfig returns the configuration of a soak of 300 fake runs, which writes to dir.
 func testConfig(dir string) Config {
 	return Config{
 		Params: Params{Version: Version, First: 1, Last: 300, Engine: "virtual", Manager: "mine"}, Dir: dir, Workers: 3,
@@ -73,7 +73,8 @@ func testConfig(dir string) Config {
 	}
 }
 
-// linesOf returns the lines of a soak's results by seed, without what the wall clock decides. Of a seed with two lines it is the last.
+// linesOf returns the lines of a soak's results file by seed, with the elapsed real time set to zero. If a seed has two lines, the later
+// one wins.
 func linesOf(t *testing.T, dir string) map[uint64]Line {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(dir, linesFile))
@@ -89,7 +90,7 @@ func linesOf(t *testing.T, dir string) map[uint64]Line {
 	return lines
 }
 
-// mergedJSON returns the summary of directories, as JSON, without what the wall clock decides.
+// mergedJSON merges the soaks in dirs, and returns the summary as JSON. It clears the speed, which depends on real time.
 func mergedJSON(t *testing.T, dirs ...string) string {
 	t.Helper()
 	s, notes, err := Merge(dirs...)
@@ -101,8 +102,8 @@ func mergedJSON(t *testing.T, dirs ...string) string {
 	return string(text)
 }
 
-// takeCauses counts the failures that lines explain, by check, and takes the explanations out: which are the first depends on which runs
-// end first.
+// takeCauses removes the explanations from lines, and returns how many there were for each check. Tests can compare only those counts,
+// because a soak explains its first failures, and the order in which runs end varies.
 func takeCauses(lines map[uint64]Line) map[string]int {
 	counts := map[string]int{}
 	for seed, l := range lines {
@@ -115,10 +116,10 @@ func takeCauses(lines map[uint64]Line) map[string]int {
 	return counts
 }
 
-// wantCauses is what a soak of a few hundred fake runs explains.
+// wantCauses is the number of failures of each check that the soak of testConfig explains.
 var wantCauses = map[string]int{"freshness": Explanations, "honesty": Explanations}
 
-// runUnsharded runs the soak at one go.
+// runUnsharded runs the whole soak of testConfig, without shards or interruptions, and returns its directory.
 func runUnsharded(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -162,7 +163,6 @@ func TestFirstFailuresPerOracleAreExplained(t *testing.T) {
 	require.Greater(t, failures["honesty"], Explanations)
 }
 
-// Two shards added up are the soak that was not sharded.
 func TestMergedShardsEqualUnshardedSoak(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.Explain = nil
@@ -185,7 +185,8 @@ func TestMergedShardsEqualUnshardedSoak(t *testing.T) {
 	}
 }
 
-// A soak resumes cleanly wherever it is killed: here after various lines, and in the middle of the next.
+// A resumed soak must give the same results wherever it was killed. The test simulates a kill by cutting the results file after a whole
+// line, or in the middle of one.
 func TestSoakResumesAfterKill(t *testing.T) {
 	testutil.SkipIfShort(t)
 	whole := testConfig(t.TempDir())
@@ -224,7 +225,8 @@ func TestSoakResumesAfterKill(t *testing.T) {
 	}
 }
 
-// interruptedSoak is a soak whose context ends during the nth call of Run or Explain. That call gives no result.
+// interruptedSoak returns a soak's configuration, and a context that is canceled during the nth call of Run or Explain. That call returns
+// an interrupted result.
 func interruptedSoak(t *testing.T, dir string, n int) (Config, context.Context) {
 	ctx, cancel := context.WithCancel(t.Context())
 	c := testConfig(dir)
@@ -253,7 +255,8 @@ func interruptedSoak(t *testing.T, dir string, n int) (Config, context.Context) 
 	return c, ctx
 }
 
-// Runs that were interrupted leave no trace, and causes that were being looked for are found later.
+// A soak that is interrupted and resumed many times must give the same results as an uninterrupted one. An interrupted run is not saved,
+// and an interrupted search for a failure's cause is repeated after the resume.
 func TestSoakResumesAfterRepeatedInterrupts(t *testing.T) {
 	dir := t.TempDir()
 	starts := 0
@@ -290,7 +293,8 @@ func TestFailureSurvivesInterruptedCauseSearch(t *testing.T) {
 	require.Equal(t, wantCauses, takeCauses(linesOf(t, dir)))
 }
 
-// The line that is enough is explained, and no other.
+// The soak stops at the first run for which Config.Enough returns true. Only that run's failures are explained, although earlier runs
+// failed too.
 func TestEnoughCallbackStopsSoak(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.Workers = 1

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// summaryOf adds up lines, in their order and in the reverse one, and requires the same of both.
+// summaryOf returns the summary of some result lines. It fails the test if the same lines in reverse order give another summary.
 func summaryOf(t *testing.T, lines ...Line) *Summary {
 	t.Helper()
 	forth, back := newTally(), newTally()
@@ -33,7 +33,7 @@ func failedLine(seed uint64, oracle string, explained ...Explained) Line {
 
 func TestQuantilesOfRecoveries(t *testing.T) {
 	var lines []Line
-	for i := range uint64(200) { // 10, 20, … 2000 ms, in an order that is not theirs
+	for i := range uint64(200) { // The recovery times are 10, 20, … 2000 ms, in a shuffled order.
 		took := float64((i*73%200)+1) * 10
 		lines = append(lines, Line{Seed: i, Outcome: record.Passed, Recoveries: []Recovery{
 			{Fault: "Kill", Took: took, Allowance: 4000}, {Fault: "Kill", Healed: true, Took: 2 * took, Allowance: 5000},
@@ -76,8 +76,10 @@ func TestFailuresAreGroupedByOracleAndCause(t *testing.T) {
 		failedLine(7, "freshness", kind("freshness", "HangDisk on the leader", 7)),
 		failedLine(3, "freshness", kind("freshness", "HangDisk on the leader", 3)),
 		failedLine(4, "freshness", kind("freshness", "Freeze", 4)),
-		failedLine(5, "freshness"), failedLine(6, "freshness"), // enough others were explained
-		failedLine(8, "honesty"), failedLine(9, "honesty"), // nothing was explained
+		// Seeds 5 and 6 have no cause, but other failures of freshness do, so these two are only counted as unexplained.
+		failedLine(5, "freshness"), failedLine(6, "freshness"),
+		// No failure of honesty has a cause, so seeds 8 and 9 form one group that is named after the check.
+		failedLine(8, "honesty"), failedLine(9, "honesty"),
 		failedLine(2, "leaks", Explained{Oracle: "leaks", Problem: "it did not fail when rerun"}),
 	)
 	require.Equal(t, Outcomes{Failed: 8}, s.Outcomes)
@@ -167,7 +169,8 @@ func TestUnjudgedRunsAreGroupedByCause(t *testing.T) {
 	require.Equal(t, Outcomes{NotJudged: 2, NotAsked: 1}, s.Outcomes)
 }
 
-// The first release named what its runs had reached, and numbered what they reached again.
+// Result files of the first release must still be readable. In those files, "fresh" names the situations that a run reached for the first
+// time, and "seen" has the numbers of those that it reached again.
 func TestReadsFirstReleaseLines(t *testing.T) {
 	const lines = `{"version":1,"seed":16,"island":0,"outcome":"passed","digest":"a","fresh":["HangDisk, fresh","hung, stale"]}
 {"version":1,"seed":17,"island":1,"outcome":"passed","digest":"b","fresh":["hung, stale"]}
