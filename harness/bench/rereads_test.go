@@ -28,15 +28,18 @@ func TestRereadsCountReadsOfAllKeys(t *testing.T) {
 		delay          time.Duration
 		want           float64
 	}{
-		{name: "all prefixes", watched: reads{a, b}, again: reads{a, b}, want: 1},
-		{name: "the smaller prefix", watched: reads{a, b}, again: reads{b}, want: 0.25},
-		{name: "pages", watched: reads{a}, again: reads{firstPage, lastPage}, want: 1},
-		{name: "probes", watched: reads{a}, again: reads{firstPage, read("a/1", "", 1)}},
-		{name: "no values, or only the newest", watched: reads{a}, again: reads{read("a/", "a0", 0)}},
-		{name: "keys that it does not follow", watched: reads{a}, again: reads{a, b}, want: 1},
-		{name: "its own key", watched: reads{a, single}, again: reads{single}},
-		{name: "its only key", watched: reads{single}, again: reads{single}, want: 1},
-		{name: "after the measurement", watched: reads{a}, again: reads{a}, delay: time.Minute},
+		{name: "counts one reread if both watched prefixes are read again", watched: reads{a, b}, again: reads{a, b}, want: 1},
+		{name: "counts a quarter of a reread if 10 of 40 watched keys are read again", watched: reads{a, b}, again: reads{b}, want: 0.25},
+		{name: "counts one reread if a prefix is read again in two pages", watched: reads{a}, again: reads{firstPage, lastPage}, want: 1},
+		{
+			name:    "counts no reread for reads of only a first page or one key of a prefix",
+			watched: reads{a}, again: reads{firstPage, read("a/1", "", 1)},
+		},
+		{name: "counts no reread for a read of a prefix that returns no values", watched: reads{a}, again: reads{read("a/", "a0", 0)}},
+		{name: "does not count the read of a prefix that the client does not watch", watched: reads{a}, again: reads{a, b}, want: 1},
+		{name: "counts no reread for a single key that is watched beside a prefix", watched: reads{a, single}, again: reads{single}},
+		{name: "counts one reread if the only watched key is read again", watched: reads{single}, again: reads{single}, want: 1},
+		{name: "counts no reread for a read after the measured period", watched: reads{a}, again: reads{a}, delay: time.Minute},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			log := delivery.New()
@@ -54,7 +57,8 @@ func TestRereadsCountReadsOfAllKeys(t *testing.T) {
 	require.Negative(t, rereads(nil, during), "no traffic was seen")
 }
 
-// Most seeds end as soon as the view is fresh, so a mean would hide a reread that comes a little later.
+// The summary reports the largest number of rereads of any seed. Most runs end as soon as the view is fresh and so miss a reread that comes
+// a little later, which a mean would hide.
 func TestSummaryHasTheMostRereads(t *testing.T) {
 	s := Series{Measured: []Measurement{{Rereads: 1}, {}, {}}}
 	require.Equal(t, 1.0, s.Summary().Rereads)
