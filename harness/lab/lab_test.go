@@ -23,7 +23,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil/realtime"
 )
 
-// testSession is a session that runs beside a test.
+// testSession is a lab session that runs in the background during a test.
 type testSession struct {
 	t      testing.TB
 	ready  lab.Ready
@@ -79,7 +79,7 @@ func (ts *testSession) state() lab.State {
 	return s
 }
 
-// await waits until the state is as wanted, at most for within.
+// await polls the session's state until wanted returns true, and returns that state. It fails the test if that takes longer than within.
 func (ts *testSession) await(what string, within time.Duration, wanted func(lab.State) bool) lab.State {
 	ts.t.Helper()
 	deadline := time.Now().Add(within)
@@ -121,7 +121,7 @@ func (ts *testSession) request(method, path, body string, headers ...string) (in
 	return response.StatusCode, string(text)
 }
 
-// pointPrefix is what the paths of the session's fault points begin with. Sessions side by side in one process have different ones.
+// pointPrefix returns the prefix of the paths of the session's failpoints. Sessions that run in the same process have different prefixes.
 func (ts *testSession) pointPrefix() string {
 	_, text := ts.request("PUT", "/failpoints/github.com/x/y", "return(1)")
 	_, prefix, ok := strings.Cut(text, "want a path that begins with ")
@@ -129,7 +129,7 @@ func (ts *testSession) pointPrefix() string {
 	return strings.TrimSuffix(prefix, "\"}\n")
 }
 
-// alpha is a cluster of some members.
+// alpha returns the specification of a single cluster, named alpha, with the given number of members.
 func alpha(members int) []harness.Spec { return []harness.Spec{{Name: "alpha", Members: members}} }
 
 func compressedTiming() *bound.Timing {
@@ -137,11 +137,11 @@ func compressedTiming() *bound.Timing {
 	return &t
 }
 
-// startFunc starts the session of an attempt.
+// startFunc starts a lab session. The function repeat passes one to each attempt of a test.
 type startFunc func(lab.Options) *testSession
 
-// repeat plays a session, which it then finishes. It plays again if a machine stall spoils the result, an assertion or a wait; see
-// [realtime.Repeat].
+// repeat calls play, which starts and drives a lab session. It then ends the session and returns its outcome. If a scheduling delay on the
+// machine spoils the result, an assertion or a wait, repeat tries again; see [realtime.Repeat].
 func repeat(t *testing.T, play func(testing.TB, startFunc)) (out lab.Outcome) {
 	t.Helper()
 	realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
@@ -161,8 +161,9 @@ func repeat(t *testing.T, play func(testing.TB, startFunc)) (out lab.Outcome) {
 	return out
 }
 
-// isStale reports whether a view is staler than any verdict may allow. A silent member is only noticed once its answer is late, so it
-// excuses the view for longer than the state shows before that.
+// isStale reports whether the view of the first cluster is so stale that the final verdict must fail it. It adds a failover bound to the
+// limit that the live state shows. The harness notices a silent member only once its answer is late, and may then raise the limit for a
+// time that has already passed.
 func isStale(s lab.State) bool {
 	c, excused := s.Clusters[0], bound.Bounds{Timing: *compressedTiming()}.Regain(3).Seconds()*1000
 	return c.Allowed != nil && *c.Staleness > *c.Allowed+excused
@@ -181,48 +182,68 @@ func TestLabAPIErrors(t *testing.T) {
 		status             int
 		wantText           string
 	}{
-		"no such page":          {"GET", "/api/nothing", "", nil, 404, "there is nothing at /api/nothing"},
-		"wrong method":          {"GET", "/api/fault", "", nil, 405, "want POST"},
-		"wrong method of state": {"DELETE", "/api/state", "", nil, 405, "want GET"},
-		"no JSON": {
+		"returns 404 for an unknown path":             {"GET", "/api/nothing", "", nil, 404, "there is nothing at /api/nothing"},
+		"returns 405 for a GET of the fault endpoint": {"GET", "/api/fault", "", nil, 405, "want POST"},
+		"returns 405 for a DELETE of the state":       {"DELETE", "/api/state", "", nil, 405, "want GET"},
+		"returns 415 for a form instead of JSON": {
 			"POST", "/api/fault", "fault=HangDisk",
 			[]string{"Content-Type", "application/x-www-form-urlencoded"},
 			415, "Content-Type: application/json",
 		},
-		"broken JSON":   {"POST", "/api/fault", `{"fault":`, nil, 400, "invalid request body"},
-		"another field": {"POST", "/api/fault", `{"failure":"x"}`, nil, 400, `unknown field \"failure\"`},
-		"two objects":   {"POST", "/api/fault", `{} {}`, nil, 400, "more than one object"},
-		"too large":     {"POST", "/api/fault", `{"fault":"` + strings.Repeat("x", 1<<17) + `"}`, nil, 413, "larger than"},
-		"unknown fault": {
+		"returns 400 for truncated JSON":               {"POST", "/api/fault", `{"fault":`, nil, 400, "invalid request body"},
+		"returns 400 for an unknown JSON field":        {"POST", "/api/fault", `{"failure":"x"}`, nil, 400, `unknown field \"failure\"`},
+		"returns 400 for a body with two JSON objects": {"POST", "/api/fault", `{} {}`, nil, 400, "more than one object"},
+		"returns 413 for a body of 128 KiB": {
+			"POST", "/api/fault", `{"fault":"` + strings.Repeat("x", 1<<17) + `"}`, nil, 413, "larger than",
+		},
+		"returns 400 and suggests the nearest name for a misspelt fault": {
 			"POST", "/api/fault", `{"fault":"HungDisk(alpha/m1)"}`, nil, 400,
 			`no fault is called \"HungDisk\"; the nearest: HangDisk`,
 		},
-		"unknown cluster":    {"POST", "/api/fault", `{"fault":"HangDisk(beta/m1)"}`, nil, 409, `no cluster \"beta\"`},
-		"unknown member":     {"POST", "/api/fault", `{"fault":"HangDisk(alpha/m7)"}`, nil, 409, `no member \"m7\"`},
-		"nothing to heal":    {"POST", "/api/heal", `{"id":7}`, nil, 404, "no such fault is in force"},
-		"heal no fault":      {"POST", "/api/heal", `{"fault":"HungDisk"}`, nil, 400, "no fault is called"},
-		"faults of m9":       {"GET", "/api/faults?cluster=alpha&member=m9", "", nil, 404, `no member \"m9\"`},
-		"lanes of no time":   {"GET", "/api/lanes?last=0", "", nil, 400, "want a number from 5"},
-		"endless lanes":      {"GET", "/api/lanes?width=1000000", "", nil, 400, "want a number from 300"},
-		"another name":       {"GET", "/api/state", "", []string{"Host", "evil.example:" + port}, 421, "belong to this server"},
-		"loopback in a name": {"GET", "/api/state", "", []string{"Host", "127.0.0.1.evil.example:" + port}, 421, "belong to this server"},
-		"a tunnel's neighbour": {
+		"returns 409 for a fault in an unknown cluster": {
+			"POST", "/api/fault", `{"fault":"HangDisk(beta/m1)"}`, nil, 409, `no cluster \"beta\"`,
+		},
+		"returns 409 for a fault on an unknown member": {
+			"POST", "/api/fault", `{"fault":"HangDisk(alpha/m7)"}`, nil, 409, `no member \"m7\"`,
+		},
+		"returns 404 for healing a fault that is not active": {"POST", "/api/heal", `{"id":7}`, nil, 404, "no such fault is in force"},
+		"returns 400 for healing a misspelt fault":           {"POST", "/api/heal", `{"fault":"HungDisk"}`, nil, 400, "no fault is called"},
+		"returns 404 for listing the faults of an unknown member": {
+			"GET", "/api/faults?cluster=alpha&member=m9", "", nil, 404, `no member \"m9\"`,
+		},
+		"returns 400 for a timeline of zero seconds":  {"GET", "/api/lanes?last=0", "", nil, 400, "want a number from 5"},
+		"returns 400 for a timeline that is too wide": {"GET", "/api/lanes?width=1000000", "", nil, 400, "want a number from 300"},
+		"returns 421 for a foreign host name": {
+			"GET", "/api/state", "", []string{"Host", "evil.example:" + port}, 421, "belong to this server",
+		},
+		"returns 421 for a foreign host name that begins with 127.0.0.1": {
+			"GET", "/api/state", "", []string{"Host", "127.0.0.1.evil.example:" + port}, 421, "belong to this server",
+		},
+		"returns 403 for an origin on another port of localhost": {
 			"POST", "/api/heal", "{}",
 			[]string{"Host", "localhost:8080", "Origin", "http://localhost:8081"},
 			403,
 			"another origin",
 		},
-		"another address":     {"GET", "/api/state", "", []string{"Host", "10.1.2.3:" + port}, 421, "belong to this server"},
-		"another origin":      {"POST", "/api/heal", "{}", []string{"Origin", "http://evil.example"}, 403, "another origin"},
-		"no origin":           {"POST", "/api/heal", "{}", []string{"Origin", "null"}, 403, "another origin"},
-		"another site":        {"GET", "/api/state", "", []string{"Sec-Fetch-Site", "cross-site"}, 403, "another origin"},
-		"failpoint of m7":     {"PUT", points + "alpha/m7/wal-save", `return("hang")`, nil, 400, `has no member`},
-		"failpoint that ends": {"PUT", points + "alpha/m1/wal-save", `panic`, nil, 400, "panic"},
-		"failpoint unquoted": {
+		"returns 421 for a foreign IP address as the host": {
+			"GET", "/api/state", "", []string{"Host", "10.1.2.3:" + port}, 421, "belong to this server",
+		},
+		"returns 403 for a foreign origin": {"POST", "/api/heal", "{}", []string{"Origin", "http://evil.example"}, 403, "another origin"},
+		"returns 403 for the origin null":  {"POST", "/api/heal", "{}", []string{"Origin", "null"}, 403, "another origin"},
+		"returns 403 for a request that the browser marks as cross-site": {
+			"GET", "/api/state", "", []string{"Sec-Fetch-Site", "cross-site"}, 403, "another origin",
+		},
+		"returns 400 for a failpoint of an unknown member": {
+			"PUT", points + "alpha/m7/wal-save", `return("hang")`, nil, 400, `has no member`,
+		},
+		"returns 400 for a failpoint that would panic": {"PUT", points + "alpha/m1/wal-save", `panic`, nil, 400, "panic"},
+		"returns 400 for a failpoint value without double quotes": {
 			"PUT", points + "alpha/m1/watch-event", `return(drop)`, nil, 400, `want return(\"drop\"), with the double quotes`,
 		},
-		"another failpoint": {"PUT", "/failpoints/github.com/x/y", `return(1)`, nil, 400, "want a path that begins with stormwatch/"},
-		"failpoint by POST": {"POST", points + "alpha/m1/wal-save", ``, nil, 405, "want GET, PUT, DELETE"},
+		"returns 400 for a failpoint outside Stormwatch": {
+			"PUT", "/failpoints/github.com/x/y", `return(1)`, nil, 400, "want a path that begins with stormwatch/",
+		},
+		"returns 405 for a POST to a failpoint": {"POST", points + "alpha/m1/wal-save", ``, nil, 405, "want GET, PUT, DELETE"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, text := r.request(c.method, c.path, c.body, c.headers...)
@@ -242,7 +263,8 @@ func TestLabAPIErrors(t *testing.T) {
 	require.Equal(t, record.NotAsked, out.Result.Outcome, out.Result.Cause)
 }
 
-// A failure halfway would end a scenario, but a lab keeps its clusters running.
+// A fault that fails halfway through its injection would end a scenario. A lab session must keep its clusters running, and only ends as not
+// judged.
 func TestSessionSurvivesFailedCommand(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
@@ -250,7 +272,8 @@ func TestSessionSurvivesFailedCommand(t *testing.T) {
 	clusters[0].Auth = true
 	idle := &harness.Workload{Name: "idle", Programs: func() []harness.Program { return nil }}
 	r := startSession(t, lab.Options{Clusters: clusters, Timing: compressedTiming(), Workloads: []*harness.Workload{idle}})
-	for _, f := range []string{"Backup(alpha)", "SlowApply(alpha/m1, 1h0m0s)"} { // a backup of nothing
+	// The workload writes nothing, so Backup also gets tested on an empty cluster.
+	for _, f := range []string{"Backup(alpha)", "SlowApply(alpha/m1, 1h0m0s)"} {
 		_, err := r.client().Fault(t.Context(), f)
 		require.NoError(t, err)
 	}
@@ -264,7 +287,8 @@ func TestSessionSurvivesFailedCommand(t *testing.T) {
 	require.Contains(t, out.Result.Cause, "cannot tell which password the client has")
 }
 
-// An SSH tunnel listens on its own port, which the browser then names as the host.
+// The lab must accept requests through an SSH tunnel. The tunnel listens on its own port, so the Host and Origin headers have another port
+// than the lab's.
 func TestLabWorksThroughTunnel(t *testing.T) {
 	t.Parallel()
 	r := startSession(t, lab.Options{Clusters: alpha(1), Timing: compressedTiming()})

@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// startWithOtherClient returns a session whose manager has joined, and a user's own client.
+// startWithOtherClient starts a lab session and waits for its manager to join. It returns the session and a separate etcd client, which
+// stands for a user's own tool, such as etcdctl.
 func startWithOtherClient(t *testing.T) (*testSession, *clientv3.Client) {
 	t.Helper()
 	testutil.SkipIfShort(t)
@@ -61,7 +62,8 @@ func TestAnotherClientsWriteIsNoFailure(t *testing.T) {
 	}
 }
 
-// No writer of the workload uses the changed key, so only the request itself reveals the change.
+// Another client puts and deletes a key under the workload's prefix, so the session cannot be judged. The workload never writes that key,
+// so the lab can notice the change only by seeing the other client's request.
 func TestWorkloadChangeBesideRemoteViewIsNotJudged(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
@@ -94,7 +96,8 @@ func TestWorkloadChangeDoesNotHideEarlierFailure(t *testing.T) {
 	require.Regexp(t, "another client has changed .* it failed .*freshness", out.Result.Cause)
 }
 
-// startWithRemoteView returns a session whose manager has joined through a view, and a user's own client.
+// startWithRemoteView starts a lab session whose manager serves its view over HTTP, and waits for that manager to join. It returns the
+// session and a separate etcd client, which stands for a user's own tool.
 func startWithRemoteView(t testing.TB, start startFunc, fails *atomic.Bool) (*testSession, *clientv3.Client) {
 	manager, err := harness.Mirror{Follow: counters.Watch}.New(harness.Setup{})
 	require.NoError(t, err)

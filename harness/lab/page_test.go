@@ -81,10 +81,12 @@ func runJS(expression string) chromedp.Action[chromedp.Void] {
 	return chromedp.Evaluate[chromedp.Void](expression + ", undefined")
 }
 
-// checkTooltipAndZoom requires that the lanes say what is under the pointer, and that a time that was chosen stays although the lanes grow.
+// checkTooltipAndZoom checks that the page's timeline shows a tooltip for the fault under the pointer, and that a zoomed time range stays
+// in place while the timeline grows.
 func checkTooltipAndZoom(p *browser.Tab) {
 	p.Helper()
-	awaitRedraw := func() { // waits for two later pictures: the first may have been on its way
+	// awaitRedraw waits for two redraws of the timeline, because the first may have been requested before the test's last action.
+	awaitRedraw := func() {
 		for range 2 {
 			p.Do(runJS(`window.known = document.querySelector("svg.lanes")`))
 			p.WaitFor(`document.querySelector("svg.lanes") !== known`)

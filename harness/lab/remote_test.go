@@ -20,7 +20,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// serveView is a manager in a separate process, as far as the lab can tell: it has its own client, and serves its view over HTTP.
+// serveView serves the view of manager over HTTP, as a manager in a separate process would, and returns the URL. While fails is true, the
+// server responds with an error.
 func serveView(t testing.TB, manager harness.Manager, fails *atomic.Bool) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if fails.Load() {
@@ -61,7 +62,7 @@ func sessionWithALostView(t testing.TB, start startFunc) {
 		Workloads: []*harness.Workload{counters.Workload()},
 	})
 	defer func() {
-		r.finish() // the manager is judged until then
+		r.finish() // End the session before closing the manager, because the lab judges the manager until the session ends.
 		assert.NoError(t, manager.Close())
 	}()
 	s := r.await("it is waited for", time.Minute, func(s lab.State) bool { return s.Waiting != "" })

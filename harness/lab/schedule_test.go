@@ -14,7 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// In the steps, $L is the leader, and $F and $G are the followers. $W is the watched member.
+// A saved schedule may refer to a member by its role only if a replay cannot confuse that member with another one. In the rows, $L is the
+// leader, $F and $G are the followers, and $W is the watched member.
 func TestSavedScheduleKeepsMembersApart(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
@@ -23,28 +24,28 @@ func TestSavedScheduleKeepsMembersApart(t *testing.T) {
 		typed, want []string
 		watch       string
 	}{
-		"the leader and a named member at once are both saved by name": {
+		"overlapping faults on the leader and on a follower are both saved by name": {
 			typed: []string{"DropProgress($L)", "DropProgress($G)"},
 			want:  []string{"MoveLeader($L)", "DropProgress($L)", "DropProgress($G)"}, watch: "$L",
 		},
-		"the leader keeps its role if the named member was healed before": {
+		"the leader is saved by role if the fault on a follower was healed first": {
 			typed: []string{"DropProgress($G)", "heal", "DropProgress($L)"},
 			want:  []string{"MoveLeader($L)", "DropProgress($G)", "DropProgress(alpha/leader)"}, watch: "$G",
 		},
-		"the role follower is saved by name": {
+		"a fault typed with the role follower is saved with the member's name": {
 			typed: []string{"DropProgress(alpha/follower)"},
 			want:  []string{"MoveLeader($L)", "DropProgress($F)"}, watch: "$F",
 		},
-		"a partition by names gets the watched member by name": {
+		"a schedule with a partition of named members also names the watched member": {
 			hasManager: true,
 			typed:      []string{"PartitionOneWay([$F], [$G])"},
 			want:       []string{"MoveLeader($L)", "PartitionOneWay([$F], [$G])"}, watch: "$W",
 		},
-		"the leader keeps its role after the first group of overlapping faults": {
+		"the leader is saved by role once the session's first faults have been healed": {
 			typed: []string{"DropProgress($F)", "heal", "DropProgress($G)", "DropProgress($L)"},
 			want:  []string{"MoveLeader($L)", "DropProgress($F)", "DropProgress($G)", "DropProgress(alpha/leader)"}, watch: "$F",
 		},
-		"the watched member keeps its role while a named fault is active": {
+		"the watched member is saved by role even while a fault on named members is active": {
 			hasManager: true,
 			typed:      []string{"PartitionOneWay([$F], [$G])", "DropProgress(alpha/watched)"},
 			want:       []string{"MoveLeader($L)", "PartitionOneWay([$F], [$G])", "DropProgress(alpha/watched)"}, watch: "$W",
@@ -73,7 +74,7 @@ func TestSavedScheduleKeepsMembersApart(t *testing.T) {
 					switch step = names.Replace(step); step {
 					case "heal":
 						_, err = r.client().Heal(t.Context(), lab.Heal{})
-					case names.Replace("MoveLeader($L)"): // it leads already
+					case names.Replace("MoveLeader($L)"): // The member is already the leader, so there is nothing to move.
 					default:
 						_, err = r.client().Fault(t.Context(), step)
 					}
