@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A manager that considers a server alive because of its info key must be wrong once in each run.
+// A crashed server must leave its info key behind without its ttl key for a good part of each run. Otherwise the workload would not catch a
+// manager that takes the info key alone as proof that a server is alive.
 func TestCrashedServerLeavesInfoKey(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const server = tidb.TopologyPrefix + "127.0.10.3:4000/"

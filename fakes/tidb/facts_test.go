@@ -17,18 +17,22 @@ func TestFactsDecodesKeys(t *testing.T) {
 		values map[string]string
 		want   harness.Facts
 	}{
-		"nothing":                           {nil, harness.Facts{}},
-		"a server with info and ttl counts": {map[string]string{server + "info": info, server + "ttl": "1"}, backend("1795000001")},
-		"one without a ttl does not":        {map[string]string{server + "info": info}, harness.Facts{}},
-		"nor one without info":              {map[string]string{server + "ttl": "1"}, harness.Facts{}},
-		"nor one that cannot be read":       {map[string]string{server + "info": "{", server + "ttl": "1"}, harness.Facts{}},
-		"a checkpoint is eight bytes, big endian": {
+		"no keys give an empty view": {nil, harness.Facts{}},
+		"a server with an info key and a ttl key is listed": {
+			map[string]string{server + "info": info, server + "ttl": "1"}, backend("1795000001"),
+		},
+		"a server without a ttl key is ignored":            {map[string]string{server + "info": info}, harness.Facts{}},
+		"a server without an info key is ignored":          {map[string]string{server + "ttl": "1"}, harness.Facts{}},
+		"a server whose info is not valid JSON is ignored": {map[string]string{server + "info": "{", server + "ttl": "1"}, harness.Facts{}},
+		"a global checkpoint is decoded from eight big-endian bytes": {
 			map[string]string{task + "central_global": checkpoint}, harness.Facts{{Kind: tidb.Checkpoint, Name: "backup"}: "258"},
 		},
-		"seven bytes are invalid":         {map[string]string{task + "central_global": checkpoint[1:]}, harness.Facts{}},
-		"nor is a store's":                {map[string]string{task + "store/1": checkpoint}, harness.Facts{}},
-		"keys elsewhere mean nothing":     {map[string]string{"/topology/tiproxy/10.0.0.9:6000/info": info}, harness.Facts{}},
-		"a server's key and nothing more": {map[string]string{"/topology/tidb/": info}, harness.Facts{}},
+		"a checkpoint of seven bytes is ignored":      {map[string]string{task + "central_global": checkpoint[1:]}, harness.Facts{}},
+		"the checkpoint of a single store is ignored": {map[string]string{task + "store/1": checkpoint}, harness.Facts{}},
+		"a key under TiProxy's prefix is ignored": {
+			map[string]string{"/topology/tiproxy/10.0.0.9:6000/info": info}, harness.Facts{},
+		},
+		"the servers' prefix without an address is ignored": {map[string]string{"/topology/tidb/": info}, harness.Facts{}},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, c.want, tidb.Workload().Facts(c.values)) })
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// Some managers show each event of a transaction. They must never see a server as it was before it crashed.
+// Some managers publish a view after each event of a transaction. So the transaction of a restarted server must order its writes such that
+// no intermediate view shows the server's info from before its crash.
 func TestRestartedServerNeverShowsOldInfo(t *testing.T) {
 	server := harness.Subject{Kind: Backend, Name: "10.0.0.1:4000"}
 	info, _ := serverKeys(server.Name)
