@@ -6,7 +6,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// WithBoth returns the manager old with the changed trait of the manager added too. It has the workloads and the proof of the latter.
+// WithBoth returns a manager that has the flaws of both flawed managers named old and added. It takes its workloads, and the scenario that
+// proves its flaw, from the manager named added.
 func WithBoth(old, added string) harness.Candidate {
 	rows := table()
 	find := func(name string) row { return rows[slices.IndexFunc(rows, func(r row) bool { return r.name == name })] }

@@ -16,7 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// Both bugs of a pair fail the same check, in the scenario that proves the second.
+// Listing an old bug as known must not hide a new bug that fails the same check. Each row gives a manager both bugs, and runs the scenario
+// that proves the new one.
 func TestKnownBugHidesNoNewOne(t *testing.T) {
 	testutil.Long(t)
 	for _, pair := range []struct{ old, added, line string }{
