@@ -19,7 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// runWorkload runs a workload in virtual time and returns the record. Its manager is a simple one, which suffices without faults.
+// runWorkload runs a workload in virtual time while the function during runs, and returns the record. It uses a flawed manager, which is
+// good enough because the run has no faults.
 func runWorkload(t *testing.T, workload string, during func(*harness.World)) *record.Record {
 	t.Helper()
 	s := harness.Scenario{Name: "live", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
@@ -38,7 +39,8 @@ func forEachWorkload(t *testing.T, f func(*testing.T, *harness.Workload)) {
 	}
 }
 
-// instanceCommits returns all commits except checkpoints, which may be unreadable for a while.
+// instanceCommits returns the commits of the instances, which are all commits except those of checkpoints. The workload sometimes makes a
+// checkpoint malformed, which would look like an instance that has gone.
 func instanceCommits(r *record.Record) []record.Commit {
 	return slices.DeleteFunc(slices.Clone(r.Commits), func(c record.Commit) bool { return c.Subject.Kind == tidb.Checkpoint })
 }
@@ -79,7 +81,8 @@ func TestInstancesComeAndGo(t *testing.T) {
 	})
 }
 
-// Leases expire silently, so the ledger records the subject's end without a revision, followed by its new start.
+// The workload does not learn at which revision an instance's lease was lost. So it records the instance's disappearance as a commit
+// without a revision, and then starts the instance again.
 func TestInstanceRestartsAfterLostLease(t *testing.T) {
 	testutil.SkipIfShort(t)
 	forEachWorkload(t, func(t *testing.T, w *harness.Workload) {
@@ -109,7 +112,6 @@ func TestInstanceRestartsAfterLostLease(t *testing.T) {
 	})
 }
 
-// revokeAll revokes all leases.
 func revokeAll(t *testing.T, w *harness.World) {
 	member, err := w.Cluster("alpha").Leader().Direct()
 	require.NoError(t, err)
@@ -122,14 +124,15 @@ func revokeAll(t *testing.T, w *harness.World) {
 	}
 }
 
-// A restore brings back an absent instance, under a lease that is no longer renewed. The instance does not return while the load is paused,
-// so the ledger must detect the expiry.
+// A restore can bring back the key of an instance that has stopped, under a lease that nobody renews. The instance does not start again
+// while the load is paused, so the workload must notice and record that the lease expires.
 func TestRestoredInstanceExpires(t *testing.T) {
 	testutil.Long(t)
 	forEachWorkload(t, func(t *testing.T, workload *harness.Workload) {
 		const step = time.Second
 		expired, ttl := 0, bound.Production().LeaseTTL
-		for later := range 10 * time.Second / step { // the instances come and go at different intervals
+		// The instances start and stop at different intervals, so try the backup at ten different times.
+		for later := range 10 * time.Second / step {
 			var restored time.Duration
 			s := harness.Scenario{Name: "restored", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 				w.StartManager()
@@ -143,7 +146,7 @@ func TestRestoredInstanceExpires(t *testing.T) {
 				w.Sleep(2 * w.Timing().Stay)
 				resume()
 			}}
-			// The manager does not notice that a cluster was restored; we look at the ledger alone.
+			// This manager does not notice a restore and may fail, so the test ignores the verdicts and reads only the recorded commits.
 			rec := harness.Execute(t.Context(), virtual.New(t, 1), s, flawed.All()[0],
 				harness.Options{Seed: 1, Workload: workload.Name}).Record
 			back := map[record.Subject]bool{}
