@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// brokenRules returns the rule of each failure of a check, or its finding if it has one.
+// brokenRules runs the check o and returns a name for each failure: the verdict's Finding if that is set, and otherwise its Rule.
 func brokenRules(o Oracle, r *record.Record) (names []string) {
 	for _, v := range o.judge(newManagers(r)[0]) {
 		if v.Outcome == record.Failed {
@@ -30,21 +30,28 @@ func TestDroppedFactAgesFromItsDrop(t *testing.T) {
 		want    []string
 		age     float64
 	}{
-		"for a moment":   {run(dropped(20, 21)), nil, 1},
-		"for long":       {run(dropped(20, 40)), []string{rule.StayedAway}, 20},
-		"during a fault": {run(dropped(20, 27), hang("alpha", 20, 30)), nil, 7},
-		"until etcd deletes it": {
+		"passes if the view drops an entry for 1 s": {run(dropped(20, 21)), nil, 1},
+		"fails if the view drops an entry for 20 s": {run(dropped(20, 40)), []string{rule.StayedAway}, 20},
+		"passes if the view drops an entry for 7 s within a fault's failover bound of 8 s": {
+			run(dropped(20, 27), hang("alpha", 20, 30)), nil, 7,
+		},
+		"passes if etcd deletes the entry 1 s after the view dropped it": {
 			run(seen("alpha", 1, 0.1, "b", "up"), show("alpha", 20, "b", ""), commit("alpha", 21, "b", "")), nil, 1,
 		},
-		"behind an update":       {run(dropped(20, 40), seen("alpha", 19, 21, "t", "1")), []string{rule.StaleView, rule.StayedAway}, 21},
-		"around a shorter stall": {run(dropped(20, 40), seen("alpha", 25, 5, "t", "1")), []string{rule.StaleView, rule.StayedAway}, 20},
+		"breaks two rules if the view also lacks an update from before it dropped the entry": {
+			run(dropped(20, 40), seen("alpha", 19, 21, "t", "1")), []string{rule.StaleView, rule.StayedAway}, 21,
+		},
+		"breaks two rules if the view also shows an update late while it lacks the entry": {
+			run(dropped(20, 40), seen("alpha", 25, 5, "t", "1")), []string{rule.StaleView, rule.StayedAway}, 20,
+		},
 	} {
 		require.Equal(t, c.want, brokenRules(Freshness{}, c.history), name)
 		require.Equal(t, at(c.age), c.history.MaxStaleness(), name)
 	}
 }
 
-// One of the facts was deleted in between, so its absence looks like that deletion.
+// The view is emptied at 20 s and refilled at 20.1 s. etcd has just deleted b2, so the empty view looks as if it showed that deletion, and
+// the return of b2 could be mistaken for a rollback.
 func TestEmptiedViewHasNotGoneBack(t *testing.T) {
 	both := func(when float64, value string) event {
 		return func(r *record.Record) {

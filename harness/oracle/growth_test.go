@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// logged changes the delivery log of alpha.
+// logged applies change to the log of what the manager exchanged with cluster alpha.
 func logged(change func(*delivery.Log)) event {
 	return func(r *record.Record) {
 		if r.Told == nil {
@@ -18,7 +18,8 @@ func logged(change func(*delivery.Log)) event {
 	}
 }
 
-// lists is a probe in each second of a period. Key b gets a value every second, and the probe lists at most some of those from oldest on.
+// lists adds a probe for each second of a period. Key b gets a new value every second. Each probe lists the values that b has had since the
+// second oldest, but no more than the newest most of them.
 func lists(from, to, oldest, most int) event {
 	return logged(func(l *delivery.Log) {
 		for s := from; s <= to; s++ {
@@ -36,18 +37,42 @@ func TestOldValuesFailOnlyIfAReloadClearsThem(t *testing.T) {
 	grown, cleared := lists(10, 20, 10, unbounded), lists(21, 30, 21, unbounded)
 	checkHistories(t, Leaks{}, []verdictCase{
 		{
-			name: "a reload clears them", history: run(grown, reload, cleared),
+			name: "fails if a list of 11 values is cleared by a reload of the key", history: run(grown, reload, cleared),
 			evidence: []string{`^alpha: its probe listed 11 values of b side by side at 20\.100s, and dropped .*; it listed 1 at 21\.100s`},
 		},
-		{name: "only a few", history: run(lists(17, 20, 17, unbounded), reload, cleared), want: record.Passed},
-		{name: "an audit log", history: run(lists(10, 30, 10, unbounded), reload), want: record.Passed},
-		{name: "a bounded history that a reload clears", history: run(lists(10, 20, 10, 8), reload, cleared), want: record.Passed},
-		{name: "a bounded history that a replay fills", history: run(grown, reload, lists(35, 35, 10, 12)), want: record.Passed},
-		{name: "a poller's log is rotated", history: run(grown, read, cleared), want: record.Passed},
-		{name: "one rotation meets a reload", history: run(grown, reload, cleared, lists(31, 35, 31, unbounded)), want: record.Passed},
-		{name: "a history ends with its key", history: run(grown, commit("alpha", 20.3, "b", ""), reload, cleared), want: record.Passed},
-		{name: "a restart", history: run(tenures("alpha", 0, 20.2, 20.4, never), grown, reload, cleared), want: record.Passed},
-		{name: "a probe fails between", history: run(grown, lists(20, 20, 0, 0), reload, cleared), want: record.Passed},
+		{
+			name:    "passes if the list has only 4 values before the reload",
+			history: run(lists(17, 20, 17, unbounded), reload, cleared), want: record.Passed,
+		},
+		{
+			name:    "passes if the list keeps growing after the reload like an audit log",
+			history: run(lists(10, 30, 10, unbounded), reload), want: record.Passed,
+		},
+		{
+			name:    "passes if a list that is capped at 8 values is cleared by a reload",
+			history: run(lists(10, 20, 10, 8), reload, cleared), want: record.Passed,
+		},
+		{
+			name:    "passes if the list has its old values again after the reload",
+			history: run(grown, reload, lists(35, 35, 10, 12)), want: record.Passed,
+		},
+		{name: "passes if the list is cleared after a read without a new watch", history: run(grown, read, cleared), want: record.Passed},
+		{
+			name:    "passes if the list is also cleared at another time without a reload",
+			history: run(grown, reload, cleared, lists(31, 35, 31, unbounded)), want: record.Passed,
+		},
+		{
+			name:    "passes if the key was deleted before the list was cleared",
+			history: run(grown, commit("alpha", 20.3, "b", ""), reload, cleared), want: record.Passed,
+		},
+		{
+			name:    "passes if the program restarted before the list was cleared",
+			history: run(tenures("alpha", 0, 20.2, 20.4, never), grown, reload, cleared), want: record.Passed,
+		},
+		{
+			name:    "passes if a probe had already listed no values before the reload",
+			history: run(grown, lists(20, 20, 0, 0), reload, cleared), want: record.Passed,
+		},
 	})
 }
 
@@ -58,9 +83,18 @@ func TestLeasesAbandonedInAFaultDoNotCount(t *testing.T) {
 		}
 	})
 	checkHistories(t, Leaks{}, []verdictCase{
-		{name: "without a fault", history: run(pile), evidence: []string{`5 of its leases were alive without a key at 24\.000s`}},
-		{name: "before it was ready", history: run(pile, tenures("beta"), tenures("alpha", 25, never))},
-		{name: "between two starts", history: run(pile, tenures("alpha", 0, 19, 25, never)), want: record.Passed},
-		{name: "in a fault", history: run(pile, hang("alpha", 22, 30)), want: record.Passed},
+		{
+			name:    "fails if 5 unused leases are alive at once without a fault",
+			history: run(pile), evidence: []string{`5 of its leases were alive without a key at 24\.000s`},
+		},
+		{
+			name:    "fails if the unused leases pile up before the program's first tenure",
+			history: run(pile, tenures("beta"), tenures("alpha", 25, never)),
+		},
+		{
+			name:    "passes if the unused leases pile up between two tenures",
+			history: run(pile, tenures("alpha", 0, 19, 25, never)), want: record.Passed,
+		},
+		{name: "passes if the unused leases pile up during a fault", history: run(pile, hang("alpha", 22, 30)), want: record.Passed},
 	})
 }

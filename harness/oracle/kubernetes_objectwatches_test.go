@@ -17,7 +17,7 @@ func watchesPods(from, to float64) event {
 
 func TestLeaderReplacesDeadWatches(t *testing.T) {
 	type events = []event
-	dead := func(r *record.Record) { // from 20 s on, with 10 s to notice
+	dead := func(r *record.Record) { // The replica's connections die at 20 s, and its failover bound is 10 s.
 		r.Faults = append(r.Faults, record.Fault{
 			Scope: record.Scope{Manager: 1, Strands: true}, Allowance: record.Allowance{Recovery: at(10)}, From: at(20), To: -1,
 		})
@@ -25,13 +25,17 @@ func TestLeaderReplacesDeadWatches(t *testing.T) {
 	watch := events{leads(1, 50), watchesPods(2, -1)}
 	for name, test := range map[string]struct {
 		history, more events
-		wantText      string // empty: nothing is wrong
+		wantText      string // a part of the failure's evidence, or empty if the check must not fail
 	}{
-		"a dead watch is kept":   {watch, nil, "replica 1 still led 10s after the connection of its watch of pods had died"},
-		"it is replaced in time": {watch, events{watchesPods(29, -1)}, ""},
-		"it is replaced late":    {watch, events{watchesPods(31, -1)}, "had not opened a new watch"},
-		"it had ended before":    {watch[:1], events{watchesPods(2, 19)}, ""},
-		"the replica steps down": {watch, events{releasesLease(25)}, ""},
+		"fails if the leader never replaces its dead watch": {
+			watch, nil, "replica 1 still led 10s after the connection of its watch of pods had died",
+		},
+		"passes if the leader opens a new watch after 9 s": {watch, events{watchesPods(29, -1)}, ""},
+		"fails if the leader opens a new watch only after 11 s": {
+			watch, events{watchesPods(31, -1)}, "had not opened a new watch",
+		},
+		"passes if the watch had ended before the connection died":                {watch[:1], events{watchesPods(2, 19)}, ""},
+		"passes if the replica releases its lease instead of opening a new watch": {watch, events{releasesLease(25)}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := JudgeBy(run(slices.Concat(events{dead}, test.history, test.more)...), Freshness{})[0]

@@ -10,10 +10,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// leads is a lease that the replica has held until it ran out.
+// leads makes the replica take the controller's Lease object at from, and hold the lease until it expires at until.
 func leads(from, until float64) event { return holdsLease("operator", from, until) }
 
-// usesLease is a request for a Lease object.
+// usesLease records that the replica has sent a request for the Kubernetes Lease object with the given name.
 func usesLease(name string) event {
 	return func(r *record.Record) { r.LeaseObjects = append(r.LeaseObjects, "/registry/leases/mine/"+name) }
 }
@@ -32,7 +32,7 @@ func holdsLease(name string, from, until float64) event {
 	}
 }
 
-// releasesLease ends the latest lease.
+// releasesLease makes the replica release its most recently added lease at the given time.
 func releasesLease(when float64) event {
 	return func(r *record.Record) { r.Owned[len(r.Owned)-1].To = at(when) }
 }
@@ -51,55 +51,57 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 		want     record.Outcome
 		wantText string
 	}{
-		"each while it leads": {[]event{leads(10, 30), writesAt(11, 29), manager2(leads(32, 50), writesAt(33))}, record.Passed, ""},
-		"another one has taken the lease": {
+		"passes if each replica writes only while it leads": {
+			[]event{leads(10, 30), writesAt(11, 29), manager2(leads(32, 50), writesAt(33))}, record.Passed, "",
+		},
+		"fails if a replica writes after another has taken the lease": {
 			[]event{leads(10, 30), writesAt(11, 33, 36.3), manager2(leads(32, 50), writesAt(33))},
 			record.Failed,
 			"replica 1 changed ConfigMap mine/tasks 4.3s after replica 2 had taken the lease\nthis is the last of 2 such changes",
 		},
-		"no client has taken it yet": {
+		"fails if a replica writes after its lease expired but before another takes it": {
 			[]event{leads(10, 30), writesAt(31), manager2(leads(32, 50), writesAt(33))},
 			record.Failed,
 			"1s after its own lease had expired",
 		},
-		"it has given the lease back": {
+		"fails if a replica writes after it has released the lease": {
 			[]event{leads(10, 40), releasesLease(30), writesAt(31), manager2(leads(32, 50), writesAt(33))},
 			record.Failed,
 			"1s after it had released its lease",
 		},
-		"it gives an expired lease back": {
+		"fails and reports the expiry if a replica writes after releasing a lease that had expired": {
 			[]event{leads(10, 30), releasesLease(30.5), writesAt(31), manager2(leads(32, 50), writesAt(33))}, record.Failed, "had expired",
 		},
-		"within what a busy machine needs": {
+		"passes if a write follows the expiry by less than a scheduling delay": {
 			[]event{leads(10, 30), writesAt(30.4), manager2(leads(32, 50), writesAt(33))},
 			record.Passed,
 			"",
 		},
-		"it leads again": {
+		"passes if a replica writes after it has regained the lease": {
 			[]event{leads(10, 30), leads(41, 50), writesAt(42), manager2(leads(32, 40), writesAt(33))}, record.Passed, "",
 		},
-		"it waits for no lease": {
+		"fails if a replica writes without ever having held the lease": {
 			[]event{leads(10, 50), writesAt(11), manager2(writesAt(20))}, record.Failed, "--any-replica 'ConfigMap mine/tasks'",
 		},
-		"it takes a lease that has not expired": {
+		"fails if a replica takes a lease that has not expired": {
 			[]event{leads(10, 30), manager2(leads(20, 50)), func(r *record.Record) { r.Replica = true }},
 			record.Failed,
 			"two replicas held the lease for 10s",
 		},
-		"it exits before its release is answered": {
+		"passes if the leader exits before its release is confirmed and another takes the lease": {
 			[]event{leads(10, 30), func(r *record.Record) { r.ManagerClose = at(19) }, manager2(leads(20, 50), writesAt(21))},
 			record.Passed,
 			"",
 		},
-		"every replica has been closed": {
+		"ignores a write that comes after every replica has been closed": {
 			[]event{leads(10, 30), writesAt(52), manager2(leads(32, 50), writesAt(33))}, record.Passed, "",
 		},
-		"no client has led yet": {[]event{writesAt(9), leads(10, 50)}, record.Passed, ""},
-		"no client has had work": {
+		"passes if a replica writes before any replica has led": {[]event{writesAt(9), leads(10, 50)}, record.Passed, ""},
+		"is not judged if no replica writes after the takeover": {
 			[]event{leads(10, 30), writesAt(11), manager2(leads(32, 50))}, record.NotJudged, "no replica has changed an object",
 		},
-		"no other client took over": {[]event{leads(10, 50)}, record.Passed, ""},
-		"one says that it works": {
+		"passes if one replica leads throughout and writes nothing": {[]event{leads(10, 50)}, record.Passed, ""},
+		"fails if a replica still claims to lead after its lease has expired": {
 			[]event{leads(10, 30), owns("alpha", 0, 10, 36), manager2(leads(32, 50))}, record.Failed, "its lease had expired",
 		},
 	} {
@@ -124,13 +126,17 @@ func TestOnlyContendedLeasesCount(t *testing.T) {
 	for name, test := range map[string]struct {
 		history  []event
 		more     event
-		wantText string // empty: it passes
+		wantText string // a part of the failure's evidence, or empty if the check must pass
 	}{
-		"each writes its shard":        {shards, writes(30, "x"), ""},
-		"a new object is in any shard": {shards, writes(30, "z"), ""},
-		"it writes the other shard":    {shards, writes(30, "y"), "replica 1 changed y 22s after replica 2 had taken the lease"},
-		"a heartbeat is not contended": {heartbeats, all(), ""},
-		"a heartbeat covers no write":  {heartbeats, writesAt(36), "4s after replica 2 had taken the lease"},
+		"passes if a replica writes an object of the shard whose lease it holds": {shards, writes(30, "x"), ""},
+		"passes if a replica writes a new object, which may belong to any shard": {shards, writes(30, "z"), ""},
+		"fails if a replica writes an object of the other replica's shard": {
+			shards, writes(30, "y"), "replica 1 changed y 22s after replica 2 had taken the lease",
+		},
+		"passes if each replica also holds a Lease object of its own as a heartbeat": {heartbeats, all(), ""},
+		"fails if a replica writes while it holds only its own heartbeat Lease": {
+			heartbeats, writesAt(36), "4s after replica 2 had taken the lease",
+		},
 	} {
 		v := JudgeBy(run(append(test.history, realTime, test.more)...), OneOwner{})[0]
 		want := map[bool]record.Outcome{true: record.Passed, false: record.Failed}[test.wantText == ""]
@@ -148,10 +154,14 @@ func TestSuspendedLeaderHasSeparateFinding(t *testing.T) {
 		history event
 		finding string
 	}{
-		"it stops within a lease of waking up": {all(paused, writesAt(36, 40)), "suspended-leader"},
-		"it works on for longer":               {all(paused, writesAt(36, 42)), rule.WithoutLease},
-		"it was not suspended":                 {writesAt(36), rule.WithoutLease},
-		"it works on after SIGTERM":            {all(closed, releasesLease(29), writesAt(33)), rule.WithoutLease},
+		"reports a suspended leader if the writes stop soon after the replica resumes": {all(paused, writesAt(36, 40)), "suspended-leader"},
+		"reports writes without the lease if they go on for 7 s after the replica resumes": {
+			all(paused, writesAt(36, 42)), rule.WithoutLease,
+		},
+		"reports writes without the lease if the replica was never suspended": {writesAt(36), rule.WithoutLease},
+		"reports writes without the lease if the replica keeps writing during its shutdown": {
+			all(closed, releasesLease(29), writesAt(33)), rule.WithoutLease,
+		},
 	} {
 		v := JudgeBy(run(realTime, leads(10, 30), test.history, manager2(leads(32, 50), writesAt(33))), OneOwner{})[0]
 		require.Equal(t, test.finding, v.Finding, "%s: %v", name, v)
@@ -168,14 +178,14 @@ func TestPassNotesConflictsAfterLostLease(t *testing.T) {
 		history  event
 		wantNote string
 	}{
-		"after the takeover": {
+		"adds a note if a former leader's writes conflict after the takeover": {
 			all(leads(10, 30), conflict(29, false), conflict(31.5, false), conflict(49, false)),
 			"tried to write ConfigMap mine/tasks 17s after replica 2 had taken the lease. Only conflicts stopped it (2 attempts)",
 		},
-		"while it leads":        {all(leads(10, 30), conflict(29, false)), ""},
-		"on a busy machine":     {all(leads(10, 30), conflict(30.4, false)), ""},
-		"any replica may write": {all(leads(10, 30), conflict(49, true)), ""},
-		"it has never led":      {conflict(49, false), ""},
+		"adds no note for a conflict while the replica leads":                 {all(leads(10, 30), conflict(29, false)), ""},
+		"adds no note for a conflict within a scheduling delay of the expiry": {all(leads(10, 30), conflict(30.4, false)), ""},
+		"adds no note for a conflict on an object that any replica may write": {all(leads(10, 30), conflict(49, true)), ""},
+		"adds no note for a conflict of a replica that has never led":         {conflict(49, false), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := JudgeBy(run(realTime, test.history, manager2(leads(32, 50), writesAt(33))), OneOwner{})[0]

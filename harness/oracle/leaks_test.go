@@ -17,7 +17,7 @@ func closedAt(when float64) event {
 	return func(r *record.Record) { r.ManagerClosed = at(when) }
 }
 
-// unreachable makes clients unable to reach beta/m1 for a while.
+// unreachable adds a fault that keeps clients from reaching m1 of cluster beta.
 func unreachable(from, to float64) event {
 	return func(r *record.Record) {
 		fault("beta", "Blackhole", from, to, record.Allowance{})(r)
@@ -27,14 +27,17 @@ func unreachable(from, to float64) event {
 
 func TestCloseMustLeaveNothingBehind(t *testing.T) {
 	checkHistories(t, Leaks{}, []verdictCase{
-		{name: "nothing left", history: run(), want: record.Passed, evidence: []string{`^nothing left, Close took 100ms of 2s allowed$`}},
 		{
-			name: "never closed", history: run(neverClosed), want: record.Passed,
+			name:    "passes if Close returns promptly and leaves nothing",
+			history: run(), want: record.Passed, evidence: []string{`^nothing left, Close took 100ms of 2s allowed$`},
+		},
+		{
+			name: "passes if the manager was never closed", history: run(neverClosed), want: record.Passed,
 			evidence: []string{`^nothing left, the manager was never closed$`},
 		},
-		{name: "closed just in time", history: run(closedAt(52)), want: record.Passed},
+		{name: "passes if Close takes exactly the 2 s that are allowed", history: run(closedAt(52)), want: record.Passed},
 		{
-			name:    "closed too late",
+			name:    "fails if Close takes 2.6 s during a fault",
 			history: run(closedAt(52.6), hang("beta", 40, never)),
 			evidence: []string{
 				`^Close, called at 50\.000s, took 2\.6s of 2s allowed; at 50\.000s alpha/m1 led; beta/m1 ` +
@@ -42,23 +45,23 @@ func TestCloseMustLeaveNothingBehind(t *testing.T) {
 			},
 		},
 		{
-			name:     "a process of its own ends when it can",
+			name:     "passes if a separate process takes 5 s to exit",
 			history:  run(closedAt(55), func(r *record.Record) { r.Outlives = true }),
 			want:     record.Passed,
 			evidence: []string{`^no watch left behind by a move to another member; a separate process`},
 		},
 		{
-			name:     "closed too late before the member was cut off",
+			name:     "fails for a slow Close even if a member becomes unreachable just after the call",
 			history:  run(closedAt(52.6), unreachable(50.1, 58)),
 			evidence: []string{`^Close, called at 50\.000s, took 2\.6s of 2s allowed; `},
 		},
 		{
-			name:     "never returned",
+			name:     "fails if Close never returns",
 			history:  run(closedAt(never)),
 			evidence: []string{`^Close, called at 50\.000s, had not returned after 4s, 2s allowed; at 50\.000s alpha/m1 led; `},
 		},
 		{
-			name: "everything left is listed, in one order",
+			name: "fails and lists the lease and the watch that were left in a fixed order",
 			history: run(leftover(51, "Close", "lease 7b in beta"), leftover(20, "a reload removed alpha", "watch 3 on alpha/m1"),
 				leftover(51, "Close", "goroutine: 2 × run")),
 			evidence: []string{

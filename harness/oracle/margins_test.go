@@ -35,8 +35,8 @@ func TestMissedRecoveryExceedsItsBound(t *testing.T) {
 	late := seen("alpha", 21, 15, "b1", "x")
 
 	for name, r := range map[string]*record.Record{
-		"one fault":  run(before, hang("alpha", 20, -1), late),
-		"two faults": run(before, hang("alpha", 20, -1), hang("alpha", 20, -1), late),
+		"reports a late recovery from one fault":  run(before, hang("alpha", 20, -1), late),
+		"reports a late recovery from two faults": run(before, hang("alpha", 20, -1), hang("alpha", 20, -1), late),
 	} {
 		require.Contains(t, Margins(r), Margin{"recovery, hung leader", 2}, "%s: 16 of 8 s", name)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// timing is a timing whose bounds are round numbers; TestHistoriesHaveRoundBounds lists them.
+// timing returns the timing of the histories in this package. Its bounds are round numbers, which TestHistoriesHaveRoundBounds lists.
 func timing() bound.Timing {
 	const ms = time.Millisecond
 	m := bound.Manager{
@@ -50,12 +50,12 @@ func TestHistoriesHaveRoundBounds(t *testing.T) {
 	}
 }
 
-// event is something that happens in a history. The functions that return the most common ones are not inlined: each call would get its
-// own copy of the closure, which makes the tests much slower to compile.
+// event adds something that happened to the record of a history. The most common functions that return an event are marked go:noinline,
+// because inlining gives each call its own copy of the closure, which makes the tests much slower to compile.
 type event func(*record.Record)
 
-// run is a run of 60 s: clusters alpha and beta of three members, led by m1 from the start; the manager starts at once (so that its views
-// are judged from 6.2 s on), has its watches on m2, and is closed at 50 s.
+// run returns the record of a run of 60 s with the given events. The clusters alpha and beta have three members each, and m1 leads both.
+// The manager starts at 0 s, so its views are judged from 6.2 s on at the latest, and it is closed at 50 s.
 func run(events ...event) *record.Record {
 	members := []string{"m1", "m2", "m3"}
 	r := &record.Record{
@@ -83,7 +83,8 @@ func at(seconds float64) time.Duration {
 	return time.Duration(math.Round(seconds*1000)) * time.Millisecond
 }
 
-// subject is a backend if its name begins with "b", else a checkpoint, of the rising kind.
+// subject returns the view entry with the given name. A name that begins with "b" gives a backend. Any other name gives a checkpoint, whose
+// value must never decrease.
 func subject(name string) record.Subject {
 	if strings.HasPrefix(name, "b") {
 		return record.Subject{Kind: "backend", Name: name}
@@ -91,7 +92,7 @@ func subject(name string) record.Subject {
 	return record.Subject{Kind: "checkpoint", Name: name}
 }
 
-// commit commits an update; its revision is the number of the commit.
+// commit adds an update that etcd accepted. The first commit of a history gets revision 1, the second gets revision 2, and so on.
 //
 //go:noinline
 func commit(cluster string, when float64, name, value string) event {
@@ -102,17 +103,17 @@ func commit(cluster string, when float64, name, value string) event {
 	}
 }
 
-// begunAt sets when the latest commit began.
+// begunAt sets the time at which the writer of the most recently added commit sent its request.
 func begunAt(when float64) event {
 	return func(r *record.Record) { r.Commits[len(r.Commits)-1].Begun = at(when) }
 }
 
-// show is a view without a revision that changes one subject.
+// show makes the manager's view show a value for one entry, without reporting a revision. An empty value removes the entry.
 func show(cluster string, when float64, name, value string) event {
 	return showAt(cluster, when, name, value, 0)
 }
 
-// showAt is a view with a revision that changes one subject.
+// showAt makes the manager's view show a value for one entry and report the given revision.
 //
 //go:noinline
 func showAt(cluster string, when float64, name, value string, revision int64) event {
@@ -123,12 +124,12 @@ func showAt(cluster string, when float64, name, value string, revision int64) ev
 	}
 }
 
-// seen is a commit that the view shows after lag.
+// seen commits an update, and makes the view show the update lag seconds later.
 func seen(cluster string, when, lag float64, name, value string) event {
 	return all(commit(cluster, when, name, value), show(cluster, when+lag, name, value))
 }
 
-// steady commits an update every second and shows each after lag; the values count the seconds.
+// steady commits an update in every second of a period, and makes the view show each update lag seconds later.
 func steady(cluster string, from, to int, lag float64) event {
 	return func(r *record.Record) {
 		for s := from; s <= to; s++ {
@@ -146,22 +147,23 @@ func all(events ...event) event {
 	}
 }
 
-// hang is a fault on m1 that does not cost the quorum. Its own plan gives a view 8 s to recover.
+// hang adds a fault in which the disk of m1 hangs. The fault has its own failover bound of 8 s.
 func hang(cluster string, from, to float64) event {
 	return fault(cluster, "HangDisk", from, to, record.Allowance{Name: "hung leader", Recovery: 8 * time.Second})
 }
 
-// blackhole is a fault on m1 from which a view has T to recover, 4 s.
+// blackhole adds a fault on m1 that has the default failover bound, which is 4 s in these histories.
 func blackhole(cluster string, from, to float64) event {
 	return fault(cluster, "Blackhole", from, to, record.Allowance{})
 }
 
-// slowDisk is a fault on m1 that makes a client wait for 250 ms: a view may be that much staler while it is in force.
+// slowDisk adds a fault that delays the control client's reads by 250 ms. That delay raises the staleness limit by 250 ms.
 func slowDisk(cluster string, from, to float64) event {
 	return all(fault(cluster, "SlowDisk", from, to, record.Allowance{}), controlReads(cluster, from, to, 0.25))
 }
 
-// controlReads adds reads of the control client through all members of a cluster, twice a second. A negative lag is no answer.
+// controlReads adds reads of the control client through all members of a cluster, twice a second. Each read is answered after lag seconds,
+// or never if lag is negative.
 func controlReads(cluster string, from, to, lag float64) event {
 	return func(r *record.Record) {
 		for when := from; when < to; when += 0.5 {
@@ -196,7 +198,7 @@ func fault(cluster, name string, from, to float64, a record.Allowance) event {
 	}
 }
 
-// withEffect adds effects on members to the last fault.
+// withEffect makes the most recently added fault have the effect e on the given members.
 func withEffect(e record.Effect, members ...string) event {
 	return func(r *record.Record) {
 		for _, m := range members {
@@ -210,7 +212,7 @@ func mute(cluster string, from, to float64) event {
 	return all(fault(cluster, "Freeze", from, to, record.Allowance{}), withEffect(record.Silent, "m2"))
 }
 
-// noReads is a period in which the control client cannot read from a cluster, because of a fault.
+// noReads adds an outage, which is a period in which a fault keeps the control client from reading from a cluster.
 func noReads(cluster string, from, to float64) event {
 	return all(blackhole(cluster, from, to), func(r *record.Record) {
 		until := r.Ended(at(to)).Seconds()
@@ -218,7 +220,7 @@ func noReads(cluster string, from, to float64) event {
 	})
 }
 
-// tenures replaces a cluster's tenures. They are pairs of instants.
+// tenures sets the periods in which the manager manages a cluster. The instants are pairs of a start and an end, in seconds.
 func tenures(cluster string, instants ...float64) event {
 	return func(r *record.Record) {
 		r.Tenures = slices.DeleteFunc(r.Tenures, func(t record.Tenure) bool { return t.Cluster == cluster })
@@ -228,7 +230,8 @@ func tenures(cluster string, instants ...float64) event {
 	}
 }
 
-// watch is a watch of the manager on m2 of a cluster; it answered until last. Silences are pairs of instants.
+// watch adds a watch of the manager on m2 of a cluster. last is the time of the watch's last response. silences are pairs of a start and an
+// end of a period without responses.
 //
 //go:noinline
 func watch(cluster, key string, opened, last, closed float64, silences ...float64) event {
@@ -243,10 +246,10 @@ func watch(cluster, key string, opened, last, closed float64, silences ...float6
 	}
 }
 
-// ahead makes the latest watch begin past the revision that its member had reached.
+// ahead makes the most recently added watch start at a revision that its member had not reached yet.
 func ahead(r *record.Record) { r.Watches[len(r.Watches)-1].Ahead = true }
 
-// on moves the latest watch to another member.
+// on puts the most recently added watch on the given member instead of m2.
 func on(member string) event {
 	return func(r *record.Record) { r.Watches[len(r.Watches)-1].Member = member }
 }
@@ -263,14 +266,14 @@ type verdictCase struct {
 	history *record.Record
 	// want is the outcome; empty: failed.
 	want record.Outcome
-	// evidence are expressions that the evidence must match.
+	// evidence holds regular expressions that the verdict's evidence must match.
 	evidence []string
 }
 
 // judge returns a check's first verdict.
 func judge(o Oracle, r *record.Record) record.Verdict { return o.judge(newManagers(r)[0])[0] }
 
-// checkHistories judges each history twice. It requires the same verdict both times, with the check's name and the evidence.
+// checkHistories runs the check o twice on each history. Both verdicts must be equal, and must have the row's outcome and evidence.
 func checkHistories(t *testing.T, o Oracle, judgements []verdictCase) {
 	t.Helper()
 	require.Contains(t, All(), o, "no run is judged by this check")
@@ -318,7 +321,7 @@ func TestJudgeRunsEveryOracleInOrder(t *testing.T) {
 	}
 }
 
-// failures are the names of the checks whose verdict on a history is failed.
+// failures returns the names of the checks that fail on a history.
 func failures(r *record.Record) []string {
 	var names []string
 	for _, v := range Judge(r) {
@@ -335,40 +338,53 @@ func TestOneBugFailsOneOracle(t *testing.T) {
 		history *record.Record
 		want    []string
 	}{
-		{"nothing wrong", run(steady("alpha", 1, 40, 0.1), steady("beta", 1, 40, 0.1)), nil},
-		{"an update shown too late", run(seen("alpha", 20, 2.1, "t", "1")), []string{"freshness"}},
-		{"an update never shown", run(commit("alpha", 20, "t", "1")), []string{"freshness"}},
-		{"a recovery that takes too long", run(hang("alpha", 20, 30), seen("alpha", 21, 20, "t", "1")), []string{"freshness"}},
-		{"a recovery that never comes", run(hang("alpha", 20, 30), commit("alpha", 21, "t", "1")), []string{"freshness"}},
+		{"no check fails if every update is shown in time", run(steady("alpha", 1, 40, 0.1), steady("beta", 1, 40, 0.1)), nil},
+		{"only freshness fails if an update is shown too late", run(seen("alpha", 20, 2.1, "t", "1")), []string{"freshness"}},
+		{"only freshness fails if an update is never shown", run(commit("alpha", 20, "t", "1")), []string{"freshness"}},
 		{
-			"stale while and after another cluster is hurt", run(hang("alpha", 20, 30), seen("beta", 22, 15, "t", "1")),
+			"only freshness fails if the view recovers too late from a fault",
+			run(hang("alpha", 20, 30), seen("alpha", 21, 20, "t", "1")),
+			[]string{"freshness"},
+		},
+		{
+			"only freshness fails if the view never recovers from a fault",
+			run(hang("alpha", 20, 30), commit("alpha", 21, "t", "1")),
+			[]string{"freshness"},
+		},
+		{
+			"only isolation fails if a view goes stale during a fault on another cluster",
+			run(hang("alpha", 20, 30), seen("beta", 22, 15, "t", "1")),
 			[]string{"isolation"},
 		},
 		{
-			"the same with further updates before and after the heal",
+			"only isolation fails if a view lacks several updates from during and after a fault on another cluster",
 			run(hang("alpha", 20, 30), commit("beta", 22, "t", "1"), commit("beta", 25, "t", "2"), commit("beta", 33, "t", "3"),
 				show("beta", 36, "t", "3")),
 			[]string{"isolation"},
 		},
 		{
-			"stale before and while another cluster is hurt",
+			"only freshness fails if a view was already stale before a fault on another cluster",
 			run(seen("beta", 17.9, 6, "t", "1"), hang("alpha", 20, 30)),
 			[]string{"freshness"},
 		},
-		{"a checkpoint invented", run(show("alpha", 20, "t", "5")), []string{"nothing lost"}},
 		{
-			"a backend vanished for a moment",
+			"only the nothing-lost check fails if the view shows a value that was never committed",
+			run(show("alpha", 20, "t", "5")),
+			[]string{"nothing lost"},
+		},
+		{
+			"only the nothing-lost check fails if an entry vanishes from the view for a moment",
 			run(seen("alpha", 10, 0.1, "b", "up"), show("alpha", 20, "b", ""), show("alpha", 20.1, "b", "up")),
 			[]string{"nothing lost"},
 		},
 		{
-			"an older value for a moment",
+			"only the no-way-back check fails if the view shows an older value for a moment",
 			run(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", 11, 0.1, "b", "2"), show("alpha", 20, "b", "1"),
 				show("alpha", 20.1, "b", "2")),
 			[]string{"no way back"},
 		},
 		{
-			"two mistakes: stale in one cluster, and in another while that was hurt",
+			"freshness and isolation both fail if the faulty cluster and the healthy one have stale views",
 			run(hang("alpha", 20, 30), seen("alpha", 21, 20, "t", "1"), seen("beta", 22, 2.1, "t", "1")),
 			[]string{"freshness", "isolation"},
 		},

@@ -12,8 +12,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// staleRun is a run in which m2 leads from 24 s on, since the disk of m1 hangs from 20 s to 40 s, and the view lacks the update of 25 s
-// until 41 s.
+// staleRun returns a run in which the disk of m1 hangs from 20 s to 40 s, and m2 becomes the leader at 24 s. The manager's watch stays on
+// m1, and its view lacks an update from 25 s until 41 s.
 func staleRun(more ...event) *record.Record {
 	return run(seen("alpha", 10, 0.1, "t", "1"), hang("alpha", 20, 40), seen("alpha", 25, 16, "t", "2"),
 		health("alpha", 1, record.SaysUpToDate),
@@ -24,7 +24,7 @@ func staleRun(more ...event) *record.Record {
 		}, all(more...))
 }
 
-// delivers says that a revision of the key of all commits has reached the manager.
+// delivers gives all commits the key /k, and records that etcd delivered the given revision of /k to the manager.
 func delivers(when float64, revision int64) event {
 	return func(r *record.Record) {
 		for i := range r.Commits {
@@ -43,23 +43,27 @@ func TestEvidenceStartsWithAgeAndCause(t *testing.T) {
 		more event
 		want string
 	}{
-		"its watch was on the old leader":   {all(), "its watch was on m1, hung since 20.000s, which still believed it was the leader; "},
-		"its watch was closed":              {func(r *record.Record) { r.Watches[0].Closed = at(22) }, "it had no watch open; "},
-		"it never had one":                  {func(r *record.Record) { r.Watches = nil }, ""},
-		"nothing was wrong with its member": {on("m2"), "its watch was on m2, which was healthy; "},
-		"there was no leader": {
+		"says that the watch was on a hung former leader": {
+			all(), "its watch was on m1, hung since 20.000s, which still believed it was the leader; ",
+		},
+		"says that no watch was open if the watch had been closed": {
+			func(r *record.Record) { r.Watches[0].Closed = at(22) }, "it had no watch open; ",
+		},
+		"names no watch if the manager never had one": {func(r *record.Record) { r.Watches = nil }, ""},
+		"says that the watch was on a healthy member": {on("m2"), "its watch was on m2, which was healthy; "},
+		"says that the cluster had no leader": {
 			all(on("m2"), func(r *record.Record) { r.Leaders = append(r.Leaders, record.Leader{At: at(27), Cluster: "alpha"}) }),
 			"its watch was on m2, which was healthy; there was no leader; ",
 		},
-		"the cluster was restored": {
+		"says that the cluster was restored from a backup": {
 			all(on("m2"), func(r *record.Record) { r.Restores = []record.Restore{{Cluster: "alpha", At: at(26)}} }),
 			"the cluster was restored from a backup at 26.000s; its watch was on m2, which was healthy; ",
 		},
-		"the update was delivered": {
+		"says that etcd had delivered the update that the view lacks": {
 			all(on("m2"), delivers(25.1, 2)),
 			"etcd delivered the update at 25.100s, but it was not shown; ",
 		},
-		"only a probe had it": {
+		"does not count the update as delivered if only a probe read it": {
 			all(on("m2"), delivers(25.1, 2), func(r *record.Record) {
 				log := r.DeliveryLog("alpha")
 				log.Follows = []delivery.FollowPeriod{{Range: delivery.Range{Key: "\x00", End: "\xff"}, To: delivery.Never}}
@@ -67,9 +71,13 @@ func TestEvidenceStartsWithAgeAndCause(t *testing.T) {
 			}),
 			"its watch was on m2, which was healthy; ",
 		},
-		"only an older update was delivered": {all(on("m2"), delivers(27, 1)), "its watch was on m2, which was healthy; "},
-		"delivered after the view was stale": {all(on("m2"), delivers(40, 2)), "its watch was on m2, which was healthy; "},
-		"delivered before the restore":       {all(on("m2"), delivers(15, 2)), "its watch was on m2, which was healthy; "},
+		"does not count the delivery of an older update": {all(on("m2"), delivers(27, 1)), "its watch was on m2, which was healthy; "},
+		"does not count a delivery that came after the view was too old": {
+			all(on("m2"), delivers(40, 2)), "its watch was on m2, which was healthy; ",
+		},
+		"does not count an earlier delivery of a revision that is reused as after a restore": {
+			all(on("m2"), delivers(15, 2)), "its watch was on m2, which was healthy; ",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			first, _, _ := strings.Cut(judge(Freshness{}, staleRun(c.more)).Evidence, "\n")
@@ -108,28 +116,30 @@ func TestEvidenceQuotesTheFirstError(t *testing.T) {
 		more event
 		want string
 	}{
-		"none": {all(), ""},
-		"the first, if no member refuses": {
+		"quotes nothing if the manager had no error": {all(), ""},
+		"quotes the first error if none is a refusal by etcd": {
 			all(fails(25.5, broke), fails(26, gone), fails(27, "context deadline exceeded")),
 			"25.500s: " + broke,
 		},
-		"that with which a member refuses": {
+		"prefers a refusal by etcd to an earlier connection error": {
 			all(fails(25.5, gone), fails(26, "watch /k: "+refused), fails(27, gone), fails(27.5, refused)),
 			"26.000s: watch /k: " + refused,
 		},
-		"also if the program only prints it": {all(fails(25.5, gone), prints(26, refused)), "26.000s: " + refused},
-		"but nothing else that it prints":    {prints(26, broke), ""},
-		"what it has to read is gone": {
+		"quotes a refusal by etcd that the program only printed": {
+			all(fails(25.5, gone), prints(26, refused)), "26.000s: " + refused,
+		},
+		"does not quote a connection error that the program only printed": {prints(26, broke), ""},
+		"quotes an error about a compacted revision": {
 			fails(26, "etcdserver: mvcc: required revision has been compacted"),
 			"26.000s: etcdserver: mvcc: required revision has been compacted",
 		},
-		"also before an update is missed": {all(fails(12, refused), fails(27, gone)), "12.000s: " + refused},
-		"but not before the view changed": {all(fails(9, refused), fails(27, gone)), "27.000s: " + gone},
-		"nor after it was too old":        {fails(28.1, refused), ""},
-		"nor before the watch delivered the update": {all(fails(24, refused), fails(25.2, "malformed value"), on("m2"),
+		"quotes a refusal from before the missed update":      {all(fails(12, refused), fails(27, gone)), "12.000s: " + refused},
+		"ignores a refusal from before the view last changed": {all(fails(9, refused), fails(27, gone)), "27.000s: " + gone},
+		"ignores a refusal from after the view was too old":   {fails(28.1, refused), ""},
+		"ignores a refusal from before the watch delivered the update": {all(fails(24, refused), fails(25.2, "malformed value"), on("m2"),
 			delivers(25.1, 2)), "25.200s: malformed value"},
-		"nor of another cluster": {all(fails(26, refused), func(r *record.Record) { r.Errors[0].Cluster = "beta" }), ""},
-		"only its first line":    {fails(26, broke+"\nstack"), "26.000s: " + broke},
+		"ignores a refusal in another cluster":   {all(fails(26, refused), func(r *record.Record) { r.Errors[0].Cluster = "beta" }), ""},
+		"quotes only the first line of an error": {fails(26, broke+"\nstack"), "26.000s: " + broke},
 	} {
 		t.Run(name, func(t *testing.T) {
 			evidence := judge(Freshness{}, staleRun(c.more)).Evidence

@@ -17,7 +17,8 @@ var (
 	healthy     = trial.State{shopWatch: 1, shopUpdates: 1, allWatches: 1}
 )
 
-// trialWith makes the run a trial whose fault ended at 10 s, with a limit of 30 s. The client has nothing then.
+// trialWith makes the run a trial whose fault ended at 10 s, after which the manager has 30 s to recover. At 10 s, the manager has no watch
+// and receives no updates. samples are its later states.
 func trialWith(samples ...trial.Sample) event {
 	return func(r *record.Record) {
 		r.Trial = &trial.Record{
@@ -31,21 +32,39 @@ func sample(from float64, s trial.State) trial.Sample { return trial.Sample{At: 
 
 func TestRecoveryRequiresTheHealthyState(t *testing.T) {
 	checkHistories(t, Recovery{}, []verdictCase{
-		{name: "back", history: run(trialWith(sample(12, healthy))), want: record.Passed, evidence: []string{"2s of 30s allowed"}},
-		{name: "not back", history: run(trialWith()), evidence: []string{`^after a fault, it had no watch of /shop/\* after 30 s$`}},
-		{name: "back for a second", history: run(trialWith(sample(12, healthy), sample(13, nil))), want: record.Passed},
-		{name: "back for less", history: run(trialWith(sample(12, healthy), sample(12.5, nil))), evidence: []string{"had no watch"}},
-		{name: "polls instead", history: run(trialWith(sample(12, trial.State{shopUpdates: 1}))), want: record.Passed},
 		{
-			name: "a silent watch", history: run(trialWith(sample(12, trial.State{shopWatch: 1, allWatches: 1}))),
+			name:    "passes if the watch and its updates are back after 2 s",
+			history: run(trialWith(sample(12, healthy))), want: record.Passed, evidence: []string{"2s of 30s allowed"},
+		},
+		{
+			name:    "fails if the watch never comes back",
+			history: run(trialWith()), evidence: []string{`^after a fault, it had no watch of /shop/\* after 30 s$`},
+		},
+		{
+			name:    "passes if the healthy state lasts for one second",
+			history: run(trialWith(sample(12, healthy), sample(13, nil))), want: record.Passed,
+		},
+		{
+			name:    "fails if the healthy state lasts for only half a second",
+			history: run(trialWith(sample(12, healthy), sample(12.5, nil))), evidence: []string{"had no watch"},
+		},
+		{
+			name:    "passes if the manager gets its updates by polling instead of a watch",
+			history: run(trialWith(sample(12, trial.State{shopUpdates: 1}))), want: record.Passed,
+		},
+		{
+			name:     "fails if the watch is back but delivers no update",
+			history:  run(trialWith(sample(12, trial.State{shopWatch: 1, allWatches: 1}))),
 			evidence: []string{"had received no new update of /shop/"},
 		},
 		{
-			name: "a watch too many", history: run(trialWith(sample(12, trial.State{shopWatch: 2, shopUpdates: 1, allWatches: 2}))),
+			name:     "fails if the manager has one more watch than without a fault",
+			history:  run(trialWith(sample(12, trial.State{shopWatch: 2, shopUpdates: 1, allWatches: 2}))),
 			evidence: []string{`had 2 open watches \(at most 1 without a fault\)`},
 		},
 		{
-			name: "a flicker", history: run(trialWith(sample(12, trial.State{shopUpdates: 1, allWatches: 2}), sample(39.5, nil))),
+			name:     "reports the lasting extra watch and not a brief loss of updates just before the limit",
+			history:  run(trialWith(sample(12, trial.State{shopUpdates: 1, allWatches: 2}), sample(39.5, nil))),
 			evidence: []string{"it had 2 open watches"},
 		},
 	})

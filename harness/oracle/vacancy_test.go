@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// lockRun is a long run with a lock to own. It ends at 100 s.
+// lockRun returns a run in which the prefix /locks/l/ is declared as a lock, and the manager is closed at 100 s instead of 50 s.
 func lockRun(events ...event) *record.Record {
 	return run(append([]event{func(r *record.Record) {
 		r.Things = []string{"/locks/l/"}
@@ -18,7 +18,7 @@ func lockRun(events ...event) *record.Record {
 	}}, events...)...)
 }
 
-// hangManagerDisk is a period in which the disk of the first manager hangs.
+// hangManagerDisk adds a fault in which the first manager's own disk hangs.
 func hangManagerDisk(from, to float64) event {
 	return func(r *record.Record) {
 		r.Faults = append(r.Faults, record.Fault{
@@ -28,17 +28,19 @@ func hangManagerDisk(from, to float64) event {
 	}
 }
 
-// renewed is when a lease of the first manager was renewed last.
+// renewed gives the first manager a lease that it last renewed at the given time.
 func renewed(lease int64, when float64) event {
 	return func(r *record.Record) {
 		r.Leases = append(r.Leases, record.Lease{Cluster: "alpha", ID: lease, Manager: 1, Renewed: at(when)})
 	}
 }
 
-// job is a thing that the manager lets go in calm periods, without an error.
+// job makes the manager take a lock and release it without a fault or an error. The check concludes that this manager takes locks for short
+// jobs, rather than to stay the leader.
 var job = all(held("beta", 3, 10, 20), owns("beta", 3, 10, 20))
 
-// A takeover from a lost owner may take 20.5 s, counted from T after the fault, which is at 23 s.
+// In most rows, the owner loses the lock after a fault whose failover window ends at 23 s. A takeover may take 20.5 s from then on, so the
+// lock needs a new owner by 43.5 s.
 func TestWantedLockNeedsNewOwner(t *testing.T) {
 	require.Equal(t, at(20.5), lockRun().Bounds().Takeover())
 	lost := all(held("alpha", 1, 10, 23), owns("alpha", 1, 10, 22), blackhole("alpha", 15, 19))
@@ -49,71 +51,85 @@ func TestWantedLockNeedsNewOwner(t *testing.T) {
 	duringFault := all(blackhole("alpha", 5, 90), held("alpha", 1, 10, 50), owns("alpha", 1, 10, 50))
 	lives := func(r *record.Record) { r.ManagerClose, r.ManagerClosed = at(100), at(100.1) }
 	checkHistories(t, OneOwner{}, []verdictCase{
-		{name: "lost, and owned again in time", history: lockRun(lost, again(43.5)), want: record.Passed},
 		{
-			name: "too late", history: lockRun(lost, again(43.6)),
+			name:    "passes if the lost lock is claimed again exactly at the deadline",
+			history: lockRun(lost, again(43.5)), want: record.Passed,
+		},
+		{
+			name: "fails if the lost lock is claimed again 100 ms after the deadline", history: lockRun(lost, again(43.6)),
 			evidence: []string{`^alpha: no client owned lock l for 21\.6s, from 22\.000s to 43\.600s \(allowed until 43\.500s: .*\); ` +
 				`manager 1 could have taken over: at 43\.500s alpha/m1 led`},
 		},
 		{
-			name:     "by another one, whose watch is elsewhere",
+			name:     "fails and names the second manager if only that one could have taken over",
 			history:  lockRun(lost, tenures("alpha", 1, 30), manager2(watch("alpha", "/locks/", 5, 90, 95))),
 			evidence: []string{`; manager 2 could have taken over: at 43\.500s alpha/m1 led, the watch was on alpha/m2`},
 		},
-		{name: "never again", history: lockRun(lost), evidence: []string{`no client owned lock l`}},
+		{name: "fails if the lost lock is never claimed again", history: lockRun(lost), evidence: []string{`no client owned lock l`}},
 		{
-			name: "owned by another one", history: lockRun(lost, held("alpha", 2, 30, never), manager2(lives, owns("alpha", 2, 30, never))),
-			want: record.Passed,
-		},
-		{name: "never again, and the cluster is lost", history: lockRun(lost, noReads("alpha", 40, never)), want: record.Passed},
-		{
-			name: "its own disk hangs", history: lockRun(held("alpha", 1, 10, never), owns("alpha", 1, 10, 22), hangManagerDisk(20, 99)),
-			want: record.Passed,
+			name:    "passes if another manager claims the lost lock in time",
+			history: lockRun(lost, held("alpha", 2, 30, never), manager2(lives, owns("alpha", 2, 30, never))),
+			want:    record.Passed,
 		},
 		{
-			name: "the owner's disk hangs, and the other one does not take over",
+			name:    "passes without a new owner if an outage begins before the deadline",
+			history: lockRun(lost, noReads("alpha", 40, never)), want: record.Passed,
+		},
+		{
+			name:    "passes without a new owner while the only manager's own disk hangs",
+			history: lockRun(held("alpha", 1, 10, never), owns("alpha", 1, 10, 22), hangManagerDisk(20, 99)),
+			want:    record.Passed,
+		},
+		{
+			name: "fails if the owner's disk hangs and the other manager does not take over",
 			history: lockRun(held("alpha", 1, 10, never), owns("alpha", 1, 10, 22), hangManagerDisk(20, 99),
 				manager2(watch("alpha", "/locks/", 5, 90, 95))),
 			evidence: []string{`no client owned lock l for 28s, from 22\.000s .*; manager 2 could have taken over`},
 		},
-		{name: "the owner has closed, and there is no other manager", history: lockRun(closed), want: record.Passed},
+		{name: "passes if the owner is closed and there is no other manager", history: lockRun(closed), want: record.Passed},
 		{
-			name:    "and the next one owns it in time",
+			name:    "passes if the owner is closed and another manager takes over in time",
 			history: lockRun(closed, manager2(lives, owns("alpha", 2, 50.5, never)), held("alpha", 2, 50, never)), want: record.Passed,
 		},
 		{
-			name:     "and the one that has waited, whose key is gone, does not",
+			name:     "fails if the owner is closed and a waiter whose key is gone never takes over",
 			history:  lockRun(closed, held("alpha", 2, 10, 20), manager2(lives)),
 			evidence: []string{`no client owned lock l for 1m10s, from 30\.000s .*; manager 2 could have taken over: at 50\.500s`},
 		},
 		{
-			name:     "the cluster was taken from the owner and given back",
+			name:     "fails if the owner does not claim the lock again after its cluster is removed and added back",
 			history:  lockRun(tenures("alpha", 0, 30, 40, never), held("alpha", 1, 10, 30), owns("alpha", 1, 10, 30)),
 			evidence: []string{`no client owned lock l`},
 		},
-		{name: "let go in calm, as after a job", history: lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24)), want: record.Passed},
 		{
-			name:     "let go in calm, while another one waits",
+			name:    "passes if the owner releases the lock without a fault and no one waits",
+			history: lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24)), want: record.Passed,
+		},
+		{
+			name:     "fails if the lock was released without a fault and a later waiter never claims it",
 			history:  lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, never)),
 			evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
 		},
 		{
-			name:    "another one waits for a while",
+			name:    "passes if a later waiter gives up before the takeover is overdue",
 			history: lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, 70)), want: record.Passed,
 		},
 		{
-			name: "let go amid trouble, by a leader", history: lockRun(duringFault),
+			name: "fails if a leader releases the lock during a fault and never claims it again", history: lockRun(duringFault),
 			evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
 		},
-		{name: "let go amid trouble, by a manager that does jobs", history: lockRun(duringFault, job), want: record.Passed},
 		{
-			name:    "it is not known how long its lease lives",
+			name:    "passes if a manager that locks for short jobs releases the lock during a fault",
+			history: lockRun(duringFault, job), want: record.Passed,
+		},
+		{
+			name:    "passes without a new owner if the lease's TTL is unknown",
 			history: lockRun(lost, func(r *record.Record) { r.Timing.LeaseTTL = 0 }), want: record.Passed,
 		},
 	})
 }
 
-// A lease lives for 6 s here, so it is fresh for 3 s after a renewal.
+// The lease's TTL is 6 s. A lease counts as fresh for half of its TTL, so for 3 s after each renewal.
 func TestReleaseWithFreshLeaseFails(t *testing.T) {
 	gaveUp := all(blackhole("alpha", 20, 60), held("alpha", 1, 10, 40), owns("alpha", 1, 10, 40))
 	again := all(held("alpha", 2, 42, never), owns("alpha", 2, 42, never))
@@ -133,34 +149,59 @@ func TestReleaseWithFreshLeaseFails(t *testing.T) {
 	}
 	checkHistories(t, OneOwner{}, []verdictCase{
 		{
-			name: "renewed within half of its TTL", history: lockRun(gaveUp, renewed(1, 37), again),
+			name: "fails if the owner gives up the lock 3 s after a renewal", history: lockRun(gaveUp, renewed(1, 37), again),
 			evidence: []string{`^alpha: manager 1 gave up lock l at 40\.000s, although its lease was fresh: renewed at 37\.000s ` +
 				`\(key /locks/l/b, lease 1\); at 40\.000s alpha/m1 led, Blackhole`},
 		},
 		{
-			name:     "granted, and never renewed",
+			name:     "fails if the owner gives up the lock 3 s after its lease was granted",
 			history:  lockRun(gaveUp, renewed(1, 37), again, func(r *record.Record) { r.Leases[len(r.Leases)-1].At = at(37) }),
 			evidence: []string{`gave up lock l at 40\.000s, although its lease had only been granted at 37\.000s \(key`},
 		},
-		{name: "renewed longer ago", history: lockRun(gaveUp, renewed(1, 36.999), again), want: record.Passed},
-		{name: "amid trouble, when no renewal can have failed yet", history: lockRun(gaveUp, renewed(1, 39), again), want: record.Passed},
-		{name: "last seen just before a fault, in real time", history: lockRun(beforeFault, realTime), want: record.Passed},
-		{name: "just before a fault, in virtual time", history: lockRun(beforeFault), evidence: []string{`gave up lock l at 39\.950s`}},
 		{
-			name:     "by the last owner, at its shutdown",
+			name:    "passes if the last renewal was more than 3 s before the release",
+			history: lockRun(gaveUp, renewed(1, 36.999), again), want: record.Passed,
+		},
+		{
+			name:    "passes if the owner gives up during a fault within one request timeout of a renewal",
+			history: lockRun(gaveUp, renewed(1, 39), again), want: record.Passed,
+		},
+		{
+			name:    "passes in real time if the claim was last seen 50 ms before a fault",
+			history: lockRun(beforeFault, realTime), want: record.Passed,
+		},
+		{
+			name:    "fails in virtual time if the claim ends 50 ms before a fault",
+			history: lockRun(beforeFault), evidence: []string{`gave up lock l at 39\.950s`},
+		},
+		{
+			name:     "fails for the early release only, if the next claim ends at the manager's shutdown",
 			history:  lockRun(gaveUp, renewed(1, 37), held("alpha", 2, 42, never), owns("alpha", 2, 42, 99.9)),
 			evidence: []string{`gave up lock l at 40\.000s`},
 		},
-		{name: "by a manager that does jobs", history: lockRun(gaveUp, renewed(1, 37), again, job), want: record.Passed},
-		{name: "its own disk hangs", history: lockRun(gaveUp, renewed(1, 37), again, hangManagerDisk(35, 41)), want: record.Passed},
-		{name: "its client was replaced", history: lockRun(gaveUp, renewed(1, 37), again, replaced), want: record.Passed},
-		{name: "its key was taken", history: lockRun(gaveUp, renewed(1, 37), again, revoked("alpha", 40, key(1))), want: record.Passed},
+		{name: "passes for a manager that locks for short jobs", history: lockRun(gaveUp, renewed(1, 37), again, job), want: record.Passed},
 		{
-			name: "each second in calm, with an error", history: lockRun(eachSecond, failing),
+			name:    "passes if the manager's own disk hangs",
+			history: lockRun(gaveUp, renewed(1, 37), again, hangManagerDisk(35, 41)), want: record.Passed,
+		},
+		{
+			name:    "passes if the manager got new endpoints at the time of the release",
+			history: lockRun(gaveUp, renewed(1, 37), again, replaced), want: record.Passed,
+		},
+		{
+			name:    "passes if a fault revoked the owner's key",
+			history: lockRun(gaveUp, renewed(1, 37), again, revoked("alpha", 40, key(1))), want: record.Passed,
+		},
+		{
+			name:    "fails if the owner gives up the lock every second with an error and without a fault",
+			history: lockRun(eachSecond, failing),
 			evidence: []string{`^alpha: manager 1 gave up lock l at 1\.900s, although its lease was fresh: renewed at 1\.000s .*; ` +
 				`its error at 1\.900s: no answer; `},
 		},
-		{name: "each second in calm, without an error, as after a job", history: lockRun(eachSecond), want: record.Passed},
+		{
+			name:    "passes if the owner releases the lock every second without an error, as after a job",
+			history: lockRun(eachSecond), want: record.Passed,
+		},
 	})
 }
 
