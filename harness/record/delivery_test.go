@@ -10,7 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 )
 
-// A view that never showed a key is right again once the key is deleted, so the same holds without a view.
+// A view that never showed a key becomes correct again once that key is deleted. For a manager without a view, an undelivered update
+// therefore counts as having arrived at the time when its key is deleted.
 func TestDeletionSupersedesUndeliveredUpdate(t *testing.T) {
 	r, a, b := Empty(), Subject{Name: "a"}, Subject{Name: "b"}
 	r.Told = map[string]*told.Log{"alpha": {Follows: []delivery.FollowPeriod{{

@@ -13,10 +13,12 @@ func TestDroppedFactPostponesRecovery(t *testing.T) {
 	busy := Subject{Name: "busy"}
 	quiet := Subject{Name: "quiet"}
 	for name, c := range map[string]struct{ back, deleted, want time.Duration }{
-		"for good":         {want: -1},
-		"until it is back": {back: 9 * time.Second, want: 8 * time.Second},
-		"deleted later":    {deleted: 7 * time.Second, want: 6 * time.Second},
-		"deleted before":   {deleted: 3 * time.Second, want: time.Second},
+		"the view never recovers if the dropped entry never returns": {want: -1},
+		"the view recovers when the dropped entry returns":           {back: 9 * time.Second, want: 8 * time.Second},
+		"the view recovers when etcd deletes the dropped entry":      {deleted: 7 * time.Second, want: 6 * time.Second},
+		"the recovery is not postponed if etcd had deleted the entry before the view dropped it": {
+			deleted: 3 * time.Second, want: time.Second,
+		},
 	} {
 		r := Empty()
 		r.Timing = bound.Production()

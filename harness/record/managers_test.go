@@ -9,7 +9,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// Cluster events are recorded once; a manager's actions are in its own record.
+// Events of a cluster, such as faults and commits, are recorded once and shared by all managers. What a manager does, such as showing a
+// view or opening a watch, is only in that manager's own record.
 func TestEachManagerHasSeparateRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
@@ -60,7 +61,7 @@ func TestEachManagerHasSeparateRecord(t *testing.T) {
 	})
 }
 
-// A fault aimed at one manager does not cut off the others.
+// A fault that is aimed at manager 2 is in the shared record, but FaultsOn must return it only for manager 2.
 func TestManagerFaultSparesOtherManagers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
@@ -95,7 +96,7 @@ func TestClaimEndsAtItsDeadline(t *testing.T) {
 		limited.Until(6 * s)
 		sleep(2 * s)
 		ended.End(rec.Now())
-		ended.Until(9 * s) // too late
+		ended.Until(9 * s) // The claim has already ended, so this has no effect.
 		sleep(8 * s)
 		limited.End(rec.Now())
 		unlimited.End(rec.Now())
@@ -117,33 +118,47 @@ func TestClaimEndsAtItsDeadline(t *testing.T) {
 	})
 }
 
-// Code that locks through a library does not know its own key, only the shared prefix. The harness reads the keys now and then, so it may
-// learn late that one is gone.
+// A manager that locks through a library knows only the lock's prefix, and not its own key, so the harness must work out which key a claim
+// refers to. The harness only polls the keys, so it may notice late that a key is gone.
 func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 	const ms = s / 1000
 	for _, test := range []struct {
 		name     string
-		keys     []Holding // To is zero while the key exists
-		own      []int64   // the leases of the manager that claims at 10 s; lease 9 is another one's
-		external bool      // an external cluster
-		want     int64     // the lease of the key
+		keys     []Holding // the keys under the prefix; a zero To means that the key is never deleted
+		own      []int64   // the leases of the manager that claims the lock at 10 s; lease 9 belongs to another manager
+		external bool      // whether the run uses an existing cluster, which the harness did not start
+		want     int64     // the lease of the key that the claim must resolve to, or 0 for none
 	}{
-		{name: "the only one", keys: []Holding{{Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1},
-		{name: "seen long after it was claimed", keys: []Holding{{Lease: 1, From: 20 * s}}, own: []int64{1}, want: 1},
+		{name: "resolves to the manager's only key", keys: []Holding{{Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1},
 		{
-			name: "its earlier key was gone when it claimed",
+			name: "resolves to the manager's key even if the harness first sees it long after the claim",
+			keys: []Holding{{Lease: 1, From: 20 * s}}, own: []int64{1}, want: 1,
+		},
+		{
+			name: "resolves to the manager's new key if its old key was seen to go just after the claim",
 			keys: []Holding{{Lease: 1, To: 10*s + 50*ms}, {Lease: 2, From: 10*s + 50*ms}}, own: []int64{1, 2}, want: 2,
 		},
-		{name: "one for which another waits", keys: []Holding{{Lease: 1}, {Lease: 9}}, own: []int64{1}, want: 1},
-		{name: "for which another was first", keys: []Holding{{Lease: 9}, {Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1},
-		{name: "none of its own", keys: []Holding{{Lease: 9}}, own: []int64{1}},
-		{name: "unknown owner", keys: []Holding{{Lease: 9}, {Lease: 5}}, want: 5},
 		{
-			name: "unknown owner, so the first in line", keys: []Holding{{Lease: 5, Created: 3, To: 30 * s}, {Lease: 6, Created: 4}},
+			name: "resolves to the manager's own key if another manager waits behind it",
+			keys: []Holding{{Lease: 1}, {Lease: 9}}, own: []int64{1}, want: 1,
+		},
+		{
+			name: "resolves to the manager's own key if another manager's key is older",
+			keys: []Holding{{Lease: 9}, {Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1,
+		},
+		{name: "resolves to no key if the only key belongs to another manager", keys: []Holding{{Lease: 9}}, own: []int64{1}},
+		{
+			name: "resolves to the key whose owner is unknown if the manager has no known lease",
+			keys: []Holding{{Lease: 9}, {Lease: 5}}, want: 5,
+		},
+		{
+			name:     "resolves to the oldest key on an external cluster where owners are unknown",
+			keys:     []Holding{{Lease: 5, Created: 3, To: 30 * s}, {Lease: 6, Created: 4}},
 			external: true, want: 5,
 		},
 		{
-			name: "and not the one that it has followed", keys: []Holding{{Lease: 5, Created: 3, To: 10*s + 50*ms}, {Lease: 6, Created: 4}},
+			name:     "resolves to the next key on an external cluster if the oldest was seen to go just after the claim",
+			keys:     []Holding{{Lease: 5, Created: 3, To: 10*s + 50*ms}, {Lease: 6, Created: 4}},
 			external: true, want: 6,
 		},
 	} {

@@ -23,16 +23,22 @@ func TestUndialedMemberGrantsNoTime(t *testing.T) {
 		change     func(*Record)
 		grantsTime bool
 	}{
-		"never dialed":           {func(*Record) {}, false},
-		"dialed after the fault": {connect("m3", to+time.Second), false},
-		"an idle connection":     {connect("m3", 0), true},
-		"a dial that hangs":      {func(r *Record) { r.Told["alpha"].Uses = []delivery.Use{{Member: "m3", At: from}} }, true},
-		"a failed lookup":        {func(r *Record) { r.Faults[0].Name = "LoseName" }, true},
-		"a fault of raft":        {func(r *Record) { r.Faults[0].Name = "Isolate" }, true},
-		"a user's own fault":     {func(r *Record) { r.Faults[0].Name = "Mine" }, true},
-		"a rival":                {func(r *Record) { r.Others = []*Record{Empty()} }, true},
-		"real time":              {func(r *Record) { r.Timing.Slack = time.Second }, true},
-		"unseen traffic":         {func(r *Record) { r.Connections = nil }, true},
+		"a fault on a member that the manager never dialed gives no time to recover":        {func(*Record) {}, false},
+		"a fault gives no time to recover if the manager dialed the member only afterwards": {connect("m3", to+time.Second), false},
+		"a fault gives time to recover if the manager has an idle connection to the member": {connect("m3", 0), true},
+		"a fault gives time to recover if the manager's dial to the member hangs": {
+			func(r *Record) { r.Told["alpha"].Uses = []delivery.Use{{Member: "m3", At: from}} }, true,
+		},
+		"a failed name lookup gives time to recover without any dial":    {func(r *Record) { r.Faults[0].Name = "LoseName" }, true},
+		"a fault between members gives time to recover without any dial": {func(r *Record) { r.Faults[0].Name = "Isolate" }, true},
+		"a user-defined fault gives time to recover without any dial":    {func(r *Record) { r.Faults[0].Name = "Mine" }, true},
+		"a fault on an undialed member gives time to recover if there is a second manager": {
+			func(r *Record) { r.Others = []*Record{Empty()} }, true,
+		},
+		"a fault on an undialed member gives time to recover in real time": {func(r *Record) { r.Timing.Slack = time.Second }, true},
+		"a fault gives time to recover if the harness saw none of the manager's connections": {
+			func(r *Record) { r.Connections = nil }, true,
+		},
 	} {
 		r := Empty()
 		r.Manager = 1

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// sleep lets virtual time pass. It must be called in a bubble, so it takes no real time.
+// sleep lets virtual time pass. It must be called inside synctest.Test, where it takes no real time.
 func sleep(d time.Duration) { <-time.After(d) }
 
 func newTestRecorder() *Recorder {
@@ -84,9 +84,9 @@ func TestFaultEndsAtFirstHeal(t *testing.T) {
 		sleep(s)
 		healFirst()
 		sleep(s)
-		healFirst() // a second call does nothing
+		healFirst() // Healing a fault a second time does not move its end.
 		r := rec.Finish()
-		healSecond() // after Finish, so it is not recorded
+		healSecond() // The record is already finished, so this heal is not recorded.
 		require.Equal(t, []time.Duration{s, -1}, []time.Duration{r.Faults[0].To, r.Faults[1].To})
 	})
 }
@@ -119,7 +119,7 @@ func TestRecorderKeepsOnlyLongSilences(t *testing.T) {
 		half := bound.Production().IdleTimeout / 2
 		watch := rec.Watch("alpha", "m2", "/k", false)
 		sleep(half)
-		watch.Sent() // the silence was just too short to be recorded
+		watch.Sent() // Only silences longer than half the idle timeout are recorded, so this one is not.
 		sleep(half + 1)
 		watch.Sent()
 		sleep(s)
@@ -173,7 +173,8 @@ func TestReaddedClusterStartsWithEmptyView(t *testing.T) {
 	})
 }
 
-// A reload may take a cluster away and give it back at the instant of a look.
+// A reload may remove a cluster and add it back at the same instant at which the harness samples the view. Each of the two views must still
+// fall into its own tenure.
 func TestViewAtReloadKeepsItsTenure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
@@ -234,7 +235,7 @@ func TestCommitAfterReturnsFirstLaterUpdate(t *testing.T) {
 			c.Subject = first
 			rec.Commit(c)
 		}
-		// They were committed at 2, 4, 6 and 8 seconds.
+		// The loop above committed the updates at 2 s, 4 s, 6 s and 8 s.
 		for since, want := range map[time.Duration]time.Duration{0: 2 * s, s: 6 * s, 3*s - 1: 6 * s, 3 * s: 8 * s} {
 			got, ok := rec.CommitAfter("alpha", since)
 			require.True(t, ok, "one after %v", since)

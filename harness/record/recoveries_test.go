@@ -11,7 +11,7 @@ func TestRecoveriesMeasureEachChange(t *testing.T) {
 	hang := func(from, to float64) event {
 		return func(r *Record) {
 			f := newFault(seconds(from), seconds(to))
-			f.Allowance = Allowance{Name: "hung leader", Recovery: 10 * s} // as the plan of a custom fault may say
+			f.Allowance = Allowance{Name: "hung leader", Recovery: 10 * s} // A custom fault may set its own failover bound like this.
 			f.Name, f.Allowance.Name = "HangDisk", "hung leader"
 			r.Faults = append(r.Faults, f)
 		}
@@ -31,16 +31,16 @@ func TestRecoveriesMeasureEachChange(t *testing.T) {
 		events []event
 		want   []Recovered
 	}{
-		{"from the start and from the end", []event{
+		{"measures one recovery from the fault's start and one from its end", []event{
 			hang(20, 50), seen(21, 3, first, "2"), seen(51, 1, first, "3"), seen(60, 0.1, first, "4"),
 		}, []Recovered{took(begun, 4), took(healed, 2)}},
 		{
-			"too late for the deadline",
+			"marks a recovery as missed if it takes longer than the failover bound",
 			[]event{hang(20, 50), seen(21, 20, first, "2"), seen(51, 0.1, second, "3")},
 			[]Recovered{late(begun), took(healed, 1.1)},
 		},
 		{
-			"healed before the view was fresh",
+			"measures only from the heal if the fault ends before the view is fresh",
 			[]event{hang(20, 22), seen(21, 3, first, "2"), seen(23, 2, second, "3")},
 			[]Recovered{{
 				Cluster: "alpha", Fault: "HangDisk", Healed: true, Bound: "hung leader", At: 22 * s, Took: 3 * s,
@@ -48,7 +48,7 @@ func TestRecoveriesMeasureEachChange(t *testing.T) {
 			}},
 		},
 		{
-			"a later outage does not undo it",
+			"keeps a recovery if the view stalls again during a later outage",
 			[]event{
 				hang(20, 50), seen(21, 3, first, "2"), seen(51, 0.1, second, "3"), controlReads(25*s, 27*s, -1, "m1"),
 				controlReads(27*s, 28*s, 0, "m1"), seen(26, 3, first, "3"),
@@ -56,17 +56,33 @@ func TestRecoveriesMeasureEachChange(t *testing.T) {
 			[]Recovered{took(begun, 4), took(healed, 1.1)},
 		},
 		{
-			"a stall after the deadline",
+			"marks a recovery as missed if the view stalls again after the failover bound",
 			[]event{hang(20, 50), seen(21, 1, first, "2"), seen(40, 3, first, "3")},
 			[]Recovered{late(begun)},
 		},
-		{"two stalls before it", []event{hang(20, 50), seen(21, 3, first, "2"), seen(25, 3, first, "3")}, []Recovered{took(begun, 8)}},
-		{"nothing was committed for long", []event{hang(20, 50), seen(45, 0.1, first, "2")}, nil},
-		{"healed between two stalls", []event{hang(20, 29), seen(21, 3, first, "2"), seen(25, 3, first, "3")}, nil},
-		{"just given to the manager", []event{hang(0, 50), seen(51, 0.1, second, "3")}, []Recovered{took(healed, 1.1)}},
-		{"nothing was committed afterwards", []event{hang(20, 50), seen(21, 3, first, "2")}, []Recovered{took(begun, 4)}},
 		{
-			"a fault of another cluster",
+			"measures until the end of the second stall if both lie within the failover bound",
+			[]event{hang(20, 50), seen(21, 3, first, "2"), seen(25, 3, first, "3")},
+			[]Recovered{took(begun, 8)},
+		},
+		{"measures nothing if the first commit comes long after the fault began", []event{hang(20, 50), seen(45, 0.1, first, "2")}, nil},
+		{
+			"measures nothing if the fault is healed within the failover bound and no commit follows",
+			[]event{hang(20, 29), seen(21, 3, first, "2"), seen(25, 3, first, "3")},
+			nil,
+		},
+		{
+			"measures only from the heal if the fault began during startup",
+			[]event{hang(0, 50), seen(51, 0.1, second, "3")},
+			[]Recovered{took(healed, 1.1)},
+		},
+		{
+			"measures only from the fault's start if nothing is committed after the heal",
+			[]event{hang(20, 50), seen(21, 3, first, "2")},
+			[]Recovered{took(begun, 4)},
+		},
+		{
+			"measures nothing for a fault on another cluster",
 			[]event{hang(20, 50), func(r *Record) { r.Faults[0].Scope.Cluster = "beta" }, seen(21, 3, first, "2")},
 			nil,
 		},

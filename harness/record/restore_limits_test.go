@@ -7,12 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// restoredAt adds a restore of alpha.
+// restoredAt adds a restore of cluster alpha from a backup.
 func restoredAt(at time.Duration) func(*Record) {
 	return func(r *Record) { r.Restores = append(r.Restores, Restore{"alpha", at, 1}) }
 }
 
-// configuredReads is controlReads for members that are among this many configured endpoints. They answer at once, and the others never.
+// configuredReads adds reads of the control client that the given members answer at once. endpoints is the total number of endpoints in the
+// manager's configuration, which decides whether the given members are a majority.
 func configuredReads(from, to time.Duration, endpoints int, members ...string) func(*Record) {
 	return func(r *Record) {
 		first := len(r.Sights)
@@ -23,7 +24,8 @@ func configuredReads(from, to time.Duration, endpoints int, members ...string) f
 	}
 }
 
-// T and one attempt to attach take 6.7 s.
+// After a restore there is no staleness limit for 6.7 s, which is the failover bound plus one attempt to reach a member. While only a
+// minority of the manager's configured endpoints answers, that period starts up to 30 s later.
 func TestMinorityExcusesRestoreForLimitedTime(t *testing.T) {
 	reloadedAt := func(at time.Duration) func(*Record) {
 		return func(r *Record) { r.TargetChanges = append(r.TargetChanges, TargetChange{"alpha", at}) }
@@ -32,43 +34,43 @@ func TestMinorityExcusesRestoreForLimitedTime(t *testing.T) {
 		what []func(*Record)
 		want string
 	}{
-		"a majority": {
+		"the limit returns after 6.7 s if two of three endpoints answer": {
 			[]func(*Record){restoredAt(20 * s), configuredReads(20*s, 100*s, 3, "m1", "m2")},
 			"20s any, 26.7s 2s",
 		},
-		"a minority for good": {
+		"the limit returns 30 s later if only one of three endpoints ever answers": {
 			[]func(*Record){restoredAt(20 * s), configuredReads(20*s, 100*s, 3, "m1")},
 			"20s any, 56.7s 2s",
 		},
-		"half is no majority": {
+		"the limit returns 30 s later if only two of four endpoints answer": {
 			[]func(*Record){restoredAt(20 * s), configuredReads(20*s, 100*s, 4, "m1", "m2")},
 			"20s any, 56.7s 2s",
 		},
-		"a discovered member has no vote": {
+		"a member that is not a configured endpoint does not count towards the majority": {
 			[]func(*Record){restoredAt(20 * s), configuredReads(20*s, 100*s, 3, "m1"), controlReads(20*s, 100*s, 0, "m4")},
 			"20s any, 56.7s 2s",
 		},
-		"a majority ends the wait": {
+		"the extra time ends as soon as a majority of endpoints answers": {
 			[]func(*Record){restoredAt(20 * s), configuredReads(20*s, 30*s, 3, "m1"), configuredReads(30*s, 100*s, 3, "m1", "m2")},
 			"20s any, 36.7s 2s",
 		},
-		"the wait counts from the first answer": {
+		"the extra 30 s count from the first answer after the restore": {
 			[]func(*Record){restoredAt(20 * s), controlReads(20*s, 50*s, -1, "m1"), configuredReads(50*s, 100*s, 3, "m1")},
 			"20s any, 86.7s 2s",
 		},
-		"a reload leaves only the one that answers": {
+		"the extra time ends when a reload leaves only the endpoint that answers": {
 			[]func(*Record){
 				restoredAt(20 * s), configuredReads(20*s, 30*s, 3, "m1"), reloadedAt(30 * s), configuredReads(30*s, 100*s, 1, "m1"),
 			},
 			"20s any, 36.7s 2s",
 		},
-		"a reload names endpoints that are mostly down": {
+		"the extra time starts again when a reload names endpoints that are mostly down": {
 			[]func(*Record){
 				restoredAt(20 * s), configuredReads(20*s, 60*s, 1, "m1"), reloadedAt(60 * s), configuredReads(60*s, 100*s, 3, "m4"),
 			},
 			"20s any, 26.7s 2s, 60s any, 96.7s 2s",
 		},
-		"a minority long after the restore": {
+		"there is no extra time if the majority is lost long after the restore": {
 			[]func(*Record){restoredAt(20 * s), configuredReads(20*s, 60*s, 3, "m1", "m2"), configuredReads(60*s, 100*s, 3, "m1")},
 			"20s any, 26.7s 2s",
 		},
@@ -102,7 +104,8 @@ func TestOwnLimitStartsAfterMinorityWait(t *testing.T) {
 	require.True(t, late(56*s))
 }
 
-// A run that took the wait for an outage would stop looking at the view.
+// After a restore, the manager gets extra time while only a minority of its endpoints answers. That time must not count as an outage,
+// because the harness would then stop waiting for the view to recover.
 func TestRunWaitsOutAMinorityAfterRestore(t *testing.T) {
 	r := newRecord()
 	restoredAt(90 * s)(r)

@@ -27,7 +27,8 @@ func TestCopySharesNoSlices(t *testing.T) {
 	for n, copied := range parts(r.Copy()) {
 		for i := range copied.NumField() {
 			name := copied.Type().Field(i).Name
-			if copied.Field(i).Kind() != reflect.Slice || name == "Others" || name == "Losses" { // those follow from the rest
+			// Copy derives Others and Losses from the rest of the record, instead of copying them.
+			if copied.Field(i).Kind() != reflect.Slice || name == "Others" || name == "Losses" {
 				continue
 			}
 			require.Equal(t, 1, copied.Field(i).Len(), name)

@@ -23,7 +23,7 @@ func viewAt(at time.Duration, subject Subject, value string) View {
 	return View{At: at, Cluster: "alpha", Changes: []Change{{subject, value}}}
 }
 
-// plainPoint is a point without the fields that other tests check.
+// plainPoint holds only the time and the staleness of a Point. Other tests check the remaining fields.
 type plainPoint struct{ at, staleness time.Duration }
 
 func plainPoints(points []Point) []plainPoint {
@@ -45,23 +45,23 @@ func TestStalenessIsOldestMissingUpdateAge(t *testing.T) {
 		want    []plainPoint
 	}{
 		{
-			name: "nothing committed",
+			name: "staleness stays zero if nothing is committed",
 			want: []plainPoint{{2 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name:    "shown after a second",
+			name:    "staleness grows from a commit until the view shows it",
 			commits: []Commit{commitAt(5*s, first, "1")},
 			views:   []View{viewAt(6*s, first, "1")},
 			want:    []plainPoint{{2 * s, 0}, {5 * s, 0}, {6 * s, s}, {6 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name:    "shown at the instant of its commit",
+			name:    "staleness stays zero if an update is shown at the instant of its commit",
 			commits: []Commit{commitAt(5*s, first, "1")},
 			views:   []View{viewAt(5*s, first, "1")},
 			want:    []plainPoint{{2 * s, 0}, {5 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name: "shown before its writer had the answer, the first that the view shows",
+			name: "staleness ends when the view skips to an update whose writer has no response yet",
 			commits: []Commit{
 				commitAt(s, first, "1"), {Begun: 4 * s, At: 7 * s, Cluster: "alpha", Subject: first, Value: "2"},
 			},
@@ -69,7 +69,7 @@ func TestStalenessIsOldestMissingUpdateAge(t *testing.T) {
 			want:  []plainPoint{{2 * s, s}, {5 * s, 4 * s}, {5 * s, 0}, {7 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name: "shown all along, and right again before the writer had the answer",
+			name: "staleness ends when a writer begins to write the value that the view still shows",
 			commits: []Commit{
 				commitAt(s, first, "1"), commitAt(4*s, first, "2"), {Begun: 6 * s, At: 9 * s, Cluster: "alpha", Subject: first, Value: "1"},
 			},
@@ -77,66 +77,66 @@ func TestStalenessIsOldestMissingUpdateAge(t *testing.T) {
 			want:  []plainPoint{{2 * s, s}, {3 * s, 2 * s}, {3 * s, 0}, {4 * s, 0}, {6 * s, 2 * s}, {6 * s, 0}, {9 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name:    "shown before its writer had the answer",
+			name:    "staleness stays zero if an update is shown before its writer got the response",
 			commits: []Commit{commitAt(5*s, first, "1")},
 			views:   []View{viewAt(4*s, first, "1")},
 			want:    []plainPoint{{2 * s, 0}, {4 * s, 0}, {5 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name:    "a later update of the subject shows the earlier",
+			name:    "showing a later update of an entry also covers the earlier one",
 			commits: []Commit{commitAt(5*s, first, "1"), commitAt(6*s, first, "2")},
 			views:   []View{viewAt(7*s, first, "2")},
 			want:    []plainPoint{{2 * s, 0}, {5 * s, 0}, {6 * s, s}, {7 * s, 2 * s}, {7 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name:    "an earlier one does not show the later",
+			name:    "showing an earlier update of an entry leaves the later one missing",
 			commits: []Commit{commitAt(5*s, first, "1"), commitAt(6*s, first, "2")},
 			views:   []View{viewAt(7*s, first, "1")},
 			want:    []plainPoint{{2 * s, 0}, {5 * s, 0}, {6 * s, s}, {7 * s, 2 * s}, {7 * s, s}, {20 * s, 14 * s}},
 		},
 		{
-			name:    "another subject's does not either",
+			name:    "showing an update of another entry leaves the first one missing",
 			commits: []Commit{commitAt(5*s, first, "1"), commitAt(6*s, second, "1")},
 			views:   []View{viewAt(7*s, second, "1")},
 			want:    []plainPoint{{2 * s, 0}, {5 * s, 0}, {6 * s, s}, {7 * s, 2 * s}, {20 * s, 15 * s}},
 		},
 		{
-			name:    "nor a value that was never committed",
+			name:    "showing a value that was never committed leaves the update missing",
 			commits: []Commit{commitAt(5*s, first, "1")},
 			views:   []View{viewAt(7*s, first, "9")},
 			want:    []plainPoint{{2 * s, 0}, {5 * s, 0}, {7 * s, 2 * s}, {20 * s, 15 * s}},
 		},
 		{
-			name:    "of values that repeat the latest counts as shown",
+			name:    "a value that was committed twice counts as the later commit when it is shown",
 			commits: []Commit{commitAt(5*s, first, "1"), commitAt(6*s, first, "2"), commitAt(7*s, first, "1")},
 			views:   []View{viewAt(8*s, first, "1")},
 			want:    []plainPoint{{2 * s, 0}, {5 * s, 0}, {6 * s, s}, {7 * s, 2 * s}, {8 * s, 3 * s}, {8 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name:    "gone is an update too",
+			name:    "a deletion that the view lacks counts as a missing update",
 			commits: []Commit{commitAt(1*s, first, "1"), commitAt(5*s, first, "")},
 			views:   []View{viewAt(3*s, first, "1"), viewAt(8*s, first, "")},
 			want:    []plainPoint{{2 * s, s}, {3 * s, 2 * s}, {3 * s, 0}, {5 * s, 0}, {8 * s, 3 * s}, {8 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name:    "what is gone before it was shown need not be",
+			name:    "staleness ends when an entry that the view never showed is deleted",
 			commits: []Commit{commitAt(5*s, first, "1"), commitAt(7*s, first, "")},
 			want:    []plainPoint{{2 * s, 0}, {5 * s, 0}, {7 * s, 2 * s}, {7 * s, 0}, {20 * s, 0}},
 		},
 		{
-			name:    "what was committed before the manager came is old already",
+			name:    "an update from before the tenure ages from the time of its commit",
 			commits: []Commit{commitAt(1*s, first, "1"), commitAt(1500*time.Millisecond, second, "1")},
 			views:   []View{viewAt(3*s, first, "1")},
 			want:    []plainPoint{{2 * s, s}, {3 * s, 2 * s}, {3 * s, 1500 * time.Millisecond}, {20 * s, 18500 * time.Millisecond}},
 		},
 		{
-			name:    "shown at the very end",
+			name:    "staleness ends if the update is shown at the instant when the manager is closed",
 			commits: []Commit{commitAt(19*s, first, "1")},
 			views:   []View{viewAt(20*s, first, "1")},
 			want:    []plainPoint{{2 * s, 0}, {19 * s, 0}, {20 * s, s}, {20 * s, 0}},
 		},
 		{
-			name:    "what comes after the manager's close does not count",
+			name:    "commits and views after the manager is closed are ignored",
 			commits: []Commit{commitAt(19*s, first, "1"), commitAt(21*s, first, "2")},
 			views:   []View{viewAt(22*s, first, "1")},
 			want:    []plainPoint{{2 * s, 0}, {19 * s, 0}, {20 * s, s}},
@@ -158,13 +158,13 @@ func TestStalenessReportsOldestAndNewest(t *testing.T) {
 	r := &Record{
 		Run: &Run{
 			End: 10 * s,
-			// One transaction commits at the same instant and revision, so the names decide.
+			// Two commits share an instant and a revision, as in a transaction. Their names must decide which counts as the oldest.
 			Commits: []Commit{commitAt(5*s, second, "1"), commitAt(5*s, first, "1"), commitAt(6*s, third, "1")},
 		},
 		Tenures: []Tenure{{"alpha", 0, -1}}, ManagerClose: -1,
 		Views: []View{viewAt(7*s, third, "1")},
 	}
-	for range 20 { // often enough that an order from map iteration would differ
+	for range 20 { // Repeat, to catch a result that depends on the order of map iteration.
 		points := r.Staleness(r.Tenures[0])
 		last := points[len(points)-1]
 		require.Equal(t, first, last.Oldest.Subject)
@@ -174,7 +174,7 @@ func TestStalenessReportsOldestAndNewest(t *testing.T) {
 	}
 }
 
-// slowCommit is a commit at an instant whose update began earlier.
+// slowCommit returns a commit whose writer sent the request at begun, and got the response at the time at.
 func slowCommit(begun, at time.Duration, subject Subject, value string) Commit {
 	c := commitAt(at, subject, value)
 	c.Begun = begun
@@ -188,26 +188,45 @@ func TestNewestCountsOnlyVisibleUpdates(t *testing.T) {
 		views   []View
 		want    time.Duration
 	}{
-		{"shown after its commit", []Commit{commitAt(5*s, first, "1")}, []View{viewAt(6*s, first, "1")}, 5 * s},
-		{"shown before its commit was known", []Commit{commitAt(5*s, first, "1")}, []View{viewAt(4*s, first, "1")}, 5 * s},
-		{"shown after its commit, begun before", []Commit{slowCommit(3*s, 5*s, first, "1")}, []View{viewAt(6*s, first, "1")}, 3 * s},
-		{"shown while it was on its way", []Commit{slowCommit(3*s, 5*s, first, "1")}, []View{viewAt(4*s, first, "1")}, 3 * s},
+		{"counts an update that is shown after its commit", []Commit{commitAt(5*s, first, "1")}, []View{viewAt(6*s, first, "1")}, 5 * s},
 		{
-			"another that was begun earlier and took longer",
+			"counts an update that is shown before its commit was recorded",
+			[]Commit{commitAt(5*s, first, "1")},
+			[]View{viewAt(4*s, first, "1")},
+			5 * s,
+		},
+		{
+			"gives the time at which a slow write began if it is shown after its commit",
+			[]Commit{slowCommit(3*s, 5*s, first, "1")},
+			[]View{viewAt(6*s, first, "1")},
+			3 * s,
+		},
+		{
+			"gives the time at which a slow write began if it is shown while in flight",
+			[]Commit{slowCommit(3*s, 5*s, first, "1")},
+			[]View{viewAt(4*s, first, "1")},
+			3 * s,
+		},
+		{
+			"picks the write that began last and not the one that finished last",
 			[]Commit{commitAt(4*s, second, "1"), slowCommit(3*s, 5*s, first, "1")},
 			[]View{viewAt(4*s, first, "1"), viewAt(4*s, second, "1")},
 			4 * s,
 		},
-		{"not shown", []Commit{commitAt(5*s, first, "1")}, nil, -1},
-		{"gone before it was shown", []Commit{commitAt(5*s, first, "1"), commitAt(6*s, first, "")}, nil, -1},
+		{"counts nothing if the only update is never shown", []Commit{commitAt(5*s, first, "1")}, nil, -1},
 		{
-			"the same value committed again",
+			"counts nothing if the entry is deleted before it is shown",
+			[]Commit{commitAt(5*s, first, "1"), commitAt(6*s, first, "")},
+			nil, -1,
+		},
+		{
+			"does not count a second commit of the value that the view already shows",
 			[]Commit{commitAt(5*s, first, "1"), commitAt(8*s, first, "1")},
 			[]View{viewAt(6*s, first, "1")},
 			5 * s,
 		},
 		{
-			"there and back again unseen",
+			"does not count updates that change a value and change it back unseen",
 			[]Commit{commitAt(5*s, first, "1"), commitAt(7*s, first, "2"), commitAt(8*s, first, "1")},
 			[]View{viewAt(6*s, first, "1")},
 			5 * s,
@@ -231,10 +250,10 @@ func TestUntilReturnsEndOfTenure(t *testing.T) {
 		closed time.Duration
 		want   time.Duration
 	}{
-		{"to the end", -1, -1, 9 * s},
-		{"to the close", -1, 7 * s, 7 * s},
-		{"taken", 5 * s, -1, 5 * s},
-		{"taken before the close", 5 * s, 7 * s, 5 * s},
+		{"an open tenure ends with the run", -1, -1, 9 * s},
+		{"an open tenure ends when the manager is closed", -1, 7 * s, 7 * s},
+		{"a tenure ends when its cluster is removed", 5 * s, -1, 5 * s},
+		{"a tenure ends at the removal of its cluster if that precedes Close", 5 * s, 7 * s, 5 * s},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			r := &Record{Run: &Run{End: 9 * s}, Tenures: []Tenure{{"alpha", s, test.to}}, ManagerClose: test.closed}

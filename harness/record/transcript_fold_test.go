@@ -25,7 +25,7 @@ func rotatingRecord() *Record {
 	return r
 }
 
-// plainLines returns the lines of the usual transcript, with single spaces.
+// plainLines returns the lines of the default transcript, with each run of spaces reduced to one.
 func plainLines(r *Record) (all []string) {
 	for _, e := range r.Events(TranscriptOptions{}) {
 		all = append(all, strings.Join(strings.Fields(fmt.Sprint(Stamp(e.At), " ", e.Member, " ", e.Text)), " "))

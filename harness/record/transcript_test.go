@@ -12,7 +12,8 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files of this package again")
 
-// sampleRecord is a run with an event of every kind: alpha's leader m1 hangs and is replaced without noticing it, and then m2 dies too.
+// sampleRecord returns a run with an event of every kind. The leader of alpha, m1, hangs and does not notice that m2 has replaced it.
+// Later, m2 is killed.
 func sampleRecord() *Record {
 	const ms = time.Millisecond
 	return &Record{
@@ -118,8 +119,8 @@ func TestTranscriptOrderIsDeterministic(t *testing.T) {
 	want := sampleRecord().Transcript(TranscriptOptions{Updates: true, Exact: true})
 	for range 50 {
 		r := sampleRecord()
-		// A record is in the order of time, so only events of one instant may change places. In the story all leaders, beliefs and notes of
-		// an instant are next to each other.
+		// A record is sorted by time, so the test may shuffle only events that share an instant. In sampleRecord, such events are adjacent
+		// in their slices.
 		shuffleTies(r.Leaders, func(l Leader) time.Duration { return l.At })
 		shuffleTies(r.Beliefs, func(b Belief) time.Duration { return b.At })
 		shuffleTies(r.Watches, func(Watch) time.Duration { return 0 })
@@ -132,7 +133,7 @@ func TestTranscriptOrderIsDeterministic(t *testing.T) {
 	}
 }
 
-// shuffleTies shuffles events of the same instant.
+// shuffleTies randomly reorders adjacent events that share an instant.
 func shuffleTies[T any](events []T, at func(T) time.Duration) {
 	for range 2 * len(events) {
 		i := rand.Intn(len(events))
@@ -158,14 +159,14 @@ func TestDigestCoversUpdatesAndNanoseconds(t *testing.T) {
 		t.Fatalf("the digest is %q, and then %q", digest, sampleRecord().Digest())
 	}
 	for name, change := range map[string]func(*Record){
-		"a nanosecond": func(r *Record) { r.Faults[0].From++ },
-		"a value":      func(r *Record) { r.Commits[0].Value = "42" },
-		"a rest":       func(r *Record) { r.Rests = r.Rests[:1] },
-		"a loss":       func(r *Record) { r.Losses[2].Of = LostQuorum },
-		"an answer":    func(r *Record) { r.Answers[0].Problem = "View panicked" },
-		"absence":      func(r *Record) { r.Views[2].Absent = false },
-		"a view":       func(r *Record) { r.Views = r.Views[:1] },
-		"a belief":     func(r *Record) { r.Beliefs[0].Leads = false },
+		"a fault that starts a nanosecond later":         func(r *Record) { r.Faults[0].From++ },
+		"a commit with another value":                    func(r *Record) { r.Commits[0].Value = "42" },
+		"a missing load pause":                           func(r *Record) { r.Rests = r.Rests[:1] },
+		"an outage that became a loss of quorum":         func(r *Record) { r.Losses[2].Of = LostQuorum },
+		"another problem with a call of View":            func(r *Record) { r.Answers[0].Problem = "View panicked" },
+		"a view that is no longer marked absent":         func(r *Record) { r.Views[2].Absent = false },
+		"a missing view":                                 func(r *Record) { r.Views = r.Views[:1] },
+		"a member that no longer believes that it leads": func(r *Record) { r.Beliefs[0].Leads = false },
 	} {
 		r := sampleRecord()
 		change(r)

@@ -34,7 +34,7 @@ func TestTrafficIsCountedByClusterAndSecond(t *testing.T) {
 	})
 }
 
-// A connection may be dead for 18 s with the production timing.
+// With the production timing, a connection counts as dead after 13 s without a response, so only longer waits are recorded.
 func TestConnectionRecordsLongWaits(t *testing.T) {
 	const s = time.Second
 	waited := func(f func(*OpenConnection)) Connection {
@@ -52,35 +52,39 @@ func TestConnectionRecordsLongWaits(t *testing.T) {
 		f    func(*OpenConnection)
 		want Connection
 	}{
-		{"nothing is waited for", func(c *OpenConnection) { time.Sleep(20 * s); c.Close() }, Connection{Closed: 21 * s, Since: -1}},
-		{"a short wait", func(c *OpenConnection) {
+		{
+			"records no wait on an idle connection",
+			func(c *OpenConnection) { time.Sleep(20 * s); c.Close() },
+			Connection{Closed: 21 * s, Since: -1},
+		},
+		{"does not record a wait of exactly 13 s", func(c *OpenConnection) {
 			c.Waits()
 			time.Sleep(13 * s)
 			c.Heard(false)
 			time.Sleep(20 * s)
 		}, Connection{Closed: -1, Since: -1}},
 		{
-			"a long wait, and another one that lasts",
+			"records a wait of more than 13 s and the start of the next wait",
 			func(c *OpenConnection) { c.Waits(); time.Sleep(13*s + 1); c.Heard(true); time.Sleep(s) },
 			Connection{Closed: -1, Waits: []Silence{{s, 14*s + 1}}, Since: 14*s + 1},
 		},
 		{
-			"a further stream does not begin the wait again",
+			"does not restart the wait when a second stream opens",
 			func(c *OpenConnection) { c.Waits(); time.Sleep(10 * s); c.Waits(); time.Sleep(10 * s); c.Close() },
 			Connection{Closed: 21 * s, Waits: []Silence{{s, 21 * s}}, Since: -1},
 		},
 		{
-			"the wait ends with the streams",
+			"ends the wait when the last stream closes",
 			func(c *OpenConnection) { c.Waits(); time.Sleep(10 * s); c.Idles(); time.Sleep(20 * s); c.Close() },
 			Connection{Closed: 31 * s, Since: -1},
 		},
 		{
-			"nothing counts once it is closed",
+			"records nothing after the connection is closed",
 			func(c *OpenConnection) { c.Close(); c.Waits(); c.TooManyPings(); time.Sleep(20 * s); c.Close() },
 			Connection{Closed: s, Since: -1},
 		},
 		{
-			"pinged too often", func(c *OpenConnection) { time.Sleep(s); c.TooManyPings() },
+			"records when etcd complains about too many pings", func(c *OpenConnection) { time.Sleep(s); c.TooManyPings() },
 			Connection{Closed: -1, Since: -1, TooManyPings: []time.Duration{2 * s}},
 		},
 	} {
