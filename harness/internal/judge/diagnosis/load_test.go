@@ -21,10 +21,10 @@ func TestExitIsBlamedOnAnErrorOnlyNearAFault(t *testing.T) {
 		at            time.Duration
 		want          string
 	}{
-		{"during the fault", "", 7 * time.Second, "exits-on-error"},
-		{"before it", "", 2 * time.Second, ""},
-		{"long after it", "", 90 * time.Second, ""},
-		{"although it is restarted", rule.Supervised, 7 * time.Second, ""},
+		{"blames an error if the program exits during the fault", "", 7 * time.Second, "exits-on-error"},
+		{"gives no diagnosis if the program exits before the fault", "", 2 * time.Second, ""},
+		{"gives no diagnosis if the program exits long after the fault", "", 90 * time.Second, ""},
+		{"gives no diagnosis if a supervisor restarts the program", rule.Supervised, 7 * time.Second, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			scope := record.ScopeOf("alpha", record.Crippled, "m1")
@@ -47,10 +47,10 @@ func TestBriefFloodOfRefusedWatchesLacksBackoff(t *testing.T) {
 		refused bool
 		want    string
 	}{
-		"few watches, each retried often": {open: 4, refused: true, want: "no-backoff"},
-		"many watches, each with a pause": {open: 20, refused: true},
-		"an unknown number of watches":    {refused: true},
-		"no watch was refused":            {open: 4},
+		"diagnoses a missing backoff if 4 refused watches are created 200 times in a second": {open: 4, refused: true, want: "no-backoff"},
+		"gives no diagnosis if the 200 creations are spread over 20 watches":                 {open: 20, refused: true},
+		"gives no diagnosis if the number of open watches is unknown":                        {refused: true},
+		"gives no diagnosis if no watch was refused":                                         {open: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			reset := record.Fault{Name: "Reset", Scope: record.ScopeOf("alpha", record.Unreachable, "m1"), From: at, To: at}

@@ -16,7 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// twoInstances is a written-out run of a minute, in which two instances of a program have leases of 10 s. Its instants are seconds.
+// twoInstances is a hand-written record of a one-minute run, in which two instances of a program have leases with a TTL of 10 s. Its
+// methods take times in whole seconds.
 type twoInstances struct{ first, second *record.Record }
 
 func newTwoInstances() twoInstances {
@@ -37,7 +38,7 @@ func newTwoInstances() twoInstances {
 
 func second(n int) time.Duration { return time.Duration(n) * time.Second }
 
-// queue gives an instance a key in the lock's queue, under a lease that it last renews at renewed.
+// queue gives the instance m a key in the lock's queue during a period. renewed is the time at which m last renews that key's lease.
 func (h twoInstances) queue(m *record.Record, key string, from, renewed, to int) {
 	id := int64(len(m.Leases) + 1)
 	m.Leases = append(m.Leases, record.Lease{Cluster: "alpha", ID: id, Manager: m.Manager, At: second(from), Renewed: second(renewed)})
@@ -53,47 +54,66 @@ func (h twoInstances) work(m *record.Record, from, to int) {
 func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 	for _, c := range []struct {
 		name, want, evidence string
-		hint                 bool // the evidence suggests a narrower --works
+		hint                 bool // whether the evidence must suggest a narrower --works pattern
 		history              func(h twoInstances)
 	}{
-		{"its lease expired", "lock-held-too-long", "after its key was gone", false, func(h twoInstances) {
-			h.queue(h.first, "/l/1", 1, 10, 20)
-			h.work(h.first, 2, 25)
-		}},
-		{"another client deleted its key", "", "after its key was gone", false, func(h twoInstances) {
+		{
+			"diagnoses lock-held-too-long if the holder works on after its lease expired",
+			"lock-held-too-long", "after its key was gone", false, func(h twoInstances) {
+				h.queue(h.first, "/l/1", 1, 10, 20)
+				h.work(h.first, 2, 25)
+			},
+		},
+		{"gives no diagnosis if another client deleted the holder's key", "", "after its key was gone", false, func(h twoInstances) {
 			h.queue(h.first, "/l/1", 1, 19, 20)
 			h.work(h.first, 2, 22)
 		}},
-		{"it worked in the queue", "lock-not-checked", "while instance 1 held the lock", true, func(h twoInstances) {
-			h.queue(h.first, "/l/1", 1, 59, -1)
-			h.queue(h.second, "/l/2", 3, 59, -1)
-			h.work(h.second, 4, 25)
-		}},
-		{"it worked as soon as its wait failed", "lock-not-checked", "while instance 1 held the lock", false, func(h twoInstances) {
-			h.queue(h.first, "/l/1", 1, 59, -1)
-			h.queue(h.second, "/l/2", 3, 10, 20)
-			h.work(h.second, 22, 25)
-		}},
-		{"its lease expired in the queue", "expired-waiter", "while no instance held the lock", false, func(h twoInstances) {
-			h.queue(h.first, "/l/1", 1, 29, 30)
-			h.queue(h.second, "/l/2", 3, 10, 20)
-			h.first.Leases = append(h.first.Leases, record.Lease{Cluster: "alpha", ID: 9, Manager: 2, At: second(25)}) // for another key
-			h.work(h.second, 31, 35)
-		}},
-		{"a restore brought an older key back", "", "while instance 1 held the lock", true, func(h twoInstances) {
-			h.first.Restores = []record.Restore{{Cluster: "alpha", At: second(20)}}
-			h.queue(h.first, "/l/1", 20, 20, 30)
-			h.work(h.second, 21, 25)
-		}},
-		{"it removed its key's lease", "lock-without-lease", "while its key /l/1 had no lease", false, func(h twoInstances) {
-			h.first.Holdings = []record.Holding{{Cluster: "alpha", Key: "/l/1", Created: 1, From: second(6), To: -1}}
-			log := delivery.New()
-			log.Locks = []delivery.Range{{Key: "/l/", End: "/l0"}}
-			log.RecordResponse(1, &pb.PutRequest{Key: []byte("/l/1")}, &pb.PutResponse{})
-			log.Marks[0].At = second(1) // before the lock was found
-			h.first.Told = map[string]*told.Log{"alpha": (*told.Log)(log)}
-			h.work(h.first, 4, 25)
-		}},
+		{
+			"diagnoses lock-not-checked if an instance works while it waits in the queue",
+			"lock-not-checked", "while instance 1 held the lock", true, func(h twoInstances) {
+				h.queue(h.first, "/l/1", 1, 59, -1)
+				h.queue(h.second, "/l/2", 3, 59, -1)
+				h.work(h.second, 4, 25)
+			},
+		},
+		{
+			"diagnoses lock-not-checked if an instance starts to work as soon as its wait has failed",
+			"lock-not-checked", "while instance 1 held the lock", false, func(h twoInstances) {
+				h.queue(h.first, "/l/1", 1, 59, -1)
+				h.queue(h.second, "/l/2", 3, 10, 20)
+				h.work(h.second, 22, 25)
+			},
+		},
+		{
+			"diagnoses expired-waiter if an instance works after its lease expired in the queue",
+			"expired-waiter", "while no instance held the lock", false, func(h twoInstances) {
+				h.queue(h.first, "/l/1", 1, 29, 30)
+				h.queue(h.second, "/l/2", 3, 10, 20)
+				// The second instance gets a new lease at 25 s, but does not use it for the lock.
+				h.first.Leases = append(h.first.Leases, record.Lease{Cluster: "alpha", ID: 9, Manager: 2, At: second(25)})
+				h.work(h.second, 31, 35)
+			},
+		},
+		{
+			"gives no diagnosis if a restore brought back the key of a former holder",
+			"", "while instance 1 held the lock", true, func(h twoInstances) {
+				h.first.Restores = []record.Restore{{Cluster: "alpha", At: second(20)}}
+				h.queue(h.first, "/l/1", 20, 20, 30)
+				h.work(h.second, 21, 25)
+			},
+		},
+		{
+			"diagnoses lock-without-lease if the holder rewrote its key without a lease",
+			"lock-without-lease", "while its key /l/1 had no lease", false, func(h twoInstances) {
+				h.first.Holdings = []record.Holding{{Cluster: "alpha", Key: "/l/1", Created: 1, From: second(6), To: -1}}
+				log := delivery.New()
+				log.Locks = []delivery.Range{{Key: "/l/", End: "/l0"}}
+				log.RecordResponse(1, &pb.PutRequest{Key: []byte("/l/1")}, &pb.PutResponse{})
+				log.Marks[0].At = second(1) // The put precedes the harness's discovery of the lock.
+				h.first.Told = map[string]*told.Log{"alpha": (*told.Log)(log)}
+				h.work(h.first, 4, 25)
+			},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := newTwoInstances()
@@ -109,7 +129,8 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 	}
 }
 
-// A program's requests are seen only once they have passed the faulty link.
+// The harness sees a program's request only after it has crossed the faulty connection. A program that seems never to ask for a new lease
+// may therefore have asked, and must not be blamed for that while its request may be stuck.
 func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
 	dies := func(halfOpen bool, to int) func(*record.Record) {
 		return func(r *record.Record) {
@@ -128,12 +149,12 @@ func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
 		history func(*record.Record)
 		want    string
 	}{
-		"it is idle":                     {func(*record.Record) {}, "lease-not-replaced"},
-		"its connection works again":     {dies(false, 30), "lease-not-replaced"},
-		"its connection is still dead":   {dies(false, -1), "no-keepalive"},
-		"its connection stays half-open": {dies(true, 30), "no-keepalive"},
-		"it pings its dead connection":   {pings, ""},
-		"it backs off between dials":     {dials, ""},
+		"diagnoses lease-not-replaced if the program sends nothing":            {func(*record.Record) {}, "lease-not-replaced"},
+		"diagnoses lease-not-replaced if the program's connection works again": {dies(false, 30), "lease-not-replaced"},
+		"diagnoses no-keepalive if the program's connection is still dead":     {dies(false, -1), "no-keepalive"},
+		"diagnoses no-keepalive if the program's connection stays half-open":   {dies(true, 30), "no-keepalive"},
+		"gives no diagnosis if the program pings its dead connection":          {pings, ""},
+		"gives no diagnosis if the program is still dialing":                   {dials, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newTwoInstances().first

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// stalledUntil returns a run with a fault from 20 s to 60 s. Its view shows no update from the start of that fault until an instant.
+// stalledUntil returns a run with a fault from 20 s to 60 s. The view shows no update from the start of the fault until the time fresh.
 func stalledUntil(fresh time.Duration) *record.Record {
 	r := record.Empty()
 	r.Timing = bound.Production()
@@ -48,10 +48,10 @@ func TestWithinIsNamedOnlyForUnaidedRecovery(t *testing.T) {
 	promised := stalledUntil(second(45))
 	promised.Faults[0].Allowance = record.Allowance{Name: record.Promised, Recovery: second(20)}
 	for name, r := range map[string]*record.Record{
-		"with the fault's end": stalledUntil(second(60)),
-		"after it":             stalledUntil(second(61)),
-		"never":                stalledUntil(second(200)),
-		"the user's own limit": promised,
+		"does not suggest Within if the view recovers just as the fault ends": stalledUntil(second(60)),
+		"does not suggest Within if the view recovers after the fault":        stalledUntil(second(61)),
+		"does not suggest Within if the view never recovers":                  stalledUntil(second(200)),
+		"does not suggest Within if the user has already set a limit":         promised,
 	} {
 		require.NotContains(t, freshnessFailure(t, r).Symptom, "Within", name)
 	}

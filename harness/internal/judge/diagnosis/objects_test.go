@@ -10,8 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Each row has a controller with the bug, and one that has the fix and fails by the same rule at 30 s. deleted-in-use, failed-for-good and
-// forgotten-finalizer have no row: their checks spare a controller that has the fix.
+// Each row has two controllers that break the same rule at 30 s. The first has the bug that the diagnosis describes. The second, its
+// neighbour, fails for another reason and must not get that diagnosis. The diagnoses deleted-in-use, failed-for-good and
+// forgotten-finalizer have no row, because a controller without those bugs does not break their rules.
 func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 	type history func(*record.Record, *record.Verdict)
 	deeds := func(all ...record.Deed) history {
@@ -20,7 +21,7 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 	child := func(name string, at int) record.Deed {
 		return record.Deed{Did: record.Created, Resource: "secrets", Name: name, UID: name, Owner: "parent", Done: second(at)}
 	}
-	// Its lease ends at 20 s, and it writes from 30 s until last.
+	// In this history, the replica's lease expires or is released at 20 s, and the replica writes from 30 s until the time last.
 	writes := func(released bool, last int) history {
 		return func(r *record.Record, v *record.Verdict) {
 			lease := record.Ownership{Cluster: "alpha", Thing: record.Subject{Name: "leader"}, To: -1, Until: second(20), Granted: true}
@@ -32,7 +33,8 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
 		}
 	}
-	// Replica 2 releases the lease that it had until 20 s. Replica 1 takes it at 22 s, and replica 2 once more at 30 s.
+	// In this history, the lease of replica 2 expires at 20 s, and replica 2 releases it at the given time. Replica 1 takes the lease at 22
+	// s, and replica 2 takes it again at 30 s.
 	releases := func(at int) history {
 		return func(r *record.Record, v *record.Verdict) {
 			lease := func(from, to, until int) record.Ownership {

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// The client watches m1, which hangs unless a case changes that.
+// The manager's watch is on m1. That member hangs, unless a row replaces the faults.
 func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 	on := func(member string, effect record.Effect) record.Fault {
 		return record.Fault{On: []string{member}, Scope: record.ScopeOf("alpha", effect, member), From: time.Second, To: -1}
@@ -28,14 +28,24 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 		change func(*record.Record)
 		want   []string
 	}{
-		{"Go code", faults(hung), []string{Protect, HAProxy}},
-		{"a program", func(r *record.Record) { r.Outlives = true }, []string{Protect, HAProxy}},
-		{"a controller", func(r *record.Record) { r.Replica = true }, nil},
-		{"one endpoint", func(r *record.Record) { r.Connections = r.Connections[:1] }, []string{HAProxy}},
-		{"a limit that neither meets", faults(urgent), nil},
-		{"a silent watch while another member hangs", faults(on("m1", record.Withheld), on("m2", record.Crippled)), nil},
-		{"no majority", faults(hung, on("m2", record.Crippled)), nil},
-		{"no better member", faults(hung, on("m2", record.Unreachable), on("m3", record.Withheld)), nil},
+		{"suggests Protect and HAProxy for a client in the test's process", faults(hung), []string{Protect, HAProxy}},
+		{"suggests Protect and HAProxy for a separate program", func(r *record.Record) { r.Outlives = true }, []string{Protect, HAProxy}},
+		{"suggests nothing for a Kubernetes controller", func(r *record.Record) { r.Replica = true }, nil},
+		{
+			"suggests only HAProxy for a client with one endpoint",
+			func(r *record.Record) { r.Connections = r.Connections[:1] },
+			[]string{HAProxy},
+		},
+		{"suggests nothing if the user limit is too short for either remedy", faults(urgent), nil},
+		{
+			"suggests nothing if the watched member only withholds events while another hangs",
+			faults(on("m1", record.Withheld), on("m2", record.Crippled)), nil,
+		},
+		{"suggests nothing if the cluster has lost its majority", faults(hung, on("m2", record.Crippled)), nil},
+		{
+			"suggests nothing if the other members are faulty too",
+			faults(hung, on("m2", record.Unreachable), on("m3", record.Withheld)), nil,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := record.Cluster{Name: "alpha", Members: []string{"m1", "m2", "m3"}}

@@ -14,7 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// m1 is slow from 5 s on. The client's last watch ends at 30 s, and it lacks a write of 31 s until a read returns at 38 s.
+// Member m1 is slow from 5 s on. The manager's last watch ends at 30 s, and its view lacks an update from 31 s until a read from m1 returns
+// at 38 s. The diagnosis is no-failover only if an earlier read had already shown that m1 is bad.
 func TestReturnNeedsAnEarlierBadCall(t *testing.T) {
 	const s = time.Second
 	key := delivery.Range{Key: "/k"}
@@ -26,16 +27,28 @@ func TestReturnNeedsAnEarlierBadCall(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		waits     []delivery.Wait
-		delivered bool // the write came on the watch
+		delivered bool // whether the watch delivered the update before it ended
 		want      string
 	}{
-		{name: "a read had failed there", waits: []delivery.Wait{read("m1", 10*s, 11*s, true), last}, want: "no-failover"},
-		{name: "a read had taken seconds there", waits: []delivery.Wait{read("m1", 10*s, 14*s, false), last}, want: "no-failover"},
-		{name: "a read had taken one second there", waits: []delivery.Wait{read("m1", 10*s, 11*s, false), last}, want: "no-retry"},
-		{name: "a read had failed elsewhere", waits: []delivery.Wait{read("m2", 10*s, 11*s, true), last}, want: "no-retry"},
-		{name: "it is the first read there", waits: []delivery.Wait{last}, want: "no-retry"},
 		{
-			name:  "it reads what it has received before it shows it",
+			name:  "diagnoses no-failover if an earlier read from the slow member had failed",
+			waits: []delivery.Wait{read("m1", 10*s, 11*s, true), last}, want: "no-failover",
+		},
+		{
+			name:  "diagnoses no-failover if an earlier read from the slow member had taken 4 s",
+			waits: []delivery.Wait{read("m1", 10*s, 14*s, false), last}, want: "no-failover",
+		},
+		{
+			name:  "diagnoses no-retry if an earlier read from the slow member had taken only 1 s",
+			waits: []delivery.Wait{read("m1", 10*s, 11*s, false), last}, want: "no-retry",
+		},
+		{
+			name:  "diagnoses no-retry if the earlier failed read went to another member",
+			waits: []delivery.Wait{read("m2", 10*s, 11*s, true), last}, want: "no-retry",
+		},
+		{name: "diagnoses no-retry if this is the first read from the slow member", waits: []delivery.Wait{last}, want: "no-retry"},
+		{
+			name:  "diagnoses no-failover if the manager got the update but rereads it from the slow member",
 			waits: []delivery.Wait{read("m1", 10*s, 11*s, true), last}, delivered: true, want: "no-failover",
 		},
 	} {

@@ -15,21 +15,25 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// One key is written twice a second, and deleted at 6 s. Then etcd is silent. A watch delivers each change at once.
+// One key is written twice a second until it is deleted at 6 s, and nothing is written afterwards. A watch delivers each change to the
+// manager at once, but the view shows the deletion late or never.
 func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 	const s, deleted, writes = time.Second, 6 * time.Second, 12
 	for _, c := range []struct {
 		name       string
-		showsEvery int           // of the writes
-		read, gone time.Duration // when it reads the key, and when it stops showing it; zero: never
+		showsEvery int           // the view shows every nth write
+		read, gone time.Duration // when the manager reads the key, and when its view drops the key; zero means never
 		end        time.Duration
 		want       string
 	}{
-		{"shown without a read", 1, 0, 10 * s, 12 * s, "late-update"},
-		{"shown after a read, by a client that kept up", 1, 10 * s, 10 * s, 12 * s, "ignored-update"},
-		{"shown after a read, by a client that throttles", 5, 10 * s, 10 * s, 12 * s, ""},
-		{"not shown in a short run", 1, 0, 0, 12 * s, ""},
-		{"not shown in a long run", 1, 0, 0, 40 * s, "ignored-update"},
+		{"diagnoses late-update if the deletion is shown late without a new read", 1, 0, 10 * s, 12 * s, "late-update"},
+		{
+			"diagnoses ignored-update if a manager that showed every write shows the deletion only after a read",
+			1, 10 * s, 10 * s, 12 * s, "ignored-update",
+		},
+		{"gives no diagnosis if a manager that skips writes shows the deletion only after a read", 5, 10 * s, 10 * s, 12 * s, ""},
+		{"gives no diagnosis if the deletion is still not shown when a short run ends", 1, 0, 0, 12 * s, ""},
+		{"diagnoses ignored-update if the deletion is still not shown when a long run ends", 1, 0, 0, 40 * s, "ignored-update"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			subject, key, log := record.Subject{Name: "/k"}, delivery.Range{Key: "/k"}, delivery.New()
@@ -76,7 +80,7 @@ func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 	}
 }
 
-// A key is written at 1 s and at 2 s. The client reads it at 3 s, opens a watch, and never shows the second value.
+// A key is written at 1 s and at 2 s. The manager reads the key at 3 s and opens a watch, but its view never shows the second value.
 func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 	const s = time.Second
 	for _, c := range []struct {
@@ -86,11 +90,11 @@ func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 		absent    bool
 		want      string
 	}{
-		{name: "it watches from the read", watchFrom: 3, want: "merged-snapshot"},
-		{name: "it watches from the revision of the read itself", watchFrom: 2, want: "merged-snapshot"},
-		{name: "it watches from a revision of its own", watchFrom: 90},
-		{name: "it had the old value before it was given the cluster again", watchFrom: 3, tenure: 3 * s},
-		{name: "it has no view", watchFrom: 3, absent: true},
+		{name: "diagnoses merged-snapshot if the watch starts just after the revision of the read", watchFrom: 3, want: "merged-snapshot"},
+		{name: "diagnoses merged-snapshot if the watch starts at the revision of the read", watchFrom: 2, want: "merged-snapshot"},
+		{name: "gives no diagnosis if the watch starts at a revision unrelated to the read", watchFrom: 90},
+		{name: "gives no diagnosis if the old value was shown only in an earlier tenure", watchFrom: 3, tenure: 3 * s},
+		{name: "gives no diagnosis if the manager reports that it has no view of the cluster", watchFrom: 3, absent: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			subject := record.Subject{Name: "/k"}
@@ -124,7 +128,7 @@ func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 	}
 }
 
-// /k is deleted at revision 2, and the view still shows it when it claims revision 3.
+// The key /k is deleted at revision 2, but the view still shows /k when it claims revision 3.
 func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 	all := delivery.Range{Key: "/", End: "0"}
 	diagnose := func(deliver func(*delivery.Log)) string {
@@ -177,7 +181,7 @@ func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 	require.Empty(t, diagnose(readAgainAt(5)), "the key may have been written again")
 }
 
-// The key changes at 2 s, and the view keeps its first value.
+// The key /k changes at 2 s and etcd delivers the change, but the view keeps showing the first value.
 func TestOldValuesAreNotCalledIgnored(t *testing.T) {
 	diagnose := func(overlaps ...delivery.Overlap) string {
 		subject := record.Subject{Name: "/k"}

@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// symptomOf returns the symptom of a failure at 20 s that no row fits. The program has printed some lines before.
+// symptomOf returns the symptom text for a failure at 20 s that matches no diagnosis. lines are what the program printed before the
+// failure.
 func symptomOf(t *testing.T, v record.Verdict, lines ...string) string {
 	r := record.Empty()
 	r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
@@ -107,7 +108,7 @@ func TestLatenessFiguresExplainTheFailure(t *testing.T) {
 	}
 }
 
-// A connection is silent from 10 s until the run ends, 15 minutes later.
+// The manager's connection is silent from 10 s until the run ends 900 s later. The symptom must give the whole 900 s.
 func TestLongSilenceIsReportedInFull(t *testing.T) {
 	const s = time.Second
 	r := record.Empty()
@@ -126,11 +127,12 @@ func TestLongSilenceIsReportedInFull(t *testing.T) {
 	require.Equal(t, "It did not recover within 900 s; the failover bound is 11.95 s.", f.lateness())
 }
 
-// The first fault lasts from 15 s to 55 s with a limit of 12 s, and the view lacks an update from 16 s on.
+// The first fault lasts from 15 s to 55 s, and the view lacks an update from 16 s on. A second fault during the stall must not change the
+// start from which the recovery is measured.
 func TestLatenessCoversTheWholeStall(t *testing.T) {
 	const s = time.Second
 	for _, c := range []struct {
-		from, to time.Duration // of a second fault
+		from, to time.Duration // the start and the end of the second fault
 		shown    time.Duration
 		want     string
 	}{
@@ -157,7 +159,8 @@ func TestLatenessCoversTheWholeStall(t *testing.T) {
 	}
 }
 
-// The view lacks an update from 16 s on. The user allows 15 s, and the only fault ends a second before those are over.
+// The view lacks an update from 16 s on, so it exceeds the user limit of 15 s at 31 s. The only fault has ended at 30 s. The symptom must
+// give the view's age, and not the time since the fault ended.
 func TestStallFromBeforeTheLastChangeIsGivenByAge(t *testing.T) {
 	const s = time.Second
 	for shown, want := range map[time.Duration]string{
@@ -214,7 +217,7 @@ func TestStaleViewQuotesItsError(t *testing.T) {
 	require.Equal(t, "Old.", symptom(second(15)))
 }
 
-// /b is late, /c and then /a go for good, and /d returns in time.
+// Four own keys go missing. /b returns late, /c and later /a never return, and /d returns in time.
 func TestSymptomNamesTheKeyOfItsFinding(t *testing.T) {
 	r := record.Empty()
 	r.End = time.Minute

@@ -14,7 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Logins are counted by the second, and etcd refuses the token just after a new second has begun.
+// The record knows only the second in which a login happened. etcd refuses a token at 10.001 s, so a login in second 9 may have been only a
+// moment earlier, and its token cannot be assumed to have expired.
 func TestNewTokenIsNotCalledExpired(t *testing.T) {
 	diagnose := func(loginSecond int) string {
 		log := delivery.New()

@@ -74,7 +74,8 @@ func TestCheckThatFailsWithoutAFaultIsOneProblem(t *testing.T) {
 	require.Equal(t, "your check fails even without a fault", Describe(problems[0].Verdict).Title)
 }
 
-// problemsOf returns the problems of one run, each as its name and those of its effects.
+// problemsOf groups the failures of one run into problems. It formats each problem as its name followed by the names of its consequences,
+// separated by " > ".
 func problemsOf(failures ...record.Verdict) (all []string) {
 	for i := range failures {
 		failures[i].Outcome = record.Failed

@@ -15,7 +15,8 @@ import (
 )
 
 func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
-	// deliverAt makes the manager one that is judged by its traffic, and gives it a single read of all keys.
+	// deliverAt makes the manager one without a view, which is judged by what etcd delivers to it. Its only delivery is one read of all
+	// keys at the given time.
 	deliverAt := func(at time.Duration) func(*record.Record) {
 		return func(r *record.Record) {
 			r.Viewless = true
@@ -28,7 +29,7 @@ func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
 		r.Views = slices.DeleteFunc(r.Views, func(v record.View) bool { return v.At > 20*s })
 	}
 
-	// The fault begins at 20 s, and the wait ends at 60 s.
+	// The fault begins at 20 s, and the scenario stops waiting for a recovery at 60 s, when it heals the fault.
 	for name, c := range map[string]struct {
 		change func(*record.Record)
 		want   record.Outcome
@@ -53,7 +54,8 @@ func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
 	}
 }
 
-// The fault ends by itself at 59.2 s, and the view catches up at 59.5 s. The next update begins after the wait has ended.
+// The fault ends by itself at 59.2 s, and the view catches up at 59.5 s. Only an update that begins after the fault can prove a recovery,
+// and none begins before the scenario stops waiting at 60 s.
 func TestCatchingUpAfterAFaultProvesNothingYet(t *testing.T) {
 	r := history(record.Silence{From: 55 * s, To: 59*s + 500*time.Millisecond})
 	r.Faults[0].From = 55 * s
