@@ -12,7 +12,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// readAs says how each RPC is read, and notRead why the others are not.
+// readAs lists the RPCs that the delivery log interprets, with what each one means to the log. notRead lists all other RPCs, with the
+// reason why the log ignores them.
 var (
 	readAs = map[string]string{
 		"Range RangeStream":         "a read, and a poll if it is repeated",
@@ -95,19 +96,29 @@ func TestComparisonDeliversOnlyUnchangedKeys(t *testing.T) {
 		txn                        *pb.TxnRequest
 		succeeded, delivers, polls bool
 	}{
-		"the same revision":    {only(mod(pb.Compare_EQUAL, 5, "")), true, true, true},
-		"another revision":     {only(mod(pb.Compare_EQUAL, 5, "")), false, false, true},
-		"the same version":     {only(version), true, true, true},
-		"not newer":            {only(mod(pb.Compare_GREATER, 5, "")), false, true, true},
-		"newer":                {only(mod(pb.Compare_GREATER, 5, "")), true, false, true},
-		"one of two fails":     {only(mod(pb.Compare_GREATER, 5, ""), version), false, false, true},
-		"all keys are older":   {only(mod(pb.Compare_LESS, 5, "b")), true, true, true},
-		"some key is no newer": {only(mod(pb.Compare_GREATER, 5, "b")), false, false, false},
-		"it is absent":         {only(mod(pb.Compare_EQUAL, 0, "")), true, false, false},
-		"it exists":            {only(mod(pb.Compare_LESS, 1, "")), false, false, false},
-		"a lock is still held": {only(created), true, false, false},
-		"compare and swap":     {putting("a"), true, true, false},
-		"a guarded write":      {putting("b"), true, true, true},
+		"a true comparison for an equal revision is a delivery and a poll": {only(mod(pb.Compare_EQUAL, 5, "")), true, true, true},
+		"a false comparison for an equal revision is only a poll":          {only(mod(pb.Compare_EQUAL, 5, "")), false, false, true},
+		"a true comparison for an equal version is a delivery and a poll":  {only(version), true, true, true},
+		"a false comparison for a newer revision is a delivery and a poll": {only(mod(pb.Compare_GREATER, 5, "")), false, true, true},
+		"a true comparison for a newer revision is only a poll":            {only(mod(pb.Compare_GREATER, 5, "")), true, false, true},
+		"a failed transaction with two comparisons is only a poll": {
+			only(mod(pb.Compare_GREATER, 5, ""), version), false, false, true,
+		},
+		"a true comparison that all keys of a range are older is a delivery and a poll": {
+			only(mod(pb.Compare_LESS, 5, "b")), true, true, true,
+		},
+		"a false comparison that all keys of a range are newer is neither a delivery nor a poll": {
+			only(mod(pb.Compare_GREATER, 5, "b")), false, false, false,
+		},
+		"finding that a key is absent is neither a delivery nor a poll": {
+			only(mod(pb.Compare_EQUAL, 0, "")), true, false, false,
+		},
+		"finding that a key exists is neither a delivery nor a poll": {
+			only(mod(pb.Compare_LESS, 1, "")), false, false, false,
+		},
+		"comparing a lock key's create revision is neither a delivery nor a poll":  {only(created), true, false, false},
+		"a compare-and-swap of one key is a delivery but not a poll":               {putting("a"), true, true, false},
+		"a comparison that guards a write to another key is a delivery and a poll": {putting("b"), true, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := New()

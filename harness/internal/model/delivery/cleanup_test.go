@@ -33,19 +33,27 @@ func TestCleanedUpKeyIsMissingUntilItReturns(t *testing.T) {
 		steps   []step
 		missing []string
 	}{
-		"an ordinary deletion":          {[]step{remove("/a", 1)}, nil},
-		"an ordinary revocation":        {[]step{revocation}, nil},
-		"a deletion that is repeated":   {[]step{deletion, remove("/a", 0)}, nil},
-		"a deletion that finds nothing": {[]step{remove("/a", 0)}, []string{"/a"}},
-		"a deletion after a refusal":    {[]step{refuse(1), deletion}, []string{"/a"}},
-		"a revocation after the TTL":    {[]step{expire, revocation}, []string{"/a"}},
-		"a lock":                        {[]step{lock("/a"), expire, deletion}, nil},
-		"a key that is not checked":     {[]step{func(l *Log) { l.SetOwnKeys(nil) }, expire, deletion}, nil},
-		"the same key returns":          {[]step{expire, deletion, keep("/a", 2)}, nil},
-		"a new key follows":             {[]step{expire, deletion, keep("/b", 2)}, nil},
-		"a lock follows":                {[]step{expire, deletion, lock("/b"), keep("/b", 2)}, []string{"/a"}},
-		"only one of two returns":       {[]step{keep("/b", 2), expire, deletion, remove("/b", 0), keep("/b", 3)}, []string{"/a"}},
-		"a required key is replaced":    {[]step{keep("/b", 2), expire, deletion, refuse(2), keep("/c", 3)}, []string{"/a"}},
+		"a key that the manager deletes while it exists is not missing":           {[]step{remove("/a", 1)}, nil},
+		"a key whose live lease the manager revokes is not missing":               {[]step{revocation}, nil},
+		"a key is not missing if the retry of a timed-out deletion finds nothing": {[]step{deletion, remove("/a", 0)}, nil},
+		"a key is missing if its first deletion finds nothing":                    {[]step{remove("/a", 0)}, []string{"/a"}},
+		"a key is missing if it is deleted after etcd refused to renew its lease": {[]step{refuse(1), deletion}, []string{"/a"}},
+		"a key is missing if its lease is revoked after the TTL has passed":       {[]step{expire, revocation}, []string{"/a"}},
+		"a lock key that is deleted after its lease expired is not missing":       {[]step{lock("/a"), expire, deletion}, nil},
+		"an expired key is not missing if it is not one of the checked own keys": {
+			[]step{func(l *Log) { l.SetOwnKeys(nil) }, expire, deletion}, nil,
+		},
+		"an expired key is no longer missing once it is written again":   {[]step{expire, deletion, keep("/a", 2)}, nil},
+		"an expired key is no longer missing once a new key replaces it": {[]step{expire, deletion, keep("/b", 2)}, nil},
+		"an expired key stays missing if the only new key is a lock": {
+			[]step{expire, deletion, lock("/b"), keep("/b", 2)}, []string{"/a"},
+		},
+		"an expired key stays missing if only another expired key returns": {
+			[]step{keep("/b", 2), expire, deletion, remove("/b", 0), keep("/b", 3)}, []string{"/a"},
+		},
+		"an expired key stays missing if the new key replaces another lost key": {
+			[]step{keep("/b", 2), expire, deletion, refuse(2), keep("/c", 3)}, []string{"/a"},
+		},
 	} {
 		l := New()
 		l.Advance(time.Second, 0, true)

@@ -23,11 +23,15 @@ func TestLockAttemptsAreRecognised(t *testing.T) {
 		requests []any
 		want     []Range
 	}{
-		"one key, twice":         {[]any{createIfAbsent("/job", 1), createIfAbsent("/job", 2)}, []Range{{Key: "/job"}}},
-		"a key without a lease":  {[]any{createIfAbsent("/job", 0)}, nil},
-		"a plain registration":   {[]any{&pb.PutRequest{Key: []byte("/job"), Lease: 1}}, nil},
-		"places in a queue":      {[]any{createIfAbsent("/job/1", 1), oldest, createIfAbsent("/job/2", 2)}, []Range{queue}},
-		"an observer of a queue": {[]any{oldest}, nil},
+		"two attempts to create the same leased key are one lock": {
+			[]any{createIfAbsent("/job", 1), createIfAbsent("/job", 2)}, []Range{{Key: "/job"}},
+		},
+		"creating a key without a lease is not a lock":     {[]any{createIfAbsent("/job", 0)}, nil},
+		"an unconditional put under a lease is not a lock": {[]any{&pb.PutRequest{Key: []byte("/job"), Lease: 1}}, nil},
+		"creating keys under a prefix and reading the oldest is one lock on the prefix": {
+			[]any{createIfAbsent("/job/1", 1), oldest, createIfAbsent("/job/2", 2)}, []Range{queue},
+		},
+		"only reading the oldest key of a prefix is not a lock": {[]any{oldest}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := New()

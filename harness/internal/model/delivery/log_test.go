@@ -8,7 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// A run is judged from a copy of its record if the machine has stalled, so a field that the copy lacks would change the diagnosis.
+// After a scheduling delay, a run is judged from a copy of its record. If Copy left out a field, such a run could get a different
+// diagnosis.
 func TestCopyHasEveryExportedField(t *testing.T) {
 	var log Log
 	for field, value := range reflect.ValueOf(&log).Elem().Fields() {

@@ -13,9 +13,9 @@ func TestOnlyDefaultRetriesAreRecorded(t *testing.T) {
 		interval time.Duration
 		want     int
 	}{
-		"the default pace with three members": {101, 12 * time.Millisecond, 100},
-		"a larger MaxUnaryRetries":            {1000, 12 * time.Millisecond, 100},
-		"a shorter BackoffWaitBetween":        {101, 500 * time.Microsecond, 5},
+		"records all 100 retries at clientv3's default pace":                            {101, 12 * time.Millisecond, 100},
+		"records only 100 retries if the manager has raised MaxUnaryRetries":            {1000, 12 * time.Millisecond, 100},
+		"records only 5 of 100 retries if the manager has shortened BackoffWaitBetween": {101, 500 * time.Microsecond, 5},
 	} {
 		l, response := New(), new(int)
 		for i := range c.attempts {

@@ -19,7 +19,7 @@ func TestOnlyCallsThatWaitOrFailAreKept(t *testing.T) {
 	}
 	call(0, 5*ms, false)
 	call(1000*ms, 2000*ms, true)
-	call(2010*ms, 2020*ms, true) // the retry, which fails at once
+	call(2010*ms, 2020*ms, true) // This is a retry of the previous call, and it fails at once.
 	call(5000*ms, 5010*ms, true)
 	l.Advance(9000*ms, 0, false)
 	l.BeginCall("Watch")
@@ -36,9 +36,9 @@ func TestBusyLoopIsSendingWithoutAPause(t *testing.T) {
 		every, held time.Duration
 		busy        bool
 	}{
-		{"no pause", 10 * ms, 0, true},
-		{"a pause between bursts", 100 * ms, 0, false},
-		{"held back by the harness", 100 * ms, 100 * ms, true},
+		{"bursts every 10 ms are a busy loop", 10 * ms, 0, true},
+		{"bursts every 100 ms are not a busy loop", 100 * ms, 0, false},
+		{"bursts every 100 ms are a busy loop if the harness caused the pauses", 100 * ms, 100 * ms, true},
 	} {
 		l := New()
 		for at := time.Duration(0); at < time.Second; at += c.every {
