@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// boundsByName returns the bounds that have no argument, or a fixed one.
+// boundsByName returns the bounds that these tests compare, by name. It uses a fixed argument for each bound that takes one.
 func boundsByName(b Bounds) map[string]time.Duration {
 	return map[string]time.Duration{
 		"calm": b.Calm(), "election": b.Election(), "attach": b.Attach(),
@@ -20,7 +20,8 @@ func boundsByName(b Bounds) map[string]time.Duration {
 	}
 }
 
-// timings are the timings of the engines, and one for each kind of manager.
+// timings returns the two built-in timings, and variants of the production timing for managers that lack a probe or an idle timeout, or
+// that poll.
 func timings() map[string]Timing {
 	return map[string]Timing{
 		"production": Production(), "compressed": Compressed(),
@@ -32,7 +33,7 @@ func timings() map[string]Timing {
 	}
 }
 
-// timingWith is production timing for a manager that lacks some intervals of the reference manager.
+// timingWith returns the production timing, after applying change to the intervals of its manager.
 func timingWith(change func(*Manager)) Timing {
 	t := Production()
 	m := t.Manager
@@ -49,7 +50,7 @@ func pollOnly(m *Manager) {
 	m.Poll = 2 * time.Second
 }
 
-// intervals lists every interval of a timing, including the manager's.
+// intervals returns a pointer to each duration field of a timing, including those of its manager, by field name.
 func intervals(t *Timing) map[string]*time.Duration {
 	all := map[string]*time.Duration{}
 	var add func(v reflect.Value)
@@ -72,7 +73,8 @@ func TestBoundsGrowWithEveryInterval(t *testing.T) {
 	for name, timing := range timings() {
 		before := boundsByName(Bounds{timing})
 		for field, d := range intervals(&timing) {
-			// An interval that the manager does not have is not made longer: having a probe makes the manager faster.
+			// Zero means that the manager lacks this mechanism. Raising it would add the mechanism, such as a probe, which can lower a
+			// bound.
 			if *d == 0 {
 				continue
 			}
@@ -108,10 +110,10 @@ func TestBoundsDependOnlyOnTheirTerms(t *testing.T) {
 		"idle notice":   of([]string{"IdleTimeout", "Slack"}),
 		"poll notice":   of([]string{"Poll", "RequestTimeout", "Slack"}),
 		"stale notice":  of(probe),
-		"silent notice": of(probe), // the probe is faster
+		"silent notice": of(probe), // The probe notices silence before the idle timeout does.
 		"lost leader":   of(election, load, attach, calm),
 		"lost member":   of(load, attach, calm),
-		"round":         of([]string{"Sync", "Refresh"}), // the longest intervals
+		"round":         of([]string{"Sync", "Refresh"}), // A round lasts as long as the longest of the manager's timers.
 		"bearable":      of([]string{"Heartbeat"}),
 		"failover":      of(election, load, probe, attach, calm),
 		"idle late":     of([]string{"Heartbeat", "Observe", "Slack"}),
@@ -138,7 +140,7 @@ func TestBoundsAreOrdered(t *testing.T) {
 		b := Bounds{timing}
 		for bound, value := range boundsByName(b) {
 			if b.Timing.IdleTimeout == 0 && bound == "idle notice" || b.Timing.ProbeInterval == 0 && bound == "probe notice" {
-				continue // the manager does not have this interval
+				continue // These bounds do not apply to a manager without an idle timeout or a probe.
 			}
 			require.Positive(t, value, "%s: the %s bound", name, bound)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The figures are the derivation worked out by hand, for two prefixes of a cluster of three members.
+// The expected numbers were worked out by hand, for a manager that watches two prefixes in a cluster of three members.
 func TestBudgetsFollowFromTheTiming(t *testing.T) {
 	timing := Production()
 	b := Budgets{Bounds: Bounds{Timing: timing}, Members: 3, Keys: 2, Streams: 1}

@@ -7,7 +7,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-// A client that probes less often gets more time to leave a stale member.
+// A manager that probes its member less often gets more time to notice that the member is stale, so its failover bound is longer.
 func ExampleTiming_With() {
 	for _, every := range []time.Duration{time.Second, 10 * time.Second} {
 		timing := bound.Production().With(bound.Manager{ProbeInterval: every, ProbeTimeout: time.Second, ProbeGrace: time.Second})

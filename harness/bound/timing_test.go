@@ -48,7 +48,7 @@ func TestCheckRejectsNegativeIntervals(t *testing.T) {
 	timing := Production()
 	for name, d := range intervals(&timing) {
 		if name == "Unaided" {
-			continue // derived, see With
+			continue // Timing.With computes this field, so Check does not validate it.
 		}
 		before := *d
 		*d = -1
@@ -60,7 +60,7 @@ func TestCheckRejectsNegativeIntervals(t *testing.T) {
 func TestCheckRequiresOnlyMandatoryIntervals(t *testing.T) {
 	needed := map[string]bool{
 		"Heartbeat": true, "Election": true, "Load": true, "Observe": true, "RequestTimeout": true, "BackoffCap": true,
-		"ProbeTimeout": true, "Refresh": true, // needed with a probe and with a lease
+		"ProbeTimeout": true, "Refresh": true, // These are mandatory only for a manager with a probe or a lease.
 	}
 	timing := Production()
 	for name, d := range intervals(&timing) {
