@@ -35,9 +35,9 @@ func TestCausedTrafficIsAddedToBudget(t *testing.T) {
 			history: run(traffic("alpha", 20, 29, 0, 0), prompted(20, 20)), want: record.Passed,
 		},
 		{
-			name:     "fails with 30 dials in a second if the harness's probes caused only 20 of them",
-			history:  run(traffic("alpha", 20, 30, 0, 0), prompted(20, 20)),
-			evidence: []string{`30 dials .*, 1 more than allowed`},
+			name:    "fails with 30 dials in a second if the harness's probes caused only 20 of them",
+			history: run(traffic("alpha", 20, 30, 0, 0), prompted(20, 20)),
+			want:    record.Failed, evidence: []string{`30 dials .*, 1 more than allowed`},
 		},
 		{
 			name:    "passes if the manager dials once for each update of a burst",
@@ -53,20 +53,20 @@ func TestCausedTrafficIsAddedToBudget(t *testing.T) {
 		},
 		{
 			name:    "fails if the manager dials for the updates of a long fault 9 s after the fault",
-			history: run(outage(1), traffic("alpha", 49, 80, 0, 0)), evidence: []string{`80 dials from 49s`},
+			history: run(outage(1), traffic("alpha", 49, 80, 0, 0)), want: record.Failed, evidence: []string{`80 dials from 49s`},
 		},
 		{
-			name:     "fails at one dial over the budget if the manager does not normally dial for updates",
-			history:  run(outage(0), traffic("alpha", 39, 19, 0, 0)),
-			evidence: []string{`19 dials .*, 1 more than allowed`},
+			name:    "fails at one dial over the budget if the manager does not normally dial for updates",
+			history: run(outage(0), traffic("alpha", 39, 19, 0, 0)),
+			want:    record.Failed, evidence: []string{`19 dials .*, 1 more than allowed`},
 		},
 		{
 			name:    "fails at 500 dials in a second of a fault even if the manager normally dials for each update",
-			history: run(outage(1), traffic("alpha", 39, 500, 0, 0)), evidence: []string{`500 dials`},
+			history: run(outage(1), traffic("alpha", 39, 500, 0, 0)), want: record.Failed, evidence: []string{`500 dials`},
 		},
 		{
 			name:    "fails if the manager dials 50 times for each update",
-			history: run(updates(0, 50, 2, 50)), evidence: []string{`100 dials .*while nothing was wrong`},
+			history: run(updates(0, 50, 2, 50)), want: record.Failed, evidence: []string{`100 dials .*while nothing was wrong`},
 		},
 	})
 }

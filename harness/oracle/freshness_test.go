@@ -23,6 +23,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 		{
 			name:    "fails 1 ms above the steady-state limit",
 			history: run(seen("alpha", 10, 2.001, "t", "7"), watch("alpha", "/k", 0, 10, never)),
+			want:    record.Failed,
 			evidence: []string{
 				`^the view of alpha was 2\.001s old, 1ms more than allowed: its watch was on m2, which was healthy; ` +
 					`from 10\.000s to 12\.001s it lacked checkpoint t = 7 \(revision 1, committed at 10\.000s\); ` +
@@ -34,17 +35,19 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			history: run(commit("alpha", 10, "t", "7"), func(r *record.Record) {
 				r.Views = []record.View{{At: at(12) + 5, Cluster: "alpha", Changes: []record.Change{{Subject: subject("t"), Value: "7"}}}}
 			}),
-			evidence: []string{`was 2\.000000005s old, 5ns more than allowed`},
+			want: record.Failed, evidence: []string{`was 2\.000000005s old, 5ns more than allowed`},
 		},
 		{
 			name: "fails and reports the longest of three stalls",
 			history: run(seen("beta", 20, 3, "t", "1"), seen("alpha", 30, 5, "t", "2"),
 				seen("alpha", 40, 4, "t", "3")),
+			want:     record.Failed,
 			evidence: []string{`^the view of alpha was 5s old, 3s more than allowed`, `; this is the longest of 3 violations$`},
 		},
 		{
 			name:     "fails if an update is still missing after 3 s when the manager is closed",
 			history:  run(commit("alpha", 47, "t", "1")),
+			want:     record.Failed,
 			evidence: []string{`was 3s old, 1s more than allowed`, `from 47\.000s to the end at 50\.000s it lacked`},
 		},
 		{
@@ -60,14 +63,14 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			want:    record.Passed, evidence: []string{`^worst 0s of 2s allowed \(alpha\)$`},
 		},
 		{
-			name:     "fails within the startup time if the view had already begun to show updates",
-			history:  run(seen("alpha", 0.5, 0.1, "t", "1"), seen("alpha", 1, 0.1, "t", "2"), seen("alpha", 2, 3, "t", "3")),
-			evidence: []string{`was 3s old, 1s more than allowed`, `2s allowed from 4\.000s on`},
+			name:    "fails within the startup time if the view had already begun to show updates",
+			history: run(seen("alpha", 0.5, 0.1, "t", "1"), seen("alpha", 1, 0.1, "t", "2"), seen("alpha", 2, 3, "t", "3")),
+			want:    record.Failed, evidence: []string{`was 3s old, 1s more than allowed`, `2s allowed from 4\.000s on`},
 		},
 		{
-			name:     "fails if the view is still stale 1 ms after the startup time",
-			history:  run(seen("alpha", 0.5, 5.701, "t", "1")),
-			evidence: []string{`from 0\.500s to 6\.201s it lacked`, `2s allowed from 6\.200s on`},
+			name:    "fails if the view is still stale 1 ms after the startup time",
+			history: run(seen("alpha", 0.5, 5.701, "t", "1")),
+			want:    record.Failed, evidence: []string{`from 0\.500s to 6\.201s it lacked`, `2s allowed from 6\.200s on`},
 		},
 		{
 			name:    "passes if the cluster is removed from the manager before the view is too old",
@@ -75,14 +78,14 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails if the view was too old just before the cluster was removed from the manager",
-			history:  run(commit("alpha", 20, "t", "1"), tenures("alpha", 0, 22.1, 30, never), show("alpha", 30.1, "t", "1")),
-			evidence: []string{`^the view of alpha was 2\.1s old, 100ms more than allowed`},
+			name:    "fails if the view was too old just before the cluster was removed from the manager",
+			history: run(commit("alpha", 20, "t", "1"), tenures("alpha", 0, 22.1, 30, never), show("alpha", 30.1, "t", "1")),
+			want:    record.Failed, evidence: []string{`^the view of alpha was 2\.1s old, 100ms more than allowed`},
 		},
 		{
-			name:     "fails if the view does not show an old entry again after the cluster is removed and added back",
-			history:  run(seen("alpha", 10, 0.1, "t", "1"), tenures("alpha", 0, 20, 30, never)),
-			evidence: []string{`it lacked checkpoint t = 1 .* allowed from 36\.200s on`},
+			name:    "fails if the view does not show an old entry again after the cluster is removed and added back",
+			history: run(seen("alpha", 10, 0.1, "t", "1"), tenures("alpha", 0, 20, 30, never)),
+			want:    record.Failed, evidence: []string{`it lacked checkpoint t = 1 .* allowed from 36\.200s on`},
 		},
 		{
 			name:    "passes if the view catches up exactly at the fault's own failover bound",
@@ -92,6 +95,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 		{
 			name:    "fails 1 ms after the failover bound while the fault is still active",
 			history: run(hang("alpha", 19.9, never), seen("alpha", 20, 7.901, "t", "1")),
+			want:    record.Failed,
 			evidence: []string{
 				`was 7\.901s old, 5\.901s more than allowed`,
 				`2s allowed from 27\.900s on: at least 8\.000s had passed since HangDisk\(alpha/m1\) began at 19\.900s`,
@@ -101,17 +105,18 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			name: "fails if the view stalls again long after an active fault began",
 			history: run(hang("alpha", 10, 45), seen("alpha", 11, 3, "t", "1"), seen("alpha", 30, 3, "t", "2"),
 				seen("alpha", 40, 3, "t", "3")),
+			want:     record.Failed,
 			evidence: []string{`was 3s old, 1s more than allowed`, `it lacked checkpoint t = 2 `, `this is the longest of 2 violations`},
 		},
 		{
-			name:     "fails if the view was already too old when the fault began",
-			history:  run(seen("alpha", 20, 2.2, "t", "1"), hang("alpha", 22.1, 30)),
-			evidence: []string{`was 2\.1s old, 100ms more than allowed`, `2s allowed from 22\.000s on`},
+			name:    "fails if the view was already too old when the fault began",
+			history: run(seen("alpha", 20, 2.2, "t", "1"), hang("alpha", 22.1, 30)),
+			want:    record.Failed, evidence: []string{`was 2\.1s old, 100ms more than allowed`, `2s allowed from 22\.000s on`},
 		},
 		{
-			name:     "fails and computes the excess from the last limit if the limit changed during the stall",
-			history:  run(seen("alpha", 20, 15, "t", "1"), hang("alpha", 23, 28)),
-			evidence: []string{`was 15s old, 7s more than allowed`, `8s allowed from 28\.000s on`},
+			name:    "fails and computes the excess from the last limit if the limit changed during the stall",
+			history: run(seen("alpha", 20, 15, "t", "1"), hang("alpha", 23, 28)),
+			want:    record.Failed, evidence: []string{`was 15s old, 7s more than allowed`, `8s allowed from 28\.000s on`},
 		},
 		{
 			name:    "passes if the view catches up exactly at the failover bound after a fault ends",
@@ -121,6 +126,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 		{
 			name:     "fails if the failover window ends between a commit and the view that shows it",
 			history:  run(hang("alpha", 19, 20), seen("alpha", 25, 4, "t", "1")),
+			want:     record.Failed,
 			evidence: []string{`2s allowed from 28\.000s on: at least 8\.000s had passed since HangDisk\(alpha/m1\) ended at 20\.000s`},
 		},
 		{
@@ -131,6 +137,7 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 		{
 			name:    "fails if the view recovers 100 ms after a user limit of 1 s",
 			history: run(promised, seen("alpha", 20.1, 1, "t", "1")),
+			want:    record.Failed,
 			evidence: []string{`^the view of alpha was not fresh again 1s after Kill\(alpha/m1\) had begun, ` +
 				`despite the manager's promise$`},
 		},
@@ -140,14 +147,14 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails 1 ms after the failover bound that follows an outage",
-			history:  run(noReads("alpha", 20, 35), seen("alpha", 20, 19.001, "t", "1")),
-			evidence: []string{`was 19\.001s old, 17\.001s more than allowed`, `2s allowed from 39\.000s on`},
+			name:    "fails 1 ms after the failover bound that follows an outage",
+			history: run(noReads("alpha", 20, 35), seen("alpha", 20, 19.001, "t", "1")),
+			want:    record.Failed, evidence: []string{`was 19\.001s old, 17\.001s more than allowed`, `2s allowed from 39\.000s on`},
 		},
 		{
-			name:     "fails if the view goes stale just after an outage of another cluster",
-			history:  run(noReads("beta", 20, 30), seen("alpha", 31, 3, "t", "1")),
-			evidence: []string{`^the view of alpha `},
+			name:    "fails if the view goes stale just after an outage of another cluster",
+			history: run(noReads("beta", 20, 30), seen("alpha", 31, 3, "t", "1")),
+			want:    record.Failed, evidence: []string{`^the view of alpha `},
 		},
 		{
 			name:    "passes and leaves a stall to the isolation check if only another cluster has a fault",
@@ -155,9 +162,9 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails if the view stalls while both clusters have a fault",
-			history:  run(hang("alpha", 19, 30), blackhole("beta", 19, 30), seen("beta", 25, 3, "t", "1")),
-			evidence: []string{`^the view of beta `},
+			name:    "fails if the view stalls while both clusters have a fault",
+			history: run(hang("alpha", 19, 30), blackhole("beta", 19, 30), seen("beta", 25, 3, "t", "1")),
+			want:    record.Failed, evidence: []string{`^the view of beta `},
 		},
 		{
 			name:    "is skipped for a manager that never had a cluster",

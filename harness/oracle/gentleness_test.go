@@ -41,9 +41,9 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 			history: run(traffic("alpha", 20, 0, 0, 25), retried), want: record.Passed,
 		},
 		{
-			name:     "fails if a request is still over the budget after a retry by clientv3 is subtracted",
-			history:  run(traffic("alpha", 20, 0, 0, 26), retried),
-			evidence: []string{`^alpha: 25 requests from 20s to 21s \(25 calls of Range\)`},
+			name:    "fails if a request is still over the budget after a retry by clientv3 is subtracted",
+			history: run(traffic("alpha", 20, 0, 0, 26), retried),
+			want:    record.Failed, evidence: []string{`^alpha: 25 requests from 20s to 21s \(25 calls of Range\)`},
 		},
 		{
 			name: "is skipped if the manager sent no traffic", history: run(), want: record.NotAsked,
@@ -56,6 +56,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 		{
 			name:    "fails at one dial over the budget without a fault",
 			history: run(traffic("alpha", 20, 10, 0, 0)),
+			want:    record.Failed,
 			evidence: []string{
 				`^alpha: 10 dials from 20s to 21s` + calm +
 					`1 more than allowed in 1s; per second from 15s: 0 0 0 0 0 10; at 20\.000s alpha/m1 led`,
@@ -64,11 +65,12 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 		{
 			name:     "fails at one request over the budget and names the most frequent method",
 			history:  run(traffic("alpha", 20, 0, 0, 5), revokes, traffic("alpha", 20, 0, 0, 20)),
+			want:     record.Failed,
 			evidence: []string{`^alpha: 25 requests from 20s to 21s \(20 calls of Range\)` + calm + `1 more than allowed`},
 		},
 		{
 			name: "fails at one watch over the budget without a fault", history: run(traffic("alpha", 20, 0, 7, 0)),
-			evidence: []string{`^alpha: 7 created watches from 20s to 21s` + calm + `1 more than allowed`},
+			want: record.Failed, evidence: []string{`^alpha: 7 created watches from 20s to 21s` + calm + `1 more than allowed`},
 		},
 		{
 			name:    "passes at exactly the higher budget during a fault",
@@ -76,18 +78,18 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails at one dial over the budget during a fault",
-			history:  run(hang("alpha", 20, 40), traffic("alpha", 30, 19, 0, 0)),
-			evidence: []string{`19 dials from 30s to 31s, during a fault or a recovery, 1 more than allowed`},
+			name:    "fails at one dial over the budget during a fault",
+			history: run(hang("alpha", 20, 40), traffic("alpha", 30, 19, 0, 0)),
+			want:    record.Failed, evidence: []string{`19 dials from 30s to 31s, during a fault or a recovery, 1 more than allowed`},
 		},
 		{
-			name:     "fails at one request over the budget during a fault",
-			history:  run(hang("alpha", 20, 40), traffic("alpha", 30, 0, 0, 153)),
-			evidence: []string{`153 requests .*, 1 more than allowed`},
+			name:    "fails at one request over the budget during a fault",
+			history: run(hang("alpha", 20, 40), traffic("alpha", 30, 0, 0, 153)),
+			want:    record.Failed, evidence: []string{`153 requests .*, 1 more than allowed`},
 		},
 		{
 			name: "fails at one watch over the budget during a fault", history: run(hang("alpha", 20, 40), traffic("alpha", 30, 0, 19, 0)),
-			evidence: []string{`19 created watches .*, 1 more than allowed`},
+			want: record.Failed, evidence: []string{`19 created watches .*, 1 more than allowed`},
 		},
 		{
 			name:    "allows the higher budget until the failover window after a fault ends",
@@ -95,38 +97,38 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails over the normal budget once the failover window after a fault has ended",
-			history:  run(blackhole("alpha", 20, 30), traffic("alpha", 34, 10, 0, 0)),
-			evidence: []string{`while nothing was wrong`},
+			name:    "fails over the normal budget once the failover window after a fault has ended",
+			history: run(blackhole("alpha", 20, 30), traffic("alpha", 34, 10, 0, 0)),
+			want:    record.Failed, evidence: []string{`while nothing was wrong`},
 		},
 		{
-			name:     "fails over the normal budget in the second before a fault",
-			history:  run(hang("alpha", 21, 40), traffic("alpha", 20, 10, 0, 0)),
-			evidence: []string{`while nothing was wrong`},
+			name:    "fails over the normal budget in the second before a fault",
+			history: run(hang("alpha", 21, 40), traffic("alpha", 20, 10, 0, 0)),
+			want:    record.Failed, evidence: []string{`while nothing was wrong`},
 		},
 		{
-			name:     "fails over the normal budget while only another cluster has a fault",
-			history:  run(hang("beta", 20, 40), traffic("alpha", 30, 10, 0, 0)),
-			evidence: []string{`while nothing was wrong`},
+			name:    "fails over the normal budget while only another cluster has a fault",
+			history: run(hang("beta", 20, 40), traffic("alpha", 30, 10, 0, 0)),
+			want:    record.Failed, evidence: []string{`while nothing was wrong`},
 		},
 		{
 			name:    "allows twice the budget while the manager switches to new endpoints",
 			history: run(retarget("alpha", 14), traffic("alpha", 20, 18, 12, 48)), want: record.Passed,
 		},
 		{
-			name:     "fails over the normal budget once the time to switch to new endpoints has passed",
-			history:  run(retarget("alpha", 13), traffic("alpha", 20, 10, 0, 0)),
-			evidence: []string{`, 1 more than allowed`},
+			name:    "fails over the normal budget once the time to switch to new endpoints has passed",
+			history: run(retarget("alpha", 13), traffic("alpha", 20, 10, 0, 0)),
+			want:    record.Failed, evidence: []string{`, 1 more than allowed`},
 		},
 		{
-			name:     "fails over the normal budget if only another cluster got new endpoints",
-			history:  run(retarget("beta", 19), traffic("alpha", 20, 10, 0, 0)),
-			evidence: []string{`, 1 more than allowed`},
+			name:    "fails over the normal budget if only another cluster got new endpoints",
+			history: run(retarget("beta", 19), traffic("alpha", 20, 10, 0, 0)),
+			want:    record.Failed, evidence: []string{`, 1 more than allowed`},
 		},
 		{name: "allows the higher budget during the startup time", history: run(traffic("alpha", 6, 18, 0, 152)), want: record.Passed},
 		{
 			name:    "fails over the normal budget after the startup time",
-			history: run(traffic("alpha", 7, 10, 0, 0)), evidence: []string{`while nothing was wrong`},
+			history: run(traffic("alpha", 7, 10, 0, 0)), want: record.Failed, evidence: []string{`while nothing was wrong`},
 		},
 		{
 			name:    "allows the higher budget until a slow manager is ready",
@@ -134,7 +136,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 		},
 		{
 			name:    "fails over the normal budget once a slow manager is ready",
-			history: run(ready(9.5), traffic("alpha", 10, 10, 0, 0)), evidence: []string{`while nothing was wrong`},
+			history: run(ready(9.5), traffic("alpha", 10, 10, 0, 0)), want: record.Failed, evidence: []string{`while nothing was wrong`},
 		},
 		{
 			name:    "ignores traffic from before the manager had the cluster",
@@ -146,7 +148,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 		},
 		{
 			name:    "fails over the budget in the last second before Close",
-			history: run(traffic("alpha", 49, 99, 0, 0)), evidence: []string{`99 dials from 49s to 50s`},
+			history: run(traffic("alpha", 49, 99, 0, 0)), want: record.Failed, evidence: []string{`99 dials from 49s to 50s`},
 		},
 		{
 			name:    "passes if each of two clusters gets 4 dials in the same second",
@@ -159,9 +161,9 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails over the watch budget if the two watched keys are in another cluster",
-			history:  run(watch("beta", "/a", 0, 50, 50), watch("beta", "/b", 0, 50, 50), traffic("alpha", 20, 0, 12, 0)),
-			evidence: []string{`12 created watches .*, 6 more than allowed`},
+			name:    "fails over the watch budget if the two watched keys are in another cluster",
+			history: run(watch("beta", "/a", 0, 50, 50), watch("beta", "/b", 0, 50, 50), traffic("alpha", 20, 0, 12, 0)),
+			want:    record.Failed, evidence: []string{`12 created watches .*, 6 more than allowed`},
 		},
 		{
 			name:    "allows twice as many watches if the manager declares two watch streams",
@@ -184,6 +186,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 			history: run(watch("alpha", "/a", 0, 50, 50), traffic("alpha", 19, 0, 1, 0), traffic("alpha", 21, 0, 300, 0),
 				traffic("alpha", 22, 0, 400, 0), traffic("alpha", 23, 0, 200, 0),
 				traffic("beta", 21, 0, 10, 0)),
+			want: record.Failed,
 			evidence: []string{`^alpha: 400 created watches from 22s to 23s` + calm +
 				`394 more than allowed in 1s; per second from 17s: 0 0 1 0 300 400 200; .*; this is the worst of 2 ` +
 				`violations, the first was at 21\.000s$`},
@@ -204,6 +207,7 @@ func TestTrafficWindowFollowsBackoffCap(t *testing.T) {
 		{
 			name:    "fails with 10 dials in a window of 3 s",
 			history: run(long, traffic("alpha", 20, 3, 0, 0), traffic("alpha", 21, 3, 0, 0), traffic("alpha", 22, 4, 0, 0)),
+			want:    record.Failed,
 			evidence: []string{`^alpha: 10 dials from 20s to 23s, while nothing was wrong, 1 more than allowed in 3s; per ` +
 				`second from 15s: 0 0 0 0 0 3 3 4;`},
 		},
@@ -211,7 +215,7 @@ func TestTrafficWindowFollowsBackoffCap(t *testing.T) {
 			name: "fails with 10 dials in a window of 3 s long after a member restarted",
 			history: run(long, synced, fault("alpha", "Restart", 5, 6, record.Allowance{}), traffic("alpha", 20, 3, 0, 0),
 				traffic("alpha", 21, 3, 0, 0), traffic("alpha", 22, 4, 0, 0)),
-			evidence: []string{`10 dials from 20s to 23s, while nothing was wrong, 1 more than allowed`},
+			want: record.Failed, evidence: []string{`10 dials from 20s to 23s, while nothing was wrong, 1 more than allowed`},
 		},
 		{
 			name: "allows more dials if two separate faults in one window each reset the backoff",
@@ -223,13 +227,14 @@ func TestTrafficWindowFollowsBackoffCap(t *testing.T) {
 			name: "fails at one dial over the raised budget for two separate faults in one window",
 			history: run(long, blackhole("alpha", 20, 20.5), blackhole("alpha", 22, 40), traffic("alpha", 20, 20, 0, 0),
 				traffic("alpha", 22, 20, 0, 0)),
+			want:     record.Failed,
 			evidence: []string{`^alpha: 40 dials from 20s to 23s, during a fault or a recovery, 1 more than allowed in 3s`},
 		},
 		{
 			name: "does not raise the budget for a second fault that overlaps the first",
 			history: run(long, blackhole("alpha", 20, 40), blackhole("alpha", 21, 40), traffic("alpha", 20, 20, 0, 0),
 				traffic("alpha", 22, 19, 0, 0)),
-			evidence: []string{`39 dials from 20s to 23s, .*, 15 more than allowed in 3s`},
+			want: record.Failed, evidence: []string{`39 dials from 20s to 23s, .*, 15 more than allowed in 3s`},
 		},
 	})
 }
@@ -266,6 +271,7 @@ func TestDeadConnectionsMustBeClosed(t *testing.T) {
 		{
 			name:    "fails if the connection is closed 11 s after the fault silenced it",
 			history: run(seen, blackhole("alpha", 20, 40), silenceM1, connection("alpha", 1, 31, 15, 31)),
+			want:    record.Failed,
 			evidence: []string{
 				`^alpha: the connection to alpha/m1, opened at 1\.000s, stayed open although it was silent from 20\.000s to ` +
 					`31\.000s; 10s allowed; at 30\.000s .*Blackhole\(alpha/m1\) in force`,
@@ -286,7 +292,7 @@ func TestDeadConnectionsMustBeClosed(t *testing.T) {
 			name: "fails if the dead connection is never closed",
 			history: run(seen, blackhole("alpha", 20, never), silenceM1, connection("alpha", 1, never),
 				waiting(21)),
-			evidence: []string{`from 21\.000s to 50\.000s`},
+			want: record.Failed, evidence: []string{`from 21\.000s to 50\.000s`},
 		},
 		{
 			name:    "passes if the fault is healed after 10 s and the connection stays open",
@@ -325,6 +331,7 @@ func TestDeadConnectionsMustBeClosed(t *testing.T) {
 		{
 			name:    "fails and counts the silence only from when the cluster was added back",
 			history: run(seen, tenures("alpha", 0, 5, 22, never), blackhole("alpha", 4, 40), silenceM1, connection("alpha", 1, 40, 3, 40)),
+			want:    record.Failed,
 			evidence: []string{`opened at 1\.000s, stayed open although it was silent from 22\.000s to 40\.000s; ` +
 				`10s allowed; at 32\.000s [^;]*$`},
 		},
@@ -341,6 +348,7 @@ func TestTooManyPingsFails(t *testing.T) {
 		{
 			name:    "fails if etcd closes a connection with too_many_pings",
 			history: run(traffic("alpha", 20, 1, 0, 0), pinged("alpha", 31), pinged("beta", 30)),
+			want:    record.Failed,
 			evidence: []string{
 				`^beta: beta/m1 closed the connection opened at 1\.000s with GOAWAY too_many_pings: the client pings it more often than ` +
 					`etcd accepts; at 30\.000s .*; this is the first of 2 violations$`,
@@ -381,7 +389,7 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 	checkHistories(t, Gentleness{}, []verdictCase{
 		{
 			name:    "fails if the watch leaves a member that is only a little slow",
-			history: run(seen, slow, moveWatch("alpha", 30)), evidence: needless,
+			history: run(seen, slow, moveWatch("alpha", 30)), want: record.Failed, evidence: needless,
 		},
 		{
 			name:    "passes if the watch moves without a fault and the view reports no problem",
@@ -389,7 +397,8 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 		},
 		{
 			name:    "fails if the watch leaves a healthy member just after the view reported being out of date",
-			history: run(seen, health("alpha", 29.9, record.SaysOutOfDate), moveWatch("alpha", 30)), evidence: needless,
+			history: run(seen, health("alpha", 29.9, record.SaysOutOfDate), moveWatch("alpha", 30)), want: record.Failed,
+			evidence: needless,
 		},
 		{
 			name: "passes if the view reported being out of date more than 2 s before the watch moved",
@@ -400,6 +409,7 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 			name: "fails twice if the view reports being out of date before two needless moves",
 			history: run(seen, slow, health("alpha", 14.9, record.SaysOutOfDate), moveWatch("alpha", 15),
 				health("alpha", 29.9, record.SaysOutOfDate), moveWatch("alpha", 30)),
+			want:     record.Failed,
 			evidence: []string{`moved to alpha/m3 at 15\.000s needlessly: .*; this is the first of 2 violations$`},
 		},
 		{
@@ -419,11 +429,13 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 		{
 			name:     "fails if two overlapping faults each make the member only a little slow",
 			history:  run(seen, slow, slowApply("alpha", 29, 31, toleratedDelay), moveWatch("alpha", 30)),
+			want:     record.Failed,
 			evidence: needless,
 		},
 		{
 			name:     "fails if the members of two clusters are only a little slow",
 			history:  run(seen, slow, slowApply("beta", 29, 31, toleratedDelay), moveWatch("alpha", 30)),
+			want:     record.Failed,
 			evidence: needless,
 		},
 		{
@@ -438,7 +450,7 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 		},
 		{
 			name:    "fails if the watch leaves a slightly slow member just after a load pause",
-			history: run(seen, slow, rests(10, 29), moveWatch("alpha", 30)), evidence: needless,
+			history: run(seen, slow, rests(10, 29), moveWatch("alpha", 30)), want: record.Failed, evidence: needless,
 		},
 		{
 			name:    "passes if the watch moves just after the manager got new endpoints",
@@ -476,11 +488,11 @@ func TestUpdatesRaiseWatchBudget(t *testing.T) {
 		},
 		{
 			name: "fails with 14 watches in a second with 10 transactions", history: run(updates(20), traffic("alpha", 20, 0, 14, 0)),
-			evidence: []string{`14 created watches .*, 1 more than allowed`},
+			want: record.Failed, evidence: []string{`14 created watches .*, 1 more than allowed`},
 		},
 		{
 			name: "fails over the normal budget 2 s after the transactions", history: run(updates(20), traffic("alpha", 22, 0, 7, 0)),
-			evidence: []string{`7 created watches .*, 1 more than allowed`},
+			want: record.Failed, evidence: []string{`7 created watches .*, 1 more than allowed`},
 		},
 	})
 }

@@ -38,6 +38,7 @@ func TestOldValuesFailOnlyIfAReloadClearsThem(t *testing.T) {
 	checkHistories(t, Leaks{}, []verdictCase{
 		{
 			name: "fails if a list of 11 values is cleared by a reload of the key", history: run(grown, reload, cleared),
+			want:     record.Failed,
 			evidence: []string{`^alpha: its probe listed 11 values of b side by side at 20\.100s, and dropped .*; it listed 1 at 21\.100s`},
 		},
 		{
@@ -85,11 +86,11 @@ func TestLeasesAbandonedInAFaultDoNotCount(t *testing.T) {
 	checkHistories(t, Leaks{}, []verdictCase{
 		{
 			name:    "fails if 5 unused leases are alive at once without a fault",
-			history: run(pile), evidence: []string{`5 of its leases were alive without a key at 24\.000s`},
+			history: run(pile), want: record.Failed, evidence: []string{`5 of its leases were alive without a key at 24\.000s`},
 		},
 		{
 			name:    "fails if the unused leases pile up before the program's first tenure",
-			history: run(pile, tenures("beta"), tenures("alpha", 25, never)),
+			history: run(pile, tenures("beta"), tenures("alpha", 25, never)), want: record.Failed,
 		},
 		{
 			name:    "passes if the unused leases pile up between two tenures",

@@ -22,18 +22,20 @@ func TestHealthClaimsMustBeTrue(t *testing.T) {
 		{
 			name:    "fails if a call of View is too slow",
 			history: run(badCall("alpha", 20, "View took 20ms, allowed 5ms"), hang("alpha", 19, 21)),
+			want:    record.Failed,
 			evidence: []string{`^alpha: at 20\.000s: View took 20ms, allowed 5ms; at 20\.000s alpha/m1 led, ` +
 				`HangDisk\(alpha/m1\) in force$`},
 		},
 		{
 			name:     "fails and reports the first of two panics of View",
 			history:  run(badCall("alpha", 20, "View panicked: no"), badCall("beta", 21, "View panicked: yes")),
+			want:     record.Failed,
 			evidence: []string{`^alpha: at 20\.000s: View panicked: no; .*; this is the first of 2 such answers$`},
 		},
 		{
-			name:     "fails without naming a cluster if the bad call concerns none",
-			history:  run(badCall("", 20, "something else")),
-			evidence: []string{`^at 20\.000s: something else$`},
+			name:    "fails without naming a cluster if the bad call concerns none",
+			history: run(badCall("", 20, "something else")),
+			want:    record.Failed, evidence: []string{`^at 20\.000s: something else$`},
 		},
 	})
 }

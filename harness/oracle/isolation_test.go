@@ -33,20 +33,22 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 		{
 			name:    "fails if the view of the healthy cluster goes stale",
 			history: run(hang("alpha", 10, 20), seen("beta", 12, 3, "t", "1"), watch("beta", "/k", 0, 12, never)),
+			want:    record.Failed,
 			evidence: []string{
 				`^while only other clusters had a fault, the view of beta was 3s old, 1s more than allowed: its watch was on m2`,
 				`it lacked checkpoint t = 1 .* 2s allowed from 14\.000s on`,
 			},
 		},
 		{
-			name:     "fails if the view of the healthy cluster goes stale and stays stale after the fault",
-			history:  run(hang("alpha", 10, 20), seen("beta", 12, 20, "t", "1")),
-			evidence: []string{`was 20s old, .* from 12\.000s to 32\.000s it lacked .* from 14\.000s on`},
+			name:    "fails if the view of the healthy cluster goes stale and stays stale after the fault",
+			history: run(hang("alpha", 10, 20), seen("beta", 12, 20, "t", "1")),
+			want:    record.Failed, evidence: []string{`was 20s old, .* from 12\.000s to 32\.000s it lacked .* from 14\.000s on`},
 		},
 		{
 			name: "fails and reports the oldest of several updates that the healthy cluster's view lacks",
 			history: run(hang("alpha", 10, 20), commit("beta", 12, "t", "1"), commit("beta", 15, "t", "2"), commit("beta", 19, "t", "3"),
 				show("beta", 25, "t", "3")),
+			want:     record.Failed,
 			evidence: []string{`was 13s old, .* from 12\.000s to 25\.000s it lacked checkpoint t = 1 .* from 14\.000s on`},
 		},
 		{
@@ -55,9 +57,9 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails if an update from before the other cluster's fault becomes too old during it",
-			history:  run(seen("beta", 8.1, 3, "t", "1"), hang("alpha", 10, 20)),
-			evidence: []string{`allowed from 10\.100s on`},
+			name:    "fails if an update from before the other cluster's fault becomes too old during it",
+			history: run(seen("beta", 8.1, 3, "t", "1"), hang("alpha", 10, 20)),
+			want:    record.Failed, evidence: []string{`allowed from 10\.100s on`},
 		},
 		{
 			name:    "passes if the stall begins when the other cluster's fault ends",
@@ -80,9 +82,9 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails if the stall begins after the failover window of the cluster's own fault",
-			history:  run(hang("beta", 9, 10), hang("alpha", 15, 25), seen("beta", 18.1, 2.1, "t", "1")),
-			evidence: []string{`beta was 2\.1s old, .* allowed from 20\.100s on`},
+			name:    "fails if the stall begins after the failover window of the cluster's own fault",
+			history: run(hang("beta", 9, 10), hang("alpha", 15, 25), seen("beta", 18.1, 2.1, "t", "1")),
+			want:    record.Failed, evidence: []string{`beta was 2\.1s old, .* allowed from 20\.100s on`},
 		},
 		{
 			name: "is skipped if the only fault belongs to no cluster",

@@ -39,6 +39,7 @@ func TestCloseMustLeaveNothingBehind(t *testing.T) {
 		{
 			name:    "fails if Close takes 2.6 s during a fault",
 			history: run(closedAt(52.6), hang("beta", 40, never)),
+			want:    record.Failed,
 			evidence: []string{
 				`^Close, called at 50\.000s, took 2\.6s of 2s allowed; at 50\.000s alpha/m1 led; beta/m1 ` +
 					`led, HangDisk\(beta/m1\) in force$`,
@@ -51,19 +52,21 @@ func TestCloseMustLeaveNothingBehind(t *testing.T) {
 			evidence: []string{`^no watch left behind by a move to another member; a separate process`},
 		},
 		{
-			name:     "fails for a slow Close even if a member becomes unreachable just after the call",
-			history:  run(closedAt(52.6), unreachable(50.1, 58)),
-			evidence: []string{`^Close, called at 50\.000s, took 2\.6s of 2s allowed; `},
+			name:    "fails for a slow Close even if a member becomes unreachable just after the call",
+			history: run(closedAt(52.6), unreachable(50.1, 58)),
+			want:    record.Failed, evidence: []string{`^Close, called at 50\.000s, took 2\.6s of 2s allowed; `},
 		},
 		{
 			name:     "fails if Close never returns",
 			history:  run(closedAt(never)),
+			want:     record.Failed,
 			evidence: []string{`^Close, called at 50\.000s, had not returned after 4s, 2s allowed; at 50\.000s alpha/m1 led; `},
 		},
 		{
 			name: "fails and lists the lease and the watch that were left in a fixed order",
 			history: run(leftover(51, "Close", "lease 7b in beta"), leftover(20, "a reload removed alpha", "watch 3 on alpha/m1"),
 				leftover(51, "Close", "goroutine: 2 × run")),
+			want: record.Failed,
 			evidence: []string{
 				`^lease 7b in beta still there at 51\.000s, after Close; watch 3 on alpha/m1 still there at 20\.000s, after a reload ` +
 					`removed alpha$`,

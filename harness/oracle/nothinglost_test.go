@@ -31,16 +31,18 @@ func TestUncommittedValueFails(t *testing.T) {
 		{
 			name:     "fails if the view shows a value that was never committed",
 			history:  run(seen("alpha", 10, 0.1, "t", "1"), show("alpha", 12, "t", "5"), show("alpha", 13, "t", "1")),
+			want:     record.Failed,
 			evidence: []string{`^alpha: etcd never had checkpoint t = 5, but the view showed it at 12\.000s; at 12\.000s alpha/m1 led`},
 		},
 		{
-			name:     "fails if the value was committed only in another cluster",
-			history:  run(seen("beta", 10, 0.1, "t", "1"), show("alpha", 12, "t", "1")),
-			evidence: []string{`^alpha: etcd never had checkpoint t = 1, but the view showed it at 12\.000s`},
+			name:    "fails if the value was committed only in another cluster",
+			history: run(seen("beta", 10, 0.1, "t", "1"), show("alpha", 12, "t", "1")),
+			want:    record.Failed, evidence: []string{`^alpha: etcd never had checkpoint t = 1, but the view showed it at 12\.000s`},
 		},
 		{
 			name:     "fails and reports the first of two uncommitted values",
 			history:  run(show("alpha", 13, "t", "6"), show("beta", 12, "t", "5")),
+			want:     record.Failed,
 			evidence: []string{`^beta: etcd never had checkpoint t = 5, .*; this is the first of 2 violations$`},
 		},
 		{
@@ -51,6 +53,7 @@ func TestUncommittedValueFails(t *testing.T) {
 		{
 			name:     "fails if the view shows a value before its writer sent the request",
 			history:  run(commit("alpha", 10, "t", "1"), begunAt(9), show("alpha", 8.999, "t", "1")),
+			want:     record.Failed,
 			evidence: []string{`^alpha: etcd did not have checkpoint t = 1 yet, but the view showed it at 8\.999s, before its writer`},
 		},
 		{
@@ -65,9 +68,9 @@ func TestUncommittedValueFails(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails for an uncommitted value in a tenure that has since ended",
-			history:  run(show("alpha", 10, "t", "1"), tenures("alpha", 0, 20, 30, never)),
-			evidence: []string{`etcd never had`},
+			name:    "fails for an uncommitted value in a tenure that has since ended",
+			history: run(show("alpha", 10, "t", "1"), tenures("alpha", 0, 20, 30, never)),
+			want:    record.Failed, evidence: []string{`etcd never had`},
 		},
 	})
 }
@@ -79,6 +82,7 @@ func TestVanishedSubjectFails(t *testing.T) {
 			history: run(seen("alpha", 10, 0.1, "t", "1"), seen("alpha", 11, 0.1, "b", "up"), func(r *record.Record) {
 				r.Views = append(r.Views, record.View{At: at(20), Cluster: "alpha", Changes: []record.Change{gone("b"), gone("t")}})
 			}, show("alpha", 20.1, "t", "1"), show("alpha", 20.1, "b", "up")),
+			want: record.Failed,
 			evidence: []string{`^alpha: etcd had not deleted backend b = up, but it vanished from the view at 20\.000s, ` +
 				`with 1 more fact; also gone: checkpoint t = 1; at 20\.000s [^;]*$`},
 		},
@@ -93,15 +97,15 @@ func TestVanishedSubjectFails(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails if the entry vanishes before its deletion was requested",
-			history:  run(seen("alpha", 10, 0.1, "b", "up"), commit("alpha", 20, "b", ""), begunAt(19), show("alpha", 18.9, "b", "")),
-			evidence: []string{`backend b = up, but it vanished from the view at 18\.900s`},
+			name:    "fails if the entry vanishes before its deletion was requested",
+			history: run(seen("alpha", 10, 0.1, "b", "up"), commit("alpha", 20, "b", ""), begunAt(19), show("alpha", 18.9, "b", "")),
+			want:    record.Failed, evidence: []string{`backend b = up, but it vanished from the view at 18\.900s`},
 		},
 		{
 			name: "fails if the entry vanishes after it was deleted and created again",
 			history: run(seen("alpha", 10, 0.1, "b", "1"), seen("alpha", 11, 0.1, "b", ""), seen("alpha", 12, 0.1, "b", "2"),
 				show("alpha", 20, "b", ""), show("alpha", 20.1, "b", "2")),
-			evidence: []string{`backend b = 2, but it vanished from the view at 20\.000s`},
+			want: record.Failed, evidence: []string{`backend b = 2, but it vanished from the view at 20\.000s`},
 		},
 		{
 			name:    "passes if the entry is missing at the start of a new tenure",
@@ -111,13 +115,14 @@ func TestVanishedSubjectFails(t *testing.T) {
 		{
 			name:    "fails if the manager reports for a moment that it does not manage the cluster",
 			history: run(seen("alpha", 10, 0.1, "t", "1"), absent("alpha", 20, gone("t")), show("alpha", 20.1, "t", "1")),
+			want:    record.Failed,
 			evidence: []string{`^alpha: at 20\.000s the manager said that it does not manage the cluster that it ` +
 				`was given; at 20\.000s [^;]*$`},
 		},
 		{
-			name:     "fails if the manager reports that it does not manage the cluster but keeps its entries",
-			history:  run(seen("alpha", 10, 0.1, "t", "1"), absent("alpha", 20)),
-			evidence: []string{`the manager said that it does not manage the cluster`},
+			name:    "fails if the manager reports that it does not manage the cluster but keeps its entries",
+			history: run(seen("alpha", 10, 0.1, "t", "1"), absent("alpha", 20)),
+			want:    record.Failed, evidence: []string{`the manager said that it does not manage the cluster`},
 		},
 		{
 			name:    "passes if the manager reports that it does not manage a cluster that was removed",
@@ -140,6 +145,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			name: "fails if the view lacks a commit below the revision that it claims",
 			history: run(commit("alpha", 10, "t", "1"), commit("alpha", 11, "u", "1"), showAt("alpha", 11.1, "u", "1", 2),
 				showAt("alpha", 11.15, "t", "1", 2)),
+			want: record.Failed,
 			evidence: []string{
 				`^alpha: etcd had checkpoint t = 1 \(revision 1, committed at 10\.000s\), but at 11\.100s the view ` +
 					`claimed revision 2 and showed no checkpoint t; at 11\.100s`,
@@ -156,6 +162,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			name: "fails if the view claims revision 2 but shows the value of revision 1",
 			history: run(commit("alpha", 10, "b", "1"), commit("alpha", 11, "b", "2"), showAt("alpha", 11.1, "b", "1", 2),
 				showAt("alpha", 11.15, "b", "2", 2)),
+			want:     record.Failed,
 			evidence: []string{`etcd had backend b = 2 \(revision 2.* claimed revision 2 and showed backend b = 1;`},
 		},
 		{
@@ -167,6 +174,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			name: "fails if the view shows an entry that was deleted before the revision that it claims",
 			history: run(commit("alpha", 10, "b", "1"), show("alpha", 10.1, "b", "1"), commit("alpha", 11, "b", ""),
 				seen("alpha", 11.5, 0, "t", "1"), showAt("alpha", 11.6, "t", "1", 3), show("alpha", 11.7, "b", "")),
+			want:     record.Failed,
 			evidence: []string{`etcd had deleted backend b \(revision 2.* claimed revision 3 and showed backend b = 1;`},
 		},
 		{
@@ -185,6 +193,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 			name: "fails if the view reports a timestamp as its revision",
 			history: run(commit("alpha", 10, "t", "1"), commit("alpha", 11, "t", "2"), commit("alpha", 12, "t", "3"),
 				showAt("alpha", 10.1, "t", "1", 10100), showAt("alpha", 11.1, "t", "2", 11100), showAt("alpha", 12.1, "t", "3", 12100)),
+			want: record.Failed,
 			evidence: []string{
 				`^alpha: etcd had not reached revision 3 yet, but at 10\.100s the view claimed revision 10100;`,
 				`this is the first of 2 violations$`,
@@ -236,6 +245,7 @@ func TestTransactionMustAppearAtomically(t *testing.T) {
 		{
 			name:    "fails if the view shows the update before the deletion",
 			history: run(swap, showAt("alpha", 10.05, "b1", "2", 3), showAt("alpha", 10.1, "b2", "", 4)),
+			want:    record.Failed,
 			evidence: []string{
 				`^alpha: etcd had deleted backend b2 \(revision 4, committed at 10\.000s\), but at 10\.050s the view showed ` +
 					`backend b2 = 1, and already a part of that transaction: backend b1 = 2; at 10\.050s`,
@@ -244,11 +254,13 @@ func TestTransactionMustAppearAtomically(t *testing.T) {
 		{
 			name:     "fails if the view shows the deletion before the update",
 			history:  run(swap, showAt("alpha", 10.05, "b2", "", 3), showAt("alpha", 10.1, "b1", "2", 4)),
+			want:     record.Failed,
 			evidence: []string{`etcd had backend b1 = 2 .* showed backend b1 = 1, .* transaction: backend b2 gone;`},
 		},
 		{
 			name:     "reports only the uncommitted value if the view shows one for a key of the transaction",
 			history:  run(commit("alpha", 10, "b1", "2"), commit("alpha", 10, "b2", "1"), inOneTxn, showAt("alpha", 10.05, "b1", "x", 1)),
+			want:     record.Failed,
 			evidence: []string{`^alpha: etcd never had backend b1 = x, but the view showed it at 10\.050s; at [^;]*$`},
 		},
 		{
@@ -288,6 +300,7 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 		{
 			name:    "fails if the view ends with an older value than etcd has",
 			history: run(back, watch("alpha", "/k", 0, 20, never)),
+			want:    record.Failed,
 			evidence: []string{
 				`^alpha: etcd had backend b = 2 \(revision 2, committed at 20\.000s\), but the view ended with backend b = 1; ` +
 					`at 50\.000s alpha/m1 led, the watch was on alpha/m2$`,
@@ -310,7 +323,7 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 		},
 		{
 			name:    "fails if the lost update is older than the failover bound during a failover window",
-			history: run(backFrom(41.9), hang("alpha", 40, 45)), evidence: []string{`but the view ended`},
+			history: run(backFrom(41.9), hang("alpha", 40, 45)), want: record.Failed, evidence: []string{`but the view ended`},
 		},
 		{
 			name:    "passes with a wrong final view if the run ends in an outage",
@@ -318,7 +331,7 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 		},
 		{
 			name: "fails with a wrong final view if only another cluster had a recent fault", history: run(back, hang("beta", 40, 45)),
-			evidence: []string{`but the view ended`},
+			want: record.Failed, evidence: []string{`but the view ended`},
 		},
 		{
 			name:    "passes and leaves the failure to the freshness check if the final view is also stale",
@@ -329,17 +342,17 @@ func TestFinalViewMustMatchLedger(t *testing.T) {
 		},
 		{
 			name:    "fails if the lost update is 2.25 s old at the end",
-			history: run(backFrom(47.75)), evidence: []string{`but the view ended`},
+			history: run(backFrom(47.75)), want: record.Failed, evidence: []string{`but the view ended`},
 		},
 		{
-			name:     "fails for an old lost update although a recent update may still be on its way",
-			history:  run(back, commit("alpha", 48, "t", "2")),
-			evidence: []string{`but the view ended with backend b = 1`},
+			name:    "fails for an old lost update although a recent update may still be on its way",
+			history: run(back, commit("alpha", 48, "t", "2")),
+			want:    record.Failed, evidence: []string{`but the view ended with backend b = 1`},
 		},
 		{
-			name:     "fails if an entry with a single update ends with a value that was never committed",
-			history:  run(seen("alpha", 10, 0.1, "b", "1"), show("alpha", 20, "b", "x")),
-			evidence: []string{`^alpha: etcd never had backend b = x, but the view showed it at 20\.000s; `},
+			name:    "fails if an entry with a single update ends with a value that was never committed",
+			history: run(seen("alpha", 10, 0.1, "b", "1"), show("alpha", 20, "b", "x")),
+			want:    record.Failed, evidence: []string{`^alpha: etcd never had backend b = x, but the view showed it at 20\.000s; `},
 		},
 		{
 			name:    "passes if the manager gets the cluster back only at the moment of Close",

@@ -46,13 +46,14 @@ func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 			want:    record.Passed, evidence: []string{`^keys were missing only while the manager had time to start or recover$`},
 		},
 		{
-			name:     "fails without a startup time if the service was already running before the test",
-			history:  run(missing("alpha", 0.1, "/own"), func(r *record.Record) { r.WasRunning = true }),
-			evidence: []string{`to be written again`},
+			name:    "fails without a startup time if the service was already running before the test",
+			history: run(missing("alpha", 0.1, "/own"), func(r *record.Record) { r.WasRunning = true }),
+			want:    record.Failed, evidence: []string{`to be written again`},
 		},
 		{
 			name:    "fails if the key never appears",
 			history: run(missing("alpha", 0.1, "/own")),
+			want:    record.Failed,
 			evidence: []string{`^alpha: own key /own was missing for 49\.9s, 37\.6s longer than allowed, ` +
 				`from 0\.100s to the end at 50\.000s \(it had 6\.2s to appear after the manager got the cluster, .*\); ` +
 				`at 12\.400s alpha/m1 led`},
@@ -63,9 +64,9 @@ func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 			want:    record.Passed, evidence: []string{`^worst 6\.2s of 6\.2s`},
 		},
 		{
-			name:     "fails if the key appears 1 ms after its deadline",
-			history:  run(missing("alpha", 0.1, "/own"), missing("alpha", 12.401)),
-			evidence: []string{`; at 12\.400s`},
+			name:    "fails if the key appears 1 ms after its deadline",
+			history: run(missing("alpha", 0.1, "/own"), missing("alpha", 12.401)),
+			want:    record.Failed, evidence: []string{`; at 12\.400s`},
 		},
 		{
 			name:    "passes if a revocation delays a key that the harness has not seen yet",
@@ -74,6 +75,7 @@ func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 		{
 			name:     "fails if the key appears too late in a second tenure",
 			history:  run(tenures("alpha", 0, 10, 20, never), missing("alpha", 1), missing("alpha", 20.5, "/own"), missing("alpha", 33)),
+			want:     record.Failed,
 			evidence: []string{`own key /own was missing for 12\.5s, 600ms longer than allowed, from 20\.500s .*; at 32\.400s`},
 		},
 		{
@@ -94,9 +96,9 @@ func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 			evidence: []string{`^worst 6\.2s of 6\.2s`}, // The outage ends at 20 s, recovery takes 4 s, and the key gets 6.2 s.
 		},
 		{
-			name:     "fails 100 ms after the bound that follows an outage at the start",
-			history:  run(noReads("alpha", 0, 20), missing("alpha", 0.1, "/own"), missing("alpha", 30.3)),
-			evidence: []string{`; at 30\.200s`},
+			name:    "fails 100 ms after the bound that follows an outage at the start",
+			history: run(noReads("alpha", 0, 20), missing("alpha", 0.1, "/own"), missing("alpha", 30.3)),
+			want:    record.Failed, evidence: []string{`; at 30\.200s`},
 		},
 	})
 }
@@ -114,6 +116,7 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 		{
 			name:    "fails if the key returns 1.8 s after its deadline",
 			history: run(hurt, missing("alpha", 10, "/own/ttl"), missing("alpha", 21), watch("alpha", "/k", 0, 12, never)),
+			want:    record.Failed,
 			evidence: []string{
 				`^alpha: own key /own/ttl was missing for 11s, 1\.8s longer than allowed, from 10\.000s to 21\.000s ` +
 					`\(it had 2\.2s to be written again, starting at 17\.000s, when its time to recover had ended\); ` +
@@ -121,9 +124,9 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 			},
 		},
 		{
-			name:     "fails if the key is still missing when the manager is closed",
-			history:  run(hurt, missing("alpha", 10, "/own")),
-			evidence: []string{`at 19\.200s`, `to the end at 50\.000s`},
+			name:    "fails if the key is still missing when the manager is closed",
+			history: run(hurt, missing("alpha", 10, "/own")),
+			want:    record.Failed, evidence: []string{`at 19\.200s`, `to the end at 50\.000s`},
 		},
 		{
 			name: "passes if two keys are missing at different times and each returns in time",
@@ -135,12 +138,12 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 			name: "fails if one key stays missing while another goes and returns",
 			history: run(hurt, missing("alpha", 10, "/a"), missing("alpha", 12, "/a", "/b"), missing("alpha", 18, "/a"),
 				missing("alpha", 21)),
-			evidence: []string{`own key /a was missing`, `to 21\.000s`},
+			want: record.Failed, evidence: []string{`own key /a was missing`, `to 21\.000s`},
 		},
 		{
-			name:     "fails if the key stays missing while the fault is still active",
-			history:  run(missing("alpha", 1), hang("alpha", 9, never), missing("alpha", 10, "/own")),
-			evidence: []string{` to be written again, .*\); at 19\.200s`},
+			name:    "fails if the key stays missing while the fault is still active",
+			history: run(missing("alpha", 1), hang("alpha", 9, never), missing("alpha", 10, "/own")),
+			want:    record.Failed, evidence: []string{` to be written again, .*\); at 19\.200s`},
 		},
 		{
 			name:     "passes if the key returns in time after a period in which the control client could hold no lease",
@@ -151,6 +154,7 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 		{
 			name:     "fails if the key returns 100 ms late after a period in which the control client could hold no lease",
 			history:  run(missing("alpha", 1), noLease("alpha", 9, 30), missing("alpha", 14, "/own"), missing("alpha", 40.3)),
+			want:     record.Failed,
 			evidence: []string{`own key /own was missing for 26\.3s, 100ms longer than allowed, from 14\.000s .*; at 40\.200s`},
 		},
 		{
@@ -165,14 +169,14 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 			want:    record.Passed, evidence: []string{`^worst 6\.2s of 6\.2s`},
 		},
 		{
-			name:     "fails for the key whose lease was not revoked if two keys wait for the next refresh",
-			history:  run(missing("alpha", 1), revoked("alpha", 9, "/a"), missing("alpha", 10, "/a", "/b"), missing("alpha", 19.2)),
-			evidence: []string{`own key /b was missing .* 2\.2s to be written again, .*\); at 15\.200s`},
+			name:    "fails for the key whose lease was not revoked if two keys wait for the next refresh",
+			history: run(missing("alpha", 1), revoked("alpha", 9, "/a"), missing("alpha", 10, "/a", "/b"), missing("alpha", 19.2)),
+			want:    record.Failed, evidence: []string{`own key /b was missing .* 2\.2s to be written again, .*\); at 15\.200s`},
 		},
 		{
-			name:     "fails if a revoked key does not return with the next refresh",
-			history:  run(missing("alpha", 1), revoked("alpha", 9, "/own"), missing("alpha", 10, "/own"), missing("alpha", 21)),
-			evidence: []string{`6\.2s to return with the next refresh`},
+			name:    "fails if a revoked key does not return with the next refresh",
+			history: run(missing("alpha", 1), revoked("alpha", 9, "/own"), missing("alpha", 10, "/own"), missing("alpha", 21)),
+			want:    record.Failed, evidence: []string{`6\.2s to return with the next refresh`},
 		},
 		{
 			name: "passes if a key that a restore removed returns with the next refresh",
@@ -188,13 +192,14 @@ func TestOwnKeysMustReturnAfterFault(t *testing.T) {
 			evidence: []string{`^worst 6\.2s of 6\.2s`}, // The hang ends at 20 s, recovery takes 8 s, and the key gets 6.2 s.
 		},
 		{
-			name:     "fails if a revoked key never returns after a second fault that hid the revocation",
-			history:  run(missing("alpha", 1), hidden, missing("alpha", 10, "/own")),
-			evidence: []string{`own key /own was missing for .*; at 34\.200s`},
+			name:    "fails if a revoked key never returns after a second fault that hid the revocation",
+			history: run(missing("alpha", 1), hidden, missing("alpha", 10, "/own")),
+			want:    record.Failed, evidence: []string{`own key /own was missing for .*; at 34\.200s`},
 		},
 		{
 			name:    "fails if another client's key disappears for a moment after Close",
 			history: run(foreign("beta", 55, "/theirs"), foreign("beta", 55.1)),
+			want:    record.Failed,
 			evidence: []string{`^beta: key /theirs, which is not the manager's, was gone at 55\.000s, after Close was called at ` +
 				`50\.000s; at 55\.000s beta/m1 led`},
 		},
@@ -208,6 +213,7 @@ func TestOwnKeyLostWithoutFaultFails(t *testing.T) {
 		{
 			name:     "fails if the key is missing for 1 s without a fault",
 			history:  run(missing("alpha", 1), moment),
+			want:     record.Failed,
 			evidence: []string{`^alpha: own key /own disappeared at 20\.000s, when nothing was wrong; at 20\.000s alpha/m1 led`},
 		},
 		{
@@ -217,12 +223,13 @@ func TestOwnKeyLostWithoutFaultFails(t *testing.T) {
 		},
 		{
 			name:    "fails if the key disappears more than one look of the harness after a failover window",
-			history: run(missing("alpha", 1), hang("alpha", 10.9, 10.9), moment), evidence: []string{`nothing was wrong`},
+			history: run(missing("alpha", 1), hang("alpha", 10.9, 10.9), moment), want: record.Failed,
+			evidence: []string{`nothing was wrong`},
 		},
 		{
-			name:     "fails if the key disappears while only another cluster has a fault",
-			history:  run(missing("alpha", 1), hang("beta", 19, 25), moment),
-			evidence: []string{`nothing was wrong`},
+			name:    "fails if the key disappears while only another cluster has a fault",
+			history: run(missing("alpha", 1), hang("beta", 19, 25), moment),
+			want:    record.Failed, evidence: []string{`nothing was wrong`},
 		},
 		{
 			name:    "passes in real time, where a scheduling delay may have let the lease expire",

@@ -48,12 +48,12 @@ func TestAvailabilityCountsFailuresPerWindow(t *testing.T) {
 		{name: "passes with three failures spread over 21 probes", history: run(runProbes(20, 25, 30)), want: record.Passed},
 		{
 			name: "fails with three failures within 20 probes", history: run(runProbes(20, 25, 29.5)),
-			evidence: []string{"3 of 20 probes failed while nothing", "status 22"},
+			want: record.Failed, evidence: []string{"3 of 20 probes failed while nothing", "status 22"},
 		},
 		{
-			name:     "fails with three failures after the failover bound of an active fault",
-			history:  run(blackhole("alpha", 10, 40), runProbes(15, 16, 17)),
-			evidence: []string{`3 of 5 probes failed 5s or more after Blackhole\(alpha/m1\) began`},
+			name:    "fails with three failures after the failover bound of an active fault",
+			history: run(blackhole("alpha", 10, 40), runProbes(15, 16, 17)),
+			want:    record.Failed, evidence: []string{`3 of 5 probes failed 5s or more after Blackhole\(alpha/m1\) began`},
 		},
 		{
 			name:    "is skipped if an outage leaves fewer than 20 probes that count",
@@ -85,7 +85,10 @@ func TestAvailabilityExcusesProbes(t *testing.T) {
 			name:    "passes if the fault is on the program's only endpoint",
 			history: run(blackhole("alpha", 10, 26), answers, onlyM1, outage), want: record.Passed,
 		},
-		{name: "fails if the fault is on only one of three endpoints", history: run(blackhole("alpha", 10, 26), answers, outage)},
+		{
+			name:    "fails if the fault is on only one of three endpoints",
+			history: run(blackhole("alpha", 10, 26), answers, outage), want: record.Failed,
+		},
 		{
 			name:    "passes if the probes fail within the user limit after the program is restarted",
 			history: run(restart, outage), want: record.Passed,
@@ -94,7 +97,7 @@ func TestAvailabilityExcusesProbes(t *testing.T) {
 			name:    "passes if the workload has deleted the key that the probe shows",
 			history: run(deleted, outage, viewFromProbes), want: record.Passed,
 		},
-		{name: "fails if the workload has deleted a key that the probe does not show", history: run(deleted, outage)},
+		{name: "fails if the workload has deleted a key that the probe does not show", history: run(deleted, outage), want: record.Failed},
 		{
 			name:    "passes if the probes fail before the program is ready",
 			history: run(outage, func(r *record.Record) { r.ManagerReady = at(26) }), want: record.Passed,
@@ -173,7 +176,7 @@ func TestFreshnessOfSampledView(t *testing.T) {
 		},
 		{
 			name:    "fails if the view exceeds 2 s by more than the probe's sampling delay",
-			history: run(late(2.8), runProbes(), viewFromProbes),
+			history: run(late(2.8), runProbes(), viewFromProbes), want: record.Failed,
 		},
 		{
 			name:    "passes if the view is old only because the probes failed",
@@ -181,7 +184,7 @@ func TestFreshnessOfSampledView(t *testing.T) {
 		},
 		{
 			name:    "fails for a late update just after a load pause without a fault",
-			history: run(rest, late(2.8), runProbes(), viewFromProbes),
+			history: run(rest, late(2.8), runProbes(), viewFromProbes), want: record.Failed,
 		},
 	})
 }

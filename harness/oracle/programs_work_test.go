@@ -46,21 +46,22 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 		},
 		{
 			name: "fails if the former holder keeps working after a takeover", history: run(handover, prints(19, 21, 32), rival),
+			want:     record.Failed,
 			evidence: []string{`instance 1 printed "working" 12s after instance 2 had taken the lock; .* from 21\.000s to 32\.000s`},
 		},
 		{
-			name:     "fails if the holder works after its key is gone although no other instance has the lock",
-			history:  run(withLock, queued(1, 1, 1, 45), ownsPrefix(1, 45), prints(47)),
-			evidence: []string{`instance 1 printed "working" 2s after its key was gone`},
+			name:    "fails if the holder works after its key is gone although no other instance has the lock",
+			history: run(withLock, queued(1, 1, 1, 45), ownsPrefix(1, 45), prints(47)),
+			want:    record.Failed, evidence: []string{`instance 1 printed "working" 2s after its key was gone`},
 		},
 		{
-			name:     "fails if an instance works while it waits for the lock",
-			history:  run(handover, ownsPrefix(1, 20), manager2(ownsPrefix(20, never), prints(10))),
-			evidence: []string{`instance 2 printed "working" while instance 1 held the lock.*narrow --works`},
+			name:    "fails if an instance works while it waits for the lock",
+			history: run(handover, ownsPrefix(1, 20), manager2(ownsPrefix(20, never), prints(10))),
+			want:    record.Failed, evidence: []string{`instance 2 printed "working" while instance 1 held the lock.*narrow --works`},
 		},
 		{
 			name: "fails if the former holder claims to lead after a takeover", history: run(handover, leadsSucceeds(23, 23.1), rival),
-			evidence: []string{`instance 1 claimed to lead 3s after instance 2 had taken the lock`},
+			want: record.Failed, evidence: []string{`instance 1 claimed to lead 3s after instance 2 had taken the lock`},
 		},
 		{
 			name:    "passes if a slow --leads command began when the instance still held the lock",
@@ -71,18 +72,18 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 			history: run(handover, tenures("alpha", 0, 10, 30.2, never), prints(30.1), rival),
 		},
 		{
-			name:     "fails if the former holder keeps working after it resumes from a suspension",
-			history:  run(handover, tenures("alpha", 0, 10, 30.2, never), prints(30.1, 31), rival),
-			evidence: []string{`11s after instance 2 had taken the lock`},
+			name:    "fails if the former holder keeps working after it resumes from a suspension",
+			history: run(handover, tenures("alpha", 0, 10, 30.2, never), prints(30.1, 31), rival),
+			want:    record.Failed, evidence: []string{`11s after instance 2 had taken the lock`},
 		},
 		{
 			name:    "passes if the holder works for 5 s after a fault deleted its key",
 			history: run(handover, deleted("alpha", 20, key(1)), prints(25), rival), want: record.Passed,
 		},
 		{
-			name:     "fails if the holder still works 7 s after a fault deleted its key",
-			history:  run(handover, deleted("alpha", 20, key(1)), prints(27), rival),
-			evidence: []string{`7s after instance 2`},
+			name:    "fails if the holder still works 7 s after a fault deleted its key",
+			history: run(handover, deleted("alpha", 20, key(1)), prints(27), rival),
+			want:    record.Failed, evidence: []string{`7s after instance 2`},
 		},
 		{
 			name:    "ignores output that an instance prints during its shutdown",
@@ -113,9 +114,9 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 func TestLockNeedsAWorkingHolder(t *testing.T) {
 	checkHistories(t, OneOwner{}, []verdictCase{
 		{
-			name:     "fails if the standby gets the lock and never claims to lead",
-			history:  run(withLock, queued(1, 1, 1, 15), ownsPrefix(1, 15), queued(2, 2, 5, never), manager2()),
-			evidence: []string{`no client owned lock l for .*, from 15\.000s`},
+			name:    "fails if the standby gets the lock and never claims to lead",
+			history: run(withLock, queued(1, 1, 1, 15), ownsPrefix(1, 15), queued(2, 2, 5, never), manager2()),
+			want:    record.Failed, evidence: []string{`no client owned lock l for .*, from 15\.000s`},
 		},
 		{
 			name: "passes if the holder releases the lock after a job and no instance waits", want: record.Passed,

@@ -72,6 +72,7 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 		{
 			name:    "fails if a stale view claims to be up to date",
 			history: run(stale, health("alpha", 1, up)),
+			want:    record.Failed,
 			evidence: []string{`^alpha: from 20\.000s to 30\.000s the view claimed to be up to date, but checkpoint t = 2 \(revision 2, ` +
 				`committed at 20\.000s\) was not shown; it had until 22\.000s to notice \(2s allowed: ` +
 				`nothing was wrong with the cluster\); at 22\.000s`},
@@ -82,9 +83,9 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 			want:    record.Passed, evidence: []string{`no stale view claimed to be up to date$`},
 		},
 		{
-			name:     "fails if the view reports being out of date 1 ms late",
-			history:  run(stale, health("alpha", 1, up), health("alpha", 22.001, out)),
-			evidence: []string{`from 20\.000s to 22\.001s .* until 22\.000s`},
+			name:    "fails if the view reports being out of date 1 ms late",
+			history: run(stale, health("alpha", 1, up), health("alpha", 22.001, out)),
+			want:    record.Failed, evidence: []string{`from 20\.000s to 22\.001s .* until 22\.000s`},
 		},
 		{
 			name:    "passes if the view stops reporting its health when it exceeds the limit",
@@ -94,7 +95,7 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 			name: "fails if the view claims to be up to date again before it has caught up",
 			history: run(stale, health("alpha", 1, up), health("alpha", 22, out),
 				health("alpha", 29, up)),
-			evidence: []string{`from 29\.000s to 30\.000s .*; at 29\.000s`},
+			want: record.Failed, evidence: []string{`from 29\.000s to 30\.000s .*; at 29\.000s`},
 		},
 		{
 			name:    "passes if the view claims to be up to date again just as it catches up",
@@ -106,14 +107,15 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 			history: run(hung, stale, health("alpha", 1, up), health("alpha", 28, out), health("alpha", 38, up)), want: record.Passed,
 		},
 		{
-			name:     "fails if a stale view claims to be up to date 100 ms past the failover window",
-			history:  run(hung, stale, health("alpha", 1, up), health("alpha", 28.1, out)),
-			evidence: []string{`from 20\.000s to 28\.100s .* until 28\.000s to notice`},
+			name:    "fails if a stale view claims to be up to date 100 ms past the failover window",
+			history: run(hung, stale, health("alpha", 1, up), health("alpha", 28.1, out)),
+			want:    record.Failed, evidence: []string{`from 20\.000s to 28\.100s .* until 28\.000s to notice`},
 		},
 		{
 			name: "fails if the view claims to be up to date throughout a long outage",
 			history: run(seen("alpha", 10, 0.1, "t", "1"), noReads("alpha", 20, 45), seen("alpha", 21, 25, "t", "2"),
 				health("alpha", 1, up)),
+			want: record.Failed,
 			evidence: []string{
 				`it had until 31\.200s to notice \(10\.2s allowed: cut off, since ` +
 					`the control client's reads failed or took longer than the request timeout\)`,
@@ -137,6 +139,7 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 		{
 			name:    "fails if a fresh view always claims to be out of date",
 			history: run(seen("alpha", 10, 0.1, "t", "1"), health("alpha", 1, out)),
+			want:    record.Failed,
 			evidence: []string{`^alpha: from 6\.200s to the end at 50\.000s the view claimed to be out of date, although it was fresh ` +
 				`and nothing was wrong; at 50\.000s`},
 		},
@@ -145,14 +148,14 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 			history: run(commit("alpha", 7, "t", "1"), health("alpha", 1, out)), want: record.Passed,
 		},
 		{
-			name:     "fails from the end of the failover window if a view that has caught up always claims to be out of date",
-			history:  run(hang("alpha", 10, 20), seen("alpha", 11, 12, "t", "1"), health("alpha", 1, out)),
-			evidence: []string{`from 28\.000s to the end at 50\.000s`},
+			name:    "fails from the end of the failover window if a view that has caught up always claims to be out of date",
+			history: run(hang("alpha", 10, 20), seen("alpha", 11, 12, "t", "1"), health("alpha", 1, out)),
+			want:    record.Failed, evidence: []string{`from 28\.000s to the end at 50\.000s`},
 		},
 		{
-			name:     "fails if the view never reports being up to date again after a recovery",
-			history:  run(hang("alpha", 10, 20), seen("alpha", 11, 1, "t", "1"), health("alpha", 1, up), health("alpha", 11, out)),
-			evidence: []string{`from 28\.000s to the end at 50\.000s`},
+			name:    "fails if the view never reports being up to date again after a recovery",
+			history: run(hang("alpha", 10, 20), seen("alpha", 11, 1, "t", "1"), health("alpha", 1, up), health("alpha", 11, out)),
+			want:    record.Failed, evidence: []string{`from 28\.000s to the end at 50\.000s`},
 		},
 		{
 			name: "passes if the view reports being up to date 8 s after the failover window",
@@ -164,15 +167,15 @@ func TestHealthReportMustMatchStaleness(t *testing.T) {
 			history: run(health("alpha", 1, out), tenures("alpha", 0, 14.2)), want: record.Passed,
 		},
 		{
-			name:     "fails if a fresh view claims to be out of date for 1 ms more than 8 s",
-			history:  run(health("alpha", 1, out), tenures("alpha", 0, 14.201)),
-			evidence: []string{`from 6\.200s to 14\.201s`},
+			name:    "fails if a fresh view claims to be out of date for 1 ms more than 8 s",
+			history: run(health("alpha", 1, out), tenures("alpha", 0, 14.201)),
+			want:    record.Failed, evidence: []string{`from 6\.200s to 14\.201s`},
 		},
 		{
 			name: "reports the panic if View panics while the view is stale",
 			history: run(stale, health("alpha", 1, up), badCall("alpha", 20, "View panicked"),
 				func(r *record.Record) { r.Answers[0].Unseen = true }),
-			evidence: []string{`View panicked`},
+			want: record.Failed, evidence: []string{`View panicked`},
 		},
 	})
 }

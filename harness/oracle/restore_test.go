@@ -59,19 +59,19 @@ func TestNoWayBackAcrossARestore(t *testing.T) {
 		{name: "passes if the view goes back once after a restore", history: run(follows), want: record.Passed},
 		{
 			name:    "fails if the view goes back twice after one restore",
-			history: run(follows, showAt("alpha", 26, "b", "x", 2)), evidence: []string{
+			history: run(follows, showAt("alpha", 26, "b", "x", 2)), want: record.Failed, evidence: []string{
 				`in the view the revision went back from 3 to 2 at 26\.000s`,
 			},
 		},
 		{
 			name:    "fails if the view goes back before the restore",
-			history: run(commitsThenRestore(), showAt("alpha", 19, "t", "9", 2)), evidence: []string{
+			history: run(commitsThenRestore(), showAt("alpha", 19, "t", "9", 2)), want: record.Failed, evidence: []string{
 				`in the view the revision went back from 4 to 2 at 19\.000s`, `this is the first of 2 violations`,
 			},
 		},
 		{
 			name:    "fails if the view returns to a value that the restore undid",
-			history: run(follows, showAt("alpha", 26, "b", "y", 4)), evidence: []string{
+			history: run(follows, showAt("alpha", 26, "b", "y", 4)), want: record.Failed, evidence: []string{
 				`in the view backend b went back from x to y, an older value, at 26\.000s`,
 			},
 		},
@@ -92,14 +92,20 @@ func TestNothingLostAcrossARestore(t *testing.T) {
 		{
 			name:    "fails if a view at the backup's revision keeps a value that the restore undid",
 			history: run(commitsThenRestore(), showAt("alpha", 24, "t", "9", 2)),
+			want:    record.Failed,
 			evidence: []string{
 				`^alpha: etcd had backend b = x \(revision 2, committed at 20\.000s\), ` +
 					`but at 24\.000s the view claimed revision 2 and showed backend b = y;`,
 			},
 		},
-		{name: "fails if the view claims a reused revision but lacks the commit that reused it", history: run(
-			commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 26, "b", "x", 3),
-		), evidence: []string{`etcd had checkpoint t = 11 .* 26\.000s the view claimed revision 3 and showed checkpoint t = 9;`}},
+		{
+			name: "fails if the view claims a reused revision but lacks the commit that reused it",
+			history: run(
+				commitsThenRestore(), showBackup(24), commitAfterRestore(25, "t", "11", 3), showAt("alpha", 26, "b", "x", 3),
+			),
+			want:     record.Failed,
+			evidence: []string{`etcd had checkpoint t = 11 .* 26\.000s the view claimed revision 3 and showed checkpoint t = 9;`},
+		},
 		{name: "passes if a key that the backup lacks vanishes from the view", want: record.Passed, history: run(
 			seen("alpha", 10, 0.1, "b", "x"), restored(20, 1, nil), show("alpha", 24, "b", ""),
 		)},
@@ -119,7 +125,7 @@ func TestRestoreWithoutRevisionDrop(t *testing.T) {
 		{name: "passes if the view shows everything that was written since the restore", want: record.Passed, history: run(since, reads)},
 		{
 			name:    "fails if the view keeps a value that the restore undid",
-			history: run(since, showAt("alpha", 30, "b", "z", 5)), evidence: []string{
+			history: run(since, showAt("alpha", 30, "b", "z", 5)), want: record.Failed, evidence: []string{
 				`etcd had checkpoint t = 9 .* 30\.000s the view claimed revision 5 and showed checkpoint t = 10;`,
 			},
 		},
@@ -148,6 +154,7 @@ func TestViewFollowsRestoresOneByOne(t *testing.T) {
 	checkHistories(t, NoWayBack{}, []verdictCase{follows})
 	checkHistories(t, NothingLost{}, []verdictCase{follows, {
 		name: "fails if the view follows only the first of two restores", history: run(first, showAt("alpha", 30, "b", "x", 3)),
+		want:     record.Failed,
 		evidence: []string{`etcd had checkpoint t = 9 .* 30\.000s the view claimed revision 3 and showed checkpoint t = 11;`},
 	}})
 }
@@ -160,6 +167,7 @@ func TestFreshnessAcrossARestore(t *testing.T) {
 		{
 			name:    "fails if the view never returns to the value in the backup",
 			history: run(steady("alpha", 1, 15, 0.1), restored(20, 9, map[string]string{"t": "9"})),
+			want:    record.Failed,
 			evidence: []string{
 				`it lacked checkpoint t = 9 \(revision 9, committed at 20\.000s\)`,
 			},
@@ -183,7 +191,7 @@ func TestIdleTimeoutAllowedAfterRestore(t *testing.T) {
 		},
 		{
 			name:    "fails as a false alarm if a watch at a future revision times out before the restore",
-			history: run(ahead(5), restored(20, 2, nil)), evidence: []string{`a false alarm`},
+			history: run(ahead(5), restored(20, 2, nil)), want: record.Failed, evidence: []string{`a false alarm`},
 		},
 	})
 }

@@ -264,7 +264,7 @@ func neverClosed(r *record.Record) { r.ManagerClose, r.ManagerClosed = -1, -1 }
 type verdictCase struct {
 	name    string
 	history *record.Record
-	// want is the outcome; empty: failed.
+	// want is the expected outcome. Every row must state it.
 	want record.Outcome
 	// evidence holds regular expressions that the verdict's evidence must match.
 	evidence []string
@@ -280,9 +280,7 @@ func checkHistories(t *testing.T, o Oracle, judgements []verdictCase) {
 	for _, j := range judgements {
 		t.Run(j.name, func(t *testing.T) {
 			t.Helper()
-			if j.want == "" {
-				j.want = record.Failed
-			}
+			require.NotEmpty(t, j.want, "the row must state the outcome that it expects in want")
 			v := judge(o, j.history)
 			require.Equal(t, v, judge(o, j.history), "judged twice")
 			require.Equal(t, o.Name(), v.Oracle)

@@ -38,7 +38,7 @@ func TestRecoveryRequiresTheHealthyState(t *testing.T) {
 		},
 		{
 			name:    "fails if the watch never comes back",
-			history: run(trialWith()), evidence: []string{`^after a fault, it had no watch of /shop/\* after 30 s$`},
+			history: run(trialWith()), want: record.Failed, evidence: []string{`^after a fault, it had no watch of /shop/\* after 30 s$`},
 		},
 		{
 			name:    "passes if the healthy state lasts for one second",
@@ -46,26 +46,26 @@ func TestRecoveryRequiresTheHealthyState(t *testing.T) {
 		},
 		{
 			name:    "fails if the healthy state lasts for only half a second",
-			history: run(trialWith(sample(12, healthy), sample(12.5, nil))), evidence: []string{"had no watch"},
+			history: run(trialWith(sample(12, healthy), sample(12.5, nil))), want: record.Failed, evidence: []string{"had no watch"},
 		},
 		{
 			name:    "passes if the manager gets its updates by polling instead of a watch",
 			history: run(trialWith(sample(12, trial.State{shopUpdates: 1}))), want: record.Passed,
 		},
 		{
-			name:     "fails if the watch is back but delivers no update",
-			history:  run(trialWith(sample(12, trial.State{shopWatch: 1, allWatches: 1}))),
-			evidence: []string{"had received no new update of /shop/"},
+			name:    "fails if the watch is back but delivers no update",
+			history: run(trialWith(sample(12, trial.State{shopWatch: 1, allWatches: 1}))),
+			want:    record.Failed, evidence: []string{"had received no new update of /shop/"},
 		},
 		{
-			name:     "fails if the manager has one more watch than without a fault",
-			history:  run(trialWith(sample(12, trial.State{shopWatch: 2, shopUpdates: 1, allWatches: 2}))),
-			evidence: []string{`had 2 open watches \(at most 1 without a fault\)`},
+			name:    "fails if the manager has one more watch than without a fault",
+			history: run(trialWith(sample(12, trial.State{shopWatch: 2, shopUpdates: 1, allWatches: 2}))),
+			want:    record.Failed, evidence: []string{`had 2 open watches \(at most 1 without a fault\)`},
 		},
 		{
-			name:     "reports the lasting extra watch and not a brief loss of updates just before the limit",
-			history:  run(trialWith(sample(12, trial.State{shopUpdates: 1, allWatches: 2}), sample(39.5, nil))),
-			evidence: []string{"it had 2 open watches"},
+			name:    "reports the lasting extra watch and not a brief loss of updates just before the limit",
+			history: run(trialWith(sample(12, trial.State{shopUpdates: 1, allWatches: 2}), sample(39.5, nil))),
+			want:    record.Failed, evidence: []string{"it had 2 open watches"},
 		},
 	})
 }

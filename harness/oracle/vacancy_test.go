@@ -57,15 +57,20 @@ func TestWantedLockNeedsNewOwner(t *testing.T) {
 		},
 		{
 			name: "fails if the lost lock is claimed again 100 ms after the deadline", history: lockRun(lost, again(43.6)),
+			want: record.Failed,
 			evidence: []string{`^alpha: no client owned lock l for 21\.6s, from 22\.000s to 43\.600s \(allowed until 43\.500s: .*\); ` +
 				`manager 1 could have taken over: at 43\.500s alpha/m1 led`},
 		},
 		{
 			name:     "fails and names the second manager if only that one could have taken over",
 			history:  lockRun(lost, tenures("alpha", 1, 30), manager2(watch("alpha", "/locks/", 5, 90, 95))),
+			want:     record.Failed,
 			evidence: []string{`; manager 2 could have taken over: at 43\.500s alpha/m1 led, the watch was on alpha/m2`},
 		},
-		{name: "fails if the lost lock is never claimed again", history: lockRun(lost), evidence: []string{`no client owned lock l`}},
+		{
+			name:    "fails if the lost lock is never claimed again",
+			history: lockRun(lost), want: record.Failed, evidence: []string{`no client owned lock l`},
+		},
 		{
 			name:    "passes if another manager claims the lost lock in time",
 			history: lockRun(lost, held("alpha", 2, 30, never), manager2(lives, owns("alpha", 2, 30, never))),
@@ -84,6 +89,7 @@ func TestWantedLockNeedsNewOwner(t *testing.T) {
 			name: "fails if the owner's disk hangs and the other manager does not take over",
 			history: lockRun(held("alpha", 1, 10, never), owns("alpha", 1, 10, 22), hangManagerDisk(20, 99),
 				manager2(watch("alpha", "/locks/", 5, 90, 95))),
+			want:     record.Failed,
 			evidence: []string{`no client owned lock l for 28s, from 22\.000s .*; manager 2 could have taken over`},
 		},
 		{name: "passes if the owner is closed and there is no other manager", history: lockRun(closed), want: record.Passed},
@@ -94,21 +100,22 @@ func TestWantedLockNeedsNewOwner(t *testing.T) {
 		{
 			name:     "fails if the owner is closed and a waiter whose key is gone never takes over",
 			history:  lockRun(closed, held("alpha", 2, 10, 20), manager2(lives)),
+			want:     record.Failed,
 			evidence: []string{`no client owned lock l for 1m10s, from 30\.000s .*; manager 2 could have taken over: at 50\.500s`},
 		},
 		{
-			name:     "fails if the owner does not claim the lock again after its cluster is removed and added back",
-			history:  lockRun(tenures("alpha", 0, 30, 40, never), held("alpha", 1, 10, 30), owns("alpha", 1, 10, 30)),
-			evidence: []string{`no client owned lock l`},
+			name:    "fails if the owner does not claim the lock again after its cluster is removed and added back",
+			history: lockRun(tenures("alpha", 0, 30, 40, never), held("alpha", 1, 10, 30), owns("alpha", 1, 10, 30)),
+			want:    record.Failed, evidence: []string{`no client owned lock l`},
 		},
 		{
 			name:    "passes if the owner releases the lock without a fault and no one waits",
 			history: lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24)), want: record.Passed,
 		},
 		{
-			name:     "fails if the lock was released without a fault and a later waiter never claims it",
-			history:  lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, never)),
-			evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
+			name:    "fails if the lock was released without a fault and a later waiter never claims it",
+			history: lockRun(held("alpha", 1, 10, 25), owns("alpha", 1, 10, 24), held("alpha", 2, 50, never)),
+			want:    record.Failed, evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
 		},
 		{
 			name:    "passes if a later waiter gives up before the takeover is overdue",
@@ -116,7 +123,7 @@ func TestWantedLockNeedsNewOwner(t *testing.T) {
 		},
 		{
 			name: "fails if a leader releases the lock during a fault and never claims it again", history: lockRun(duringFault),
-			evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
+			want: record.Failed, evidence: []string{`no client owned lock l for 50s, from 50\.000s`},
 		},
 		{
 			name:    "passes if a manager that locks for short jobs releases the lock during a fault",
@@ -150,12 +157,14 @@ func TestReleaseWithFreshLeaseFails(t *testing.T) {
 	checkHistories(t, OneOwner{}, []verdictCase{
 		{
 			name: "fails if the owner gives up the lock 3 s after a renewal", history: lockRun(gaveUp, renewed(1, 37), again),
+			want: record.Failed,
 			evidence: []string{`^alpha: manager 1 gave up lock l at 40\.000s, although its lease was fresh: renewed at 37\.000s ` +
 				`\(key /locks/l/b, lease 1\); at 40\.000s alpha/m1 led, Blackhole`},
 		},
 		{
 			name:     "fails if the owner gives up the lock 3 s after its lease was granted",
 			history:  lockRun(gaveUp, renewed(1, 37), again, func(r *record.Record) { r.Leases[len(r.Leases)-1].At = at(37) }),
+			want:     record.Failed,
 			evidence: []string{`gave up lock l at 40\.000s, although its lease had only been granted at 37\.000s \(key`},
 		},
 		{
@@ -172,12 +181,12 @@ func TestReleaseWithFreshLeaseFails(t *testing.T) {
 		},
 		{
 			name:    "fails in virtual time if the claim ends 50 ms before a fault",
-			history: lockRun(beforeFault), evidence: []string{`gave up lock l at 39\.950s`},
+			history: lockRun(beforeFault), want: record.Failed, evidence: []string{`gave up lock l at 39\.950s`},
 		},
 		{
-			name:     "fails for the early release only, if the next claim ends at the manager's shutdown",
-			history:  lockRun(gaveUp, renewed(1, 37), held("alpha", 2, 42, never), owns("alpha", 2, 42, 99.9)),
-			evidence: []string{`gave up lock l at 40\.000s`},
+			name:    "fails for the early release only, if the next claim ends at the manager's shutdown",
+			history: lockRun(gaveUp, renewed(1, 37), held("alpha", 2, 42, never), owns("alpha", 2, 42, 99.9)),
+			want:    record.Failed, evidence: []string{`gave up lock l at 40\.000s`},
 		},
 		{name: "passes for a manager that locks for short jobs", history: lockRun(gaveUp, renewed(1, 37), again, job), want: record.Passed},
 		{
@@ -195,6 +204,7 @@ func TestReleaseWithFreshLeaseFails(t *testing.T) {
 		{
 			name:    "fails if the owner gives up the lock every second with an error and without a fault",
 			history: lockRun(eachSecond, failing),
+			want:    record.Failed,
 			evidence: []string{`^alpha: manager 1 gave up lock l at 1\.900s, although its lease was fresh: renewed at 1\.000s .*; ` +
 				`its error at 1\.900s: no answer; `},
 		},

@@ -23,15 +23,16 @@ func TestAbandonedWatchMustBeClosed(t *testing.T) {
 		{
 			name:    "fails if the manager keeps both the old and the new watch",
 			history: run(hung, first, second),
+			want:    record.Failed,
 			evidence: []string{
 				`^alpha: 2 watches of /k were open at once from 28\.000s to 45\.000s, although 1 would do: on alpha/m2 since 1\.000s, on ` +
 					`alpha/m3 since 25\.000s; at 30\.000s alpha/m1 led`,
 			},
 		},
 		{
-			name:     "fails if the old watch is closed 100 ms after its deadline",
-			history:  run(hung, watch("alpha", "/k", 1, 20, 30.1), second),
-			evidence: []string{`2 watches of /k were open at once from 28\.000s to 30\.100s`},
+			name:    "fails if the old watch is closed 100 ms after its deadline",
+			history: run(hung, watch("alpha", "/k", 1, 20, 30.1), second),
+			want:    record.Failed, evidence: []string{`2 watches of /k were open at once from 28\.000s to 30\.100s`},
 		},
 		{
 			name:    "passes if clientv3 leaves an already cancelled watch open that gets no event",
@@ -52,7 +53,7 @@ func TestAbandonedWatchMustBeClosed(t *testing.T) {
 		},
 		{
 			name: "fails with three watches if the manager declares two streams", history: run(streams(2), hung, first, second, second),
-			evidence: []string{`3 watches of /k`, `although 2 would do`},
+			want: record.Failed, evidence: []string{`3 watches of /k`, `although 2 would do`},
 		},
 		{
 			name:    "passes if the two watches are for different keys",
@@ -69,9 +70,9 @@ func TestAbandonedWatchMustBeClosed(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails if the old watch stays open after its member is reachable again",
-			history:  run(hang("alpha", 20, 30), withEffect(record.Unreachable, "m2"), first, second),
-			evidence: []string{`from 38\.000s to 50\.000s`},
+			name:    "fails if the old watch stays open after its member is reachable again",
+			history: run(hang("alpha", 20, 30), withEffect(record.Unreachable, "m2"), first, second),
+			want:    record.Failed, evidence: []string{`from 38\.000s to 50\.000s`},
 		},
 		{
 			name:    "passes if the old watch stays open at the far end of a half-open connection",
@@ -79,14 +80,15 @@ func TestAbandonedWatchMustBeClosed(t *testing.T) {
 			want:    record.Passed,
 		},
 		{
-			name:     "fails if the old watch stays open and only another member is silenced",
-			history:  run(hung, withEffect(record.Silent, "m1"), first, second),
-			evidence: []string{`2 watches of /k`},
+			name:    "fails if the old watch stays open and only another member is silenced",
+			history: run(hung, withEffect(record.Silent, "m1"), first, second),
+			want:    record.Failed, evidence: []string{`2 watches of /k`},
 		},
 		{name: "passes if the manager opens a second watch without a fault", history: run(first, second), want: record.Passed},
 		{
 			name:    "fails if the number of watches keeps growing without a fault",
 			history: run(first, watch("alpha", "/k", 25, 45, 50), watch("alpha", "/k", 40, 45, 50)),
+			want:    record.Failed,
 			evidence: []string{`^alpha: more and more watches of /k were open while nothing was wrong: up to 1 from 6\.200s on, 2 from ` +
 				`20\.800s on, and 3 from 35\.400s to 50\.000s; at 50\.000s`},
 		},
@@ -106,7 +108,7 @@ func TestAbandonedWatchMustBeClosed(t *testing.T) {
 		{
 			name: "fails if both the old and the new watch are never closed",
 			history: run(hung, watch("alpha", "/k", 1, 20, never), all(watch("alpha", "/k", 25, 45, never),
-				on("m3"))), evidence: []string{`2 watches of /k were open at once from 28\.000s to 45\.000s`},
+				on("m3"))), want: record.Failed, evidence: []string{`2 watches of /k were open at once from 28\.000s to 45\.000s`},
 		},
 	})
 }
