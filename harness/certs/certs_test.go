@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// serverConfig is the configuration of a member, as etcd builds it from the files: it reads the certificate for every connection.
+// serverConfig returns the TLS configuration that etcd builds from the files. Like etcd, it rereads the certificate for every connection.
 func serverConfig(t *testing.T, f Files) *tls.Config {
 	t.Helper()
 	clients := x509.NewCertPool()
@@ -28,7 +28,7 @@ func serverConfig(t *testing.T, f Files) *tls.Config {
 	}
 }
 
-// connect makes a connection and sends a byte over it.
+// connect opens a TLS connection to the server name to, sends one byte, and returns the error of either side.
 func connect(t *testing.T, server, client *tls.Config, to string) error {
 	t.Helper()
 	listener := bufconn.Listen(1 << 16)
@@ -90,7 +90,8 @@ func TestRotateInvalidatesOldClientConfig(t *testing.T) {
 }
 
 func TestExpiredCertificateFailsUntilRenewed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { // by the clock of the bubble, which begins in the year 2000
+	synctest.Test(t, func(t *testing.T) {
+		// The certificates are issued and expire by synctest's fake clock, which begins in the year 2000.
 		c, err := New(t.TempDir(), "alpha")
 		require.NoError(t, err)
 		member, client := serverConfig(t, c.Files()), c.Client()
