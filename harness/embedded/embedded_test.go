@@ -28,7 +28,7 @@ import (
 
 const cluster = "alpha"
 
-// testCluster is a running cluster with its board, which a world would otherwise hold.
+// testCluster is a running etcd cluster together with the board that controls its failpoints.
 type testCluster struct {
 	harness.Members
 	t      testing.TB
@@ -57,7 +57,7 @@ func startIntercepted(t testing.TB, members int, interceptor grpc.UnaryServerInt
 	return s
 }
 
-// close ends the cluster the way a world does.
+// close disables all failpoints and then stops the cluster, in the same order as at the end of a run.
 func (tc *testCluster) close() {
 	tc.board.Close()
 	require.NoError(tc.t, tc.Close())
@@ -120,7 +120,7 @@ func (tc *testCluster) ctx(d time.Duration) context.Context {
 	return ctx
 }
 
-// direct is the client that calls a member without a network.
+// direct returns a client that calls the member in this process, without a network connection.
 func (tc *testCluster) direct(member string) harness.Direct {
 	tc.t.Helper()
 	d, err := tc.Direct(member)
@@ -128,7 +128,7 @@ func (tc *testCluster) direct(member string) harness.Direct {
 	return d
 }
 
-// others are all members but one.
+// others returns the names of all members except the given one.
 func (tc *testCluster) others(except string) []string {
 	var names []string
 	for _, m := range tc.names {
@@ -172,7 +172,7 @@ func TestAdvertisedAddressesAreLinks(t *testing.T) {
 	for _, m := range list.Members {
 		require.Equal(t, []string{s.Endpoint(m.Name)}, m.ClientURLs)
 	}
-	// A client that takes its endpoints from the member list uses the links too.
+	// A client that takes its endpoints from etcd's member list must also connect through the harness's links, where faults are injected.
 	require.NoError(t, c.Sync(t.Context()))
 	s.await(func() bool {
 		_, err := c.Get(t.Context(), "k")
@@ -196,7 +196,7 @@ func TestHungLeaderDiskElectsAnotherAndHeals(t *testing.T) {
 	s.await(func() bool { return s.Status(old).Leader == s.Status(now).ID }, "the old leader never learns")
 }
 
-// The switch of a fault point is a failpoint, so it works no matter who switches it on.
+// The harness's failpoints are ordinary ones of package failpoint, so that package's HTTP handler can enable them too.
 func TestExternalFailpointHangsDisk(t *testing.T) {
 	testutil.SkipIfShort(t)
 	s := start(t, 3)
@@ -237,7 +237,7 @@ func TestSlowDiskDelaysEverySave(t *testing.T) {
 	began := time.Now()
 	_, err = c.Put(t.Context(), "k", "2")
 	require.NoError(t, err)
-	// One more save may have begun before the terms changed.
+	// A save that began before the fault was healed may still be delayed, so this write may take longer than usual.
 	require.Less(t, time.Since(began), 2*delay+s.timing.Slack)
 }
 
@@ -255,7 +255,7 @@ func TestIsolatedLeaderStepsDown(t *testing.T) {
 	now := s.leader(old)
 	require.NotEqual(t, old, now)
 	s.await(func() bool { return s.Status(old).Leader == 0 }, "the isolated leader still leads")
-	// A lease cannot be renewed through a member that is cut off: the renewal would have to reach the leader.
+	// A lease cannot be renewed through an isolated member, because the renewal has to reach the new leader.
 	lease, err := s.client(now).Grant(t.Context(), 60)
 	require.NoError(t, err)
 	_, err = s.client(old).KeepAliveOnce(s.ctx(2*s.timing.Election), lease.ID)
@@ -272,10 +272,10 @@ func TestIsolatedLeaderStepsDown(t *testing.T) {
 func TestOneWayCutsReplaceTheLeader(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for name, cut := range map[string]func(s *testCluster, leader, peer string){
-		"can send, cannot receive": func(s *testCluster, leader, peer string) {
+		"replaces a leader that can send but not receive": func(s *testCluster, leader, peer string) {
 			s.inject(peer, point.PeerSend(leader), point.Decision{Kind: point.Drop})
 		},
-		"can receive, cannot send": func(s *testCluster, leader, peer string) {
+		"replaces a leader that can receive but not send": func(s *testCluster, leader, peer string) {
 			s.inject(leader, point.PeerSend(peer), point.Decision{Kind: point.Drop})
 		},
 	} {
@@ -335,7 +335,8 @@ func TestMembersJoinAndLeave(t *testing.T) {
 	require.Error(t, s.Remove(t.Context(), leader), "removed twice")
 }
 
-// A new member asks the first of its peers, ordered by address, for the member list, and does not start if it is not in the list.
+// A new etcd member fetches the member list from the peer with the lowest address, and refuses to start if it is not in that list. Adding a
+// member must succeed even if that peer lags behind the leader.
 func TestNewMemberStartsDespiteLaggingPeer(t *testing.T) {
 	testutil.SkipIfShort(t)
 	s := start(t, 3)
@@ -353,7 +354,7 @@ func TestNewMemberStartsDespiteLaggingPeer(t *testing.T) {
 		require.NoError(t, err)
 		s.await(func() bool { return s.leader() != first }, "the leader stays")
 	}
-	// That peer learns of the new member late.
+	// Delay the messages from the leader to the first peer, so that this peer learns of the new member late.
 	s.inject(s.leader(), point.PeerSend(first), point.Decision{Kind: point.Delay, Delay: 3 * s.timing.Heartbeat})
 	require.NoError(t, s.Add(s.ctx(time.Minute), "m4"))
 }
@@ -383,7 +384,7 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// etcd would panic at its closed database.
+// A read that reached etcd after its member was killed would make etcd panic, because the database is already closed.
 func TestKilledMemberRefusesALateRead(t *testing.T) {
 	testutil.SkipIfShort(t)
 	arrived := make(chan struct{})
@@ -391,7 +392,8 @@ func TestKilledMemberRefusesALateRead(t *testing.T) {
 	tc := startIntercepted(t, 1, func(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		close(arrived)
 		<-ctx.Done()
-		time.Sleep(300 * time.Millisecond) // it waits for a processor
+		// Simulate a request handler that gets no processor time until the member has stopped.
+		time.Sleep(300 * time.Millisecond)
 		response, err := handle(context.WithoutCancel(ctx), request)
 		result <- err
 		return response, err
@@ -405,7 +407,8 @@ func TestKilledMemberRefusesALateRead(t *testing.T) {
 	<-arrived
 	require.NoError(t, tc.Kill(t.Context(), "m1"))
 
-	if err := <-result; err != nil { // on a busy machine, the read may still come first
+	// On a busy machine, the read may still run before the member stops, and then it succeeds.
+	if err := <-result; err != nil {
 		require.ErrorContains(t, err, "the member is down")
 	}
 }

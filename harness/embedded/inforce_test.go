@@ -21,25 +21,25 @@ func (tc *testCluster) startWriter(member string) (stop func()) {
 	go func() {
 		defer close(ended)
 		for ctx.Err() == nil {
-			_, _ = direct.Put(ctx, "busy", "v") // fails when it is interrupted
+			_, _ = direct.Put(ctx, "busy", "v") // the put fails when stop cancels ctx, which is expected
 		}
 	}()
 	return func() { cancel(); <-ended }
 }
 
-// awaitVersion waits until a member has learnt the cluster's version. If the entry that sets the version waited for the applier, it would
-// hold a lock that every call takes.
+// awaitVersion waits until a member has learned the cluster's version. Tests call it before they hang the apply loop. If the entry that
+// sets the version hung there, it would hold a lock that every request needs.
 func (tc *testCluster) awaitVersion(member string) {
 	tc.t.Helper()
 	want := version.Cluster(version.Version) + ".0"
-	// etcd checks the version every four seconds.
+	// etcd updates the cluster version only every four seconds, so this may take a while.
 	require.Eventually(tc.t, func() bool {
 		resp, err := tc.direct(member).Client.Status(tc.t.Context(), "")
 		return err == nil && resp.StorageVersion == want
 	}, time.Minute, tc.timing.Observe, "no cluster version")
 }
 
-// requireWritesBlocked begins some writes without waiting for one another and requires that none succeeds.
+// requireWritesBlocked sends 20 concurrent writes to a member and requires that none succeeds.
 func (tc *testCluster) requireWritesBlocked(member string) {
 	tc.t.Helper()
 	direct, ctx := tc.direct(member), tc.ctx(tc.timing.Heartbeat)
@@ -68,7 +68,7 @@ func TestActiveHangBlocksAllWrites(t *testing.T) {
 				hang := s.inject("m1", n, point.Decision{Kind: point.Hang})
 				require.NoError(t, s.InForce(t.Context(), "m1", n))
 				s.requireWritesBlocked("m1")
-				// After the point was healed and switched on again at once, the fault must be in force once InForce returns.
+				// Heal the hang and inject it again at once. The second hang must also block all writes as soon as InForce returns.
 				hang.Heal()
 				again := s.inject("m1", n, point.Decision{Kind: point.Hang})
 				require.NoError(t, s.InForce(t.Context(), "m1", n))

@@ -12,12 +12,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/inprocess"
 )
 
-// A server that finds its disk full while it starts may neither become ready nor stop. Closing its cluster waits for serve.
+// An etcd server that finds its disk full while it starts may neither become ready nor stop. serve must return anyway, because closing the
+// cluster waits for serve.
 func TestServeReturnsWhenServerDies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stuck := &incarnation{etcd: &embed.Etcd{Server: &etcdserver.EtcdServer{}}, death: inprocess.NewDeath(func(error) {})}
 		go stuck.death.Logger(zap.NewNop()).Fatal("failed to create a bucket")
-		new(member).serve(stuck) // the bubble deadlocks if it does not return
+		new(member).serve(stuck) // synctest reports a deadlock if serve does not return
 		require.Error(t, stuck.death.Cause())
 	})
 }

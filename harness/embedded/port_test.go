@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Another process may take the free port before etcd listens on it.
+// Another process may take a port after the harness has found it free and before etcd listens on it.
 func TestMemberRetriesWhenPortIsTaken(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

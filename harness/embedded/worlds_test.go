@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The two clusters have the same name; each has its own board.
+// Two runs may have clusters with the same name. A fault in one cluster must not affect the other, because each run has its own failpoints.
 func TestFaultsAreIsolatedBetweenWorlds(t *testing.T) {
 	testutil.SkipIfShort(t)
 	faulty, other := start(t, 3), start(t, 3)
