@@ -15,7 +15,7 @@ type noAuth struct{ auth.AuthStore }
 
 func (noAuth) WithRoot(ctx context.Context) context.Context { return ctx }
 
-// dyingKV completes a write after its member was killed.
+// dyingKV is a KV server whose Put kills its own member and then reports success.
 type dyingKV struct {
 	pb.UnimplementedKVServer
 	member *members.Member

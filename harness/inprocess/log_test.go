@@ -19,7 +19,7 @@ func TestReleaseLogUnlocksTheFiles(t *testing.T) {
 	log, err := wal.Create(zap.NewNop(), dir, nil)
 	require.NoError(t, err)
 	defer log.Close()
-	// A second log would compete with this one for its next segment, so the test only asks for the lock.
+	// Check the file lock directly. Opening the write-ahead log a second time would compete with the open log for its next segment file.
 	segment := filepath.Join(dir, "0000000000000000-0000000000000000.wal")
 	_, err = fileutil.TryLockFile(segment, os.O_RDWR, fileutil.PrivateFileMode)
 	require.ErrorIs(t, err, fileutil.ErrLocked)
