@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// recorder has a clock that, like a real one, never shows the same time twice.
+// recorder is a fake that collects the control client's reads. Its clock, like a real one, never shows the same time twice.
 type recorder struct {
 	now    atomic.Int64
 	sights chan record.Sight
@@ -30,8 +30,8 @@ var offline = grpc.WithContextDialer(func(context.Context, string) (net.Conn, er
 
 func TestLoginIsRetriedBeforeItsTimeout(t *testing.T) {
 	for name, first := range map[string]func(context.Context) error{
-		"refused": func(context.Context) error { return rpctypes.ErrGRPCAuthFailed },
-		"lost":    func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+		"logs in again soon after etcd refuses the first login":    func(context.Context) error { return rpctypes.ErrGRPCAuthFailed },
+		"logs in again soon when the first login gets no response": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -67,7 +67,8 @@ func TestLoginIsRetriedBeforeItsTimeout(t *testing.T) {
 	}
 }
 
-// Otherwise a silent member that is asked last looks like an outage that lasts until the next round.
+// The control client reads from every member in each round, and all reads of a round must have the same send time. Otherwise, if the member
+// that is read last did not respond, the record would show an outage that lasts until the next round.
 func TestReadsOfOneRoundShareSendTime(t *testing.T) {
 	member := clientv3.Config{Endpoints: []string{"member:2379"}, DialOptions: []grpc.DialOption{offline}}
 	r := &recorder{sights: make(chan record.Sight)}
