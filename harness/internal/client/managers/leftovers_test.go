@@ -11,13 +11,15 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// launchedClient is a program's client. viewlessClient only supplies the methods that package programs would.
+// launchedClient is the client of a separate program. It embeds viewlessClient only for the methods that package programs normally
+// supplies.
 type launchedClient struct {
 	*Launcher
 	viewlessClient
 }
 
-// The harness observes a program, and stops it, in goroutines that have the program's label.
+// The harness observes and stops a separate program in goroutines that carry the program's profiler label. Those goroutines belong to the
+// harness, so they must not be reported as the program's leaks.
 func TestOnlyGoCodeLeaksGoroutines(t *testing.T) {
 	for separate, leaks := range map[bool]int{false: 1, true: 0} {
 		synctest.Test(t, func(t *testing.T) {
@@ -36,7 +38,8 @@ func TestOnlyGoCodeLeaksGoroutines(t *testing.T) {
 	}
 }
 
-// The largest group comes first in the profile, right below its header.
+// A goroutine profile lists the largest group of identical goroutines first, directly below its header line. The parser must not mistake
+// the header for that group's count.
 func TestLargestGoroutineLeakHasItsCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &Manager{label: t.Name()}

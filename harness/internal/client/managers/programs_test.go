@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Otherwise a crash-looping program would hide its users' outage for as long as a fault lasts.
+// A program that exits is restarted only soon after a fault starts or ends. Otherwise a program that crashes in a loop would pass for as
+// long as a fault lasts, although it serves none of its users.
 func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timing := bound.Outside().With(bound.Manager{})
@@ -47,7 +48,8 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 		<-time.After(time.Minute)
 		require.False(t, may())
 		began := r.Elapsed()
-		<-time.After(3 * time.Second) // the machine's own disk may be slow too
+		// Simulate a control read that takes 3 s without any fault, as it may when the machine's own disk is slow.
+		<-time.After(3 * time.Second)
 		r.Recorder.Sight(record.Sight{Cluster: "alpha", Member: "m1", Sent: began, Answered: r.Elapsed()})
 		require.True(t, may(), "no fault, but the control client could not read")
 		<-time.After(time.Minute)
