@@ -16,8 +16,8 @@ func TestViewModifiedInPlaceIsRecorded(t *testing.T) {
 	two := record.Subject{Kind: "counter", Name: "two"}
 
 	for name, show := range map[string]func(*Observer, Sample){
-		"pushed": (*Observer).Push,
-		"polled": func(o *Observer, v Sample) { o.handleView(v, true) },
+		"records each change of a view that the manager pushes": (*Observer).Push,
+		"records each change of a view that the harness polls":  func(o *Observer, v Sample) { o.handleView(v, true) },
 	} {
 		r := run.New(t.Context(), "", bound.Production(), 0)
 		o := &Observer{run: r, recorder: r.Recorder, manager: Manager{Kinds: []record.Kind{{Name: "counter"}}}, facts: cluster.Facts{}}

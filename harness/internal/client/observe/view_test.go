@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Polling a manager that pushes its views only checks the answer. Its view is what it pushed, whatever it does to its map meanwhile.
+// If a manager pushes its views, the harness polls it only to check that it responds. The record keeps the view that was pushed, even if
+// the manager has since modified the map.
 func TestPollDoesNotRerecordPushedView(t *testing.T) {
 	r := run.New(t.Context(), "", bound.Production(), 0)
 	o := &Observer{
@@ -35,9 +36,13 @@ func TestOnlyManagersOwnCodeCanBeSlow(t *testing.T) {
 		manager Manager
 		blamed  bool
 	}{
-		"its View":           {Manager{View: slowView}, true},
-		"the harness's View": {Manager{View: slowView, Internal: true}, false},
-		"the claims after it": {Manager{
+		"blames the manager when its own View method is slow": {
+			Manager{View: slowView}, true,
+		},
+		"does not blame the manager when a View function of the harness is slow": {
+			Manager{View: slowView, Internal: true}, false,
+		},
+		"does not blame the manager when only reading its lock claims is slow": {Manager{
 			View:   func(string) (Sample, bool) { return Sample{}, true },
 			Claims: func(string) ([]Claim, time.Duration) { <-time.After(3 * time.Second); return nil, 0 },
 		}, false},
@@ -49,7 +54,8 @@ func TestOnlyManagersOwnCodeCanBeSlow(t *testing.T) {
 			<-time.After(5 * time.Second)
 			o.End()
 			r.End()
-			<-time.After(time.Minute) // the last call returns
+			// Wait until the last slow call has returned, so that no goroutine outlives the test.
+			<-time.After(time.Minute)
 			require.Equal(t, test.blamed, len(r.Recorder.Finish().Answers) > 0, name)
 			require.Equal(t, test.manager.Internal, r.TakeDelay() == 3*time.Second, name)
 		})
