@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
-// fakeGoCommand puts a go command on the path that notes its calls in a file and then does what a script says. $out is the file that is to
-// be built.
+// fakeGoCommand puts a fake go command on the PATH, which runs the given shell script. In the script, $out is the file to build. The
+// returned function counts the calls of the command.
 func fakeGoCommand(t *testing.T, script string) (calls func() int) {
 	t.Helper()
 	dir := t.TempDir()
