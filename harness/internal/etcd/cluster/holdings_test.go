@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// A member that has fallen behind shows keys that are gone, and lacks keys that are new. Neither says anything of the cluster.
+// A member that has fallen behind still shows deleted keys and lacks new ones. A read from such a member must not change which lock keys
+// are recorded as existing.
 func TestLaggingMemberDoesNotEndHolding(t *testing.T) {
 	rec := record.NewRecorder(bound.Production())
 	o := holdingObserver{
@@ -40,17 +41,17 @@ func TestLaggingMemberDoesNotEndHolding(t *testing.T) {
 
 	take(m1, 10, kv("/l/a", 5, 1), kv("/l/b", 7, 2))
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
-	take(m2, 6, kv("/l/a", 5, 1)) // before b was created
+	take(m2, 6, kv("/l/a", 5, 1)) // m2 lags at revision 6, before /l/b was created
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
-	o.update(m1, delivery.Range{Key: "/other"}, 11, nil) // another thing
+	o.update(m1, delivery.Range{Key: "/other"}, 11, nil) // a read of another range must not affect the keys under /l/
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
 	take(m1, 12, kv("/l/b", 7, 2))
 	require.Equal(t, []string{"/l/b"}, standing())
-	take(m2, 10, kv("/l/a", 5, 1), kv("/l/b", 7, 2)) // from before a was deleted
+	take(m2, 10, kv("/l/a", 5, 1), kv("/l/b", 7, 2)) // m2 lags at revision 10, before /l/a was deleted
 	require.Equal(t, []string{"/l/b"}, standing())
-	take(m2, 20, kv("/l/b", 18, 2)) // deleted and created again
+	take(m2, 20, kv("/l/b", 18, 2)) // /l/b was deleted, and created again at revision 18
 	require.Equal(t, []string{"/l/b"}, standing())
-	o.rewind(m1, 8) // restored from a backup
+	o.rewind(m1, 8) // the cluster was restored from a backup of revision 8
 	require.Empty(t, standing())
 	take(m1, 8, kv("/l/a", 5, 1), kv("/l/b", 7, 2))
 	require.Equal(t, []string{"/l/a", "/l/b"}, standing())
