@@ -27,7 +27,11 @@ func TestJSONChunksAreThoseOfEtcd(t *testing.T) {
 	etcd := startEtcd(t)
 	address := etcd.Clients[0].Addr().String()
 
-	for name, size := range map[string]int{"small": 1, "3 kB": 3_000, "50 kB": 50_000} {
+	for name, size := range map[string]int{
+		"the proxy keeps the chunk sizes of watch events with 1 byte": 1,
+		"the proxy keeps the chunk sizes of watch events with 3 kB":   3_000,
+		"the proxy keeps the chunk sizes of watch events with 50 kB":  50_000,
+	} {
 		t.Run(name, func(t *testing.T) {
 			const writes = 5
 			const watch = `{"create_request": {"key": "aw=="}}`
@@ -47,7 +51,7 @@ func TestJSONChunksAreThoseOfEtcd(t *testing.T) {
 		})
 	}
 
-	t.Run("a read", func(t *testing.T) {
+	t.Run("the proxy keeps the chunk sizes of a read of 50 kB", func(t *testing.T) {
 		_, err := etcd.Server.Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 50_000)})
 		require.NoError(t, err)
 		front, _, resume := startHeldProxy(t, address)
@@ -61,9 +65,10 @@ func TestJSONChunksAreThoseOfEtcd(t *testing.T) {
 	})
 }
 
-// startEtcd starts a member that has nothing of the harness.
+// startEtcd starts a plain etcd member, without any of the harness's failpoints or proxies.
 func startEtcd(t *testing.T) *embed.Etcd {
-	ports, err := freeport.Find(1) // the JSON API dials the configured port, so that cannot be 0
+	// etcd's JSON gateway dials the configured client port, so that port must be a real one and not 0.
+	ports, err := freeport.Find(1)
 	require.NoError(t, err)
 
 	config := embed.NewConfig()
@@ -80,7 +85,8 @@ func startEtcd(t *testing.T) *embed.Etcd {
 	return etcd
 }
 
-// startHeldProxy starts a proxy for one request. It reads the response's body only after resume, so that messages pile up.
+// startHeldProxy starts a proxy for one request. The proxy reads the body of etcd's response only after resume is called, so that several
+// messages are waiting by then. answered is closed when the response's header has arrived.
 func startHeldProxy(t *testing.T, etcd string) (address string, answered <-chan struct{}, resume func()) {
 	held, resume := context.WithCancel(t.Context())
 	hasHeader := make(chan struct{})
@@ -125,7 +131,7 @@ func chunkedBody(t *testing.T, conn net.Conn) *bufio.Reader {
 	return rest
 }
 
-// chunkSizes reads a number of lines, or up to the end of the body, and returns the sizes of their chunks.
+// chunkSizes reads the given number of lines from a chunked HTTP body, or fewer if the body ends, and returns the sizes of the chunks.
 func chunkSizes(t *testing.T, body *bufio.Reader, lines int) (sizes []int) {
 	for lines > 0 {
 		var size int

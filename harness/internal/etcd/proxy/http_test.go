@@ -16,12 +16,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
 )
 
-// lateBody is the body of a request whose sender gets no processor between the last byte and the read that finds the end.
+// lateBody is a request body that blocks after its last byte until resume is closed. It simulates a sender that is descheduled just before
+// the read that would return io.EOF.
 type lateBody struct {
 	io.ReadCloser
 	left   int64
 	resume <-chan struct{}
-	end    chan<- error // gets the result of that read
+	end    chan<- error // receives the error of the read that follows the last byte
 }
 
 func (b *lateBody) Read(p []byte) (int, error) {
