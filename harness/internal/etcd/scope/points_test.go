@@ -14,7 +14,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// A point without a row would do nothing in the eyes of the checks.
+// Every failpoint needs an entry in the table rows, which describes its effect. The checks would treat a failpoint without an entry as
+// harmless.
 func TestEachPointHasARow(t *testing.T) {
 	file, err := parser.ParseFile(token.NewFileSet(), "../../../point/point.go", nil, 0)
 	require.NoError(t, err)
