@@ -25,7 +25,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A client in a separate process has no dial options. It is still judged, and the member list leads it nowhere else.
+// A client in a separate process cannot use the harness's gRPC dial options, so a proxy records its traffic. The member list must name only
+// the proxies, so that the client cannot bypass them.
 func TestProxyRecordsClientWithoutDialOptions(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, test := range []struct {
@@ -33,15 +34,16 @@ func TestProxyRecordsClientWithoutDialOptions(t *testing.T) {
 		engine  func(t *testing.T) harness.Engine
 		secured bool
 	}{
-		{name: "embedded", engine: func(*testing.T) harness.Engine { return embedded.Engine{} }},
-		{name: "embedded with TLS", engine: func(*testing.T) harness.Engine { return embedded.Engine{} }, secured: true},
-		{name: "process with TLS", engine: func(t *testing.T) harness.Engine {
+		{name: "records plain text on the embedded engine", engine: func(*testing.T) harness.Engine { return embedded.Engine{} }},
+		{name: "records TLS on the embedded engine", engine: func(*testing.T) harness.Engine { return embedded.Engine{} }, secured: true},
+		{name: "records TLS on the process engine", engine: func(t *testing.T) harness.Engine {
 			testutil.SkipUnlessProcesses(t)
 			return process.New(t, "3.5.21")
 		}, secured: true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			t.Parallel() // gRPC gives a silent connection up after ten seconds at the earliest
+			// These tests run in parallel because each waits at least ten seconds for gRPC to give up a silent connection.
+			t.Parallel()
 			testManagerProxy(t, test.engine(t), test.secured)
 		})
 	}
@@ -98,7 +100,7 @@ func testManagerProxy(t *testing.T, e harness.Engine, secured bool) {
 		require.True(t, r.Leases[0].Returned)
 	})
 
-	// The JSON API leads to the same proxies.
+	// The member list that etcd's JSON API returns must also name the proxies, and not the members themselves.
 	web := http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
 	response, err := web.Post(endpoints[0]+"/v3/cluster/member/list", "application/json", bytes.NewReader([]byte("{}")))
 	require.NoError(t, err)
@@ -121,7 +123,7 @@ func testManagerProxy(t *testing.T, e harness.Engine, secured bool) {
 	require.NoError(t, response.Body.Close())
 	require.Equal(t, "m2", second.LastAsked("alpha"), "whose request it was is not lost in etcd's gateway")
 
-	// A link that falls silent is silent for the client too: no proxy answers its pings.
+	// When the links to the members hang, the client must notice. The proxy must not answer the client's keepalive pings itself.
 	for _, name := range spec.Names() {
 		for _, n := range []point.Name{point.ClientRead, point.ClientWrite} {
 			_, err := board.Throw(board.Path("alpha", name, n), point.Decision{Kind: point.Hang}.Terms())
