@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// trapTest is a run of one replica, whose writes the test records.
+// trapTest is a run with one controller replica. The test itself adds the writes of that replica to the record.
 type trapTest struct {
 	*group
 	t *testing.T
@@ -37,7 +37,8 @@ func (tt trapTest) trap(text string) *writeTrap {
 	}
 }
 
-// change records a write to a Store, by another client if step is zero. It returns the request.
+// change records a write to the Store object with the given name, and returns the request. A step of zero means that another client than
+// the controller made the write.
 func (tt trapTest) change(did, name string, step int) kube.Request {
 	request := kube.Request{Verb: writes.Update, Resource: "stores", Name: name, Arrived: time.Now().Add(-time.Millisecond)}
 	now := tt.Run.Elapsed()
