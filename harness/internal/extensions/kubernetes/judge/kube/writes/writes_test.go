@@ -13,8 +13,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// history reads lines such as "work created Store a" and "replica changed Store a status", one every 400 ms. A Pod or a ConfigMap
-// belongs to the Store with its name. The last word is a subresource, or "finalized" if the object has a finalizer after the write.
+// history builds a History from lines such as "work created Store a" and "replica changed Store a status", which are 400 ms apart. The
+// first word is the writer: the workload or a replica of the controller. A Pod or a ConfigMap is owned by the Store of the same name. An
+// optional fifth word is a subresource, or "finalized" if the object has a finalizer after the write.
 func history(lines ...string) *History {
 	r := &record.Record{}
 	for i, line := range lines {
