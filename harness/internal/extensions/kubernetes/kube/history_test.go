@@ -8,14 +8,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// auditLog feeds a History with writes, one per second.
+// auditLog is a fake audit log of an API server. It adds one write per second to a History.
 type auditLog struct {
 	*testing.T
 	History
 	now int
 }
 
-// write adds a write by a replica, or by another client if replica is zero. more is added to the object's metadata.
+// write adds a write of a ConfigMap by the given replica, or by another client if replica is zero. The JSON fields in more are appended to
+// the metadata of the ConfigMap.
 func (l *auditLog) write(replica int, verb, name string, version, size int, more string) (d AuditEntry, change bool) {
 	l.now++
 	user, code := controllerUser, map[string]int{"create": 201}[verb]
@@ -41,15 +42,15 @@ func TestWriteWithOldVersionIsNoChange(t *testing.T) {
 		change     bool
 		why        string
 	}{
-		{"create", "a", 10, "", true, "a creation"},
-		{"patch", "a", 10, "", false, "the same version"},
-		{"patch", "a", 12, "", true, "a new version"},
-		{"patch", "b", 11, "", false, "a version from before the request, by a writer that no log shows"},
-		{"delete", "a", 13, terminating + `,"finalizers":["f"]`, true, "a deletion that waits for a finalizer"},
-		{"delete", "a", 13, terminating + `,"finalizers":["f"]`, false, "that deletion again"},
-		{"update", "a", 13, terminating, true, "the removal of the last finalizer"},
-		{"create", "c", 5, "", true, "a creation after a restore"},
-		{"patch", "c", 6, "", true, "a change after a restore"},
+		{"create", "a", 10, "", true, "creating an object is a change"},
+		{"patch", "a", 10, "", false, "a patch that keeps the version is no change"},
+		{"patch", "a", 12, "", true, "a patch that gives a new version is a change"},
+		{"patch", "b", 11, "", false, "a patch that returns a version from before the request is no change"},
+		{"delete", "a", 13, terminating + `,"finalizers":["f"]`, true, "a deletion that waits for a finalizer is a change"},
+		{"delete", "a", 13, terminating + `,"finalizers":["f"]`, false, "repeating a pending deletion is no change"},
+		{"update", "a", 13, terminating, true, "removing the last finalizer is a change"},
+		{"create", "c", 5, "", true, "a creation with a low version after a restore is a change"},
+		{"patch", "c", 6, "", true, "a patch with a low version after a restore is a change"},
 	} {
 		_, change := l.write(1, w.verb, w.name, w.version, 0, w.more)
 		require.Equal(t, w.change, change, w.why)
@@ -77,17 +78,31 @@ func TestStepsCountFromAnotherClientsWrite(t *testing.T) {
 }
 
 func TestUndoingNeedsAnotherReplicasValue(t *testing.T) {
-	const parent = -1 // another client writes the parent
+	// In place of a replica's number, parent means that another client writes the parent object.
+	const parent = -1
 	for name, test := range map[string]struct {
-		writes [][2]int // the replica, and the size that it writes
+		// Each write is the number of a replica (0 for another client) and the value that it gives to data.size.
+		writes [][2]int
 		undoes string
 	}{
-		"an earlier value":              {[][2]int{{1, 1}, {2, 2}, {1, 1}}, "data.size"},
-		"a new value":                   {[][2]int{{1, 1}, {2, 2}, {1, 3}}, ""},
-		"its own write":                 {[][2]int{{1, 1}, {1, 2}, {1, 1}}, ""},
-		"another client's write":        {[][2]int{{1, 1}, {0, 2}, {1, 1}}, ""},
-		"the parent has changed":        {[][2]int{{1, 1}, {2, 2}, {parent, 0}, {1, 1}}, ""},
-		"the field goes back and forth": {[][2]int{{1, 1}, {1, 2}, {1, 1}, {2, 2}, {1, 1}}, ""},
+		"reports an undo when a replica restores its value over that of another replica": {
+			[][2]int{{1, 1}, {2, 2}, {1, 1}}, "data.size",
+		},
+		"reports no undo when a replica writes a value that the field never had": {
+			[][2]int{{1, 1}, {2, 2}, {1, 3}}, "",
+		},
+		"reports no undo when a replica reverts its own write": {
+			[][2]int{{1, 1}, {1, 2}, {1, 1}}, "",
+		},
+		"reports no undo when a replica reverts the write of a client that is no replica": {
+			[][2]int{{1, 1}, {0, 2}, {1, 1}}, "",
+		},
+		"reports no undo when the parent object changed before the old value returned": {
+			[][2]int{{1, 1}, {2, 2}, {parent, 0}, {1, 1}}, "",
+		},
+		"reports no undo when the field already alternated under a single replica": {
+			[][2]int{{1, 1}, {1, 2}, {1, 1}, {2, 2}, {1, 1}}, "",
+		},
 	} {
 		l := &auditLog{T: t}
 		d, _ := l.write(0, "create", "parent", 1, 0, "")

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// proxied is a proxy in front of a test's handler, and a client of it.
+// proxied holds a Proxy in front of a test's HTTP handler, and an HTTP client that connects to the proxy.
 type proxied struct {
 	*Proxy
 	t      *testing.T
@@ -37,7 +37,7 @@ func newProxied(t *testing.T, http2 bool, handler http.HandlerFunc) proxied {
 	return proxied{p, t, origin, &http.Client{Transport: transport}}
 }
 
-// send sends a request whose headers are pairs of a name and a value.
+// send sends a request through the proxy. headers alternates between the names and the values of HTTP headers.
 func (p proxied) send(method, path, body string, headers ...string) *http.Response {
 	r, err := http.NewRequestWithContext(p.t.Context(), method, "https://"+p.address+path, strings.NewReader(body))
 	require.NoError(p.t, err)
@@ -58,8 +58,8 @@ func (p proxied) text(method, path, body string, headers ...string) string {
 }
 
 func inBothVersions(t *testing.T, test func(t *testing.T, http2 bool)) {
-	t.Run("HTTP1", func(t *testing.T) { test(t, false) })
-	t.Run("HTTP2", func(t *testing.T) { test(t, true) })
+	t.Run("over HTTP1", func(t *testing.T) { test(t, false) })
+	t.Run("over HTTP2", func(t *testing.T) { test(t, true) })
 }
 
 const podsPath = "/api/v1/namespaces/ns/pods"

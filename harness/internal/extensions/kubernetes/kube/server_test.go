@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A token grants full access, and every user of a machine can read command lines.
+// An API server's token grants full access, so it must not appear on a command line, which every user of the machine can read.
 func TestTokensStayInPrivateFiles(t *testing.T) {
 	tokens := map[string]bool{}
 	for range 2 {
