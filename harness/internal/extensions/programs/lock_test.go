@@ -23,14 +23,30 @@ func TestChooseLockPicksContendedKey(t *testing.T) {
 		first, rival []delivery.Range
 		want, err    string
 	}{
-		"next to a registration": {first: keys("/up/1", "/job"), rival: keys("/up/2", "/job"), want: "/job"},
-		"the standby only reads": {first: keys("/job"), want: "/job"},
-		"only registrations":     {first: keys("/up/1"), rival: keys("/up/2"), err: "any of /up/1, /up/2 could be the lock"},
-		"two locks":              {first: queue, rival: queue, err: "several keys, /job/*, /job2/*: name the lock with --owns"},
-		"no lock":                {err: "has taken no lock"},
-		"one of two keys":        {owns: "/job", first: keys("/job2", "/job"), want: "/job"},
-		"one of two queues":      {owns: "/job", first: queue, rival: queue, want: "/job/*"},
-		"an unrecognised lock":   {owns: "/election/", want: "/election/*"},
+		"picks the key that both instances want and not their registrations": {
+			first: keys("/up/1", "/job"), rival: keys("/up/2", "/job"), want: "/job",
+		},
+		"picks the only key of the first instance when the standby tries to take none": {
+			first: keys("/job"), want: "/job",
+		},
+		"fails when the two instances want no key in common": {
+			first: keys("/up/1"), rival: keys("/up/2"), err: "any of /up/1, /up/2 could be the lock",
+		},
+		"fails and suggests --owns when both instances want two locks": {
+			first: queue, rival: queue, err: "several keys, /job/*, /job2/*: name the lock with --owns",
+		},
+		"fails when no instance has tried to take a lock": {
+			err: "has taken no lock",
+		},
+		"picks the key that --owns names and not a longer one with that prefix": {
+			owns: "/job", first: keys("/job2", "/job"), want: "/job",
+		},
+		"picks the queue of waiters that --owns names when there are two": {
+			owns: "/job", first: queue, rival: queue, want: "/job/*",
+		},
+		"uses the prefix from --owns when the traffic shows no lock": {
+			owns: "/election/", want: "/election/*",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			lock, err := chooseLock(test.owns, test.first, test.rival)
@@ -49,10 +65,10 @@ func TestWorkPauseRequiresSteadyWork(t *testing.T) {
 		lines []time.Duration
 		want  time.Duration
 	}{
-		"steady":            {[]time.Duration{1, 2, 4, 5, 6, 7, 8, 9, 30}, 2},
-		"once":              {[]time.Duration{1}, 0},
-		"rare":              {[]time.Duration{1, 7}, 0},
-		"a burst, and calm": {[]time.Duration{1, 2, 3, 4, 5}, 0},
+		"returns the longest pause when work is regular until the fault":     {[]time.Duration{1, 2, 4, 5, 6, 7, 8, 9, 30}, 2},
+		"returns zero for a single line of work":                             {[]time.Duration{1}, 0},
+		"returns zero when the pause is too long to repeat before the fault": {[]time.Duration{1, 7}, 0},
+		"returns zero when the work stops long before the fault":             {[]time.Duration{1, 2, 3, 4, 5}, 0},
 	} {
 		r := &record.Record{Run: &record.Run{End: 40, Faults: []record.Fault{{From: 10, To: -1}}}}
 		for _, at := range test.lines {

@@ -23,19 +23,23 @@ func TestSourcesFollowKindAndWorkload(t *testing.T) {
 		noView   string
 		want     managers.Sources
 	}{
-		"code":  {kind: managers.GoCode(false), workload: facts, want: managers.Sources{Kinds: facts.Kinds}},
-		"owner": {kind: managers.GoCode(false), workload: facts, noView: "why", want: managers.Sources{View: managers.None, NoView: "why"}},
-		"code without a view": {
+		"a Go client with a view is checked on all kinds of entries of the workload": {
+			kind: managers.GoCode(false), workload: facts, want: managers.Sources{Kinds: facts.Kinds},
+		},
+		"a Go client that gives a reason for having no view gets no view source": {
+			kind: managers.GoCode(false), workload: facts, noView: "why", want: managers.Sources{View: managers.None, NoView: "why"},
+		},
+		"a viewless Go client has its view and keys and leases read from its traffic": {
 			kind: managers.GoCode(true), workload: facts,
 			want: managers.Sources{
 				View: managers.Traffic, Keys: managers.Traffic, Leases: managers.Traffic, Kinds: []record.Kind{a, b, cluster.RewriteKind},
 			},
 		},
-		"program": {
+		"a program is checked only on the kinds of entries that it shows": {
 			kind: started, workload: facts, shown: []string{"b"},
 			want: managers.Sources{Leases: managers.Traffic, Kinds: []record.Kind{b}},
 		},
-		"controller": {
+		"a Kubernetes controller has no view and its lock claims come from the audit log": {
 			kind: controller, workload: locks,
 			want: managers.Sources{
 				View: managers.None, Claims: managers.AuditLog, Leases: managers.Traffic, NoView: "the workload locks has no facts to show",
