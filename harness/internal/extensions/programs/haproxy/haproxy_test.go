@@ -44,14 +44,14 @@ func TestConfigHasEachMemberOnce(t *testing.T) {
 	require.NotContains(t, text, "192.0.2.")
 }
 
-// The states of a fake member.
+// These are the states that a fake etcd member reports to the health checks of HAProxy.
 const (
 	ready int32 = iota
 	unready
 	dead
 )
 
-// fakeMember answers health checks by its state, and answers each line on a forwarded connection with its name.
+// fakeMember is a fake etcd member. It answers health checks according to its state, and answers each line from a client with its own name.
 type fakeMember struct {
 	Member
 	state, checks atomic.Int32
@@ -89,7 +89,7 @@ func newFakeMember(t *testing.T, name string) *fakeMember {
 	return m
 }
 
-// checkListener counts the checks of a member, and closes their connections while it is dead.
+// checkListener counts HAProxy's health checks of a member. While the member is dead, it closes their connections.
 type checkListener struct {
 	net.Listener
 	member *fakeMember
@@ -116,7 +116,7 @@ func listen(t *testing.T) net.Listener {
 	return l
 }
 
-// memberOf returns the member that answers on a connection; empty if the connection is closed.
+// memberOf returns the name of the member that answers on a connection, or "" if the connection is closed.
 func memberOf(c net.Conn) string {
 	name := make([]byte, 2)
 	fmt.Fprintln(c)
@@ -127,7 +127,8 @@ func memberOf(c net.Conn) string {
 // startWith starts HAProxy in front of two fake members, and returns a function that connects to it.
 func startWith(t *testing.T) (m1, m2 *fakeMember, dial func() net.Conn) {
 	m1, m2 = newFakeMember(t, "m1"), newFakeMember(t, "m2")
-	dir, err := os.MkdirTemp("/tmp", "") // a socket's path must be short
+	// The directory will hold a Unix socket, whose path must be shorter than that of t.TempDir.
+	dir, err := os.MkdirTemp("/tmp", "")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	ports, err := freeport.Find(2)
@@ -145,7 +146,7 @@ func startWith(t *testing.T) (m1, m2 *fakeMember, dial func() net.Conn) {
 	}
 }
 
-// awaitChecks blocks until the member has had n more checks.
+// awaitChecks blocks until HAProxy has made n more health checks of the member.
 func (m *fakeMember) awaitChecks(t *testing.T, n int32) {
 	want := m.checks.Load() + n
 	require.Eventually(t, func() bool { return m.checks.Load() >= want }, time.Minute, 10*time.Millisecond)
@@ -154,24 +155,26 @@ func (m *fakeMember) awaitChecks(t *testing.T, n int32) {
 func TestConnectionMovesOnlyToABetterMember(t *testing.T) {
 	testutil.SkipIfShort(t)
 	testutil.NeedTool(t, "haproxy")
-	const blip, lasting = 3, 18 // checks, of which a failing member gets three or four a second
+	// These are durations, counted in health checks. HAProxy checks a failing member three or four times a second.
+	const blip, lasting = 3, 18
 	for name, test := range map[string]struct {
 		m1, m2, checks int32
 		moves          bool
 	}{
-		"another is ready":         {unready, ready, lasting, true},
-		"only another is alive":    {dead, unready, lasting, true},
-		"none is ready":            {unready, unready, lasting, false},
-		"only its member is alive": {unready, dead, lasting, false},
-		"none is alive":            {dead, dead, lasting, false},
-		"an election":              {unready, ready, blip, false},
+		"leaves an unready member when another member is ready":               {unready, ready, lasting, true},
+		"leaves a dead member for one that is alive but unready":              {dead, unready, lasting, true},
+		"stays on an unready member when the other is unready too":            {unready, unready, lasting, false},
+		"stays on an unready member when the other is dead":                   {unready, dead, lasting, false},
+		"stays on a dead member when the other is dead too":                   {dead, dead, lasting, false},
+		"stays on a member that is unready only as briefly as in an election": {unready, ready, blip, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			m1, m2, dial := startWith(t)
 			open := dial()
 			require.Equal(t, "m1", memberOf(open))
-			m1.awaitChecks(t, 4) // at first, a single failed check counts
+			// Let m1 pass a few health checks first. Right after its start, HAProxy drops a member after a single failed check.
+			m1.awaitChecks(t, 4)
 			m1.state.Store(test.m1)
 			m2.state.Store(test.m2)
 			m1.awaitChecks(t, test.checks)

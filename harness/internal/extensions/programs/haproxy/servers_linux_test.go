@@ -30,7 +30,7 @@ var etcdVersion = flag.String("etcd", "3.5.21", "the version of etcd for -all, o
 // server is a process of etcd or HAProxy.
 type server struct {
 	*os.Process
-	address string // for clients
+	address string // the address that clients connect to
 	logFile string
 }
 
@@ -45,7 +45,8 @@ func startServer(t *testing.T, address, path string, args ...string) *server {
 
 	s := &server{Process: cmd.Process, address: address, logFile: log.Name()}
 	t.Cleanup(func() {
-		_ = cmd.Wait() // the context has killed it
+		// Wait returns an error, because the end of the test's context has killed the process.
+		_ = cmd.Wait()
 		if t.Failed() {
 			output := s.output(t)
 			t.Logf("%s at %s:\n%s", path, address, output[max(0, len(output)-2000):])
@@ -91,7 +92,7 @@ func etcdPath(t *testing.T) string {
 	return store.Path(*etcdVersion)
 }
 
-// startMember starts a member of etcd that is named after its peer address. peers has those of all members.
+// startMember starts an etcd member whose name is its peer address. peers lists the peer addresses of all members.
 func startMember(t *testing.T, clientURL, peer string, peers []string, flags ...string) *server {
 	var cluster []string
 	for _, p := range peers {
@@ -119,7 +120,7 @@ func startSingle(t *testing.T, address string) *server {
 	return member
 }
 
-// startCluster starts three members. It calls flags for each.
+// startCluster starts a cluster of three etcd members. It calls flags once for each member to get extra command-line flags.
 func startCluster(t *testing.T, scheme string, flags func() []string) (members []*server) {
 	peers := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
 	for _, peer := range peers {
@@ -135,7 +136,7 @@ func startCluster(t *testing.T, scheme string, flags func() []string) (members [
 
 func noFlags() []string { return nil }
 
-// shippedFile is deploy/haproxy.cfg, with the addresses of a test.
+// shippedFile is the HAProxy configuration that we ship, deploy/haproxy.cfg, with the addresses of a test filled in.
 type shippedFile struct {
 	text, address string
 	dns           *nameServer
@@ -161,7 +162,7 @@ func (f *shippedFile) replace(oldAndNew ...string) {
 	f.text = strings.NewReplacer(oldAndNew...).Replace(f.text)
 }
 
-// spawn starts HAProxy.
+// spawn starts HAProxy with this configuration, and does not wait until HAProxy listens.
 func (f *shippedFile) spawn(t *testing.T, flags ...string) *server {
 	path, err := Find()
 	require.NoError(t, err)
@@ -214,7 +215,7 @@ func memberID(t *testing.T, client *clientv3.Client) uint64 {
 // nameServer is a DNS server for IPv4 addresses.
 type nameServer struct {
 	address string
-	hosts   sync.Map // from a name with its final dot to a [4]byte
+	hosts   sync.Map // maps a host name, with its trailing dot, to an IPv4 address of type [4]byte
 	silent  atomic.Bool
 }
 
@@ -243,7 +244,7 @@ func (s *nameServer) serve(conn net.PacketConn) {
 
 		response, err := s.response(query[:n])
 		if err == nil && !s.silent.Load() {
-			_, _ = conn.WriteTo(response, from) // HAProxy retries
+			_, _ = conn.WriteTo(response, from) // an error is harmless, because HAProxy repeats its DNS query
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// dropTime is twice the time in which the file drops a member. It dropped a hung or isolated leader after about 6 s in the transcript
-// of this command (HAProxy 2.6.12, etcd 3.7.4, two shared cores):
+// dropTime is twice the time that HAProxy, with the shipped configuration, needs to stop using a failed member. HAProxy dropped a hung or
+// isolated leader after about 6 s in the transcript of this command (HAProxy 2.6.12, etcd 3.7.4, two shared cores):
 //
 //	stormwatch try --exec 'etcdctl --endpoints {alpha} watch --prefix /' --restart --haproxy --transcript "cluster alpha 3; \
 //	  2s for 15s LoseQuorum(alpha); 25s for 10s HangDisk(alpha/leader); 41s for 10s Isolate(alpha/leader)"
@@ -56,7 +56,8 @@ func TestSecondCopyCannotShareAPort(t *testing.T) {
 
 	file.replace(own.address, other.address)
 	file.spawn(t).awaitOutput(t, "cannot bind socket")
-	file.replace(file.address, freeAddress(t)) // only the port of the checks is the same
+	// Give the second HAProxy its own client port, so that it shares only the health check port with the first.
+	file.replace(file.address, freeAddress(t))
 	file.spawn(t).awaitOutput(t, "cannot bind socket")
 
 	for range 10 {
@@ -84,7 +85,8 @@ func requireWatchMoves(t *testing.T, proxy *server, members []*server, config cl
 	meanwhile()
 	watched.freeze(t)
 	testutil.Eventually(t, "a put", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // a put that goes to a frozen leader is lost
+		// Each attempt needs a timeout, because a put that is forwarded to a frozen leader never gets a response.
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := healthy.Put(ctx, "key", "value")
 		return err == nil
@@ -104,7 +106,7 @@ func fileFor(t *testing.T, members []*server) *shippedFile {
 
 func TestWatchIsProtectedAfterAReload(t *testing.T) {
 	testutil.Nightly(t)
-	t.Run("by a new process", func(t *testing.T) {
+	t.Run("the watch leaves a frozen member after a new HAProxy process takes over", func(t *testing.T) {
 		members := startCluster(t, "http", noFlags)
 		file := fileFor(t, members)
 		proxy := file.start(t)
@@ -115,7 +117,7 @@ func TestWatchIsProtectedAfterAReload(t *testing.T) {
 		})
 	})
 
-	t.Run("by a master, as with systemd", func(t *testing.T) {
+	t.Run("the watch leaves a frozen member after a reload in master-worker mode", func(t *testing.T) {
 		members := startCluster(t, "http", noFlags)
 		proxy := fileFor(t, members).start(t, "-W")
 
@@ -124,7 +126,8 @@ func TestWatchIsProtectedAfterAReload(t *testing.T) {
 				if strings.Contains(proxy.output(t), "Reloading") {
 					return true
 				}
-				require.NoError(t, proxy.Signal(syscall.SIGUSR2)) // the master ignores it while it starts
+				// Send the reload signal repeatedly, because HAProxy's master process ignores it while starting.
+				require.NoError(t, proxy.Signal(syscall.SIGUSR2))
 				return false
 			})
 			proxy.awaitOutput(t, "Proxy etcd stopped")
@@ -141,7 +144,8 @@ func TestWatchIsProtectedWithSeparateHTTPPorts(t *testing.T) {
 	requireReadyFollowsQuorum(t, proxy, members)
 }
 
-// requireReadyFollowsQuorum requires that the first member is ready with its peers, and alive but not ready without them.
+// requireReadyFollowsQuorum requires that HAProxy considers the first member ready only while that member has a quorum. Without a quorum,
+// HAProxy must still use the member, but not count it as ready.
 func requireReadyFollowsQuorum(t *testing.T, proxy *server, members []*server) {
 	isUp := func(server string) bool {
 		output := proxy.output(t)
@@ -209,12 +213,12 @@ func TestMembersFollowDNS(t *testing.T) {
 	second := startSingle(t, "127.0.0.2:"+port)
 	file := fillIn(t, "m1.etcd.test:"+port, "m2.etcd.test:"+port, "m3.etcd.test:"+port)
 
-	// Only one name resolves at the start.
+	// HAProxy must start although only the host name of m1 resolves.
 	file.dns.hosts.Store("m1.etcd.test.", [4]byte{127, 0, 0, 1})
 	proxy := file.start(t)
 	require.Equal(t, memberID(t, first.client(t)), memberID(t, proxy.client(t)))
 
-	// That name moves, and another appears.
+	// The host name of m1 moves to another address, and the host name of m2 begins to resolve. HAProxy must follow both changes.
 	file.dns.hosts.Store("m1.etcd.test.", [4]byte{127, 0, 0, 2})
 	file.dns.hosts.Store("m2.etcd.test.", [4]byte{127, 0, 0, 2})
 	for _, backend := range []string{"etcd", "ready", "alive"} {
@@ -223,7 +227,8 @@ func TestMembersFollowDNS(t *testing.T) {
 	}
 	require.Equal(t, memberID(t, second.client(t)), memberID(t, proxy.client(t)))
 
-	// DNS loses the names and then stops, for longer than HAProxy would keep an address by default.
+	// The DNS server forgets the names and then stops responding. HAProxy must keep the last addresses, for longer than its default of 30
+	// s.
 	const defaultHold = 30 * time.Second
 	file.dns.hosts.Clear()
 	proxy.requireNoDrop(t, defaultHold)
