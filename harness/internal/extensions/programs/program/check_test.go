@@ -23,7 +23,7 @@ func alphaAs(endpoint, user string) []cluster.Target {
 	return []cluster.Target{{Cluster: "alpha", Config: clientv3.Config{Endpoints: []string{endpoint}, Username: user}}}
 }
 
-// prepared returns a program whose files are written, and whose endpoint is "own".
+// prepared returns a program that is ready to start: its files are written, and the placeholder {alpha} stands for the endpoint "own".
 func prepared(t *testing.T, e Exec) *Program {
 	r := run.New(t.Context(), "test", bound.Outside(), 1)
 	t.Cleanup(r.End)

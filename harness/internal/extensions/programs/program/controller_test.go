@@ -15,7 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// replica returns a replica whose API server has just started, with a thing that it may own.
+// replica returns a controller replica whose API server has just started. The workload has one lock, "leader", under the given key prefix.
 func replica(t *testing.T, prefix string) (*Program, *run.Run) {
 	r := run.New(t.Context(), "", bound.Outside(), 0)
 	t.Cleanup(r.End)
@@ -26,7 +26,7 @@ func replica(t *testing.T, prefix string) (*Program, *run.Run) {
 	}, r
 }
 
-// renewalEntry is what the API server notes when the replica holds a Lease object.
+// renewalEntry returns the line that the API server writes to its audit log when a replica renews the named Lease object.
 func renewalEntry(lease string) string {
 	now := time.Now().UTC().Format(time.RFC3339Nano)
 	return fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"responseStatus":{"code":200},`+
@@ -52,7 +52,8 @@ func TestOwnsSelectsAmongLeaseObjects(t *testing.T) {
 	}
 }
 
-// So a delayed write does not count against the replica.
+// A write that arrives during or just after a pause of the replica may have been sent before the pause. It is recorded at the start of the
+// pause, so that the delay does not count against the replica.
 func TestWriteDuringPauseIsBackdated(t *testing.T) {
 	p, r := replica(t, "/registry/leases/")
 	change := func() time.Duration {
@@ -69,7 +70,8 @@ func TestWriteDuringPauseIsBackdated(t *testing.T) {
 	require.Greater(t, change(), pausedAt)
 }
 
-// In pods their host names would differ, so this is not the controller's mistake.
+// Two replicas on one machine may use the same host name as their identity in the Lease object. In separate pods the names would differ, so
+// the run ends without a verdict on the controller.
 func TestSharedIdentityIsNotJudged(t *testing.T) {
 	first, _ := replica(t, "/registry/leases/")
 	second, r := replica(t, "/registry/leases/")

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/run"
 )
 
-// programsDir returns a directory whose path needs no quotes, as that of a run.
+// programsDir returns a temporary directory whose path needs no quoting in a shell, like the directory that a run gives to its programs.
 func programsDir(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp(DirParent(), "")
@@ -89,7 +89,8 @@ func TestFilePlaceholdersNeedNoQuotes(t *testing.T) {
 		Run:  &run.Run{ProgramsDir: links},
 	}
 	require.True(t, p.Exec.NeedsDir())
-	for range 2 { // as after a restart
+	// The second iteration prepares the program again, as happens when the program is restarted.
+	for range 2 {
 		e, err := p.prepare(targets)
 		require.NoError(t, err)
 		for _, line := range []string{e.Command, e.Probe, e.Leads, e.Ask} {
