@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// detectorWriter are the chunks of a program's output, by second.
+// detectorWriter passes each chunk of a program's output to a BufferDetector at the time now, and keeps the first error.
 type detectorWriter struct {
 	blocks *BufferDetector
 	now    time.Time
@@ -34,22 +34,28 @@ func TestUnflushedOutputIsDetected(t *testing.T) {
 		write  func(out *bufio.Writer, i int)
 		blocks bool
 	}{
-		"a C program":     {4096, func(out *bufio.Writer, i int) { _, _ = out.WriteString(view(i)) }, true},
-		"a larger buffer": {65536, func(out *bufio.Writer, i int) { _, _ = out.WriteString(view(i)) }, true},
-		"whole lines only": {8192, func(out *bufio.Writer, i int) {
+		"reports a program that writes only when its 4 KiB buffer is full": {
+			4096, func(out *bufio.Writer, i int) { _, _ = out.WriteString(view(i)) }, true,
+		},
+		"reports a program that writes only when its 64 KiB buffer is full": {
+			65536, func(out *bufio.Writer, i int) { _, _ = out.WriteString(view(i)) }, true,
+		},
+		"reports a program that fills its buffer with whole lines before it writes": {8192, func(out *bufio.Writer, i int) {
 			if out.Available() < len(view(i)) {
 				_ = out.Flush()
 			}
 			_, _ = out.WriteString(view(i))
 		}, true},
-		"one that flushes": {8192, func(out *bufio.Writer, i int) { _, _ = out.WriteString(view(i)); _ = out.Flush() }, false},
-		"one that flushes, with much output after a pause": {8192, func(out *bufio.Writer, i int) {
+		"accepts a program that flushes after each line": {
+			8192, func(out *bufio.Writer, i int) { _, _ = out.WriteString(view(i)); _ = out.Flush() }, false,
+		},
+		"accepts a program that flushes its first lines singly and later ones in batches": {8192, func(out *bufio.Writer, i int) {
 			_, _ = out.WriteString(view(i))
 			if i < 10 || i%50 == 0 {
 				_ = out.Flush()
 			}
 		}, false},
-		"one that flushes the lines of two clusters at once": {8192, func(out *bufio.Writer, i int) {
+		"accepts a program that flushes two lines at a time": {8192, func(out *bufio.Writer, i int) {
 			_, _ = out.WriteString(strings.Repeat("x", 3000) + "\n" + view(i))
 			_ = out.Flush()
 		}, false},
