@@ -32,7 +32,8 @@ func notJudged(cause error) *Result {
 
 var errStalled = errors.New("the machine stalled")
 
-// scriptedResult returns the result of a run that ends as a word of a script says.
+// scriptedResult returns a fake result of a run. word selects the outcome, such as "pass", "fail" or "crash". An unknown word gives a run
+// without a verdict.
 func scriptedResult(word string) *Result {
 	r := notJudged(errors.New(word))
 	r.Record.Trial = &trial.Record{Baseline: needsLeader, From: time.Second, Limit: time.Minute}
@@ -60,7 +61,8 @@ func scriptedResult(word string) *Result {
 	return r
 }
 
-// scriptedSeries returns a series with n trials. outcome gives the word for each run with a fault.
+// scriptedSeries returns a series of n trials with fake runs. For each run with a fault, outcome returns the word that is passed to
+// scriptedResult.
 func scriptedSeries(ctx context.Context, n int, outcome func(Scenario) string) *series {
 	clusters := []engine.Spec{{Name: "alpha", Members: 1}}
 
@@ -94,7 +96,8 @@ func TestOutcomesOfTrials(t *testing.T) {
 	)
 	type outcomes = []record.Outcome
 
-	// A script has a word for each run, in order. "3:" marks a run with three members. Without trials, the scenario is a saved schedule.
+	// script lists the outcome of each run in order, as words for scriptedResult. The prefix "3:" means that the run must have three
+	// members. If trials is nil, the series runs one saved schedule instead of generated trials.
 	for _, c := range []struct {
 		script string
 		trials outcomes
