@@ -15,7 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// A range without a second key does not count as missing coverage, so a failed listing must not be mistaken for such a range.
+// KeepBusy needs a second key in the range, and a range without one is not reported as untested. So a failure to list the keys must be an
+// error, and must not look like a range without a second key.
 func TestBusyRangeReportsFailedListing(t *testing.T) {
 	var err error
 	s := harness.Scenario{Name: "down", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
