@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 )
 
-// traffic returns requests such as "Put:/a".
+// traffic returns the traffic of a job that made the given requests. Each request is a method and a key, such as "Put:/a".
 func traffic(kinds ...string) (t JobTraffic) {
 	for _, kind := range kinds {
 		method, key, _ := strings.Cut(kind, ":")
