@@ -35,7 +35,8 @@ func TestExplanationShowsOnlyTheNeededHelpers(t *testing.T) {
 func TestShownCodeCompiles(t *testing.T) {
 	testutil.Long(t)
 	dir := t.TempDir()
-	packages := map[string]string{} // an overlay, since they need this module's requirements
+	// The code samples are added to this module through a build overlay, because they need the module's dependencies.
+	packages := map[string]string{}
 	for _, line := range codeRE.FindAllString(pages, -1) {
 		names := strings.Fields(line)[1:]
 		name := strings.Join(names, "-")
