@@ -13,7 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// falseClaim returns a run in which a false claim lasted for 350 ms, and has the given status and ending.
+// falseClaim returns the result of a run in which the client claimed a lock for 350 ms after the lock's key was gone. status is the result
+// of the comparison with the baseline, and ending is how the claim ended.
 func falseClaim(status, ending string) []*harness.Result {
 	v := record.Verdict{
 		Oracle: check.OneOwner, Outcome: record.Failed, Rule: rule.WithoutKey, Evidence: "it claimed the lock\nits key was gone",
