@@ -32,7 +32,7 @@ func TestProgramWithOneClusterSkipsSeveralClusters(t *testing.T) {
 	}
 }
 
-// startWithoutBeta is a scenario that ends once the manager has started.
+// startWithoutBeta is a scenario with the clusters alpha and beta. It starts the manager with alpha only, and then ends.
 var startWithoutBeta = harness.Scenario{
 	Name:     "a-test",
 	Clusters: []harness.Spec{{Name: "alpha", Members: 1}, {Name: "beta", Members: 1}},

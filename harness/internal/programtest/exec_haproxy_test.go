@@ -50,7 +50,8 @@ func plainCommand(mode, args string) string {
 	return fmt.Sprintf("%s=%s %s -test.run '^TestPlainProgram$' {alpha} %s", plainVariable, mode, testBinary, args)
 }
 
-// runBehindHAProxy runs a program that is placed on the leader of alpha.
+// runBehindHAProxy runs a program that reaches etcd through HAProxy. It calls body once the program is watching on the leader of the
+// cluster alpha.
 func runBehindHAProxy(t *testing.T, p harness.Exec, timing bound.Timing, body func(*harness.World, *harness.Cluster)) *harness.Result {
 	testutil.NeedTool(t, "haproxy")
 	t.Parallel()
@@ -98,7 +99,8 @@ func TestHAProxyOutlivesAndRevealsProcesses(t *testing.T) {
 		}
 	})
 	require.Equal(t, record.Passed, r.Outcome, r)
-	if runtime.GOOS == "linux" { // elsewhere processes are not told apart
+	// Only on Linux can the harness find out which process a connection belongs to.
+	if runtime.GOOS == "linux" {
 		require.Len(t, processes, 2, "connections belong to the program's processes, not to HAProxy's")
 	}
 }

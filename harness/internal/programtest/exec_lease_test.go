@@ -19,7 +19,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// runWithFixedView runs a program that always reports the same view of alpha. before writes the keys that the view mentions.
+// runWithFixedView runs a program that always reports the same view of the cluster alpha. The function before runs before the program
+// starts, and writes the keys that the view mentions.
 func runWithFixedView(
 	t *testing.T, view string, locks []harness.Lock, log *zap.Logger, before func(*clientv3.Client), then func(*harness.World),
 ) *harness.Result {
@@ -33,7 +34,8 @@ func runWithFixedView(
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
 		client, err := clientv3.New(clientv3.Config{Endpoints: []string{w.Cluster("alpha").Leader().Endpoint()}})
 		require.NoError(t, err)
-		t.Cleanup(func() { _ = client.Close() }) // renewals continue until the end of the run
+		// Close the client only when the test ends, so that it keeps renewing its leases for the whole run.
+		t.Cleanup(func() { _ = client.Close() })
 		before(client)
 		w.StartManager()
 		then(w)
@@ -56,19 +58,20 @@ func putLeased(t *testing.T, c *clientv3.Client, key string, ttl int64) clientv3
 func TestProgramIsJudgedByItsRegistration(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
+	const renewed = "passes when the lease of its key is renewed"
 	for name, register := range map[string]func(*clientv3.Client) error{
-		"renewed": func(c *clientv3.Client) error {
+		renewed: func(c *clientv3.Client) error {
 			_, err := c.KeepAlive(t.Context(), putLeased(t, c, "/nodes/1", 5))
 			return err
 		},
-		"left to expire": func(c *clientv3.Client) error { putLeased(t, c, "/nodes/1", 8); return nil },
-		"never made":     func(*clientv3.Client) error { return nil },
+		"fails when the lease of its key expires": func(c *clientv3.Client) error { putLeased(t, c, "/nodes/1", 8); return nil },
+		"fails when its key is never written":     func(*clientv3.Client) error { return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := runWithFixedView(t, `"keeps": ["/nodes/1"]`, nil, nil, func(c *clientv3.Client) { require.NoError(t, register(c)) },
 				func(*harness.World) {})
-			if name == "renewed" {
+			if name == renewed {
 				require.Equal(t, record.Passed, r.Outcome, r)
 				return
 			}

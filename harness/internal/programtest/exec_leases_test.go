@@ -20,7 +20,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// TestSessionProgram is a program in a child process that keeps a key with its token in the name.
+// TestSessionProgram is a program that runs in a child process. It keeps a leased key whose name contains the secret $API_TOKEN.
 func TestSessionProgram(t *testing.T) {
 	if os.Getenv(programVariable) == "" {
 		t.Skip("this process was not started as a program")
@@ -51,7 +51,8 @@ func TestTranscriptHidesSecretInLeasedKey(t *testing.T) {
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "put /sessions/*** (lease ")
 }
 
-// TestCleanupProgram is a program in a child process that deletes its key when it has lost the lease. It registers a number of times.
+// TestCleanupProgram is a program that runs in a child process. It registers a leased key, and deletes the key when the lease is lost. Its
+// second argument is the number of times that it registers.
 func TestCleanupProgram(t *testing.T) {
 	if os.Getenv(programVariable) == "" {
 		t.Skip("this process was not started as a program")
@@ -76,7 +77,10 @@ func TestCleanupProgram(t *testing.T) {
 func TestProgramThatOnlyCleansUpIsNotTested(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	for name, registrations := range map[string]int{"it stays away": 1, "it registers again": 2} {
+	for name, registrations := range map[string]int{
+		"notes a program that does not register again after losing its lease":    1,
+		"adds no note for a program that registers again after losing its lease": 2,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			command := fmt.Sprintf("%s=1 exec %s -test.run '^TestCleanupProgram$' {alpha} %d", programVariable, testBinary, registrations)

@@ -26,8 +26,8 @@ import (
 
 const noKeysAdvice = "it watches or reads only /app/*, where no key exists. Add keys with --keys FILE"
 
-// TestEmptyPrefixProgram is a program in a child process that reads an empty prefix. Without a file's name it then exits. Otherwise it
-// watches the prefix, and writes a key there once the file exists.
+// TestEmptyPrefixProgram is a program that runs in a child process and reads an empty prefix. If its second argument is empty, it then
+// exits. Otherwise it watches the prefix, and writes a key there once the file named by that argument exists.
 func TestEmptyPrefixProgram(t *testing.T) {
 	if os.Getenv(programVariable) == "" {
 		t.Skip("this process was not started as a program")
@@ -72,7 +72,8 @@ func TestEmptyPrefixAdviceFollowsTheLog(t *testing.T) {
 	require.Contains(t, r.Cause[strings.LastIndex(r.Cause, "\n"):], noKeysAdvice)
 }
 
-// The program writes its key only after the warning, so the warning neither waits for the end of its time to start, nor ends it.
+// The harness warns about an empty prefix while the program is still starting. This program writes its key only after the warning. So it
+// becomes ready only if the warning comes before the startup timeout and does not end the run.
 func TestEmptyPrefixWarnsButAllowsLateKeys(t *testing.T) {
 	testutil.Long(t)
 	file := filepath.Join(t.TempDir(), "warned")

@@ -45,7 +45,7 @@ func TestCacheProgram(t *testing.T) {
 	}
 }
 
-// runCache runs TestCacheProgram with a probe.
+// runCache runs a scenario against TestCacheProgram in the given mode. probe is the shell command that prints the program's cached values.
 func runCache(t *testing.T, mode, probe string, ready time.Duration, body func(*harness.World, *harness.Cluster)) *harness.Result {
 	t.Parallel()
 	e := harness.Exec{
@@ -62,7 +62,8 @@ func runCache(t *testing.T, mode, probe string, ready time.Duration, body func(*
 
 func deleteKeys(w *harness.World, alpha *harness.Cluster) {
 	resume := alpha.DeleteKeys()
-	w.Sleep(4 * w.Bounds().Usual()) // longer than two slow probes can excuse
+	// Wait so long that even two slow runs of the probe cannot explain a stale value.
+	w.Sleep(4 * w.Bounds().Usual())
 	resume()
 }
 

@@ -27,8 +27,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 )
 
-// program is a client in a separate process: this test binary, which runs TestProgram alone. It follows the cluster's counter, and it may
-// own the job.
+// program returns a client that runs in a separate process, which is this test binary running only TestProgram. The client watches the
+// workload's counter. In some modes it also takes the lock /jobs/night.
 func program(mode string) harness.Exec {
 	w := *counters.Workload()
 	w.Things = []harness.Lock{{Subject: harness.Subject{Kind: "job", Name: "night"}, Prefix: "/jobs/night/"}}
@@ -43,7 +43,7 @@ const (
 	cueVariable     = "STORMWATCH_TEST_CUE"
 )
 
-// awaitCue blocks until the scenario lets the program act; see cuedProgram.
+// awaitCue blocks until the scenario creates the file that lets the program continue. See cuedProgram.
 func awaitCue() {
 	for {
 		if _, err := os.Stat(os.Getenv(cueVariable)); err == nil {
@@ -157,8 +157,9 @@ func mirrorStdinClusters(t *testing.T) {
 	}
 }
 
-// ownJob takes the job, and says so. "own forever" never lets go, nor does "renew without work". The others count the lease from when its
-// last renewal was sent, and keep checking the clock.
+// ownJob takes the lock /jobs/night and calls owns whenever its claim changes. The modes "own forever" and "renew without work" never give
+// up the lock. The other modes give it up as soon as their own clock shows that a TTL has passed since they sent the last successful
+// renewal.
 func ownJob(ctx context.Context, c *clientv3.Client, mode string, owns func(bool)) {
 	const ttl = 2
 	for ctx.Err() == nil {
@@ -171,18 +172,20 @@ func ownJob(ctx context.Context, c *clientv3.Client, mode string, owns func(bool
 		}
 		if mode == "work once" {
 			owns(true)
-			awaitCue() // its work
+			awaitCue() // the wait stands for the work that is done under the lock
 			owns(false)
 			_ = session.Close()
 			os.Exit(0)
 		}
-		session.Orphan() // only this function renews the lease
+		// Stop the session's automatic renewals, so that only the loops below renew the lease.
+		session.Orphan()
 		owns(true)
 		for ctx.Err() == nil && (mode == "own forever" || mode == "renew without work") {
 			_, _ = c.KeepAliveOnce(ctx, session.Lease())
 			time.Sleep(ttl * time.Second / 4)
 			if mode == "renew without work" {
-				owns(diskWorks()) // as its users see it
+				// Keep the lease, but claim the lock only while the disk works, since the program's users get no service otherwise.
+				owns(diskWorks())
 			}
 		}
 		until := time.Now().Add(ttl * time.Second / 2)
@@ -206,7 +209,7 @@ func ownJob(ctx context.Context, c *clientv3.Client, mode string, owns func(bool
 	}
 }
 
-// diskWorks reports whether a write to the disk ends soon.
+// diskWorks reports whether a file can be created and synced within a second.
 func diskWorks() bool {
 	done := make(chan struct{})
 	go func() {

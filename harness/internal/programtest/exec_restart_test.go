@@ -23,7 +23,8 @@ func runSteps(t *testing.T, p harness.Exec, steps string) *harness.Result {
 	return runCompressed(t, s.Scenario("a-test"), p)
 }
 
-// The outage is longer than the program's time to start, and the program is killed again in the middle of it.
+// The program is restarted while it cannot reach etcd, for longer than its startup timeout, and is killed once more during that outage. The
+// run must still pass.
 func TestProgramStartsWhileEtcdIsUnreachable(t *testing.T) {
 	testutil.Long(t)
 	p := program("count")

@@ -13,14 +13,18 @@ func TestSecretInWriteKeepsViewsComparable(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
 
-	// The views omit the key that no setup has written.
+	// Redefine the shell function entries to print only /shop/db, because this test has no setup command that writes a second key.
 	printViews := func(form string) string {
 		return viewFunctions + `entries() { printf '{"/shop/db": "%s"}' "$(value)"; }; while :; do ` + form + "; sleep 0.05; done"
 	}
 	for name, e := range map[string]harness.Exec{
-		"keys":  {Command: printViews("keys")},
-		"facts": {Command: printViews("facts")},
-		"probe": {
+		"hides the password and passes when the program prints a view of keys": {
+			Command: printViews("keys"),
+		},
+		"hides the password and passes when the program prints a view of named entries": {
+			Command: printViews("facts"),
+		},
+		"hides the password and passes when a probe command prints the value": {
 			Command: viewFunctions + "while :; do value >{dir}/next; mv {dir}/next {dir}/value; sleep 0.05; done",
 			Probe:   "cat {dir}/value",
 		},

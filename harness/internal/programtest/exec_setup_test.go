@@ -35,7 +35,7 @@ has() { get $1 | grep -q "$(encode $2)"; }
 grant() { call lease/grant "{\"ID\": $1, \"TTL\": ${2:-600}}"; }
 `
 
-// withEtcdFunctions returns a program whose commands can call etcdFunctions, and end at the first error.
+// withEtcdFunctions returns e with shell commands that can call the functions in etcdFunctions. Each command exits at its first error.
 func withEtcdFunctions(t *testing.T, e harness.Exec) harness.Exec {
 	t.Helper()
 	testutil.NeedTool(t, "curl")
@@ -64,7 +64,8 @@ func TestSetupKeepsItsKeysAndLeases(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		shop := delivery.Range{Key: "/shop/", End: clientv3.GetPrefixRangeEnd("/shop/")}
 		key := ""
-		for key == "" { // the read may time out
+		// Retry until a key is found, because RewritableKey returns none if its read times out.
+		for key == "" {
 			w.Sleep(w.Timing().Observe)
 			key, _ = cluster.RewritableKey(t.Context(), alpha, shop)
 		}
@@ -77,7 +78,8 @@ func TestSetupKeepsItsKeysAndLeases(t *testing.T) {
 	require.Equal(t, "done", r.Cause)
 }
 
-// viewFunctions is a shell library that prints the current value of /shop/db, alone or in a view that also has a key of the setup.
+// viewFunctions is a shell library. Its function value prints the current value of /shop/db. Its functions keys and facts print a view with
+// that value and with the key /shop/db/name, which the setup command writes.
 const viewFunctions = `
 value() { get /shop/db | sed -n 's/.*"value":"\([^"]*\)".*/\1/p' | base64 -d; }
 entries() { printf '{"/shop/db": "%s", "/shop/db/name": "from-setup"}' "$(value)"; }
@@ -85,7 +87,8 @@ keys() { echo "{\"clusters\": [{\"cluster\": \"alpha\", \"keys\": $(entries)}]}"
 facts() { echo "{\"clusters\": [{\"cluster\": \"alpha\", \"facts\": {\"key\": $(entries | sed 's|/shop/db/name|name|')}}]}"; }
 `
 
-// The setup runs after the workload's first write, so it finds /shop/db too. That key must still be checked.
+// Keys that the setup command writes are ignored in a view. The workload's key /shop/db also exists by the time the setup ends, but that
+// key must still be checked.
 func TestSetupKeyInViewIsIgnored(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
@@ -110,7 +113,8 @@ func TestSetupMayOverwriteAKeyOfTheWorkload(t *testing.T) {
 		Workloads: []*harness.Workload{harness.Writes(map[string]string{"/shop/db": "{id}"})},
 	})
 	timing := bound.Production()
-	timing.Load = time.Second // so that the next write does not come in time by luck
+	// Slow the workload down, so that its next periodic write cannot restore the value by luck before the test reads it.
+	timing.Load = time.Second
 
 	var value string
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
@@ -129,11 +133,12 @@ func TestSetupMayOverwriteAKeyOfTheWorkload(t *testing.T) {
 	require.Regexp(t, `^\d+$`, value)
 }
 
-// requireCorrectView runs a program while the workload writes template to /shop/db. The run must pass, and its record must not have secret.
+// requireCorrectView runs a program while the workload writes values made from template to /shop/db. The run must pass, and its record must
+// not contain secret.
 func requireCorrectView(t *testing.T, template, secret string, e harness.Exec) {
 	t.Helper()
 	writes := harness.Writes(map[string]string{"/shop/db": template})
-	// As in the built-in workloads, the entry of the setup's key has another name than the key.
+	// Name the view entry for /shop/db/name just "name". In the built-in workloads, too, the name of an entry differs from its etcd key.
 	factsByKey := writes.Facts
 	writes.Facts = func(values map[string]string) harness.Facts {
 		facts := harness.Facts{}

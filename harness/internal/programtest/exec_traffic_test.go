@@ -53,8 +53,9 @@ func TestSilentProgram(t *testing.T) {
 		post(urls[0]+"/v3/watch", `{"create_request": `+shop+`}`, 0)
 	case "watch-services":
 		post(urls[0]+"/v3/watch", `{"create_request": {"key": "L3NlcnZpY2VzLw==", "range_end": "L3NlcnZpY2VzMA=="}}`, 0)
-		time.Sleep(time.Hour) // it never watches again
-	case "watch-late": // it waits for longer than the limit before it watches on the next member
+		time.Sleep(time.Hour) // this mode never opens another watch after the first has ended
+	case "watch-late":
+		// After a watch ends, this mode waits for longer than the failover bound before it watches on the next member.
 		for member := 0; ; member++ {
 			post(urls[member%len(urls)]+"/v3/watch", `{"create_request": {"start_revision": 1, `+shop[1:]+`}`, 0)
 			time.Sleep(12 * time.Second)
@@ -94,9 +95,10 @@ func TestViewlessProgramIsJudgedByDeliveries(t *testing.T) {
 				alpha := w.Cluster("alpha")
 				w.StartManager(harness.WatchOn(alpha.Member("m2")))
 				for strings.Contains(processes, "watch") && len(w.Snapshot().Watches) == 0 && w.Elapsed() < time.Minute {
-					w.Sleep(w.Timing().Heartbeat) // the second process may start later
+					// Wait for the watch, because the watching process may start later than the polling one.
+					w.Sleep(w.Timing().Heartbeat)
 				}
-				// The member still sends its events, and the link holds them.
+				// Under a blackhole the member still sends its watch events, but they never reach the program.
 				w.Inject(fault.Blackhole(alpha.Member(harness.RoleWatched))).RequireRecovery(alpha)
 			}}
 			r := runCompressed(t, s, p)

@@ -22,7 +22,7 @@ import (
 
 const refillVariable = "STORMWATCH_TEST_REFILL"
 
-// TestRefillingProgram is a program that has a file while its cache is filled. It runs in a child process.
+// TestRefillingProgram is a program that caches /shop/ and runs in a child process. The file "filled" exists while its cache is filled.
 func TestRefillingProgram(t *testing.T) {
 	args := strings.Split(os.Getenv(refillVariable), "@")
 	if len(args) != 3 {
@@ -36,7 +36,8 @@ func TestRefillingProgram(t *testing.T) {
 	expiry := time.AfterFunc(time.Hour, func() { _ = os.Remove(file) })
 	fill := func() {
 		require.NoError(t, os.WriteFile(file, nil, 0o600))
-		if mode == "needs-events" { // its keys are heartbeats
+		if mode == "needs-events" {
+			// This mode treats the keys as heartbeats, so its cache expires after 5 s without an event.
 			expiry.Reset(5 * time.Second)
 		}
 	}

@@ -22,7 +22,8 @@ func trialScenario(text string) (harness.Scenario, error) {
 	return s.Scenario("a-test"), err
 }
 
-// executeJob runs a job that can call etcdFunctions, in one schedule or else in all of its trials.
+// executeJob runs a job whose commands can call etcdFunctions. text is the schedule of one trial. If text is empty, all trials of the job
+// run.
 func executeJob(t *testing.T, text string, e harness.Exec) *harness.Result {
 	t.Helper()
 	testutil.SkipIfShort(t)
@@ -59,13 +60,13 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 		job         harness.Exec
 		fails, text string
 	}{
-		"false success": {
+		"fails a job that exits with 0 although its write was refused": {
 			quick: true,
 			trial: "trial startup; RefuseRequest(alpha, 1, Put@2:/a)",
 			job:   harness.Exec{Command: "put /a busy; put /a done 2>&- || echo Success", Check: "grant 0 60; has /a done"},
 			fails: "end state", text: "Put of /a (number 2), the job exited with status 0, but your check failed",
 		},
-		"fails with a lock, and succeeds once that expires": {
+		"passes a job that leaves its lock behind and succeeds once the lease is gone": {
 			quick: true,
 			trial: refusedPut,
 			job: harness.Exec{
@@ -74,38 +75,38 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "revoked, to spare the wait for their expiry, in 1 trial",
 		},
-		"refuses a second run when it is done": {
+		"passes a job whose reruns fail when its work is already done": {
 			trial: lostPut,
 			job:   harness.Exec{Command: "mkdir {dir}/started; put /a done", Check: "has /a done"},
 			text:  "failed in its reruns too, although your check passed, in 1 trial",
 		},
-		"wants manual recovery": {
+		"fails a job whose reruns all fail while its work is unfinished": {
 			trial: refusedPut,
 			job:   harness.Exec{Command: "mkdir {dir}/started; put /a done", Check: "has /a done", Within: shortLimit},
 			fails: "recovery", text: "reruns failed for 10s, and so did your check",
 		},
-		"is not idempotent": {
+		"fails a job whose rerun repeats a write that had succeeded": {
 			quick: true,
 			trial: lostPut,
 			job:   harness.Exec{Command: "if has /a once; then put /a twice; else put /a once; fi", Check: "has /a once"},
 			fails: "second run", text: "step 2\n         run 2  ends      exit status 0\n         check  fails",
 		},
-		"aborts": {
+		"fails a job that aborts with SIGABRT after a refused write": {
 			trial: refusedPut,
 			job:   harness.Exec{Command: "ulimit -c 0; put /a done || kill -ABRT $$"},
 			fails: "no crash", text: "the job crashed",
 		},
-		"ignores a failed call on a role": {
+		"fails a job that ignores a refused request to add a role": {
 			trial: "trial startup; RefuseRequest(alpha, 1, RoleAdd)",
 			job:   harness.Exec{Command: `call auth/role/add '{"name": "r"}' || true`, Check: `call auth/role/get '{"role": "r"}'`},
 			fails: "end state", text: "RoleAdd  FAULT: refused",
 		},
-		"leaves a lock of a day": {
+		"fails a job that leaves a lock with a TTL of a day": {
 			trial: refusedPut,
 			job:   harness.Exec{Command: "grant 7 86400; put /lock me 7; put /a done", Check: "has /a done", Within: shortLimit},
 			fails: "recovery", text: "the lease of /lock is left  TTL 24h0m0s",
 		},
-		"leaves a lock of a day, which its limit accepts": {
+		"passes a job that leaves a lock with a TTL of a day when the user limit is a day": {
 			quick: true,
 			trial: refusedPut,
 			job: harness.Exec{
@@ -113,12 +114,12 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "leases were revoked",
 		},
-		"leaves a lock that outlasts its limit": {
+		"passes with a note when a leftover lock of 60 s outlasts the user limit": {
 			trial: refusedPut,
 			job:   harness.Exec{Command: "grant 7 60; put /lock me 7; put /a done", Check: "has /a done", Within: shortLimit},
 			text:  "the job's lock outlasts the limit",
 		},
-		"relies on a lease that outlasts its limit": {
+		"passes a job that needs a long-lived leased key to avoid repeating its work": {
 			quick: true,
 			trial: killAtPut,
 			job: harness.Exec{
@@ -128,7 +129,7 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "needed more than two runs",
 		},
-		"is slow to start its rerun, and needs what it has leased": {
+		"passes a job whose slow rerun needs a key that its first run leased": {
 			trial: killAtPut,
 			job: harness.Exec{
 				Command: "if mkdir {dir}/staged; then grant 7 120; put /a staged 7; else sleep 6; fi; has /a staged; put /b done",
@@ -136,12 +137,12 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "needed a second run",
 		},
-		"notes its work before it writes": {
+		"fails a job that marks its work as done on disk and is killed before it writes": {
 			trial: "trial startup; KillJobBefore(alpha, 1, Put:/a)",
 			job:   harness.Exec{Command: "mkdir {dir}/done || exit 0; put /a done", Check: "has /a done", Within: shortLimit},
 			fails: "second run", text: "never arrives",
 		},
-		"gives up on a read, and prints what its setup wrote": {
+		"fails a job that gives up on a read and masks the setup value in its output": {
 			quick: true,
 			trial: "trial startup; RefuseFrom(alpha, 1, Range)",
 			job: harness.Exec{
@@ -151,12 +152,12 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			fails: "end state", text: "lost ***",
 		},
-		"is killed between its marker and its work": {
+		"fails a job that is killed after its done marker and before its work": {
 			trial: killAtPut,
 			job:   harness.Exec{Command: "has /a done && exit; put /a done; put /b done", Check: "has /b done", Within: shortLimit},
 			fails: "second run", text: "FAULT: killed",
 		},
-		"is killed, and exits with 0 while its lock lasts, which its idempotency key outlives": {
+		"passes a killed job whose lock expires before the key that prevents a double charge": {
 			quick: true,
 			trial: killAtPut,
 			job: harness.Exec{
@@ -166,7 +167,7 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "needed more than two runs",
 		},
-		"is killed, and waits for its lock": {
+		"passes a killed job whose rerun waits for the leftover lock": {
 			trial: killAtPut,
 			job: harness.Exec{
 				Command: "while has /a me; do sleep 1; done; grant 7 300; put /a me 7; put /b done",
@@ -174,7 +175,7 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "leases were revoked",
 		},
-		"is killed, and exits with 0 until its lock is 5 s old": {
+		"passes a killed job whose reruns do nothing until its lock file is 5 s old": {
 			trial: killAtPut,
 			job: harness.Exec{
 				Command: `now=$(date +%s); [ $((now - $(cat {dir}/lock || echo 0))) -ge 5 ] || exit 0; echo $now >{dir}/lock
@@ -183,7 +184,7 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "the job needed",
 		},
-		"records each attempt, and exits with 0 in its first rerun": {
+		"passes with a note when one rerun exits with 0 and a later one finishes the work": {
 			quick: true,
 			trial: refusedPut,
 			job: harness.Exec{
@@ -192,29 +193,29 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "a rerun exited with status 0 while your check failed",
 		},
-		"always prints an error that it has handled": {
+		"passes a job that prints a handled TypeError in every run": {
 			quick: true,
 			trial: refusedPut,
 			job:   harness.Exec{Command: `echo "TypeError: 'NoneType' object is not iterable"; put /a done`},
 			text:  "needed a second run",
 		},
-		"has a secret in a key": {
+		"masks a secret in a key when it reports a failed job": {
 			quick: true,
 			trial: "trial startup; RefuseFrom(alpha, 1, Put)",
 			job:   harness.Exec{Command: "TOKEN=sesame; put /a/$TOKEN done || true", Check: "has /a/sesame done"},
 			fails: "end state", text: "at one Put of /a/*, the job",
 		},
-		"gives up silently in an outage": {
+		"fails a job that gives up during an outage and exits with 0": {
 			trial: outage,
 			job:   harness.Exec{Command: "put /a done || put /a done || true", Check: "has /a done"},
 			fails: "end state", text: "2  run 1  Put /a  FAULT: refused",
 		},
-		"retries through an outage that is longer than its limit": {
+		"passes a job that retries through an outage longer than the user limit": {
 			trial: outage,
 			job:   harness.Exec{Command: "until put /a done; do sleep 1; done", Check: "has /a done", Within: shortLimit},
 			text:  "1 trial passed",
 		},
-		"cannot unlock in an outage": {
+		"passes a job that cannot release its leased lock during an outage": {
 			trial: outage,
 			job: harness.Exec{
 				Command: `has /lock me && exit 75; grant 7 120; put /lock me 7; trap "put /lock free" EXIT; put /a done`,
@@ -222,17 +223,17 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			},
 			text: "leases were revoked",
 		},
-		"crashes": {
+		"fails a job that panics after a refused write": {
 			trial: refusedPut,
 			job:   harness.Exec{Command: "put /a done || { echo panic: runtime error: index out of range; exit 2; }"},
 			fails: "no crash", text: "crashes  exit status 2",
 		},
-		"hangs": {
+		"fails a job that hangs after a refused write": {
 			trial: refusedPut,
 			job:   harness.Exec{Command: "put /a done || sleep 1000", Within: shortLimit},
 			fails: "no crash", text: "hang: after etcd refused one Put of /a, the job hung for",
 		},
-		"outlasts its limit only during the fault": {
+		"passes a job that exceeds the user limit only while its read is blocked": {
 			trial: "trial startup; StallRead(alpha, 1, Range)",
 			job:   harness.Exec{Command: "get /a || get /a", Within: harness.Limits{Any: 5 * time.Second}},
 			text:  "looked only for hangs and crashes",
@@ -361,12 +362,12 @@ func TestKeyThatChangesLaterIsHitByPosition(t *testing.T) {
 func TestUnusualCorrectJobsPass(t *testing.T) {
 	testutil.Nightly(t)
 	for name, job := range map[string]harness.Exec{
-		"leaves its lock and a child behind, and writes in parallel": {
+		"passes a job that writes in parallel and leaves a lock and a child process behind": {
 			Command: `while has /lock me; do sleep 1; done; grant 7 60; put /lock me 7; sleep 1000 &
 				put /a done & a=$!; put /b done; wait $a`,
 			Check: "has /a done; has /b done; ! has /lock me",
 		},
-		"only reads, prints a view and an error that it has handled, and waits for its input": {
+		"passes a read-only job that reads stdin and prints JSON and handled errors": {
 			Setup: "put /a saved",
 			Command: `cat; echo '{"clusters": 3}'
 				until get /a >{dir}/backup; do echo "TypeError: 'NoneType' object is not iterable"; sleep 1; done`,

@@ -32,8 +32,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// kubernetesVariable selects this test binary's role in a child process: a small API server, which keeps objects in etcd where
-// kube-apiserver has them and notes who changes them, or a replica of a controller. The real ones are tested by examples/kubernetes.
+// kubernetesVariable is the environment variable that selects this test binary's role in a child process. One role is a small API server,
+// which stores objects in etcd as kube-apiserver does and writes an audit log. The other is a replica of a controller. examples/kubernetes
+// tests the real programs.
 const kubernetesVariable = "STORMWATCH_TEST_KUBERNETES"
 
 func TestKubernetes(t *testing.T) {
@@ -70,7 +71,8 @@ func serveObjects(t *testing.T) {
 		case user == "":
 			w.WriteHeader(http.StatusUnauthorized)
 			return
-		case match == nil: // such as whether it is ready
+		case match == nil:
+			// A request that names no object, such as a readiness check, gets an empty successful response.
 			return
 		}
 		key := "/registry/" + strings.Join([]string{match[3], match[2], match[4]}, "/")
@@ -112,7 +114,8 @@ func serveObjects(t *testing.T) {
 				"objectRef":      map[string]string{"apiGroup": match[1], "resource": match[3], "namespace": match[2], "name": match[4]},
 				"responseObject": json.RawMessage(body),
 			})
-			if err != nil { // it was read
+			if err != nil {
+				// Marshal fails for a read, whose body is not an object. Log such a request as a get.
 				note = fmt.Appendf(nil, `{"verb":"get","objectRef":{"apiGroup":%q,"resource":%q,"namespace":%q,"name":%q}}`,
 					match[1], match[3], match[2], match[4])
 			}
@@ -126,8 +129,10 @@ func serveObjects(t *testing.T) {
 	select {}
 }
 
-// After losing its lease, a replica exits when its clock says so, keeps working, or keeps working only on objects that it wrote itself.
-// The last two modes have a slow standby: the old leader keeps working and wins the next election, or it exits before the standby leads.
+// These modes select what a replica does after it has lost its lease. With modeExit it exits on time, with modeKeepWorking it keeps
+// writing, and with modePreconditions it writes only if no other replica has changed the object. In the last two modes the standby is slow
+// to take over. With modeCampaignAgain the old leader keeps writing and wins the next election, and with modeExitLate it exits late, but
+// before the standby leads.
 const (
 	modeExit          = "end"
 	modeKeepWorking   = "work on"
@@ -136,7 +141,7 @@ const (
 	modeExitLate      = "end late"
 )
 
-// runReplica leads by a Lease object, and counts up a ConfigMap meanwhile.
+// runReplica runs a controller replica that competes for a Lease object. Once it has become the leader, it keeps updating a ConfigMap.
 func runReplica(t *testing.T, mode string) {
 	const ttl = 2 * time.Second
 	type spec struct {
@@ -165,20 +170,23 @@ func runReplica(t *testing.T, mode string) {
 		request.Header.Set("If-Match", match)
 		answer, err := client.Do(request)
 		if err != nil {
-			log.Print(err) // the verdict on an exit quotes the output
+			// Log the error, because the harness quotes the program's output if it reports an exit.
+			log.Print(err)
 			return "", false
 		}
 		defer answer.Body.Close()
 		if method == http.MethodGet {
 			*o = object{}
-			_ = json.NewDecoder(answer.Body).Decode(o) // there may be none yet
+			_ = json.NewDecoder(answer.Body).Decode(o) // decoding fails if the object does not exist yet, which leaves o empty
 		}
 		return answer.Header.Get("Etag"), answer.StatusCode == http.StatusOK
 	}
 	const lease, tasks = "/apis/coordination.k8s.io/v1/namespaces/mine/leases/operator", "/api/v1/namespaces/mine/configmaps/tasks"
-	me, until := strconv.Itoa(os.Getpid()), atomic.Int64{} // when its lease expires, in nanoseconds
+	// me is this replica's identity, and until is the time at which its lease expires, in Unix nanoseconds.
+	me, until := strconv.Itoa(os.Getpid()), atomic.Int64{}
 	expiredFor := func(d time.Duration) bool { return until.Load() > 0 && time.Now().Add(-d).UnixNano() > until.Load() }
-	patience := ttl // how long after its last renewal a standby takes another's lease
+	// patience is how long a standby waits after the leader's last renewal before it takes the lease.
+	patience := ttl
 	if mode == modeCampaignAgain || mode == modeExitLate {
 		patience = 2 * ttl
 	}
@@ -197,13 +205,15 @@ func runReplica(t *testing.T, mode string) {
 		}
 	}
 	for ; ; time.Sleep(ttl / 10) {
-		_, _ = call(http.MethodPut, "/api/v1/namespaces/mine/configmaps/beat-"+me, "", &object{Kind: "ConfigMap"}) // leader or not
+		// Every replica writes its own heartbeat ConfigMap, whether or not it is the leader.
+		_, _ = call(http.MethodPut, "/api/v1/namespaces/mine/configmaps/beat-"+me, "", &object{Kind: "ConfigMap"})
 		began, now := time.Now(), object{}
 		tag, ok := call(http.MethodGet, lease, "", &now)
 		if s := now.Spec; !ok || s.HolderIdentity != me && began.Before(s.RenewTime.Add(patience)) {
 			continue
 		}
-		if mode == modeExitLate && expiredFor(-ttl/4) { // it has given up, and is shutting down
+		if mode == modeExitLate && expiredFor(-ttl/4) {
+			// The replica has given up its lease and is shutting down, so it no longer renews the lease.
 			continue
 		}
 		if _, ok := call(http.MethodPut, lease, tag, &object{"Lease", spec{me, int(ttl / time.Second), began}}); ok {
@@ -214,7 +224,8 @@ func runReplica(t *testing.T, mode string) {
 	}
 }
 
-// fakeController returns a controller that runs runReplica against serveObjects. lease names its Lease object; empty: any.
+// fakeController returns a controller that runs runReplica against the fake API server serveObjects. lease names the Lease object that
+// counts as its lock. If lease is empty, any Lease object counts.
 func fakeController(t *testing.T, mode, lease string) harness.Exec {
 	t.Helper()
 	server := filepath.Join(t.TempDir(), "kube-apiserver")

@@ -47,7 +47,8 @@ func TestLockProgram(t *testing.T) {
 		}
 	}()
 	lives := func() bool { return time.Now().UnixNano() < until.Load() }
-	if own := fmt.Sprint("/up/", os.Getpid()); mode == "service" { // a registration that looks like a lock
+	if own := fmt.Sprint("/up/", os.Getpid()); mode == "service" {
+		// Register a leased key with a create-if-absent transaction. The harness must not mistake this key for the lock.
 		absent := clientv3.Compare(clientv3.Version(own), "=", 0)
 		_, err = c.Txn(ctx).If(absent).Then(clientv3.OpPut(own, "", clientv3.WithLease(lease.ID))).Commit()
 		require.NoError(t, err)
@@ -88,18 +89,34 @@ func TestProgramIsJudgedByItsWork(t *testing.T) {
 	for name, test := range map[string]struct {
 		does string
 		exec harness.Exec
-		// want is empty for a usage error.
+		// want is the outcome of the run, or empty if the run must end with a usage error.
 		want     record.Outcome
 		wantText string
 	}{
-		"stops in time":   {"careful", harness.Exec{Works: "^working", Leads: leads}, record.Passed, "without the lock /job/*"},
-		"takes turns":     {"jobs", harness.Exec{Works: "^working"}, record.Passed, "without the lock /job/*"},
-		"works on":        {"service", harness.Exec{Works: "^working"}, record.Failed, "after instance 2 had taken the lock"},
-		"leads on":        {"careless", harness.Exec{Leads: leads}, record.Failed, "instance 1 claimed to lead"},
-		"bad pattern":     {"careful", harness.Exec{Works: "(working"}, "", "--works: error parsing regexp"},
-		"no line matches": {"careful", harness.Exec{Works: "^sealed", Ready: 4 * time.Second}, "", "it has printed:\nworking"},
-		"it never leads":  {"careful", harness.Exec{Leads: "echo standby; false", Ready: 4 * time.Second}, "", "exit status 1: standby"},
-		"no such command": {"careful", harness.Exec{Leads: "./missing"}, "", "--leads cannot run"},
+		"passes a program that stops working before its lease expires": {
+			"careful", harness.Exec{Works: "^working", Leads: leads}, record.Passed, "without the lock /job/*",
+		},
+		"passes a program that takes the lock for each piece of work": {
+			"jobs", harness.Exec{Works: "^working"}, record.Passed, "without the lock /job/*",
+		},
+		"fails a program that keeps working after another instance took the lock": {
+			"service", harness.Exec{Works: "^working"}, record.Failed, "after instance 2 had taken the lock",
+		},
+		"fails a program that still claims to lead after losing the lock": {
+			"careless", harness.Exec{Leads: leads}, record.Failed, "instance 1 claimed to lead",
+		},
+		"rejects a --works pattern that is not a regular expression": {
+			"careful", harness.Exec{Works: "(working"}, "", "--works: error parsing regexp",
+		},
+		"reports a usage error when no output matches --works": {
+			"careful", harness.Exec{Works: "^sealed", Ready: 4 * time.Second}, "", "it has printed:\nworking",
+		},
+		"reports a usage error when the --leads command never succeeds": {
+			"careful", harness.Exec{Leads: "echo standby; false", Ready: 4 * time.Second}, "", "exit status 1: standby",
+		},
+		"reports a usage error when the --leads command does not exist": {
+			"careful", harness.Exec{Leads: "./missing"}, "", "--leads cannot run",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
-// testBinary is this program, as a word for the shell.
+// testBinary is the path of this test binary, quoted for the shell.
 var testBinary = shell.Quote(os.Args[0])
 
 var (
@@ -25,7 +25,7 @@ var (
 	shopKeys     = map[string]string{"/shop/a": "1", "/shop/b": "2", "/shop/c": "3", "/other/a": "4"}
 )
 
-// watchShop watches some of shopKeys. It returns an error if the load changes a value.
+// watchShop watches the keys under /shop/. It returns an error if the workload changes one of the values in shopKeys.
 func watchShop(ctx context.Context, c *clientv3.Client) error {
 	for r := range c.Watch(ctx, "/shop/", clientv3.WithPrefix()) {
 		for _, e := range r.Events {
@@ -38,7 +38,8 @@ func watchShop(ctx context.Context, c *clientv3.Client) error {
 }
 
 func TestMain(m *testing.M) {
-	// The parallel tests run in real time, and mostly wait. -parallel overrides this.
+	// Run twice as many tests in parallel as there are processors, because these tests spend most of their time waiting. The -parallel flag
+	// still overrides this default.
 	if err := flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}

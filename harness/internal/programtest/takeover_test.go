@@ -50,14 +50,15 @@ func TestBlackholedLeaderIsCaughtWorking(t *testing.T) {
 
 const jobTTL = 4 // seconds
 
-// runJob holds a lock for half of its TTL.
+// runJob takes a lock and holds it for half of its lease's TTL. It does nothing if the lock is not free within a second.
 func runJob(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(jobTTL))
 	if err != nil {
 		return err
 	}
 	defer session.Close()
-	waiting, stop := context.WithTimeout(ctx, time.Second) // so that its lease outlasts the job
+	// Wait at most a second for the lock, so that enough of the lease is left to cover the work.
+	waiting, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
 	if concurrency.NewMutex(session, strings.TrimSuffix(l.Prefix, "/")).Lock(waiting) == nil {
 		owns(true)
@@ -72,8 +73,10 @@ func TestTakeoverIsUntestedUntilStandbyLeads(t *testing.T) {
 	for _, name := range []string{"owner-blackholed", "owner-frozen", "standby-takes-over"} {
 		for _, contends := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s/standby contends=%t", name, contends), func(t *testing.T) {
-				var first sync.Map // the client that came first, by lock and cluster
-				// A job may leave its lock vacant, so no check fails if the standby never takes it.
+				// first maps each lock and cluster to the first client that ran the job for them.
+				var first sync.Map
+				// Unless contends is set, only the first client takes the lock. No check fails for that, because a job may leave its lock
+				// free.
 				job := func(ctx context.Context, client *clientv3.Client, l harness.Lock, owns func(bool)) error {
 					if c, _ := first.LoadOrStore(fmt.Sprint(l, client.Endpoints()), client); c != client && !contends {
 						return nil
