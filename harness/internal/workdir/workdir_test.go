@@ -41,7 +41,7 @@ func TestRunDirsAreUniqueAndReleased(t *testing.T) {
 	require.Empty(t, entries(t, parent))
 }
 
-// workdirParentEnv is an environment variable. It tells the child process of the test below where to make a directory.
+// workdirParentEnv is the environment variable that tells the child process of TestMakeDirSweepsAbandonedDirs where to make a directory.
 const workdirParentEnv = "STORMWATCH_TEST_WORKDIR_PARENT"
 
 func TestMakeDirSweepsAbandonedDirs(t *testing.T) {
@@ -69,10 +69,11 @@ func TestMakeDirSweepsAbandonedDirs(t *testing.T) {
 	require.NoError(t, child.Process.Kill())
 	require.Error(t, child.Wait())
 	require.DirExists(t, left)
-	// Two directories of killed processes: one killed during removal, the other before it took the lock.
+	// Add two more directories that Make must remove. The owner of the first was killed while removing it, and the owner of the second was
+	// killed before locking it.
 	require.NoError(t, os.MkdirAll(filepath.Join(parent, "stormwatch-dead-00000000000000aa", "alpha"), 0o700))
 	require.NoError(t, os.Mkdir(filepath.Join(parent, "stormwatch-run-000077"), 0o700))
-	// A directory that is not ours, and must stay.
+	// Make must keep this directory, because its name is not one that Make generates.
 	require.NoError(t, os.Mkdir(filepath.Join(parent, "stormwatch-run-mine"), 0o700))
 
 	next, release, err := workdir.Make(parent)
