@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// fixture is a link between a client and a member, in a bubble.
+// fixture is a link between a client and an etcd member, with both ends of one connection. It is used in virtual time.
 type fixture struct {
 	board          *point.Board
 	link           *link.Link
@@ -83,7 +83,7 @@ func TestDelayedDataArrivesLater(t *testing.T) {
 	})
 }
 
-// gRPC reads a large message in pieces.
+// gRPC reads a large message in several pieces. A delay must apply once to the whole message, and not once to each read.
 func TestMultiReadDataIsDelayedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
@@ -109,8 +109,8 @@ func TestMultiReadDataIsDelayedOnce(t *testing.T) {
 	})
 }
 
-// A member's close travels to its client like data. A writer that learned of it before the reader would see a connection that is both open
-// and closed.
+// When a member closes a connection, a delay applies to the close as it does to data. If the client's writes failed before its reads did,
+// the client would see a connection that is both open and closed.
 func TestDelayAppliesToMemberClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
@@ -137,7 +137,8 @@ func TestHeldDataArrivesAfterTheHeal(t *testing.T) {
 	})
 }
 
-// gRPC closes a connection only after it has written its last frames, which a socket accepts even when the other side reads nothing.
+// A real socket accepts writes even while the other side reads nothing, and so must a hung link. Otherwise gRPC could not close the
+// connection, because it first writes its last frames.
 func TestWriteDoesNotBlockDuringHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newFixture(t)
@@ -218,10 +219,10 @@ func TestAcceptPointControlsNewConnections(t *testing.T) {
 		decision point.Decision
 		want     error
 	}{
-		"open":    {point.Decision{Kind: point.Delay, Delay: time.Second}, nil},
-		"refused": {point.Decision{Kind: point.Refuse}, link.ErrRefused},
-		"dropped": {point.Decision{Kind: point.Drop}, link.ErrRefused},
-		"reset":   {point.Decision{Kind: point.Reset}, link.ErrCut},
+		"admits a new connection under a delay":                        {point.Decision{Kind: point.Delay, Delay: time.Second}, nil},
+		"refuses a new connection when the failpoint is set to refuse": {point.Decision{Kind: point.Refuse}, link.ErrRefused},
+		"refuses a new connection when the failpoint is set to drop":   {point.Decision{Kind: point.Drop}, link.ErrRefused},
+		"cuts a new connection when the failpoint is set to reset":     {point.Decision{Kind: point.Reset}, link.ErrCut},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -249,7 +250,8 @@ func TestDownLinkRefusesUntilUp(t *testing.T) {
 	})
 }
 
-// TLS reads small pieces, and never fills the buffer that it reads into.
+// A delay must add the same latency to each piece of data, even for a reader such as TLS, which reads small pieces and never fills its
+// buffer.
 func TestDelayDoesNotLimitTheBandwidth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const pieces, gap = 50, 10 * time.Millisecond
@@ -303,7 +305,7 @@ func TestHealedDropCutsConnectionUnderADelay(t *testing.T) {
 	})
 }
 
-// The drop is healed before the data that it has hit comes to the head of the queue.
+// Data that was written during a drop is lost, even if a delay keeps that data queued until after the drop is healed.
 func TestDelayDoesNotCancelADrop(t *testing.T) {
 	for _, at := range []point.Name{point.ClientRead, point.ClientWrite} {
 		t.Run(string(at), func(t *testing.T) {
