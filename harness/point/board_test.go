@@ -16,12 +16,14 @@ import (
 
 const poll = 50 * time.Millisecond
 
-// path is a point that only this test uses: failpoint keeps a channel for each point, and the test's bubble must have made it.
+// path returns the path of a failpoint that only the calling test uses. Tests cannot share one, because package failpoint keeps a channel
+// for each failpoint, and synctest forbids using a channel from another test's bubble.
 func path(t *testing.T, b *Board) Path {
 	return b.Path("alpha", strings.ReplaceAll(t.Name(), "/", "_"), WALSave)
 }
 
-// inBubble runs a test in virtual time with a board. The test fails if a point meets a value that it does not understand.
+// inBubble runs a test in virtual time, with a new Board and a failpoint of its own. The test fails if a failpoint is set to a value that
+// the Board cannot parse.
 func inBubble(t *testing.T, test func(t *testing.T, b *Board, p Path)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -54,7 +56,7 @@ func TestHealLeavesTheOtherTerms(t *testing.T) {
 		refuse := enable(t, b, p, `return("refuse")`)
 		reset := enable(t, b, p, `return("reset")`)
 		expectDecision(t, b, p, Reset)
-		refuse.Heal() // neither the first nor the last
+		refuse.Heal() // healing the middle one of the three faults leaves the reset in effect
 		expectDecision(t, b, p, Reset)
 		reset.Heal()
 		expectDecision(t, b, p, Drop)
@@ -68,7 +70,7 @@ func TestHealLeavesTheOtherTerms(t *testing.T) {
 	})
 }
 
-// Neither the start nor the end of a delay may let anything through a hang.
+// An operation that waits at a hang must keep waiting when a delay on the same failpoint starts or ends.
 func TestStricterTermsWin(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		short := enable(t, b, p, `return("10ms")`)
@@ -96,7 +98,7 @@ func TestStricterTermsWin(t *testing.T) {
 	})
 }
 
-// A simulated disk or link asks at each step, and nearly all switches are off.
+// A simulated disk or link calls Board.On for every operation, and nearly all failpoints are disabled, so that call must be cheap.
 func TestDisabledSwitchAllocatesNoStack(t *testing.T) {
 	b := NewBoard(poll, nil)
 	defer b.Close()
@@ -139,14 +141,15 @@ func TestHealRestoresExternalTerms(t *testing.T) {
 func TestHangReleaseConditions(t *testing.T) {
 	for name, test := range map[string]struct {
 		release func(t *testing.T, b *Board, p Path, hang *Thrown, done chan struct{})
-		within  time.Duration // of the release
-		want    Kind
+		// within is how long the operation may keep waiting after release is called.
+		within time.Duration
+		want   Kind
 	}{
-		"it is healed": {
+		"the operation passes at once when the hang is healed": {
 			release: func(_ *testing.T, _ *Board, _ Path, hang *Thrown, _ chan struct{}) { hang.Heal() },
 			want:    Pass,
 		},
-		"its switch is turned off without the board": {
+		"the operation passes within a poll when the failpoint is disabled externally": {
 			release: func(t *testing.T, _ *Board, p Path, _ *Thrown, _ chan struct{}) {
 				if err := failpoint.Disable(string(p)); err != nil {
 					t.Error(err)
@@ -154,7 +157,7 @@ func TestHangReleaseConditions(t *testing.T) {
 			},
 			within: poll, want: Pass,
 		},
-		"its switch is changed without the board": {
+		"the operation is dropped within a poll when the failpoint is externally set to drop": {
 			release: func(t *testing.T, _ *Board, p Path, _ *Thrown, _ chan struct{}) {
 				if err := failpoint.Enable(string(p), `return("drop")`); err != nil {
 					t.Error(err)
@@ -162,11 +165,11 @@ func TestHangReleaseConditions(t *testing.T) {
 			},
 			within: poll, want: Drop,
 		},
-		"its caller is done": {
+		"the operation is reset at once when its caller gives up": {
 			release: func(_ *testing.T, _ *Board, _ Path, _ *Thrown, done chan struct{}) { close(done) },
 			want:    Reset,
 		},
-		"the board is closed": {
+		"the operation passes at once when the Board is closed": {
 			release: func(_ *testing.T, b *Board, _ Path, _ *Thrown, _ chan struct{}) { b.Close() },
 			want:    Pass,
 		},
@@ -176,7 +179,7 @@ func TestHangReleaseConditions(t *testing.T) {
 				hang, done := enable(t, b, p, `return("hang")`), make(chan struct{})
 				began, kinds := time.Now(), make(chan Kind, 1)
 				go func() { kinds <- b.Pass(done, p) }()
-				// Not a multiple of the poll interval, so that the test shows whether the poll was needed.
+				// Release the hang between two of the Board's polls, so that a release that is noticed only by polling shows up as late.
 				<-time.After(time.Second + 5*poll/2)
 				select {
 				case kind := <-kinds:
@@ -316,7 +319,7 @@ func TestProbabilitiesAreDrawnEachTime(t *testing.T) {
 		if n := hits(`0%return("drop")`); n != 0 {
 			t.Errorf("0%% struck %d times of 400", n)
 		}
-		// The bounds are twelve standard deviations from the mean.
+		// About 200 of the 400 operations are dropped. 80 and 320 are twelve standard deviations away, so chance cannot fail the test.
 		if n := hits(`50%return("drop")`); n < 80 || n > 320 {
 			t.Errorf("50%% struck %d times of 400", n)
 		}
@@ -401,7 +404,7 @@ func TestAwaitOnAndOff(t *testing.T) {
 		if took := since(func() error { return b.AwaitOn(never, p) }); took != time.Second {
 			t.Errorf("on after %v, want 1s", took)
 		}
-		// A change of the switch without the board is noticed within one poll interval.
+		// If a failpoint is disabled directly through package failpoint, the Board notices within one poll interval.
 		time.AfterFunc(time.Second+time.Millisecond, func() { _ = failpoint.Disable(string(p)) })
 		if took := since(func() error { return b.AwaitOff(never, p) }); took != time.Second+poll {
 			t.Errorf("off after %v, want 1.05s", took)
@@ -417,7 +420,8 @@ func TestAwaitOnAndOff(t *testing.T) {
 	})
 }
 
-// The disk and the applier of an embedded member wait like this for as long as it runs.
+// An embedded member's disk and apply loop wait on the Board for as long as the member runs, even after the Board is closed. That wait must
+// block, and must not become a busy loop.
 func TestWaitOnClosedBoardDoesNotSpin(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		b.Close()

@@ -13,7 +13,7 @@ import (
 	"github.com/pingcap/failpoint"
 )
 
-// httpRequest sends a request for a point to failpoint's own HTTP handler.
+// httpRequest sends a request for the failpoint p to the HTTP handler of package failpoint.
 func httpRequest(t *testing.T, method string, p Path, terms string) *httptest.ResponseRecorder {
 	t.Helper()
 	resp := httptest.NewRecorder()
@@ -49,7 +49,7 @@ func TestHTTPHandlerEnablesSwitch(t *testing.T) {
 	})
 }
 
-// childPoint is switched on by the environment of the child process below.
+// childPoint is the failpoint that an environment variable enables in the child process, which runs runInChildProcess.
 const childPoint = Path("stormwatch/alpha/child/peer-send/m2")
 
 func TestEnvironmentEnablesSwitch(t *testing.T) {
@@ -65,7 +65,8 @@ func TestEnvironmentEnablesSwitch(t *testing.T) {
 	}
 }
 
-// runInChildProcess leaves the point switched on that the environment switched on: failpoint made the point's channel outside the bubble.
+// runInChildProcess checks that a Board applies childPoint, which the environment has enabled. It must not disable that failpoint, because
+// package failpoint created the failpoint's channel outside the synctest bubble.
 func runInChildProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := NewBoard(poll, func(p Path, err error) { t.Error(err) })
@@ -84,7 +85,7 @@ func runInChildProcess(t *testing.T) {
 	})
 }
 
-// enableExternally switches a failpoint on for the rest of the test, without the board.
+// enableExternally enables a failpoint for the rest of the test, directly through package failpoint and not through a Board.
 func enableExternally(t *testing.T, p Path, terms string) {
 	t.Helper()
 	if err := failpoint.Enable(string(p), terms); err != nil {
@@ -136,7 +137,7 @@ func TestCheckOutsideRejectsInvalidSwitches(t *testing.T) {
 		`stormwatch/alpha/m1/wal-save=return(-5)`:             `cannot read "-5"`,
 		`stormwatch/alpha/m1/wal-save=return("drop")`:         "drop means nothing at wal-save, which understands [delay hang fail]",
 		`stormwatch/alpha/m1/apply=2*return(5)->return(true)`: "drop means nothing at apply",
-		// These are valid.
+		// CheckOutside must accept the following settings, so they have no error text.
 		`stormwatch/alpha/m1/wal-save=30%return("hang")`:                  "",
 		`stormwatch/alpha/m1/peer-recv/m3=2*return(true)->return("50ms")`: "",
 		`stormwatch/beta/m1/client-accept=return("refuse")`:               "",

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// period is a set of terms that is enabled and healed at the given seconds.
+// period is a setting of a failpoint, such as return("hang"), that is enabled at second from and healed at second to.
 type period struct {
 	terms    string
 	from, to time.Duration
@@ -21,27 +21,56 @@ func TestOverlappingTermsApplyTogether(t *testing.T) {
 		short, long             = `return("8s")`, `return("12s")`
 		never                   = 1000
 	)
-	// In each row, one operation arrives at second 1.
+	// In each row, one operation reaches the failpoint at second 1. want is what happens to the operation, and at is the second at which
+	// that happens.
 	for name, test := range map[string]struct {
 		point   Name
 		periods []period
 		want    Kind
 		at      time.Duration
 	}{
-		"a short hang does not end a long delay":       {WatchEvent, []period{{`return("20s")`, 0, never}, {hang, 5, 6}}, Pass, 21},
-		"a longer delay extends a running delay":       {WatchEvent, []period{{short, 0, never}, {long, 5, never}}, Pass, 13},
-		"the shorter delay outlasts the longer's heal": {WatchEvent, []period{{short, 0, never}, {long, 0, 5}}, Pass, 9},
-		"a delay that has passed is not repeated":      {WatchEvent, []period{{`return("2s")`, 0, never}, {hang, 0, 10}}, Pass, 10},
-		"terms that never apply keep a delay":          {WatchEvent, []period{{short, 0, never}, {"0%" + drop, 0, never}}, Pass, 9},
-		"a short drop does not release a hang":         {WatchEvent, []period{{hang, 0, 20}, {drop, 5, 6}}, Pass, 20},
-		"a drop waits for the hang":                    {Unary("Put"), []period{{hang, 0, 20}, {drop, 5, never}}, Drop, 20},
-		"a hang does not save what was dropped":        {Unary("Put"), []period{{drop, 0, 5}, {hang, 0, 20}}, Drop, 20},
-		"a failed request waits for the hang":          {Unary("Put"), []period{{hang, 0, 20}, {fail, 5, never}}, Fail, 20},
-		"a hang does not save what has failed":         {Unary("Put"), []period{{hang, 0, 20}, {fail, 0, 5}}, Fail, 20},
-		"a failure that came and went has no effect":   {Unary("Put"), []period{{hang, 0, 20}, {fail, 5, 6}}, Pass, 20},
-		"a failed request is not carried out":          {Unary("Put"), []period{{fail, 0, 20}, {drop, 0, 20}}, Fail, 1},
-		"a reset ends a hang with the connection":      {ClientRead, []period{{hang, 0, 20}, {reset, 5, 6}}, Reset, 5},
-		"a failed log ends a hang with the member":     {WALSave, []period{{hang, 0, 20}, {fail, 5, 6}}, Fail, 5},
+		"a short hang does not end a long delay": {
+			WatchEvent, []period{{`return("20s")`, 0, never}, {hang, 5, 6}}, Pass, 21,
+		},
+		"a longer delay extends a running delay": {
+			WatchEvent, []period{{short, 0, never}, {long, 5, never}}, Pass, 13,
+		},
+		"a short delay still applies after a longer one is healed": {
+			WatchEvent, []period{{short, 0, never}, {long, 0, 5}}, Pass, 9,
+		},
+		"a delay that elapsed during a hang is not repeated after the hang": {
+			WatchEvent, []period{{`return("2s")`, 0, never}, {hang, 0, 10}}, Pass, 10,
+		},
+		"a drop with a probability of zero does not cancel a delay": {
+			WatchEvent, []period{{short, 0, never}, {"0%" + drop, 0, never}}, Pass, 9,
+		},
+		"a short drop does not release a hang": {
+			WatchEvent, []period{{hang, 0, 20}, {drop, 5, 6}}, Pass, 20,
+		},
+		"a drop that starts during a hang takes effect when the hang ends": {
+			Unary("Put"), []period{{hang, 0, 20}, {drop, 5, never}}, Drop, 20,
+		},
+		"a request stays dropped when the drop is healed during a hang": {
+			Unary("Put"), []period{{drop, 0, 5}, {hang, 0, 20}}, Drop, 20,
+		},
+		"a failure that starts during a hang takes effect when the hang ends": {
+			Unary("Put"), []period{{hang, 0, 20}, {fail, 5, never}}, Fail, 20,
+		},
+		"a request still fails when the failure is healed during a hang": {
+			Unary("Put"), []period{{hang, 0, 20}, {fail, 0, 5}}, Fail, 20,
+		},
+		"a request passes when a failure starts and ends while the request hangs": {
+			Unary("Put"), []period{{hang, 0, 20}, {fail, 5, 6}}, Pass, 20,
+		},
+		"a request fails at once when a failure and a drop are both active": {
+			Unary("Put"), []period{{fail, 0, 20}, {drop, 0, 20}}, Fail, 1,
+		},
+		"a reset of the connection ends a hung read at once": {
+			ClientRead, []period{{hang, 0, 20}, {reset, 5, 6}}, Reset, 5,
+		},
+		"a disk failure ends a hung save of the raft log at once": {
+			WALSave, []period{{hang, 0, 20}, {fail, 5, 6}}, Fail, 5,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, b *Board, _ Path) {
@@ -58,7 +87,8 @@ func TestOverlappingTermsApplyTogether(t *testing.T) {
 				time.Sleep(time.Second)
 				require.Equal(t, test.want, b.Pass(nil, p))
 				require.Equal(t, test.at*time.Second, time.Since(origin))
-				time.Sleep(never * time.Second) // lets the goroutines end
+				// Wait until the goroutines above have healed their faults and ended.
+				time.Sleep(never * time.Second)
 			})
 		})
 	}

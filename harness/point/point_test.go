@@ -57,7 +57,7 @@ func TestParseTerms(t *testing.T) {
 		`return`:              nil,
 		`2%return("drop"`:     nil,
 		``:                    nil,
-		// Failpoint would misread these, or panic.
+		// parseTerms must reject the following terms, because package failpoint would misread them or panic.
 		`return(drop)`:                     nil,
 		`2*return(reset)`:                  nil,
 		`return(250ms)`:                    nil,
@@ -117,7 +117,7 @@ func TestPerManagerClientPoints(t *testing.T) {
 		ClientRead.Of(1):     {ClientRead, 1},
 		ClientWrite.Of(4):    {ClientWrite, 4},
 		ClientAccept:         {ClientAccept, 0},
-		"client-read/5":      {"client-read/5", 0}, // there are four
+		"client-read/5":      {"client-read/5", 0}, // only managers 1 to 4 have their own failpoints
 		"client-read/0":      {"client-read/0", 0},
 		"client-read/01":     {"client-read/01", 0},
 		"client-read/":       {"client-read/", 0},
