@@ -19,7 +19,7 @@ func BenchmarkStart(b *testing.B) {
 	}
 }
 
-// BenchmarkUpdate puts a key and waits for the event, past the harness's proxies and through them.
+// BenchmarkUpdate puts a key and waits for the watch event, both directly at etcd and through the harness's proxies.
 func BenchmarkUpdate(b *testing.B) {
 	s := start(b, harness.Spec{Name: "alpha", Members: 3}, nil)
 	defer func() { require.NoError(b, s.Close()) }()

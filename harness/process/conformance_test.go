@@ -41,17 +41,17 @@ import (
 
 var oldEtcd = flag.Bool("old", false, "run the test that needs several versions of etcd, as make test-old-etcd does")
 
-// server is where clients reach a member: through the proxies of the harness, or etcd itself.
+// server is an address at which clients reach a member. It belongs either to the harness's proxy or to etcd itself.
 type server struct {
 	network, address string
-	tls              *tls.Config // nil: it speaks plain text
+	tls              *tls.Config // nil if the server does not use TLS
 }
 
 func (s server) dial(ctx context.Context) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, s.network, s.address)
 }
 
-// A client cannot tell the proxies in front of a member from etcd itself, of whatever version.
+// The harness's proxies in front of a member must respond exactly as etcd itself does, for each of several etcd versions.
 func TestProxiedMemberMatchesEtcd(t *testing.T) {
 	if !*oldEtcd {
 		testutil.Unavailable(t, "this builds several versions of etcd: make test-old-etcd")
@@ -62,7 +62,8 @@ func TestProxiedMemberMatchesEtcd(t *testing.T) {
 				proxied, direct := startProxiedAndDirect(t, v, secured)
 				for _, r := range requests() {
 					t.Run(r.name(), func(t *testing.T) {
-						for _, useHTTP2 := range []bool{false, secured} { // without TLS HTTP/2 is gRPC
+						// Try HTTP/2 only with TLS, because etcd treats every plain-text HTTP/2 connection as gRPC.
+						for _, useHTTP2 := range []bool{false, secured} {
 							require.Equal(t, r.do(t, direct, useHTTP2), r.do(t, proxied, useHTTP2), "HTTP/2: %v", useHTTP2)
 						}
 					})
@@ -70,7 +71,7 @@ func TestProxiedMemberMatchesEtcd(t *testing.T) {
 				for name, call := range calls {
 					t.Run(name, func(t *testing.T) { require.Equal(t, callResult(t, direct, call), callResult(t, proxied, call)) })
 				}
-				t.Run("pings", func(t *testing.T) {
+				t.Run("the proxy treats pings on an idle connection as etcd does", func(t *testing.T) {
 					state := pingResult(t, direct)
 					require.Equal(t, secured, state == "open", state)
 					require.Equal(t, state, pingResult(t, proxied))
@@ -80,7 +81,7 @@ func TestProxiedMemberMatchesEtcd(t *testing.T) {
 	}
 }
 
-// startProxiedAndDirect starts a cluster of one member, and returns how clients reach it, and etcd itself.
+// startProxiedAndDirect starts a cluster of one member. It returns the address of the member's proxy and the address of etcd itself.
 func startProxiedAndDirect(t *testing.T, version string, secured bool) (proxied, direct server) {
 	e, dir := process.New(t, version), t.TempDir()
 	board := point.NewBoard(e.Timing().Heartbeat, nil)
@@ -109,7 +110,7 @@ func startProxiedAndDirect(t *testing.T, version string, secured bool) (proxied,
 	return server{network: "tcp", address: address, tls: direct.tls}, direct
 }
 
-// request is an HTTP request.
+// request is an HTTP request that is sent both to etcd and to its proxy.
 type request struct {
 	method, path, body string
 	header             http.Header
@@ -150,7 +151,8 @@ func requests() (all []request) {
 	for _, key := range []string{"l1", "l2", "l3", "l4"} {
 		post("/v3/kv/put", `{"key":"`+in(key)+`","value":"`+in(strings.Repeat("v", 5<<18))+`"}`)
 	}
-	post("/v3/kv/range", `{"key":"`+in("l")+`","range_end":"`+in("m")+`"}`) // more than 4 MiB
+	// The response to this read exceeds gRPC's default message limit of 4 MiB.
+	post("/v3/kv/range", `{"key":"`+in("l")+`","range_end":"`+in("m")+`"}`)
 	return append(
 		all,
 		request{method: "POST", path: "/v3/watch", body: `{"create_request":{"key":"` + in("k") + `","start_revision":"2"}}`, stream: true},
@@ -173,7 +175,7 @@ func requests() (all []request) {
 // volatileFields matches what differs between two responses of etcd to the same request.
 var volatileFields = regexp.MustCompile(`("(revision|mod_revision|version|raft_term|raftIndex|raftAppliedIndex|dbSize|dbSizeInUse)":)"\d+"`)
 
-// do makes the request, and returns what a client can tell of the answer.
+// do sends the request to s, and returns the status, headers and body of the response, without the parts that vary between calls.
 func (r request) do(t *testing.T, s server, useHTTP2 bool) string {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -202,7 +204,7 @@ func (r request) do(t *testing.T, s server, useHTTP2 bool) string {
 	}
 	require.NoError(t, err)
 	maps.DeleteFunc(resp.Header, func(name string, _ []string) bool {
-		// With TLS etcd also shows headers of the call that its gateway has made.
+		// Ignore the Grpc-Metadata headers with TLS. etcd's JSON gateway copies them from its internal gRPC call.
 		return name == "Date" || s.tls != nil && strings.HasPrefix(name, "Grpc-Metadata-")
 	})
 	if r.path == "/metrics" {
@@ -218,37 +220,37 @@ func (r request) do(t *testing.T, s server, useHTTP2 bool) string {
 	return fmt.Sprintf("%s %s %v\n%s\n%s", resp.Proto, resp.Status, resp.TransferEncoding, &header, text)
 }
 
-// calls are gRPC calls.
+// calls are the gRPC calls that are sent both to etcd and to its proxy.
 var calls = map[string]func(context.Context, *grpc.ClientConn, ...grpc.CallOption) error{
-	"without a key": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
+	"the proxy answers a read without a key as etcd does": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
 		_, err := pb.NewKVClient(c).Range(ctx, &pb.RangeRequest{}, o...)
 		return err
 	},
-	"compressed": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
+	"the proxy answers a gzip-compressed read as etcd does": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
 		_, err := pb.NewKVClient(c).Range(ctx, &pb.RangeRequest{Key: []byte("k")}, append(o, grpc.UseCompressor(gzip.Name))...)
 		return err
 	},
-	"too large": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
+	"the proxy answers an oversized put as etcd does": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
 		_, err := pb.NewKVClient(c).Put(ctx, &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 3<<20)}, o...)
 		return err
 	},
-	"a large answer": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
+	"the proxy answers a read of more than 4 MiB as etcd does": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
 		_, err := pb.NewKVClient(c).Range(ctx, &pb.RangeRequest{Key: []byte("l"), RangeEnd: []byte("m")}, o...)
 		return err
 	},
-	"no such service": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
+	"the proxy rejects an unknown service like etcd": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
 		return c.Invoke(ctx, "/no.such/Thing", &pb.RangeRequest{}, &pb.RangeResponse{}, o...)
 	},
-	"no such method": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
+	"the proxy rejects an unknown method like etcd": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
 		return c.Invoke(ctx, "/etcdserverpb.KV/Thing", &pb.RangeRequest{}, &pb.RangeResponse{}, o...)
 	},
-	"a wrong token": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
+	"the proxy treats an invalid token like etcd": func(ctx context.Context, c *grpc.ClientConn, o ...grpc.CallOption) error {
 		_, err := pb.NewKVClient(c).Range(metadata.AppendToOutgoingContext(ctx, "token", "x"), &pb.RangeRequest{Key: []byte("k")}, o...)
 		return err
 	},
 }
 
-// callResult makes a call, and returns what a client can tell of the answer.
+// callResult makes a gRPC call to s, and returns the status, header and trailer of the response as text.
 func callResult(t *testing.T, s server, call func(context.Context, *grpc.ClientConn, ...grpc.CallOption) error) string {
 	secured := insecure.NewCredentials()
 	if s.tls != nil {
@@ -260,13 +262,15 @@ func callResult(t *testing.T, s server, call func(context.Context, *grpc.ClientC
 	defer c.Close()
 	var header, trailer metadata.MD
 	err = call(t.Context(), c, grpc.Header(&header), grpc.Trailer(&trailer))
-	maps.DeleteFunc(header, func(name string, _ []string) bool { // with TLS etcd adds what only browsers read
+	maps.DeleteFunc(header, func(name string, _ []string) bool {
+		// With TLS, etcd adds a date and CORS headers. Ignore them, because only browsers read them.
 		return name == "date" || strings.HasPrefix(name, "access-control-")
 	})
 	return fmt.Sprint(status.Convert(err).Proto(), header, trailer)
 }
 
-// pingResult sends pings without a stream, and returns what happens to the connection. gRPC treats four such pings as an attack.
+// pingResult sends four HTTP/2 pings on a connection without streams, and returns whether the server closes the connection. A gRPC server
+// normally does, because it treats that many pings as abuse.
 func pingResult(t *testing.T, s server) string {
 	c, err := s.dial(t.Context())
 	require.NoError(t, err)
@@ -293,7 +297,8 @@ func pingResult(t *testing.T, s server) string {
 		require.NoError(t, frames.WritePing(false, [8]byte{}))
 		next(func(f http2.Frame) bool { return f.Header().Type == http2.FramePing })
 	}
-	_ = frames.WriteSettings() // which etcd answers, unless it has closed the connection
+	// Send a SETTINGS frame to find out whether the connection is still open. etcd acknowledges the frame only if it is.
+	_ = frames.WriteSettings()
 	last := next(func(f http2.Frame) bool {
 		return f.Header().Type == http2.FrameGoAway || f.Header().Type == http2.FrameSettings
 	})

@@ -32,7 +32,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// version is an old one: the other engines have the newest.
+// version is the etcd version of these tests. It is an old one, because the tests of the other engines cover the newest.
 const version = "3.5.21"
 
 func startOn(t testing.TB, e process.Engine, spec harness.Spec, died func(member string, cause error)) (testCluster, error) {
@@ -44,7 +44,7 @@ func startOn(t testing.TB, e process.Engine, spec harness.Spec, died func(member
 	return testCluster{m, board}, err
 }
 
-// testCluster is a running cluster with its board, which a world would otherwise hold.
+// testCluster is a running etcd cluster together with the board that controls its failpoints.
 type testCluster struct {
 	harness.Members
 	board *point.Board
@@ -69,7 +69,8 @@ func childPIDs() (pids []int) {
 	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, file := range stats {
 		text, _ := os.ReadFile(file)
-		_, rest, _ := strings.Cut(string(text), ") ") // the state and the parent follow the name
+		// In a stat file, the process's state and its parent's PID follow the command name, which is in parentheses.
+		_, rest, _ := strings.Cut(string(text), ") ")
 		if f := strings.Fields(rest); len(f) > 1 && f[0] != "Z" && f[1] == strconv.Itoa(os.Getpid()) {
 			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(file)))
 			pids = append(pids, pid)
@@ -78,7 +79,7 @@ func childPIDs() (pids []int) {
 	return pids
 }
 
-// threadsWithFilter counts the threads of this process whose system calls are filtered.
+// threadsWithFilter counts the threads of this process that have a seccomp filter on their system calls.
 func threadsWithFilter() (n int) {
 	files, _ := filepath.Glob("/proc/self/task/*/status")
 	for _, file := range files {
@@ -100,13 +101,13 @@ func TestCloseWithHungDisksLeavesNoProcess(t *testing.T) {
 		s.inject(t, m, point.WALSave, point.Decision{Kind: point.Hang})
 		s.inject(t, m, point.Apply, point.Decision{Kind: point.Hang})
 	}
-	require.NoError(t, s.Close()) // nothing was healed
+	require.NoError(t, s.Close()) // Close must succeed although all the hangs are still active
 	s.board.Close()
 	require.Empty(t, childPIDs())
 	require.Eventually(t, func() bool { return threadsWithFilter() == before }, 10*time.Second, 10*time.Millisecond)
 }
 
-// childEnv is set in the process of the next test that is killed.
+// childEnv is the environment variable that marks the child process that TestMembersDieWithParentProcess starts and kills.
 const childEnv = "STORMWATCH_TEST_DIES"
 
 func TestMembersDieWithParentProcess(t *testing.T) {
@@ -116,7 +117,8 @@ func TestMembersDieWithParentProcess(t *testing.T) {
 		_ = json.NewEncoder(os.Stderr).Encode(childPIDs())
 		select {}
 	}
-	process.New(t, version) // built before the child is timed
+	// Build etcd now, so that the child process does not have to.
+	process.New(t, version)
 	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-processes")
 	cmd.Env = append(os.Environ(), childEnv+"=yes")
 	out, err := cmd.StderrPipe()
@@ -130,7 +132,8 @@ func TestMembersDieWithParentProcess(t *testing.T) {
 	_ = cmd.Wait()
 	gone := func() bool {
 		state, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pids[0]), "stat"))
-		return err != nil || strings.Contains(string(state), ") Z ") // its new parent has not reaped it yet
+		// A zombie (state Z) counts as gone, because it has exited and only waits for its new parent to reap it.
+		return err != nil || strings.Contains(string(state), ") Z ")
 	}
 	require.Eventually(t, gone, 10*time.Second, 10*time.Millisecond)
 }
@@ -146,7 +149,8 @@ func TestDiskFailureStopsMember(t *testing.T) {
 	s.inject(t, "m2", point.WALSave, point.Decision{Kind: point.Fail})
 	direct, err := s.Direct("m1")
 	require.NoError(t, err)
-	_, _ = direct.Put(t.Context(), "k", "v") // it is refused if m2 led
+	// This write makes m2 use its failed disk. The write itself may fail if m2 is the leader.
+	_, _ = direct.Put(t.Context(), "k", "v")
 	cause := <-causes
 	require.ErrorIs(t, cause, point.ErrFailed)
 	require.ErrorContains(t, cause, "failed to save Raft hard state and entries")
@@ -169,7 +173,7 @@ func post(ctx context.Context, t *testing.T, url, body string) (string, error) {
 	return string(answer), err
 }
 
-// JSON API calls pass the same points as gRPC calls.
+// A fault on a request, such as a hang of Range, must affect calls to the JSON API as it affects gRPC calls.
 func TestJSONAPIPassesFaultPoints(t *testing.T) {
 	testutil.SkipUnlessProcesses(t)
 	s := start(t, harness.Spec{Name: "alpha", Members: 1}, nil)
@@ -205,7 +209,7 @@ func TestJSONAPIPassesFaultPoints(t *testing.T) {
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
 
-// With users etcd has a further socket, and its gateway calls either.
+// With authentication enabled, etcd listens on a second socket, and its JSON gateway may call either socket. Faults must apply on both.
 func TestJSONAPIPassesFaultPointsWithAuth(t *testing.T) {
 	testutil.SkipUnlessProcesses(t)
 	s := start(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, nil)
@@ -237,7 +241,8 @@ func TestStartErrorIncludesBinaryOutput(t *testing.T) {
 	}
 }
 
-// A server that embeds etcd may have different flags. Here it is played by etcd without its environment variables.
+// A server that embeds etcd may ignore the ETCD_* variables, so a wrapper script has to translate them into flags. This test imitates such
+// a server by running etcd with an empty environment.
 func TestWrapperScriptTranslatesFlags(t *testing.T) {
 	testutil.SkipUnlessProcesses(t)
 	e := process.New(t, version)
