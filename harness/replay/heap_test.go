@@ -21,10 +21,11 @@ import (
 //go:linkname cheaprand runtime.cheaprand
 func cheaprand() uint32
 
-// asserted is a variable, so that the compiler does not know its type.
+// asserted is a global variable, so that the compiler cannot resolve type assertions on it at compile time.
 var asserted any = time.Second
 
-// A thread draws from cheaprand whenever it finds one of the runtime's locks taken, which depends on the machine's load.
+// The Go runtime draws a random number from cheaprand whenever a thread finds one of the runtime's locks taken, which depends on the
+// machine's load. For a replay to be exact, the number of such draws must not affect heap allocations.
 func TestLockContentionMovesNoAllocation(t *testing.T) {
 	const child = "STORMWATCH_DRAWS"
 	if draws, err := strconv.Atoi(os.Getenv(child)); err == nil {
@@ -51,7 +52,8 @@ func TestLockContentionMovesNoAllocation(t *testing.T) {
 	require.Equal(t, after("100"), after("900"))
 }
 
-// The record of a thread is on the heap, and how many threads a signal handler needs depends on the machine's load.
+// The Go runtime allocates on the heap for each new thread, and the number of threads that signal handling starts depends on the machine's
+// load. For a replay to be exact, no such thread may start during a run.
 func TestSignalHandlersStartNoThreadInARun(t *testing.T) {
 	if os.Getenv(ChildOrder) != "" {
 		threads := pprof.Lookup("threadcreate")

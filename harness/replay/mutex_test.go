@@ -17,7 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// inTrackedBubble runs f as a virtual world would.
+// inTrackedBubble runs f in a synctest bubble that is set up as on the virtual engine: with one processor, rare preemption and mutex
+// tracking.
 func inTrackedBubble(t *testing.T, f func(*testing.T)) {
 	if !Built() {
 		testutil.Unavailable(t, "it needs a replay build: make test-replay")
@@ -35,16 +36,19 @@ func inTrackedBubble(t *testing.T, f func(*testing.T)) {
 func forEachConflict(t *testing.T, f func(t *testing.T, lock, unlock func(), waiter sync.Locker)) {
 	var mu sync.Mutex
 	var rw sync.RWMutex
-	t.Run("Lock", func(t *testing.T) { f(t, mu.Lock, mu.Unlock, &mu) })
-	t.Run("TryLock", func(t *testing.T) { f(t, func() { mu.TryLock() }, mu.Unlock, &mu) })
-	t.Run("two writers", func(t *testing.T) { f(t, rw.Lock, rw.Unlock, &rw) })
-	t.Run("writer", func(t *testing.T) { f(t, rw.Lock, rw.Unlock, rw.RLocker()) })
-	t.Run("trying writer", func(t *testing.T) { f(t, func() { rw.TryLock() }, rw.Unlock, rw.RLocker()) })
-	t.Run("reader", func(t *testing.T) { f(t, rw.RLock, rw.RUnlock, &rw) })
-	t.Run("trying reader", func(t *testing.T) { f(t, func() { rw.TryRLock() }, rw.RUnlock, &rw) })
+	t.Run("Mutex.Lock waits for a holder that called Lock", func(t *testing.T) { f(t, mu.Lock, mu.Unlock, &mu) })
+	t.Run("Mutex.Lock waits for a holder that called TryLock", func(t *testing.T) { f(t, func() { mu.TryLock() }, mu.Unlock, &mu) })
+	t.Run("RWMutex.Lock waits for a holder that called Lock", func(t *testing.T) { f(t, rw.Lock, rw.Unlock, &rw) })
+	t.Run("RWMutex.RLock waits for a holder that called Lock", func(t *testing.T) { f(t, rw.Lock, rw.Unlock, rw.RLocker()) })
+	t.Run("RWMutex.RLock waits for a holder that called TryLock", func(t *testing.T) {
+		f(t, func() { rw.TryLock() }, rw.Unlock, rw.RLocker())
+	})
+	t.Run("RWMutex.Lock waits for a holder that called RLock", func(t *testing.T) { f(t, rw.RLock, rw.RUnlock, &rw) })
+	t.Run("RWMutex.Lock waits for a holder that called TryRLock", func(t *testing.T) { f(t, func() { rw.TryRLock() }, rw.RUnlock, &rw) })
 }
 
-// timeToLock returns how much time passes until it gets a lock, while a timer gives the clock a reason to move.
+// timeToLock locks l and returns how much virtual time that took. It keeps a timer pending, because the virtual clock advances only to a
+// timer.
 func timeToLock(l sync.Locker) time.Duration {
 	defer time.AfterFunc(time.Hour, func() {}).Stop()
 	began := time.Now()
@@ -76,7 +80,8 @@ func TestClockWaitsForHolderOutsideBubble(t *testing.T) {
 			}
 		}()
 		inTrackedBubble(t, func(t *testing.T) {
-			lock() // a hold that has ended must not count
+			// Lock and unlock inside the bubble first. The mutex must not count as held by the bubble afterwards.
+			lock()
 			unlock()
 			turn <- struct{}{}
 			<-turn
@@ -117,7 +122,8 @@ func TestBusyLoopInTestIsPreempted(t *testing.T) {
 	inTrackedBubble(t, func(*testing.T) {
 		var done atomic.Bool
 		go done.Store(true)
-		for !done.Load() { // without preemption it never ends
+		for !done.Load() {
+			// This loop ends only if the runtime preempts it, so that the other goroutine can set done.
 		}
 	})
 }

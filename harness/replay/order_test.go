@@ -15,12 +15,14 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// It needs no etcd, only goroutines that wake at the same instant, and so tests another Go version in a minute.
+// The same seed must wake goroutines that sleep until the same instant in the same order. This test needs no etcd, so it is a quick way to
+// check replays on another Go version.
 func TestSeedFixesSimultaneousEventOrder(t *testing.T) {
 	const child = "STORMWATCH_SEED"
 	if seed, err := strconv.ParseUint(os.Getenv(child), 10, 64); err == nil {
 		Prepare(seed)
-		go func() { // like the watchdog of a run, it wakes by the wall clock
+		// This goroutine wakes by the wall clock, like the watchdog of a real run. It must not disturb the order.
+		go func() {
 			for range time.Tick(100 * time.Microsecond) {
 			}
 		}()

@@ -12,7 +12,8 @@ import (
 // sink keeps what is allocated from being optimized away.
 var sink []byte
 
-// A replay build has no time slices, so without help a loop that waits for another goroutine would never end.
+// A replay build does not preempt goroutines on a timer. A loop that allocates while it waits for another goroutine must still yield, or it
+// would never end.
 func TestAllocatingLoopYields(t *testing.T) {
 	const child = "STORMWATCH_LOOP"
 	if os.Getenv(child) != "" {

@@ -26,7 +26,7 @@ func TestWriteRejectsGoInModuleCache(t *testing.T) {
 }
 
 func TestBuiltDetectsReplayBuild(t *testing.T) {
-	// make test-replay sets the variable in a replay build.
+	// "make test-replay" sets STORMWATCH_REPLAY_BUILD when it runs the tests in a replay build.
 	require.Equal(t, os.Getenv("STORMWATCH_REPLAY_BUILD") != "", Built())
 }
 
