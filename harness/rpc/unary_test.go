@@ -17,13 +17,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// callResult is a call under a decision: when its effect took place and when it was answered, since the start, and with what.
+// callResult describes a call under a fault: when etcd executed it, when the caller got a response, and with which error.
 type callResult struct {
-	effect, answered time.Duration // negative: never
+	effect, answered time.Duration // measured from the start of the call, or negative if it never happened
 	err              error
 }
 
-// callWithDecision makes a call to Put with a timeout, under a decision that is healed after a while.
+// callWithDecision calls Put with a timeout while the fault d is active on that method. The fault is healed after the duration healed.
 func callWithDecision(t *testing.T, d point.Decision, healed, timeout time.Duration) (c callResult) {
 	synctest.Test(t, func(t *testing.T) {
 		board := point.NewBoard(time.Second, nil)
@@ -55,13 +55,27 @@ func TestUnaryPointControlsEffectAndResponse(t *testing.T) {
 		healed, timeout time.Duration
 		want            callResult
 	}{
-		"delay":              {point.Decision{Kind: point.Delay, Delay: second}, hour, minute, callResult{second, second, nil}},
-		"hang, healed":       {point.Decision{Kind: point.Hang}, second, minute, callResult{second, second, nil}},
-		"hang, given up":     {point.Decision{Kind: point.Hang}, hour, minute, callResult{never, minute, timedOut}},
-		"drop, healed":       {point.Decision{Kind: point.Drop}, second, minute, callResult{0, minute, timedOut}},
-		"drop, given up":     {point.Decision{Kind: point.Drop}, hour, minute, callResult{0, minute, timedOut}},
-		"fail":               {point.Decision{Kind: point.Fail}, hour, minute, callResult{never, 0, rpctypes.ErrGRPCTimeout}},
-		"delay, all in vain": {point.Decision{Kind: point.Delay, Delay: hour}, 2 * hour, minute, callResult{never, minute, timedOut}},
+		"a delayed call is executed and answered after the delay": {
+			point.Decision{Kind: point.Delay, Delay: second}, hour, minute, callResult{second, second, nil},
+		},
+		"a hung call is executed and answered when the hang is healed": {
+			point.Decision{Kind: point.Hang}, second, minute, callResult{second, second, nil},
+		},
+		"a call that hangs past its timeout is never executed": {
+			point.Decision{Kind: point.Hang}, hour, minute, callResult{never, minute, timedOut},
+		},
+		"a dropped call is executed but times out even if the drop is healed first": {
+			point.Decision{Kind: point.Drop}, second, minute, callResult{0, minute, timedOut},
+		},
+		"a dropped call is executed but times out while the drop is active": {
+			point.Decision{Kind: point.Drop}, hour, minute, callResult{0, minute, timedOut},
+		},
+		"a failed call returns an error at once and is never executed": {
+			point.Decision{Kind: point.Fail}, hour, minute, callResult{never, 0, rpctypes.ErrGRPCTimeout},
+		},
+		"a call that is delayed past its timeout is never executed": {
+			point.Decision{Kind: point.Delay, Delay: hour}, 2 * hour, minute, callResult{never, minute, timedOut},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := callWithDecision(t, test.decision, test.healed, test.timeout)
@@ -90,7 +104,8 @@ func TestUnaryPointIgnoresOtherMethods(t *testing.T) {
 	require.Equal(t, "answer", answer)
 }
 
-// A fault has hit the client only if the record has a message from while that fault was active.
+// A fault counts as having affected the client only if the record has a message from while the fault was active. So a call that hangs must
+// be recorded again when it is released, in case another fault began meanwhile.
 func TestHeldCallIsRecordedForALaterFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		board := point.NewBoard(time.Second, nil)
