@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// inTest runs f in a test, since a bubble needs one and a benchmark has none.
+// inTest runs f inside a test, because synctest needs a *testing.T and a benchmark has none.
 func inTest(b *testing.B, f func(*testing.T)) {
 	b.Helper()
 	if !bench.InTest(b.Name(), f) {
@@ -49,7 +49,7 @@ func BenchmarkStart(b *testing.B) {
 	reportSpeed(b, passed)
 }
 
-// BenchmarkIdle lets a cluster of three members live for a virtual hour, starting and ending included.
+// BenchmarkIdle runs an idle cluster of three members for a virtual hour. The time includes starting and stopping the cluster.
 func BenchmarkIdle(b *testing.B) {
 	var passed time.Duration
 	for b.Loop() {
@@ -64,8 +64,8 @@ func BenchmarkIdle(b *testing.B) {
 	reportSpeed(b, passed)
 }
 
-// BenchmarkHangs hangs the disk of the leader twenty times in 200 s: bare, with a client that writes and one that watches, and with the
-// reference manager, all fakes and all checks.
+// BenchmarkHangs hangs the disk of the leader twenty times in 200 s. The case "bare" has only a client that writes and watches. The case
+// "all" is a full run, with the reference manager, the workload and all checks.
 func BenchmarkHangs(b *testing.B) {
 	b.Run("bare", func(b *testing.B) {
 		var passed time.Duration
@@ -99,7 +99,8 @@ func hangBare(l *lab) {
 	c := l.cluster("alpha", 3)
 	cli := c.client()
 	unwatch := l.inBackground(func(ctx context.Context) {
-		for range cli.Watch(clientv3.WithRequireLeader(ctx), "k", clientv3.WithProgressNotify()) { // to the end
+		for range cli.Watch(clientv3.WithRequireLeader(ctx), "k", clientv3.WithProgressNotify()) {
+			// Discard the responses until the watch ends.
 		}
 	})
 	unwrite := l.inBackground(func(ctx context.Context) {
@@ -129,8 +130,8 @@ func hangAll(w *harness.World) {
 	}
 }
 
-// BenchmarkThirtyMembers lets ten clusters of three live for a virtual hour, starting and ending included, and reports how much memory
-// the process took at most.
+// BenchmarkThirtyMembers runs ten clusters of three members for a virtual hour, and reports the peak memory use of the process. The time
+// includes starting and stopping the clusters.
 func BenchmarkThirtyMembers(b *testing.B) {
 	var passed time.Duration
 	for b.Loop() {

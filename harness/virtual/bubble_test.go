@@ -30,8 +30,8 @@ func TestVirtualTimeOutrunsWallClock(t *testing.T) {
 
 func TestRunReportsLeakedGoroutines(t *testing.T) {
 	for name, leak := range map[string]func(){
-		"one that waits forever": func() { go waitForEver() },
-		"one that ticks forever": func() { go tickForEver() },
+		"reports a goroutine that blocks forever":            func() { go waitForEver() },
+		"reports a goroutine that loops on a ticker forever": func() { go tickForEver() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := New(t, 1).Run(leak)
@@ -72,8 +72,8 @@ func TestStuckErrorListsBlockingGoroutines(t *testing.T) {
 	lock.Lock()
 	defer lock.Unlock()
 	for name, wait := range map[string]func(){
-		"a socket": func() { _, _ = listener.Accept() },
-		"a lock":   func() { lock.Lock() }, // never
+		"lists a goroutine that stops virtual time by waiting on a real socket": func() { _, _ = listener.Accept() },
+		"lists a goroutine that stops virtual time by waiting for a mutex":      func() { lock.Lock() }, // blocks until the test ends
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBubble(t, func() {
@@ -91,7 +91,8 @@ func TestStuckErrorListsBlockingGoroutines(t *testing.T) {
 	}
 }
 
-// Work that takes several stall timeouts is stuck only if it has had the processor meanwhile.
+// A run counts as stuck only if the process used processor time while virtual time stood still. A run that a busy machine keeps from
+// running is not stuck, even after several times stallTimeout.
 func TestStarvedBubbleIsNotStuck(t *testing.T) {
 	for _, perLook := range []time.Duration{0, time.Second} {
 		var looks atomic.Int64
@@ -112,7 +113,7 @@ func TestStarvedBubbleIsNotStuck(t *testing.T) {
 	}
 }
 
-// view makes a mistake that a manager may make: it holds a mutex while it waits for the network, or for time to pass.
+// view imitates a mistake that a manager may make: its method refresh holds a mutex while it waits for time to pass.
 type view struct {
 	mu sync.RWMutex
 	n  int
@@ -185,6 +186,6 @@ func TestPacerPausesAfterFailedPublish(t *testing.T) {
 func waitForEver() { <-make(chan struct{}) }
 
 func tickForEver() {
-	for range time.Tick(time.Second) { // nothing to do
+	for range time.Tick(time.Second) { // loop forever, so that the goroutine leaks
 	}
 }

@@ -161,7 +161,7 @@ func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
 		revision := c.revision(c.leader())
 		c.eventually(10*time.Second, "catching up", func() bool { return c.revision(follower) == revision })
 		require.NotEmpty(t, logs.FilterMessage("applied snapshot").All())
-		// The member still takes part in the cluster, and its fault points still work.
+		// After loading the snapshot, the follower must still apply new entries, and its failpoints must still work.
 		heal := c.inject(follower, point.Apply, point.Hang)
 		_, err := cli.Put(l.ctx, "k", "v")
 		require.NoError(t, err)
@@ -212,7 +212,8 @@ func TestJoiningMemberTakesASnapshot(t *testing.T) {
 			_, err := cli.Put(l.ctx, "k", fmt.Sprint(i))
 			require.NoError(t, err)
 		}
-		// Having taken a snapshot, etcd refuses to write through a member until a write has gone through another member.
+		// Keep writing in the background. A member that has just loaded a snapshot cannot write, and so cannot finish joining, until a
+		// write has gone through another member.
 		stop := l.inBackground(func(ctx context.Context) {
 			_, _ = cli.Put(ctx, "other", "v")
 			sleep(100 * time.Millisecond)
@@ -236,13 +237,14 @@ func TestLastMemberIsNotRemoved(t *testing.T) {
 	})
 }
 
-// A member that is removed from outside learns of it and stops by itself, as etcd does.
+// When a client, and not the harness, removes a member from the cluster, the member must stop by itself, as a real etcd server does.
 func TestMemberRemovedByAClientStops(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
 		cli := c.client(c.leader())
 		victim := c.follower()
-		sleep(6 * time.Second) // etcd requires 5 s of contact with its members
+		// etcd refuses to remove a member until the members have been connected for 5 s.
+		sleep(6 * time.Second)
 		_, err := cli.MemberRemove(l.ctx, c.Status(victim).ID)
 		require.NoError(t, err)
 		c.eventually(10*time.Second, "end of the removed member", func() bool { return !c.Status(victim).Up })
@@ -308,7 +310,7 @@ func TestMembersChangeUnderTraffic(t *testing.T) {
 				func(ctx context.Context) error { _, err := cli.Get(ctx, "k", clientv3.WithSerializable()); return err },
 				func(ctx context.Context) error { _, err := cli.Grant(ctx, 5); return err },
 				func(ctx context.Context) error {
-					for range cli.Watch(clientv3.WithRequireLeader(ctx), "k") { // to the end
+					for range cli.Watch(clientv3.WithRequireLeader(ctx), "k") { // discard the responses until the watch ends
 					}
 					return nil
 				},
@@ -316,7 +318,7 @@ func TestMembersChangeUnderTraffic(t *testing.T) {
 				stops = append(stops, l.inBackground(func(ctx context.Context) {
 					attempt, end := context.WithTimeout(ctx, time.Second)
 					defer end()
-					_ = call(attempt) // may fail any number of times
+					_ = call(attempt) // errors are expected while members are down
 					sleep(70 * time.Millisecond)
 				}))
 			}
@@ -347,8 +349,10 @@ func TestConcurrentKillAndRestart(t *testing.T) {
 		for i := range 4 {
 			stops = append(stops, l.inBackground(func(ctx context.Context) {
 				victim := c.names[i%2]
-				_ = c.Kill(ctx, victim)    // fails if another goroutine holds the member until ctx ends
-				_ = c.Restart(ctx, victim) // fails if another goroutine has restarted it
+				// Kill fails if ctx ends while another goroutine is killing or restarting the same member.
+				_ = c.Kill(ctx, victim)
+				// Restart fails if another goroutine has already restarted the member.
+				_ = c.Restart(ctx, victim)
 				sleep(time.Duration(i+1) * 100 * time.Millisecond)
 			}))
 		}

@@ -67,11 +67,13 @@ func TestKillInterruptsDirectCalls(t *testing.T) {
 	})
 }
 
-// The leader commits the addition but does not apply it, so the attempt at the leader times out. By then another member has applied it.
+// The leader commits the addition of a member but cannot apply it, so the request times out. Add must notice that another member has
+// applied the addition, and succeed.
 func TestAddDetectsCommitAfterTimeout(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
-		sleep(6 * time.Second) // etcd requires 5 s of contact with its members
+		// etcd refuses to add a member until the members have been connected for 5 s.
+		sleep(6 * time.Second)
 		leader := c.leader()
 		heal := c.inject(leader, point.Apply, point.Hang)
 		time.AfterFunc(10*time.Second, heal)

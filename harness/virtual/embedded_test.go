@@ -25,8 +25,8 @@ func embeddedCluster(t *testing.T) (harness.Members, error) {
 	})
 }
 
-// A manager that treats a response with the same revision as a duplicate, as gazette's did (#337), misses updates only if etcd sends them
-// as it does in production: a thousand revisions in a response, each with the newest revision in its header.
+// An embedded cluster must send old events as etcd does in production: 1,000 revisions in each response, with the newest revision in every
+// header. Only then does a manager miss updates if it discards responses with a repeated header revision, as gazette did (its issue #337).
 func TestEmbeddedClusterKeepsDefaultWatchBatch(t *testing.T) {
 	testutil.SkipIfShort(t)
 	require.NoError(t, virtual.New(t, 1).Run(func() {

@@ -13,8 +13,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// A leader whose disk hung for longer than the leases live, and that comes back believing that it leads, revokes none of them, whenever it
-// comes back. While it hangs, it extends no lease (fixed: etcd #15247, #12528).
+// A leader's disk hangs for longer than the TTL of the leases, which the new leader renews meanwhile. When the disk heals, the old leader
+// still believes that it leads, but it must not revoke any lease. It must not renew a lease during the hang either (fixed: etcd #15247,
+// #12528).
 func TestReturningLeaderRevokesNoLease(t *testing.T) {
 	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
@@ -43,7 +44,8 @@ func TestReturningLeaderRevokesNoLease(t *testing.T) {
 				return own.KeepAliveOnce(ctx, leases[0])
 			})
 			require.Error(t, err, "it extends no lease")
-			sleep(time.Duration(round) * 50 * time.Millisecond) // its leases expire at intervals of half a second
+			// etcd looks for expired leases every 500 ms. Heal the disk at a different point of that cycle in each round.
+			sleep(time.Duration(round) * 50 * time.Millisecond)
 			heal()
 			sleep(3 * time.Second)
 			for _, id := range leases {

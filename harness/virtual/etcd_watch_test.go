@@ -21,9 +21,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// The tests here and in etcd_lease_test.go show how our version of etcd behaves in known etcd issues. The track record refers to them.
+// The tests here and in etcd_lease_test.go show how our version of etcd behaves in the situations of known etcd issues. The project's track
+// record of known bugs refers to these tests.
 
-// next is the next response of a watch; nil if there is none within d.
+// next returns the next response of a watch, or nil if none arrives within d.
 func next(watch clientv3.WatchChan, d time.Duration) *clientv3.WatchResponse {
 	select {
 	case r := <-watch:
@@ -33,7 +34,8 @@ func next(watch clientv3.WatchChan, d time.Duration) *clientv3.WatchResponse {
 	}
 }
 
-// etcd answers progress requests of a whole stream: not at all if one of its watches is ahead of the store or behind it (etcd #20242).
+// etcd answers a progress request for a whole gRPC stream at once. It does not answer at all if any watch on the stream is ahead of the
+// store's revision or behind it (etcd #20242).
 func TestFutureWatchBlocksStreamProgress(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
@@ -46,7 +48,8 @@ func TestFutureWatchBlocksStreamProgress(t *testing.T) {
 		require.NoError(t, cli.RequestProgress(ctx))
 		require.True(t, next(watch, time.Second).IsProgressNotify(), "alone on its stream it is answered")
 
-		ahead, release := context.WithCancel(ctx) // the same metadata, and so the same stream
+		// This context has the same gRPC metadata as ctx, so clientv3 puts both watches on the same stream.
+		ahead, release := context.WithCancel(ctx)
 		other := cli.Watch(ahead, "other", clientv3.WithRev(c.revision("m1")+1), clientv3.WithCreatedNotify())
 		require.True(t, (<-other).Created)
 		for range 10 {
@@ -54,15 +57,16 @@ func TestFutureWatchBlocksStreamProgress(t *testing.T) {
 			require.Nil(t, next(watch, 10*time.Second), "no progress while the other one is ahead")
 		}
 		release()
-		for range other { // it ends when etcd has canceled it
+		for range other {
+			// Wait until the canceled watch has ended.
 		}
 		require.NoError(t, cli.RequestProgress(ctx))
 		require.True(t, next(watch, time.Second).IsProgressNotify())
 	})
 }
 
-// A progress request that comes before etcd has caught a new watch up, which it does every 100 ms, is lost: it is not answered later (etcd
-// #17507). So it cannot be answered ahead of events either (etcd #15220).
+// etcd sends old events to new watches every 100 ms. A progress request that arrives before a watch has caught up is never answered (etcd
+// #17507). As a result, a progress notification cannot overtake events (etcd #15220).
 func TestProgressRequestOnUnsyncedWatchIsLost(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
@@ -87,8 +91,8 @@ func TestProgressRequestOnUnsyncedWatchIsLost(t *testing.T) {
 	})
 }
 
-// A member that was cut off for so long that it takes a snapshot delivers each event once, in order (fixed: etcd #15271), and none from
-// before the revision that a watch asked for (fixed: etcd #20221).
+// A member is isolated for so long that it needs a snapshot to catch up. Its watches must still deliver each event once and in order
+// (fixed: etcd #15271), and no event from before their start revision (fixed: etcd #20221).
 func TestWatchesResumeAfterSnapshot(t *testing.T) {
 	updates := int64(virtual.ShortenLogs(t))
 	inLab(t, func(l *lab) {
@@ -123,7 +127,7 @@ func TestWatchesResumeAfterSnapshot(t *testing.T) {
 	})
 }
 
-// A watch that begins at the revision of a deletion that was compacted shows the deletion, or says that it was compacted (fixed: etcd
+// If etcd is compacted at the revision of a deletion, a watch that starts at that revision must still deliver the deletion (fixed: etcd
 // #18089, #19179).
 func TestDeleteEventSurvivesCompaction(t *testing.T) {
 	inLab(t, func(l *lab) {
@@ -146,7 +150,8 @@ func TestDeleteEventSurvivesCompaction(t *testing.T) {
 	})
 }
 
-// A watch whose client reads nothing while its history is compacted is ended. It does not continue after a gap (fixed: etcd #17529).
+// If a client reads so slowly that its unsent events are compacted, etcd must cancel the watch. It must not skip those events and continue
+// (fixed: etcd #17529).
 func TestCompactionCancelsSlowWatchWithoutGap(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
@@ -160,10 +165,11 @@ func TestCompactionCancelsSlowWatchWithoutGap(t *testing.T) {
 		created, err := stream.Recv()
 		require.NoError(t, err)
 		require.True(t, created.Created)
-		sleep(time.Second) // etcd has caught it up
+		sleep(time.Second) // wait until etcd has caught the new watch up with its store
 		big := strings.Repeat("x", 10<<10)
 		var newest int64
-		for range 500 { // more than the stream, and etcd's buffer of 128 responses, hold
+		// Write more events than fit into the gRPC stream and etcd's buffer of 128 responses, so that the watch falls behind.
+		for range 500 {
 			resp, err := cli.Put(l.ctx, "k", big)
 			require.NoError(t, err)
 			newest = resp.Header.Revision
@@ -192,8 +198,8 @@ func TestCompactionCancelsSlowWatchWithoutGap(t *testing.T) {
 	})
 }
 
-// Linearizable reads through a member that was cut off, and that are under way when it is back, show what was written before they began
-// (fixed: etcd #20418).
+// A linearizable read may be waiting at an isolated member when the partition heals. The read must show everything that was written before
+// it began (fixed: etcd #20418).
 func TestPendingReadsAreFreshAfterHeal(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
@@ -220,7 +226,8 @@ func TestPendingReadsAreFreshAfterHeal(t *testing.T) {
 	})
 }
 
-// twoWatchesCatchUp leaves one of two watches further behind than etcd catches up with in one pass.
+// twoWatchesCatchUp starts two watches at an old revision. One of them has 1,100 events to catch up on, which is more than etcd sends in
+// one pass.
 func twoWatchesCatchUp(t *testing.T) {
 	inLab(t, func(l *lab) {
 		if os.Getenv(etcdWatchSyncEnv) != "" {
@@ -232,7 +239,7 @@ func twoWatchesCatchUp(t *testing.T) {
 		often, seldom := own.Watch(l.ctx, "often", clientv3.WithCreatedNotify()), own.Watch(l.ctx, "seldom", clientv3.WithCreatedNotify())
 		require.True(t, (<-often).Created)
 		require.True(t, (<-seldom).Created)
-		// The store of the member is ahead of two new watches that begin in the past.
+		// Write the events first and open two more watches at the revision from afterwards, so that both have to catch up.
 		from := c.revision(follower) + 1
 		const updates = 1100
 		c.put(cli, "seldom", "v")
@@ -254,7 +261,8 @@ func twoWatchesCatchUp(t *testing.T) {
 
 func TestWatchesFarBehindCatchUp(t *testing.T) { twoWatchesCatchUp(t) }
 
-// Each response has the newest revision in its header, so a client that resumes from there misses events.
+// etcd sends old events in batches of 1,000, but every batch has the newest revision in its header. A client that resumes from the header's
+// revision therefore misses events.
 func TestWatchCatchesUpInBatches(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 1)
@@ -276,11 +284,12 @@ func TestWatchCatchesUpInBatches(t *testing.T) {
 	})
 }
 
-// etcdWatchSyncEnv tells the test in a child process to undo the seam that keeps etcd from panicking.
+// etcdWatchSyncEnv is an environment variable that makes a child process use etcd's own loop for catching watches up. The harness normally
+// replaces that loop, because it panics in virtual time.
 const etcdWatchSyncEnv = "STORMWATCH_ETCD_WATCH_SYNC"
 
-// A store whose pass over its watches takes no measurable time, as in virtual time, or on a system whose clock is coarse, panics when the
-// pass leaves one of several watches behind (etcd #22296).
+// etcd panics if a pass of its loop for catching watches up takes no measurable time and leaves one of several watches behind (etcd
+// #22296). That happens in virtual time, and on systems with a coarse clock.
 func TestEtcdPanicsOnInstantWatchSync(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if os.Getenv(etcdWatchSyncEnv) != "" {
@@ -295,7 +304,8 @@ func TestEtcdPanicsOnInstantWatchSync(t *testing.T) {
 	require.Contains(t, string(out), "mvcc.(*watchableStore).syncWatchersLoop")
 }
 
-// Raft continues in a member that applies nothing: it keeps its leader, says that it is healthy, and its watches are silent.
+// A member whose apply loop hangs still takes part in raft. It keeps its leader and answers progress requests, but its watches get neither
+// events nor errors.
 func TestHungApplySilencesWatches(t *testing.T) {
 	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {

@@ -10,9 +10,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
-// A write through a leader whose disk hangs is refused after seven seconds. When the disk works again, the write is carried out, and
-// overwrites what was written meanwhile: the old leader has long known the new one, to which it forwards the write as soon as it can send
-// anything.
+// A write through a leader whose disk hangs fails with a timeout after seven seconds. When the disk heals, the old leader forwards the
+// write to the new leader. So the failed write is committed after all, and overwrites newer values.
 func TestTimedOutWriteCommitsAfterDiskHeals(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// UseEtcdWatchSync makes the members that start afterwards in the calling virtual world run etcd's own loop over their watches, often
-// enough to come before ours.
+// UseEtcdWatchSync makes etcd's own loop for catching watches up run so often that it comes before the harness's replacement. It affects
+// the members that start later in the current run.
 func UseEtcdWatchSync() { watchResyncPeriod = time.Millisecond }
 
 // ShortenLogs makes the members that a test starts keep a short raft log. It returns a number of updates after which a member that has
@@ -15,5 +15,6 @@ func ShortenLogs(t *testing.T) (updates int) {
 	before := catchUpEntries
 	t.Cleanup(func() { catchUpEntries = before })
 	catchUpEntries = 100
-	return 400 // etcd trims its log every 100 entries
+	// etcd trims its raft log only every 100 entries, so a member must miss well over 100 updates to need a snapshot.
+	return 400
 }

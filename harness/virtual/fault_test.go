@@ -31,7 +31,8 @@ func TestRenewalViaFollowerSurvivesLeaderChanges(t *testing.T) {
 		for range 3 {
 			leader, follower := c.leader(), c.follower()
 			cli := c.client(follower)
-			for range 5 { // each renewal at the follower is a request to the leader
+			// The follower forwards each of these lease renewals to the leader.
+			for range 5 {
 				sleep(6 * time.Second)
 				kept, err := cli.KeepAliveOnce(l.ctx, lease.ID)
 				require.NoError(t, err)
@@ -45,12 +46,19 @@ func TestRenewalViaFollowerSurvivesLeaderChanges(t *testing.T) {
 	})
 }
 
-// Requests between members pass the same points as raft messages, so a follower that is cut off cannot renew leases at the leader.
+// HTTP requests between members pass the same failpoints as raft messages. So a follower that is cut off cannot forward lease renewals to
+// the leader.
 func TestPartitionStopsLeaseForwardingToo(t *testing.T) {
 	for name, cut := range map[string]func(c *labCluster, follower, leader string) func(){
-		"request lost": func(c *labCluster, f, l string) func() { return c.inject(f, point.PeerSend(l), point.Drop) },
-		"answer lost":  func(c *labCluster, f, l string) func() { return c.inject(f, point.PeerRecv(l), point.Drop) },
-		"request held": func(c *labCluster, f, l string) func() { return c.inject(l, point.PeerRecv(f), point.Hang) },
+		"a renewal times out when the follower's request to the leader is dropped": func(c *labCluster, f, l string) func() {
+			return c.inject(f, point.PeerSend(l), point.Drop)
+		},
+		"a renewal times out when the leader's response to the follower is dropped": func(c *labCluster, f, l string) func() {
+			return c.inject(f, point.PeerRecv(l), point.Drop)
+		},
+		"a renewal times out when the follower's request hangs at the leader": func(c *labCluster, f, l string) func() {
+			return c.inject(l, point.PeerRecv(f), point.Hang)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(l *lab) {
@@ -78,7 +86,8 @@ func TestPartitionStopsLeaseForwardingToo(t *testing.T) {
 	}
 }
 
-// A leader whose disk hangs becomes a stale leader: the others elect another, and the old one does not notice it, for hours.
+// When a leader's disk hangs, the other members elect a new leader. The old leader keeps believing that it leads for as long as the hang
+// lasts, even for hours.
 func TestHungLeaderForHours(t *testing.T) {
 	testutil.SkipIfShort(t)
 	inLab(t, func(l *lab) {
@@ -197,7 +206,7 @@ func TestFrozenMemberResumesItsWatch(t *testing.T) {
 	})
 }
 
-// Entries that wait to be applied are committed all the same; only this member does not show them.
+// While the apply loop of one follower hangs, the cluster still commits writes. Only that follower does not show them.
 func TestHungApplyAffectsOnlyItsMember(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
@@ -217,7 +226,8 @@ func TestHungApplyAffectsOnlyItsMember(t *testing.T) {
 	})
 }
 
-// A delay is a latency, not a rate: a message that is sent while another waits is not delayed any longer for that.
+// A delay adds latency but does not limit throughput. Messages between members that are sent together are delayed together, and not one
+// after another.
 func TestDelayedPeerIsSlowAndKeepsItsOrder(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
@@ -286,7 +296,6 @@ func TestNoSpaceAlarm(t *testing.T) {
 	})
 }
 
-// Close ends a cluster in which something hangs.
 func TestCloseStopsHungCluster(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)
@@ -319,7 +328,8 @@ func TestCloseStopsHungCluster(t *testing.T) {
 	})
 }
 
-// A member whose disk hangs can be killed and restarted. It then also has the writes that waited for the disk when it was killed.
+// A member whose disk hangs can be killed and restarted. After the restart, it catches up on the writes that it could not save during the
+// hang.
 func TestHungMemberRestartsAfterKill(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.cluster("alpha", 3)

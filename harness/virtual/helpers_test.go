@@ -18,10 +18,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
-// lab is a world without a manager: clusters of an engine, their fault points, and clients.
+// lab is a test environment in virtual time. It has etcd clusters, their failpoints and plain etcd clients, but no manager and no checks.
 type lab struct {
-	t       *testing.T
-	ctx     context.Context // made in the bubble; the test's own context was made outside, and waiting for it would stop virtual time
+	t *testing.T
+	// ctx is created inside the synctest bubble. Waiting on the test's own context, which is created outside, would stop virtual time.
+	ctx     context.Context
 	engine  *virtual.Engine
 	dir     string
 	env     harness.Env
@@ -30,7 +31,7 @@ type lab struct {
 	start   time.Time
 }
 
-// inLab runs f in virtual time and fails the test if anything is left of it afterwards.
+// inLab runs f in virtual time, and fails the test if any goroutine is left afterwards.
 func inLab(t *testing.T, f func(*lab)) {
 	t.Helper()
 	require.NoError(t, runLab(t, f))
@@ -57,7 +58,7 @@ func runLab(t *testing.T, f func(*lab)) error {
 func (l *lab) close() {
 	l.env.Board.Close()
 	for _, c := range l.clients {
-		_ = c.Close() // the error only means that its context has ended
+		_ = c.Close() // Close returns an error only because the client's context has ended
 	}
 	for _, m := range l.members {
 		require.NoError(l.t, m.Close())
@@ -65,7 +66,6 @@ func (l *lab) close() {
 	require.NoError(l.t, os.RemoveAll(l.dir))
 }
 
-// cluster starts a cluster.
 func (l *lab) cluster(name string, members int) *labCluster {
 	l.t.Helper()
 	env := l.env
@@ -97,7 +97,7 @@ func (l *lab) inBackground(f func(context.Context)) (stop func()) {
 // elapsed is the virtual time since the lab was set up.
 func (l *lab) elapsed() time.Duration { return time.Since(l.start) }
 
-// labCluster is a cluster of a lab.
+// labCluster is a running etcd cluster in virtual time, with helper methods for tests.
 type labCluster struct {
 	harness.Members
 	lab   *lab
@@ -105,7 +105,7 @@ type labCluster struct {
 	names []string
 }
 
-// inject switches a fault point of a member on until the returned function is called.
+// inject enables the failpoint n of a member, and returns a function that heals the fault.
 func (c *labCluster) inject(member string, n point.Name, kind point.Kind) (heal func()) {
 	c.lab.t.Helper()
 	enabled, err := c.lab.env.Board.Throw(c.lab.env.Board.Path(c.name, member, n), point.Decision{Kind: kind}.Terms())
@@ -128,7 +128,8 @@ func (c *labCluster) isolate(member string) (heal func()) {
 	}
 }
 
-// client is a client of some members, all if none is named, as a production client is configured.
+// client returns an etcd client for the given members, or for all members if none is given. It has keepalive settings that are typical of
+// production.
 func (c *labCluster) client(members ...string) *clientv3.Client {
 	c.lab.t.Helper()
 	if len(members) == 0 {
@@ -170,7 +171,7 @@ func (c *labCluster) leader(except ...string) string {
 	return leader
 }
 
-// follower is the first member that does not lead.
+// follower returns the first member that is not the leader.
 func (c *labCluster) follower() string {
 	leader := c.leader()
 	for _, name := range c.names {
@@ -182,7 +183,7 @@ func (c *labCluster) follower() string {
 	return ""
 }
 
-// direct is the client that calls a member without a network.
+// direct returns a client that calls the member in this process, without a network connection.
 func (c *labCluster) direct(member string) harness.Direct {
 	c.lab.t.Helper()
 	d, err := c.Direct(member)
@@ -190,7 +191,7 @@ func (c *labCluster) direct(member string) harness.Direct {
 	return d
 }
 
-// revision is the revision that a member has applied.
+// revision returns the latest revision that a member has applied.
 func (c *labCluster) revision(member string) int64 {
 	c.lab.t.Helper()
 	resp, err := c.direct(member).Get(c.lab.ctx, "k", clientv3.WithSerializable())
@@ -198,14 +199,14 @@ func (c *labCluster) revision(member string) int64 {
 	return resp.Header.Revision
 }
 
-// moveLeader makes a leader hand over.
+// moveLeader transfers the leadership from one member to another.
 func (c *labCluster) moveLeader(from, to string) {
 	c.lab.t.Helper()
 	_, err := c.direct(from).MoveLeader(c.lab.ctx, c.Status(to).ID)
 	require.NoError(c.lab.t, err)
 }
 
-// awaitVersion waits until a member has learnt the cluster's version, which its storage follows.
+// awaitVersion waits until a member has learned the cluster's version, and reports it as its storage version.
 func (c *labCluster) awaitVersion(member string) {
 	c.lab.t.Helper()
 	want := version.Cluster(version.Version) + ".0"
@@ -226,7 +227,7 @@ func (c *labCluster) eventually(within time.Duration, what string, cond func() b
 	}
 }
 
-// put writes a key until it succeeds.
+// put writes a key, and retries for up to a minute until the write succeeds.
 func (c *labCluster) put(cli *clientv3.Client, key, value string) {
 	c.lab.t.Helper()
 	c.eventually(time.Minute, "put of "+key, func() bool {

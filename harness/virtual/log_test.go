@@ -10,7 +10,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// If etcd changed this message, pacer would not find it, and a server that repeats itself without a pause would stop virtual time.
+// etcd retries without a pause when it fails to publish a member to the cluster, which would stop virtual time. The harness inserts a pause
+// when it sees etcd's log message, so this test fails if etcd rewords that message.
 func TestMemberThatCannotPublishPauses(t *testing.T) {
 	core, log := observer.New(zapcore.WarnLevel)
 	inLab(t, func(l *lab) {

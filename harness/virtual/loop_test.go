@@ -15,8 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// newBusyBubble makes a bubble in which f runs, as a manager or not, while the body waits for an hour. There, half a second
-// of computing is endless.
+// newBusyBubble returns a bubble that runs f in a goroutine while its body sleeps for an hour. If manager is set, the goroutine is labeled
+// as a manager's. The bubble reports an endless loop after 500 ms of computing.
 func newBusyBubble(t *testing.T, manager bool, f func()) *bubble {
 	labels := pprof.Labels()
 	if manager {
@@ -35,12 +35,12 @@ func TestBusyLoopPanicsWithItsLocation(t *testing.T) {
 	closed := make(chan int)
 	close(closed)
 	for shape, loop := range map[string]func(stop *atomic.Bool){
-		"a closed channel": func(stop *atomic.Bool) {
+		"reports a loop that keeps receiving from a closed channel": func(stop *atomic.Bool) {
 			for !stop.Load() {
 				<-closed
 			}
 		},
-		"a select with a default": func(stop *atomic.Bool) {
+		"reports a loop that spins on a select with a default case": func(stop *atomic.Bool) {
 			for never := make(chan int); !stop.Load(); {
 				select {
 				case <-never:
@@ -68,7 +68,7 @@ func TestBusyLoopPanicsWithItsLocation(t *testing.T) {
 	}
 }
 
-// compute uses the processor for a while.
+// compute keeps the processor busy until the process has used d of processor time.
 func compute(d time.Duration) {
 	for until := cputime.Used() + d; cputime.Used() < until; {
 	}

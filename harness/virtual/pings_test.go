@@ -15,9 +15,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/certs"
 )
 
-// TestProxiedMemberMatchesEtcd, of package process, shows the same of real servers.
+// etcd closes an idle connection that sends keepalive pings, unless the connection uses TLS. Virtual members must do the same.
+// TestProxiedMemberMatchesEtcd in package process shows this behavior on real etcd servers.
 func TestIdlePingsCloseOnlyPlaintextConnections(t *testing.T) {
-	for name, secured := range map[string]bool{"plain": false, "TLS": true} {
+	for name, secured := range map[string]bool{
+		"closes an idle plain-text connection that sends pings": false,
+		"keeps an idle TLS connection that sends pings":         true,
+	} {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(l *lab) {
 				var config *tls.Config

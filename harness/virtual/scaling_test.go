@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// BenchmarkKeys runs the reference client for 30 calm seconds, with extra keys that never change.
+// BenchmarkKeys runs the reference client for 30 seconds without faults, with extra keys that never change.
 // With 0, 1,000 and 10,000 keys, a run took 0.14, 0.32 and 2.7 s of processor time, checks included (etcd 3.7.4, two busy cores):
 //
 //	go test ./harness/virtual -run '^$' -bench Keys

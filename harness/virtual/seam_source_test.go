@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The linker compares no types, so only the source shows that a name has kept its type.
+// The harness uses private names of etcd and gRPC through go:linkname, and the linker does not check their types. So this test checks in
+// their source that the declarations have not changed.
 func TestPrivateNamesKeepTheirDeclarations(t *testing.T) {
 	for path, declarations := range map[string][]string{
 		"go.etcd.io/etcd/client/v3":            {`valCtxCh += make\(chan struct\{\}\)`},

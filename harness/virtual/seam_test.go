@@ -20,23 +20,23 @@ import (
 func TestReplacedEtcdFieldsExist(t *testing.T) {
 	s := &etcdserver.EtcdServer{}
 	for name, find := range map[string]func() error{
-		"raft transport": func() error {
+		"etcd still has the private field for its raft transport": func() error {
 			_, err := inprocess.Field[rafthttp.Transporter]("raft transport", s, "r", "raftNodeConfig", "transport")
 			return err
 		},
-		"raft log": func() error {
+		"etcd still has the private field for its raft log storage": func() error {
 			_, err := inprocess.Field[serverstorage.Storage]("raft log", s, "r", "raftNodeConfig", "storage")
 			return err
 		},
-		"apply loop": func() error {
+		"etcd still has the private field that the harness uses to hang the apply loop": func() error {
 			_, err := inprocess.Field[cindex.ConsistentIndexer]("apply loop", s, "consistIndex")
 			return err
 		},
-		"requests to peers": func() error {
+		"etcd still has the private field for its HTTP requests to peers": func() error {
 			_, err := inprocess.Field[http.RoundTripper]("requests to peers", s, "peerRt")
 			return err
 		},
-		"variables": func() error {
+		"the package variables that the virtual engine overrides can still be set": func() error {
 			restore, err := changeVariables()
 			if err == nil {
 				restore()

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// eventLatency is the maximum event latency in a cluster with slow disks.
+// eventLatency is the longest time that a watch event took to arrive in a cluster with slow disks.
 type eventLatency struct {
 	sinceStart    time.Duration // counted from the start of the write
 	sinceResponse time.Duration // counted from the response to the writer
@@ -82,7 +82,8 @@ func measureLatency(t *testing.T, members int, delay, length time.Duration, lead
 		delivered := 0
 		for _, of := range written {
 			for key, w := range of {
-				if at, ok := seen[key]; ok { // the last ones came too late for the watch
+				// The last writes have no event, because the watch ended before their events arrived.
+				if at, ok := seen[key]; ok {
 					delivered++
 					worst.sinceStart = max(worst.sinceStart, at-w.begun)
 					worst.sinceResponse = max(worst.sinceResponse, at-w.response)
@@ -94,7 +95,8 @@ func measureLatency(t *testing.T, members int, delay, length time.Duration, lead
 	return worst
 }
 
-// No event is later than the bound, and the bound is at most about twice the observed latency.
+// With a slow disk, no watch event may arrive later than ten times the disk's delay after its write was acknowledged. That limit must also
+// be tight: the slowest event must take more than 40% of it.
 func TestSlowDiskLatencyMatchesBound(t *testing.T) {
 	testutil.Nightly(t)
 
@@ -107,11 +109,11 @@ func TestSlowDiskLatencyMatchesBound(t *testing.T) {
 		leader, follower bool
 		reads            bool
 	}{
-		{"a follower that the quorum needs", 2, 300 * ms, false, true, false},
-		{"with reads whose round is short", 2, 150 * ms, false, true, true},
-		{"with reads that hold the raft loop up", 2, 250 * ms, false, true, true},
-		{"a follower that the quorum does not need", 3, 150 * ms, false, true, true},
-		{"a leader", 3, 150 * ms, true, false, true},
+		{"events are on time when the quorum needs the slow follower", 2, 300 * ms, false, true, false},
+		{"events are on time with reads through a follower whose saves take 150 ms", 2, 150 * ms, false, true, true},
+		{"events are on time with reads through a follower whose saves take 250 ms", 2, 250 * ms, false, true, true},
+		{"events are on time when the quorum does not need the slow follower", 3, 150 * ms, false, true, true},
+		{"events are on time when the disk of the leader is slow", 3, 150 * ms, true, false, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			limit := 10 * test.delay

@@ -31,8 +31,8 @@ func TestFutureWatchIsRecordedAsAhead(t *testing.T) {
 	})
 }
 
-// A delay adds latency but does not limit throughput. Otherwise events sent every half second and delayed by a second would fall further
-// and further behind.
+// A delay adds latency but does not limit throughput. Otherwise events that are written every 250 ms and delayed by a second each would
+// fall further and further behind.
 func TestDelaysDoNotAddUp(t *testing.T) {
 	const delay, every = time.Second, 250 * time.Millisecond
 	for _, n := range []point.Name{point.WatchEvent, point.Apply} {
