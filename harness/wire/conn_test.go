@@ -15,10 +15,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Under a delay of 5 s, five responses are on their way at once. If the first to arrive logged all five, a stale program would look fresh.
+// With one response a second and a delay of 5 s, five responses are in flight at once. Each must be logged as delivered only when it
+// arrives. If the first arrival logged all five, a stale program would look fresh.
 func TestDelayedResponseIsLoggedWhenItArrives(t *testing.T) {
 	const delay, responses = 5 * time.Second, 10
-	for name, at := range map[string]point.Name{"the member's link": point.ClientWrite, "the manager's link": point.ClientWrite.Of(1)} {
+	for name, at := range map[string]point.Name{
+		"logs on arrival when the member delays responses to all clients": point.ClientWrite,
+		"logs on arrival when the member delays responses to one manager": point.ClientWrite.Of(1),
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				board := point.NewBoard(time.Second, nil)

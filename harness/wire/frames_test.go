@@ -9,7 +9,7 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// scanFrames returns the frames that a scanner finds in bytes that arrive in pieces of a size.
+// scanFrames feeds all to a frameScanner in pieces of size bytes, and returns the HTTP/2 frames that the scanner finds.
 func scanFrames(t *testing.T, all []byte, skip, size int) (found []frame) {
 	t.Helper()
 	s := frameScanner{skip: skip, onFrame: func(f frame) { found = append(found, f) }}
@@ -21,7 +21,7 @@ func scanFrames(t *testing.T, all []byte, skip, size int) (found []frame) {
 	return found
 }
 
-// sampleFrames is what a client or a server sends: the start, a request on stream 1 with a body, its end, and a goodbye.
+// sampleFrames returns a sequence of encoded HTTP/2 frames: SETTINGS, HEADERS, DATA, RST_STREAM, GOAWAY and PING.
 func sampleFrames(t *testing.T) []byte {
 	t.Helper()
 	var b bytes.Buffer

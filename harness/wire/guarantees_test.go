@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// event is the event of a key at a revision.
+// event returns a watch event for a put of key at the given revision.
 func event(key string, revision int64) *mvccpb.Event {
 	return &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte(key), ModRevision: revision}}
 }
@@ -19,7 +19,8 @@ func progress(revision int64) *pb.WatchResponse {
 	return &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: revision}}
 }
 
-// newTestWatch is a watch of a wire from a start revision.
+// newTestWatch returns a watch on the prefix /k that starts at the revision start, and is created when etcd is at revision 20. The
+// functions in change may modify its request.
 func newTestWatch(w *Wire, start int64, change ...func(*pb.WatchCreateRequest)) *watch {
 	request := &pb.WatchCreateRequest{Key: []byte("/k"), RangeEnd: []byte("/l"), StartRevision: start}
 	for _, c := range change {
@@ -45,59 +46,74 @@ func TestWatchGuaranteeViolations(t *testing.T) {
 		broken []string
 	}{
 		{
-			name: "in order, several at once, with progress", watch: newTestWatch(&Wire{}, 5),
+			name:  "accepts ordered events in batches mixed with progress notifications",
+			watch: newTestWatch(&Wire{}, 5),
 			all: []*pb.WatchResponse{
 				events(event("a", 5), event("b", 5), event("a", 7)), progress(9), events(event("a", 10)), progress(10),
 				events(event("b", 11)),
 			},
 		},
 		{
-			name: "the header of a response with events promises nothing", watch: newTestWatch(&Wire{}, 5),
+			name:  "accepts an event that is older than the header of an earlier response with events",
+			watch: newTestWatch(&Wire{}, 5),
 			all: []*pb.WatchResponse{
 				{Header: &pb.ResponseHeader{Revision: 30}, Events: []*mvccpb.Event{event("a", 7)}},
 				events(event("a", 8)),
 			},
 		},
-		{name: "from now on", watch: newTestWatch(&Wire{}, 0), all: []*pb.WatchResponse{events(event("a", 21))}},
 		{
-			name: "an event of before", watch: newTestWatch(&Wire{}, 0), all: []*pb.WatchResponse{events(event("a", 20))},
+			name:  "accepts the next revision on a watch without a start revision",
+			watch: newTestWatch(&Wire{}, 0),
+			all:   []*pb.WatchResponse{events(event("a", 21))},
+		},
+		{
+			name:  "reports an event from before the creation of a watch without a start revision",
+			watch: newTestWatch(&Wire{}, 0), all: []*pb.WatchResponse{events(event("a", 20))},
 			broken: []string{"an event of revision 20 came, from before the start revision 21"},
 		},
 		{
-			name: "from before the start", watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 4))},
+			name:  "reports an event from before the start revision",
+			watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 4))},
 			broken: []string{"an event of revision 4 came, from before the start revision 5"},
 		},
 		{
-			name: "out of order", watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7)), events(event("b", 6))},
+			name:  "reports an older event in a later response",
+			watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7)), events(event("b", 6))},
 			broken: []string{"an event of revision 6 came after one of revision 7"},
 		},
 		{
-			name: "out of order in one response", watch: newTestWatch(&Wire{}, 5),
+			name:   "reports events that are out of order within one response",
+			watch:  newTestWatch(&Wire{}, 5),
 			all:    []*pb.WatchResponse{events(event("a", 7), event("b", 6))},
 			broken: []string{"an event of revision 6 came after one of revision 7"},
 		},
 		{
-			name: "twice", watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7)), events(event("a", 7))},
+			name:  "reports an event that is repeated in a later response",
+			watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7)), events(event("a", 7))},
 			broken: []string{"the event of key a at revision 7 came twice"},
 		},
 		{
-			name: "twice in one response", watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7), event("a", 7))},
+			name:  "reports an event that is repeated within one response",
+			watch: newTestWatch(&Wire{}, 5), all: []*pb.WatchResponse{events(event("a", 7), event("a", 7))},
 			broken: []string{"the event of key a at revision 7 came twice"},
 		},
 		{
-			name: "a transaction in two responses", watch: newTestWatch(&Wire{}, 5),
-			all: []*pb.WatchResponse{events(event("a", 7)), events(event("b", 7), event("c", 7))},
+			name:  "reports a transaction whose events are split over two responses",
+			watch: newTestWatch(&Wire{}, 5),
+			all:   []*pb.WatchResponse{events(event("a", 7)), events(event("b", 7), event("c", 7))},
 			broken: []string{
 				"the events of revision 7 came in more than one response",
 				"the events of revision 7 came in more than one response",
 			},
 		},
 		{
-			name: "the same with fragments, which the client asked for", watch: newTestWatch(&Wire{}, 5, fragments),
-			all: []*pb.WatchResponse{events(event("a", 7)), events(event("b", 7))},
+			name:  "accepts a transaction split over two responses when the client allows fragments",
+			watch: newTestWatch(&Wire{}, 5, fragments),
+			all:   []*pb.WatchResponse{events(event("a", 7)), events(event("b", 7))},
 		},
 		{
-			name: "behind progress", watch: newTestWatch(&Wire{}, 5),
+			name:   "reports an event that follows a progress notification for its revision",
+			watch:  newTestWatch(&Wire{}, 5),
 			all:    []*pb.WatchResponse{events(event("a", 6)), progress(8), events(event("a", 8))},
 			broken: []string{"an event of revision 8 came after progress of revision 8 was announced"},
 		},
@@ -112,58 +128,58 @@ func TestMissedEventFoundAcrossWatches(t *testing.T) {
 	for _, test := range []struct {
 		name          string
 		first, second []*pb.WatchResponse
-		start         int64 // of the second
+		start         int64 // the start revision of the second watch
 		change        []func(*pb.WatchCreateRequest)
 		broken        []string
 	}{
 		{
-			name: "both the same", start: 5,
+			name: "accepts two watches that deliver the same events", start: 5,
 			first:  []*pb.WatchResponse{events(event("a", 5), event("a", 7))},
 			second: []*pb.WatchResponse{events(event("a", 5)), progress(6), events(event("a", 7))},
 		},
 		{
-			name: "the second resumes", start: 8,
+			name: "accepts a second watch that starts after the last event of the first", start: 8,
 			first: []*pb.WatchResponse{events(event("a", 5), event("a", 7))}, second: []*pb.WatchResponse{events(event("a", 9))},
 		},
 		{
-			name: "the second leaves an event out", start: 5,
+			name: "reports an event that the first watch delivered and the second skips", start: 5,
 			first:  []*pb.WatchResponse{events(event("a", 5), event("a", 7), event("a", 9))},
 			second: []*pb.WatchResponse{events(event("a", 5), event("a", 9))},
 			broken: []string{"the event of revision 7 never came on a watch that should have delivered it"},
 		},
 		{
-			name: "the first left it out", start: 5,
+			name: "reports an event that the second watch delivers and the first skipped", start: 5,
 			first:  []*pb.WatchResponse{events(event("a", 5), event("a", 9))},
 			second: []*pb.WatchResponse{events(event("a", 5), event("a", 7), event("a", 9))},
 			broken: []string{"the event of revision 7 never came on a watch that should have delivered it"},
 		},
 		{
-			name: "the first left it out and announced progress", start: 5,
+			name: "reports an event that the first watch skipped with a progress notification", start: 5,
 			first: []*pb.WatchResponse{progress(7)}, second: []*pb.WatchResponse{events(event("a", 7))},
 			broken: []string{"the event of revision 7 never came on a watch that should have delivered it"},
 		},
 		{
-			name: "the second leaves it out and announces progress", start: 5,
+			name: "reports an event that the second watch skips with a progress notification", start: 5,
 			first: []*pb.WatchResponse{events(event("a", 7))}, second: []*pb.WatchResponse{progress(7)},
 			broken: []string{"the event of revision 7 never came on a watch that should have delivered it"},
 		},
 		{
-			name: "the first had not got that far", start: 5,
+			name: "accepts an event at a revision that the first watch has not reached", start: 5,
 			first:  []*pb.WatchResponse{events(event("a", 5)), progress(6)},
 			second: []*pb.WatchResponse{events(event("a", 5), event("a", 7))},
 		},
 		{
-			name: "the first begins later", start: 3,
+			name: "accepts an event from before the start revision of the first watch", start: 3,
 			first: []*pb.WatchResponse{events(event("a", 5))}, second: []*pb.WatchResponse{events(event("a", 4), event("a", 5))},
 		},
 		{
-			name: "a watch of other keys", start: 5,
+			name: "accepts different events on watches of different key ranges", start: 5,
 			change: []func(*pb.WatchCreateRequest){func(r *pb.WatchCreateRequest) { r.RangeEnd = nil }},
 			first:  []*pb.WatchResponse{events(event("a", 5), event("a", 7), event("a", 9))},
 			second: []*pb.WatchResponse{events(event("/k", 9))},
 		},
 		{
-			name: "a watch that asked for some events", start: 5,
+			name: "accepts missing events on a watch that has a filter", start: 5,
 			change: []func(*pb.WatchCreateRequest){func(r *pb.WatchCreateRequest) {
 				r.Filters = []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}
 			}},

@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// sendMany makes n calls that end at once with err. They are reads, or else grants.
+// sendMany makes n calls that return err at once. The calls are reads if isRead is set, and lease grants otherwise.
 func sendMany(w *Wire, n int, isRead bool, err error) {
 	method, request := pb.Lease_LeaseGrant_FullMethodName, any(&pb.LeaseGrantRequest{})
 	if isRead {
@@ -46,13 +46,27 @@ func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
 		noManager bool
 		isLoop    bool
 	}{
-		"writes":        {send: twice(func(*Wire) {}), isLoop: true},
-		"reads":         {send: func(w *Wire) { sendMany(w, maxReadsInRow+2*burst, true, nil) }, isLoop: true},
-		"fewer reads":   {send: func(w *Wire) { sendMany(w, 2*most, true, nil) }},
-		"a pause":       {send: twice(func(*Wire) { time.Sleep(time.Millisecond) })},
-		"a connection":  {send: twice(connect)},
-		"failed writes": {send: func(w *Wire) { sendMany(w, 2*most, false, context.Canceled) }},
-		"no manager":    {send: twice(func(*Wire) {}), noManager: true},
+		"reports more successful writes in a row than the limit": {
+			send: twice(func(*Wire) {}), isLoop: true,
+		},
+		"reports more successful reads in a row than the limit for reads": {
+			send: func(w *Wire) { sendMany(w, maxReadsInRow+2*burst, true, nil) }, isLoop: true,
+		},
+		"accepts a number of reads that exceeds only the limit for writes": {
+			send: func(w *Wire) { sendMany(w, 2*most, true, nil) },
+		},
+		"accepts too many writes if a pause of 1 ms splits them in half": {
+			send: twice(func(*Wire) { time.Sleep(time.Millisecond) }),
+		},
+		"accepts too many writes if a new connection splits them in half": {
+			send: twice(connect),
+		},
+		"accepts too many writes if they all fail": {
+			send: func(w *Wire) { sendMany(w, 2*most, false, context.Canceled) },
+		},
+		"accepts too many writes in a test that has no manager": {
+			send: twice(func(*Wire) {}), noManager: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -99,7 +113,7 @@ func TestOneKeyUnderEverNewLeasesIsSlowedDownUntilItPauses(t *testing.T) {
 		require.GreaterOrEqual(t, put("own", 1), burstPause)
 		require.Equal(t, burstPause, put("own", 2))
 
-		time.Sleep(time.Second) // the client pauses, which ends its storm
+		time.Sleep(time.Second) // a pause ends the busy loop, so the next put is no longer slowed down
 		require.Zero(t, put("own", 3))
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// confirmingStream confirms each watch.
+// confirmingStream is a fake watch stream whose responses report that a watch was created.
 type confirmingStream struct{ grpc.ClientStream }
 
 func (confirmingStream) SendMsg(any) error        { return nil }
