@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -61,7 +61,7 @@ func lockHolder(service string, release bool) clientCode {
 // everySecond makes a call every second, with a timeout of a second.
 func everySecond(call clientCode) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
-		run.Poll(ctx, time.Second, func() {
+		runstate.Poll(ctx, time.Second, func() {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			_ = call(ctx, c)

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -45,7 +45,7 @@ func reopening(resume func(ctx context.Context, c *clientv3.Client, last int64) 
 func renewing(key string, stop func(elapsed time.Duration, err error) bool) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
 		began, lease := time.Now(), clientv3.NoLease
-		_ = run.PollUntil(ctx, time.Second, func() bool {
+		_ = runstate.PollUntil(ctx, time.Second, func() bool {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			var err error
@@ -120,7 +120,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		return nil
 	}
 	pilesUp := func(ctx context.Context, c *clientv3.Client) error {
-		run.Poll(ctx, 2*s, func() {
+		runstate.Poll(ctx, 2*s, func() {
 			go func() { _ = watching("/shop/", time.Hour)(ctx, c) }()
 		})
 		return nil
@@ -141,7 +141,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 			return err
 		}
 		_, err = c.Put(job, "/jobs/running", "", clientv3.WithLease(lease.ID))
-		run.Poll(job, s, func() { _, _ = c.KeepAliveOnce(job, lease.ID) })
+		runstate.Poll(job, s, func() { _, _ = c.KeepAliveOnce(job, lease.ID) })
 		return err
 	}
 	lasting := func(ttl int64) clientCode {
@@ -151,7 +151,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 				return err
 			}
 			_, err = c.Put(ctx, "/nodes/lasting", "", clientv3.WithLease(lease.ID))
-			run.Poll(ctx, s, func() { _, _ = c.KeepAliveOnce(ctx, lease.ID) })
+			runstate.Poll(ctx, s, func() { _, _ = c.KeepAliveOnce(ctx, lease.ID) })
 			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), s)
 			defer cancel()
 			_, _ = c.Revoke(last, lease.ID)

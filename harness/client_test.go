@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -46,7 +46,7 @@ func watching(prefix string, long time.Duration) clientCode {
 // polling sends a request at intervals, and waits for each answer until a timeout.
 func polling(every, timeout time.Duration, op clientv3.Op) clientCode {
 	return func(ctx context.Context, c *clientv3.Client) error {
-		run.Poll(ctx, every, func() {
+		runstate.Poll(ctx, every, func() {
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			_, _ = c.Do(ctx, op)
@@ -103,7 +103,11 @@ func TestViewlessCodeIsJudgedByTraffic(t *testing.T) {
 		return err
 	}
 	givesUp := func(ctx context.Context, c *clientv3.Client) error {
-		return run.PollUntil(ctx, s, func() bool { ctx, cancel := context.WithTimeout(ctx, s); defer cancel(); return once(ctx, c) != nil })
+		return runstate.PollUntil(ctx, s, func() bool {
+			ctx, cancel := context.WithTimeout(ctx, s)
+			defer cancel()
+			return once(ctx, c) != nil
+		})
 	}
 	const passed, failed, unjudged = record.Passed, record.Failed, record.NotJudged
 	for name, test := range map[string]struct {

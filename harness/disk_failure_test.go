@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -165,7 +165,7 @@ func TestCorruptWALFailsRestartNotProcess(t *testing.T) {
 				require.NoError(t, members.Close())
 				// The WAL that etcd had opened creates its next segment in the background. Wait for that file, because its creation would
 				// race with the removal of the test's directory.
-				require.NoError(t, run.PollUntil(ctx, e.Timing().Observe, func() bool {
+				require.NoError(t, runstate.PollUntil(ctx, e.Timing().Observe, func() bool {
 					next, _ := filepath.Glob(filepath.Join(filepath.Dir(logs[0]), "*.tmp"))
 					return len(next) > 0
 				}))

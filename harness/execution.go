@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/requirement"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/replay"
 )
@@ -50,19 +50,19 @@ func recordRun(ctx context.Context, e Engine, s Scenario, c Candidate, o Options
 func onEngine(ctx context.Context, e Engine, s Scenario, c Candidate, o Options, steps func(*World)) execution {
 	ran := execution{record: record.Empty()}
 	runErr := e.Run(func() {
-		run.RefusedLookup.Store(false)
+		runstate.RefusedLookup.Store(false)
 		ran = inNewWorld(ctx, e, s, c, o, steps)
-		if run.RefusedLookup.Load() && len(ran.record.Connections) == 0 && ran.invalid == nil {
-			ran.invalid = run.ErrNeedsLookup
+		if runstate.RefusedLookup.Load() && len(ran.record.Connections) == 0 && ran.invalid == nil {
+			ran.invalid = runstate.ErrNeedsLookup
 		}
 		if c.kind().StartsOnce && e.Timing().Virtual() {
-			run.SkipGracePeriod.Store(true)
+			runstate.SkipGracePeriod.Store(true)
 		}
 	})
 	if ran.invalid == nil {
 		ran.invalid = engineError(ran, runErr)
 	}
-	if leak, _ := errors.AsType[run.LeakError](runErr); leak.OnlyTimers && !ran.ignoresLeftovers() && len(ran.record.Left) == 0 {
+	if leak, _ := errors.AsType[runstate.LeakError](runErr); leak.OnlyTimers && !ran.ignoresLeftovers() && len(ran.record.Left) == 0 {
 		ran.lateTimers = leak.Functions
 	}
 	return ran
@@ -104,7 +104,7 @@ func inNewWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Option
 // also cause such an error, but they are no such reason. They are already recorded as the manager's failure, unless the run ignores leaks.
 func engineError(ran execution, runErr error) error {
 	rec := ran.record
-	leak, isLeak := errors.AsType[run.LeakError](runErr)
+	leak, isLeak := errors.AsType[runstate.LeakError](runErr)
 	var stuck interface{ Stuck() bool }
 	isStuck := errors.As(runErr, &stuck) && stuck.Stuck()
 	if isLeak && ran.ignoresLeftovers() {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -59,7 +59,7 @@ func (w *World) FollowOutside() error {
 	w.externalFaults = on
 
 	if invalid != nil {
-		return run.Usage(invalid)
+		return runstate.Usage(invalid)
 	}
 	return nil
 }

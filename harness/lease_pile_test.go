@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -32,7 +32,7 @@ func (l leaser) run(ctx context.Context, c *clientv3.Client) error {
 	defer cancel()
 	var leases []clientv3.LeaseID
 	beats := 0
-	run.Poll(ctx, l.every, func() {
+	runstate.Poll(ctx, l.every, func() {
 		if l.pool > 0 && len(leases) == l.pool {
 			leases = append(leases[1:], leases[0])
 		} else if granted, err := c.Grant(ctx, l.ttl); err == nil {

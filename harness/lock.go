@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -31,7 +31,7 @@ func (w *World) RequireOwner(c *Cluster) {
 		if w.managers.LongLeaseReason != "" && w.Timing().LeaseTTL == 0 {
 			w.Skip(longLeaseSkip)
 		}
-		w.expect(run.Expectation(run.Owner, c.Name(), record.Passed, "%s has an owner for everything after %s", c, took))
+		w.expect(runstate.Expectation(runstate.Owner, c.Name(), record.Passed, "%s has an owner for everything after %s", c, took))
 		return
 	}
 	outcome := record.Failed
@@ -39,7 +39,7 @@ func (w *World) RequireOwner(c *Cluster) {
 	if w.managers.HasAbandonedLock(c) || w.judgesWork() {
 		outcome = record.NotAsked
 	}
-	w.expect(run.Expectation(run.Owner, c.Name(), outcome, "%s: no client claims %s after %s: %s",
+	w.expect(runstate.Expectation(runstate.Owner, c.Name(), outcome, "%s: no client claims %s after %s: %s",
 		c, strings.Join(without, ", "), took, describeCluster(w.run.Recorder, c, w.Elapsed())))
 }
 

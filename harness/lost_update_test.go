@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -27,7 +27,7 @@ func reviser(write func(context.Context, *clientv3.Client, []document) error) ha
 	workload := harness.Writes(map[string]string{sharedKey: "{id}"})
 	follow := func(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
 		var read []document
-		run.Poll(ctx, 430*time.Millisecond, func() {
+		runstate.Poll(ctx, 430*time.Millisecond, func() {
 			if r, err := c.Get(ctx, sharedKey); err == nil && len(r.Kvs) > 0 {
 				read = append(read, document{string(r.Kvs[0].Value), r.Kvs[0].ModRevision})
 				publish(harness.View{Facts: workload.Facts(map[string]string{sharedKey: read[len(read)-1].value})})

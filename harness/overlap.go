@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -18,7 +18,7 @@ import (
 // sharesSetting reports whether the fault has switched on a state that another active fault needs too. The caller holds world.mu.
 func (i *Injection) sharesSetting() bool {
 	isSame := func(other *Injection) bool { return other.plan.Text == i.plan.Text && !other.healed.Load() }
-	return kinds.Of(i.name).Is(kinds.Setting) && slices.ContainsFunc(i.world.injected, isSame)
+	return faultkinds.Of(i.name).Is(faultkinds.Setting) && slices.ContainsFunc(i.world.injected, isSame)
 }
 
 // endUndoneFaults ends each fault of a cluster that another fault has undone. For example, a restore starts a member that was killed. If
@@ -49,7 +49,7 @@ func (w *World) extendFaults(clusterName, member string) {
 		case !isActiveHere:
 		case len(i.plan.Against) > 0:
 			const why = "cutting off %s/%s: it joined during %s, and could reach both groups"
-			e := run.Expectation(run.Recovery, clusterName, record.NotAsked, why, clusterName, member, i)
+			e := runstate.Expectation(runstate.Recovery, clusterName, record.NotAsked, why, clusterName, member, i)
 			e.Rule = rule.Untested
 			e.Verdict.Cluster = clusterName // the note is about this run, and not about the manager in general
 			w.run.Recorder.Check(e)

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -21,8 +21,8 @@ func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o
 	learning.Name += "-given" // keeps the logs of the two runs apart
 	learning.Body = func(w *World) {
 		if len(w.managers.Workload.Keys) == 0 {
-			advice := run.AdviceIf(c.kind().Separate, ": add --keys")
-			w.Abort(run.SkipError("the scenario copies the keys that the client is given, and there are none" + advice))
+			advice := runstate.AdviceIf(c.kind().Separate, ": add --keys")
+			w.Abort(runstate.SkipError("the scenario copies the keys that the client is given, and there are none" + advice))
 		}
 
 		s.Body(w)

@@ -4,7 +4,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -21,7 +21,7 @@ func (w *World) startStandby(first *managers.Manager) {
 	w.standby = true
 
 	lock := w.managers.Lock()
-	found := run.Expectation(run.Owner, lock.Cluster, record.Passed, "the lock is %s in %s", lock, lock.Cluster)
+	found := runstate.Expectation(runstate.Owner, lock.Cluster, record.Passed, "the lock is %s in %s", lock, lock.Cluster)
 	found.Rule = rule.LockFound
 	w.expect(found)
 	// Wait until the record shows who holds the lock that was just found.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -22,7 +22,7 @@ const sharedKey = "/shop/document"
 func editor(views int, edit func(value string) clientv3.Op) harness.Candidate {
 	workload := harness.Writes(map[string]string{sharedKey: "{id}"})
 	follow := func(ctx context.Context, c *clientv3.Client, publish func(harness.View)) error {
-		run.Poll(ctx, 200*time.Millisecond, func() {
+		runstate.Poll(ctx, 200*time.Millisecond, func() {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			read, err := c.Get(ctx, sharedKey)

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -53,7 +53,7 @@ func TestExpiredKeyExcusedUntilNextRefresh(t *testing.T) {
 			}
 		}
 		register()
-		run.Poll(ctx, refresh, register)
+		runstate.Poll(ctx, refresh, register)
 		_, err := client.Revoke(context.WithoutCancel(ctx), lease)
 		return err
 	}, key)

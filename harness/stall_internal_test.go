@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -101,16 +101,16 @@ func TestRepeatRetriesOnlyStalledRuns(t *testing.T) {
 // would make the program under test look slow.
 func TestOwnDelayIsStall(t *testing.T) {
 	const slack = 100 * time.Millisecond
-	for name, delay := range map[string]func(*run.Run){
-		"reports a scheduling delay if the record is locked for too long": func(r *run.Run) {
+	for name, delay := range map[string]func(*runstate.Run){
+		"reports a scheduling delay if the record is locked for too long": func(r *runstate.Run) {
 			r.Recorder.Look(func(*record.Record) { <-time.After(3 * slack) })
 		},
-		"reports a scheduling delay if harness code calls ReportDelay": func(r *run.Run) {
+		"reports a scheduling delay if harness code calls ReportDelay": func(r *runstate.Run) {
 			r.ReportDelay(3 * slack)
 			<-time.After(slack)
 		},
 	} {
-		r := run.New(t.Context(), "", bound.Compressed(), 0)
+		r := runstate.New(t.Context(), "", bound.Compressed(), 0)
 		r.Recorder.Given("alpha")
 		stop := watchStalls(slack, 0, 8, r)
 		delay(r)
@@ -127,7 +127,7 @@ func TestNoStallDetectionWithoutSlack(t *testing.T) {
 func TestShortStallsAddUp(t *testing.T) {
 	for stalls, spoiled := range map[int]bool{2: false, 10: true} {
 		synctest.Test(t, func(t *testing.T) {
-			r := run.New(t.Context(), "", bound.Compressed(), 0)
+			r := runstate.New(t.Context(), "", bound.Compressed(), 0)
 			defer r.End()
 			r.Recorder.Given("alpha")
 			stop := watchStalls(time.Second/2, 7*time.Second, 8, r)

@@ -6,7 +6,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -29,7 +29,7 @@ func (w *World) HoldValues(c *Cluster) (release func()) {
 		w.collect(w.newWait(evidence.Values, c), complete)
 		if !complete() && w.hasFailedCheck() {
 			w.collect(w.newWait(evidence.Overtime, c), nil)
-			w.Abort(run.ErrOver)
+			w.Abort(runstate.ErrOver)
 		}
 		resume()
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
@@ -67,7 +67,7 @@ func TestLongWaitSaysWhatItIsFor(t *testing.T) {
 	core, logs := observer.New(zap.InfoLevel)
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) { w.StartManager() }}
 	harness.Execute(t.Context(), e, s, candidate, harness.Options{Seed: 1, Timing: &timing, Log: zap.New(core)})
-	lines := logs.FilterLoggerName(run.ProgressLogger).All()
+	lines := logs.FilterLoggerName(runstate.ProgressLogger).All()
 	require.Len(t, lines, 1)
 	require.Equal(t, "waits up to 1m0s more for a renewal of each lease (own keys)", lines[0].Message)
 }

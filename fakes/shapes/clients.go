@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/fakes/internal/etcd"
+	"github.com/stormwatch/stormwatch/fakes/internal/etcdclient"
 	"github.com/stormwatch/stormwatch/harness"
 )
 
@@ -35,7 +35,7 @@ func watchAndProbe(ctx context.Context, target harness.Target, publish func(harn
 // reads and watches again. It returns when ctx ends, or no member answers the client.
 func compare(ctx context.Context, client *clientv3.Client, probes <-chan probeResult, publish func(harness.View)) error {
 	members, next := client.Endpoints(), 0
-	for r := newReader(client); r.usable(ctx); etcd.Pause(ctx, pause) {
+	for r := newReader(client); r.usable(ctx); etcdclient.Pause(ctx, pause) {
 		since := time.Now()
 		known, revision, err := r.read(ctx)
 		if err != nil {
@@ -129,7 +129,7 @@ func probeMembers(ctx context.Context, config clientv3.Config, probes chan<- pro
 			}
 			return err
 		}, nil) // on failure, try the next member
-		etcd.Pause(ctx, recheck)
+		etcdclient.Pause(ctx, recheck)
 	}
 }
 
@@ -158,7 +158,7 @@ func withClient(mirror mirrorFunc) func(context.Context, harness.Target, func(ha
 // follow calls mirror with a new client whenever it returns, until ctx ends. It backs off when a client fails quickly, for example
 // because its password is no longer valid.
 func follow(ctx context.Context, c clientv3.Config, mirror mirrorFunc, publish func(harness.View)) error {
-	for wait := pause; ctx.Err() == nil; etcd.Pause(ctx, wait) {
+	for wait := pause; ctx.Err() == nil; etcdclient.Pause(ctx, wait) {
 		began := time.Now()
 		_ = runClient(ctx, c, mirror, publish) // on failure, retry with a new client
 		wait = min(2*wait, timeout)

@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/fakes/internal/etcd"
+	"github.com/stormwatch/stormwatch/fakes/internal/etcdclient"
 	"github.com/stormwatch/stormwatch/harness"
 )
 
@@ -26,7 +26,7 @@ func rereads(ctx context.Context, client *clientv3.Client, publish func(harness.
 		}
 		return err == nil
 	}
-	for ; r.usable(ctx); etcd.Pause(ctx, pause) {
+	for ; r.usable(ctx); etcdclient.Pause(ctx, pause) {
 		if !refresh() {
 			continue
 		}
@@ -52,7 +52,7 @@ func rewatches(ctx context.Context, client *clientv3.Client, publish func(harnes
 		defer stop()
 		change := <-client.Watch(waiting, prefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
 		if change.Err() != nil {
-			etcd.Pause(waiting, pause)
+			etcdclient.Pause(waiting, pause)
 		}
 	})
 }
@@ -70,13 +70,13 @@ func readOnSignal(ctx context.Context, client *clientv3.Client, publish func(har
 	}
 	for r.usable(ctx) {
 		if !refresh() {
-			etcd.Pause(ctx, pause)
+			etcdclient.Pause(ctx, pause)
 			continue
 		}
 		watching, stop := context.WithTimeout(ctx, recheck)
 		for change := range client.Watch(watching, prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify()) {
 			if change.Err() != nil {
-				etcd.Pause(watching, pause)
+				etcdclient.Pause(watching, pause)
 			}
 			if !refresh() {
 				break
@@ -91,7 +91,7 @@ func readOnSignal(ctx context.Context, client *clientv3.Client, publish func(har
 const pollInterval = 30 * time.Second
 
 func polls(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
-	return readLoop(ctx, client, publish, func(int64) { etcd.Pause(ctx, pollInterval) })
+	return readLoop(ctx, client, publish, func(int64) { etcdclient.Pause(ctx, pollInterval) })
 }
 
 // readLoop reads everything, waits, and reads again, while its client is usable. wait is given the revision of the last read.
@@ -99,7 +99,7 @@ func readLoop(ctx context.Context, client *clientv3.Client, publish func(harness
 	for r := newReader(client); r.usable(ctx); {
 		facts, revision, err := r.read(ctx)
 		if err != nil {
-			etcd.Pause(ctx, pause)
+			etcdclient.Pause(ctx, pause)
 			continue
 		}
 		publish(harness.View{Facts: facts, Revision: revision})

@@ -12,7 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/fakes/internal/etcd"
+	"github.com/stormwatch/stormwatch/fakes/internal/etcdclient"
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -91,7 +91,7 @@ func table() []row {
 }
 
 // keepAlive makes a client drop silent connections and reconnect quickly.
-var keepAlive = etcd.DialConfig(timeout)
+var keepAlive = etcdclient.DialConfig(timeout)
 
 // reader reads everything linearizably, rotating through the members. After a failed read it sticks to one member, until that one fails
 // too.

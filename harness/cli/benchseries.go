@@ -13,8 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
-	runstate "github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -53,7 +53,7 @@ func (s *series) add(r *harness.Result) {
 	}
 
 	for _, v := range r.Failed() {
-		isWrong := v.Oracle == check.NothingLost || v.Oracle == check.NoWayBack
+		isWrong := v.Oracle == checktable.NothingLost || v.Oracle == checktable.NoWayBack
 		if isWrong && !slices.ContainsFunc(s.wrongViews, func(w wrongView) bool { return w.verdict.Oracle == v.Oracle }) {
 			s.wrongViews = append(s.wrongViews, wrongView{r.Seed, v})
 		}

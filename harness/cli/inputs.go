@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
 )
 
 // inputFlags are the flags that name an input file, which no output may overwrite. The input files of the program and of the engine are
@@ -36,10 +36,10 @@ func programInputs(p *config.Program) []string {
 
 	files := append(p.NamedFiles(), p.Path(p.Keys))
 	if complete, _ := p.WithProjectDefaults(); complete.CRDs != "" {
-		files = append(files, kube.CRDFiles(p.Path(complete.CRDs))...)
+		files = append(files, apiserver.CRDFiles(p.Path(complete.CRDs))...)
 	}
 	if p.Kubernetes {
-		binary, _ := kube.Find(p.Dir, p.APIServer) // if the binary is missing, the run reports that later
+		binary, _ := apiserver.Find(p.Dir, p.APIServer) // if the binary is missing, the run reports that later
 		files = append(files, binary)
 	}
 

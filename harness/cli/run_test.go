@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	requirement "github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -271,7 +271,7 @@ func TestKnownFailuresOfASchedule(t *testing.T) {
 // The text after FAILED in the table can be copied into a file of known failures.
 func TestKnownFileAcceptsTableVerdicts(t *testing.T) {
 	known := filepath.Join(t.TempDir(), "known.txt")
-	for _, name := range requirement.Requirements {
+	for _, name := range runstate.Requirements {
 		require.NoError(t, os.WriteFile(known, []byte("hung-leader-disk: "+name+", freshness by 10.8s, honesty\n"), 0o600))
 		read, err := readKnownFailures(known, nil)
 		require.NoError(t, err)

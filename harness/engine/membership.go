@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // Membership changes the member list of a cluster in the same way on every engine: through the members' direct clients, as etcdctl would.
@@ -77,7 +77,7 @@ func (m Membership) Expel(ctx context.Context, name string, id uint64) error {
 // believe that they lead come first. Each attempt is limited to two election timeouts, because a member may be hung.
 func (m Membership) change(ctx context.Context, leaving string, request func(context.Context, Direct) error) error {
 	err := errors.New("no other member is running")
-	waitErr := run.PollUntil(ctx, m.Timing.Heartbeat, func() bool {
+	waitErr := runstate.PollUntil(ctx, m.Timing.Heartbeat, func() bool {
 		for _, leads := range []bool{true, false} {
 			for _, name := range m.Names {
 				direct, downErr := m.Members.Direct(name)
@@ -105,7 +105,7 @@ func (m Membership) change(ctx context.Context, leaving string, request func(con
 func (m Membership) awaitListed(ctx context.Context, id uint64) {
 	ctx, cancel := context.WithTimeout(ctx, 2*m.Timing.Election)
 	defer cancel()
-	_ = run.PollUntil(ctx, m.Timing.Observe, func() bool {
+	_ = runstate.PollUntil(ctx, m.Timing.Observe, func() bool {
 		return !slices.ContainsFunc(m.Names, func(name string) bool { return !m.listsMember(ctx, name, id) })
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
@@ -37,7 +37,7 @@ func planMemberExit(w *harness.World, m *harness.Member) harness.Plan {
 func awaitDeath(ctx context.Context, w *harness.World, m *harness.Member) error {
 	limited, cancel := context.WithTimeout(ctx, 2*w.Timing().Load+w.Bounds().Calm())
 	defer cancel()
-	_ = run.PollUntil(limited, w.Timing().Observe, m.Died)
+	_ = runstate.PollUntil(limited, w.Timing().Observe, m.Died)
 	return ctx.Err()
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/names"
 	"github.com/stormwatch/stormwatch/harness/point"
@@ -40,7 +40,7 @@ type (
 	groupParameter struct{ other bool }
 )
 
-// parameters maps each word that can appear in kinds.Kind.Arguments to the parameters that it stands for.
+// parameters maps each word that can appear in faultkinds.Kind.Arguments to the parameters that it stands for.
 var parameters = map[string][]parameter{
 	"CLUSTER": {clusterParameter{}}, "MEMBER": {memberParameter{}}, "GROUPS": {groupParameter{}, groupParameter{other: true}},
 	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}}, "RESOURCE": {resourceParameter{}},

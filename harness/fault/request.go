@@ -11,11 +11,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/controller"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -146,15 +146,16 @@ func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 			return writePlan(w, on, writeFaults[name])
 		}
 		if on.skip > 0 && !slices.Contains(countingFaults, name) {
-			return harness.Plan{}, run.Usage(fmt.Errorf("only %s can count requests: remove the @", strings.Join(countingFaults, ", ")))
+			err := fmt.Errorf("only %s can count requests: remove the @", strings.Join(countingFaults, ", "))
+			return harness.Plan{}, runstate.Usage(err)
 		}
 
 		trap := traps.New(name, on.cluster, on.manager, on.request)
 		trap.Skip = on.skip
-		if kinds.Of(name).Is(kinds.Job) && !trap.IsForJob() {
-			return harness.Plan{}, run.Usage(errors.New("only a trial of a job has this fault: it needs --job and \"trial startup\""))
+		if faultkinds.Of(name).Is(faultkinds.Job) && !trap.IsForJob() {
+			return harness.Plan{}, runstate.Usage(errors.New("only a trial of a job has this fault: it needs --job and \"trial startup\""))
 		}
-		if kinds.Of(name).Is(kinds.Trial) && !trap.IsJudged() {
+		if faultkinds.Of(name).Is(faultkinds.Trial) && !trap.IsJudged() {
 			return harness.Plan{}, errors.New("only a trial can judge it: add the line \"trial startup\" or \"trial running\"")
 		}
 		plan := harness.Plan{Scope: record.Scope{Manager: on.manager}, Lingers: trap.IsActive}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/point"
 )
 
@@ -173,7 +173,7 @@ func (s *session) faultOptions(c *harness.Cluster, member string) []faultOption 
 			continue
 		}
 		// These faults need a failpoint path in the manager's own code, for which there is no sensible default.
-		if kinds.Of(d.Name).Is(kinds.InProcess) {
+		if faultkinds.Of(d.Name).Is(faultkinds.InProcess) {
 			continue
 		}
 		if f, err := fault.Usual(d.Name, on, others); err == nil {

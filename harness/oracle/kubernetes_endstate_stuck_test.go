@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/objects"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

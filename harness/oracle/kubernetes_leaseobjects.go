@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/objects"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 

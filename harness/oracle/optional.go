@@ -1,6 +1,6 @@
 package oracle
 
-import "github.com/stormwatch/stormwatch/harness/internal/model/check"
+import "github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 
 // An optional check applies only to some runs. In other runs it produces no verdict at all, not even a skipped one.
 type optional interface{ applies(*manager) bool }
@@ -23,11 +23,11 @@ func (m *manager) hasEvidenceFor(o Oracle) bool {
 // apply executes no code in kubernetes_endstate.go or trials.go.
 
 // Name is "end state".
-func (EndState) Name() string { return check.EndState }
+func (EndState) Name() string { return checktable.EndState }
 
 func (EndState) applies(m *manager) bool { return m.Replica }
 
 // Name is "recovery".
-func (Recovery) Name() string { return check.Recovery }
+func (Recovery) Name() string { return checktable.Recovery }
 
 func (Recovery) applies(m *manager) bool { return m.Trial != nil }

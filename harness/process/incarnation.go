@@ -28,17 +28,17 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/rpc"
-	"github.com/stormwatch/stormwatch/internal/disk"
+	"github.com/stormwatch/stormwatch/internal/fsynctrap"
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )
 
 // incarnation is one lifetime of a member's etcd process, from a start to the next stop.
 type incarnation struct {
 	member    *member
-	process   *disk.Process
+	process   *fsynctrap.Process
 	syncs     *syncHandler
 	grpcProxy *proxy.Server
 	log       *logTail
@@ -82,7 +82,7 @@ func (m *member) startProcess() (r *incarnation, err error) {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, output, output
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }), m.etcdEnv()...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // etcd is killed if the harness dies
-	if r.process, err = disk.Start(cmd); err != nil {
+	if r.process, err = fsynctrap.Start(cmd); err != nil {
 		r.grpcProxy.Close()
 		return nil, errors.Join(fmt.Errorf("start etcd: %w", err), r.workDir.Close())
 	}
@@ -213,7 +213,7 @@ func (i *incarnation) swapSockets(swapped chan struct{}) {
 
 // pollUntil polls until the condition holds. It returns false if the process ends first.
 func (i *incarnation) pollUntil(cond func() bool) bool {
-	return run.PollUntil(i.alive, 2*time.Millisecond, cond) == nil
+	return runstate.PollUntil(i.alive, 2*time.Millisecond, cond) == nil
 }
 
 // direct creates the harness's own client, which connects straight to etcd's socket and so bypasses network faults.
@@ -235,7 +235,7 @@ func (i *incarnation) direct() (engine.Direct, error) {
 // status is kept.
 func (i *incarnation) pollStatus() {
 	timing := i.member.Env.Timing
-	run.Poll(i.alive, timing.Heartbeat, func() {
+	runstate.Poll(i.alive, timing.Heartbeat, func() {
 		ctx, cancel := context.WithTimeout(i.alive, timing.Election)
 		s, err := i.server.Direct.Maintenance.Status(ctx, &pb.StatusRequest{}, grpc.WaitForReady(true))
 		cancel()

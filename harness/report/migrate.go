@@ -7,8 +7,8 @@ import (
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -35,7 +35,7 @@ func (r *Run) migrate() {
 // oldRule derives the Rule and Trigger of a verdict from an older release, which saved only the evidence. For a failure, it uses the
 // normalized text of the evidence and of the first error in their place.
 func oldRule(v record.Verdict, external bool) (name, trigger string) {
-	isCheck := slices.Contains(check.Names(check.Oracle), v.Oracle)
+	isCheck := slices.Contains(checktable.Names(checktable.Oracle), v.Oracle)
 	switch {
 	case isCheck && v.Outcome == record.Failed:
 		if found := oldErrorPattern.FindStringSubmatch(v.Evidence); found != nil {
@@ -78,7 +78,7 @@ func (f *Fault) migrate() {
 		return
 	}
 	f.Kind, _, _ = strings.Cut(f.Text, "(")
-	f.Word = kinds.Of(f.Kind).Word
+	f.Word = faultkinds.Of(f.Kind).Word
 	for _, named := range memberPattern.FindAllStringSubmatch(f.Text, -1) {
 		if named[1] == f.Cluster {
 			f.On = append(f.On, named[2])

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 )
 
 // dependsOn reports whether t must wait for an earlier task that is still running. Healing a fault that only blocks or delays something
@@ -22,31 +22,31 @@ func (t *task) dependsOn(earlier *task) bool {
 	case earlier.startsRival():
 		return !t.Undo
 	case t.isReload():
-		return earlier.isReload() || earlier.isOnProgram() || earlier.is(kinds.Rebuilds) || earlier.isOnCredentials()
+		return earlier.isReload() || earlier.isOnProgram() || earlier.is(faultkinds.Rebuilds) || earlier.isOnCredentials()
 	case t.isOnProgram():
 		return earlier.isReload()
 	case earlier.isReload() || !t.sharesCluster(earlier):
 		return false
-	case !t.Undo && (t.is(kinds.Rebuilds) || earlier.is(kinds.Rebuilds)):
+	case !t.Undo && (t.is(faultkinds.Rebuilds) || earlier.is(faultkinds.Rebuilds)):
 		return true
 	case t.isOnCredentials():
 		return earlier.isOnCredentials()
 	}
-	const stops = kinds.Rebuilds | kinds.Restarts
+	const stops = faultkinds.Rebuilds | faultkinds.Restarts
 	return t.is(stops) && earlier.is(stops) && !t.isOnOtherMember(earlier)
 }
 
 // kind returns the kind of the task's fault; the zero kind if it is another action.
-func (t *task) kind() kinds.Kind {
+func (t *task) kind() faultkinds.Kind {
 	if inject, ok := t.action.(Inject); ok {
-		return kinds.Of(inject.Fault.Name())
+		return faultkinds.Of(inject.Fault.Name())
 	}
-	return kinds.Kind{}
+	return faultkinds.Kind{}
 }
 
-func (t *task) is(trait kinds.Trait) bool { return t.kind().Is(trait) }
+func (t *task) is(trait faultkinds.Trait) bool { return t.kind().Is(trait) }
 
-func (t *task) isOnCredentials() bool { return t.kind().Is(kinds.Auth | kinds.TLS) }
+func (t *task) isOnCredentials() bool { return t.kind().Is(faultkinds.Auth | faultkinds.TLS) }
 
 // isOnProgram reports whether the task is about a fault on a program's own process, or on its API server.
 func (t *task) isOnProgram() bool { return t.kind().Name != "" && len(t.action.Clusters()) == 0 }
@@ -79,7 +79,8 @@ func (t *task) isOnOtherMember(other *task) bool {
 func (t *task) memberName() string {
 	inject, _ := t.action.(Inject)
 	m, ok := inject.Fault.Member()
-	if !ok || !t.is(kinds.Restarts) || slices.Contains([]string{harness.RoleLeader, harness.RoleFollower, harness.RoleWatched}, m.Member) {
+	isRole := slices.Contains([]string{harness.RoleLeader, harness.RoleFollower, harness.RoleWatched}, m.Member)
+	if !ok || !t.is(faultkinds.Restarts) || isRole {
 		return ""
 	}
 	return m.Member

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 )
 
 // Schedule is what happens in a run. Instants count from the start of the manager.
@@ -109,7 +109,7 @@ func (s Schedule) String() string {
 	for _, line := range s.Run.lines() {
 		fmt.Fprintln(&b, line)
 	}
-	if limits := kinds.Limits(s.Within).Values(); len(limits) > 0 {
+	if limits := faultkinds.Limits(s.Within).Values(); len(limits) > 0 {
 		fmt.Fprintln(&b, "within", strings.Join(limits, " "))
 	}
 	for _, c := range s.Clusters {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -20,8 +20,8 @@ func (b *bubble) leakError() error {
 }
 
 // describeLeak returns err, the error of a completed run that has left goroutines in the bubble, with a description of those goroutines.
-func (b *bubble) describeLeak(err error) run.LeakError {
-	leak := run.LeakError{Err: err, OnlyTimers: true}
+func (b *bubble) describeLeak(err error) runstate.LeakError {
+	leak := runstate.LeakError{Err: err, OnlyTimers: true}
 	for _, g := range b.goroutines(func(g goroutine.Info) bool { return len(g.Frames) > 0 }) {
 		leak.OnlyTimers = leak.OnlyTimers && g.Creator.Function == "time.goFunc"
 		outermost := g.Frames[len(g.Frames)-1]

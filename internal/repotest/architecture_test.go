@@ -143,7 +143,7 @@ var extensionImporters = []string{
 	"harness/internal/etcd/intercept",
 	"harness/internal/judge",
 	"harness/internal/judge/diagnosis",
-	"harness/internal/judge/impact",
+	"harness/internal/judge/untested",
 	"harness/lab",
 	"harness/oracle",
 	"harness/record",

@@ -21,13 +21,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/stormwatch/stormwatch/internal/disk"
+	"github.com/stormwatch/stormwatch/internal/fsynctrap"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 // Program is a program that was started.
 type Program struct {
-	process  *disk.Process
+	process  *fsynctrap.Process
 	commands *os.File       // carries stop requests to the guardian process, as its descriptor 3
 	exitPipe *os.File       // the guardian closes the other end, descriptor 4, when the program has ended
 	input    io.WriteCloser // the program's standard input
@@ -86,7 +86,7 @@ func launch(o Options, mode string) (*Program, error) {
 	// Start a new session, so that a terminal's signals, such as Ctrl-C, reach only this process.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if p.input, err = cmd.StdinPipe(); err == nil {
-		p.process, err = disk.Start(cmd)
+		p.process, err = fsynctrap.Start(cmd)
 	}
 	if err != nil {
 		_ = write.Close()
@@ -220,7 +220,7 @@ func (p *Program) changeHangs(by int) {
 	}
 }
 
-func (p *Program) handleSync(one disk.Sync) {
+func (p *Program) handleSync(one fsynctrap.Sync) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if hung := p.hung; hung != nil {

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // Prefix is the prefix of the counter's key.
@@ -98,7 +98,7 @@ func newPolling(s harness.Setup) (harness.Manager, error) {
 	return harness.Mirror{Follow: func(ctx context.Context, client *clientv3.Client, publish func(harness.View)) error {
 		members := client.Endpoints()
 		at := 0
-		run.Poll(ctx, s.Timing.Poll, func() {
+		runstate.Poll(ctx, s.Timing.Poll, func() {
 			client.SetEndpoints(members[at])
 			attempt, cancel := context.WithTimeout(ctx, s.Timing.RequestTimeout)
 			values, revision, err := read(attempt, client)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -15,7 +15,7 @@ func TestExitsCoverAllInstancesAndClusters(t *testing.T) {
 	r.Faults = []record.Fault{{Name: "KillManager"}}
 	require.Zero(t, Exits(r))
 
-	r.Faults = append(r.Faults, record.Fault{Name: run.SelfExitFault})
+	r.Faults = append(r.Faults, record.Fault{Name: runstate.SelfExitFault})
 	r.Told = map[string]*told.Log{"alpha": {Exits: 2}, "beta": {Exits: 4}}
 	r.Others = []*record.Record{{Run: r.Run, Told: map[string]*told.Log{"alpha": {Exits: 8}}}}
 	require.Equal(t, 15, Exits(r))

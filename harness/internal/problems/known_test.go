@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -17,7 +17,7 @@ import (
 // of the comparison with the baseline, and ending is how the claim ended.
 func falseClaim(status, ending string) []*harness.Result {
 	v := record.Verdict{
-		Oracle: check.OneOwner, Outcome: record.Failed, Rule: rule.WithoutKey, Evidence: "it claimed the lock\nits key was gone",
+		Oracle: checktable.OneOwner, Outcome: record.Failed, Rule: rule.WithoutKey, Evidence: "it claimed the lock\nits key was gone",
 		Known: true, Baseline: status, BaselineNote: "The old build was stuck.", Ending: ending, LastedMs: 350,
 	}
 	return []*harness.Result{{Scenario: "cut-off", Outcome: record.Failed, Verdicts: []record.Verdict{v}, Again: "run cut-off"}}

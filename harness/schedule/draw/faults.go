@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
@@ -19,7 +19,7 @@ var methods = []string{
 }
 
 // fault draws a fault of kind k on a cluster. If the kind needs a member, it uses the member named on, or draws one if on is empty.
-func (d *drawer) fault(k kinds.Kind, cluster string, on string) fault.Fault {
+func (d *drawer) fault(k faultkinds.Kind, cluster string, on string) fault.Fault {
 	if on == "" {
 		on = d.member(k, cluster)
 	}
@@ -81,7 +81,7 @@ func mustParseFault(name string, words ...string) fault.Fault {
 
 // member draws the member that a fault of kind k hits. It prefers roles to names, because a fault on the leader or on the member that
 // serves the manager's watch is the hardest test.
-func (d *drawer) member(k kinds.Kind, cluster string) string {
+func (d *drawer) member(k faultkinds.Kind, cluster string) string {
 	if k.Name == "MoveLeader" {
 		return harness.RoleFollower // a leader does not move its leadership to itself
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
@@ -59,10 +59,11 @@ func (d *drawer) incident(cluster string) {
 const goldenRatio = 0x9E3779B97F4A7C15
 
 // kind draws a kind of fault by its weight.
-func (d *drawer) kind() kinds.Kind {
-	all := slices.DeleteFunc(slices.Clone(kinds.All), func(k kinds.Kind) bool { return k.Weight == 0 || !d.space.hasFault(k.Name) })
+func (d *drawer) kind() faultkinds.Kind {
+	isNeverDrawn := func(k faultkinds.Kind) bool { return k.Weight == 0 || !d.space.hasFault(k.Name) }
+	all := slices.DeleteFunc(slices.Clone(faultkinds.All), isNeverDrawn)
 	if len(all) == 0 {
-		all = kinds.All
+		all = faultkinds.All
 	}
 	weights := make([]int, len(all))
 	for i, k := range all {
@@ -73,7 +74,7 @@ func (d *drawer) kind() kinds.Kind {
 
 // inject adds the named fault on a member, given by name or role. If on is empty, the member is drawn.
 func (d *drawer) inject(at, length time.Duration, name, cluster, on string) bool {
-	return d.add(at, length, schedule.Inject{Fault: d.fault(kinds.Of(name), cluster, on)})
+	return d.add(at, length, schedule.Inject{Fault: d.fault(faultkinds.Of(name), cluster, on)})
 }
 
 // anyFault adds a single fault of a random kind.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
@@ -52,10 +52,10 @@ func disabledMembers(step schedule.Step, number int, c harness.Spec) []string {
 	if !ok || inject.Fault.Clusters()[0] != c.Name {
 		return nil
 	}
-	switch kinds.Of(inject.Fault.Name()).QuorumLoss {
-	case kinds.NoMember:
+	switch faultkinds.Of(inject.Fault.Name()).QuorumLoss {
+	case faultkinds.NoMember:
 		return nil
-	case kinds.AllMembers:
+	case faultkinds.AllMembers:
 		return c.Names()
 	}
 	if group, others := inject.Fault.Groups(); len(group) > 0 {

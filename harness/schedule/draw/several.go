@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/kinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
@@ -92,7 +92,7 @@ func (d *drawer) reloadAndSettle() {
 // takeDown makes every member of a cluster unavailable.
 func (d *drawer) takeDown(cluster string, length time.Duration) {
 	name := pick(d, []string{"Kill", "Freeze", "Blackhole", "Reset"})
-	if kinds.Of(name).QuorumLoss != kinds.NoMember {
+	if faultkinds.Of(name).QuorumLoss != faultkinds.NoMember {
 		d.keepQuorum = false
 	}
 	for i := range d.size(cluster) {

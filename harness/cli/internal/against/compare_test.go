@@ -15,9 +15,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -73,7 +73,7 @@ func TestExitsAreNotedIfTheBuildsDiffer(t *testing.T) {
 		`{"outcome":"passed","harm":{"exits":2}}`: nil,
 		`{"outcome":"failed"}`:                    {twice},
 	} {
-		r := &harness.Result{Harm: &judge.Harm{Exits: 2}, Verdicts: []record.Verdict{run.NewNote(twice)}}
+		r := &harness.Result{Harm: &judge.Harm{Exits: 2}, Verdicts: []record.Verdict{runstate.NewNote(twice)}}
 		require.Equal(t, want, notesAfterComparing(t, r, answer), answer)
 	}
 
@@ -108,7 +108,7 @@ func TestSeriesSaysWhyPassedTrialsFailIt(t *testing.T) {
 	old.Compare(t.Context(), Subject{Spec: spec, Rerun: slow, Progress: progress.New(io.Discard, 1)}, r)
 
 	require.Equal(t, record.Failed, r.Outcome)
-	require.True(t, hasNote(r, run.NewNote("1 of the trials that passed their checks did much more harm than in the old build")), r)
+	require.True(t, hasNote(r, runstate.NewNote("1 of the trials that passed their checks did much more harm than in the old build")), r)
 }
 
 func TestDroppedWatchGetsOnlyANote(t *testing.T) {
@@ -121,7 +121,7 @@ func TestDroppedWatchGetsOnlyANote(t *testing.T) {
 
 // failedTrial returns a trial that has failed the check "leaks". leak is the name of the broken rule.
 func failedTrial(schedule, leak string) *harness.Result {
-	v := record.Verdict{Oracle: check.Leaks, Outcome: record.Failed, Rule: leak, Trial: schedule}
+	v := record.Verdict{Oracle: checktable.Leaks, Outcome: record.Failed, Rule: leak, Trial: schedule}
 	return &harness.Result{Outcome: record.Failed, Schedule: schedule, Verdicts: []record.Verdict{v}}
 }
 
@@ -161,7 +161,7 @@ func TestFirstStopsComparingTrials(t *testing.T) {
 	r := compareSeries(t, "echo '"+answer+"'", true,
 		failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft), failedTrial("c", rule.KeyLeft))
 	require.Equal(t, "new: leaks: watch-left; old: leaks: lease-left", rank.ByStatus(r.Failed()))
-	require.True(t, hasNote(r, run.NewNote("because of --first, the trials after the first new problem were not compared")), r)
+	require.True(t, hasNote(r, runstate.NewNote("because of --first, the trials after the first new problem were not compared")), r)
 }
 
 func TestOldProblemInAnUnreachedTrialIsOld(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -32,7 +32,7 @@ func TestProgramGetsTimeToRewriteDeletedKey(t *testing.T) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()
 		time.AfterFunc(41*time.Second, func() { _, _ = client.Delete(ctx, key) })
-		run.Poll(ctx, 4*time.Second, func() {
+		runstate.Poll(ctx, 4*time.Second, func() {
 			_, _ = client.Put(ctx, key, "me")
 			report(map[string]any{"keeps": []string{key}, "owns": []string{"leader"}})
 		})
@@ -59,7 +59,7 @@ func TestProgramMayNoticeRestoreLate(t *testing.T) {
 		client, _ := clientv3.New(target.Config())
 		defer client.Close()
 		var revision int64
-		run.Poll(ctx, time.Second, func() {
+		runstate.Poll(ctx, time.Second, func() {
 			read, err := client.Get(ctx, counters.Prefix, clientv3.WithPrefix())
 			if err != nil {
 				return

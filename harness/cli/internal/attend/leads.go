@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // awaitLeader blocks until the --leads command of some program succeeds and the lock has a key in etcd. It returns an error if that does
@@ -23,7 +23,7 @@ func (sess *Session) awaitLeader(ctx context.Context) error {
 	var leads, broken bool
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	_ = run.PollUntil(waiting, 100*time.Millisecond, func() bool {
+	_ = runstate.PollUntil(waiting, 100*time.Millisecond, func() bool {
 		failures = nil
 		for i, p := range sess.programs {
 			ended, cannotRun, failure := p.LastLeads()

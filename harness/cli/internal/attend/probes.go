@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -62,7 +62,7 @@ func (sess *Session) awaitProbes(ctx context.Context) error {
 	var failures []error
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if run.PollUntil(waiting, 100*time.Millisecond, func() bool {
+	if runstate.PollUntil(waiting, 100*time.Millisecond, func() bool {
 		sess.mu.Lock()
 		defer sess.mu.Unlock()
 		failures = nil

@@ -18,7 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
@@ -118,7 +118,7 @@ func runSessionOn(
 func watchingProgram(ctx context.Context, target harness.Target, report func(map[string]any)) {
 	client, _ := clientv3.New(target.Config())
 	defer client.Close()
-	run.Poll(ctx, time.Second, func() {
+	runstate.Poll(ctx, time.Second, func() {
 		read, err := client.Get(ctx, counters.Prefix, clientv3.WithPrefix())
 		if err != nil {
 			return
@@ -148,7 +148,7 @@ func pollingProgram(ctx context.Context, target harness.Target, report func(map[
 		clients = append(clients, client)
 	}
 	at := 0
-	run.Poll(ctx, time.Second, func() {
+	runstate.Poll(ctx, time.Second, func() {
 		readCtx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		read, err := clients[at].Get(readCtx, counters.Prefix, clientv3.WithPrefix())

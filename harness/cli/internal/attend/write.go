@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // writer writes the key of --write. It uses one member at a time. After an error it reconnects, possibly to another member, with the
@@ -34,7 +34,7 @@ const writeLeaseTTL = 180
 // write writes the key once a second, and deletes it at the end.
 func (sess *Session) write(ctx context.Context) {
 	w := &writer{session: sess, Template: cluster.Templates(sess.workload)[0]}
-	run.Poll(ctx, time.Second, func() {
+	runstate.Poll(ctx, time.Second, func() {
 		w.n = int(sess.writes.Add(1))
 		err := w.put(ctx)
 		if errors.Is(err, rpctypes.ErrPermissionDenied) {

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"os"
 
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
 )
 
 // The conventions of a project that kubebuilder or the Operator SDK has made.
@@ -32,7 +32,7 @@ func (p Program) WithProjectDefaults() (_ Program, flags []string) {
 		return p, nil
 	}
 
-	if p.CRDs == "" && len(kube.CRDFiles(p.Path(projectCRDs))) > 0 {
+	if p.CRDs == "" && len(apiserver.CRDFiles(p.Path(projectCRDs))) > 0 {
 		p.CRDs = projectCRDs
 		flags = append(flags, "--crds", p.Path(projectCRDs))
 	}

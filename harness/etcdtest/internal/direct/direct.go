@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 const (
@@ -86,7 +86,7 @@ func (r Router) term(ctx context.Context) context.Context {
 	leader := r.leader()
 	go func() {
 		defer cancel()
-		_ = run.PollUntil(ctx, pollInterval, func() bool { return r.leader() != leader }) // an error only means that ctx has ended
+		_ = runstate.PollUntil(ctx, pollInterval, func() bool { return r.leader() != leader }) // an error only means that ctx has ended
 	}()
 	return ctx
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -30,12 +30,12 @@ type Check struct {
 	commands []*program.Checker // one for each instance
 }
 
-// NewCheck prepares the check of the managers that run now. function may be nil. It returns a [run.SkipError] if the check cannot work in
-// this run. The caller closes the check.
+// NewCheck prepares the check of the managers that run now. function may be nil. It returns a [runstate.SkipError] if the check cannot work
+// in this run. The caller closes the check.
 func (g *Group) NewCheck(function CheckFunc) (*Check, error) {
 	running := g.Running()
 	if len(running) == 0 {
-		return nil, run.SkipError("the scenario has closed the client")
+		return nil, runstate.SkipError("the scenario has closed the client")
 	}
 	check := &Check{first: running[0], function: function}
 	for _, c := range g.Clusters {
@@ -116,10 +116,10 @@ func (c *Check) call(ctx context.Context, t cluster.Target) program.CheckResult 
 	setProbing := func(on bool) { m.Recorder.UpdateDeliveryLog(t.Cluster, func(l *delivery.Log) { l.SetProbing(on) }) }
 	answered := m.Recorder.Prompt()
 	setProbing(true)
-	err = run.Catch(func() error { return c.function(ctx, t.Cluster, client) })
+	err = runstate.Catch(func() error { return c.function(ctx, t.Cluster, client) })
 	setProbing(false)
 	answered(m.run.Timing().Heartbeat)
-	switch _, panicked := errors.AsType[run.PanicError](err); {
+	switch _, panicked := errors.AsType[runstate.PanicError](err); {
 	case err == nil:
 		return program.CheckResult{}
 	case ctx.Err() != nil:

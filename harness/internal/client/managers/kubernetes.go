@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 )
 
@@ -17,7 +17,7 @@ type Reconciler interface {
 	// Drain stops new work from arriving, calls wait while the replicas finish their backlog, and then records the state of their objects.
 	Drain(wait func())
 	// ExtendCheck keeps repeating a failed user's check for as long as the replicas may still retry, or have a backlog.
-	ExtendCheck(program.CheckResult, AwaitCheckFunc) (program.CheckResult, run.SkipError)
+	ExtendCheck(program.CheckResult, AwaitCheckFunc) (program.CheckResult, runstate.SkipError)
 	// ProvokeStuck makes the replicas reconcile their stuck objects again. That may repair the objects, so it comes after the user's check.
 	ProvokeStuck()
 	// EndScenario stops recording the replicas' writes.
@@ -25,7 +25,7 @@ type Reconciler interface {
 }
 
 // AwaitCheckFunc repeats the user's check until it passes, or until a deadline. If the check does not apply to the run, skip is the reason.
-type AwaitCheckFunc func(deadline time.Duration) (last program.CheckResult, skip run.SkipError)
+type AwaitCheckFunc func(deadline time.Duration) (last program.CheckResult, skip runstate.SkipError)
 
 // Reconciler returns the end-of-run steps for a Kubernetes controller. It returns nil for other managers, and before the first has started.
 func (g *Group) Reconciler() Reconciler {
@@ -39,7 +39,7 @@ func (g *Group) Reconciler() Reconciler {
 func ClientOf(p *Process) Client { return p.client.Client() }
 
 // ErrNoAPIServer is the error of a fault that needs a controller.
-const ErrNoAPIServer = run.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
+const ErrNoAPIServer = runstate.SkipError("only a Kubernetes controller has an API server: use --kubernetes if this is one")
 
 // HangAPIServer freezes the controller's API server. undo resumes it.
 func (p *Process) HangAPIServer(context.Context) (undo func(context.Context) error, err error) {

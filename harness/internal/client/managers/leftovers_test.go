@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // launchedClient is the client of a separate program. It embeds viewlessClient only for the methods that package programs normally
@@ -23,7 +23,7 @@ type launchedClient struct {
 func TestOnlyGoCodeLeaksGoroutines(t *testing.T) {
 	for separate, leaks := range map[bool]int{false: 1, true: 0} {
 		synctest.Test(t, func(t *testing.T) {
-			r := run.New(t.Context(), "", bound.Outside(), 0)
+			r := runstate.New(t.Context(), "", bound.Outside(), 0)
 			defer r.End()
 			m := &Manager{Recorder: r.Recorder, label: t.Name()}
 			if m.client = (&goClient{Manager: m}); separate {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -13,7 +13,7 @@ import (
 
 // Lock returns the lock that the instances of a program compete for. It is zero until the lock has been found.
 func (g *Group) Lock() record.Lock {
-	return run.FromRecord(g.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
+	return runstate.FromRecord(g.Run.Recorder, func(r *record.Record) record.Lock { return r.Lock })
 }
 
 // lastLockPut returns the manager's latest write to the lock; zero if there is none.

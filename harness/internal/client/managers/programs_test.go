@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -20,7 +20,7 @@ import (
 func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timing := bound.Outside().With(bound.Manager{})
-		r := run.New(t.Context(), "", timing, 0)
+		r := runstate.New(t.Context(), "", timing, 0)
 		defer r.End()
 		r.Recorder.Cluster("alpha", []string{"m1", "m2", "m3"})
 		m := &Launcher{
@@ -61,7 +61,7 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 func TestActiveClientFaultExcusesExit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timing := bound.Outside().With(bound.Manager{})
-		r := run.New(t.Context(), "", timing, 0)
+		r := runstate.New(t.Context(), "", timing, 0)
 		defer r.End()
 		r.Recorder.Cluster("alpha", []string{"m1"})
 		m := &Launcher{Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1}, Program: &program.Program{}}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -39,7 +39,7 @@ func (m *Manager) checkPostponed(clusters []*cluster.Cluster) error {
 
 		removed := value.(time.Duration)
 		now := m.run.Elapsed()
-		due := run.FromRecord(m.Recorder, func(r *record.Record) time.Duration { return cleanupDue(r, c, removed) })
+		due := runstate.FromRecord(m.Recorder, func(r *record.Record) time.Duration { return cleanupDue(r, c, removed) })
 		find := func() []record.Leftover { return m.leftInUse(c, removed, now) }
 		if err := m.group.recordLeftovers("a reload removed "+c.Name(), due-now, nil, find); err != nil {
 			return err
@@ -67,7 +67,7 @@ func (m *Manager) leftInUse(c *cluster.Cluster, removed, began time.Duration) []
 	}
 
 	if len(left) > 0 || wasUsed {
-		e := run.Expectation(run.Apply, "", record.NotAsked,
+		e := runstate.Expectation(runstate.Apply, "", record.NotAsked,
 			"whether it leaks a removed cluster: %s had a fault when the client was closed, or got it back", c.Name())
 		e.Rule = rule.Untested
 		m.run.Recorder.Check(e)

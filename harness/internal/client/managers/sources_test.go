@@ -7,12 +7,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 func TestViewSourceChangesOnlyOnce(t *testing.T) {
-	r := run.New(t.Context(), "", bound.Outside(), 0)
+	r := runstate.New(t.Context(), "", bound.Outside(), 0)
 	defer r.End()
 	all := &Group{Run: r}
 

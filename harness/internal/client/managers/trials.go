@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -65,7 +65,7 @@ func (p *Launcher) StartTrial(targets []cluster.Target) error {
 // A crash, such as a panic, still fails the run.
 func (p *Launcher) onExitWhileStarting(pause time.Duration) (restart bool) {
 	if ended := p.Program.DescribeExit(); program.RuntimeFault.MatchString(ended) {
-		p.run.Fail(run.Expectation(run.NoCrash, "", record.Failed,
+		p.run.Fail(runstate.Expectation(runstate.NoCrash, "", record.Failed,
 			"the program crashed while it was starting, which --restart does not excuse: %s", ended))
 		return false
 	}
@@ -89,7 +89,7 @@ func (g *Group) Returned() error {
 func (g *Group) LastExit() (at time.Duration) {
 	g.Run.Recorder.Look(func(r *record.Record) {
 		for _, f := range r.Faults {
-			if f.Name == run.SelfExitFault {
+			if f.Name == runstate.SelfExitFault {
 				at = f.From
 			}
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -19,7 +19,7 @@ func TestViewModifiedInPlaceIsRecorded(t *testing.T) {
 		"records each change of a view that the manager pushes": (*Observer).Push,
 		"records each change of a view that the harness polls":  func(o *Observer, v Sample) { o.handleView(v, true) },
 	} {
-		r := run.New(t.Context(), "", bound.Production(), 0)
+		r := runstate.New(t.Context(), "", bound.Production(), 0)
 		o := &Observer{run: r, recorder: r.Recorder, manager: Manager{Kinds: []record.Kind{{Name: "counter"}}}, facts: cluster.Facts{}}
 		v := Sample{Facts: cluster.Facts{one: "1", {Kind: "ignored"}: "1"}}
 		show(o, v)

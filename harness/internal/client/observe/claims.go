@@ -7,7 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -46,7 +46,7 @@ func (o *Observer) pollClaims() {
 	}
 	var claims []Claim
 	var silent time.Duration
-	if err := run.Catch(func() error { claims, silent = o.manager.Claims(o.cluster); return nil }); err != nil {
+	if err := runstate.Catch(func() error { claims, silent = o.manager.Claims(o.cluster); return nil }); err != nil {
 		o.recorder.Answer(record.Answer{Cluster: o.cluster, Rule: rule.CallPanicked, Problem: fmt.Sprintf("Claims %v", err)})
 		return
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -54,7 +54,7 @@ type Sample struct {
 
 // Observer records every change of a manager's view of one cluster. It polls View at the interval Timing.Observe.
 type Observer struct {
-	run       *run.Run
+	run       *runstate.Run
 	recorder  *record.Recorder // the recorder of this manager
 	cluster   string
 	manager   Manager
@@ -76,7 +76,7 @@ type Observer struct {
 }
 
 // Begin starts observing a manager's view of a cluster. It is called just before the manager is given that cluster.
-func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer {
+func Begin(r *runstate.Run, to *record.Recorder, cluster string, m Manager) *Observer {
 	o := &Observer{
 		run: r, recorder: to, cluster: cluster, manager: m, facts: map[record.Subject]string{}, claims: map[claimID]*openClaim{},
 		absent: true,
@@ -86,8 +86,8 @@ func Begin(r *run.Run, to *record.Recorder, cluster string, m Manager) *Observer
 	to.Given(cluster)
 	// Poll View in a goroutine that the run does not wait for, because View may block or panic. A call that never returns then blocks only
 	// that goroutine.
-	go m.Do(func() { run.Poll(ctx, r.Timing().Observe, o.pollView) })
-	r.Go(func(context.Context) { run.Poll(ctx, r.Timing().Election, o.checkAnswered) })
+	go m.Do(func() { runstate.Poll(ctx, r.Timing().Observe, o.pollView) })
+	r.Go(func(context.Context) { runstate.Poll(ctx, r.Timing().Election, o.checkAnswered) })
 	return o
 }
 
@@ -121,7 +121,7 @@ func (o *Observer) pollView() {
 	var ok bool
 	began := time.Now()
 	o.callStart.Store(&began)
-	err := run.Catch(func() error { view, ok = o.manager.View(o.cluster); return nil })
+	err := runstate.Catch(func() error { view, ok = o.manager.View(o.cluster); return nil })
 	took := time.Since(began)
 	o.callStart.Store(nil)
 	o.pollClaims()

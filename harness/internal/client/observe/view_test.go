@@ -9,14 +9,14 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // If a manager pushes its views, the harness polls it only to check that it responds. The record keeps the view that was pushed, even if
 // the manager has since modified the map.
 func TestPollDoesNotRerecordPushedView(t *testing.T) {
-	r := run.New(t.Context(), "", bound.Production(), 0)
+	r := runstate.New(t.Context(), "", bound.Production(), 0)
 	o := &Observer{
 		run: r, recorder: r.Recorder, cluster: "alpha",
 		manager: Manager{Push: func(func(string, Sample)) {}, Kinds: []record.Kind{{Name: "counter"}}},
@@ -48,7 +48,7 @@ func TestOnlyManagersOwnCodeCanBeSlow(t *testing.T) {
 		}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r := run.New(t.Context(), "", bound.Outside(), 0)
+			r := runstate.New(t.Context(), "", bound.Outside(), 0)
 			test.manager.Do = func(f func()) { f() }
 			o := Begin(r, r.Recorder, "alpha", test.manager)
 			<-time.After(5 * time.Second)

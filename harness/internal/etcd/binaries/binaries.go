@@ -19,7 +19,7 @@ import (
 	"github.com/coreos/go-semver/semver"
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
@@ -173,7 +173,7 @@ func buildError(version string, err error) error {
 // lock takes the store's file lock, which allows one build at a time across all processes. It blocks until it has the lock or ctx ends.
 func (s Store) lock(ctx context.Context) (release func(), err error) {
 	var lock *fileutil.LockedFile
-	ended := run.PollUntil(ctx, 100*time.Millisecond, func() bool {
+	ended := runstate.PollUntil(ctx, 100*time.Millisecond, func() bool {
 		lock, err = fileutil.TryLockFile(filepath.Join(s.Dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 		return !errors.Is(err, fileutil.ErrLocked)
 	})

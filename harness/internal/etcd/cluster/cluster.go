@@ -24,14 +24,14 @@ import (
 	"github.com/stormwatch/stormwatch/harness/certs"
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Cluster is one etcd cluster of a run.
 type Cluster struct {
-	run      *run.Run
+	run      *runstate.Run
 	managers Managers
 	name     string
 	servers  engine.Members // nil until the members have started
@@ -83,7 +83,7 @@ type Managers interface {
 }
 
 // New creates a cluster without starting it. The workload's programs use timing, which is the engine's default and not the manager's.
-func New(r *run.Run, managers Managers, w *Workload, spec engine.Spec, timing bound.Timing) *Cluster {
+func New(r *runstate.Run, managers Managers, w *Workload, spec engine.Spec, timing bound.Timing) *Cluster {
 	c := &Cluster{run: r, managers: managers, name: spec.Name, load: newLoad(timing.Load), auth: spec.Auth, added: spec.Members}
 	c.ledger, c.initialKeys = newLedger(c, w, timing), slices.Sorted(maps.Keys(w.Keys))
 	c.requests = &intercept.Requests{Run: r, Cluster: c.name, Compact: c.compactAhead, Disconnect: c.disconnect}
@@ -265,7 +265,7 @@ func (c *Cluster) AddMember(ctx context.Context) (*Member, error) {
 func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context) error, err error) {
 	servers, can := c.servers.(engine.Learners)
 	if !can {
-		return nil, run.SkipError("this engine has no learners")
+		return nil, runstate.SkipError("this engine has no learners")
 	}
 	m := c.newMember()
 	err = servers.AddLearner(ctx, m.name)

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -27,8 +27,8 @@ func newDefaults(w *Workload) *defaults {
 	}
 
 	// w.Facts may be nil, or may panic because it expects some key. The workload then has no defaults.
-	_ = run.Catch(func() error { return add(w.deriveFacts(maps.Clone(w.Keys))) })
-	_ = run.Catch(func() error { return add(w.Facts(map[string]string{})) })
+	_ = runstate.Catch(func() error { return add(w.deriveFacts(maps.Clone(w.Keys))) })
+	_ = runstate.Catch(func() error { return add(w.Facts(map[string]string{})) })
 	return d
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -18,7 +18,7 @@ import (
 func TestLaggingMemberDoesNotEndHolding(t *testing.T) {
 	rec := record.NewRecorder(bound.Production())
 	o := holdingObserver{
-		cluster: &Cluster{name: "alpha", run: &run.Run{Recorder: rec}}, live: map[string]*holding{}, gone: map[string]int64{},
+		cluster: &Cluster{name: "alpha", run: &runstate.Run{Recorder: rec}}, live: map[string]*holding{}, gone: map[string]int64{},
 	}
 	m1, m2 := &Member{name: "m1"}, &Member{name: "m2"}
 	kv := func(key string, created, lease int64) *mvccpb.KeyValue {

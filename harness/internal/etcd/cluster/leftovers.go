@@ -11,7 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -60,7 +60,7 @@ func Leases(ctx context.Context, c *Cluster, d engine.Direct) (ids []clientv3.Le
 	if err != nil {
 		return nil, err
 	}
-	return run.FromRecord(c.run.Recorder, func(r *record.Record) []clientv3.LeaseID {
+	return runstate.FromRecord(c.run.Recorder, func(r *record.Record) []clientv3.LeaseID {
 		for _, l := range resp.Leases {
 			if slices.ContainsFunc(r.Leases, func(lease record.Lease) bool {
 				return lease.Cluster == c.name && lease.ID == int64(l.ID) && !lease.Returned &&
@@ -98,7 +98,8 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 	}
 
 	if !found && c.run.Bare {
-		c.run.Recorder.Check(run.Expectation(run.Impact, c.Name(), record.NotAsked, "LoseLease tested nothing: there was no lease"))
+		const why = "LoseLease tested nothing: there was no lease"
+		c.run.Recorder.Check(runstate.Expectation(runstate.Impact, c.Name(), record.NotAsked, why))
 	}
 	return nil
 }
@@ -130,7 +131,7 @@ func (c *Cluster) Kept(ctx context.Context) (keys []string, err error) {
 }
 
 // ErrNoKeys is the error of [Cluster.DeleteOwnKeys] if the managers currently have no key to delete.
-const ErrNoKeys = run.SkipError("the manager has no keys or locks in the cluster")
+const ErrNoKeys = runstate.SkipError("the manager has no keys or locks in the cluster")
 
 // DeleteOwnKeys deletes the managers' own keys and ownership keys in the cluster. It blocks until they are deleted, or ctx ends.
 func (c *Cluster) DeleteOwnKeys(ctx context.Context) error {

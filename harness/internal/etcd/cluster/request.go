@@ -13,7 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // Ask runs try with a direct client of a member, which bypasses all network faults, and retries until try succeeds. It begins with the
@@ -74,7 +74,7 @@ func (c *Cluster) attempt(ctx context.Context, m *Member, n int, try func(contex
 		defer close(ended)
 		defer cancel()
 		// Cancel the attempt when the leader changes. An error from PollUntil only means that the attempt is already over.
-		_ = run.PollUntil(ctx, c.run.Timing().Heartbeat, func() bool { now := c.currentLeader(); return now != nil && now != before })
+		_ = runstate.PollUntil(ctx, c.run.Timing().Heartbeat, func() bool { now := c.currentLeader(); return now != nil && now != before })
 	}()
 	err := m.attempt(ctx, timeout<<min(n/2, 4), try)
 	cancel()

@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -100,8 +100,9 @@ func (c *Cluster) awaitTemplates() error {
 		isNew := func(commit record.Commit) bool {
 			return commit.Cluster == c.name && commit.Subject == t.Subject() && commit.At > since
 		}
-		wasWritten := func(r *record.Record) bool { return slices.ContainsFunc(r.Commits, isNew) }
-		if _, err := c.run.Await(c.run.Bounds().Usual(), func() bool { return run.FromRecord(c.run.Recorder, wasWritten) }); err != nil {
+		hasNew := func(r *record.Record) bool { return slices.ContainsFunc(r.Commits, isNew) }
+		wasWritten := func() bool { return runstate.FromRecord(c.run.Recorder, hasNew) }
+		if _, err := c.run.Await(c.run.Bounds().Usual(), wasWritten); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
@@ -104,11 +104,11 @@ func (t Template) write(ctx context.Context, l *Ledger) error {
 // DeleteKeys stops the cluster's load as [Cluster.PauseLoad] does, and deletes the keys that the user's own workload writes. resume lets
 // the load write them again. With any other workload, or a client that shows no values, the scenario ends as skipped.
 func (c *Cluster) DeleteKeys() (resume func()) {
-	viewless := run.FromRecord(c.run.Recorder, func(r *record.Record) bool { return r.Viewless || len(r.Kinds) == 0 })
-	isProgram := run.FromRecord(c.run.Recorder, func(r *record.Record) bool { return r.Outlives })
+	viewless := runstate.FromRecord(c.run.Recorder, func(r *record.Record) bool { return r.Viewless || len(r.Kinds) == 0 })
+	isProgram := runstate.FromRecord(c.run.Recorder, func(r *record.Record) bool { return r.Outlives })
 	if len(c.ledger.workload.templates) == 0 || viewless {
-		advice := run.AdviceIf(isProgram, ": add --write and --probe")
-		c.run.Abort(run.SkipError("the scenario deletes a key whose value the program shows" + advice))
+		advice := runstate.AdviceIf(isProgram, ": add --write and --probe")
+		c.run.Abort(runstate.SkipError("the scenario deletes a key whose value the program shows" + advice))
 	}
 	resume = c.PauseLoad()
 	// The view gets time to show the last value, so that a failure is about the deletion.

@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // Upgrade sets the etcd version that each member runs after its next start. The engine must support several versions. For the previous
@@ -19,12 +19,12 @@ import (
 func (c *Cluster) Upgrade(ctx context.Context, version string) error {
 	several, ok := c.servers.(engine.Versions)
 	if !ok {
-		return run.SkipError("this engine has one version of etcd; on Linux, use --etcd to run members of any version as processes")
+		return runstate.SkipError("this engine has one version of etcd; on Linux, use --etcd to run members of any version as processes")
 	}
 	found, err := several.Version(version)
 	switch {
 	case err != nil && version == engine.Next:
-		return run.SkipError(err.Error())
+		return runstate.SkipError(err.Error())
 	case err != nil:
 		return err
 	}
@@ -55,7 +55,7 @@ func (c *Cluster) enableDowngrade(ctx context.Context, wanted *semver.Version) e
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	err = run.PollUntil(ctx, time.Second, func() bool {
+	err = runstate.PollUntil(ctx, time.Second, func() bool {
 		return !slices.ContainsFunc(c.Members(), func(m *Member) bool {
 			d, err := m.Direct()
 			if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/haproxy"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/freeport"
 )
@@ -53,7 +53,7 @@ func (p *programClient) balancedTarget(c *cluster.Cluster, t cluster.Target) (cl
 func newBalancer(m *programClient, c *cluster.Cluster, index int) (*balancer, error) {
 	servers, ok := cluster.Servers(c).(balancerDoors)
 	if !ok {
-		return nil, run.Usage(fmt.Errorf("HAProxy needs the engine embedded or process; this one is %s", m.run.Engine))
+		return nil, runstate.Usage(fmt.Errorf("HAProxy needs the engine embedded or process; this one is %s", m.run.Engine))
 	}
 	ports, err := freeport.Find(2)
 	if err != nil {
@@ -129,7 +129,7 @@ func (b *balancer) noteChange(member string, used bool) {
 
 // recordBypass records that the program has connected to a member directly.
 func (p *programClient) recordBypass() {
-	e := run.Expectation(run.Start, "", record.NotAsked, "%s", BypassMessage)
+	e := runstate.Expectation(runstate.Start, "", record.NotAsked, "%s", BypassMessage)
 	e.Rule = rule.Untested
 	p.Recorder.Check(e)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // missingKeysAdvice returns advice for the user if the program has watched or read only ranges that contain no keys. It returns "" if the
@@ -45,7 +45,7 @@ func (p *programClient) warnOfMissingKeys() (stop func()) {
 	polling.Go(func() {
 		lastFine := p.run.Elapsed()
 		// The only error is that ctx was canceled, which means that the start is over.
-		_ = run.PollUntil(ctx, p.run.Timing().Election, func() bool {
+		_ = runstate.PollUntil(ctx, p.run.Timing().Election, func() bool {
 			advice := p.missingKeysAdvice(ctx)
 			if advice == "" {
 				lastFine = p.run.Elapsed()

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // Start launches the program, and blocks until it has shown data from each of its clusters. The program is judged only from then on. If it
@@ -31,7 +31,7 @@ func (p *programClient) Start() ([]*cluster.Cluster, error) {
 	stopWarning()
 	if err != nil {
 		err = p.explainStart(err, p.run.Elapsed()-started)
-		return nil, cmp.Or(p.run.Check(), run.Usage(err)) // an interrupted run is not the user's mistake
+		return nil, cmp.Or(p.run.Check(), runstate.Usage(err)) // an interrupted run is not the user's mistake
 	}
 	if p.Number == 1 && p.group.Sources().Claims == managers.Work {
 		if err := p.awaitFirstWork(started); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
@@ -113,7 +113,7 @@ func (j *jobRun) runHealthy() {
 }
 
 func (j *jobRun) failUsage(format string, args ...any) {
-	j.run.Abort(run.Usage(fmt.Errorf(format, args...)))
+	j.run.Abort(runstate.Usage(fmt.Errorf(format, args...)))
 }
 
 // runWithFault runs the job with the trial's fault, reruns it if it fails, and records the verdicts.
@@ -148,7 +148,7 @@ func (j *jobRun) announceWait(what string, left time.Duration) {
 	if j.isHit() {
 		text += " (after " + j.trialRecord().Event + ")"
 	}
-	j.run.Log.Named(run.ProgressLogger).Info(text)
+	j.run.Log.Named(runstate.ProgressLogger).Info(text)
 }
 
 // retryTime returns for how long after its first exit a failing job is rerun.
@@ -226,7 +226,7 @@ func (j *jobRun) awaitExit() {
 		case left < 0:
 			j.silence = j.run.Elapsed() - max(from, j.log.lastRequestAt())
 			return
-		case !announced && waited >= j.Length+run.LongWait:
+		case !announced && waited >= j.Length+runstate.LongWait:
 			announced = true
 			j.announceWait("waits for the job to exit", left)
 		}
@@ -235,7 +235,7 @@ func (j *jobRun) awaitExit() {
 
 // faultEnd returns when the trial's fault has ended, or the present if it has not.
 func (j *jobRun) faultEnd() time.Duration {
-	return run.FromRecord(j.run.Recorder, func(r *record.Record) time.Duration { return r.Ended(r.Faults[len(r.Faults)-1].To) })
+	return runstate.FromRecord(j.run.Recorder, func(r *record.Record) time.Duration { return r.Ended(r.Faults[len(r.Faults)-1].To) })
 }
 
 // endFault blocks until the fault is over, and reports whether it has hit the job.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // A rerun of a job may be blocked by a lock that the first run left behind, so one failed rerun proves nothing. After each rerun, the first
@@ -153,7 +153,7 @@ func (j *jobRun) pause() {
 		return
 	}
 
-	if waited < run.LongWait && run.LongWait <= waited+length {
+	if waited < runstate.LongWait && runstate.LongWait <= waited+length {
 		j.announceWait("reruns the job", left)
 	}
 	j.must(j.run.Sleep(length))

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -19,7 +19,7 @@ func (j *jobRun) rejectHangOrCrash(exit programs.JobExit) {
 		subject = "a rerun of the job"
 	}
 
-	v := record.Verdict{Oracle: run.NoCrash.String()}
+	v := record.Verdict{Oracle: runstate.NoCrash.String()}
 	switch {
 	case exit.Crashed:
 		v.Rule = rule.JobCrash
@@ -56,12 +56,12 @@ func (j *jobRun) mayBeOnlySlow() bool { return j.within() > 0 && j.silence < j.L
 
 // judge records the verdicts on a job that has neither hung nor crashed. failure describes how the user's check failed, or is empty.
 func (j *jobRun) judge(exit programs.JobExit, failure string) {
-	j.run.Recorder.Check(run.Expectation(run.NoCrash, "", record.Passed, "the job has neither hung nor crashed"))
+	j.run.Recorder.Check(runstate.Expectation(runstate.NoCrash, "", record.Passed, "the job has neither hung nor crashed"))
 	if !j.record.Checked {
 		return
 	}
 
-	v := record.Verdict{Oracle: check.EndState, Rule: rule.Check, Outcome: record.Passed, Evidence: "your check passes"}
+	v := record.Verdict{Oracle: checktable.EndState, Rule: rule.Check, Outcome: record.Passed, Evidence: "your check passes"}
 	if failure == "" {
 		j.run.Recorder.Check(record.Expectation{Verdict: v})
 		return
@@ -76,15 +76,15 @@ func (j *jobRun) judge(exit programs.JobExit, failure string) {
 	case !j.isRerun():
 		v.Evidence = "the job exited with status 0, but your check failed" + details
 	case j.record.StoppedEarly:
-		v.Oracle = run.SecondRun.String()
+		v.Oracle = runstate.SecondRun.String()
 		v.Evidence = "two reruns exited with status 0 and changed nothing in etcd while your check failed, so the trial stopped early"
 		v.Evidence += details
 	case exit.Succeeded:
-		v.Oracle = run.SecondRun.String()
+		v.Oracle = runstate.SecondRun.String()
 		v.Evidence = "the job was run again and exited with status 0, but your check failed" + details
 	default:
 		text := fmt.Sprintf("%s, the job's reruns failed for %v, and so did your check%s", j.trialRecord().Event, j.retryTime(), details)
-		v.Oracle = run.Recovery.String()
+		v.Oracle = runstate.Recovery.String()
 		v.Evidence = "after " + text
 		v.Symptom = "After " + text
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 func (r *Run) sampleInterval() time.Duration { return r.run.Timing().Election / 4 }
@@ -18,7 +18,7 @@ func (r *Run) startSampling() (stop func()) {
 	r.sample()
 
 	ctx, cancel := context.WithCancel(r.run.Context)
-	r.run.Go(func(context.Context) { run.Poll(ctx, r.sampleInterval(), r.sample) })
+	r.run.Go(func(context.Context) { runstate.Poll(ctx, r.sampleInterval(), r.sample) })
 	return cancel
 }
 

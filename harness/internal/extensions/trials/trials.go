@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -37,7 +37,7 @@ type World struct {
 	HasCheck bool
 	// AwaitCheck repeats the user's check until it passes, cannot be run, or still fails at the deadline, which counts from the run's
 	// start. If the check does not apply, skip gives the reason.
-	AwaitCheck func(deadline time.Duration) (last program.CheckResult, skip run.SkipError)
+	AwaitCheck func(deadline time.Duration) (last program.CheckResult, skip runstate.SkipError)
 	// CheckEndState runs the user's check, if there is one, and records its verdict.
 	CheckEndState func()
 
@@ -91,7 +91,7 @@ type Run struct {
 	// MayStopEarly reports whether another trial of the job has already shown a "second run" failure.
 	MayStopEarly func() bool
 
-	run                *run.Run
+	run                *runstate.Run
 	managers           *managers.Group
 	world              World
 	starts             []time.Duration // when each manager was started

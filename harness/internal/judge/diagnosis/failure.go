@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -40,7 +40,7 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 		number = f.violation.Managers[0]
 	}
 	// A trial's recovery verdict covers all managers together, so take the manager's number from the trial.
-	if r.Trial != nil && f.fromCheck(check.Recovery) {
+	if r.Trial != nil && f.fromCheck(checktable.Recovery) {
 		number = r.Trial.Manager
 	}
 	if i := slices.IndexFunc(f.all, func(m *record.Record) bool { return m.Manager == number }); i >= 0 {
@@ -71,17 +71,17 @@ func (f *failure) fromCheck(checks ...string) bool { return slices.Contains(chec
 
 // viewWasStale holds if the client's data was too old, whether or not another cluster had a fault.
 func viewWasStale(f *failure) bool {
-	return f.fromCheck(check.Freshness, check.Isolation) && f.hasRule(rule.StaleView, rule.NotShown)
+	return f.fromCheck(checktable.Freshness, checktable.Isolation) && f.hasRule(rule.StaleView, rule.NotShown)
 }
 
 // viewWentBack holds if the client showed older data than before, although etcd had not gone back itself.
-func viewWentBack(f *failure) bool { return f.fromCheck(check.NoWayBack) && len(f.Restores) == 0 }
+func viewWentBack(f *failure) bool { return f.fromCheck(checktable.NoWayBack) && len(f.Restores) == 0 }
 
 // wasLate holds if the client's view or its own key came back too late.
 func wasLate(f *failure) bool { return viewWasStale(f) || f.hasRule(rule.OwnKeyLate) }
 
-func wasUnavailable(f *failure) bool { return f.fromCheck(check.Availability) }
-func crashed(f *failure) bool        { return f.v.Oracle == run.NoCrash.String() }
+func wasUnavailable(f *failure) bool { return f.fromCheck(checktable.Availability) }
+func crashed(f *failure) bool        { return f.v.Oracle == runstate.NoCrash.String() }
 
 // of returns the same failure with the record of another client.
 func (f *failure) of(m *record.Record) *failure {

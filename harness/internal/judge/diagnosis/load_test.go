@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -33,7 +33,7 @@ func TestExitIsBlamedOnAnErrorOnlyNearAFault(t *testing.T) {
 				Run:     &record.Run{Timing: bound.Production(), End: 100 * time.Second, Faults: []record.Fault{kill}},
 				Manager: 1, Outlives: true, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
 			}
-			verdicts := []record.Verdict{{Oracle: run.NoCrash.String(), Outcome: record.Failed, Trigger: c.trigger, At: c.at}}
+			verdicts := []record.Verdict{{Oracle: runstate.NoCrash.String(), Outcome: record.Failed, Trigger: c.trigger, At: c.at}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
 		})

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -42,7 +42,7 @@ func (f *failure) adapterMistake() string {
 	if !hasStarted && len(errors) > 0 {
 		return fmt.Sprintf("Its start has never succeeded: %s.", format.Error(errors[len(errors)-1].Text))
 	}
-	if f.fromCheck(check.OwnKeys) && !f.log.UsesLeasedKeys {
+	if f.fromCheck(checktable.OwnKeys) && !f.log.UsesLeasedKeys {
 		return "It never put a key under a lease. NewRegistration requires that, and so does NewCache if Timing has a LeaseTTL."
 	}
 

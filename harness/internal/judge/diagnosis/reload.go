@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/reload"
 )
@@ -31,7 +31,7 @@ func (f *failure) nameReload(v *record.Verdict) {
 func (f *failure) onset() (at time.Duration, exact bool) {
 	if !f.hasRule(rule.Ownerless) {
 		prompt := viewWasStale(f) || f.isLeftover()
-		return f.v.At, prompt || f.v.Oracle == run.Apply.String()
+		return f.v.At, prompt || f.v.Oracle == runstate.Apply.String()
 	}
 
 	tenure, _ := f.TenureAt(f.v.Cluster, f.v.At)
@@ -65,7 +65,7 @@ func (f *failure) lastReload(at time.Duration) (reload.Event, bool) {
 
 // follows reports whether a failure that began at the time at came soon after the reload e, with no fault that could explain it instead.
 func (f *failure) follows(e reload.Event, at time.Duration) bool {
-	if f.v.Oracle == run.Apply.String() {
+	if f.v.Oracle == runstate.Apply.String() {
 		return true
 	}
 	if f.isLeftover() {

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -22,7 +22,7 @@ func mayLackData(f *failure) bool {
 
 // wasStaleOrIncomplete holds if the view lacked an update, whether a check of staleness or the check "nothing lost" found that.
 func wasStaleOrIncomplete(f *failure) bool {
-	return viewWasStale(f) || f.fromCheck(check.NothingLost)
+	return viewWasStale(f) || f.fromCheck(checktable.NothingLost)
 }
 
 // received reports whether etcd delivered any data to the manager between the time since and the failure.
@@ -219,7 +219,7 @@ func (f *failure) missingUpdate() (c record.Commit, ok bool) {
 	if !ok || !viewWasStale(f) && !f.hasRule(rule.FalseClaim) {
 		return c, false
 	}
-	points := run.WithoutDrops(f.Record).Staleness(t)
+	points := runstate.WithoutDrops(f.Record).Staleness(t)
 	i := slices.IndexFunc(points, func(p record.Point) bool { return p.At >= f.v.At && p.Staleness > 0 })
 	if i < 0 {
 		return c, false

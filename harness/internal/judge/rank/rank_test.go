@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -119,9 +119,9 @@ func TestEachCheckHasItsRow(t *testing.T) {
 	for _, o := range oracle.All() {
 		oracles = append(oracles, o.Name())
 	}
-	require.ElementsMatch(t, oracles, check.Names(check.Oracle))
-	require.ElementsMatch(t, run.Requirements, append(check.Names(check.Requirement), check.Recovery))
-	require.True(t, slices.IsSortedFunc(check.Table, func(a, b check.Row) int { return int(a.Rank - b.Rank) }))
+	require.ElementsMatch(t, oracles, checktable.Names(checktable.Oracle))
+	require.ElementsMatch(t, runstate.Requirements, append(checktable.Names(checktable.Requirement), checktable.Recovery))
+	require.True(t, slices.IsSortedFunc(checktable.Table, func(a, b checktable.Row) int { return int(a.Rank - b.Rank) }))
 }
 
 func TestSymptomIsTheTitleWithoutADiagnosis(t *testing.T) {

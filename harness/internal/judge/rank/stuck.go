@@ -3,7 +3,7 @@ package rank
 import (
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -26,10 +26,11 @@ func weightOf(v record.Verdict) []int {
 
 	var place, ends int
 	switch {
-	case harm == int(check.Unranked), v.Rule == rule.ForeignKeyGone: // the harm is unknown, or hits other clients, so nothing outweighs it
-		harm = int(check.Down)
-	case v.Oracle == check.Leaks: // this includes a hung Close, which comes last in a run, and so can hide only leaks
-		harm, place = int(check.Waste), 1
+	// Nothing outweighs a harm that is unknown, or that hits other clients.
+	case harm == int(checktable.Unranked), v.Rule == rule.ForeignKeyGone:
+		harm = int(checktable.Down)
+	case v.Oracle == checktable.Leaks: // this includes a hung Close, which comes last in a run, and so can hide only leaks
+		harm, place = int(checktable.Waste), 1
 	case v.Finding == rule.Ownerless, v.Rule == rule.Unclaimed: // having no owner is safer than having two
 		place = 1
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -43,7 +43,7 @@ func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := history()
 			c.change(r)
-			e := Judge(r, untilHeal(r, run.Recovery))
+			e := Judge(r, untilHeal(r, runstate.Recovery))
 
 			require.Equal(t, c.want, e.Outcome, e.Evidence)
 			if c.want == record.NotAsked {
@@ -60,7 +60,7 @@ func TestCatchingUpAfterAFaultProvesNothingYet(t *testing.T) {
 	r := history(record.Silence{From: 55 * s, To: 59*s + 500*time.Millisecond})
 	r.Faults[0].From = 55 * s
 	r.Faults[0].To = 59*s + 200*time.Millisecond
-	q := untilHeal(r, run.Recovery)
+	q := untilHeal(r, runstate.Recovery)
 	q.Fault.From, q.Fault.Active = 55*s, 55*s
 
 	reading := Stopwatch(r, q)

@@ -6,9 +6,9 @@ import (
 	"sync"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -31,7 +31,7 @@ func (g *group) Drain(wait func()) {
 
 // ExtendCheck keeps retrying a failed --check while the controller may still be working through its queue. If the controller is still busy
 // after [objects.DrainTimeout], the check is skipped instead of failed.
-func (g *group) ExtendCheck(result program.CheckResult, await managers.AwaitCheckFunc) (_ program.CheckResult, skip run.SkipError) {
+func (g *group) ExtendCheck(result program.CheckResult, await managers.AwaitCheckFunc) (_ program.CheckResult, skip runstate.SkipError) {
 	limit := g.Run.Elapsed() + objects.DrainTimeout
 	for result.Failure != "" && !result.Broken {
 		r := g.snapshot()
@@ -41,7 +41,7 @@ func (g *group) ExtendCheck(result program.CheckResult, await managers.AwaitChec
 			break
 		}
 		if limit <= r.End {
-			return result, run.SkipError("the controller had not worked off its backlog; the check still failed: " + result.Failure)
+			return result, runstate.SkipError("the controller had not worked off its backlog; the check still failed: " + result.Failure)
 		}
 
 		result, skip = await(min(until, limit))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
@@ -20,12 +20,14 @@ import (
 )
 
 // Kind returns the [managers.Kind] for a Kubernetes controller.
-func Kind(e program.Exec) managers.Kind { return programs.Replicas(e, kube.LeaseKey(""), newReplica) }
+func Kind(e program.Exec) managers.Kind {
+	return programs.Replicas(e, apiserver.LeaseKey(""), newReplica)
+}
 
 // group is the state that all replicas in a run share. It implements [managers.Reconciler].
 type group struct {
 	*managers.Group
-	history kube.History
+	history apiserver.History
 	hits    hitList
 }
 
@@ -97,7 +99,7 @@ func (r *replica) FirstMember(c *cluster.Cluster) int {
 func (r *replica) StartControl(ctx context.Context, c *cluster.Cluster) {
 	p := r.program
 	t := p.Run.Timing()
-	ctl := &kube.ControlClient{
+	ctl := &apiserver.ControlClient{
 		Server: p.Server, Cluster: c.Name(), Number: p.Number, Every: managers.ControlInterval(t), Timeout: trouble.ControlTimeout(t),
 		Epoch: func() int { return p.Recorder.Doubtful(c.Name()) }, Recorder: p.Recorder, WrittenKeys: r.group.Workload.Prefixes,
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -61,11 +61,11 @@ func (g *group) addHit(h Hit) {
 	g.hits.list = append(g.hits.list, h)
 }
 
-// addMiss records that a fault found no target, and returns a [run.SkipError] with the reason.
+// addMiss records that a fault found no target, and returns a [runstate.SkipError] with the reason.
 func (g *group) addMiss(fault, target, format string, args ...any) error {
 	why := fmt.Sprintf(format, args...)
 	g.addHit(Hit{Hit: scenario.Hit{Fault: fault, Target: target, Untested: why}})
-	return run.SkipError(why)
+	return runstate.SkipError(why)
 }
 
 func (g *group) snapshot() *record.Record { return g.Run.Recorder.Until(g.Run.Elapsed()) }
@@ -127,7 +127,7 @@ func (h Hit) isWasted(now *writes.History) bool {
 	return h.reconcile > 0 && h.Fault != deleteAfterWrite && now.WasDeletedSince(h.parent)
 }
 
-// UntriedTarget returns the most promising target that the fault has not tried yet in this run, or a [run.SkipError] if there is none.
+// UntriedTarget returns the most promising target that the fault has not tried yet in this run, or a [runstate.SkipError] if there is none.
 func UntriedTarget(p *managers.Process, fault string) (string, error) {
 	replica, err := replicaOf(p)
 	if err != nil {
@@ -138,9 +138,10 @@ func UntriedTarget(p *managers.Process, fault string) (string, error) {
 		return targets[0], nil
 	}
 	if slices.ContainsFunc(g.Hits(), func(h Hit) bool { return h.Fault == fault }) {
-		return "", run.SkipError(fault + " has nothing more to try")
+		return "", runstate.SkipError(fault + " has nothing more to try")
 	}
-	return "", run.SkipError(fmt.Sprintf("the controller has not %s lately; see docs/kubernetes.md#work-for-the-controller", needs[fault]))
+	why := fmt.Sprintf("the controller has not %s lately; see docs/kubernetes.md#work-for-the-controller", needs[fault])
+	return "", runstate.SkipError(why)
 }
 
 // isSpent reports whether a fault should skip w, because an earlier fault has already affected the same parent. If no new parents of that

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -57,9 +57,9 @@ func (g *group) deleteParent(ctx context.Context, parent *writes.Object) (err er
 
 // collectGarbage deletes the descendants of a deleted parent until ctx ends, as Kubernetes' garbage collector would. Otherwise their names
 // would conflict with the children of a new parent of the same name.
-func (g *group) collectGarbage(ctx context.Context, server *kube.Server, parent *writes.Object) {
+func (g *group) collectGarbage(ctx context.Context, server *apiserver.Server, parent *writes.Object) {
 	deleted := map[string]record.Deed{parent.UID: parent.Deed}
-	run.Poll(ctx, g.Run.Timing().Election/2, func() {
+	runstate.Poll(ctx, g.Run.Timing().Election/2, func() {
 		for _, o := range writes.Of(g.snapshot()).Objects {
 			owner, isOrphan := deleted[o.Owner]
 			if _, done := deleted[o.UID]; done || o.UID == "" || !isOrphan {
@@ -68,7 +68,7 @@ func (g *group) collectGarbage(ctx context.Context, server *kube.Server, parent 
 			if !server.IsGone(ctx, owner) { // a finalizer still blocks the owner's deletion
 				continue
 			}
-			if err := server.Delete(ctx, o.Deed); err == nil || errors.Is(err, kube.ErrGone) {
+			if err := server.Delete(ctx, o.Deed); err == nil || errors.Is(err, apiserver.ErrGone) {
 				deleted[o.UID] = o.Deed
 			}
 		}

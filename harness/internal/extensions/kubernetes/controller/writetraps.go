@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/scenario"
 )
 
@@ -38,7 +38,7 @@ func RefuseWrite(ctx context.Context, p *managers.Process, kind writes.Kind) err
 	t.act = func(_ *writes.Write, phrase string) (string, error) {
 		return "the API server refused one " + phrase, nil
 	}
-	return t.await(ctx, p, kube.Trap{Before: t.before})
+	return t.await(ctx, p, apiserver.Trap{Before: t.before})
 }
 
 // LoseWriteResponse blocks until a controller's next write of a kind has been applied, and answered with a timeout.
@@ -49,7 +49,7 @@ func LoseWriteResponse(ctx context.Context, p *managers.Process, kind writes.Kin
 		// correct retry may rely on.
 		return "the API server lost the response to one " + phrase, t.group.Run.Sleep(t.group.Run.Timing().Election)
 	}
-	return t.await(ctx, p, kube.Trap{After: t.after})
+	return t.await(ctx, p, apiserver.Trap{After: t.after})
 }
 
 // KillAfterWrite is [managers.Process.Kill] right after a controller's next write of a kind.
@@ -59,7 +59,7 @@ func KillAfterWrite(ctx context.Context, p *managers.Process, kind writes.Kind) 
 		t.program.Server.Link.Strand()
 		return fmt.Sprintf("replica %d was killed right after one %s", t.program.Number, phrase), nil
 	}
-	if err := t.await(ctx, p, kube.Trap{After: t.passAfter}); err != nil {
+	if err := t.await(ctx, p, apiserver.Trap{After: t.passAfter}); err != nil {
 		return nil, err
 	}
 	return p.Kill(ctx)
@@ -73,11 +73,11 @@ func DeleteAfterWrite(ctx context.Context, p *managers.Process, kind writes.Kind
 	t.act = func(w *writes.Write, phrase string) (string, error) {
 		return "the parent was deleted right after one " + phrase, t.group.deleteParent(ctx, w.Reconcile.Parent)
 	}
-	return t.await(ctx, p, kube.Trap{After: t.passAfter})
+	return t.await(ctx, p, apiserver.Trap{After: t.passAfter})
 }
 
-// await sets the trap, and blocks until it has acted. It returns a [run.SkipError] if the write does not come.
-func (t *writeTrap) await(ctx context.Context, p *managers.Process, hooks kube.Trap) (err error) {
+// await sets the trap, and blocks until it has acted. It returns a [runstate.SkipError] if the write does not come.
+func (t *writeTrap) await(ctx context.Context, p *managers.Process, hooks apiserver.Trap) (err error) {
 	t.replica, err = replicaOf(p)
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ const auditLag = 200 * time.Millisecond
 
 // mayInclude is a quick test of whether r could be the write that the trap waits for. It lets most requests pass without waiting for the
 // audit log.
-func (t *writeTrap) mayInclude(r kube.Request) bool {
+func (t *writeTrap) mayInclude(r apiserver.Request) bool {
 	if t.kind.Position > 0 {
 		return r.Resource != "events"
 	}
@@ -117,7 +117,7 @@ func (t *writeTrap) mayInclude(r kube.Request) bool {
 }
 
 // before is called before a write reaches the API server, and reports whether the trap fired on it.
-func (t *writeTrap) before(r kube.Request) bool {
+func (t *writeTrap) before(r apiserver.Request) bool {
 	// Wait for the audit log to catch up, because the controller may have seen a new parent before the harness has.
 	if !t.mayInclude(r) || t.group.Run.Sleep(auditLag) != nil {
 		return false
@@ -128,14 +128,14 @@ func (t *writeTrap) before(r kube.Request) bool {
 
 // after is called once the API server has accepted a write, and reports whether the trap fired on it. It never fires on a write that
 // changed nothing, since such a write does not appear in the history.
-func (t *writeTrap) after(r kube.Request) (acted bool) {
+func (t *writeTrap) after(r apiserver.Request) (acted bool) {
 	if !t.mayInclude(r) {
 		return false
 	}
 	sent := t.group.Run.Elapsed() - time.Since(r.Arrived)
 	ctx, cancel := context.WithTimeout(t.group.Run.Context, auditLag)
 	defer cancel()
-	_ = run.PollUntil(ctx, auditLag/10, func() bool {
+	_ = runstate.PollUntil(ctx, auditLag/10, func() bool {
 		history := writes.Of(t.group.snapshot())
 		i := slices.IndexFunc(history.Writes, func(w *writes.Write) bool {
 			isNamed := w.Name == r.Name || r.Verb == writes.Create && (r.Name == "" || strings.HasPrefix(w.Name, r.Name+"/"))
@@ -148,7 +148,7 @@ func (t *writeTrap) after(r kube.Request) (acted bool) {
 }
 
 // passAfter calls after, and always lets the response reach the controller.
-func (t *writeTrap) passAfter(r kube.Request) (lose bool) {
+func (t *writeTrap) passAfter(r apiserver.Request) (lose bool) {
 	t.after(r)
 	return false
 }

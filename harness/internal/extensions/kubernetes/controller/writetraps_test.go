@@ -8,10 +8,10 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kube/writes"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -22,7 +22,7 @@ type trapTest struct {
 }
 
 func newTrapTest(t *testing.T) trapTest {
-	r := run.New(t.Context(), "", bound.Outside(), 0)
+	r := runstate.New(t.Context(), "", bound.Outside(), 0)
 	t.Cleanup(r.End)
 	return trapTest{&group{Group: &managers.Group{Run: r}}, t}
 }
@@ -39,8 +39,8 @@ func (tt trapTest) trap(text string) *writeTrap {
 
 // change records a write to the Store object with the given name, and returns the request. A step of zero means that another client than
 // the controller made the write.
-func (tt trapTest) change(did, name string, step int) kube.Request {
-	request := kube.Request{Verb: writes.Update, Resource: "stores", Name: name, Arrived: time.Now().Add(-time.Millisecond)}
+func (tt trapTest) change(did, name string, step int) apiserver.Request {
+	request := apiserver.Request{Verb: writes.Update, Resource: "stores", Name: name, Arrived: time.Now().Add(-time.Millisecond)}
 	now := tt.Run.Elapsed()
 	tt.Run.Recorder.Deed(record.Deed{
 		At: now, Done: now, Did: did, Object: "Store " + name, Resource: "stores", Name: name, UID: name, Foreign: step == 0, Step: step,
@@ -67,7 +67,7 @@ func TestTrapWaitsForItsPosition(t *testing.T) {
 	tt.change(record.Created, "a", 0)
 	tt.change(record.Created, "b", 0)
 	require.False(t, trap.after(tt.change(record.Changed, "a", 1)))
-	noChange := kube.Request{Verb: writes.Update, Resource: "stores", Name: "b", Arrived: time.Now()}
+	noChange := apiserver.Request{Verb: writes.Update, Resource: "stores", Name: "b", Arrived: time.Now()}
 	require.False(t, trap.after(noChange))
 	require.True(t, trap.after(tt.change(record.Changed, "b", 2)))
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // CheckResult is the outcome of one run of the user's check.
@@ -43,7 +43,7 @@ type Checker struct {
 }
 
 // NewChecker returns a checker that connects through the control targets, so that its requests are not recorded as the program's. It
-// returns a [run.SkipError] if the check cannot work in this run. The caller must close the checker.
+// returns a [runstate.SkipError] if the check cannot work in this run. The caller must close the checker.
 func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	p.mu.Lock()
 	control = slices.DeleteFunc(slices.Clone(control), func(c cluster.Target) bool {
@@ -51,7 +51,7 @@ func (p *Program) NewChecker(control []cluster.Target) (*Checker, error) {
 	})
 	p.mu.Unlock()
 	if why := p.Exec.unreachableReason(p.Exec.Check, control); why != "" {
-		return nil, run.SkipError(why)
+		return nil, runstate.SkipError(why)
 	}
 	inst := p.instance
 	env := slices.Clone(p.env)

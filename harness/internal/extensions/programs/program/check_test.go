@@ -14,8 +14,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -25,7 +25,7 @@ func alphaAs(endpoint, user string) []cluster.Target {
 
 // prepared returns a program that is ready to start: its files are written, and the placeholder {alpha} stands for the endpoint "own".
 func prepared(t *testing.T, e Exec) *Program {
-	r := run.New(t.Context(), "test", bound.Outside(), 1)
+	r := runstate.New(t.Context(), "test", bound.Outside(), 1)
 	t.Cleanup(r.End)
 	r.ProgramsDir = programsDir(t)
 	p := &Program{Exec: e, Run: r, Recorder: r.Recorder, Number: 1, secrets: e.Secrets(), targets: alphaAs("own", "")}
@@ -66,7 +66,7 @@ func TestCheckReachesItsEndpointsWithoutProxy(t *testing.T) {
 
 func TestControllersCheckGetsTheWorkContext(t *testing.T) {
 	p := prepared(t, Exec{Command: "app", Kubernetes: true, Check: "echo {kubeconfig} $KUBECONFIG; false"})
-	p.Server, p.env = &kube.Server{WorkKubeconfig: "/work"}, []string{"KUBECONFIG=/controller"}
+	p.Server, p.env = &apiserver.Server{WorkKubeconfig: "/work"}, []string{"KUBECONFIG=/controller"}
 	require.Equal(t, "exit status 1: /work /work", runCheck(t, p).Failure)
 }
 
@@ -103,7 +103,7 @@ func TestCheckThatCannotReachItsClusterIsSkipped(t *testing.T) {
 		"alpha requires credentials": {Command: "app", Check: "verify {alpha}"},
 	} {
 		_, err := prepared(t, e).NewChecker(alphaAs("control", "user"))
-		require.ErrorAs(t, err, new(run.SkipError))
+		require.ErrorAs(t, err, new(runstate.SkipError))
 		require.ErrorContains(t, err, want)
 	}
 }

@@ -10,19 +10,19 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // replica returns a controller replica whose API server has just started. The workload has one lock, "leader", under the given key prefix.
-func replica(t *testing.T, prefix string) (*Program, *run.Run) {
-	r := run.New(t.Context(), "", bound.Outside(), 0)
+func replica(t *testing.T, prefix string) (*Program, *runstate.Run) {
+	r := runstate.New(t.Context(), "", bound.Outside(), 0)
 	t.Cleanup(r.End)
 	return &Program{
 		Exec: Exec{Command: "controller"}, Run: r, Recorder: r.Recorder, Log: zap.NewNop(), grants: map[string]*grant{},
 		Workload: &cluster.Workload{Things: []cluster.Thing{{Subject: record.Subject{Name: "leader"}, Prefix: prefix}}},
-		changed:  make(chan struct{}), History: &kube.History{},
+		changed:  make(chan struct{}), History: &apiserver.History{},
 	}, r
 }
 
@@ -60,7 +60,7 @@ func TestWriteDuringPauseIsBackdated(t *testing.T) {
 		p.handleAuditLine(nil, fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{"resource":"pods"},`+
 			`"responseStatus":{"code":200},"responseObject":{"kind":"Pod"}}`,
 			time.Now().UTC().Format(time.RFC3339Nano)))
-		return run.FromRecord(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
+		return runstate.FromRecord(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
 	}
 	p.SetPaused(true)
 	pausedAt := r.Elapsed()

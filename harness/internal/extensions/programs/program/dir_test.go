@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // programsDir returns a temporary directory whose path needs no quoting in a shell, like the directory that a run gives to its programs.
@@ -34,7 +34,7 @@ func TestCheckRejectsBadFilesAndVariables(t *testing.T) {
 
 func TestRestartKeepsFolderAndPorts(t *testing.T) {
 	files := map[string]string{"conf/port": "{port}", "own": "typed", "start": "#!/bin/sh\napp {alpha}"}
-	p := Program{Exec: Exec{Command: "{dir} {port}", Files: files}, Number: 1, Run: &run.Run{ProgramsDir: programsDir(t)}}
+	p := Program{Exec: Exec{Command: "{dir} {port}", Files: files}, Number: 1, Run: &runstate.Run{ProgramsDir: programsDir(t)}}
 	first, err := p.prepare(alphaAt("http://a"))
 	require.NoError(t, err)
 	dir, port, _ := strings.Cut(first.Command, " ")
@@ -86,7 +86,7 @@ func TestFilePlaceholdersNeedNoQuotes(t *testing.T) {
 	const script = `cat {alpha.cert} '{alpha.cert}' "{alpha.cert}" $CERT "$CERT" && sh -c 'cat {alpha.cert}' # {alpha}`
 	p := Program{
 		Exec: Exec{Command: script, Probe: script, Leads: script, Ask: script, Env: map[string]string{"CERT": "{alpha.cert}"}},
-		Run:  &run.Run{ProgramsDir: links},
+		Run:  &runstate.Run{ProgramsDir: links},
 	}
 	require.True(t, p.Exec.NeedsDir())
 	// The second iteration prepares the program again, as happens when the program is restarted.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 func newProgram(t *testing.T) *Program {
-	r := run.New(t.Context(), "test", bound.Production(), 1)
+	r := runstate.New(t.Context(), "test", bound.Production(), 1)
 	return &Program{Run: r, Recorder: r.Recorder, Log: zap.NewNop(), Workload: &cluster.Workload{}, changed: make(chan struct{})}
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -26,7 +26,7 @@ func TestTrafficDuringEachKindOfQueryIsPrompted(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, kind := range []string{"view", "ask", "probe"} {
 		t.Run(kind, func(t *testing.T) {
-			r := run.New(t.Context(), "", bound.Production(), 0)
+			r := runstate.New(t.Context(), "", bound.Production(), 0)
 			defer r.End()
 			p := &Program{Run: r, Recorder: r.Recorder, Workload: &cluster.Workload{}, Log: zap.NewNop(), changed: make(chan struct{})}
 			ctx, stop := context.WithCancel(t.Context())
@@ -40,7 +40,7 @@ func TestTrafficDuringEachKindOfQueryIsPrompted(t *testing.T) {
 				asked := filepath.Join(t.TempDir(), "asked")
 				command := fmt.Sprintf("touch %s; sleep 20", shell.Quote(asked))
 				r.Go(func(ctx context.Context) {
-					_ = run.PollUntil(ctx, time.Millisecond, func() bool { found, _ := filepath.Glob(asked); return found != nil })
+					_ = runstate.PollUntil(ctx, time.Millisecond, func() bool { found, _ := filepath.Glob(asked); return found != nil })
 					dial()
 				})
 				if kind == "ask" {

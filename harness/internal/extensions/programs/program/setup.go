@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/kube"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
@@ -23,7 +23,7 @@ const SetupTimeout = 2 * time.Minute
 // that output, so that ended can add secrets to p.Values.
 func (p *Program) RunSetup(ctx context.Context, control []cluster.Target, ended func()) error {
 	if why := p.Exec.unreachableReason(p.Exec.Setup, control); why != "" {
-		return run.SkipError("the setup command cannot be run: " + why)
+		return runstate.SkipError("the setup command cannot be run: " + why)
 	}
 
 	p.secrets = p.Secrets()
@@ -80,13 +80,13 @@ func hostsOf(targets []cluster.Target) (hosts []string) {
 }
 
 // startSetupServer starts a temporary API server for a controller's setup command. The replicas' own API servers do not exist yet.
-func (p *Program) startSetupServer(ctx context.Context, control []cluster.Target) (*kube.Server, error) {
+func (p *Program) startSetupServer(ctx context.Context, control []cluster.Target) (*apiserver.Server, error) {
 	settings, err := p.apiServerSettings("setup", control)
 	if err != nil {
 		return nil, err
 	}
 
-	return kube.Start(ctx, settings)
+	return apiserver.Start(ctx, settings)
 }
 
 // logSetup adds the output of the setup command to the run's logs, and describes it without secrets.

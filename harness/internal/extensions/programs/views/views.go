@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
@@ -163,7 +163,7 @@ func Poll(ctx context.Context, address string, every time.Duration, read func(io
 	}
 	defer client.CloseIdleConnections()
 	secrets := redact.SecretsOf(address) // the server's response may echo the URL's secrets
-	run.Poll(ctx, every, func() {
+	runstate.Poll(ctx, every, func() {
 		if v, err := fetch(ctx, client, address, read); ctx.Err() == nil {
 			handle(v, secrets.HideError(err))
 		}

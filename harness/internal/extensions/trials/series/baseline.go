@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -61,7 +61,7 @@ func (s *series) measureBaseline(clusters []engine.Spec, prefix string) *baselin
 
 	if len(b.profile.Baseline.Least) == 0 && !s.HasCheck {
 		const why = "the client has nothing that a trial could require, such as a watch, a leased key or a probe"
-		b.aborted = s.NotJudged(run.SkipError(why))
+		b.aborted = s.NotJudged(runstate.SkipError(why))
 		return b
 	}
 	b.aborted = s.runQuietControl(clusters, prefix+"quiet", b.profile)
@@ -76,7 +76,7 @@ func endedEarly(control *Result) bool {
 	}
 
 	// A busy loop is no reason to stop, because the harness slows the loop down and the run goes on.
-	crashed := func(v record.Verdict) bool { return v.Oracle == run.NoCrash.String() && v.Rule != rule.BusyLoop }
+	crashed := func(v record.Verdict) bool { return v.Oracle == runstate.NoCrash.String() && v.Rule != rule.BusyLoop }
 	return slices.ContainsFunc(control.Failed(), crashed)
 }
 

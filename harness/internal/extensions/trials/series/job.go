@@ -7,7 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -79,7 +79,7 @@ func (s *series) hasSecondRunFailure() bool {
 	defer s.mu.Unlock()
 
 	return slices.ContainsFunc(s.tally.with(record.Failed), func(r *Result) bool {
-		return r.hasFailed(run.SecondRun)
+		return r.hasFailed(runstate.SecondRun)
 	})
 }
 

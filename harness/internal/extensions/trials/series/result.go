@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -36,7 +36,7 @@ func (r *Result) verdictsWith(outcome record.Outcome) []record.Verdict {
 	return slices.DeleteFunc(slices.Clone(r.Verdicts), func(v record.Verdict) bool { return v.Outcome != outcome })
 }
 
-func (r *Result) hasFailed(requirement run.Requirement) bool {
+func (r *Result) hasFailed(requirement runstate.Requirement) bool {
 	return slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Oracle == requirement.String() })
 }
 
@@ -49,4 +49,4 @@ func (r *Result) withdraw(outcome record.Outcome, cause string) {
 	r.Bound = 0
 }
 
-func (r *Result) addNote(text string) { r.Verdicts = append(r.Verdicts, run.NewNote(text)) }
+func (r *Result) addNote(text string) { r.Verdicts = append(r.Verdicts, runstate.NewNote(text)) }

@@ -10,9 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/judge"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/model/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -61,7 +61,7 @@ func (t *tally) set(i int, r *Result) {
 	}
 }
 
-func isRecovery(v record.Verdict) bool { return v.Oracle == check.Recovery }
+func isRecovery(v record.Verdict) bool { return v.Oracle == checktable.Recovery }
 
 // with returns the trials with an outcome.
 func (t *tally) with(outcome record.Outcome) []*Result {
@@ -95,7 +95,7 @@ func (t *tally) result() *Result {
 		r.addNote(note)
 	}
 	for _, text := range t.missNotes() {
-		note := run.NewNote(text)
+		note := runstate.NewNote(text)
 		note.Trigger = rule.Missed
 		r.Verdicts = append(r.Verdicts, note)
 	}

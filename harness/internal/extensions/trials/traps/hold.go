@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -58,7 +58,7 @@ func (t *Trap) HoldWrite() {
 
 // leads reports whether a manager claims a lock.
 func (t *Trap) leads(manager int) bool {
-	return run.FromRecord(t.run().Recorder.Of(manager), func(r *record.Record) bool {
+	return runstate.FromRecord(t.run().Recorder.Of(manager), func(r *record.Record) bool {
 		return r.Manager == manager && slices.ContainsFunc(r.Owned, func(o record.Ownership) bool { return r.OwnedUntil(o) >= r.End })
 	})
 }

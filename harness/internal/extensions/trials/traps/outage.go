@@ -6,7 +6,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -37,7 +37,7 @@ func (t *Trap) RefuseConnections() {
 }
 
 func (t *Trap) hasDialed() bool {
-	return run.FromRecord(t.run().Recorder.Of(t.Manager), func(r *record.Record) bool {
+	return runstate.FromRecord(t.run().Recorder.Of(t.Manager), func(r *record.Record) bool {
 		log := r.DeliveryLog(t.Cluster.Name())
 		return r.Manager == t.Manager && log != nil && len(log.DialedMembers()) > 0
 	})

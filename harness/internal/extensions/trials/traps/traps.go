@@ -16,7 +16,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
-	"github.com/stormwatch/stormwatch/harness/internal/model/run"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -46,11 +46,11 @@ func New(name string, c *cluster.Cluster, manager int, kind request.Kind) *Trap 
 
 // trialRecord returns the trial's record so far, or nil if the run is not a trial.
 func (t *Trap) trialRecord() *trial.Record {
-	return run.FromRecord(t.run().Recorder, func(r *record.Record) *trial.Record { return r.Trial })
+	return runstate.FromRecord(t.run().Recorder, func(r *record.Record) *trial.Record { return r.Trial })
 }
 
 func (t *Trap) requests() *intercept.Requests { return cluster.Requests(t.Cluster) }
-func (t *Trap) run() *run.Run                 { return t.requests().Run }
+func (t *Trap) run() *runstate.Run            { return t.requests().Run }
 
 // IsActive reports whether the trap still waits for its request, or is dealing with it.
 func (t *Trap) IsActive() bool { return !t.over.Load() }
@@ -81,7 +81,7 @@ func (t *Trap) Stall() {
 // keepQuiet stops the workload's updates of a range, if the run is a trial that allows it. It does nothing for the first of two faults,
 // because the client may need an update before it sends the request that the second fault waits for.
 func (t *Trap) keepQuiet(keys delivery.Range) {
-	allowed := run.FromRecord(t.run().Recorder, func(r *record.Record) bool { return r.Trial != nil && r.Trial.AllowsQuiet })
+	allowed := runstate.FromRecord(t.run().Recorder, func(r *record.Record) bool { return r.Trial != nil && r.Trial.AllowsQuiet })
 	if !allowed || t.position == trial.First {
 		return
 	}
@@ -223,7 +223,7 @@ func (t *Trap) untilHealed() context.Context {
 
 // await reports whether a condition holds before ctx ends.
 func (t *Trap) await(ctx context.Context, holds func() bool) bool {
-	return holds() || run.PollUntil(ctx, t.run().Timing().Observe, holds) == nil
+	return holds() || runstate.PollUntil(ctx, t.run().Timing().Observe, holds) == nil
 }
 
 // awaitFor is await with a timeout.
@@ -254,6 +254,6 @@ func (t *Trap) recordHit(kind request.Kind, format string, args ...any) {
 // recordUntested records why the fault has tested nothing.
 func (t *Trap) recordUntested(format string, args ...any) {
 	why := fmt.Sprintf(format, args...)
-	t.run().Recorder.Check(run.Expectation(run.Impact, t.Cluster.Name(), record.NotAsked, "%s tested nothing: %s", t.Name, why))
+	t.run().Recorder.Check(runstate.Expectation(runstate.Impact, t.Cluster.Name(), record.NotAsked, "%s tested nothing: %s", t.Name, why))
 	t.run().Recorder.UpdateTrial(func(r *trial.Record) { r.Untested = why })
 }
