@@ -32,6 +32,7 @@ func (ran execution) ignoresLeftovers() bool {
 }
 
 // recordRun calls steps with a new world on the engine's clock, and returns what was recorded. steps must close the world.
+// It is called a second time, with another world, if the manager needs all members in order to start; see retryBlockedStart.
 func recordRun(ctx context.Context, e Engine, s Scenario, c Candidate, o Options, steps func(*World)) execution {
 	began := time.Now()
 	result := newResult(e, s, c, o)

@@ -204,7 +204,7 @@ func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
 }
 
 // Only the packages that judge a run may import package oracle. Other packages of the harness get the names of the checks from package
-// check, and packages outside the harness write those names as plain strings, as users do.
+// checktable, and packages outside the harness write those names as plain strings, as users do.
 func TestOnlyPackagesThatJudgeImportOracle(t *testing.T) {
 	judges := []string{"harness", "harness/internal/judge", "harness/internal/rejudge", "harness/lab", "harness/soak"}
 	for name, imported := range imports(t) {

@@ -89,7 +89,7 @@ func TestFailureIsPutDownOnlyIfTriggerAndCheckFit(t *testing.T) {
 			failures: map[string][]search.Failure{"stops": {failed(checkQuiet), failed(checkReturns), failed(checkQuiet)}},
 			want:     []string{"broken stops [quiet] [returns]"},
 		},
-		"a busy loop in any run is put down to no-flood": {
+		"a busy loop breaks the promise no-flood whichever promise is being tested": {
 			failures: map[string][]search.Failure{"stops": {failed(chaos.BusyLoop)}, "no-flood": {failed(chaos.BusyLoop)}},
 			want:     []string{"blocked stops by no-flood", "broken no-flood [busy loop]"},
 		},
