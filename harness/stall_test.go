@@ -74,7 +74,8 @@ func TestFailureBeforeStallCounts(t *testing.T) {
 	require.NotNil(t, r.Stalled)
 	require.Equal(t, record.Failed, r.Outcome, r.String())
 	require.Contains(t, r.String(), "at the disco")
-	require.Greater(t, r.Record.End, r.Stalled.At, "the record is that of the whole run")
+	// The delay may be noticed only after the record has ended, so compare with the start of the delay.
+	require.Greater(t, r.Record.End, r.Stalled.At-r.Stalled.Late, "the record is that of the whole run")
 
 	note := r.Verdicts[len(r.Verdicts)-1]
 	require.Regexp(t, `^judged only until \S+, so it may have more problems: the machine stalled`, note.Evidence)
