@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
@@ -168,7 +169,15 @@ func (f flaw) registration(p contract.Process) (stop func() error, err error) {
 				return nil
 			}
 		}
-		if _, err := client.Txn(ctx).If(absent...).Then(put).Commit(); err != nil {
+
+		// Repeat a write that timed out with the same lease. etcd may still apply the first write much later, and if the registration had
+		// taken a new lease by then, the key would go back to the abandoned lease and expire with it.
+		register := client.Txn(ctx).If(absent...).Then(put)
+		_, err = register.Commit()
+		for errors.Is(err, rpctypes.ErrTimeout) && pause(ctx, time.Second) {
+			_, err = register.Commit()
+		}
+		if err != nil {
 			return err
 		}
 		<-session.Done()
