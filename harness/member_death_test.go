@@ -11,6 +11,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
@@ -73,4 +75,20 @@ func TestMemberDeathAbortsStartup(t *testing.T) {
 		harness.Options{})
 	require.Equal(t, "member alpha/m1 died: no space left on device", requireNotJudged(t, r))
 	require.Less(t, r.Virtual, time.Second)
+}
+
+// A failpoint that kills a member is an ordinary fault once the scenario has begun. Until the workload runs, it is a failed startup.
+func TestRunNotJudgedIfFailpointKillsMemberWhileWorkloadStarts(t *testing.T) {
+	e := &dyingEngine{Engine: virtual.New(t, 1)}
+	workload := counters.Workload()
+	programs := workload.Programs
+	workload.Programs = func() []harness.Program {
+		e.died("m1", point.ErrFailed)
+		return programs()
+	}
+	c := plain()
+	c.Workloads = []*harness.Workload{workload}
+
+	r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: startManager}, c, harness.Options{})
+	require.Equal(t, "member alpha/m1 died: "+point.ErrFailed.Error(), requireNotJudged(t, r))
 }
