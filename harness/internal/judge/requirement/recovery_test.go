@@ -68,3 +68,29 @@ func TestCatchingUpAfterAFaultProvesNothingYet(t *testing.T) {
 	require.False(t, reading.IsOverdue())
 	require.True(t, reading.IsUntested())
 }
+
+// The fault begins at 20.8 s, the view shows a new update at 21 s, and the fault ends at 21.1 s. The next update is committed at 22 s.
+func TestFaultThatEndsAfterTheRecovery(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		requirement runstate.Requirement
+		stalls      []record.Silence
+		want        time.Duration
+	}{
+		"a scenario reports the longer wait for an update after the end": {requirement: runstate.Recovery, want: 900 * ms},
+		"a benchmark reports the recovery from the fault's start":        {requirement: runstate.Measured, want: 200 * ms},
+		"a benchmark reports a stall that follows the fault's end": {
+			requirement: runstate.Measured, stalls: []record.Silence{{From: 21100 * ms, To: 26 * s}}, want: 4900 * ms,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := history(c.stalls...)
+			r.Faults[0].From = 20800 * ms
+			r.Faults[0].To = 21100 * ms
+			q := untilHeal(r, c.requirement)
+			q.Fault.From, q.Fault.Active = 20800*ms, 20800*ms
+
+			require.Equal(t, c.want, Stopwatch(r, q).Took)
+		})
+	}
+}
