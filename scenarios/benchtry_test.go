@@ -78,6 +78,13 @@ func measureAndTry(t *testing.T, c bench.Case, client harness.Candidate, seed ui
 	if m.Usage && len(measured.Record.Commits) == 0 {
 		t.Skip(m.Failure)
 	}
+	// A client that knows only one member is not checked while that member is disabled. So the benchmark must give no figure.
+	disablesMember := c.Name != "long-outage" && c != halfOpen
+	if client.OneEndpoint && disablesMember {
+		require.True(t, m.NotJudged)
+		require.Contains(t, m.Failure, "the control client could not use etcd either")
+		t.Skip(m.Failure)
+	}
 	require.Empty(t, m.Failure)
 
 	s := sameFault(t, c, measured.Record)
