@@ -77,7 +77,7 @@ func TestMemberDeathAbortsStartup(t *testing.T) {
 	require.Less(t, r.Virtual, time.Second)
 }
 
-// A failpoint that kills a member is an ordinary fault once the scenario has begun. Until the workload runs, it is a failed startup.
+// A failpoint that kills a member is an ordinary fault once the scenario has begun. Before the workload runs, the startup fails.
 func TestRunNotJudgedIfFailpointKillsMemberWhileWorkloadStarts(t *testing.T) {
 	e := &dyingEngine{Engine: virtual.New(t, 1)}
 	workload := counters.Workload()

@@ -83,7 +83,7 @@ func measureAndTry(t *testing.T, c bench.Case, client harness.Candidate, seed ui
 	if client.OneEndpoint && disablesMember {
 		require.True(t, m.NotJudged)
 		require.Contains(t, m.Failure, "the control client could not use etcd either")
-		t.Skip(m.Failure)
+		t.Skip("the client's only member is disabled, so there is no recovery time to compare with the schedule's")
 	}
 	require.Empty(t, m.Failure)
 

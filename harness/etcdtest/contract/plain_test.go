@@ -170,8 +170,8 @@ func (f flaw) registration(p contract.Process) (stop func() error, err error) {
 			}
 		}
 
-		// Repeat a write that timed out with the same lease. etcd may still apply the first write much later, and if the registration had
-		// taken a new lease by then, the key would go back to the abandoned lease and expire with it.
+		// If the write times out, keep the lease and repeat the write. etcd may still apply the first write much later. If the registration
+		// had a new lease by then, the key would go back to the abandoned lease and expire with it.
 		register := client.Txn(ctx).If(absent...).Then(put)
 		_, err = register.Commit()
 		for errors.Is(err, rpctypes.ErrTimeout) && pause(ctx, time.Second) {
