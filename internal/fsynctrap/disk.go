@@ -17,8 +17,8 @@ type Process struct {
 	err          error         // the exit error, set before ended is closed
 }
 
-// Start starts a program. Each fsync or fdatasync by the program or its descendants blocks until [Sync.Answer] is called; see
-// [Process.Each].
+// Start starts a program. Each fsync or fdatasync by the program or its descendants blocks until [Sync.Continue] or [Sync.Answer] is
+// called; see [Process.Each].
 func Start(cmd *exec.Cmd) (*Process, error) {
 	p := &Process{cmd: cmd, ended: make(chan struct{})}
 	started := make(chan error)

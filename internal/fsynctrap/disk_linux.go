@@ -69,7 +69,7 @@ func listen() (listener int, err error) {
 	return -1, fmt.Errorf("the kernel cannot intercept a program's file syncs (seccomp): %w", err)
 }
 
-// Sync is an intercepted fsync or fdatasync call, which blocks until Answer is called.
+// Sync is an intercepted fsync or fdatasync call, which blocks until Continue or Answer is called.
 type Sync struct {
 	// File is the path of the file.
 	File string
@@ -78,11 +78,24 @@ type Sync struct {
 	id      uint64
 }
 
+// Continue lets the kernel carry out the intercepted call. It has no effect if the calling process has been killed.
+func (s Sync) Continue() {
+	errno := s.respond(seccompNotifResp{flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
+	// Before version 5.5, Linux can intercept a call but cannot continue it. Flushing all files has the same effect on the caller's file.
+	if errno == unix.EINVAL {
+		unix.Sync()
+		s.Answer(0)
+	}
+}
+
 // Answer makes the intercepted call return err. If err is zero, the call succeeds, although nothing is flushed to disk. Answer has no
 // effect if the calling process has been killed.
-func (s Sync) Answer(err syscall.Errno) {
-	a := seccompNotifResp{id: s.id, errno: -int32(err)}
-	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(s.process.listener), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&a)))
+func (s Sync) Answer(err syscall.Errno) { _ = s.respond(seccompNotifResp{errno: -int32(err)}) }
+
+func (s Sync) respond(r seccompNotifResp) syscall.Errno {
+	r.id = s.id
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(s.process.listener), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&r)))
+	return errno
 }
 
 // seccompNotif and seccompNotifResp are the structures of the kernel's interface, seccomp_unotify(2).

@@ -18,6 +18,9 @@ func (p *Process) close() {}
 // Sync is an intercepted fsync or fdatasync call. This platform cannot intercept them.
 type Sync struct{ File string }
 
+// Continue does nothing.
+func (Sync) Continue() {}
+
 // Answer does nothing.
 func (Sync) Answer(syscall.Errno) {}
 

@@ -226,9 +226,9 @@ func (p *Program) handleSync(one fsynctrap.Sync) {
 	if hung := p.hung; hung != nil {
 		go func() {
 			<-hung
-			one.Answer(0)
+			one.Continue()
 		}()
 		return
 	}
-	one.Answer(0)
+	one.Continue()
 }

@@ -179,6 +179,18 @@ func TestHungDiskBlocksSync(t *testing.T) {
 	requireStalled(t, out, func() { require.NoError(t, p.HangDisk(true)) }, func() { require.NoError(t, p.HangDisk(false)) })
 }
 
+// Linux cannot sync /dev/null, so the error shows that the call has reached the kernel.
+func TestSyncIsCarriedOut(t *testing.T) {
+	p, out := start(t, "while :; do LC_ALL=C dd if=/dev/zero of=/dev/null count=1 conv=fsync 2>&1 | grep -c 'Invalid argument'; done")
+	if why := p.process.InterceptErr(); why != nil {
+		t.Skip(why)
+	}
+	requireStalled(t, out, func() { require.NoError(t, p.HangDisk(true)) }, func() { require.NoError(t, p.HangDisk(false)) })
+	out.mu.Lock()
+	defer out.mu.Unlock()
+	require.NotContains(t, out.lines, "0")
+}
+
 func TestOnlySignalStatusesAreNamed(t *testing.T) {
 	for command, want := range map[string]string{"exit 255": "exit status 255", "kill -9 $$": "signal: killed"} {
 		p, _ := start(t, command)
