@@ -42,8 +42,8 @@ spec:
             - name: stormwatch
               image: registry.example.com/stormwatch:TAG
               # attend also passes if Chaos Mesh has done nothing, so the last command requires that it has seen a fault on each member.
-              # A stuck view shows only if something is written. Replace KEY=VALUE with a key and value that your service shows, and that
-              # attract no traffic, such as a disabled instance. The value needs {n}, which counts up.
+              # A stuck view shows only if something is written. Replace KEY=VALUE with a new key and a value that your service shows, and
+              # that attract no traffic, such as a disabled instance. The value needs {n}, which counts up.
               command: [sh, -ec]
               args:
                 - |

@@ -103,6 +103,10 @@ func TestAttendJudgesOnlyWithWrites(t *testing.T) {
 	require.Equal(t, exitNotJudged, quiet.code, "%s%s", quiet.stdout, quiet.stderr)
 	require.Contains(t, quiet.stdout, "nothing that the programs show was written", quiet.stderr)
 
+	refused := attend("/quiet/", "--write", "/quiet/one={n}")
+	require.Equal(t, exitUsage, refused.code, "%s%s", refused.stdout, refused.stderr)
+	require.Contains(t, refused.stderr, `--write "/quiet/one": the key exists`)
+
 	kept := filepath.Join(t.TempDir(), "runs.jsonl")
 	written := attend("/app/", "--record", kept)
 	require.Equal(t, exitPassed, written.code, "%s%s", written.stdout, written.stderr)

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/counters"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -124,57 +122,6 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 			}
 		})
 	}
-}
-
-// probeKey is the key that a session writes when a test sets Options.Write.
-const probeKey = counters.Prefix + "probe"
-
-// A member that applies no raft entries cannot answer a login. The session's writer must keep writing through the other members, and remove
-// its key at the end.
-func TestWriterSurvivesHungMemberAndCleansUp(t *testing.T) {
-	testutil.Long(t)
-	written := func(o *attend.Options) { o.Write = probeKey + "={n}" }
-	s := runSessionOn(t, harness.Spec{Name: "alpha", Members: 3, Auth: true}, pollingProgram, written, func(w *harness.World) {
-		w.StartManager()
-		hang := w.Inject(fault.HangApply(w.Cluster("alpha").Followers()[0]))
-		w.Sleep(5 * time.Minute)
-		hang.Heal()
-		w.Sleep(10 * time.Second)
-	})
-	require.NoError(t, s.err)
-	n := 0
-	for _, c := range s.results[0].Record.Commits {
-		if c.Subject.Name == probeKey {
-			n++
-		}
-	}
-	require.Greater(t, n, 200)
-	require.Empty(t, s.leftover.Kvs)
-}
-
-func TestWriterKeepsExistingKey(t *testing.T) {
-	testutil.Long(t)
-	theirs := func(o *attend.Options) {
-		var first sync.Once
-		right := o.Config
-		o.Write, o.Config = probeKey+"={n}", func() (clientv3.Config, error) {
-			c, err := right()
-			first.Do(func() {
-				client, _ := clientv3.New(c)
-				defer client.Close()
-				_, _ = client.Put(context.Background(), probeKey, "theirs")
-			})
-			return c, err
-		}
-	}
-	s := runSession(t, pollingProgram, theirs, func(w *harness.World) {
-		w.StartManager()
-		w.Sleep(4 * time.Minute) // longer than the TTL of the writer's lease
-	})
-	require.NoError(t, s.err)
-	require.Len(t, s.leftover.Kvs, 1)
-	require.NotEqual(t, "theirs", string(s.leftover.Kvs[0].Value))
-	require.Zero(t, s.leftover.Kvs[0].Lease)
 }
 
 // Members stop and start every 5 s here. These restarts must not extend the staleness limit, or a view that is stuck for 40 s would pass.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -29,7 +30,7 @@ type sessionOutput struct {
 	reports  []string
 	results  []*harness.Result
 	err      error
-	leftover *clientv3.GetResponse // the result of reading probeKey after the session has ended
+	leftover *clientv3.GetResponse // the result of reading the key of Options.Write after the session has ended
 }
 
 func (s *sessionOutput) failed() (oracles []string) {
@@ -74,7 +75,10 @@ func runSessionOn(
 			change(&o)
 		}
 		var both sync.WaitGroup
-		both.Go(func() { s.err = attend.New(o).Run(ctx, func() {}) })
+		both.Go(func() {
+			s.err = attend.New(o).Run(ctx, func() {})
+			_ = from.Close() // a session that could not start reads nothing, which would block the program
+		})
 		if o.ViewPrefixes == nil { // the program has no view, so publish one here, or the surrounding run would wait an hour
 			client, err := clientv3.New(target.Config())
 			require.NoError(t, err)
@@ -96,7 +100,8 @@ func runSessionOn(
 			client, err := clientv3.New(target.Config())
 			require.NoError(t, err)
 			defer client.Close()
-			s.leftover, err = client.Get(context.Background(), probeKey)
+			key, _, _ := strings.Cut(o.Write, "=")
+			s.leftover, err = client.Get(context.Background(), key)
 			require.NoError(t, err)
 		}
 		return nil
