@@ -82,8 +82,8 @@ func appendSetting(all []string, name string, values ...string) []string {
 			isPath := filePath.MatchString(line) && (strings.Count(line, "/") > 1 || keyName.MatchString(name))
 			isField := keyList.MatchString(name) && !secretList.MatchString(name) && isPlainWord(line)
 			if isSecret(name, line) && !isPath && !isField && !reference.MatchString(line) {
-				all = append(all, line, strings.ReplaceAll(line, "''", "'"), xmlEntities.Replace(line))
-				all = append(all, defaultValue.ReplaceAllString(line, "$1"))
+				all = appendSecrets(all, name, line, strings.ReplaceAll(line, "''", "'"), xmlEntities.Replace(line))
+				all = appendSecrets(all, name, defaultValue.ReplaceAllString(line, "$1"))
 			}
 		}
 	}

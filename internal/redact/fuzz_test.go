@@ -13,7 +13,9 @@ import (
 // FuzzMasking checks two properties for any text. As a password, the text is hidden. As the value of a harmless flag, the text is printed
 // so that a shell reads the same value back.
 func FuzzMasking(f *testing.F) {
-	for _, seed := range []string{"", "hunter2", "it's a \"b\"", "-- leader --", "--a;b", "a\\\nb", "$x@y/z", "ключ\xff", "a bypass"} {
+	for _, seed := range []string{
+		"", "hunter2", "it's a \"b\"", "-- leader --", "--a;b", "a\\\nb", "$x@y/z", "ключ\xff", "a bypass", "{port}",
+	} {
 		f.Add(seed)
 	}
 	harmless := regexp.MustCompile(`^[\w ./,-]*$`)
@@ -33,9 +35,6 @@ func FuzzMasking(f *testing.F) {
 
 		const marker = "Zq7Zq7"
 		password := marker + text + marker
-		if hasPlaceholder(shell.Quote(password)) {
-			return // a value with a placeholder such as {port} is filled in during the run, so it is not hidden
-		}
 		for _, prefix := range []string{"app --password ", "app --dbpass=", "API_TOKEN="} {
 			typed := prefix + shell.Quote(password) + " serve"
 			require.NotContains(t, HideArgs([]string{"--exec", typed}), marker)

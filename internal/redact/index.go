@@ -18,17 +18,20 @@ type span [2]int
 // index finds any of a large number of secrets in a text. A search's time depends on the length of the text, and hardly on the number of
 // secrets.
 type index struct {
-	sorted []string
-	starts map[string]bool // the first bytes of each secret, which rule out most positions in a text
+	sorted     []string
+	starts     map[string]bool // the first startLen bytes of each secret, which rule out most positions in a text
+	startLen   int
+	isWordByte func(byte) bool // if it is set, a secret counts only as a whole word
 }
 
 // pieceLength is the size of the pieces in which a long secret is indexed. It bounds the cost of a comparison.
 const pieceLength = 256
 
-// newIndex indexes secrets, none of which is shorter than minSecretLen.
+// newIndex indexes secrets, none of which is empty.
 func newIndex(secrets []string) *index {
-	x := &index{sorted: make([]string, 0, len(secrets)), starts: map[string]bool{}}
+	x := &index{sorted: make([]string, 0, len(secrets)), starts: map[string]bool{}, startLen: minSecretLen}
 	for _, secret := range secrets {
+		x.startLen = min(x.startLen, len(secret))
 		for ; len(secret) > pieceLength; secret = secret[min(pieceLength, len(secret)-pieceLength):] {
 			x.sorted = append(x.sorted, secret[:pieceLength])
 		}
@@ -37,14 +40,14 @@ func newIndex(secrets []string) *index {
 	slices.Sort(x.sorted)
 	x.sorted = slices.Compact(x.sorted)
 	for _, secret := range x.sorted {
-		x.starts[secret[:minSecretLen]] = true
+		x.starts[secret[:x.startLen]] = true
 	}
 	return x
 }
 
 // longestPrefix returns the length of the longest secret that text begins with, or 0.
 func (idx *index) longestPrefix(text string) int {
-	for len(text) >= minSecretLen && idx.starts[text[:minSecretLen]] {
+	for len(text) >= idx.startLen && idx.starts[text[:idx.startLen]] {
 		i, equal := slices.BinarySearch(idx.sorted, text)
 		if equal {
 			return len(text)
@@ -63,6 +66,16 @@ func (idx *index) longestPrefix(text string) int {
 	return 0
 }
 
+// isBounded reports whether a secret that was found in a text is a whole word, or does not have to be one.
+func (idx *index) isBounded(text string, at span) bool {
+	if idx.isWordByte == nil {
+		return true
+	}
+	beginsWord := at[0] == 0 || !idx.isWordByte(text[at[0]-1])
+	endsWord := at[1] == len(text) || !idx.isWordByte(text[at[1]])
+	return beginsWord && endsWord
+}
+
 // maxEncodings is how many nested encodings are undone, as for a JSON value in base64 in a JSON log.
 const maxEncodings = 3
 
@@ -76,7 +89,7 @@ func (idx *index) find(text string, encodings int) (spans []span) {
 		return nil
 	}
 	for i := range len(text) {
-		if n := idx.longestPrefix(text[i:]); n > 0 {
+		if n := idx.longestPrefix(text[i:]); n > 0 && idx.isBounded(text, span{i, i + n}) {
 			spans = append(spans, span{i, i + n})
 		}
 	}
@@ -97,6 +110,10 @@ func (idx *index) find(text string, encodings int) (spans []span) {
 		word := standardBase64(text[at[0]:at[1]])
 		for skip := range 4 { // the encoded text may begin anywhere in the word
 			plain, _ := base64.RawStdEncoding.DecodeString(word[skip:]) // after an error, plain has what was decoded so far
+			// Any word decodes to some bytes, which may contain a short secret by chance.
+			if idx.isWordByte != nil && !utf8.Valid(plain) {
+				continue
+			}
 			if len(idx.find(string(plain), encodings-1)) > 0 {
 				spans = append(spans, span{at[0], at[1]})
 				break

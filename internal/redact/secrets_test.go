@@ -165,3 +165,71 @@ func TestOrdinaryNamesAreNotSecrets(t *testing.T) {
 		assert.Equal(t, name+Hidden, Hide(name+"compass"))
 	}
 }
+
+func TestSecretWithPlaceholderIsHidden(t *testing.T) {
+	for _, test := range []struct{ typed, shown, logged, masked string }{
+		{"app --password hunter{number} {alpha}", "app --password *** {alpha}", "hunter1", "***1"},
+		{"app --password 'abc{number}'", "app --password ***", "abc1 abcd", "***1 abcd"},
+		{"app --token first,{alpha.password},second", "app --token ***", "first,x,second", "***x***"},
+		{"app -u me:{port}hunter", "app -u me:***", "80hunter", "80***"},
+		{"app postgres://app{number}:hunter{number}@db", "app postgres://app{number}:***@db", "app1 hunter1", "app1 ***1"},
+		{"app http://Zq81x{number}@web", "app http://***@web", "Zq81x1", "***1"},
+		{"app http://web/?sign=Zq81x{number}", "app http://web/?sign=***", "Zq81x1", "***1"},
+	} {
+		assert.Equal(t, test.shown, Hide(test.typed))
+		assert.Equal(t, test.shown, Hide(test.shown))
+		assert.Equal(t, test.masked, SecretsOf(test.typed).Hide(test.logged), test.typed)
+	}
+	for _, harmless := range []string{
+		"--exec 'app --secret={dir}/secret.txt postgres://app:{alpha.password}@db http://web/?name=shop{number}'",
+		"--exec 'LOCK_KEY=lock-{number} app' --env 'KEY=/k8s/myApp{number}'",
+		"--env 'OWN_KEY=services/web-{number}' --env 'PASSWORD=${db_password}'",
+	} {
+		assert.Equal(t, harmless, HideFlags(harmless))
+	}
+	assert.Equal(t, "--env 'PASSWORD=***'", HideFlags("--env 'PASSWORD=hunter{number}'"))
+}
+
+func TestShortSecretIsHiddenAsWholeWord(t *testing.T) {
+	for name, s := range map[string]Secrets{
+		"option":   SecretsOf("app --password dev"),
+		"URL":      SecretsOf("postgres://app:dev@db"),
+		"variable": SecretsOfSettings([]string{"DB_PASSWORD=dev"}, nil),
+		"file":     SecretsOfSettings(nil, map[string]string{"app.yaml": "password: dev"}),
+		"template": SecretsOfTemplate("/db", "password=dev pool={id}"),
+		"key":      SecretsIn(map[string]string{"/db/password": "dev"}),
+		"field":    SecretsIn(map[string]string{"/db": `{"user": "app", "password": "dev"}`}),
+		"DSN":      SecretsIn(map[string]string{"/db": "postgres://app:dev@db"}),
+	} {
+		assert.Equal(t, `***: "***" a\n*** as *** or ***`, s.Hide(`dev: "dev" a\ndev as ZGV2 or YXBwOmRldg==`), name)
+		const harmless = "app device udev dev_null dev1"
+		assert.Equal(t, harmless, s.Hide(harmless), name)
+		assert.Equal(t, "/dev/limit", s.WithoutShort().Hide("/dev/limit"), name)
+	}
+	s := SecretsIn(map[string]string{"/db/password": "root", "/secrets/db": "s3cr3t7", "/card/pin": "123"})
+	assert.Equal(t, "*** *** *** chroot 1234", s.Hide("root s3cr3t7 123 chroot 1234"))
+}
+
+// A view is masked more often than the commit with which it is compared.
+func TestHidingTwiceChangesNothing(t *testing.T) {
+	s := SecretsOf("--password hunter2 --token dev")
+	once := s.Hide("hunter2dev devhunter2 dev")
+	require.Equal(t, once, s.Hide(once))
+}
+
+func TestShortSettingsStayVisible(t *testing.T) {
+	const log = `127.0.0.1 10 y no true nil 100 id 30s v1 app {} "" 5432 web-1 bob latest`
+	for name, s := range map[string]Secrets{
+		"command": SecretsOf("SORT_KEY=id app --auth 1 --password '' http://app@web/?v=v1&ttl=30s"),
+		"variables": SecretsOfSettings([]string{
+			"USE_TOKEN=1", "DB_PASSWORD=10", "AUTH=y", "AUTH=no", "TOKEN=true", "TOKEN=nil", "MAX_TOKENS=100", "SORT_KEY=id",
+			"TOKEN_EXPIRY=30s", "KEY_VERSION=v1", "CREDENTIALS={}", `PASSWORD=""`,
+		}, nil),
+		"keys": SecretsIn(map[string]string{
+			"/auth": "true", "/db/password": "1", "/secrets/db/port": "5432", "/keys/owner": "web-1", "/secrets/db/user": "app",
+			"/owner": "email: bob@example.com", "/image": "shop:latest@sha256:0a1b",
+		}),
+	} {
+		assert.Equal(t, log, s.Hide(log), name)
+	}
+}

@@ -64,7 +64,7 @@ func (r *Run) RunJob() {
 	j.forgetLeasesSince(0)
 	j.log.clusters = len(r.managers.Clusters)
 	for _, c := range r.managers.Clusters {
-		j.log.observe(c, j.secrets.Hide)
+		j.log.observe(c, j.secrets.WithoutShort().Hide)
 	}
 
 	switch {

@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
 func TestCleanedUpKeyIsMissingUntilItReturns(t *testing.T) {
@@ -70,4 +72,12 @@ func TestCleanedUpKeyIsMissingUntilItReturns(t *testing.T) {
 		}
 		require.Equal(t, c.missing, missing, name)
 	}
+}
+
+// The checks compare the keys of lease events with the names of own keys, which are not masked.
+func TestShortSecretLeavesKeyNamesAlone(t *testing.T) {
+	var l Log
+	l.HideSecrets(redact.SecretsOf("--password app"))
+	l.addLeaseEvent(LeaseEvent{Action: PutKey, Keys: Range{Key: "/app/web"}})
+	require.Equal(t, "/app/web", l.LeaseEvents[0].Keys.Key)
 }
