@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,49 +23,58 @@ import (
 )
 
 // secretSpellings maps each input in which docs/reference/programs.md promises to mask secrets to the ways in which a secret can appear
-// there. SECRET marks the place of the secret.
+// there. SECRET marks the place of the secret, and SHORT the place of a secret of three bytes.
 var secretSpellings = map[string][]string{
 	"exec": {
 		"http://SECRET@web/", "postgres://app:SECRET@db/shop", "postgres://app{number}:SECRET@db/shop", "'http://web/?sign=SECRET'",
 		"--password SECRET", "--api-token=SECRET", "--db-secret 'SECRET'", "DB_PASSWORD=SECRET", "'app:SECRET@tcp(db)/shop'",
 		"-u app:SECRET", "--db-user app{number}:SECRET", "db:6379,password=SECRET,name=shop", "db:6379,password=SECRET,name=shop{number}",
 		"mysql -pSECRET", "redis-cli -a SECRET", "-H 'Authorization: Bearer SECRET'",
+		"--password SECRET{number}", "--token '{port}SECRET'", "postgres://app:SECRET{number}@db/shop", "--password SHORT",
+		"--password SHORT{number}", "postgres://app:SHORT@db/shop",
 	},
 	"setup": {"--password SECRET", "postgres://app{number}:SECRET@db/shop"},
 	"ask":   {"--token SECRET", "'http://web:{port}/?sign=SECRET'"},
 	"env": {
 		"PGPASSWORD=SECRET", "PGPASSWORD_SUPERUSER=SECRET", "SIGNING_KEY_1=SECRET", "TOKENS=first,SECRET",
-		"DB=postgres://app{number}:SECRET@db/shop", "DSN=host=db password=SECRET",
+		"DB=postgres://app{number}:SECRET@db/shop", "DSN=host=db password=SECRET", "DB_PASSWORD=SHORT", "API_TOKEN=SECRET{number}",
 	},
 	"files": {
 		"password: SECRET", `{"apiKey": "SECRET"}`, "tokens:\n- SECRET", "secret: |\n  first line\n  SECRET", "<password>SECRET</password>",
-		"-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----",
+		"-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----", "password: SHORT", "password: SECRET{number}",
 	},
 	"write": {
 		`{"password": "SECRET", "pool": {id}}`, "postgres://app:SECRET@db/shop{id}", "host=db password=SECRET pool={id}",
-		"password=SECRET,pool={id}", "token=SECRET{id}",
+		"password=SECRET,pool={id}", "token=SECRET{id}", "password=SHORT pool={id}",
 	},
-	"keys":         valueSpellings,
-	"setup's keys": valueSpellings,
+	"keys":                valueSpellings,
+	"setup's keys":        valueSpellings,
+	"keys named password": {"SHORT"},
 }
 
 // valueSpellings lists the ways to write a secret in the value of a key in etcd.
 var valueSpellings = []string{
 	"SECRET", "first line\nSECRET", `{"db": {"login": "SECRET"}}`, "postgres://app:SECRET@db/shop", "host=db password=SECRET user=app",
-	"Server=db;Pwd=SECRET;Database=shop", "jdbc:postgresql://db/shop?user=app&password=SECRET",
+	"Server=db;Pwd=SECRET;Database=shop", "jdbc:postgresql://db/shop?user=app&password=SECRET", `{"password": "SHORT"}`,
+	"postgres://app:SHORT@db/shop",
 }
 
 // madeUpSecret matches each secret that plantSecrets makes.
-var madeUpSecret = regexp.MustCompile(`Zq\d+madeUp`)
+var madeUpSecret = regexp.MustCompile(`Zq\d+madeUp|\bq7[A-Z]\b`)
 
 // plantSecrets returns secretSpellings with a different secret in each text. origins maps each secret to its input and spelling.
 func plantSecrets() (inputs map[string][]string, origins map[string]string) {
 	inputs, origins = map[string][]string{}, map[string]string{}
+	letter := 'A'
 	for input, spellings := range secretSpellings {
 		for _, spelling := range spellings {
-			planted := fmt.Sprintf("Zq%03dmadeUp", len(origins))
+			mark, planted := "SECRET", fmt.Sprintf("Zq%03dmadeUp", len(origins))
+			if strings.Contains(spelling, "SHORT") {
+				mark, planted = "SHORT", "q7"+string(letter)
+				letter++
+			}
 			origins[planted] = input + ": " + spelling
-			inputs[input] = append(inputs[input], strings.Replace(spelling, "SECRET", planted, 1))
+			inputs[input] = append(inputs[input], strings.Replace(spelling, mark, planted, 1))
 		}
 	}
 	return inputs, origins
@@ -86,9 +97,10 @@ func TestFailedRunMasksSecretsOfEveryInput(t *testing.T) {
 	t.Parallel()
 	const (
 		ordinaryWords = "--auth=true --gates=TokenAuth=true,Fast=false --token-file /srv/token keyCount=1000"
-		ordinaryLog   = "ordinary: true false /srv/token 1000 /shop/root /srv/shop"
+		ordinaryLog   = "ordinary: true false no 1 100 id /srv/token 1000 /shop/root /srv/shop"
 	)
-	ordinaryVariables := []string{"keyCount=1000", "etcdKeyRoot=/shop/root", "USE_TOKEN=true"}
+	ordinaryVariables := []string{"keyCount=1000", "etcdKeyRoot=/shop/root", "USE_TOKEN=true", "USE_AUTH=no"}
+	ordinarySettings := []string{"REQUIRE_PASSWORD=1", "MAX_TOKENS=100", "SORT_KEY=id"} // masked in the command, but not in the log
 	inputs, origins := plantSecrets()
 	in, out := t.TempDir(), t.TempDir()
 	save := func(name, content string) string {
@@ -106,7 +118,7 @@ func TestFailedRunMasksSecretsOfEveryInput(t *testing.T) {
 	}
 
 	args := append(outputFlagsIn(out), "try", "cluster alpha 1; until 3s", "--transcript", "--verbose", "--logs", out)
-	for _, variable := range append(inputs["env"], ordinaryVariables...) {
+	for _, variable := range slices.Concat(inputs["env"], ordinaryVariables, ordinarySettings) {
 		args = append(args, "--env", variable)
 	}
 
@@ -133,6 +145,9 @@ func TestFailedRunMasksSecretsOfEveryInput(t *testing.T) {
 	view := asJSON(map[string]any{"clusters": []any{map[string]any{"cluster": "alpha", "keys": shown}}})
 	printView := "printf '%s\\n' " + shell.Quote(view) + "\n"
 	keys := numbered("/shop/loaded", append(inputs["keys"], "HOME=/root PWD=/srv/shop"))
+	for key, value := range numbered("/shop/db", inputs["keys named password"]) {
+		keys[key+"/password"] = value
+	}
 	config := map[string]any{"exec": "false {alpha}", "files": numbered("file", inputs["files"])}
 	args = append(args,
 		"--file", save("stormwatch.yaml", asJSON(config)),
@@ -145,6 +160,48 @@ func TestFailedRunMasksSecretsOfEveryInput(t *testing.T) {
 	endIfStalled(t, r)
 	require.Equal(t, exitFailed, r.code, r.stdout+r.stderr)
 
+	outputs := assertNoPlantedSecret(t, r, out, origins)
+	assert.Equal(t, len(origins), strings.Count(outputs["program-1.log"], "got *** as ***\n"))
+	assert.Contains(t, outputs["program-1.log"], ordinaryLog)
+
+	again := regexp.MustCompile(`again: .*`).FindString(r.stdout)
+	for _, ordinary := range append(ordinaryVariables, ordinaryWords) {
+		assert.Contains(t, again, ordinary)
+	}
+}
+
+// The probe succeeds once, and then fails. It prints the first value of --write and the password of --password-file each time.
+func TestAttendMasksSecretsOfEveryInput(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	ctx, end := context.WithCancel(t.Context())
+	defer end()
+	lab := startLab(ctx, t, "Ctrl-C ends", "--clusters", "alpha", "--members", "1")
+	endpoint := regexp.MustCompile(`(?m)^alpha (http://\S+)$`).FindStringSubmatch(lab.stdout.String())[1]
+
+	inputs, origins := plantSecrets()
+	const password = "Zq999madeUp"
+	origins[password] = "password-file"
+	in, out := t.TempDir(), t.TempDir()
+	passwordFile := filepath.Join(in, "login")
+	require.NoError(t, os.WriteFile(passwordFile, []byte(password), 0o600))
+	template := strings.Join(inputs["write"], "\n")
+	first := strings.ReplaceAll(template, "{id}", "730000001")
+	marker := filepath.Join(in, "probed")
+	probe := fmt.Sprintf("cat %s; echo ' '%s; mkdir %s", shell.Quote(passwordFile), shell.Quote(first), shell.Quote(marker))
+
+	r := call(ctx, append(outputFlagsIn(out), "attend", "--endpoints", endpoint, "--user", "app", "--password-file", passwordFile,
+		"--write", "/shop/dsn="+template, "--probe", probe, "--values", "--for", "3s")...)
+	outputs := assertNoPlantedSecret(t, r, out, origins)
+	assert.Contains(t, outputs["record"], "password=*** pool=730000001", "the output of the probe")
+	assert.Contains(t, outputs["record"], "password=*** pool=730000002", "a value that was written")
+	end()
+	<-lab.done
+}
+
+// assertNoPlantedSecret checks the output of a command, and the files that it wrote to the folder out. It returns them by name.
+func assertNoPlantedSecret(t *testing.T, r callResult, out string, origins map[string]string) map[string]string {
+	t.Helper()
 	outputs := map[string]string{"stdout": r.stdout, "stderr": r.stderr}
 	require.NoError(t, filepath.WalkDir(out, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
@@ -164,11 +221,5 @@ func TestFailedRunMasksSecretsOfEveryInput(t *testing.T) {
 	for _, name := range []string{"json", "record", "report", "junit"} {
 		assert.NotEmpty(t, outputs[name], name)
 	}
-	assert.Equal(t, len(origins), strings.Count(outputs["program-1.log"], "got *** as ***\n"))
-	assert.Contains(t, outputs["program-1.log"], ordinaryLog)
-
-	again := regexp.MustCompile(`again: .*`).FindString(r.stdout)
-	for _, ordinary := range append(ordinaryVariables, ordinaryWords) {
-		assert.Contains(t, again, ordinary)
-	}
+	return outputs
 }

@@ -301,10 +301,10 @@ func (sess *Session) recordedValue(text string) string {
 	if strings.ContainsRune(text, utf8.RuneError) { // also matches invalid UTF-8
 		text = replacementChars.ReplaceAllString(strings.ToValidUTF8(text, "\uFFFD"), "\uFFFD")
 	}
-	text = views.Normalize(text)
 	if sess.Values && text != "" {
-		return text
+		return cluster.RecordedValue(sess.workload, text)
 	}
+	text = views.Normalize(text)
 	hash := sha256.Sum256(append(sess.state.salt[:sha256.Size:sha256.Size], text...))
 	return "#" + hex.EncodeToString(hash[:4])
 }
