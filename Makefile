@@ -11,7 +11,7 @@ export GOGC ?= 400
 SEED ?= 1
 
 .PHONY: run help docs test test-module test-examples test-long test-proofs test-commands
-.PHONY: test-guard test-processes lint api bench upgrade-etcd release test-replay test-patched newest-go night
+.PHONY: test-processes lint api bench upgrade-etcd release test-replay test-patched newest-go night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -59,18 +59,6 @@ test-proofs:
 test-commands:
 	.ci/long $(filter-out examples scenarios,$(CODE))
 
-# The oldest client that manager/failover and manager/guard support, and the newest 3.6. The other tests use 3.7.
-CLIENTS := 3.5.21 3.6.17
-
-# The tests of failover run in a binary that has a second copy of it.
-test-guard: ## manager/failover and manager/guard as a service uses them: copied into another module, with an older etcd client and its gRPC
-	@for client in $(CLIENTS); do \
-		service=$$(mktemp -d) && cp -r manager/failover manager/guard "$$service" && cp -r manager/failover "$$service/second" && \
-		printf 'package failover_test\nimport _ "service/second"\n' > "$$service/failover/second_test.go" && \
-		printf 'module service\ngo 1.23.0\nrequire go.etcd.io/etcd/client/v3 v%s\n' $$client > "$$service/go.mod" && \
-		(cd "$$service" && go mod tidy && go vet ./... && go test ./...) && rm -r "$$service" || exit; \
-	done
-
 test-processes: ## managers on an old and the newest etcd, as processes that need an idle machine
 	go test -timeout 10m ./scenarios -run TestManagersOnEtcdInProcesses -count 1 -alone -parallel 1
 	go test ./harness/process -count 1 -processes
@@ -98,8 +86,8 @@ API_BASE := c2da4a7d
 api: ## compares the exported API with that of the commit API_BASE, and fails on an incompatible change
 	@.ci/api $(API_BASE)
 
-bench: ## the benchmarks: failover times, the load on a calm cluster, the speed of the engines, and the cost of manager/failover
-	go test -run '^$$' -bench . ./scenarios ./harness/... ./manager/internal/failoversockets
+bench: ## the benchmarks: failover times, the load on a calm cluster, and the speed of the engines
+	go test -run '^$$' -bench . ./scenarios ./harness/...
 
 ETCD_MODULES := $(patsubst %,go.etcd.io/etcd/%/v3,api client/pkg client etcdutl server)
 

@@ -32,7 +32,6 @@ WAITING += test-programs        # a row of the track record that no longer holds
 WAITING += test-patroni         # the same for a database that people trust with their data
 WAITING += test-settings        # advice that does not work with the library that it names
 WAITING += test-haproxy         # a configuration that we advise, and that is unsafe in production; a failover that only real sockets break
-WAITING += test-maintenance     # a watch, session or lock that manager/failover loses on real etcd, or a move that burdens etcd
 WAITING += test-old-etcd        # a bug of etcd that a test no longer shows on the version that has it
 WAITING += test-fidelity        # a fault that does not look to a client like the real operation
 WAITING += test-docs            # a document that says what no longer happens
@@ -110,16 +109,10 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 	examples/programs/install
 	go -C examples test -count 1 -timeout 20m -parallel 4 ./settings -run 'TestScripts|TestAdvised' -programs $(abspath $(BUILD))/programs
 
-test-haproxy: ## deploy/haproxy.cfg and manager/failover with an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
+test-haproxy: ## deploy/haproxy.cfg with an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
 	for etcd in 3.5.21 $$(go list -m -f '{{slice .Version 1}}' go.etcd.io/etcd/server/v3); do \
 		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/extensions/programs/haproxy -all -etcd $$etcd || exit; \
 	done
-	PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m -parallel 4 ./manager/internal/failoversockets -skip 'TestMaintenance|TestMove' -all -etcd 3.5.21
-	PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m -parallel 4 ./manager/internal/failoversockets -skip 'TestMaintenance|TestMove' -all
-
-test-maintenance: ## manager/failover and manager/guard beside a plain client while etcd is defragmented, restarted or frozen; it needs Linux and strace
-	go test -count 1 -timeout 20m -parallel 2 -v ./manager/internal/failoversockets -run 'TestMaintenance|TestMove' -all -etcd 3.5.21
-	go test -count 1 -timeout 20m -parallel 2 -v ./manager/internal/failoversockets -run 'TestMaintenance|TestMove' -all
 
 # A default run keeps about half a core busy.
 BUGS_AT_ONCE ?= 2
@@ -195,7 +188,7 @@ race-all: ## every test under the race detector
 	STORMWATCH_TIER=long go test -race -timeout 60m ./...
 
 GOOD := reference,hedged,many-keys,sound,rereads,rewatches,second-look,no-revision,only-asked,one-endpoint,slow-poller,owner
-HURT := naive,protected,poller,guarded,no-grace,always-well,stays-unwell,pinned,gives-up,concurrency,contends-once,retry-storm
+HURT := naive,poller,guarded,no-grace,always-well,stays-unwell,pinned,gives-up,concurrency,contends-once,retry-storm
 RECORDS := $(abspath $(BUILD))/records
 
 records: ## records for testing a change to the checks, see CONTRIBUTING.md

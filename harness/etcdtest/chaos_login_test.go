@@ -13,7 +13,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/internal/testutil"
-	"github.com/stormwatch/stormwatch/manager/failover"
 )
 
 const refusedWatch = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"
@@ -79,10 +78,9 @@ func trustNewWatch(t *testing.T, etcd *etcdtest.Cluster) {
 	require.NoError(t, openWatch(t.Context(), connected(etcd.Client())))
 }
 
-func TestLateLoginFailsOnlyUnprotectedCalls(t *testing.T) {
+func TestLateLoginFailsOnlyStreams(t *testing.T) {
 	testutil.SkipIfShort(t)
 	plain := func(c clientv3.Config) clientv3.Config { return c }
-	protected := func(c clientv3.Config) clientv3.Config { return failover.Protect(c, 0) }
 	oneEndpoint := func(c clientv3.Config) clientv3.Config {
 		c.Endpoints = c.Endpoints[:1]
 		return c
@@ -114,8 +112,6 @@ func TestLateLoginFailsOnlyUnprotectedCalls(t *testing.T) {
 		{"a lease renewal during concurrent writes is refused", plain, renewAmidWrites, rpctypes.ErrInvalidAuthToken.Error()},
 		{"a write with the new token succeeds", plain, writeAfterLogin, ""},
 		{"a watch that is retried succeeds", plain, retryWatch, ""},
-		{"a watch succeeds with failover.Protect", protected, openWatch, ""},
-		{"a lease renewal succeeds with failover.Protect", protected, renewNewLease, ""},
 		{"a watch succeeds if the client has only one endpoint", oneEndpoint, openWatch, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

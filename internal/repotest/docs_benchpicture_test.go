@@ -21,9 +21,6 @@ func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 	t.Run("the picture in README.md matches the output of its bench command", func(t *testing.T) {
 		testBenchPicture(t, "README.md", "reference,naive", "docs/bench-failover.svg")
 	})
-	t.Run("the picture in the README of package failover matches its bench command", func(t *testing.T) {
-		testBenchPicture(t, "manager/failover/README.md", "reference,protected,naive", "docs/bench-protected.svg")
-	})
 }
 
 func testBenchPicture(t *testing.T, page, managers, name string) {

@@ -67,7 +67,7 @@ func TestSavedRunsGiveTheSameProblems(t *testing.T) {
 func TestPageHoldsEachFix(t *testing.T) {
 	words := func(text string) string { return strings.Join(regexp.MustCompile(`\w+`).FindAllString(text, -1), " ") }
 	for _, d := range diagnosis.All() {
-		run := diagnosedRun("a", d.Name, diagnosis.Protect, diagnosis.HAProxy, "from-a-later-release")
+		run := diagnosedRun("a", d.Name, diagnosis.HAProxy, "from-a-later-release")
 		body, data, _ := strings.Cut(render(t, []report.Run{run}, page.Options{}), "<script")
 		require.NotContains(t, body+data, "stormwatch explain", d.Name)
 		_, fixes, _ := strings.Cut(body, `<section id="fixes">`)
@@ -81,14 +81,13 @@ func TestPageHoldsEachFix(t *testing.T) {
 }
 
 func TestPageNamesOnlyRemediesThatHelp(t *testing.T) {
-	hung := diagnosedRun("hung", "stale-watch", diagnosis.Protect, diagnosis.HAProxy)
+	hung := diagnosedRun("hung", "stale-watch", diagnosis.HAProxy)
 	silent := diagnosedRun("silent", "stale-watch")
 
 	require.Regexp(t, `Fix in the client.*HAProxy`, header(t, hung))
-	require.NotContains(t, header(t, hung), "Protect")
 	sections := `(?s)id="fix-stale-watch".*id="fix-haproxy".*listen etcd`
 	require.Regexp(t, sections, render(t, []report.Run{hung}, page.Options{}))
-	require.NotRegexp(t, `Protect|HAProxy`, render(t, []report.Run{silent}, page.Options{}))
+	require.NotRegexp(t, `HAProxy`, render(t, []report.Run{silent}, page.Options{}))
 	require.Regexp(t, `HAProxy.*That does not fix: silent<`, header(t, silent, hung))
 }
 

@@ -28,8 +28,8 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 		change func(*record.Record)
 		want   []string
 	}{
-		{"suggests Protect and HAProxy for a client in the test's process", faults(hung), []string{Protect, HAProxy}},
-		{"suggests Protect and HAProxy for a separate program", func(r *record.Record) { r.Outlives = true }, []string{Protect, HAProxy}},
+		{"suggests HAProxy for a client in the test's process", faults(hung), []string{HAProxy}},
+		{"suggests HAProxy for a separate program", func(r *record.Record) { r.Outlives = true }, []string{HAProxy}},
 		{"suggests nothing for a Kubernetes controller", func(r *record.Record) { r.Replica = true }, nil},
 		{
 			"suggests only HAProxy for a client with one endpoint",

@@ -1,6 +1,6 @@
 // Package snippets has the code that the command explain shows for the promises: a cache (Follow), a registration (Register) and an
-// election (Lead). Run each under Retry, on a client with keepalives. Follow and Lead keep the promise hung-leader only with
-// failover.Protect, which is not for production.
+// election (Lead). Run each under Retry, on a client with keepalives. Follow and Lead keep the promise hung-leader only behind
+// HAProxy.
 package snippets
 
 import (
