@@ -47,14 +47,11 @@ test-long: ## only the long tests: the proofs of the scenarios, the documents' c
 
 # The scenarios in which the clients of examples/discovery are tested: some of each theme.
 FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
-# Those for its manager of several clusters: reloads, shutdown and the idle timeout.
-FEW_RELOADS := cluster-repointed|changed-cluster-hung|close-while|two-managers|password-changed|dropped-after-reload
 
 test-proofs:
 	.ci/long scenarios
 	cd examples && ../.ci/long lab settings
 	cd examples && $(GO_TEST) ./discovery/stormwatch -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
-	cd examples && $(GO_TEST) ./discovery/multicluster -run '/($(FEW_RELOADS))'
 
 test-commands:
 	.ci/long $(filter-out examples scenarios,$(CODE))

@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 )
 
 const registeredKey, otherRegisteredKey = ownPrefix + "a", ownPrefix + "b"

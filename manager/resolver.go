@@ -15,7 +15,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 )
 
 const (

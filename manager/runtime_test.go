@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
@@ -20,7 +20,7 @@ func TestViewKeepsItsProofUntilAChangeArrives(t *testing.T) {
 		defer client.Close()
 
 		// The watch has no callback, because the test itself passes the watch's changes to the runtime.
-		w := client.Watch(prefix, nil)
+		w := client.WatchChanges(prefix, nil)
 		r := &runtime{watches: []*guard.Watch{w}, latest: newView([]string{prefix}, 1), proofs: make([]guard.Snapshot, 1)}
 		r.values = newPrefixValues(r.latest)
 		synctest.Wait()

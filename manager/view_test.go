@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 )
 
 // viewAt returns a view in which the prefix /a is at revision a, and /b at revision b. The view is healthy unless endpoint is empty.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
 func TestFactsAreConvertedOnlyAfterAChange(t *testing.T) {
@@ -17,8 +16,8 @@ func TestFactsAreConvertedOnlyAfterAChange(t *testing.T) {
 		conversions++
 		return harness.Facts{limit: values["/limit"]}
 	}}}
-	values := map[string]guard.Value{"/limit": {Value: "1"}}
-	view := manager.View{Prefixes: map[string]guard.Snapshot{"/": {Values: values}}}
+	values := map[string]manager.Value{"/limit": {Value: "1"}}
+	view := manager.View{Prefixes: map[string]manager.Snapshot{"/": {Values: values}}}
 
 	for range 3 {
 		require.Equal(t, "1", cache.facts("alpha", view)[limit])
@@ -26,7 +25,7 @@ func TestFactsAreConvertedOnlyAfterAChange(t *testing.T) {
 	}
 	require.Equal(t, 2, conversions, "one for each cluster")
 
-	values["/limit"] = guard.Value{Value: "2"}
+	values["/limit"] = manager.Value{Value: "2"}
 	require.Equal(t, "2", cache.facts("alpha", view)[limit], "changed in place")
 
 	delete(values, "/limit")

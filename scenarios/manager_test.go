@@ -23,7 +23,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/tidb"
 	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
@@ -145,7 +144,7 @@ func TestIdleConnectionsSurviveAndDetectFreeze(t *testing.T) {
 	withCluster(t, func(c *testCluster) {
 		var seen connStats
 		m, err := tidb.New(tidb.Config{Manager: manager.Config{
-			Watch: guard.Options{ProbeInterval: 10 * time.Minute, SyncInterval: 24 * time.Hour},
+			Watch: manager.WatchOptions{ProbeInterval: 10 * time.Minute, SyncInterval: 24 * time.Hour},
 		}})
 		require.NoError(t, err)
 		defer m.Close()

@@ -14,7 +14,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
 // The tests in this file check that Chaos passes correct code.
@@ -152,7 +151,7 @@ func TestNoFaultFollowsSettle(t *testing.T) {
 	})
 }
 
-func plainValues(s guard.Snapshot) map[string]string {
+func plainValues(s manager.Snapshot) map[string]string {
 	values := map[string]string{}
 	for key, v := range s.Values {
 		values[key] = v.Value

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager"
 )
 
 // This file shows how to test common requirements with Chaos. docs/chaos.md quotes the first test, and links to the others.
@@ -18,14 +18,18 @@ import (
 // A cache cannot be fresh during an outage, but it can know that it is not. With three members, the faults include a hung leader.
 func TestRecipeForIdleTimeout(t *testing.T) {
 	passesChaos(t, etcdtest.Options{Runs: 2, Members: 3}, func(t *testing.T, etcd *etcdtest.Cluster) {
-		client := must(guard.Open(guard.Config{Endpoints: etcd.Endpoints()}))
-		defer client.Close()
-		watch := client.Watch("/", func(guard.Snapshot) {})
-		etcd.Eventually(15*time.Second, func() bool { return watch.Snapshot().Healthy })
+		m := must(manager.New(manager.Config{Prefixes: []string{"/"}}))
+		defer m.Close()
+		require.NoError(t, m.Apply(t.Context(), []manager.Target{{Cluster: "main", Endpoints: etcd.Endpoints()}}))
+		snapshot := func() manager.Snapshot {
+			view, _ := m.View("main")
+			return view.Prefixes["/"]
+		}
+		etcd.Eventually(15*time.Second, func() bool { return snapshot().Healthy })
 
 		etcd.Put("/limit", "18")
 		etcd.Always(15*time.Second, func() error {
-			if s := watch.Snapshot(); s.Healthy && s.Values["/limit"].Value != "18" {
+			if s := snapshot(); s.Healthy && s.Values["/limit"].Value != "18" {
 				return errors.New("it calls itself healthy, but lacks the write")
 			}
 			return nil

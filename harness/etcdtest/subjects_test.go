@@ -8,7 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager"
 )
 
 // This file has the sample caches and counters that the tests of this package use as their code under test.
@@ -33,9 +33,8 @@ func (c *Cache) All() map[string]string {
 // OpenCache follows a cluster with a guarded watch until ctx ends.
 func OpenCache(ctx context.Context, endpoints []string) *Cache {
 	c := new(Cache)
-	client := must(guard.Open(guard.Config{Endpoints: endpoints}))
-	context.AfterFunc(ctx, func() { _ = client.Close() })
-	client.Watch("/", func(s guard.Snapshot) {
+	m := must(manager.New(manager.Config{Prefixes: []string{"/"}, OnChange: func(_ string, v manager.View) {
+		s := v.Prefixes["/"]
 		for key := range c.All() {
 			if _, ok := s.Values[key]; !ok {
 				c.values.Delete(key)
@@ -44,7 +43,9 @@ func OpenCache(ctx context.Context, endpoints []string) *Cache {
 		for key, value := range s.Values {
 			c.values.Store(key, value.Value)
 		}
-	})
+	}}))
+	context.AfterFunc(ctx, func() { _ = m.Close() })
+	_ = m.Apply(ctx, []manager.Target{{Cluster: "main", Endpoints: endpoints}})
 	return c
 }
 

@@ -167,10 +167,10 @@ func TestOnlyListedPackagesImportExtensions(t *testing.T) {
 
 func TestNoForbiddenImports(t *testing.T) {
 	never := map[string]*regexp.Regexp{
-		"manager":       regexp.MustCompile(`^(harness|fakes|scenarios|cmd)\b`),
-		"manager/guard": regexp.MustCompile(`.`),
-		"fakes":         regexp.MustCompile(`^(manager|scenarios|cmd)\b`),
-		"scenarios":     regexp.MustCompile(`^cmd\b`),
+		"manager":                regexp.MustCompile(`^(harness|fakes|scenarios|cmd)\b`),
+		"manager/internal/guard": regexp.MustCompile(`.`),
+		"fakes":                  regexp.MustCompile(`^(manager|scenarios|cmd)\b`),
+		"scenarios":              regexp.MustCompile(`^cmd\b`),
 	}
 	for name, imported := range imports(t) {
 		require.NotContains(t, imported, testOnlyPackage, "imported by %s", name)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/tidb"
 )
 
@@ -48,7 +48,7 @@ func watchWithGuard(options guard.Options) func(testing.TB, *etcdtest.Cluster) f
 		c, err := guard.Open(guard.Config{Endpoints: etcd.Endpoints(), Options: options})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, c.Close()) })
-		w := c.Watch(topologyPrefix, nil)
+		w := c.WatchChanges(topologyPrefix, nil)
 		return func() int64 { return w.Snapshot().Values[busyKey].ModRevision }
 	}
 }

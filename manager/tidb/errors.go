@@ -3,7 +3,7 @@ package tidb
 import (
 	"fmt"
 
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 )
 
 // MalformedError means that the value of a key cannot be used. The previous value stays in the view, and the watch continues. Endpoint is

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/feed"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 )
 
 // FuzzCheckpoint writes two arbitrary values to an arbitrary key. The parser must accept only 8-byte values, and only under the checkpoint

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/feed"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 )
 
 // topologyAt returns a guard.Change that writes keys, whose names are relative to topologyPrefix. history is the number of restores so far.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/contract"
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/guard"
 )
 
 // This file has two components of each kind that keep all promises.
@@ -18,21 +17,18 @@ import (
 const flawless flaw = ""
 
 func guardedCache(p contract.Process) (values func() []string, stop func() error, err error) {
-	client, err := guard.Open(guard.Config{Endpoints: p.Endpoints})
+	m, err := manager.New(manager.Config{Prefixes: []string{"/services/"}})
 	if err != nil {
 		return nil, nil, err
 	}
-	var view contract.View
-	client.WatchChanges("/services/", func(change guard.Change) {
-		for key, value := range change.Keys {
-			if value == nil {
-				view.Delete(key)
-			} else {
-				view.Put(key, value.Value)
-			}
+	values = func() (list []string) {
+		view, _ := m.View("main")
+		for _, v := range view.Prefixes["/services/"].Values {
+			list = append(list, v.Value)
 		}
-	})
-	return view.Values, client.Close, nil
+		return list
+	}
+	return values, m.Close, m.Apply(p.Context, []manager.Target{{Cluster: "main", Endpoints: p.Endpoints}})
 }
 
 // briefly tries a request up to twice, with a timeout of 1 s each. gRPC's round robin sends the second attempt to another member.

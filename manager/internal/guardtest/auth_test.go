@@ -26,7 +26,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
@@ -91,7 +91,7 @@ func TestWatchCloseKeepsOtherWatches(t *testing.T) {
 		require.True(t, m.services.Snapshot().Healthy)
 
 		require.NoError(t, m.Close())
-		late := m.Watch("/late/", nil)
+		late := m.WatchChanges("/late/", nil)
 		require.ErrorIs(t, late.Snapshot().Err, guard.ErrClosed)
 		late.Close()
 		_, err := m.Get(t.Context(), "/k")

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
@@ -169,14 +169,14 @@ func TestDeniedMemberListReportedOncePerWatch(t *testing.T) {
 		require.ErrorContains(t, m.view().Err, "configure the endpoints of all members")
 		require.ErrorIs(t, m.view().Err, rpctypes.ErrPermissionDenied)
 		require.Len(t, m.errs, 2, "%v", m.errs)
-		late := m.Watch("/late/", nil)
+		late := m.WatchChanges("/late/", nil)
 		time.Sleep(time.Second)
 		require.ErrorIs(t, late.Snapshot().Err, rpctypes.ErrPermissionDenied)
 
 		alpha.DenyMemberList.Store(false)
 		time.Sleep(30 * time.Second)
 		require.Len(t, m.Endpoints(), 3)
-		later := m.Watch("/later/", nil)
+		later := m.WatchChanges("/later/", nil)
 		time.Sleep(time.Second)
 		require.NoError(t, later.Snapshot().Err)
 	})

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
@@ -143,7 +143,7 @@ func TestEmptyPasswordAndPrefixAreAccepted(t *testing.T) {
 	c, err := guard.Open(guard.Config{Endpoints: []string{endpoint}, Username: "user", Options: fastOptions()})
 	require.NoError(t, err)
 	defer c.Close()
-	w := c.Watch("", nil)
+	w := c.WatchChanges("", nil)
 	testutil.Eventually(t, "the key", func() bool { return w.Snapshot().Values["a"].Value == "1" })
 	putThrough(t, clientv3.Config{Endpoints: []string{endpoint}}, "\xff", "2")
 	testutil.Eventually(t, "an event of the last key", func() bool { return w.Snapshot().Values["\xff"].Value == "2" })

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
@@ -25,7 +25,7 @@ func TestWatchesOnOneMemberShareProbe(t *testing.T) {
 		// etcd accepts at most 128 operations in a transaction, so each probe of these 200 prefixes needs two transactions.
 		var last *guard.Watch
 		for i := range 200 {
-			last = c.Watch("/k/"+strconv.Itoa(i)+"/", nil)
+			last = c.WatchChanges("/k/"+strconv.Itoa(i)+"/", nil)
 		}
 		time.Sleep(time.Minute + time.Second/2)
 		require.Equal(t, int64(2*60), alpha.Probes())
@@ -46,14 +46,14 @@ func TestEachWatchProbesAnotherMember(t *testing.T) {
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
-		first := c.Watch("/first/", nil)
+		first := c.WatchChanges("/first/", nil)
 		time.Sleep(10 * time.Second)
 		alpha.Members[0].Withhold.Store(true)
 		alpha.Put("/first/key", "1")
 		// Wait until the 30 s quarantine of the first member has ended.
 		time.Sleep(33 * time.Second)
 		alpha.Members[0].Withhold.Store(false)
-		second := c.Watch("/second/", nil)
+		second := c.WatchChanges("/second/", nil)
 		time.Sleep(10*time.Second + 500*time.Millisecond)
 		require.Equal(t, "http://m1", first.Snapshot().Endpoint)
 		require.Equal(t, "http://m0", second.Snapshot().Endpoint)
@@ -75,8 +75,8 @@ func TestForbiddenPrefixDoesNotBlockOtherProbes(t *testing.T) {
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
-		c.Watch("/secret/", nil)
-		open := c.Watch("/open/", nil)
+		c.WatchChanges("/secret/", nil)
+		open := c.WatchChanges("/open/", nil)
 		time.Sleep(10 * time.Second)
 		secret := "/secret/"
 		alpha.Forbidden.Store(&secret)
@@ -99,7 +99,7 @@ func TestUnansweredProbesMakeWatchUnhealthy(t *testing.T) {
 			c, err := guard.Open(fakeConfig(alpha, guard.Options{Hedged: hedged}))
 			require.NoError(t, err)
 			defer func() { require.NoError(t, c.Close()) }()
-			w := c.Watch("/k/", nil)
+			w := c.WatchChanges("/k/", nil)
 			time.Sleep(20*time.Second + time.Second/2)
 			require.True(t, w.Snapshot().Healthy)
 			for _, m := range alpha.Members {
@@ -131,7 +131,7 @@ func TestOverdueProbeUsesWatchedMember(t *testing.T) {
 		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
-		w := c.Watch("/k/", nil)
+		w := c.WatchChanges("/k/", nil)
 		time.Sleep(10 * time.Second)
 		for _, m := range alpha.Members {
 			if "http://"+m.Name != w.Snapshot().Endpoint {
@@ -158,7 +158,7 @@ func TestResumedWatchIsUnhealthyUntilProbed(t *testing.T) {
 		require.NoError(t, err)
 		defer func() { require.NoError(t, c.Close()) }()
 
-		w := c.Watch("/k/", func(s guard.Snapshot) {
+		w := watchSnapshots(c, "/k/", func(s guard.Snapshot) {
 			if age := time.Since(s.Proven); s.Healthy && age > 11*time.Second {
 				t.Errorf("healthy with keys that are %v old", age)
 			}

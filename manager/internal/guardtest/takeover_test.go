@@ -15,7 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
@@ -75,7 +75,7 @@ func TestTakeoverNeedsMajority(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startTakeover(t, test.betaID, test.password)
-				w := c.Watch(servicePrefix, nil)
+				w := c.WatchChanges(servicePrefix, nil)
 				time.Sleep(5 * time.Second)
 
 				c.take(1)
@@ -146,7 +146,7 @@ func TestQuickRestoreBeginsHistory(t *testing.T) {
 				c, err := guard.Open(guard.Config{Endpoints: etcd.Endpoints()})
 				require.NoError(t, err)
 				defer c.Close()
-				w := c.Watch(servicePrefix, nil)
+				w := c.WatchChanges(servicePrefix, nil)
 				time.Sleep(3 * time.Second)
 
 				heal := etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))

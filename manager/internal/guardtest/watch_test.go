@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
-	"github.com/stormwatch/stormwatch/manager/guard"
+	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
@@ -25,7 +25,7 @@ func follow(ctx context.Context, endpoints []string, use func(map[string]guard.V
 		return err
 	}
 	defer c.Close()
-	c.Watch("/services/", func(s guard.Snapshot) { use(s.Values) })
+	watchSnapshots(c, "/services/", func(s guard.Snapshot) { use(s.Values) })
 	<-ctx.Done()
 	return nil
 }

@@ -1,5 +1,3 @@
-//go:build go1.25
-
 package guard
 
 import (
@@ -21,7 +19,7 @@ import (
 type script struct {
 	*testing.T
 	*Watch
-	// announced is the last snapshot that was passed to the watch's callback.
+	// announced has the keys that were passed to the watch's callback.
 	announced *Snapshot
 }
 
@@ -31,8 +29,15 @@ func newScript(t *testing.T) script {
 	cfg := Config{Cluster: "alpha", Endpoints: []string{"a", "b", "c"}, Options: o, Stats: &Stats{}, Logger: zap.NewNop()}
 	c := &Client{cfg: cfg, log: zap.NewNop(), pool: newPool(cfg, &history{}), ctx: t.Context()}
 	c.prober = &prober{client: c}
-	announced := &Snapshot{}
-	return script{t, newWatch(c, "/k/", withValues(func(s Snapshot) { *announced = s })), announced}
+	announced := &Snapshot{Values: make(map[string]Value)}
+	record := func(change Change) {
+		for key, value := range change.Keys {
+			if delete(announced.Values, key); value != nil {
+				announced.Values[key] = *value
+			}
+		}
+	}
+	return script{t, newWatch(c, "/k/", record), announced}
 }
 
 // deliver passes the watch an event from the given reader: a put of key at revision, or a deletion of key if value is negative.

@@ -3,6 +3,7 @@ package guard
 import (
 	"bytes"
 	"context"
+	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -22,7 +23,7 @@ type stream struct {
 	progress *time.Timer
 	// ended receives the one error that ended the stream.
 	ended chan error
-	tasks tasks
+	tasks sync.WaitGroup
 }
 
 // openStream starts a watch, which lasts until ctx ends, and requests progress at the given interval if the server supports it; see

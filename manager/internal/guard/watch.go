@@ -59,17 +59,14 @@ type Watch struct {
 	// mu guards the fields below. It is never held while waiting.
 	mu    sync.Mutex
 	state state
-	// values is the copy of the keys that snapshots share. It is nil if Snapshot has not been called since the keys changed.
-	values map[string]Value
 	// listErr is the value of Client.listErr that this watch reported last.
 	listErr *error
 	// probedAt is when the last probe for this watch began. probing is true while a probe is in flight.
 	probedAt time.Time
 	probing  bool
-	// waiting are the changes that onChange has yet to get, and calling is true during a call. closing is closed when the watch must end.
+	// waiting are the changes that onChange has yet to get, and calling is true during a call.
 	waiting []Change
 	calling bool
-	closing <-chan struct{}
 }
 
 func newWatch(c *Client, prefix string, changed func(Change)) *Watch {
@@ -105,17 +102,12 @@ func keysUnder(prefix string) (key, end []byte) {
 // Prefix returns the watched prefix.
 func (w *Watch) Prefix() string { return w.prefix }
 
-// Snapshot returns the watch's current state. It never waits for the cluster or a callback. The first call after a key has changed copies
-// the map, and later ones are free.
+// Snapshot returns the watch's current state. It never waits for the cluster or a callback. It copies the keys, and only tests use it.
 func (w *Watch) Snapshot() Snapshot {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.values == nil {
-		w.values = maps.Clone(w.state.ahead.values)
-	}
-
 	s := w.Status()
-	s.Values = w.values
+	s.Values = maps.Clone(w.state.ahead.values)
 	return s
 }
 
@@ -132,17 +124,15 @@ func (w *Watch) Close() {
 // run follows the prefix until ctx ends, and returns when the goroutines of the watch have ended.
 func (w *Watch) run(ctx context.Context) {
 	defer close(w.ended)
-	w.closing = ctx.Done()
 	w.client.prober.add(w)
 
-	var running tasks
+	var running sync.WaitGroup
 	for _, r := range w.readers {
 		running.Go(func() { r.run(ctx) })
 	}
 	running.Wait()
 	w.client.prober.remove(w)
 	w.state.history.remove(w)
-	w.flush()
 }
 
 // update applies change to the state, publishes the new snapshot, and runs the callback if the snapshot changed. A non-nil err becomes the
@@ -168,11 +158,7 @@ func (w *Watch) update(err error, change func(s *state)) {
 	w.state.history.record(next.Revision, w.state.newest)
 
 	keys := w.state.takeChanges(next.History != before.History)
-	changed := err != nil || !before.equal(next)
-	if len(keys) > 0 {
-		w.values = nil
-		changed = true
-	}
+	changed := err != nil || !before.equal(next) || len(keys) > 0
 	if changed && w.onChange != nil {
 		w.waiting = append(w.waiting, Change{Status: next, Keys: keys})
 	}

@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,7 +17,7 @@ func (p *pool) checkMembers(ctx context.Context) {
 		began = time.Now()
 		h := p.history.Load()
 		read := p.needsReads(h)
-		var checking tasks
+		var checking sync.WaitGroup
 		for _, m := range p.dueForCheck(read) {
 			checking.Go(func() { p.checkMember(ctx, m, h, read) })
 		}

@@ -76,7 +76,7 @@ type pool struct {
 	// configured are the members from cfg.Endpoints. They are also the first elements of members.
 	configured []*member
 	// tasks are the goroutines that close clients.
-	tasks tasks
+	tasks sync.WaitGroup
 	// history identifies the cluster that the client currently follows. It changes only under mu.
 	history atomic.Pointer[history]
 	// logins counts the successful logins.

@@ -58,7 +58,7 @@ type Client struct {
 	prober *prober
 	ctx    context.Context
 	cancel context.CancelFunc
-	tasks  tasks
+	tasks  sync.WaitGroup
 	// listErr is why the cluster refuses to list its members, if it does. Each watch reports that once.
 	listErr atomic.Pointer[error]
 	// loginLimit is the limitLogins interceptor that all clients from NewEtcdClient share.
@@ -110,21 +110,13 @@ func Open(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Watch starts watching the keys under a prefix; an empty prefix means all keys. It does not block: until the cluster answers, the
-// snapshot's error is [ErrPending] or the latest failure.
+// WatchChanges starts watching the keys under a prefix. It does not block: until the cluster answers, the watch's error is [ErrPending] or
+// the latest failure.
 //
-// If changed is not nil, it is called with the full snapshot after every change, except a change to Proven alone. It is not called before
-// the keys have been read; until then, errors are in [Watch.Status]. Calls are made in order, one at a time, and none is skipped. They run
-// on the goroutines that read the watch, so changed must return quickly and must not close the watch or the client. When the watch is
-// closed, the changes that still wait are combined into one last call.
+// If changed is not nil, it is called after every change, except a change to Proven alone. Calls are made in order and one at a time. They
+// run on the goroutines that read the watch, so changed must return quickly and must not close the watch or the client.
 //
-// On a closed client, Watch returns a closed watch.
-func (c *Client) Watch(prefix string, changed func(Snapshot)) *Watch {
-	return c.WatchChanges(prefix, withValues(changed))
-}
-
-// WatchChanges is like [Client.Watch], but passes only what has changed. Use it for a large prefix: a callback that takes snapshots costs
-// a copy of the map for each write. It also passes errors before the first read, with Revision zero.
+// On a closed client, it returns a closed watch.
 func (c *Client) WatchChanges(prefix string, changed func(Change)) *Watch {
 	w := newWatch(c, prefix, changed)
 	ctx, cancel := context.WithCancel(c.ctx)
@@ -154,7 +146,7 @@ func (c *Client) Endpoints() []string { return c.pool.endpoints() }
 func (c *Client) Quarantined() int { return c.pool.quarantined() }
 
 // Close closes the client and its watches. When it returns, all of the client's goroutines and connections are gone. It blocks for at most
-// [CloseGrace], whatever the members do, plus the time that a callback passed to [Client.Watch] takes to return. Requests in flight fail.
+// [CloseGrace], whatever the members do, plus the time that a callback passed to [Client.WatchChanges] takes to return. Requests in flight fail.
 // Further calls wait for the first and do nothing.
 func (c *Client) Close() error {
 	c.mu.Lock()

@@ -1,18 +1,11 @@
 // Package guard watches the keys under a prefix of one etcd cluster and notices when the member serving the watch goes stale.
 //
 // It is not for production: it can stall a healthy etcd, and show a state that never existed. It is the base of the reference manager, and
-// shows that the scenarios can be passed. Its limits are at the end. Begin reading at [Client.Watch], and then follow reader.go,
+// shows that the scenarios can be passed. Its limits are at the end. Begin reading at [Client.WatchChanges], and then follow reader.go,
 // attachment.go and prober.go.
 //
 // A plain watch trusts its member. But for as long as a leader's disk hangs, it keeps calling itself leader and answering progress
-// requests, while it delivers no events and no error. A [Watch] notices within seconds and switches to another member:
-//
-//	c, err := guard.Open(guard.Config{Endpoints: endpoints})
-//	if err != nil {
-//		return err
-//	}
-//	defer c.Close()
-//	c.Watch("/services/", func(s guard.Snapshot) { use(s.Values) })
+// requests, while it delivers no events and no error. A [Watch] notices within seconds and switches to another member.
 //
 // A watch checks its member in three ways. It requires a leader. It requests progress on the watch's own stream and leaves a member that is
 // silent for [Options.IdleTimeout]. And every [Options.ProbeInterval] it probes: it reads the same keys, linearizably, through another
@@ -46,9 +39,6 @@
 // cluster. The Client waits only on channels, timers and contexts, and holds no lock while it waits, so it also runs in a
 // testing/synctest bubble.
 //
-// The package imports nothing else from its repository, so a copy works with etcd client 3.5.21 or later, the matching gRPC, and Go 1.23 or
-// later. Importing it from Stormwatch's module instead pulls in the newest client and gRPC.
-//
 // # Limits
 //
 //   - Do not use it with etcd 3.5.0 to 3.5.6, which can crash if a probe is cancelled (etcd issues 14110 and 14891). Closing one client
@@ -70,6 +60,5 @@
 //   - A watch of 1 MB or more leaves a member that hangs just after a compaction only after up to 10 s, and is unhealthy meanwhile. A
 //     longer defragmentation then causes a reread, so pause for ten seconds between the two. A smaller watch rereads at once.
 //   - Behind etcd's gRPC proxy, a move still makes etcd replay up to four minutes of writes, or rereads the keys.
-//   - At rest, a fleet of the service in examples/discovery costs etcd about four times the processor time of plain clients.
 //   - Each watch has its own stream. If most probes read a single key and the cluster is busy, each also requests progress every second.
 package guard

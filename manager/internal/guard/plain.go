@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -82,7 +83,7 @@ func (c *Client) ensureToken(ctx context.Context, client *clientv3.Client) (answ
 	defer cancel()
 
 	var accepted atomic.Bool
-	var checking tasks
+	var checking sync.WaitGroup
 	// Send up to one request per endpoint, because gRPC uses the members in turn and one of them may hang.
 	for range client.Endpoints() {
 		checking.Go(func() {

@@ -47,7 +47,7 @@ type memberClient struct {
 	cfg         Config
 	ctx         context.Context
 	cancel      context.CancelFunc
-	tasks       tasks
+	tasks       sync.WaitGroup
 	connections connections
 	// expected is the id that the server must have; zero if any will do.
 	expected serverID

@@ -41,7 +41,7 @@ func (a *attachment) scout(ctx context.Context, request scoutRequest, grace time
 
 	var mu sync.Mutex
 	var best sighting
-	var scouts tasks
+	var scouts sync.WaitGroup
 	for _, m := range a.watch.client.pool.others(a.member) {
 		scouts.Go(func() {
 			revision := a.lastRevision(ctx, m, request)

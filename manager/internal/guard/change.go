@@ -1,7 +1,5 @@
 package guard
 
-import "maps"
-
 // Change is the difference between two successive snapshots of a watch.
 type Change struct {
 	// Status is the snapshot after the change, without its Values.
@@ -11,39 +9,10 @@ type Change struct {
 	Keys map[string]*Value
 }
 
-// withValues turns a callback that takes snapshots into a callback that takes changes. It builds each snapshot just before the call, so
-// that queued changes hold no copy of all keys.
-func withValues(call func(Snapshot)) func(Change) {
-	if call == nil {
-		return nil
-	}
-
-	values := make(map[string]Value)
-	return func(c Change) {
-		if c.Status.Revision == 0 {
-			// The keys have not been read yet. An empty map would wrongly suggest that there are none.
-			return
-		}
-		if len(c.Keys) > 0 {
-			values = maps.Clone(values)
-		}
-		for key, value := range c.Keys {
-			if value == nil {
-				delete(values, key)
-			} else {
-				values[key] = *value
-			}
-		}
-
-		c.Status.Values = values
-		call(c.Status)
-	}
-}
-
 // announce passes the waiting changes to the callback, one at a time and in order. If the other reader is already doing so, it handles the
-// new changes too. The caller holds the lock, which is released during each call. Once the watch is closing, the changes wait for flush.
+// new changes too. The caller holds the lock, which is released during each call.
 func (w *Watch) announce() {
-	for !w.calling && len(w.waiting) > 0 && !isClosed(w.closing) {
+	for !w.calling && len(w.waiting) > 0 {
 		next := w.waiting[0]
 		w.waiting[0] = Change{}
 		w.waiting = w.waiting[1:]
@@ -54,22 +23,6 @@ func (w *Watch) announce() {
 		w.mu.Lock()
 		w.calling = false
 	}
-}
-
-// flush announces all waiting changes as a single one. The readers must have ended.
-func (w *Watch) flush() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.waiting) > 1 {
-		all := Change{Keys: make(map[string]*Value)}
-		for _, change := range w.waiting {
-			all.Status = change.Status
-			maps.Copy(all.Keys, change.Keys)
-		}
-		w.waiting = []Change{all}
-	}
-	w.closing = nil
-	w.announce()
 }
 
 // keySet is a set of keys. The zero value is empty.

@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -39,7 +40,7 @@ func (a *attachment) isCompactedElsewhere(ctx context.Context) bool {
 	defer cancel()
 
 	var isCompacted atomic.Bool
-	var reads tasks
+	var reads sync.WaitGroup
 	for _, m := range pool.others(a.member) {
 		request := singleKey(a.watch.prefix)
 		request.Revision = a.position.resumeRevision()
