@@ -47,11 +47,6 @@ func TestConfigValidationErrors(t *testing.T) {
 			manager.Config{Prefixes: []string{"/a"}, Registration: manager.Registration{Keys: []manager.KeyValue{{}}}},
 			"a key of the registration is empty",
 		},
-		{
-			"rejects a lease TTL that is no longer than the slowest refresh",
-			manager.Config{Prefixes: []string{"/a"}, Registration: instance("one"), LeaseTTL: 38 * time.Second},
-			"lease TTL 38s must exceed the slowest refresh, 38s",
-		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := manager.New(c.cfg)

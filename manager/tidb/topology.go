@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/stormwatch/stormwatch/manager"
@@ -35,6 +36,7 @@ func (m *Manager) Topology() (map[string]Backend, error) {
 		stale := now.Sub(proven) > m.cfg.StaleAfter
 		for address, backend := range backends {
 			backend.Cluster, backend.Stale = name, stale
+			backend.Labels = maps.Clone(backend.Labels)
 			merged[name+"/"+address] = backend
 		}
 	}

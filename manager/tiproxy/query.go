@@ -203,7 +203,11 @@ func (m Metrics) label(cluster string) error {
 			*metric = make(model.Metric)
 		}
 		if former, ok := (*metric)[clusterLabel]; ok {
-			(*metric)[formerClusterLabel] = former
+			name := model.LabelName(formerClusterLabel)
+			for (*metric)[name] != "" {
+				name = "exported_" + name
+			}
+			(*metric)[name] = former
 		}
 		(*metric)[clusterLabel] = model.LabelValue(cluster)
 	}
