@@ -23,37 +23,35 @@ func TestCloseIsBoundedWhileMembersHang(t *testing.T) {
 		"closes in time if all members are frozen":         (*testcluster.FakeMember).Freeze,
 		"closes in time if all members refuse connections": func(m *testcluster.FakeMember) { m.Refuse.Store(true) },
 	} {
-		for _, hedged := range []bool{false, true} {
-			for _, late := range []time.Duration{0, time.Minute} {
-				t.Run(name, func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) {
-						alpha := testcluster.StartFake(t, 3)
-						injectAll := func() {
-							for _, member := range alpha.Members {
-								inject(member)
-							}
-						}
-						cfg := configWith(guard.Options{Hedged: hedged})
-						cfg.Registration = instance("one")
-						if late == 0 {
-							injectAll()
-						}
-						m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
-						time.Sleep(late)
-						injectAll()
-						time.Sleep(time.Second)
-						begun := time.Now()
-						require.NoError(t, m.Close())
-						require.LessOrEqual(t, time.Since(begun), cfg.CloseBound())
-						require.LessOrEqual(t, time.Since(begun), 5*time.Second+guard.CloseGrace)
-						synctest.Wait()
-						require.Empty(t, testcluster.Goroutines())
+		for _, late := range []time.Duration{0, time.Minute} {
+			t.Run(name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					alpha := testcluster.StartFake(t, 3)
+					injectAll := func() {
 						for _, member := range alpha.Members {
-							require.Zero(t, member.Open.Load())
+							inject(member)
 						}
-					})
+					}
+					cfg := configWith(guard.Options{})
+					cfg.Registration = instance("one")
+					if late == 0 {
+						injectAll()
+					}
+					m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
+					time.Sleep(late)
+					injectAll()
+					time.Sleep(time.Second)
+					begun := time.Now()
+					require.NoError(t, m.Close())
+					require.LessOrEqual(t, time.Since(begun), cfg.CloseBound())
+					require.LessOrEqual(t, time.Since(begun), 5*time.Second+guard.CloseGrace)
+					synctest.Wait()
+					require.Empty(t, testcluster.Goroutines())
+					for _, member := range alpha.Members {
+						require.Zero(t, member.Open.Load())
+					}
 				})
-			}
+			})
 		}
 	}
 }

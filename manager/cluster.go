@@ -136,7 +136,7 @@ func (r *runtime) etcdClient(ctx context.Context) (*clientv3.Client, error) {
 
 // Get reads keys from etcd, linearizably unless an option says otherwise. It tries the members in turn, members without recent failures
 // first, each with a timeout of Config.Watch.RequestTimeout, and returns the first response. It blocks no longer than ctx. If all fail, it
-// returns a [*guard.OpError] with the last member's error.
+// returns a [*OpError] with the last member's error.
 func (c *Cluster) Get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	if c.runtime == nil {
 		return nil, ErrNoCluster

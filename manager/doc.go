@@ -1,6 +1,7 @@
 // Package manager keeps watches and one registration (a set of keys under a lease) on several etcd clusters at once, so that a fault in one
-// cluster never affects the views of the others. It is the reference client, which shows that the scenarios can be passed, and is not for
-// production. README.md in this folder has an overview and the limits. Begin reading at [Manager.Apply] and [View].
+// cluster never affects the views of the others. It is the reference client, which shows that the scenarios can be passed. It has never run
+// in production. README.md in this folder has its cost and its limits.
+// Begin reading at [Manager.Apply] and [View].
 //
 // A [Manager] owns one runtime per cluster, which holds that cluster's connections and watches. Clusters share nothing but the process:
 //
@@ -22,8 +23,8 @@
 // cluster, and its result is defined for zero, one or many clusters.
 //
 // The manager has no built-in keys: the prefixes that it watches and the keys that it registers are configuration. Package manager/tidb
-// derives TiDB's topology and checkpoints from the views. Package manager/tiproxy has TiProxy's registration, configuration file and
-// metrics queries. Package manager/guard has the guarded watch, which notices a stale member.
+// derives TiDB's topology and checkpoints from the views. Package manager/tiproxy has TiProxy's registration and metrics queries.
+// The internal package guard has the watches, each of which uses two members and notices a stale one.
 //
 // Name servers, TLS files and the shared HTTP client are in this package rather than manager/tiproxy, since they are needed to reach a
 // cluster: they belong to its [Target], changing them changes the target, etcd's connections use them too, and they end with the cluster's

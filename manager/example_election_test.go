@@ -12,7 +12,6 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/stormwatch/stormwatch/manager"
-	"github.com/stormwatch/stormwatch/manager/internal/guard"
 )
 
 // This example keeps the leadership of an election while the configuration is reloaded. The reload ends the etcd session, but the next
@@ -23,7 +22,7 @@ func ExampleCluster_Client() {
 	address, stop := startExampleEtcd()
 	defer stop()
 
-	m, err := manager.New(manager.Config{Prefixes: []string{"/services/"}, Watch: guard.Options{WithoutSync: true}})
+	m, err := manager.New(manager.Config{Prefixes: []string{"/services/"}, Watch: manager.WatchOptions{WithoutSync: true}})
 	panicOn(err)
 	defer m.Close()
 	panicOn(m.Apply(ctx, []manager.Target{{Cluster: "alpha", Endpoints: []string{address}}}))

@@ -36,11 +36,10 @@ func soleGauge(t *testing.T, registry *prometheus.Registry, name string) float64
 }
 
 // The test points the manager at a member whose watch events are always a few writes behind those of the old member. The manager must still
-// switch, and its view must not go back. The second watched prefix gets no writes, so only probes advance its revision.
+// switch, and its view must not go back. The second watched prefix gets no writes, so its revision stands still.
 func TestHandoverToSlowerMemberUnderWrites(t *testing.T) {
 	for name, options := range map[string]guard.Options{
 		"switches members and undoes no write with the default options": {},
-		"switches members and undoes no write with hedged watches":      {Hedged: true},
 		"switches members and undoes no write without probes":           {WithoutProbe: true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -129,14 +129,15 @@ func TestUnreachableClusterSyncsOnceStarted(t *testing.T) {
 func TestUnchangedTargetKeepsRuntime(t *testing.T) {
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	m := startManager(t, fastConfig(), targetOf(alpha))
-	awaitHealthy(t, m, "alpha")
+	testutil.Eventually(t, "two streams", func() bool { return len(alpha.Watches(jobPrefix)) == 2 })
 	reordered := targetOf(alpha)
 	slices.Reverse(reordered.Endpoints)
 	reordered.Endpoints = append(reordered.Endpoints, " "+reordered.Endpoints[0]+" ")
 	require.NoError(t, m.Apply(t.Context(), []manager.Target{reordered}))
+	require.Nil(t, view(t, m, "alpha").Pending)
 	alpha.Put(t, jobKey, "1")
 	awaitJob(t, m, "alpha", "1")
-	require.Len(t, alpha.Watches(jobPrefix), 1)
+	require.Len(t, alpha.Watches(jobPrefix), 2)
 }
 
 func TestOldRuntimeServesUntilSuccessorIsReady(t *testing.T) {

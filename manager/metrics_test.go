@@ -65,7 +65,7 @@ func (r registry) names(t *testing.T) (list []string) {
 
 func TestMetricsCountProbesAndReattaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 3)
 		metrics := newRegistry()
 		m := startManager(t, configWithMetrics(metrics, guard.Options{}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Minute + 500*time.Millisecond)
@@ -75,25 +75,20 @@ func TestMetricsCountProbesAndReattaches(t *testing.T) {
 		require.Equal(t, 0.5, metrics.sum(t, "stormwatch_manager_staleness_seconds", "alpha"), "since the last probe")
 		require.Zero(t, metrics.sum(t, "stormwatch_manager_reattaches_total"))
 
-		alpha.Members[0].Withhold.Store(true)
+		// Each of the two watches has one stream on m0, which it leaves after about 11 s.
+		alpha.Members[0].Stall()
 		alpha.Put(jobKey, "1")
-		time.Sleep(2 * time.Second)
-		require.Equal(t, 1.0, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "stale"))
-		require.Equal(t, 1.0, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "quarantine"))
-		require.Equal(t, 1.0, metrics.sum(t, "stormwatch_manager_probes_total", "alpha", "newer"))
+		time.Sleep(12 * time.Second)
+		require.Equal(t, 2.0, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "stale"))
+		require.Equal(t, 11.0, metrics.sum(t, "stormwatch_manager_probes_total", "alpha", "newer"))
 		require.Equal(t, 1.0, metrics.sum(t, "stormwatch_manager_quarantined_endpoints", "alpha"))
 		time.Sleep(31 * time.Second)
 		require.Zero(t, metrics.sum(t, "stormwatch_manager_quarantined_endpoints", "alpha"))
 
 		alpha.Members[1].DropProgress.Store(true)
 		time.Sleep(11 * time.Second)
-		// Both watches stop getting responses at the same instant. The first watch leaves the member after its idle timeout, and
-		// quarantines the member. The second watch leaves either after its own idle timeout or because of the quarantine, so the test
-		// accepts both.
-		idle := metrics.sum(t, "stormwatch_manager_idle_timeouts_total", "alpha")
-		require.Equal(t, idle, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "idle"))
-		require.GreaterOrEqual(t, idle, 1.0)
-		require.Equal(t, 2.0, idle+metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "quarantine")-1)
+		require.Equal(t, 2.0, metrics.sum(t, "stormwatch_manager_idle_timeouts_total", "alpha"))
+		require.Equal(t, 2.0, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "idle"))
 		require.NoError(t, m.Apply(t.Context(), nil))
 		require.Empty(t, metrics.names(t), "nothing is left of a removed cluster")
 	})
@@ -160,9 +155,9 @@ func TestLogLinesHaveLocationFields(t *testing.T) {
 		cfg.Registration = instance("one")
 		m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
-		alpha.Members[0].Withhold.Store(true)
+		alpha.Members[0].Stall()
 		alpha.Put(jobKey, "1")
-		time.Sleep(3 * time.Second)
+		time.Sleep(12 * time.Second)
 		for _, member := range alpha.Members {
 			member.Hang.Store(true)
 		}
@@ -191,15 +186,15 @@ func requireLogFields(t *testing.T, logs *observer.ObservedLogs, messages ...str
 
 func TestMetricsArePerCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha, beta, gamma := testcluster.StartFake(t, 2), testcluster.StartFake(t, 2), testcluster.StartFake(t, 1)
+		alpha, beta, gamma := testcluster.StartFake(t, 3), testcluster.StartFake(t, 2), testcluster.StartFake(t, 1)
 		metrics := newRegistry()
 		targets := []manager.Target{fakeTarget(alpha, "alpha"), fakeTarget(beta, "beta"), fakeTarget(gamma, "gamma")}
 		gamma.Members[0].Refuse.Store(true)
 		startManager(t, configWithMetrics(metrics, guard.Options{}), targets...)
 		time.Sleep(10*time.Second + 500*time.Millisecond)
-		alpha.Members[0].Withhold.Store(true)
+		alpha.Members[0].Stall()
 		alpha.Put(jobKey, "1")
-		time.Sleep(2 * time.Second)
+		time.Sleep(12 * time.Second)
 		of := func(name string, labels ...string) float64 {
 			return metrics.sum(t, "stormwatch_manager_"+name, labels...)
 		}
@@ -210,7 +205,7 @@ func TestMetricsArePerCluster(t *testing.T) {
 		require.Zero(t, of("quarantined_endpoints", "beta"))
 		require.Equal(t, 2.0, of("reattaches_total", "alpha"))
 		require.Zero(t, of("reattaches_total", "beta"))
-		require.Equal(t, 12.0, of("probes_total", "beta", "complete"))
+		require.Equal(t, 22.0, of("probes_total", "beta", "complete"))
 		require.Zero(t, of("probes_total", "gamma"))
 		require.Equal(t, 0.5, of("staleness_seconds", "beta"))
 		require.Positive(t, of("reattaches_total", "gamma", "not-attached"))
@@ -220,11 +215,11 @@ func TestMetricsArePerCluster(t *testing.T) {
 
 func TestMetricsCountBrokenConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 3)
 		metrics := newRegistry()
 		startManager(t, configWithMetrics(metrics, guard.Options{IdleTimeout: time.Hour, WithoutProbe: true}), fakeTarget(alpha, "alpha"))
 		time.Sleep(time.Second)
-		// A frozen member answers no pings, so gRPC's keepalive closes the connection, which breaks both watches.
+		// A frozen member answers no pings, so gRPC's keepalive closes the connection, which breaks one stream of each watch.
 		alpha.Members[0].Freeze()
 		time.Sleep(30 * time.Second)
 		require.Equal(t, 2.0, metrics.sum(t, "stormwatch_manager_reattaches_total", "alpha", "broken"))

@@ -48,52 +48,48 @@ func (c *changeRecorder) all() []manager.View {
 }
 
 func TestOnChangeKeepsOrderAcrossFailovers(t *testing.T) {
-	for _, hedged := range []bool{false, true} {
-		t.Run(fmt.Sprint("hedged=", hedged), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				alpha := testcluster.StartFake(t, 3)
-				seen := &changeRecorder{t: t}
-				cfg := configWith(guard.Options{Hedged: hedged})
-				cfg.OnChange = seen.onChange
-				m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
-				time.Sleep(time.Second)
-				for i := range 60 {
-					alpha.Put(jobKey, fmt.Sprint(i))
-					switch i {
-					case 20:
-						alpha.Members[0].Freeze()
-					case 40:
-						target := fakeTarget(alpha, "alpha")
-						target.Endpoints = target.Endpoints[1:]
-						require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
-					}
-					time.Sleep(100 * time.Millisecond)
-				}
-				time.Sleep(3 * time.Second)
-				require.Equal(t, "59", job(view(t, m, "alpha")))
-				shown := make(map[string]bool)
-				var revision int64
-				for _, v := range seen.all() {
-					require.GreaterOrEqual(t, v.Revision, revision)
-					require.Equal(t, uint64(1), v.Tenure)
-					revision = v.Revision
-					shown[job(v)] = true
-				}
-				for i := range 20 {
-					require.True(t, shown[fmt.Sprint(i)], "%d was left out", i)
-				}
-				last := seen.all()[len(seen.all())-1]
-				require.Equal(t, view(t, m, "alpha").Revision, last.Revision)
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		seen := &changeRecorder{t: t}
+		cfg := configWith(guard.Options{})
+		cfg.OnChange = seen.onChange
+		m := startManager(t, cfg, fakeTarget(alpha, "alpha"))
+		time.Sleep(time.Second)
+		for i := range 60 {
+			alpha.Put(jobKey, fmt.Sprint(i))
+			switch i {
+			case 20:
+				alpha.Members[0].Freeze()
+			case 40:
+				target := fakeTarget(alpha, "alpha")
+				target.Endpoints = target.Endpoints[1:]
+				require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		time.Sleep(3 * time.Second)
+		require.Equal(t, "59", job(view(t, m, "alpha")))
+		shown := make(map[string]bool)
+		var revision int64
+		for _, v := range seen.all() {
+			require.GreaterOrEqual(t, v.Revision, revision)
+			require.Equal(t, uint64(1), v.Tenure)
+			revision = v.Revision
+			shown[job(v)] = true
+		}
+		for i := range 20 {
+			require.True(t, shown[fmt.Sprint(i)], "%d was left out", i)
+		}
+		last := seen.all()[len(seen.all())-1]
+		require.Equal(t, view(t, m, "alpha").Revision, last.Revision)
 
-				require.NoError(t, m.Apply(t.Context(), nil))
-				synctest.Wait()
-				last = seen.all()[len(seen.all())-1]
-				var gone *manager.ClusterGoneError
-				require.ErrorAs(t, last.Err, &gone)
-				require.False(t, gone.Closed)
-			})
-		})
-	}
+		require.NoError(t, m.Apply(t.Context(), nil))
+		synctest.Wait()
+		last = seen.all()[len(seen.all())-1]
+		var gone *manager.ClusterGoneError
+		require.ErrorAs(t, last.Err, &gone)
+		require.False(t, gone.Closed)
+	})
 }
 
 func TestReaddedClusterStartsNewTenure(t *testing.T) {

@@ -15,7 +15,8 @@ import (
 // compares revisions, so a late one cannot undo a newer one. A key that another process has taken is never deleted. While etcd is full,
 // dropped keys are still deleted, unless a new key has to be written first.
 type Registration struct {
-	// Keys are written once. A key that goes missing is written again within 2 s. A key that another client has overwritten is written
+	// Keys are written once. A key that goes missing is written again within 2 s if the registration has up to three keys, and half a
+	// second later for each further key, but at the next refresh at the latest. A key that another client has overwritten is written
 	// again only at the next refresh (see Config.RefreshInterval), so that an old and a new process do not fight over it.
 	Keys []KeyValue
 	// Heartbeat is a key that is written every Config.RefreshInterval. Its value is the Unix time in nanoseconds, as text. Empty: none.

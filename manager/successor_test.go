@@ -45,7 +45,7 @@ func TestSuccessorTakesOverRestoredCluster(t *testing.T) {
 		after := view(t, m, "alpha")
 		require.Equal(t, "old", job(after))
 		require.True(t, after.Healthy)
-		require.Less(t, after.Revision, before.Revision)
+		require.Less(t, after.Prefixes[jobPrefix].Revision, before.Prefixes[jobPrefix].Revision)
 		require.Equal(t, before.History+1, after.History)
 		require.Equal(t, before.Tenure, after.Tenure)
 		require.False(t, after.Proven().IsZero())
@@ -56,25 +56,31 @@ func TestSuccessorTakesOverRestoredCluster(t *testing.T) {
 	})
 }
 
-// The manager gets new endpoints, and the first of them leads to a member that withholds watch events. The view must keep coming from the
-// old endpoints until a probe has shown that the watches on the new endpoints miss no write.
+// The manager gets new endpoints, and the first two lead to members that stall as soon as the new watches have read their keys. The view
+// must keep coming from the old endpoint until a probe has shown that the new watches miss no write.
 func TestStaleSuccessorDoesNotTakeOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 5)
+		for _, member := range alpha.Members {
+			member.Unlisted.Store(true) // so that each target uses only its own endpoints
+		}
 		target := fakeTarget(alpha, "alpha")
 		everywhere := target.Endpoints
 		target.Endpoints = everywhere[:1]
 		m := startManager(t, fastConfig(), target)
 		time.Sleep(5 * time.Second)
-		alpha.Members[1].Withhold.Store(true)
+
 		target.Endpoints = everywhere[1:]
 		require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
+		synctest.Wait()
+		alpha.Members[1].Stall()
+		alpha.Members[2].Stall()
 		for i := range 50 {
 			value := strconv.Itoa(i)
 			alpha.Put(jobKey, value)
 			time.Sleep(100 * time.Millisecond)
 			require.Equal(t, value, job(view(t, m, "alpha")))
 		}
-		require.Equal(t, "http://m2", view(t, m, "alpha").Prefixes[jobPrefix].Endpoint)
+		require.Nil(t, view(t, m, "alpha").Pending)
 	})
 }

@@ -28,7 +28,7 @@ import (
 // total, minus what the clusters use alone). Clusters have three members, or one if there are a hundred clusters.
 func BenchmarkCalm(b *testing.B) {
 	for _, c := range []struct{ clusters, members int }{{1, 3}, {10, 3}, {100, 1}} {
-		for name, options := range map[string]manager.WatchOptions{"default": {}, "hedged": {Hedged: true}, "br": tidb.PresetBR()} {
+		for name, options := range map[string]manager.WatchOptions{"default": {}, "br": tidb.PresetBR()} {
 			b.Run(fmt.Sprintf("clusters=%d/%s", c.clusters, name), func(b *testing.B) {
 				registration, err := tiproxy.Instance{Address: "10.0.0.8:6000"}.Registration()
 				require.NoError(b, err)

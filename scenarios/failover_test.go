@@ -23,7 +23,7 @@ import (
 // recovers fails the benchmark.
 func BenchmarkFailover(b *testing.B) {
 	for _, c := range bench.Cases() {
-		for _, name := range []string{"reference", "hedged"} {
+		for _, name := range []string{"reference"} {
 			b.Run("case="+c.Name+"/manager="+name, func(b *testing.B) {
 				s := bench.Series{Case: c}
 				for n := range b.N {

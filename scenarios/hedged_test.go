@@ -44,7 +44,7 @@ func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
 					w.Inject(f).RequireRecovery(w.Cluster("alpha"))
 				},
 			}
-			r := harness.Run(t, virtual.New(t, 1), s, scenarios.Hedged(), options(1, s, scenarios.Hedged(), ""))
+			r := harness.Run(t, virtual.New(t, 1), s, scenarios.Reference(), options(1, s, scenarios.Reference(), ""))
 			require.Equal(t, record.Passed, r.Outcome)
 			require.LessOrEqual(t, r.MaxStaleness, bound.Bounds{Timing: r.Record.Timing}.Calm())
 		})

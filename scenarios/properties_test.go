@@ -92,7 +92,7 @@ func TestTighterLimitProperty(t *testing.T) {
 		hasJitter := oneOf(r, true, false)
 		candidate := withoutJitter(watcher{polls: oneOf(r, true, false)})
 		if hasJitter {
-			candidate = managerByName(t, oneOf(r, "reference", "reference", "hedged", "sound", "poller", "naive"))
+			candidate = managerByName(t, oneOf(r, "reference", "reference", "sound", "poller", "naive"))
 		}
 		unlimited := candidate
 		forOneFault := oneOf(r, true, false)

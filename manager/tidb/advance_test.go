@@ -149,43 +149,41 @@ func TestWaitSurvivesTargetChange(t *testing.T) {
 }
 
 func TestCheckpointsYieldsEachAdvanceOnce(t *testing.T) {
-	for _, hedged := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			alpha := testcluster.StartFake(t, 3)
-			alpha.Put(checkpointKey, encode(1))
-			m := startManager(t, configWith(guard.Options{Hedged: hedged}), fakeTarget(alpha, "alpha"))
-			ctx, cancel := context.WithCancel(t.Context())
-			items, ended := make(chan advance, 100), make(chan struct{})
-			go func() {
-				defer close(ended)
-				for checkpoint, err := range m.Checkpoints(ctx, "alpha", "backup") {
-					items <- advance{checkpoint.Value, err}
-				}
-			}()
-			time.Sleep(time.Minute)
-			require.Equal(t, advance{value: 1}, <-items)
-			require.Empty(t, items)
-			alpha.Put(checkpointKey, encode(2))
-			require.Equal(t, advance{value: 2}, <-items)
-			alpha.Put(checkpointKey, "broken")
-			var malformed *tidb.MalformedError
-			require.ErrorAs(t, (<-items).err, &malformed)
-			alpha.Put(checkpointKey, encode(3))
-			require.Equal(t, advance{value: 3}, <-items)
-			alpha.Put(checkpointKey, encode(3))
-			time.Sleep(time.Minute)
-			require.Empty(t, items, "the same value again is no advance")
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		alpha.Put(checkpointKey, encode(1))
+		m := startManager(t, configWith(guard.Options{}), fakeTarget(alpha, "alpha"))
+		ctx, cancel := context.WithCancel(t.Context())
+		items, ended := make(chan advance, 100), make(chan struct{})
+		go func() {
+			defer close(ended)
+			for checkpoint, err := range m.Checkpoints(ctx, "alpha", "backup") {
+				items <- advance{checkpoint.Value, err}
+			}
+		}()
+		time.Sleep(time.Minute)
+		require.Equal(t, advance{value: 1}, <-items)
+		require.Empty(t, items)
+		alpha.Put(checkpointKey, encode(2))
+		require.Equal(t, advance{value: 2}, <-items)
+		alpha.Put(checkpointKey, "broken")
+		var malformed *tidb.MalformedError
+		require.ErrorAs(t, (<-items).err, &malformed)
+		alpha.Put(checkpointKey, encode(3))
+		require.Equal(t, advance{value: 3}, <-items)
+		alpha.Put(checkpointKey, encode(3))
+		time.Sleep(time.Minute)
+		require.Empty(t, items, "the same value again is no advance")
 
-			alpha.Delete(checkpointKey)
-			alpha.Put(checkpointKey, encode(1))
-			require.Equal(t, advance{value: 1}, <-items, "a new task of the name")
-			cancel()
-			last := <-items
-			require.ErrorIs(t, last.err, context.Canceled)
-			<-ended
-			require.Empty(t, items)
-		})
-	}
+		alpha.Delete(checkpointKey)
+		alpha.Put(checkpointKey, encode(1))
+		require.Equal(t, advance{value: 1}, <-items, "a new task of the name")
+		cancel()
+		last := <-items
+		require.ErrorIs(t, last.err, context.Canceled)
+		<-ended
+		require.Empty(t, items)
+	})
 }
 
 func TestCheckpointsStopsOnBreak(t *testing.T) {

@@ -27,7 +27,6 @@ var watchers = []struct {
 }{
 	{"plain", watchPlainly},
 	{"guard", watchWithGuard(guard.Options{})},
-	{"hedged", watchWithGuard(guard.Options{Hedged: true})},
 	{"manager", watchWithManager},
 	{"tidb", watchWithTiDB},
 }

@@ -22,8 +22,6 @@ type attachment struct {
 	member *member
 	client *memberClient
 	stream *stream
-	// quarantineEnd is the end of the member's quarantine as of the start of the attachment. A later end means a new quarantine.
-	quarantineEnd time.Time
 	// begun is when the attachment began, created when the member confirmed the watch, and lastRecv when it last responded.
 	begun, created, lastRecv time.Time
 	// bytesAtRecv is how many bytes had been received from the member at lastRecv.
@@ -33,18 +31,16 @@ type attachment struct {
 	idle, grace, unprovenTimer *time.Timer
 	// noProgress is true if the server is a proxy that ignores progress requests.
 	noProgress bool
-	// isRarelyCompared is true once a probe has read a single key instead of comparing all keys. unsettled is the progress response that is
-	// not trusted until a later one follows it; see progress.go.
-	isRarelyCompared bool
-	unsettled        progressMark
+	// unsettled is the progress response that is not trusted until a later one follows it; see progress.go.
+	unsettled progressMark
 	// probes delivers the results of probes. pending is the probe that the reader has yet to catch up with, or nil.
 	probes  chan probe
 	pending *pendingProbe
-	// sightings delivers the results of the short trial watches on other members; see scout.go.
-	sightings chan sighting
 
-	// The watch's lock guards the fields below. progress is the revision of the member's latest progress response.
-	progress int64
+	// The watch's lock guards the fields below. progress is the revision of the member's latest progress response, and progressAt is when
+	// that response arrived.
+	progress   int64
+	progressAt time.Time
 	// confirmed is true once a probe, or without probes any watch response, has shown that the reader is up to date. unproven is true if no
 	// probe has been answered for too long.
 	confirmed, unproven bool
@@ -54,8 +50,7 @@ type attachment struct {
 // why it ended.
 func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 	w := r.watch
-	a := &attachment{reader: r, member: m, begun: time.Now(), probes: make(chan probe, 1), sightings: make(chan sighting, 1)}
-	a.quarantineEnd, _ = w.client.pool.status(m)
+	a := &attachment{reader: r, member: m, begun: time.Now(), probes: make(chan probe, 1)}
 	var err error
 	if a.client, err = r.prepare(ctx, m); err != nil {
 		return 0, err
@@ -78,6 +73,9 @@ func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 		return 0, err
 	}
 	err = a.follow(ctx)
+	if !a.maySkipAfter(err) {
+		a.position.quietUntil = 0
+	}
 	return time.Since(a.created), err
 }
 
@@ -113,39 +111,41 @@ func (a *attachment) confirm(ctx context.Context) error {
 }
 
 // publish marks the reader as attached in the watch's state. It fails if there is already a reason to leave the member, or if the other
-// reader of a hedged watch is attached to the same member.
+// reader is attached to the same member.
 func (a *attachment) publish() (err error) {
 	if err := a.reasonToLeave(); err != nil {
 		return err
 	}
 
 	a.watch.update(nil, func(s *state) {
-		if other := s.other(a.position); other != nil && other.attached != nil && a.watch.client.pool.same(a.member, other.member) {
+		other := s.other(a.position)
+		if other.attached != nil && a.watch.client.pool.same(a.member, other.member) {
 			err = errSameMember
 			return
 		}
 		a.position.attached = a
 		a.unproven = !a.watch.cfg.Options.WithoutProbe && a.healthyFor() <= 0
+		s.reconnecting = nil
+		for _, r := range a.watch.readers {
+			signal(r.turn)
+		}
 	})
 	return err
 }
 
-// reasonToLeave returns an error if the member has been newly quarantined or leads to the wrong server, or if the cluster has been restored
-// or replaced since the reader read its keys.
+// reasonToLeave returns an error if the member leads to the wrong server, or if the cluster has been restored or replaced since the reader
+// read its keys.
 func (a *attachment) reasonToLeave() error {
 	pool := a.watch.client.pool
-	until, refusal := pool.status(a.member)
+	refusal := pool.refusal(a.member)
 	if a.position.history != pool.history.Load() {
 		refusal = ErrRevisionWentBack
 	}
 
-	switch {
-	case refusal != nil:
-		return &OpError{Where: a.watch.where(a.member, a.begun), Op: "watch", Err: refusal}
-	case until.After(a.quarantineEnd):
-		return errQuarantined
+	if refusal == nil {
+		return nil
 	}
-	return nil
+	return &OpError{Where: a.watch.where(a.member, a.begun), Op: "watch", Err: refusal}
 }
 
 // healthyFor returns how much longer the attachment counts as healthy if no probe is answered. Attaching does not restart this time, so a
@@ -159,10 +159,8 @@ func (a *attachment) follow(ctx context.Context) error {
 	w, o := a.watch, a.watch.cfg.Options
 	a.idle = time.NewTimer(o.IdleTimeout)
 	a.markActive()
-	probeDue := time.NewTimer(o.ProbeInterval)
 	a.unprovenTimer = time.NewTimer(a.healthyFor())
 	if o.WithoutProbe {
-		probeDue.Stop()
 		a.unprovenTimer.Stop() // only the idle timeout applies
 	}
 	a.grace = time.NewTimer(o.ProbeGrace)
@@ -176,14 +174,8 @@ func (a *attachment) follow(ctx context.Context) error {
 			err = a.receive(response)
 		case <-a.idle.C:
 			err = a.endIdle(ctx)
-		case <-probeDue.C:
-			w.client.prober.start(a)
-			// This is a timer and not a ticker, because a ticker would follow a late tick with one that comes too early.
-			probeDue.Reset(o.ProbeInterval)
 		case p := <-a.probes:
-			err = a.evaluate(ctx, p)
-		case s := <-a.sightings:
-			err = a.endSlack(s)
+			a.evaluate(p)
 		case <-a.unprovenTimer.C:
 			a.markUnproven()
 		case <-a.grace.C:
@@ -195,11 +187,6 @@ func (a *attachment) follow(ctx context.Context) error {
 			err = &OpError{Where: w.where(a.member, a.created), Op: "watch", Err: rpctypes.Error(ended)}
 		case <-ctx.Done():
 			err = ctx.Err()
-		}
-
-		if a.shouldStay(ctx, err) {
-			a.stay()
-			err = nil
 		}
 	}
 	return err
@@ -222,9 +209,9 @@ func (a *attachment) markChecked(at time.Time) {
 	}
 }
 
-// markUnproven records that no probe has been answered for too long. The watch stays attached: if the cluster has no quorum, no member can
-// answer a probe and no update is missed. But if the client reaches only a hung member, the others may have written while that member keeps
-// answering progress requests.
+// markUnproven records that the reader has not been known to be up to date for too long. The reader stays attached: if the cluster has no
+// quorum, no member can answer a probe and no update is missed. But if the client reaches only a hung member, the others may have written
+// while that member keeps answering progress requests.
 func (a *attachment) markUnproven() {
 	if a.unproven && errors.Is(a.watch.Status().Err, ErrUnproven) {
 		return
@@ -316,9 +303,9 @@ func (a *attachment) receive(response *pb.WatchResponse) error {
 			a.markProven(a.lastRecv)
 		}
 		a.clearPending()
-		if progress && a.pending != nil && a.pending.brief {
+		if progress && a.pending != nil {
 			// The member has not reached the probe's revision yet. A follower is often slightly behind, so request progress again soon.
-			a.stream.progress.Reset(a.watch.cfg.Options.ProbeGrace / 5)
+			a.stream.progress.Reset(a.watch.cfg.Options.ProbeGrace / 2)
 		}
 	})
 	return err

@@ -49,11 +49,7 @@ func (s *state) touch(p *position, key string) {
 		s.unpublished.add(key)
 	}
 
-	other := s.other(p)
-	if other == nil {
-		return
-	}
-	if p.values[key] == other.values[key] {
+	if p.values[key] == s.other(p).values[key] {
 		s.unequal.remove(key)
 	} else {
 		s.unequal.add(key)

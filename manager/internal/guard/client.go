@@ -104,6 +104,9 @@ func Open(cfg Config) (*Client, error) {
 	for _, m := range c.pool.configured {
 		c.tasks.Go(func() { c.pool.redialWhenStuck(c.ctx, m) })
 	}
+	if !cfg.Options.WithoutProbe {
+		c.tasks.Go(func() { c.prober.run(c.ctx) })
+	}
 	if !cfg.Options.WithoutSync {
 		c.tasks.Go(func() { c.syncMembers(c.ctx) })
 	}
@@ -146,8 +149,8 @@ func (c *Client) Endpoints() []string { return c.pool.endpoints() }
 func (c *Client) Quarantined() int { return c.pool.quarantined() }
 
 // Close closes the client and its watches. When it returns, all of the client's goroutines and connections are gone. It blocks for at most
-// [CloseGrace], whatever the members do, plus the time that a callback passed to [Client.WatchChanges] takes to return. Requests in flight fail.
-// Further calls wait for the first and do nothing.
+// [CloseGrace], whatever the members do, plus the time that a callback passed to [Client.WatchChanges] takes to return. Requests in flight
+// fail. Further calls wait for the first and do nothing.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.cancel()

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -176,20 +177,18 @@ const (
 	serializable
 )
 
-// readRanges reads in one transaction, which etcd answers at one revision, and which its gRPC proxy does not answer from its cache.
-func (c *memberClient) readRanges(
-	ctx context.Context, timeout time.Duration, level consistency, ranges ...*pb.RangeRequest,
-) (*pb.TxnResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	txn := &pb.TxnRequest{}
-	for _, r := range ranges {
-		r.Serializable = level == serializable
-		txn.Success = append(txn.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}})
+// ReadAll sends the requests at once, so that they take one round trip together. It returns their responses in order, or the error of the
+// first request that failed. It uses no transaction, because etcd 3.5.0 to 3.5.6 can crash if a transaction that reads keys is canceled.
+func ReadAll(ctx context.Context, kv pb.KVClient, requests []*pb.RangeRequest) ([]*pb.RangeResponse, error) {
+	responses := make([]*pb.RangeResponse, len(requests))
+	errs := make([]error, len(requests))
+	var reads sync.WaitGroup
+	for i, request := range requests {
+		reads.Go(func() { responses[i], errs[i] = kv.Range(ctx, request) })
 	}
 
-	resp, err := c.kv().Txn(ctx, txn)
-	return resp, requestError(ctx, err)
+	reads.Wait()
+	return responses, cmp.Or(errs...)
 }
 
 // requestError converts gRPC's error to etcd's or the context's.

@@ -90,8 +90,8 @@ func (e *IdleTimeoutError) Error() string {
 // IdleTimeout returns the idle timeout that expired.
 func (e *IdleTimeoutError) IdleTimeout() time.Duration { return e.Idle }
 
-// StaleError means that a watch did not catch up in time with a linearizable read through another member. Elapsed counts from the moment
-// that read was sent.
+// StaleError means that a watched member did not reach the revision of a linearizable read in time. Elapsed counts from the moment that
+// read was sent.
 type StaleError struct {
 	Where
 	// Witness is the endpoint of the member that served the read.

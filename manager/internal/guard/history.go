@@ -41,7 +41,7 @@ func newHistory(number int, clusterID uint64) *history {
 type evidence struct {
 	// clusterID is zero until a server has answered.
 	clusterID uint64
-	// revision is the highest revision that a watch has reached. A linearizable read cannot return a lower one.
+	// revision is the highest revision that a watch or a probe has seen. A linearizable read cannot return a lower one.
 	revision int64
 	// facts are up to three known writes: the last one that a server has confirmed, the next one seen, and the newest. The newest alone
 	// would not reveal a restore, because etcd's gRPC proxy resumes a watch silently, so that write may come from the restored cluster.
@@ -91,6 +91,13 @@ func (h *history) lastRead() time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.readAt
+}
+
+// setReadable sets the prefix in which a key is read when there are no facts.
+func (h *history) setReadable(prefix string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.evidence.readable = prefix
 }
 
 // watched reports whether a running watch has read this history.
@@ -167,24 +174,22 @@ func (h *history) check(ctx context.Context, c *memberClient, timeout time.Durat
 	return err
 }
 
-// read reads the ranges and the facts in one transaction, and fails if the response is not from this history.
-func (h *history) read(
-	ctx context.Context, c *memberClient, timeout time.Duration, level consistency, ranges ...*pb.RangeRequest,
-) (*pb.TxnResponse, error) {
+// read reads the keys of the facts, or any one key if there are no facts. It fails if a response is not from this history.
+func (h *history) read(ctx context.Context, c *memberClient, timeout time.Duration, level consistency) (*pb.ResponseHeader, error) {
 	e := h.known()
-	resp, err := c.readRanges(ctx, timeout, level, e.appendRequests(ranges)...)
+	resp, err := e.read(ctx, c, timeout, level)
 	if errors.Is(err, rpctypes.ErrCompacted) {
 		h.mu.Lock()
 		h.evidence.compacted = e.revision
 		h.mu.Unlock()
 		e.compacted = e.revision
-		resp, err = c.readRanges(ctx, timeout, level, e.appendRequests(ranges)...)
+		resp, err = e.read(ctx, c, timeout, level)
 	}
 	if IsAnswer(err) && level == linearizable {
 		// Retry without the facts. Either the user may not read their keys, or the server has not reached their revisions, which
 		// checkHeader will detect.
 		e.facts = nil
-		resp, err = c.readRanges(ctx, timeout, level, e.appendRequests(ranges)...)
+		resp, err = e.read(ctx, c, timeout, level)
 		if IsAnswer(err) {
 			// Even a denied read proves a quorum, because etcd checks permissions only after the quorum has confirmed the read.
 			h.markRead()
@@ -194,29 +199,44 @@ func (h *history) read(
 		return nil, err
 	}
 
-	if err := h.checkHeader(resp.Header, e.revision); err != nil {
-		return nil, err
-	}
-	for i, f := range e.facts {
-		if f.refutedBy(resp.Responses[len(ranges)+i].GetResponseRange(), e.compacted) {
-			return nil, f.errorFor(resp.Header)
+	for _, r := range resp {
+		if err := h.checkHeader(r.Header, e.revision); err != nil {
+			return nil, err
 		}
 	}
+	for i, f := range e.facts {
+		if f.refutedBy(resp[i], e.compacted) {
+			return nil, f.errorFor(resp[i].Header)
+		}
+	}
+
+	header := resp[0].Header
 	h.confirm(e.facts)
 	if level == linearizable {
 		h.markRead()
+		h.record(header.Revision, fact{})
 	}
-	return resp, nil
+	return header, nil
 }
 
-func (e *evidence) appendRequests(ranges []*pb.RangeRequest) []*pb.RangeRequest {
+// read returns a response for each fact, or for one readable key if there are no facts. All reads have the same level, because etcd's gRPC
+// proxy answers serializable reads from its cache, and such an outdated answer would look like a restore.
+func (e *evidence) read(ctx context.Context, c *memberClient, timeout time.Duration, level consistency) ([]*pb.RangeResponse, error) {
+	var requests []*pb.RangeRequest
 	for _, f := range e.facts {
-		ranges = append(ranges, f.request(e.compacted))
+		requests = append(requests, f.request(e.compacted))
 	}
-	if len(ranges) == 0 {
-		ranges = append(ranges, singleKey(e.readable))
+	if len(requests) == 0 {
+		requests = append(requests, singleKey(e.readable))
 	}
-	return ranges
+	for _, request := range requests {
+		request.Serializable = level == serializable
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	responses, err := ReadAll(ctx, c.kv(), requests)
+	return responses, requestError(ctx, err)
 }
 
 // checkSnapshot checks the keys that w has read against the keys of every watch on the same prefix, including the watches of a predecessor

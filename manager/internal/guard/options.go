@@ -14,39 +14,22 @@ type Options struct {
 	ProgressInterval time.Duration
 	// IdleTimeout is how long a member may be silent before a watch leaves it. Default 10 s, so that one lost answer causes no move.
 	IdleTimeout time.Duration
-	// Hedged watches each prefix through two members at once, if there are two, and takes whichever update arrives first. A member that
-	// hangs or freezes then delays updates only for as long as its cluster may need for an election.
-	//
-	// It costs a second connection to the cluster, a second stream per prefix, a second progress request each ProgressInterval per prefix,
-	// every event twice, and a second snapshot at the start. Probes do not double: one read serves both streams. Measured with two
-	// prefixes and a manager's registration, a healthy cluster gets 1.8 requests and 1.4 stream messages per second if hedged, and 1.8 and
-	// 0.7 if not (BenchmarkCalm in package scenarios).
-	Hedged bool
-	// WithoutProbe turns the freshness probe off. Then nothing notices a leader with a hung disk, which keeps answering progress requests.
-	// It is for comparison, and for users who cannot afford a small read every second. A watch that moves then resumes at its last event.
+	// WithoutProbe turns the freshness probe off. Then a watch does not notice a leader with a hung disk, which keeps answering progress
+	// requests. It stays on that leader, and depends on its other stream.
 	WithoutProbe bool
-	// ProbeInterval is how often a watch is compared with a linearizable read through another member. Each watch, hedged or not, has at
-	// most one probe in flight and one per interval. A single probe serves all watches of a client that use the same members. Default 1 s.
-	// Together with etcd's election, it decides how long a failover takes.
+	// ProbeInterval is how often the cluster's revision is read, linearizably and preferably through a member that is not watched. One
+	// probe serves all watches of a cluster, and at most one is in flight. Default 1 s.
 	ProbeInterval time.Duration
-	// CompareInterval is how often a probe covers all keys under the prefixes. The probes in between read a single key to learn the
-	// cluster's revision, which the member's progress response must then reach. They cost the same for any number of keys, but miss events
-	// that the member claims to have sent and has withheld. Before 3.7, etcd reads every value under a prefix for a full comparison.
-	// Default: 1 s for each 50 kB that the watches hold in total, at least 30 s if they hold more than a hundred keys, and at most four
-	// minutes. Behind etcd's gRPC proxy, which ignores progress requests, only a full comparison finds a stale watch, or advances the
-	// revision from which a quiet one resumes.
-	CompareInterval time.Duration
 	// ProbeTimeout is the timeout for a probe. Default 1 s: the other member may be the broken one, and must not hold up the next probe.
 	ProbeTimeout time.Duration
-	// ProbeGrace is how long a watch may take to catch up with a probe. After a single-key probe, the member has twice as long to report
-	// that it has reached the revision. The time that the probe took is added, since the events travel over a similar link. Default 300 ms.
+	// ProbeGrace decides when a watched member is late. After a probe, the member has twice this time to report that it has reached the
+	// probe's revision. Twice the time that the probe took is added, since the report travels over a similar link. Default 300 ms.
 	//
-	// While all members are stale, the grace doubles with each switch of members, up to IdleTimeout. It is reset once the watch has not
-	// been late for the duration of Quarantine, or another member delivers in time again. To find that out, a late watch briefly watches
-	// the other members too.
+	// While all members are late, the grace doubles with each switch of members, up to IdleTimeout. It is reset once the watch has not
+	// been late for the duration of Quarantine.
 	//
 	// A watch that is behind stays on its member while data is queued on its link, and is unhealthy until it has caught up. A link that
-	// delivers less than 8 kB in ProbeGrace looks like a stale member.
+	// delivers less than 8 kB in ProbeGrace looks like a late member.
 	ProbeGrace time.Duration
 	// Quarantine is how long a stale or silent member is avoided while there are others. Default 30 s. A stale member still accepts
 	// connections, and the watch must not return to it at once.
@@ -93,7 +76,6 @@ func (o Options) Complete() (Options, error) {
 		{"probe interval", &o.ProbeInterval, time.Second},
 		{"probe timeout", &o.ProbeTimeout, time.Second},
 		{"probe grace", &o.ProbeGrace, 300 * time.Millisecond},
-		{"compare interval", &o.CompareInterval, 0},
 		{"quarantine", &o.Quarantine, 30 * time.Second},
 		{"request timeout", &o.RequestTimeout, 2 * time.Second},
 		{"create timeout", &o.CreateTimeout, 2 * time.Second},
@@ -121,25 +103,6 @@ func (o Options) Complete() (Options, error) {
 		errorf("backoff base %v must not exceed backoff cap %v", o.BackoffBase, o.BackoffCap)
 	}
 	return o, errors.Join(errs...)
-}
-
-// These constants set the default for Options.CompareInterval. The longest interval is below the five minutes of history that etcd often
-// keeps.
-const (
-	fewKeys           = 100
-	comparedPerSecond = 50_000 // bytes
-	manyKeysInterval  = 30 * time.Second
-	longestInterval   = 4 * time.Minute
-)
-
-// compareEvery returns the interval between full comparisons, given the total number of watched keys and their bytes. Zero means every
-// probe.
-func (o Options) compareEvery(keys, size int) time.Duration {
-	every := time.Duration(size/comparedPerSecond) * time.Second
-	if keys > fewKeys {
-		every = max(every, manyKeysInterval)
-	}
-	return cmp.Or(o.CompareInterval, min(every, longestInterval))
 }
 
 // unprovenAfter returns how long after the last answered probe a watch becomes unproven. It includes the wait until the next probe is due.

@@ -90,7 +90,7 @@ type pool struct {
 	members  []*member
 	sequence uint64
 	closed   bool
-	// changed is closed when a member is quarantined, refused or redialed, or the history changes.
+	// changed is closed when a member is refused or redialed, or the history changes.
 	changed chan struct{}
 	// reconnected is closed when a member that could not be reached has a connection again.
 	reconnected chan struct{}
@@ -229,7 +229,7 @@ func (p *pool) fail(m *member) {
 	m.failures++
 }
 
-// quarantine puts a member into quarantine under all its endpoints, and wakes every watch on it.
+// quarantine puts a member into quarantine under all its endpoints.
 func (p *pool) quarantine(m *member) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -239,28 +239,6 @@ func (p *pool) quarantine(m *member) {
 			other.quarantinedUntil = until
 		}
 	}
-	p.wake()
-}
-
-// release ends the quarantine of a member that has delivered events in time, and forgets its failures.
-func (p *pool) release(m *member) {
-	p.markAnswered(m, nil)
-
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	m.quarantinedUntil = time.Time{}
-}
-
-// others returns the members other than m that may serve a watch.
-func (p *pool) others(m *member) (list []*member) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, other := range p.members {
-		if !other.is(m) && !other.learner && other.refusal == nil {
-			list = append(list, other)
-		}
-	}
-	return list
 }
 
 // hasGoodMember reports whether a watch can go to a member that is usable and not in quarantine.
@@ -310,11 +288,11 @@ func (p *pool) markReconnected() {
 	p.reconnected = make(chan struct{})
 }
 
-// status returns the end of a member's quarantine, and why it is refused, if it is.
-func (p *pool) status(m *member) (quarantinedUntil time.Time, refusal error) {
+// refusal returns why a member is refused, or nil.
+func (p *pool) refusal(m *member) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return m.quarantinedUntil, m.refusal
+	return m.refusal
 }
 
 // endpoints returns the endpoints of all members, in the pool's order.

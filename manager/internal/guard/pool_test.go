@@ -66,21 +66,14 @@ func TestPickAvoidsMemberUntilQuarantineEnds(t *testing.T) {
 	})
 }
 
-func TestQuarantineCoversAliasesAndWakesWatches(t *testing.T) {
+func TestQuarantineCoversAliases(t *testing.T) {
 	p, m := poolOf("service", "a", "b")
 	p.markAnswered(m[0], &pb.ResponseHeader{MemberId: 1})
 	p.markAnswered(m[1], &pb.ResponseHeader{MemberId: 1})
 	p.markAnswered(m[2], &pb.ResponseHeader{MemberId: 2})
-	woken := p.changes()
 	p.quarantine(m[0])
-	select {
-	case <-woken:
-	default:
-		require.Fail(t, "no watch was woken")
-	}
 	require.Same(t, m[2], p.pick(nil, nil))
-	until, _ := p.status(m[1])
-	require.False(t, until.IsZero())
+	require.Equal(t, 2, p.quarantined())
 }
 
 func TestWitnessRotatesAmongOtherMembers(t *testing.T) {

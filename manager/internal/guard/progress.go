@@ -1,16 +1,14 @@
 package guard
 
 import (
-	"slices"
+	"errors"
 	"time"
-
-	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// A probe that reads a single key does not advance a reader's revision. If most probes are of that kind, the revision of a reader on a
-// quiet prefix can be minutes old, and may be compacted. Even if it is not, a watch from that revision makes etcd decode all later writes
-// of the cluster, under the lock that new writes need. So the reader resumes from the revision of a recent progress response instead. The
-// next full comparison checks that this skipped nothing.
+// Only events advance a reader's revision, so the revision of a reader on a quiet prefix can be old, and may be compacted. Even if it is
+// not, a watch from that revision makes etcd decode all later writes of the cluster, under the lock that new writes need. A plain watch has
+// that cost only when its stream breaks. So a reader that moves of its own accord resumes from the revision of a recent progress response.
+// If that skips an event, the two readers differ, and one rereads.
 
 // progressSettles is the minimum time between a progress response and the later one that makes it trusted. It is well above the 100 ms
 // after which etcd sends more events to a watch that is behind.
@@ -25,13 +23,23 @@ type progressMark struct {
 // resumeRevision returns the revision from which the reader watches on another member.
 func (p *position) resumeRevision() int64 { return max(p.reached, p.quietUntil) }
 
+// maySkipAfter reports whether the reader may resume from a progress response after its attachment has ended with err. That is so only if
+// it leaves a late or silent member of a cluster that still answers probes. In all other cases a plain watch would lose its stream too, and
+// would resume at its last event. The reader then does the same, so that it cannot skip an event which the plain watch would get.
+func (a *attachment) maySkipAfter(err error) bool {
+	isVoluntary := errors.As(err, new(*StaleError)) || errors.As(err, new(*IdleTimeoutError))
+	pool := a.watch.client.pool
+	isProbed := !pool.cfg.Options.WithoutProbe && !pool.isProbeOverdue()
+	return isVoluntary && isProbed
+}
+
 // recordProgress records a progress response. The reader may resume from its revision only once a later response has followed it, with no
 // event in between. The reason is that before etcd 3.4.25 and 3.5.8, a progress response can overtake the events of a watch that is behind.
 // The caller holds the watch's lock.
 func (a *attachment) recordProgress(revision int64) {
 	a.progress = revision
-	isNeeded := a.isRarelyCompared && !a.noProgress
-	if !isNeeded || time.Since(a.unsettled.at) < progressSettles {
+	a.progressAt = time.Now()
+	if a.noProgress || time.Since(a.unsettled.at) < progressSettles {
 		return
 	}
 
@@ -44,12 +52,4 @@ func (a *attachment) recordProgress(revision int64) {
 func (a *attachment) forgetProgress() {
 	a.position.quietUntil = 0
 	a.unsettled = progressMark{}
-}
-
-// wouldSkip reports whether a comparison has found a write that the reader lacks, and would not get by resuming. For deletions, see
-// mayHaveDiverged.
-func (p *position) wouldSkip(r result) bool {
-	return slices.ContainsFunc(r.recent, func(kv *mvccpb.KeyValue) bool {
-		return p.reached < kv.ModRevision && kv.ModRevision <= p.quietUntil
-	})
 }

@@ -3,10 +3,8 @@ package guard
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.uber.org/zap"
 )
 
@@ -15,6 +13,8 @@ import (
 type reader struct {
 	watch    *Watch
 	position *position
+	// turn gets a signal whenever a reader of the watch has attached.
+	turn chan struct{}
 	// mustRead is true if the reader cannot resume: on its next member it begins with a snapshot.
 	mustRead bool
 	// denied is true if etcd has rejected the user's password or permissions since the reader last attached. A new connection would not
@@ -28,18 +28,10 @@ type reader struct {
 	lateAt   time.Time
 	pager    pager
 	warnings warnings
-	// comparedAt is when the last probe of all keys began, or else when the watch began. The prober's lock guards it. wasCompared is false
-	// until the reader has the result of that probe.
-	comparedAt  time.Time
-	wasCompared atomic.Bool
 }
 
-// errQuarantined ends an attachment because another watch found the member stale or silent. errSameMember ends it because the other reader
-// turned out to be attached to the same member under another name.
-var (
-	errQuarantined = errors.New("member went into quarantine")
-	errSameMember  = errors.New("the other stream is on this member too")
-)
+// errSameMember ends an attachment because the other reader turned out to be attached to the same member under another name.
+var errSameMember = errors.New("the other stream is on this member too")
 
 // run moves from member to member until ctx ends.
 func (r *reader) run(ctx context.Context) {
@@ -50,7 +42,7 @@ func (r *reader) run(ctx context.Context) {
 	rounds := 0
 	changed := pool.changes()
 	reconnected := pool.reconnections()
-	for ctx.Err() == nil {
+	for r.awaitTurn(ctx) {
 		m := r.choose(tried)
 		if m == nil {
 			// Every member has failed, or only the other reader's member is left. Back off now; there is no pause between members.
@@ -88,6 +80,25 @@ func (r *reader) run(ctx context.Context) {
 	r.detach(nil)
 }
 
+// awaitTurn blocks while the other reader is reconnecting the watch; see state.reconnecting. It returns false if ctx has ended.
+func (r *reader) awaitTurn(ctx context.Context) bool {
+	w := r.watch
+	for ctx.Err() == nil {
+		w.mu.Lock()
+		mustWait := w.state.reconnecting == w.state.other(r.position)
+		w.mu.Unlock()
+		if !mustWait {
+			return true
+		}
+
+		select {
+		case <-r.turn:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
 // pause waits for d after every member has been tried. It ends early if the pool changes or a connection is restored. A restored connection
 // does not end it if the reader expects a large snapshot, so that many clients do not all read at once.
 func (r *reader) pause(ctx context.Context, d time.Duration, changed, reconnected <-chan struct{}) {
@@ -108,26 +119,23 @@ func (r *reader) choose(tried map[*member]bool) *member {
 	w := r.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var taken *member
-	if other := w.state.other(r.position); other != nil {
-		taken = other.member
-	}
+	taken := w.state.other(r.position).member
 	r.position.member = w.client.pool.pick(tried, taken)
 	return r.position.member
 }
 
 // handleError updates the pool, the counts and the watch's error after an attachment has ended.
 func (r *reader) handleError(m *member, err error) {
+	if errors.Is(err, errSameMember) {
+		r.detach(nil)
+		return
+	}
+
 	w, pool := r.watch, r.watch.client.pool
-	r.mustRead = r.mustRead || !r.canResumeAfter(err)
+	r.mustRead = r.mustRead || !canResumeAfter(err)
 
 	reason := ReasonBroken
 	switch {
-	case errors.Is(err, errQuarantined), errors.Is(err, errSameMember):
-		w.cfg.Stats.counter(ReasonQuarantine).Add(1)
-		r.adaptToQuarantine()
-		r.detach(nil)
-		return
 	case errors.As(err, new(*IdleTimeoutError)):
 		reason = ReasonIdle
 		pool.quarantine(m)
@@ -136,13 +144,13 @@ func (r *reader) handleError(m *member, err error) {
 		reason = ReasonStale
 		pool.quarantine(m)
 		r.adaptToQuarantine()
-	case errors.Is(err, errDiffer), errors.Is(err, errMissed):
+	case errors.Is(err, errDiffer):
 		reason = ReasonStale
 		// Do not quarantine the member, since another member may be the one at fault.
 		pool.markFailed(m)
 	case errors.Is(err, ErrRevisionWentBack):
 		reason = ReasonRestored
-	case errors.As(err, new(*CompactedError)), errors.Is(err, rpctypes.ErrCompacted):
+	case isCompaction(err):
 		// A compaction is not the member's fault, so run may try the same member next.
 		reason = ReasonCompacted
 	default:
@@ -155,6 +163,7 @@ func (r *reader) handleError(m *member, err error) {
 		r.denied = r.denied || isDenial(err)
 		pool.markFailed(m)
 	}
+
 	w.cfg.Stats.counter(reason).Add(1)
 	r.warnings.log(w.log, "watch left its member", Where{Endpoint: m.endpoint, Key: w.prefix}.FieldsOf(err)...)
 	r.detach(err)
@@ -175,8 +184,22 @@ func (r *reader) adaptToQuarantine() {
 	}
 }
 
+// detach records that the reader has left its member, or has failed to attach to it. err becomes the watch's error, unless it is only a
+// failure to add a second stream to a healthy watch. With one member in reach, that failure repeats for as long as the watch runs.
 func (r *reader) detach(err error) {
-	r.watch.update(err, func(*state) { r.position.member, r.position.attached = nil, nil })
+	p := r.position
+	wasAttached := p.attached != nil
+	if !wasAttached && r.watch.Status().Healthy {
+		err = nil
+	}
+
+	r.watch.update(err, func(s *state) {
+		p.member = nil
+		p.attached = nil
+		if wasAttached && s.other(p).attached == nil {
+			s.reconnecting = p
+		}
+	})
 }
 
 // escalated returns the timeout for the next attempt, given the initial timeout; see Options.Escalation.
@@ -191,10 +214,8 @@ func (r *reader) prepare(ctx context.Context, m *member) (*memberClient, error) 
 	timeout := r.escalated(w.cfg.Options.RequestTimeout)
 
 	c, h, err := w.client.pool.client(ctx, m, timeout)
-	if err == nil && !r.mustRead {
-		r.mustRead, err = r.mayHaveDiverged(ctx, c, h, timeout)
-	}
-	if err == nil && r.mustRead {
+	if err == nil && r.needsRead(h) {
+		r.mustRead = true
 		err = r.read(ctx, m, c, h, timeout)
 	}
 

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -137,6 +138,8 @@ func (c *memberClient) ping(ctx context.Context, timeout time.Duration) (serverI
 		return serverID{}, c.err
 	}
 
-	resp, err := c.readRanges(ctx, timeout, serializable)
-	return serverID{resp.GetHeader().GetClusterId(), resp.GetHeader().GetMemberId()}, err
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	resp, err := c.kv().Txn(ctx, &pb.TxnRequest{})
+	return serverID{resp.GetHeader().GetClusterId(), resp.GetHeader().GetMemberId()}, requestError(ctx, err)
 }

@@ -21,11 +21,14 @@ type Value struct {
 // state is a watch's data. Each reader holds the keys as of the revision it has reached, and the watch shows the keys of the reader that is
 // furthest ahead. So the watch shows a state that the cluster really had, within the package's limits, and never rolls back.
 type state struct {
-	positions []*position
+	positions [2]*position
 	// ahead is the position of the reader whose keys are shown.
 	ahead *position
-	// unpublished has the keys that changed since the last published snapshot. unequal has the keys on which the two readers of a hedged
-	// watch differ. With these sets, an update need not look at any other key.
+	// reconnecting is nil while a reader is attached. Otherwise it is the position of the reader that was attached last, and the other reader
+	// waits for it. So an outage causes no more attempts than with one reader, and a reader that can resume gets the only member in reach.
+	reconnecting *position
+	// unpublished has the keys that changed since the last published snapshot. unequal has the keys on which the two readers
+	// differ. With these sets, an update need not look at any other key.
 	unpublished, unequal keySet
 	// clusterID is etcd's cluster id; zero until a member has answered.
 	clusterID uint64
@@ -44,23 +47,22 @@ type position struct {
 	// values are the keys under the prefix at the revision reached. size is the total size of these keys and their values, in bytes.
 	values map[string]Value
 	size   int
-	// reached is the revision up to which the reader has delivered everything. Only snapshots, events and probes raise
-	// it, never a progress response: a member that withholds events may still answer progress requests, with a revision
-	// past those events.
+	// reached is the revision up to which the reader has delivered everything. Only snapshots and events raise it, never a progress
+	// response: a member that withholds events may still answer progress requests, with a revision past those events.
 	reached int64
-	// quietUntil is the revision up to which a member's progress responses have reported no further event, or zero. It is never published,
-	// and only decides where the reader resumes; see progress.go.
+	// quietUntil is the revision up to which a member's progress responses have reported no further event, or zero. It only decides where the
+	// reader resumes, and only the reader's goroutine uses it; see progress.go.
 	quietUntil int64
-	// compared is the revision of the newest write that a snapshot or a probe has confirmed.
-	compared int64
+	// readAt is the revision of the reader's last snapshot. At that revision the reader is right, whatever the other one has.
+	readAt int64
 	// member is the member that the reader is attached to or is trying; nil if none. attached is nil until the member has confirmed the
 	// watch.
 	member   *member
 	attached *attachment
 	// proven is when the reader was last known to have delivered everything.
 	proven time.Time
-	// checked is the start of the last probe or snapshot that found nothing wrong. It can be later than proven only behind etcd's gRPC
-	// proxy.
+	// checked is the start of the last probe or snapshot that found nothing wrong. It is later than proven while the member does
+	// not answer progress requests.
 	checked time.Time
 }
 
@@ -90,17 +92,18 @@ func (s *state) apply(p *position, events []*mvccpb.Event) error {
 		s.touch(p, string(event.Kv.Key))
 		p.reached = event.Kv.ModRevision
 	}
-	if s.differs(p, p.reached+1) {
+	if p.reached != p.readAt && s.differs(p, p.reached+1) {
 		return errDiffer
 	}
 	return nil
 }
 
-// differs reports whether the two readers of a hedged watch disagree. p has received every event below the revision before. So if the other
+// differs reports whether the two readers disagree. p has received every event below the revision before. So if the other
 // reader's revision is at least p.reached and below before, both must have the same keys.
 func (s *state) differs(p *position, before int64) bool {
 	o := s.other(p)
-	return o != nil && s.current(o) && p.reached <= o.reached && o.reached < before && len(s.unequal) > 0
+	mustAgree := p.reached <= o.reached && o.reached < before
+	return s.current(o) && mustAgree && len(s.unequal) > 0
 }
 
 // replace replaces a reader's keys with a snapshot. begun is when the read began.
@@ -114,8 +117,10 @@ func (s *state) replace(p *position, resp *pb.RangeResponse, begun time.Time) {
 	s.touchReplaced(p, before)
 	p.history, p.reached, p.proven = s.history, resp.Header.Revision, begun
 	p.checked = begun
-	p.quietUntil = 0
-	p.compared = min(s.newest.at, p.reached)
+	p.quietUntil, p.readAt = 0, p.reached
+	if p.reached == s.ahead.reached {
+		s.show(p)
+	}
 	s.clusterID = resp.Header.GetClusterId()
 }
 
@@ -136,14 +141,12 @@ func (s *state) put(p *position, kv *mvccpb.KeyValue) {
 	}
 }
 
-// other returns the other reader's position, or nil if the watch has only one reader.
+// other returns the other reader's position.
 func (s *state) other(p *position) *position {
-	for _, o := range s.positions {
-		if o != p {
-			return o
-		}
+	if p == s.positions[0] {
+		return s.positions[1]
 	}
-	return nil
+	return s.positions[0]
 }
 
 // snapshot returns the snapshot of the state, without its values.

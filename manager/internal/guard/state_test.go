@@ -14,8 +14,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// script is a hedged watch without an etcd. A hedged watch has two readers, each of which watches a different member. The test supplies the
-// events and snapshots of both readers.
+// script is a watch without an etcd. The test supplies the events and snapshots of both its readers.
 type script struct {
 	*testing.T
 	*Watch
@@ -24,7 +23,7 @@ type script struct {
 }
 
 func newScript(t *testing.T) script {
-	o, err := Options{Hedged: true}.Complete()
+	o, err := Options{}.Complete()
 	require.NoError(t, err)
 	cfg := Config{Cluster: "alpha", Endpoints: []string{"a", "b", "c"}, Options: o, Stats: &Stats{}, Logger: zap.NewNop()}
 	c := &Client{cfg: cfg, log: zap.NewNop(), pool: newPool(cfg, &history{}), ctx: t.Context()}
@@ -98,29 +97,19 @@ func TestLateReaderDoesNotReviveDeletedKey(t *testing.T) {
 	s.expect(12, map[string]string{})
 }
 
-// One reader of a hedged watch is at revision 20 while the other still delivers older events. The watch must ignore those events, or it
-// would show a key that was created at revision 17 and deleted at revision 18.
+// One reader is at revision 20 while the other still delivers older events. The watch must ignore those events, or it would show a key that
+// was created at revision 17 and deleted at revision 18.
 func TestLateReaderDoesNotOverrideNewerSnapshot(t *testing.T) {
-	for name, learn := range map[string]func(script){
-		"ignores events that are older than the other reader's snapshot": func(s script) { s.load(1, 20, map[string]int64{"b": 15}) },
-		"ignores events that are older than the revision that a probe confirmed for the other reader": func(s script) {
-			s.load(1, 16, map[string]int64{"b": 15})
-			s.update(nil, func(st *state) { st.positions[1].reached = 20 })
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			s := newScript(t)
-			s.load(0, 10, nil)
-			learn(s)
-			s.expect(20, map[string]string{"b": "15"})
-			s.deliver(0, "b", 15, 15)
-			s.deliver(0, "a", 17, 17)
-			s.expect(20, map[string]string{"b": "15"})
-			s.deliver(0, "a", -1, 18)
-			s.deliver(0, "a", 21, 21)
-			s.expect(21, map[string]string{"a": "21", "b": "15"})
-		})
-	}
+	s := newScript(t)
+	s.load(0, 10, nil)
+	s.load(1, 20, map[string]int64{"b": 15})
+	s.expect(20, map[string]string{"b": "15"})
+	s.deliver(0, "b", 15, 15)
+	s.deliver(0, "a", 17, 17)
+	s.expect(20, map[string]string{"b": "15"})
+	s.deliver(0, "a", -1, 18)
+	s.deliver(0, "a", 21, 21)
+	s.expect(21, map[string]string{"a": "21", "b": "15"})
 }
 
 // A watch that resumes on a new stream receives the events of its last revision a second time, and must ignore them.
@@ -161,22 +150,20 @@ func TestProbeIsEvaluatedPerReader(t *testing.T) {
 			a.position.attached = a
 			return a
 		}
-		ahead, behind := attached(0), attached(1)
+		ahead := attached(0)
+		behind := attached(1)
 		s.deliver(0, "b", 2, 12)
-		q := s.newQuery(time.Now(), nil)
-		require.Equal(t, int64(5), q.since)
-		q.result.at, q.result.newest, q.result.count = 13, 12, 2
-		require.True(t, q.finish(s.client.pool.members[2]))
-		require.NoError(t, ahead.evaluate(t.Context(), <-ahead.probes))
+
+		require.Equal(t, ProbeNewer, distribute(probe{begun: time.Now(), revision: 12}, []*attachment{ahead, behind}))
+		ahead.evaluate(<-ahead.probes)
 		require.Nil(t, ahead.pending)
-		require.Equal(t, int64(13), ahead.position.reached)
-		require.NoError(t, behind.evaluate(t.Context(), <-behind.probes))
+		behind.evaluate(<-behind.probes)
 		require.NotNil(t, behind.pending)
 		require.Equal(t, int64(10), behind.position.reached)
 	})
 }
 
-func TestHedgedMembersAreLastResortWitnesses(t *testing.T) {
+func TestTwoWatchedMembersAreLastResortWitnesses(t *testing.T) {
 	p, m := poolOf("a", "b", "c")
 	require.Same(t, m[2], p.witness(false, m[0], m[1]))
 	require.Same(t, m[2], p.witness(false, m[0], m[1]))

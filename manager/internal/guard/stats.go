@@ -10,16 +10,15 @@ const (
 	ReasonBroken      = "broken"       // the stream or the connection broke
 	ReasonNotAttached = "not-attached" // the snapshot read or the creation of the watch failed
 	ReasonIdle        = "idle"         // the member was silent for the idle timeout
-	ReasonStale       = "stale"        // the reader missed an update that another member delivered or a probe found
+	ReasonStale       = "stale"        // the member stayed behind a probe, or the two readers had different keys
 	ReasonCompacted   = "compacted"    // the revision to resume at was compacted
-	ReasonQuarantine  = "quarantine"   // another watch found the member silent or stale
 	ReasonRestored    = "restored"     // the cluster was restored from a backup, or replaced
 )
 
 // Probe outcomes: the keys of [Counts.Probes].
 const (
-	ProbeComplete   = "complete"   // the watch had delivered everything
-	ProbeNewer      = "newer"      // the probe found a change that the watch had not delivered yet
+	ProbeComplete   = "complete"   // every watched member had already reported the revision
+	ProbeNewer      = "newer"      // a watched member had yet to report the revision
 	ProbePast       = "past"       // the probe returned a revision older than one seen before, or came from another cluster
 	ProbeUnanswered = "unanswered" // the probe failed or timed out
 )
@@ -41,7 +40,7 @@ type Counts struct {
 // Counts returns a copy of the counts. It does not block.
 func (s *Stats) Counts() Counts {
 	return Counts{
-		Reattaches: s.read(ReasonBroken, ReasonNotAttached, ReasonIdle, ReasonStale, ReasonCompacted, ReasonQuarantine, ReasonRestored),
+		Reattaches: s.read(ReasonBroken, ReasonNotAttached, ReasonIdle, ReasonStale, ReasonCompacted, ReasonRestored),
 		Probes:     s.read(ProbeComplete, ProbeNewer, ProbePast, ProbeUnanswered),
 	}
 }

@@ -16,24 +16,24 @@ import (
 type Snapshot struct {
 	// Values are the current values under the prefix, by key. The map is nil only in [Watch.Status] and [Change.Status].
 	Values map[string]Value
-	// Revision is the revision of the cluster up to which Values is known to be complete. It never decreases within a history. Zero until
-	// the cluster has answered.
+	// Revision is the revision of the cluster up to which Values is known to be complete: that of the watch's last read or event. Writes
+	// outside the prefix do not raise it. It never decreases within a history. Zero until the cluster has answered.
 	Revision int64
 	// History counts how often the client has found the cluster restored from a backup or replaced by another cluster. Values then come
 	// from the backup, and revisions restart at a lower number. Revisions from different histories, including those in a Value, cannot be
 	// compared.
 	History int
-	// Healthy is true while the watch is attached to a member (at least one, if hedged) and probes are answered in time; see [ErrUnproven].
-	// It means that updates will arrive, not that they have arrived: a member that becomes silent or stale is noticed only at the idle
-	// timeout or by a probe. See Proven for the age of the last proof.
+	// Healthy is true while the watch is attached to at least one member and probes are answered in time; see [ErrUnproven]. It means that
+	// updates will arrive, not that they have arrived: a member that becomes silent or stale is noticed only at the idle timeout or by a
+	// probe. See Proven for the age of the last proof.
 	Healthy bool
-	// Confirmed is true once a probe has found nothing missing since the watch attached to its member (either member, if hedged). Without
-	// probes, any response on the watch confirms it. Until then, the member might be delivering nothing.
+	// Confirmed is true once one of the watched members has reached the revision of a probe. Without probes, any response on the watch
+	// confirms it. Until then, the members might be delivering nothing.
 	Confirmed bool
-	// Endpoint is the endpoint of the member that the watch is attached to (the first, if hedged); empty while it is not attached.
+	// Endpoint is the endpoint of one of the two members that the watch is attached to; empty while it is attached to none.
 	Endpoint string
-	// Proven is when Values was last known to be complete: the start of the last linearizable read that showed nothing newer. Zero until
-	// the cluster has answered.
+	// Proven is when Values was last known to be complete: the start of the last linearizable read whose revision a watched member has
+	// reached. Zero until the cluster has answered.
 	Proven time.Time
 	// ClusterID is etcd's cluster id, which distinguishes different clusters at the same endpoints; zero until the cluster has answered.
 	ClusterID uint64
@@ -49,7 +49,7 @@ type Watch struct {
 	log      *zap.Logger
 	prefix   string
 	onChange func(Change)
-	readers  []*reader
+	readers  [2]*reader
 
 	cancel context.CancelFunc
 	// ended is closed when all goroutines of the watch have ended.
@@ -61,9 +61,6 @@ type Watch struct {
 	state state
 	// listErr is the value of Client.listErr that this watch reported last.
 	listErr *error
-	// probedAt is when the last probe for this watch began. probing is true while a probe is in flight.
-	probedAt time.Time
-	probing  bool
 	// waiting are the changes that onChange has yet to get, and calling is true during a call.
 	waiting []Change
 	calling bool
@@ -71,20 +68,15 @@ type Watch struct {
 
 func newWatch(c *Client, prefix string, changed func(Change)) *Watch {
 	w := &Watch{client: c, cfg: c.cfg, log: c.log, prefix: prefix, onChange: changed, ended: make(chan struct{})}
-	readers := 1
-	if c.cfg.Options.Hedged {
-		readers = 2
-	}
 	w.state.history = c.pool.history.Load()
-	for range readers {
+	for i := range w.readers {
 		p := &position{history: w.state.history, values: make(map[string]Value)}
-		w.state.positions = append(w.state.positions, p)
-		r := &reader{watch: w, position: p, mustRead: true, comparedAt: time.Now()}
-		// The reader's first snapshot counts as its first full comparison.
-		r.wasCompared.Store(true)
-		w.readers = append(w.readers, r)
+		w.state.positions[i] = p
+		w.readers[i] = &reader{watch: w, position: p, turn: make(chan struct{}, 1), mustRead: true}
 	}
 	w.state.ahead = w.state.positions[0]
+	w.state.reconnecting = w.state.positions[0]
+
 	first := w.state.snapshot()
 	first.Err = ErrPending
 	w.published.Store(&first)
@@ -142,6 +134,9 @@ func (w *Watch) update(err error, change func(s *state)) {
 	change(&w.state)
 	before, next := w.published.Load(), w.state.snapshot()
 	next.Err = before.Err
+	if next.Healthy && errors.Is(err, ErrUnproven) {
+		err = nil // only one of the two readers is unproven
+	}
 	if refusal := w.client.listErr.Load(); err == nil && refusal != nil && refusal != w.listErr {
 		w.listErr, err = refusal, *refusal
 	}

@@ -34,7 +34,7 @@ func TestCloseLeaksNothingWhileMembersHang(t *testing.T) {
 						if healthy == 0 {
 							injectAll()
 						}
-						m := start(t, fakeConfig(alpha, guard.Options{Hedged: true}))
+						m := start(t, fakeConfig(alpha, guard.Options{}))
 						time.Sleep(healthy)
 						injectAll()
 						time.Sleep(faulty)

@@ -23,55 +23,31 @@ func TestOneEndpointDiscoversOtherMembers(t *testing.T) {
 		target.Endpoints = target.Endpoints[:1]
 		m := start(t, target)
 		time.Sleep(10 * time.Second)
-		alpha.Members[0].Withhold.Store(true)
+		alpha.Members[0].Stall()
 		alpha.Put(checkpointKey, encode(1))
 		time.Sleep(2 * time.Second)
 		require.Equal(t, uint64(1), m.view().Checkpoints["backup"])
-		require.NotEqual(t, "http://m0", m.view().Endpoint)
 	})
 }
 
 func TestUnreachableAdvertisedAddressesAreTolerated(t *testing.T) {
 	for _, swallows := range []bool{false, true} {
-		for _, hedged := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
-				alpha := testcluster.StartFake(t, 2)
-				alpha.DialsHang = swallows
-				for i, name := range []string{"a-nowhere", "z-nowhere"} {
-					alpha.ExtraMembers = append(alpha.ExtraMembers,
-						&pb.Member{ID: uint64(100 + i), Name: name, ClientURLs: []string{"http://" + name}})
-				}
-				target := fakeConfig(alpha, guard.Options{Hedged: hedged})
-				target.Endpoints = target.Endpoints[:1]
-				m := start(t, target)
-				time.Sleep(time.Minute)
-				require.True(t, m.view().Healthy)
-				alpha.Members[0].Withhold.Store(true)
-				begun := time.Now()
-				alpha.Put(checkpointKey, encode(1))
-				for m.view().Checkpoints["backup"] != 1 {
-					time.Sleep(10 * time.Millisecond)
-				}
-				// The limit allows for the probe that detects the withheld event, the grace period of 300 ms, and a timeout of 2 s at each
-				// of the two unreachable addresses before the watch tries the healthy member.
-				require.LessOrEqual(t, time.Since(begun), 2*time.Second+300*time.Millisecond+2*2*time.Second)
-			})
-		}
+		synctest.Test(t, func(t *testing.T) {
+			alpha := testcluster.StartFake(t, 2)
+			alpha.DialsHang = swallows
+			for i, name := range []string{"a-nowhere", "z-nowhere"} {
+				alpha.ExtraMembers = append(alpha.ExtraMembers,
+					&pb.Member{ID: uint64(100 + i), Name: name, ClientURLs: []string{"http://" + name}})
+			}
+			target := fakeConfig(alpha, guard.Options{})
+			target.Endpoints = target.Endpoints[:1]
+			m := start(t, target)
+			time.Sleep(time.Minute)
+			require.True(t, m.view().Healthy)
+			require.NoError(t, m.view().Err)
+			require.Equal(t, []int64{2, 2}, alpha.Creates(), "the second streams have found the member in reach")
+		})
 	}
-}
-
-func TestMemberServesAgainAfterQuarantine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		alpha, m := startAfterFailover(t)
-		alpha.Members[0].Withhold.Store(false)
-		time.Sleep(time.Minute)
-		alpha.Members[1].Withhold.Store(true)
-		alpha.Members[1].DropProgress.Store(true)
-		alpha.Put(checkpointKey, encode(2))
-		time.Sleep(2 * time.Second)
-		require.Equal(t, "http://m0", m.view().Endpoint)
-		require.Equal(t, uint64(2), m.view().Checkpoints["backup"])
-	})
 }
 
 // An etcd learner refuses both watches and linearizable reads. The client must use the learner for neither watches nor probes, even though
@@ -111,26 +87,14 @@ func TestLearnerIsNeitherWatchedNorProbed(t *testing.T) {
 
 	target := clusterConfig(alpha, fastOptions())
 	target.Endpoints = append([]string{hosts[0]}, target.Endpoints...)
-	for _, hedged := range []bool{false, true} {
-		target.Options.Hedged = hedged
-		m := start(t, target)
-		awaitHealthy(t, m)
-		require.Equal(t, alpha.Members[0].Host, m.view().Endpoint)
-		begun := m.probes(guard.ProbeComplete)
-		testutil.Eventually(t, "proofs", func() bool {
-			return m.probes(guard.ProbeComplete) > begun+4
-		})
-		value := uint64(1)
-		if hedged {
-			value = 2
-		}
-		alpha.Put(t, checkpointKey, encode(value))
-		awaitCheckpoint(t, m, value)
-		if !hedged {
-			unanswered := m.probes(guard.ProbeUnanswered)
-			require.LessOrEqual(t, unanswered, uint64(2), "once the member list is known the learner is skipped")
-		}
-	}
+	m := start(t, target)
+	awaitHealthy(t, m)
+	require.Equal(t, alpha.Members[0].Host, m.view().Endpoint)
+	begun := m.probes(guard.ProbeComplete)
+	testutil.Eventually(t, "proofs", func() bool { return m.probes(guard.ProbeComplete) > begun+4 })
+	alpha.Put(t, checkpointKey, encode(1))
+	awaitCheckpoint(t, m, 1)
+	require.LessOrEqual(t, m.probes(guard.ProbeUnanswered), uint64(2), "once the member list is known the learner is skipped")
 }
 
 func TestMemberListSyncsPeriodically(t *testing.T) {
@@ -142,16 +106,14 @@ func TestMemberListSyncsPeriodically(t *testing.T) {
 		m := start(t, target)
 		time.Sleep(time.Minute + time.Second)
 		require.Zero(t, alpha.Members[1].Dials.Load())
-		require.Positive(t, alpha.Members[2].Open.Load(), "the witness")
+		require.Positive(t, alpha.Members[2].Open.Load(), "the second streams")
 
 		alpha.Members[1].Unlisted.Store(false)
 		alpha.Members[2].Unlisted.Store(true)
 		time.Sleep(31 * time.Second)
 		require.Zero(t, alpha.Members[2].Open.Load(), "one that left is left")
-		alpha.Members[0].Withhold.Store(true)
-		alpha.Put(checkpointKey, encode(1))
-		time.Sleep(2 * time.Second)
-		require.Equal(t, "http://m1", m.view().Endpoint, "one that joined is found")
+		require.Equal(t, int64(2), alpha.Members[1].Creates.Load(), "one that joined is found")
+		require.True(t, m.view().Healthy)
 	})
 }
 

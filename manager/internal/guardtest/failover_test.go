@@ -55,8 +55,7 @@ func TestIdleClusterCausesNoFailover(t *testing.T) {
 		v := m.view()
 		require.NoError(t, v.Err)
 		require.True(t, v.Healthy)
-		require.Equal(t, "http://m0", v.Endpoint)
-		require.Equal(t, int64(2), alpha.Members[0].Creates.Load(), "one watch per prefix")
+		require.Equal(t, []int64{2, 2, 0}, alpha.Creates(), "two streams per prefix")
 	})
 }
 
@@ -101,86 +100,14 @@ func TestSlowOnlyMemberIsNotStale(t *testing.T) {
 	})
 }
 
-func TestWithheldEventsDetectedAfterProbeGrace(t *testing.T) {
-	for _, c := range []struct {
-		name string
-		// change makes the write whose event the member withholds. shows reports whether a view includes that write.
-		change func(*testcluster.Fake)
-		shows  func(watchView) bool
-	}{
-		{
-			"leaves a member that withholds a put when the grace period after the next probe ends",
-			func(c *testcluster.Fake) { c.Put(checkpointKey, encode(2)) },
-			func(v watchView) bool { return v.Checkpoints["backup"] == 2 },
-		},
-		{
-			"leaves a member that withholds a deletion when the grace period after the next probe ends",
-			func(c *testcluster.Fake) { c.Delete(checkpointKey) },
-			func(v watchView) bool { return len(v.Checkpoints) == 0 },
-		},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				alpha := testcluster.StartFake(t, 3)
-				alpha.Put(checkpointKey, encode(1))
-				m := start(t, fakeConfig(alpha, guard.Options{}))
-				time.Sleep(10*time.Second + 100*time.Millisecond)
-				alpha.Members[0].Withhold.Store(true)
-				c.change(alpha)
-
-				// The next probe is in 900 ms, and is followed by a grace period of 300 ms. Stop 1 ns before the grace period ends.
-				time.Sleep(900*time.Millisecond + 300*time.Millisecond - time.Nanosecond)
-				synctest.Wait()
-				require.False(t, c.shows(m.view()))
-				require.NoError(t, m.view().Err)
-				time.Sleep(time.Nanosecond)
-				synctest.Wait()
-				v := m.view()
-				require.True(t, c.shows(v))
-				require.Equal(t, "http://m1", v.Endpoint, "the topology watch leaves with it")
-				var stale *guard.StaleError
-				require.ErrorAs(t, v.Err, &stale)
-				require.Equal(t, "http://m0", stale.Endpoint)
-				require.Equal(t, 300*time.Millisecond, stale.Elapsed)
-			})
-		})
-	}
-}
-
-// startAfterFailover starts a fake cluster of two members, and a client. It returns once the client's watches have moved to the second
-// member, because the first one withholds events.
-func startAfterFailover(t *testing.T) (*testcluster.Fake, *testClient) {
-	t.Helper()
-	alpha := testcluster.StartFake(t, 2)
-	m := start(t, fakeConfig(alpha, guard.Options{}))
-	time.Sleep(time.Second)
-	alpha.Members[0].Withhold.Store(true)
-	alpha.Put(checkpointKey, encode(1))
-	time.Sleep(3 * time.Second)
-	require.Equal(t, "http://m1", m.view().Endpoint)
-	return alpha, m
-}
-
-func TestFailoverPrefersOldestQuarantine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		alpha, m := startAfterFailover(t)
-		alpha.Members[0].Withhold.Store(false)
-		alpha.Members[1].Withhold.Store(true)
-		alpha.Put(checkpointKey, encode(2))
-		time.Sleep(3 * time.Second)
-		require.Equal(t, "http://m0", m.view().Endpoint, "of two in quarantine the one that leaves it first")
-		require.Equal(t, uint64(2), m.view().Checkpoints["backup"])
-	})
-}
-
 func TestSilentMemberIsAvoided(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, guard.Options{WithoutProbe: true}))
 		time.Sleep(time.Second)
 		alpha.Members[0].DropProgress.Store(true)
 		time.Sleep(13 * time.Second)
-		require.Equal(t, "http://m1", m.view().Endpoint)
-		require.Equal(t, []int64{2, 2}, alpha.Creates())
+		require.True(t, m.view().Healthy)
+		require.Equal(t, []int64{2, 2, 2}, alpha.Creates())
 	})
 }

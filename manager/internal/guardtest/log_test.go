@@ -26,12 +26,12 @@ func TestLongOutageWarnsOnceAMinute(t *testing.T) {
 
 		alpha.Stop()
 		time.Sleep(time.Second / 2)
-		require.Equal(t, 2, len(logs.TakeAll()), "each watch warns at once")
+		require.Equal(t, 4, len(logs.TakeAll()), "each stream warns at once")
 
 		time.Sleep(100 * time.Second)
 		logs.TakeAll()
 		time.Sleep(time.Minute)
-		require.Equal(t, 2, logs.Len())
+		require.Equal(t, 2, logs.Len(), "only one stream of each watch keeps trying")
 	})
 }
 

@@ -1,6 +1,7 @@
 package guard_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,9 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
+// In the tests of this file, progress responses overtake an event, as they can before etcd 3.5.8. A plain watch gets such an event when it
+// resumes, so the client must not resume beyond it.
+
 // writeElsewhere writes outside the watched prefixes, ten times a second.
 func writeElsewhere(alpha *testcluster.Fake, d time.Duration) {
 	const interval = 100 * time.Millisecond
@@ -20,61 +24,100 @@ func writeElsewhere(alpha *testcluster.Fake, d time.Duration) {
 	}
 }
 
-// A member withholds a write but keeps reporting progress. The comparison of all keys at 30 s finds the missing write, and the connection
-// breaks 100 ms later. The watch must not resume at the false progress revision, which would skip the write.
-func TestRefutedProgressIsNotResumedFrom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		alpha := manyKeys(t)
-		m := start(t, fakeConfig(alpha, guard.Options{}))
-		time.Sleep(10 * time.Second)
-
-		withholdAndCut(alpha, 20*time.Second+100*time.Millisecond)
-		time.Sleep(time.Second)
-		require.Equal(t, "new", m.view().Services[servicePrefix+"1"].Value)
-	})
+// overtakeDeletion deletes ownerKey. The given members send no event for it on their open streams, but report later revisions for d.
+func overtakeDeletion(alpha *testcluster.Fake, d time.Duration, members ...*testcluster.FakeMember) {
+	for _, member := range members {
+		member.Withhold.Store(true)
+	}
+	alpha.Delete(ownerKey)
+	writeElsewhere(alpha, d)
+	for _, member := range members {
+		member.Withhold.Store(false)
+	}
 }
 
-func TestComparisonFindsWriteThatMoveSkipped(t *testing.T) {
-	for name, next := range map[string]string{
-		"finds the skipped write if the watch gets no further event": "/elsewhere",
-		"finds the skipped write if the watch gets a later event":    servicePrefix + "2",
-	} {
-		t.Run(name, func(t *testing.T) {
+// startWithOwner starts a fake cluster that has ownerKey, and a client that has seen the cluster busy for a while.
+func startWithOwner(t *testing.T, members int) (*testcluster.Fake, *testClient) {
+	alpha := testcluster.StartFake(t, members)
+	alpha.Put(ownerKey, "old")
+	m := start(t, fakeConfig(alpha, guard.Options{}))
+	writeElsewhere(alpha, 10*time.Second+500*time.Millisecond)
+	return alpha, m
+}
+
+func TestBrokenStreamResumesAtLastEvent(t *testing.T) {
+	for _, members := range []int{1, 3} {
+		t.Run(fmt.Sprint(members, " members"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				alpha := manyKeys(t)
-				m := start(t, fakeConfig(alpha, guard.Options{}))
-				time.Sleep(10 * time.Second)
+				alpha, m := startWithOwner(t, members)
+				overtakeDeletion(alpha, 5*time.Second, alpha.Members...)
+				require.Contains(t, m.view().Services, ownerKey)
 
-				withholdAndCut(alpha, 5*time.Second)
-				writeElsewhere(alpha, 5*time.Second)
-				require.NotEqual(t, "new", m.view().Services[servicePrefix+"1"].Value, "the stated limit")
-
-				alpha.Put(next, "later")
-				// Keep writing until the client's next comparison of all keys, about 30 s after the start.
-				writeElsewhere(alpha, 13*time.Second)
-				require.Equal(t, "new", m.view().Services[servicePrefix+"1"].Value)
+				alpha.Cut()
+				time.Sleep(time.Second)
+				require.NotContains(t, m.view().Services, ownerKey)
 			})
 		})
 	}
 }
 
-func TestOneEarlyProgressResponseSkipsNothing(t *testing.T) {
+// The streams break one after the other, as in a rolling restart, so the watch is never without a stream.
+func TestStreamsThatBreakInTurnSkipNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := manyKeys(t)
-		m := start(t, fakeConfig(alpha, guard.Options{}))
-		writeElsewhere(alpha, 10*time.Second+500*time.Millisecond)
-
-		withholdAndCut(alpha, time.Second)
-		time.Sleep(time.Second)
-		require.Equal(t, "new", m.view().Services[servicePrefix+"1"].Value)
+		alpha, m := startWithOwner(t, 3)
+		overtakeDeletion(alpha, 5*time.Second, alpha.Members...)
+		for _, member := range alpha.Members[:2] {
+			member.Cut()
+			time.Sleep(time.Second)
+		}
+		require.NotContains(t, m.view().Services, ownerKey)
 	})
 }
 
-// withholdAndCut makes the first member withhold the event of a write, and keep reporting progress for d. It then cuts all connections.
-func withholdAndCut(alpha *testcluster.Fake, d time.Duration) {
-	alpha.Members[0].Withhold.Store(true)
-	alpha.Put(servicePrefix+"1", "new")
-	writeElsewhere(alpha, d)
-	alpha.Members[0].Withhold.Store(false)
-	alpha.Cut()
+func TestSilentClusterResumesAtLastEvent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha, m := startWithOwner(t, 1)
+		member := alpha.Members[0]
+		overtakeDeletion(alpha, 5*time.Second, member)
+
+		member.DropProgress.Store(true)
+		member.Hang.Store(true)
+		time.Sleep(11 * time.Second)
+		require.Equal(t, uint64(2), m.reattaches(guard.ReasonIdle))
+		member.DropProgress.Store(false)
+		member.Hang.Store(false)
+
+		time.Sleep(5 * time.Second)
+		require.NotContains(t, m.view().Services, ownerKey)
+	})
+}
+
+// Streams that leave silent members resume from a progress response, but only from one that a later response has followed.
+func TestOneEarlyProgressResponseSkipsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha, m := startWithOwner(t, 5)
+		overtakeDeletion(alpha, 700*time.Millisecond, alpha.Members[:2]...)
+		for _, member := range alpha.Members[:2] {
+			member.DropProgress.Store(true)
+		}
+		writeElsewhere(alpha, leaveTime)
+		require.NotContains(t, m.view().Services, ownerKey)
+	})
+}
+
+// One stream skips the deletion when it leaves its member. The other stream has delivered it, so the difference must be found.
+func TestEventThatOneMoveSkippedIsNotLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha, m := startWithOwner(t, 3)
+		overtakeDeletion(alpha, 5*time.Second, alpha.Members[0])
+		alpha.Members[0].Stall()
+		writeElsewhere(alpha, leaveTime)
+		require.NotNil(t, m.stale("http://m0"))
+
+		alpha.Members[1].Freeze()
+		alpha.Put(servicePrefix+"later", "x")
+		time.Sleep(time.Second)
+		require.Contains(t, m.view().Services, servicePrefix+"later")
+		require.NotContains(t, m.view().Services, ownerKey)
+	})
 }

@@ -15,52 +15,47 @@ import (
 // After a restore from a backup, etcd sends a watch no events until the cluster has reached the watch's revision again. Only the probes can
 // therefore detect the restore.
 func TestRestoredClusterIsReread(t *testing.T) {
-	for name, o := range map[string]guard.Options{
-		"an ordinary watch rereads its keys after a restore": {},
-		"a hedged watch rereads its keys after a restore":    {Hedged: true},
-	} {
-		for _, size := range []int{1, 3} {
-			t.Run(fmt.Sprintf("%s, %d members", name, size), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					alpha := testcluster.StartFake(t, size)
-					alpha.Put(servicePrefix+"web/1", "10.0.0.1:80")
-					alpha.Put(checkpointKey, encode(1))
-					restore := alpha.Backup()
-					m := start(t, fakeConfig(alpha, o))
-					for value := range uint64(20) {
-						alpha.Put(checkpointKey, encode(2+value))
-					}
-					alpha.Delete(servicePrefix + "web/1")
-					time.Sleep(5 * time.Second)
-					before := m.view()
-					require.Equal(t, uint64(21), before.Checkpoints["backup"])
-					require.Empty(t, before.Services)
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				alpha := testcluster.StartFake(t, size)
+				alpha.Put(servicePrefix+"web/1", "10.0.0.1:80")
+				alpha.Put(checkpointKey, encode(1))
+				restore := alpha.Backup()
+				m := start(t, fakeConfig(alpha, guard.Options{}))
+				for value := range uint64(20) {
+					alpha.Put(checkpointKey, encode(2+value))
+				}
+				alpha.Delete(servicePrefix + "web/1")
+				time.Sleep(5 * time.Second)
+				before := m.view()
+				require.Equal(t, uint64(21), before.Checkpoints["backup"])
+				require.Empty(t, before.Services)
 
-					restore()
-					time.Sleep(4 * time.Second)
-					v := m.view()
-					require.Equal(t, map[string]uint64{"backup": 1}, v.Checkpoints)
-					require.Len(t, v.Services, 1, "what was deleted after the backup is there again")
-					require.Less(t, v.Revision, before.Revision)
-					require.True(t, v.Healthy)
-					require.ErrorIs(t, v.Err, guard.ErrRevisionWentBack)
-					require.Equal(t, m.services.Snapshot().History, m.checkpoint.Snapshot().History)
-					require.Positive(t, m.checkpoint.Snapshot().History)
+				restore()
+				time.Sleep(4 * time.Second)
+				v := m.view()
+				require.Equal(t, map[string]uint64{"backup": 1}, v.Checkpoints)
+				require.Len(t, v.Services, 1, "what was deleted after the backup is there again")
+				require.Less(t, v.Revision, before.Revision)
+				require.True(t, v.Healthy)
+				require.ErrorIs(t, v.Err, guard.ErrRevisionWentBack)
+				require.Equal(t, m.services.Snapshot().History, m.checkpoint.Snapshot().History)
+				require.Positive(t, m.checkpoint.Snapshot().History)
 
-					history := m.checkpoint.Snapshot().History
-					alpha.Put(checkpointKey, encode(100))
-					time.Sleep(time.Minute)
-					require.Equal(t, uint64(100), m.view().Checkpoints["backup"])
-					require.Equal(t, history, m.checkpoint.Snapshot().History, "it was one restore")
-				})
+				history := m.checkpoint.Snapshot().History
+				alpha.Put(checkpointKey, encode(100))
+				time.Sleep(time.Minute)
+				require.Equal(t, uint64(100), m.view().Checkpoints["backup"])
+				require.Equal(t, history, m.checkpoint.Snapshot().History, "it was one restore")
 			})
-		}
+		})
 	}
 }
 
-// A hedged watch reads from two members, and its two readers notice a restore one after the other. The watch must count only one restore.
+// A watch reads from two members, and its two readers notice a restore one after the other. The watch must count only one restore.
 // If it counted two, it would go back to an older state of the restored cluster.
-func TestHedgedReadersCountRestoreOnce(t *testing.T) {
+func TestTwoReadersCountRestoreOnce(t *testing.T) {
 	const ms = time.Millisecond
 	for _, slow := range [][3]time.Duration{
 		{},
@@ -75,7 +70,7 @@ func TestHedgedReadersCountRestoreOnce(t *testing.T) {
 					m.Slow = slow[i]
 				}
 				restore := alpha.Backup()
-				m := start(t, fakeConfig(alpha, guard.Options{Hedged: true}))
+				m := start(t, fakeConfig(alpha, guard.Options{}))
 				for value := range uint64(100) {
 					alpha.Put(checkpointKey, encode(value))
 				}
@@ -97,7 +92,7 @@ func TestHedgedReadersCountRestoreOnce(t *testing.T) {
 }
 
 // If a client reconnects only after the restored cluster has passed the client's old revision, the revision does not reveal the restore.
-// The client must detect the restore by comparing the keys.
+// The client must detect the restore by checking the writes that it has seen.
 func TestRestoreDetectedAfterRevisionCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
@@ -163,5 +158,21 @@ func TestRestoreBetweenPagesRestartsSnapshot(t *testing.T) {
 		alpha.Cut()
 		time.Sleep(10 * time.Second)
 		require.Equal(t, "saved", m.view().Services[numberedService(0)].Value)
+	})
+}
+
+// The restore undoes only writes outside the watched prefixes, so no known write contradicts it. The cluster's revision has gone back all
+// the same, and a stream that resumed at a progress response from before the restore would miss later writes.
+func TestRestoreBelowProbedRevisionIsFound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		restore := alpha.Backup()
+		m := start(t, fakeConfig(alpha, guard.Options{}))
+		synctest.Wait()
+		writeElsewhere(alpha, 5*time.Second)
+
+		restore()
+		time.Sleep(4 * time.Second)
+		require.Equal(t, 1, m.services.Status().History)
 	})
 }

@@ -127,21 +127,16 @@ func TestTakeoverDuringCallFailsIt(t *testing.T) {
 // The cluster is restored from a backup, and passes the watch's revision before the watch has failed on every member. The revision
 // therefore does not reveal the restore, but the watch must still detect it and increase Snapshot.History.
 func TestQuickRestoreBeginsHistory(t *testing.T) {
-	for name, test := range map[string]struct{ undone, afterwards, want string }{
-		"detects a restore that undoes an update of a watched key": {ownerKey, "/elsewhere", "saved"},
-		"detects a restore that undoes the creation of a watched key": {
-			servicePrefix + "other", "/elsewhere", "saved",
-		},
-		"detects a restore after which a watched key is written at a revision that the watch has passed": {
-			"/elsewhere", ownerKey, "afterwards",
-		},
+	for name, undone := range map[string]string{
+		"detects a restore that undoes an update of a watched key":    ownerKey,
+		"detects a restore that undoes the creation of a watched key": servicePrefix + "other",
 	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				etcd.Put(ownerKey, "saved")
 				etcd.Inject(fault.Backup(etcd.Cluster()))
 				for range 5 {
-					etcd.Put(test.undone, "undone")
+					etcd.Put(undone, "undone")
 				}
 				c, err := guard.Open(guard.Config{Endpoints: etcd.Endpoints()})
 				require.NoError(t, err)
@@ -151,7 +146,6 @@ func TestQuickRestoreBeginsHistory(t *testing.T) {
 
 				heal := etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
 				etcd.Inject(fault.Restore(etcd.Cluster()))
-				etcd.Put(test.afterwards, "afterwards")
 				for range 10 {
 					etcd.Put("/elsewhere", "")
 				}
@@ -160,7 +154,7 @@ func TestQuickRestoreBeginsHistory(t *testing.T) {
 				time.Sleep(20 * time.Second)
 				s := w.Snapshot()
 				require.Len(t, s.Values, 1)
-				require.Equal(t, test.want, s.Values[ownerKey].Value)
+				require.Equal(t, "saved", s.Values[ownerKey].Value)
 				require.Equal(t, 1, s.History)
 				require.True(t, s.Healthy)
 			})

@@ -35,7 +35,7 @@ func TestProbeWorksWithLongIdleTimeout(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for _, member := range alpha.Members {
 			if m.view().Endpoint == "http://"+member.Name {
-				member.Withhold.Store(true)
+				member.Stall()
 			}
 		}
 		alpha.Put(checkpointKey, encode(1))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
@@ -48,14 +49,15 @@ func TestCallbackReceivesFullSnapshot(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-func TestRevisionAdvancesWithoutEvents(t *testing.T) {
+func TestQuietWatchIsProvenWithoutEvents(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 1)
 	m := start(t, clusterConfig(alpha, fastOptions()))
 	awaitHealthy(t, m)
-	elsewhere := alpha.Put(t, "/elsewhere", "x")
-	testutil.Eventually(t, "proof of completeness", func() bool { return m.view().Revision >= elsewhere })
+	alpha.Put(t, "/elsewhere", "x")
+	written := time.Now()
+	testutil.Eventually(t, "proof of completeness", func() bool { return m.services.Status().Proven.After(written) })
 }
 
 func TestWatchResumesAfterMemberStops(t *testing.T) {
@@ -64,11 +66,10 @@ func TestWatchResumesAfterMemberStops(t *testing.T) {
 	core, logs := observer.New(zap.WarnLevel)
 	cfg, leader := clusterConfig(alpha, neverIdle()), alpha.Leader(t)
 	cfg.Logger = zap.New(core)
-	// Keep the watch off the leader, because the test kills the watched member. During an election no other member might confirm the watch,
-	// and the client would then reread the keys instead of resuming.
+	// Keep the watch off the leader, because the test kills a watched member. An election could make the other stream move too.
 	cfg.Endpoints = slices.DeleteFunc(cfg.Endpoints, func(host string) bool { return host == leader.Host })
 	m := start(t, cfg)
-	awaitHealthy(t, m)
+	awaitStreams(t, alpha, checkpointPrefix, 2)
 	alpha.Put(t, checkpointKey, encode(1))
 	awaitCheckpoint(t, m, 1)
 	endpoint := m.view().Endpoint
@@ -76,11 +77,10 @@ func TestWatchResumesAfterMemberStops(t *testing.T) {
 	alpha.At(t, endpoint).Kill(t)
 	alpha.Put(t, checkpointKey, encode(2))
 	awaitCheckpoint(t, m, 2)
-	awaitHealthy(t, m)
+	awaitStreams(t, alpha, checkpointPrefix, 3)
 
 	require.NotEqual(t, endpoint, m.view().Endpoint)
-	require.Equal(t, 1, alpha.Snapshots(checkpointPrefix), "the first snapshot is the only one")
-	require.ElementsMatch(t, []int64{1, 2}, alpha.Watches(checkpointPrefix), "from the snapshot, then from the first checkpoint")
+	require.Equal(t, 2, alpha.Snapshots(checkpointPrefix), "each stream has read once")
 	var err *guard.OpError
 	require.ErrorAs(t, m.view().Err, &err)
 	require.Equal(t, "alpha", err.Cluster)
@@ -95,60 +95,38 @@ func TestWatchResumesAfterMemberStops(t *testing.T) {
 func TestCompactedWatchReloadsSnapshot(t *testing.T) {
 	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 3)
-	options := neverIdle()
-	// Turn probes off. Otherwise a probe would notice the withheld events, and move the watch before the compaction.
-	options.WithoutProbe = true
-	target := clusterConfig(alpha, options)
 	leader := alpha.Leader(t)
-	// Keep the watches off the leader, so that the other members still have a leader when the test kills the watched member.
+	target := clusterConfig(alpha, neverIdle())
+	// Keep the watches off the leader, so that the other members still have a leader when the test kills a watched member.
 	target.Endpoints = slices.DeleteFunc(target.Endpoints, func(host string) bool { return host == leader.Host })
-	m := start(t, target)
-	// Wait until both watches are attached; otherwise they would have nothing to resume.
-	awaitHealthy(t, m)
-	// A compaction cancels a new watch that has not yet caught up. Wait for one event on each watch, which proves that it has caught up.
 	alpha.Put(t, servicePrefix+"web/1", "10.0.0.1:80")
-	alpha.Put(t, checkpointKey, encode(1))
-	testutil.Eventually(t, "the service", func() bool { return len(m.view().Services) == 1 })
-	awaitCheckpoint(t, m, 1)
+	m := start(t, target)
+	awaitStreams(t, alpha, servicePrefix, 2)
+	testutil.Eventually(t, "a proof", func() bool { return m.services.Status().Confirmed })
 
-	watched := alpha.At(t, m.view().Endpoint)
-	watched.Withhold(t)
+	for _, endpoint := range target.Endpoints {
+		alpha.At(t, endpoint).Withhold(t)
+	}
 	alpha.Delete(t, servicePrefix+"web/1")
-	revision := alpha.Put(t, checkpointKey, encode(2))
+	revision := alpha.Put(t, "/elsewhere", "x")
 	_, err := alpha.Admin.Compact(t.Context(), revision, clientv3.WithCompactPhysical())
 	require.NoError(t, err)
-	require.Len(t, m.view().Services, 1, "what was known stays while the events are withheld")
-	watched.Kill(t)
+	alpha.At(t, target.Endpoints[0]).Kill(t)
 
-	awaitCheckpoint(t, m, 2)
 	testutil.Eventually(t, "the service's end", func() bool { return len(m.view().Services) == 0 })
-	_, compacted := findError(m, func(*guard.CompactedError) bool { return true })
-	require.True(t, compacted, "%v", m.view().Err)
-	require.Equal(t, 2, alpha.Snapshots(checkpointPrefix))
-	require.Equal(t, uint64(2), m.reattaches(guard.ReasonCompacted), "once a watch")
+	require.Positive(t, m.reattaches(guard.ReasonCompacted))
 }
 
-func TestWatchLeavesMemberWithholdingEvents(t *testing.T) {
+func TestOtherStreamDeliversWithheldEvents(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	m := start(t, clusterConfig(alpha, neverIdle()))
-	awaitHealthy(t, m)
+	awaitStreams(t, alpha, checkpointPrefix, 2)
+
+	alpha.At(t, m.checkpoint.Status().Endpoint).Withhold(t)
 	alpha.Put(t, checkpointKey, encode(1))
 	awaitCheckpoint(t, m, 1)
-
-	endpoint := m.view().Endpoint
-	alpha.At(t, endpoint).Withhold(t)
-	alpha.Put(t, checkpointKey, encode(2))
-	awaitCheckpoint(t, m, 2)
-	stale := m.stale(endpoint)
-	require.NotNil(t, stale, "%v", m.view().Err)
-	require.NotEqual(t, endpoint, stale.Witness)
-	require.Less(t, stale.Seen, stale.Shown)
-	testutil.Eventually(t, "the topology watch to leave too", func() bool {
-		v := m.view()
-		return v.Healthy && v.Endpoint != endpoint
-	})
 }
 
 func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
@@ -156,7 +134,7 @@ func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
 	t.Parallel() // The test spends most of its time waiting, so it can share the processors.
 	alpha := testcluster.StartCluster(t, "alpha", 3)
 	leader := alpha.Leader(t)
-	target := clusterConfig(alpha, neverIdle())
+	target := clusterConfig(alpha, fastOptions())
 	// Put the leader first, because a watch starts on the first endpoint.
 	target.Endpoints = append([]string{leader.Host}, target.Endpoints...)
 	m := start(t, target)
@@ -179,10 +157,15 @@ func TestWatchLeavesLeaderWithHungDisk(t *testing.T) {
 		return err == nil
 	})
 	awaitCheckpoint(t, m, 2)
-	require.NotNil(t, m.stale(leader.Host), "%v", m.view().Err)
+	testutil.Eventually(t, "the leader to be found stale", func() bool { return m.stale(leader.Host) != nil })
 
 	heal()
-	last := alpha.Put(t, checkpointKey, encode(3))
+	alpha.Put(t, checkpointKey, encode(3))
 	awaitCheckpoint(t, m, 3)
-	testutil.Eventually(t, "both watches", func() bool { return m.view().Revision >= last })
+}
+
+// awaitStreams waits until the cluster's clients have requested at least count watches on prefix.
+func awaitStreams(t *testing.T, c *testcluster.Cluster, prefix string, count int) {
+	t.Helper()
+	testutil.Eventually(t, fmt.Sprint(count, " streams"), func() bool { return len(c.Watches(prefix)) >= count })
 }

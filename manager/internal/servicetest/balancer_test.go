@@ -42,7 +42,7 @@ func TestBalancerIsRedialedForBadMember(t *testing.T) {
 		"reconnects through the load balancer if the member confirms no watch": func(m *testcluster.FakeMember) {
 			m.HangCreate.Store(true)
 		},
-		"reconnects through the load balancer if the member withholds events": func(m *testcluster.FakeMember) { m.Withhold.Store(true) },
+		"reconnects through the load balancer if the member applies no writes": func(m *testcluster.FakeMember) { m.Stall() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -93,5 +93,25 @@ func TestRetiredConnectionsFailNoRequest(t *testing.T) {
 		}
 		require.Positive(t, alpha.Members[2].Dials.Load())
 		require.NoError(t, s.view().Err)
+	})
+}
+
+// The members advertise addresses that the manager cannot reach, so each attempt at a second stream fails. That changes nothing for a
+// healthy view.
+func TestHealthyBalancerCausesNoCallbacks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int64
+		m, err := manager.New(manager.Config{Prefixes: []string{prefix}, OnChange: func(string, manager.View) { calls.Add(1) }})
+		require.NoError(t, err)
+		defer m.Close()
+		require.NoError(t, m.Apply(t.Context(), []manager.Target{behindBalancer(testcluster.StartFake(t, 3))}))
+		time.Sleep(5 * time.Second)
+
+		calls.Store(0)
+		time.Sleep(5 * time.Minute)
+		require.Zero(t, calls.Load())
+		v, _ := m.View("alpha")
+		require.True(t, v.Healthy)
+		require.NoError(t, v.Err)
 	})
 }

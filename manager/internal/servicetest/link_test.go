@@ -60,7 +60,7 @@ func TestWatchWaitsForNarrowLink(t *testing.T) {
 
 		time.Sleep(5 * time.Second)
 		s.requireValue("last")
-		require.Equal(t, []int64{1, 0, 0}, alpha.Creates())
+		require.Equal(t, []int64{1, 1, 0}, alpha.Creates())
 	})
 }
 
@@ -81,29 +81,37 @@ func TestResponseThatEndsAtIdleTimeoutKeepsWatch(t *testing.T) {
 	}
 }
 
+// The view is known to be behind when the member freezes, so the member's silence must not make it healthy again.
 func TestWatchLeavesMemberThatFreezesDuringBurst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
 		s := startBurst(t, alpha, 100_000)
 		time.Sleep(5 * time.Second)
 		alpha.Members[0].Freeze()
-		// Allow for two extensions of the watch's grace period, each of which is a ping and a wait of up to 1 s, and then for a read of the
-		// keys from another member.
+		for range 13 {
+			time.Sleep(time.Second)
+			require.False(t, s.view().Healthy)
+		}
+		require.Equal(t, []int64{1, 1, 1}, alpha.Creates())
+
 		time.Sleep(5 * time.Second)
 		s.requireValue("last")
 	})
 }
 
 // A watch that is behind stays on its member while data is queued on the link. Here large Get responses keep arriving, but the link is fast
-// and has no queue, so the watch must leave the member that withholds its events.
+// and has no queue, so the watch must leave the members that report an old revision.
 func TestWatchLeavesStaleMemberThatSendsMuch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 5)
 		alpha.Put("/large", strings.Repeat("x", 50_000))
 		s := start(t, dialedTarget(alpha.Dial, alpha.Endpoints()...))
 		time.Sleep(5 * time.Second)
 
-		alpha.Members[0].Withhold.Store(true)
+		for _, member := range alpha.Members[:2] {
+			member.Withhold.Store(true)
+			member.RevisionLag.Store(1)
+		}
 		alpha.Put(key, "withheld")
 		for range 40 {
 			time.Sleep(70 * time.Millisecond)
@@ -117,16 +125,20 @@ func TestWatchLeavesStaleMemberThatSendsMuch(t *testing.T) {
 func TestWatchStaysOnSlowLink(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		target := targetOf(etcd)
-		reads := countCalls(&target, "Range")
+		var tap testcluster.Tap
+		target.DialOptions = tap.DialOptions()
 		start(t, target)
 		time.Sleep(5 * time.Second)
+		tap.Take()
 
 		etcd.Inject(fault.DelayManager(etcd.Cluster(), 1, 770*time.Millisecond))
 		for n := range 150 {
 			etcd.Put(key, fmt.Sprint(n))
 			time.Sleep(300 * time.Millisecond)
 		}
-		require.EqualValues(t, 1, reads.Load())
+		cost := tap.Take()
+		require.Empty(t, cost.Starts)
+		require.Zero(t, cost.RangeReads)
 	}, etcdtest.Options{Members: 5})
 }
 
@@ -149,5 +161,47 @@ func TestValueThatOutlastsTimeoutLoads(t *testing.T) {
 		s := start(t, overNarrowLink(alpha, 100_000))
 		time.Sleep(time.Minute)
 		require.True(t, s.view().Healthy)
+	})
+}
+
+// A probe reads up to three keys. They must take one round trip together, because three round trips would exceed the probe's timeout.
+func TestDistantClusterStaysHealthy(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		s := start(t, targetOf(etcd))
+		time.Sleep(5 * time.Second)
+
+		etcd.Inject(fault.DelayManager(etcd.Cluster(), 1, 400*time.Millisecond))
+		for n := range 100 {
+			etcd.Put(key, fmt.Sprint(n))
+			time.Sleep(300 * time.Millisecond)
+			require.True(t, s.view().Healthy, s.view().Err)
+		}
+	})
+}
+
+// Each link carries less than is written, so the view falls further and further behind. The progress responses are queued behind the
+// events, and their absence must not count as silence, which would leave the view healthy.
+func TestViewFarBehindIsUnhealthy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		s := start(t, overNarrowLink(alpha, 100_000))
+		time.Sleep(5 * time.Second)
+
+		const interval = 100 * time.Millisecond
+		padding := strings.Repeat("x", 20_000)
+		var lag time.Duration
+		for n := range 400 {
+			alpha.Put(key, fmt.Sprint(n, " ", padding))
+			time.Sleep(interval)
+
+			v := s.view()
+			var shown int
+			_, _ = fmt.Sscan(v.Prefixes[prefix].Values[key].Value, &shown) // zero until the first write has arrived
+			lag = time.Duration(n-shown) * interval
+			if v.Healthy {
+				require.Less(t, lag, 11*time.Second)
+			}
+		}
+		require.Greater(t, lag, 15*time.Second)
 	})
 }

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -34,8 +35,7 @@ type Fake struct {
 	CompactsOnRead atomic.Bool
 	// DenyMemberList denies the member list to ordinary users, as etcd 3.5.28 and 3.6.9 do with authentication.
 	DenyMemberList atomic.Bool
-	// Forbidden, if not nil, is a prefix whose reads in a transaction fail with a permission error. Existing watches on it continue, as in
-	// etcd.
+	// Forbidden, if not nil, is a prefix whose reads fail with a permission error. Existing watches on it continue, as in etcd.
 	Forbidden atomic.Pointer[string]
 
 	revision  atomic.Int64
@@ -60,8 +60,8 @@ type FakeMember struct {
 	Name     string
 	Listener *bufconn.Listener
 
-	// DropProgress drops progress responses, Withhold withholds events, Lag delays them, Slow delays the responses to reads of a
-	// snapshot, and SlowProbes delays probes.
+	// DropProgress drops progress responses. Withhold drops events, while the member's progress responses claim that it has sent them. Lag
+	// delays events, Slow delays the responses to reads of a snapshot, and SlowProbes delays the responses to reads of a single key.
 	DropProgress, Withhold atomic.Bool
 	Lag, Slow, SlowProbes  time.Duration
 	Creates                atomic.Int64
@@ -76,10 +76,28 @@ type FakeMember struct {
 	// Unlisted keeps the member out of the member list. RevisionLag is subtracted from the revisions in its responses.
 	Unlisted    atomic.Bool
 	RevisionLag atomic.Int64
-	// Dials counts all connections ever made, Open the open ones, Probes and Snapshots the reads of each kind, and Compared the prefixes
-	// that probes read in full. ProgressRequests counts the progress requests, Lists the member list requests, and Logins the logins.
-	Dials, Open, Probes, Snapshots, Compared, ProgressRequests, Lists, Logins atomic.Int64
+	// stalledAt is the last revision that a stalled member has applied, or zero.
+	stalledAt atomic.Int64
+	// Dials counts all connections ever made, and Open the open ones. Probes counts the linearizable reads of a single key, and Snapshots
+	// the reads of a range. ProgressRequests counts the progress requests, Lists the member list requests, and Logins the logins.
+	Dials, Open, Probes, Snapshots, ProgressRequests, Lists, Logins atomic.Int64
 }
+
+// Stall makes the member apply no further writes, like a leader whose disk hangs. Its watches report the old revision as their progress,
+// and its linearizable reads get no response. After heal, the watches get the events that they have missed.
+func (m *FakeMember) Stall() (heal func()) {
+	c := m.cluster
+	m.stalledAt.Store(c.revision.Load())
+	return func() {
+		m.stalledAt.Store(0)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.notify()
+	}
+}
+
+// applied returns the last revision that the member has applied.
+func (m *FakeMember) applied() int64 { return cmp.Or(m.stalledAt.Load(), m.cluster.revision.Load()) }
 
 // Freeze stops every byte on the member's connections, which stay open.
 func (m *FakeMember) Freeze() { m.frozen.Store(true) }
@@ -167,7 +185,7 @@ func (f *Fake) Creates() (list []int64) {
 	return list
 }
 
-// Probes counts the freshness probes that any member answered.
+// Probes counts the linearizable reads of a single key on all members.
 func (f *Fake) Probes() (n int64) {
 	for _, m := range f.Members {
 		n += m.Probes.Load()
@@ -193,17 +211,26 @@ func (f *Fake) Compact() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.compacted.Store(f.revision.Load())
-	close(f.changed)
-	f.changed = make(chan struct{})
+	f.notify()
 }
 
 // Cut cuts all connections.
 func (f *Fake) Cut() {
-	f.mu.Lock()
-	open := slices.Collect(maps.Keys(f.conns))
-	f.mu.Unlock()
+	for _, m := range f.Members {
+		m.Cut()
+	}
+}
+
+// Cut cuts the member's connections.
+func (m *FakeMember) Cut() {
+	c := m.cluster
+	c.mu.Lock()
+	open := slices.Collect(maps.Keys(c.conns))
+	c.mu.Unlock()
 	for _, conn := range open {
-		_ = conn.Close()
+		if conn.member == m {
+			_ = conn.Close()
+		}
 	}
 }
 
@@ -256,12 +283,17 @@ func (f *Fake) remove(key string) {
 
 func (f *Fake) appendEvent(event *mvccpb.Event) {
 	f.history = append(f.history, event)
+	f.notify()
+}
+
+// notify wakes all watches. The caller holds the lock.
+func (f *Fake) notify() {
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
 func (m *FakeMember) header() *pb.ResponseHeader {
-	return &pb.ResponseHeader{ClusterId: m.cluster.ClusterID, MemberId: m.ID, Revision: m.cluster.revision.Load() - m.RevisionLag.Load()}
+	return &pb.ResponseHeader{ClusterId: m.cluster.ClusterID, MemberId: m.ID, Revision: m.applied() - m.RevisionLag.Load()}
 }
 
 func (m *FakeMember) MemberList(ctx context.Context, _ *pb.MemberListRequest) (*pb.MemberListResponse, error) {

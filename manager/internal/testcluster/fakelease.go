@@ -85,11 +85,8 @@ func (m *FakeMember) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error 
 	}
 }
 
-// Txn supports registrations (revision comparisons, puts and deletes) and probes (reads only).
+// Txn supports what a registration needs: comparisons of revisions, puts and deletes.
 func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	if len(r.Success) > 0 && r.Success[0].GetRequestRange() != nil {
-		return m.probe(ctx, r)
-	}
 	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}
@@ -117,33 +114,4 @@ func (m *FakeMember) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse
 		c.set(&mvccpb.KeyValue{Key: put.Key, Value: put.Value, Lease: put.Lease})
 	}
 	return &pb.TxnResponse{Header: m.header(), Succeeded: succeeded}, nil
-}
-
-// probe answers reads of several prefixes.
-func (m *FakeMember) probe(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	// Count only freshness probes. The guard's other reads check the server's identity.
-	if first := r.Success[0].GetRequestRange(); first.Revision == 0 && !first.Serializable {
-		m.Probes.Add(1)
-	}
-	if err := delay(ctx, m.SlowProbes); err != nil {
-		return nil, err
-	}
-	if err := m.maybeHang(ctx); err != nil {
-		return nil, err
-	}
-	m.cluster.mu.Lock()
-	defer m.cluster.mu.Unlock()
-	resp := &pb.TxnResponse{Header: m.header(), Succeeded: true}
-	for _, op := range r.Success {
-		if len(op.GetRequestRange().RangeEnd) > 0 {
-			m.Compared.Add(1)
-		}
-		if forbidden := m.cluster.Forbidden.Load(); forbidden != nil && string(op.GetRequestRange().Key) == *forbidden {
-			return nil, rpctypes.ErrGRPCPermissionDenied
-		}
-		resp.Responses = append(resp.Responses, &pb.ResponseOp{
-			Response: &pb.ResponseOp_ResponseRange{ResponseRange: m.read(op.GetRequestRange())},
-		})
-	}
-	return resp, nil
 }

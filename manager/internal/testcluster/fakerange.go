@@ -11,8 +11,20 @@ import (
 )
 
 func (m *FakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	m.Snapshots.Add(1)
-	if m.cluster.CompactsOnRead.Load() {
+	if forbidden := m.cluster.Forbidden.Load(); forbidden != nil && hasPrefix([]byte(*forbidden), string(r.Key)) {
+		return nil, rpctypes.ErrGRPCPermissionDenied
+	}
+
+	isSnapshot := len(r.RangeEnd) > 0
+	slow := m.SlowProbes
+	switch {
+	case isSnapshot:
+		m.Snapshots.Add(1)
+		slow = m.Slow
+	case !r.Serializable:
+		m.Probes.Add(1)
+	}
+	if isSnapshot && m.cluster.CompactsOnRead.Load() {
 		defer func() {
 			m.cluster.Put("/elsewhere", "x")
 			m.cluster.Compact()
@@ -21,6 +33,11 @@ func (m *FakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRe
 	if err := m.maybeHang(ctx); err != nil {
 		return nil, err
 	}
+	if !r.Serializable && m.stalledAt.Load() > 0 {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+
 	m.cluster.mu.Lock()
 	var resp *pb.RangeResponse
 	var err error
@@ -36,7 +53,7 @@ func (m *FakeMember) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRe
 	if err != nil {
 		return nil, err
 	}
-	if err := delay(ctx, m.Slow); err != nil {
+	if err := delay(ctx, slow); err != nil {
 		return nil, err
 	}
 	return resp, nil
@@ -54,20 +71,13 @@ func (m *FakeMember) read(r *pb.RangeRequest) *pb.RangeResponse {
 			continue
 		}
 		resp.Count++
-		if kv.ModRevision >= r.MinModRevision {
-			found := proto.Clone(kv).(*mvccpb.KeyValue)
-			if r.KeysOnly {
-				found.Value = nil
-			}
-			resp.Kvs = append(resp.Kvs, found)
+		found := proto.Clone(kv).(*mvccpb.KeyValue)
+		if r.KeysOnly {
+			found.Value = nil
 		}
+		resp.Kvs = append(resp.Kvs, found)
 	}
-	slices.SortFunc(resp.Kvs, func(a, b *mvccpb.KeyValue) int {
-		if r.SortTarget == pb.RangeRequest_MOD {
-			return int(b.ModRevision - a.ModRevision)
-		}
-		return slices.Compare(a.Key, b.Key)
-	})
+	slices.SortFunc(resp.Kvs, func(a, b *mvccpb.KeyValue) int { return slices.Compare(a.Key, b.Key) })
 	if r.Limit > 0 && int64(len(resp.Kvs)) > r.Limit {
 		resp.Kvs = resp.Kvs[:r.Limit]
 		resp.More = true

@@ -72,7 +72,7 @@ func (m *FakeMember) Watch(stream pb.Watch_WatchServer) error {
 			}
 			m.ProgressRequests.Add(1)
 			// As in etcd, a watch that begins past the store's revision gets no progress response until something is written.
-			if m.DropProgress.Load() || m.cluster.revision.Load() < create.StartRevision {
+			if m.DropProgress.Load() || m.applied() < create.StartRevision {
 				continue
 			}
 			if err := stream.Send(&pb.WatchResponse{Header: m.header(), WatchId: -1}); err != nil {
@@ -87,12 +87,14 @@ func (m *FakeMember) events(prefix []byte, next *int64) ([]*mvccpb.Event, <-chan
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var events []*mvccpb.Event
-	for i := max(*next-2, 0); i < int64(len(c.history)); i++ {
+	applied := m.applied()
+	// The first write has revision 2.
+	for i := max(*next-2, 0); i < min(applied-1, int64(len(c.history))); i++ {
 		if hasPrefix(prefix, string(c.history[i].Kv.Key)) {
 			events = append(events, c.history[i])
 		}
 	}
-	*next = c.revision.Load() + 1
+	*next = applied + 1
 	if m.Withhold.Load() {
 		events = nil
 	}

@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -16,8 +17,9 @@ type Tap struct {
 
 // Cost is what some clients have requested.
 type Cost struct {
-	// Values counts the keys that range requests returned.
-	Values int
+	// SingleReads counts the requests for one key, RangeReads the requests for a range of keys, and ReadsInTransactions the reads of either
+	// kind inside transactions.
+	SingleReads, RangeReads, ReadsInTransactions int
 	// Starts has the revision of each new watch.
 	Starts []int64
 }
@@ -40,10 +42,22 @@ func (t *Tap) interceptUnary(
 	ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
 	err := invoke(ctx, method, request, reply, conn, options...)
-	if response, isRange := reply.(*pb.RangeResponse); isRange {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.cost.Values += len(response.Kvs)
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch request := request.(type) {
+	case *pb.RangeRequest:
+		if len(request.RangeEnd) == 0 {
+			t.cost.SingleReads++
+		} else {
+			t.cost.RangeReads++
+		}
+	case *pb.TxnRequest:
+		for _, op := range slices.Concat(request.Success, request.Failure) {
+			if op.GetRequestRange() != nil {
+				t.cost.ReadsInTransactions++
+			}
+		}
 	}
 	return err
 }

@@ -48,7 +48,7 @@ func (t *traffic) Watches(prefix string) (starts []int64) {
 
 // Snapshots counts the full reads of prefix.
 func (t *traffic) Snapshots(prefix string) int {
-	return len(sent(t, func(r *pb.RangeRequest) bool { return string(r.Key) == prefix && !r.KeysOnly }))
+	return len(sent(t, func(r *pb.RangeRequest) bool { return string(r.Key) == prefix && len(r.RangeEnd) > 0 }))
 }
 
 // KeepAlives counts the lease keepalives.

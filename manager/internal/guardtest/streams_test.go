@@ -14,29 +14,28 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-func hedged() guard.Options { return guard.Options{Hedged: true} }
-
-func TestHedgedStreamsStayOnTwoMembers(t *testing.T) {
+func TestStreamsStayOnTwoMembers(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
-		m := start(t, fakeConfig(alpha, hedged()))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(longTime())
 		require.Equal(t, []int64{2, 2, 0}, alpha.Creates())
 		require.NoError(t, m.view().Err)
 	})
 }
 
-func TestHedgedFaultyMemberCausesNoDelay(t *testing.T) {
+func TestOneFaultyMemberCausesNoDelay(t *testing.T) {
 	for name, inject := range map[string]func(*testcluster.FakeMember){
 		"delivers each write at once despite withheld events": func(m *testcluster.FakeMember) { m.Withhold.Store(true) },
+		"delivers each write at once despite a stall":         func(m *testcluster.FakeMember) { m.Stall() },
 		"delivers each write at once despite a freeze":        (*testcluster.FakeMember).Freeze,
 	} {
 		for i := range 2 {
 			t.Run(fmt.Sprint(name, " on member ", i), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					alpha := testcluster.StartFake(t, 3)
-					m := start(t, fakeConfig(alpha, hedged()))
+					m := start(t, fakeConfig(alpha, guard.Options{}))
 					time.Sleep(10 * time.Second)
 					inject(alpha.Members[i])
 					for value := range uint64(100) {
@@ -46,16 +45,15 @@ func TestHedgedFaultyMemberCausesNoDelay(t *testing.T) {
 						require.True(t, m.view().Healthy)
 						time.Sleep(100 * time.Millisecond)
 					}
-					require.Positive(t, alpha.Members[2].Creates.Load(), "the third takes its place")
 				})
 			})
 		}
 	}
 }
 
-// A hedged watch reads from two members, and must keep an event that only one of them sends. etcd has had bugs that dropped deletion events
+// A watch reads from two members, and must keep an event that only one of them sends. etcd has had bugs that dropped deletion events
 // (etcd #18089 and #19179).
-func TestHedgedKeepsEventOneMemberDrops(t *testing.T) {
+func TestEventThatOneMemberDropsIsKept(t *testing.T) {
 	for name, change := range map[string]func(*testcluster.Fake){
 		"keeps an update whose event is dropped":  func(alpha *testcluster.Fake) { alpha.Put(servicePrefix+"a", "2") },
 		"keeps a deletion whose event is dropped": func(alpha *testcluster.Fake) { alpha.Delete(servicePrefix + "a") },
@@ -66,7 +64,7 @@ func TestHedgedKeepsEventOneMemberDrops(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					alpha := testcluster.StartFake(t, 3)
 					alpha.Put(servicePrefix+"a", "1")
-					m := start(t, fakeConfig(alpha, hedged()))
+					m := start(t, fakeConfig(alpha, guard.Options{}))
 					synctest.Wait()
 					alpha.Members[i].Withhold.Store(true)
 					change(alpha)
@@ -88,11 +86,11 @@ func TestHedgedKeepsEventOneMemberDrops(t *testing.T) {
 	}
 }
 
-func TestHedgedSingleMemberUsesOneStream(t *testing.T) {
+func TestSingleMemberUsesOneStream(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 1)
-		m := start(t, fakeConfig(alpha, hedged()))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(longTime())
 		alpha.Put(checkpointKey, encode(1))
 		synctest.Wait()
@@ -101,15 +99,15 @@ func TestHedgedSingleMemberUsesOneStream(t *testing.T) {
 	})
 }
 
-func TestHedgedTreatsAliasesAsOneMember(t *testing.T) {
+func TestAliasesCountAsOneMember(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 2)
 		alpha.Members[1].ID = alpha.Members[0].ID
-		m := start(t, fakeConfig(alpha, hedged()))
+		m := start(t, fakeConfig(alpha, guard.Options{}))
 		time.Sleep(time.Minute)
 		require.True(t, m.view().Healthy)
-		// The two endpoints lead to the same member. Both streams of a hedged watch may be opened there before the client learns the
+		// The two endpoints lead to the same member. Both streams of a watch may be opened there before the client learns the
 		// member's id, and one is then closed. So the test only requires that no further streams are opened later.
 		var total int64
 		for _, n := range alpha.Creates() {
@@ -124,29 +122,13 @@ func TestHedgedTreatsAliasesAsOneMember(t *testing.T) {
 	})
 }
 
-func TestHedgedQuarantinesOnlyStaleMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 3)
-		m := start(t, fakeConfig(alpha, hedged()))
-		time.Sleep(10 * time.Second)
-		alpha.Members[1].Withhold.Store(true)
-		alpha.Put(checkpointKey, encode(1))
-		time.Sleep(10 * time.Second)
-		var stale *guard.StaleError
-		require.ErrorAs(t, m.view().Err, &stale)
-		require.Equal(t, "http://m1", stale.Endpoint)
-		require.Equal(t, []int64{2, 2, 2}, alpha.Creates(), "m0 was not left")
-	})
-}
-
-func TestProbeRateIgnoresPrefixesAndHedging(t *testing.T) {
+func TestProbeRateFollowsInterval(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, c := range []struct {
 		cfg       guard.Options
 		perSecond float64
 	}{
 		{guard.Options{}, 1},
-		{hedged(), 1},
 		{guard.Options{ProbeInterval: 10 * time.Second}, 0.1},
 		{guard.Options{WithoutProbe: true}, 0},
 	} {
@@ -163,25 +145,47 @@ func TestProbeRateIgnoresPrefixesAndHedging(t *testing.T) {
 
 func TestAtMostOneProbeInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 2)
-		start(t, fakeConfig(alpha, guard.Options{ProbeInterval: time.Second, ProbeTimeout: 10 * time.Second}))
-		synctest.Wait()
-		alpha.Members[1].Hang.Store(true)
-		time.Sleep(61 * time.Second)
-		require.LessOrEqual(t, alpha.Members[1].Probes.Load(), int64(6))
+		alpha := testcluster.StartFake(t, 1)
+		alpha.Members[0].SlowProbes = 6 * time.Second
+		start(t, fakeConfig(alpha, guard.Options{ProbeTimeout: 10 * time.Second}))
+		time.Sleep(time.Minute)
+		require.Equal(t, int64(10), alpha.Probes())
 	})
 }
 
-func TestWithoutProbeMissesWithheldEvents(t *testing.T) {
+func TestWithoutProbeStaysOnStalledMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 3)
+		alpha := testcluster.StartFake(t, 5)
 		cfg := brPreset()
 		cfg.WithoutProbe = true
 		m := start(t, fakeConfig(alpha, cfg))
 		time.Sleep(time.Minute)
-		alpha.Members[0].Withhold.Store(true)
+		alpha.Members[0].Stall()
+		alpha.Members[1].Stall()
 		alpha.Put(checkpointKey, encode(1))
 		time.Sleep(longTime())
 		require.Empty(t, m.view().Checkpoints)
+	})
+}
+
+// A member drops one update, and then delivers updates of other keys. The two streams then differ, so the lost update must be found, even
+// when the other member has failed since.
+func TestLostUpdateIsFoundAmidOtherWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := manyKeys(t)
+		m := start(t, fakeConfig(alpha, guard.Options{}))
+		time.Sleep(time.Second)
+		alpha.Members[0].Withhold.Store(true)
+		alpha.Put(servicePrefix+"100", "lost")
+		synctest.Wait()
+		alpha.Members[0].Withhold.Store(false)
+		alpha.Members[1].Freeze()
+
+		for i := range 10 {
+			alpha.Put(fmt.Sprint(servicePrefix, i), "later")
+			time.Sleep(time.Second / 2)
+		}
+		require.Equal(t, "later", m.view().Services[servicePrefix+"9"].Value)
+		require.Equal(t, "lost", m.view().Services[servicePrefix+"100"].Value)
 	})
 }
