@@ -2,7 +2,6 @@ package tidb_test
 
 import (
 	"context"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,7 +45,11 @@ func TestWaitReturnsFirstHigherCheckpoint(t *testing.T) {
 		require.Empty(t, waiting)
 		alpha.Put(checkpointKey, encode(9))
 		require.Equal(t, advance{value: 9}, <-waiting)
-		require.Equal(t, int64(1)+int64(1), alpha.Members[0].Snapshots.Load(), "one read per prefix, none per wait")
+		var reads int64
+		for _, member := range alpha.Members {
+			reads += member.Snapshots.Load()
+		}
+		require.Equal(t, int64(4), reads, "each of the two prefixes is read once for each of its two streams, and never for a wait")
 	})
 }
 
@@ -152,7 +155,7 @@ func TestCheckpointsYieldsEachAdvanceOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha := testcluster.StartFake(t, 3)
 		alpha.Put(checkpointKey, encode(1))
-		m := startManager(t, configWith(guard.Options{}), fakeTarget(alpha, "alpha"))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
 		ctx, cancel := context.WithCancel(t.Context())
 		items, ended := make(chan advance, 100), make(chan struct{})
 		go func() {
@@ -213,29 +216,24 @@ func TestCheckpointsStopsOnBreak(t *testing.T) {
 }
 
 func TestWaitSurvivesCompaction(t *testing.T) {
-	alpha := testcluster.StartCluster(t, "alpha", 3)
+	alpha := testcluster.StartCluster(t, "alpha", 1)
 	alpha.Put(t, checkpointKey, encode(1))
-	options := fastOptions()
-	// Turn probes off. Otherwise a probe would notice the withheld events, and move the watch before the compaction.
-	options.WithoutProbe = true
-	target, leader := targetOf(alpha), alpha.Leader(t)
-	// Keep the watch off the leader, because the test kills the watched member. An election would delay the watch's move to another member.
-	target.Endpoints = slices.DeleteFunc(target.Endpoints, func(host string) bool { return host == leader.Host })
-	cfg, metrics := configWith(options), prometheus.NewPedanticRegistry()
+	cfg := configWith(fastOptions())
+	metrics := prometheus.NewPedanticRegistry()
 	cfg.Manager.Registerer = metrics
-	m := startManager(t, cfg, target)
+	m := startManager(t, cfg, targetOf(alpha))
 	awaitCheckpoint(t, m, "alpha", 1)
 	awaitHealthy(t, m, "alpha")
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	waiting := wait(ctx, m, 1)
-	watched := alpha.At(t, view(t, m, "alpha").Endpoint)
-	watched.Withhold(t)
+
+	alpha.Network.Cut()
 	alpha.Put(t, checkpointKey, encode(2))
 	revision := alpha.Put(t, "/elsewhere", "x")
 	_, err := alpha.Admin.Compact(t.Context(), revision, clientv3.WithCompactPhysical())
 	require.NoError(t, err)
-	watched.Kill(t)
+	alpha.Network.Restore()
 	require.Equal(t, advance{value: 2}, <-waiting)
 	require.NotZero(t, compactions(t, metrics), "the watch resumed although its revision was compacted")
 }

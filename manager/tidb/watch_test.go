@@ -24,7 +24,10 @@ func TestBackendNeedsInfoAndTTLKeys(t *testing.T) {
 		`{"version":"8.5.0","git_hash":"abc","ip":"tidb-1","status_port":10080,"start_timestamp":7,"labels":{"zone":"a"}}`)
 	alpha.Put(t, topologyPrefix+"tidb-2:4000/ttl", "1")
 	last := alpha.Put(t, topologyPrefix+"unrelated", "x")
-	testutil.Eventually(t, "the last write", func() bool { return view(t, m, "alpha").Revision >= last })
+	testutil.Eventually(t, "the last write", func() bool {
+		base, _ := m.Manager.View("alpha")
+		return base.Prefixes[topologyPrefix].Revision >= last
+	})
 	require.Empty(t, view(t, m, "alpha").Backends)
 
 	alpha.Put(t, topologyPrefix+"tidb-1:4000/ttl", "1")
@@ -94,11 +97,14 @@ func TestLastValidValueSurvivesTargetChange(t *testing.T) {
 		time.Sleep(time.Second)
 		alpha.Put(checkpointKey, "short")
 		time.Sleep(time.Second)
+		before, err := m.Cluster("alpha")
+		require.NoError(t, err)
 		target := fakeTarget(alpha, "alpha")
 		target.Endpoints = target.Endpoints[1:]
 		require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
 		time.Sleep(10 * time.Second)
-		require.Equal(t, "http://m1", view(t, m, "alpha").Endpoint)
+		_, err = before.View()
+		require.ErrorIs(t, err, manager.ErrClusterGone, "the new target must have taken over")
 		require.Equal(t, uint64(7), view(t, m, "alpha").Checkpoints["backup"])
 	})
 }
