@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -260,4 +261,37 @@ func TestSameHostResolvesPerCluster(t *testing.T) {
 			require.Equal(t, want, <-dialed)
 		}
 	}
+}
+
+// A frozen server's kernel still accepts connections, but the server never answers the TLS handshake.
+func TestUnansweredHandshakeLeavesNoConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var open atomic.Int64
+		var servers sync.WaitGroup
+		t.Cleanup(servers.Wait)
+		target := fakeTarget(testcluster.StartFake(t, 1), "alpha")
+		target.Dial = func(context.Context, string, string) (net.Conn, error) {
+			client, server := net.Pipe()
+			open.Add(1)
+			servers.Go(func() {
+				defer open.Add(-1)
+				_, _ = io.Copy(io.Discard, server)
+			})
+			return client, nil
+		}
+		const dialTimeout = 4 * time.Second
+		c, err := startManager(t, configWith(guard.Options{DialTimeout: dialTimeout}), target).Cluster("alpha")
+		require.NoError(t, err)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://frozen.test/status", nil)
+		require.NoError(t, err)
+		_, err = c.HTTPClient().Do(request)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, int64(1), open.Load(), "the handshake outlasts the request")
+
+		time.Sleep(dialTimeout)
+		require.Zero(t, open.Load())
+	})
 }

@@ -54,6 +54,7 @@ type Options struct {
 
 	// DialTimeout is the timeout for a login, which continues in the background if the request that needs it gives up. Default 5 s. It
 	// does not limit connecting, which is limited by the timeout of the request that needs the connection.
+	// Package manager also uses it as the timeout for the TLS handshake with an HTTPS server.
 	DialTimeout time.Duration
 	// KeepAliveTime is how long a connection with an active stream or request may be silent before it is pinged, and KeepAliveTimeout how
 	// long the answer may take. gRPC raises a KeepAliveTime under 10 s to 10 s. A connection without a stream or request is never pinged:
