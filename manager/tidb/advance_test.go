@@ -2,6 +2,7 @@ package tidb_test
 
 import (
 	"context"
+	"iter"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -186,6 +187,30 @@ func TestCheckpointsYieldsEachAdvanceOnce(t *testing.T) {
 		require.ErrorIs(t, last.err, context.Canceled)
 		<-ended
 		require.Empty(t, items)
+	})
+}
+
+// While the loop's body runs, the cluster is removed, and another cluster is added under its name.
+func TestCheckpointsEndsIfNameIsReused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha, other := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
+		other.ClusterID = 2
+		alpha.Put(checkpointKey, encode(1))
+		other.Put(checkpointKey, encode(2))
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
+		next, stop := iter.Pull2(m.Checkpoints(forAMinute(t), "alpha", "backup"))
+		defer stop()
+		first, err, _ := next()
+		require.NoError(t, err)
+		require.Equal(t, uint64(1), first.Value)
+
+		require.NoError(t, m.Apply(t.Context(), nil))
+		require.NoError(t, m.Apply(t.Context(), []manager.Target{fakeTarget(other, "alpha")}))
+		awaitCheckpoint(t, m, "alpha", 2)
+		_, err, _ = next()
+		require.ErrorIs(t, err, manager.ErrClusterGone)
+		_, _, more := next()
+		require.False(t, more)
 	})
 }
 
