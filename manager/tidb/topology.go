@@ -17,7 +17,7 @@ import (
 //
 // A cluster that has never answered has no backends in the result. Topology returns an error, which wraps each cluster's error, only if
 // there are clusters and none of them has ever answered. Without clusters the map is empty. If the manager is closed, the error is
-// [manager.ErrClosed]. The caller owns the map.
+// [manager.ErrClosed]. The caller owns the map, and the labels of its backends.
 func (m *Manager) Topology() (map[string]Backend, error) {
 	if _, err := m.Cluster(""); err != nil {
 		return nil, err

@@ -91,6 +91,18 @@ func TestTopologyMergesClustersAndMarksStale(t *testing.T) {
 	})
 }
 
+func TestCallerOwnsLabelsOfTopology(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 1)
+		announce(alpha, topologyPrefix, "tidb-1:4000", "1")
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
+		awaitHealthy(t, m, "alpha")
+
+		clear(topologyOf(t, m)["alpha/tidb-1:4000"].Labels)
+		require.Equal(t, map[string]string{"zone": "z1"}, topologyOf(t, m)["alpha/tidb-1:4000"].Labels)
+	})
+}
+
 func TestTopologyFailsUntilAnyClusterResponds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, beta := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
