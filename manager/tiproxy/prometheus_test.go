@@ -155,6 +155,17 @@ func TestQueryMergesAndLabelsClusters(t *testing.T) {
 	}, got.Samples)
 }
 
+func TestQueryOverwritesNoExportedLabel(t *testing.T) {
+	m, fakes := startClusters(t, "alpha")
+	startPrometheus(t, fakes["alpha"], vector(`{"metric":{"cluster":"outer","exported_cluster":"inner"},"value":[1,"1"]}`))
+
+	got, err := tiproxy.Querier{Manager: m}.Query(t.Context(), "up", time.Now())
+	require.NoError(t, err)
+	require.Len(t, got.Samples, 1)
+	want := model.Metric{"cluster": "alpha", "exported_cluster": "inner", "exported_exported_cluster": "outer"}
+	require.Equal(t, want, got.Samples[0].Metric)
+}
+
 func TestQueryMergesRangeVectors(t *testing.T) {
 	m, fakes := startClusters(t, "alpha")
 	startPrometheus(t, fakes["alpha"], jsonHandler(`{"status":"success","data":{"resultType":"matrix","result":[

@@ -21,19 +21,19 @@ import (
 )
 
 const (
-	// clusterLabel is the label of each sample that names its cluster. If a sample already has this label, its value moves to
-	// formerClusterLabel, as in Prometheus when it scrapes another Prometheus.
-	clusterLabel       = "cluster"
-	formerClusterLabel = "exported_cluster"
+	// clusterLabel is the label of each sample that names its cluster.
+	clusterLabel = "cluster"
 	// maxResponseBytes is the maximum number of bytes read from a response.
 	maxResponseBytes = 64 << 20
 
 	defaultTimeout = 5 * time.Second
 )
 
-// Metrics is the result of a query to the Prometheus of one or several clusters. Each sample and each series has the
-// label cluster; if it already had this label, the old value is in exported_cluster. Clusters are in the order of their
-// names, and the samples of each cluster in the order of its response.
+// Metrics is the result of a query to the Prometheus of one or several clusters. Clusters are in the order of their names, and the samples
+// of each cluster in the order of its response.
+//
+// Each sample and each series has the label cluster. If it already had this label, the old value moves to exported_cluster, or to
+// exported_exported_cluster if that label is taken too, and so on. Prometheus does the same when it scrapes another Prometheus.
 type Metrics struct {
 	// Samples are the result of a query for an instant vector or a scalar. A scalar is one sample without a name for each
 	// cluster.
@@ -202,8 +202,8 @@ func (m Metrics) label(cluster string) error {
 		if *metric == nil {
 			*metric = make(model.Metric)
 		}
-		if former, ok := (*metric)[clusterLabel]; ok {
-			name := model.LabelName(formerClusterLabel)
+		if former := (*metric)[clusterLabel]; former != "" {
+			name := model.LabelName(clusterLabel)
 			for (*metric)[name] != "" {
 				name = "exported_" + name
 			}
