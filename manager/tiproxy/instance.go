@@ -2,8 +2,10 @@ package tiproxy
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/stormwatch/stormwatch/manager"
@@ -24,12 +26,12 @@ type Instance struct {
 }
 
 // Registration returns what a manager must register for the instance, for manager.Config and, if the instance changes, for
-// [manager.Manager.SetRegistration]. It fails if the address is not host:port.
+// [manager.Manager.SetRegistration]. It fails unless the address has a host and a port number, because others could not connect to it.
 func (i Instance) Registration() (manager.Registration, error) {
 	if i.Address == "" {
 		return manager.Registration{}, nil
 	}
-	ip, port, err := net.SplitHostPort(i.Address)
+	ip, port, err := splitAddress(i.Address)
 	if err != nil {
 		return manager.Registration{}, fmt.Errorf("registration address %q is not host:port: %w", i.Address, err)
 	}
@@ -51,4 +53,18 @@ func (i Instance) Registration() (manager.Registration, error) {
 		Keys:      []manager.KeyValue{{Key: own + "/info", Value: string(info)}},
 		Heartbeat: own + "/ttl",
 	}, nil
+}
+
+func splitAddress(address string) (host, port string, err error) {
+	host, port, err = net.SplitHostPort(address)
+	if err != nil {
+		return "", "", err
+	}
+	if host == "" {
+		return "", "", errors.New("the host is empty")
+	}
+	if number, err := strconv.ParseUint(port, 10, 16); err != nil || number == 0 {
+		return "", "", errors.New("the port is not between 1 and 65535")
+	}
+	return host, port, nil
 }

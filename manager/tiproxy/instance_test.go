@@ -59,3 +59,14 @@ func TestRegistrationValidationAndDefaults(t *testing.T) {
 		require.Equal(t, time.Now().Unix(), info.Started)
 	})
 }
+
+func TestAddressNeedsHostAndPortNumber(t *testing.T) {
+	for _, address := range []string{":", ":6000", "host:", "host:port", "host:0", "host:-1", "host:65536"} {
+		_, err := tiproxy.Instance{Address: address}.Registration()
+		require.ErrorContains(t, err, "is not host:port", address)
+	}
+	for _, address := range []string{"host:1", "10.0.0.1:65535", "[::1]:6000"} {
+		_, err := tiproxy.Instance{Address: address}.Registration()
+		require.NoError(t, err, address)
+	}
+}
