@@ -190,6 +190,24 @@ func TestCheckpointsYieldsEachAdvanceOnce(t *testing.T) {
 	})
 }
 
+// A checkpoint that is far too high is written by mistake, and then corrected.
+func TestLoweredCheckpointReplacesHigherOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 1)
+		m := startManager(t, tidb.Config{}, fakeTarget(alpha, "alpha"))
+		next, stop := iter.Pull2(m.Checkpoints(forAMinute(t), "alpha", "backup"))
+		defer stop()
+		for _, written := range []uint64{1 << 60, 7, 8} {
+			alpha.Put(checkpointKey, encode(written))
+			checkpoint, err, _ := next()
+			require.NoError(t, err)
+			require.Equal(t, written, checkpoint.Value)
+			require.Equal(t, written, view(t, m, "alpha").Checkpoints["backup"])
+		}
+		require.Equal(t, advance{value: 8}, <-wait(forAMinute(t), m, 7))
+	})
+}
+
 // While the loop's body runs, the cluster is removed, and another cluster is added under its name.
 func TestCheckpointsEndsIfNameIsReused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

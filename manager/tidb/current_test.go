@@ -100,12 +100,6 @@ func TestWaitReturnsNoCheckpointThatRestoreUndid(t *testing.T) {
 		next, err := m.WaitCheckpointAdvance(forAMinute(t), "alpha", "backup", 5)
 		require.ErrorIs(t, err, context.DeadlineExceeded, "it returned %d", next)
 		require.Equal(t, uint64(2), view(t, m, "alpha").Checkpoints["backup"])
-
-		// A checkpoint that decreases without a restore is malformed. The wait must then fail, and not return the previous checkpoint.
-		etcd.Put(checkpointKey, encode(1))
-		time.Sleep(time.Second)
-		_, err = m.WaitCheckpointAdvance(forAMinute(t), "alpha", "backup", 0)
-		require.ErrorAs(t, err, new(*tidb.MalformedError))
 	}, oneMember)
 }
 

@@ -45,7 +45,7 @@ func TestParseIgnoresUnrelatedKeys(t *testing.T) {
 		"/keyspaces/tidb//topology/tidb/10.0.0.1:4000/info":    {},
 		"/keyspaces/tidb/a/b/topology/tidb/10.0.0.1:4000/info": {},
 	} {
-		backend, err := parseBackend(guard.Change{Keys: map[string]*guard.Value{key: {Value: "{}"}}}, key, nil)
+		backend, err := parseBackend(guard.Change{Keys: map[string]*guard.Value{key: {Value: "{}"}}}, key)
 		require.NoError(t, err)
 		if want.Address == "" {
 			require.Nil(t, backend, key)
@@ -60,7 +60,7 @@ func TestParseIgnoresUnrelatedKeys(t *testing.T) {
 		"central_global":           false,
 	} {
 		key = checkpointPrefix + key
-		checkpoint, err := parseCheckpoint(guard.Change{Keys: map[string]*guard.Value{key: {Value: "12345678"}}}, key, nil)
+		checkpoint, err := parseCheckpoint(guard.Change{Keys: map[string]*guard.Value{key: {Value: "12345678"}}}, key)
 		require.NoError(t, err)
 		require.Equal(t, ours, checkpoint != nil, key)
 	}
@@ -86,27 +86,6 @@ func TestMalformedServerInfoKeepsPreviousValue(t *testing.T) {
 	require.Len(t, live, 1)
 	live, _ = take(`{"version`, 5, 5)
 	require.Empty(t, live, "the key was recreated")
-}
-
-func TestCheckpointDecreasesOnlyIfRecreated(t *testing.T) {
-	tasks := newValues(parseCheckpoint)
-	revision := int64(0)
-	put := func(value uint64, created int64) (uint64, []*MalformedError) {
-		revision++
-		refused := tasks.update("alpha", checkpointAt(0, value, created, revision))
-		return tasks.keys[checkpointPrefix+"t/central_global"].valid.Value, refused
-	}
-	shown, refused := put(10, 1)
-	require.Equal(t, uint64(10), shown)
-	require.Empty(t, refused)
-	shown, refused = put(9, 1)
-	require.Equal(t, uint64(10), shown)
-	require.ErrorContains(t, refused[0], "goes back from 10 to 9")
-	shown, _ = put(11, 1)
-	require.Equal(t, uint64(11), shown)
-	shown, refused = put(3, 7)
-	require.Equal(t, uint64(3), shown)
-	require.Empty(t, refused)
 }
 
 func TestBackendAgeIgnoresCheckpointWatch(t *testing.T) {

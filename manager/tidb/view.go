@@ -8,8 +8,7 @@ type View struct {
 	// Backends are the TiDB servers that have both an info key and a ttl key, by address. Servers in keyspaces are included if
 	// Config.Keyspaces is set.
 	Backends map[string]Backend
-	// Checkpoints are the global checkpoints of log backup tasks, by task. A checkpoint never decreases as long as its key exists. After
-	// the key is deleted and recreated, or the cluster restored from a backup, it may be lower.
+	// Checkpoints are the global checkpoints of log backup tasks, by task. A checkpoint decreases if a lower value is written.
 	Checkpoints map[string]uint64
 	// Revision is the revision of the cluster up to which the view is known to be complete: the lowest among its watches. It never
 	// decreases, unless the cluster is restored from a backup. Zero until the cluster has answered.

@@ -109,8 +109,8 @@ func TestLastValidValueSurvivesTargetChange(t *testing.T) {
 	})
 }
 
-// When the manager is pointed at an etcd cluster with another id, it must accept that cluster's lower checkpoint, and not reject the
-// checkpoint for having decreased.
+// When the manager is pointed at an etcd cluster with another id, it must show that cluster's checkpoint, although it was written at the
+// same revision as the old one.
 func TestNewClusterIDResetsCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		alpha, other := testcluster.StartFake(t, 1), testcluster.StartFake(t, 1)
