@@ -188,3 +188,31 @@ func TestTopologyHonorsStaleAfter(t *testing.T) {
 		})
 	}
 }
+
+func TestRareProofsDoNotMakeBackendsStale(t *testing.T) {
+	withoutProbe := tidb.PresetBR()
+	withoutProbe.WithoutProbe = true
+	for name, options := range map[string]manager.WatchOptions{
+		"progress every 30 s and no probes": withoutProbe,
+		"a probe every 30 s":                {ProbeInterval: 30 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				alpha := testcluster.StartFake(t, 1)
+				announce(alpha, topologyPrefix, "tidb-1:4000", "1")
+				var hung atomic.Bool
+				m := startManager(t, configWith(options), withHangSwitch(fakeTarget(alpha, "alpha"), &hung))
+				for second := range 100 {
+					time.Sleep(time.Second)
+					require.False(t, topologyOf(t, m)["alpha/tidb-1:4000"].Stale, "in second %d", second)
+				}
+
+				// The last proof was at 90 s, so the backend must be stale after 124 s.
+				hung.Store(true)
+				alpha.Members[0].DropProgress.Store(true)
+				time.Sleep(25 * time.Second)
+				require.True(t, topologyOf(t, m)["alpha/tidb-1:4000"].Stale)
+			})
+		})
+	}
+}
