@@ -27,9 +27,9 @@ type WaitError struct {
 	guard.Where
 	// Current is the value that the checkpoint had to exceed.
 	Current uint64
-	// Err is the context's error, or an error that is manager.ErrClusterGone or manager.ErrClosed.
+	// Err is the context's error, a *manager.IdleTimeoutError, or an error that is manager.ErrClusterGone or manager.ErrClosed.
 	Err error
-	// Last is the view's last error, which may explain why the checkpoint did not advance; nil if there is none.
+	// Last is the view's last error, which may explain why the checkpoint did not advance; nil if there is none, or if it is Err.
 	Last error
 }
 
