@@ -14,10 +14,11 @@ type Options struct {
 	ProgressInterval time.Duration
 	// IdleTimeout is how long a member may be silent before a watch leaves it. Default 10 s, so that one lost answer causes no move.
 	IdleTimeout time.Duration
-	// FailWaitOnIdle makes an idle timeout fail a wait for a checkpoint in package manager/tidb. The watch itself continues as usual.
+	// FailWaitOnIdle makes a wait for a checkpoint in package manager/tidb fail after IdleTimeout without a response on its watch. The watch
+	// itself continues as usual.
 	FailWaitOnIdle bool
-	// WithoutProbe turns the freshness probe off. Then nothing notices a leader with a hung disk, which keeps answering progress requests.
-	// It is for comparison, and for users who cannot afford a small read every second. A watch that moves then resumes at its last event.
+	// WithoutProbe turns the freshness probe off. Then a watch does not notice a leader with a hung disk, which keeps answering progress
+	// requests. It stays on that leader, and depends on its other stream.
 	WithoutProbe bool
 	// ProbeInterval is how often the cluster's revision is read, linearizably and preferably through a member that is not watched. One
 	// probe serves all watches of a cluster, and at most one is in flight. Default 1 s.
