@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -103,7 +104,20 @@ func (c Catalogue) candidate(name string) (harness.Candidate, error) {
 	if i := slices.Index(all, name); i >= 0 {
 		return c.Candidates[i], nil
 	}
+	if name == "hedged" || name == "protected" {
+		return harness.Candidate{}, fmt.Errorf("the manager %s was removed; choose another with --manager, such as %s", name, all[0])
+	}
 	return harness.Candidate{}, names.Unknown("manager", name, all)
+}
+
+// savedManager returns the manager that runs a schedule or a soak whose file names saved. That is the same manager, except for hedged,
+// which older releases had and the reference manager has replaced. In that case, savedManager prints a note.
+func (c Catalogue) savedManager(out io.Writer, saved string) string {
+	if saved != "hedged" || slices.Contains(c.candidateNames(), saved) {
+		return saved
+	}
+	fmt.Fprintln(out, "the manager hedged is now called reference")
+	return "reference"
 }
 
 // scenario finds a scenario by name.

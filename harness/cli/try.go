@@ -72,7 +72,7 @@ func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument
 		return nil, s, err
 	}
 	// The error is ignored because a program that the schedule names is never started from here, so its flags need not be valid.
-	saved, _ := runner.ParseClient(s.Run.Manager)
+	saved, _ := runner.ParseClient(c.savedManager(cmd.ErrOrStderr(), s.Run.Manager))
 	flags := cmd.Flags()
 	if saved.Program != nil && !flags.Changed("exec") && !flags.Changed("manager") && !client.HasFile() {
 		// A schedule may come from someone else, so never run its commands without consent.
