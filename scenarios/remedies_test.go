@@ -1,7 +1,6 @@
 package scenarios_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -15,7 +14,6 @@ import (
 func TestRemediesAreRecordedWhereTheyHelp(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
-	remedy := regexp.MustCompile(`HAProxy`)
 	for _, c := range []struct{ scenario, want string }{
 		{"hung-leader-disk", "haproxy"},
 		{"leader-isolated", "haproxy"},
@@ -39,8 +37,8 @@ func TestRemediesAreRecordedWhereTheyHelp(t *testing.T) {
 			advice := report.Problems([]*harness.Result{naive})
 			require.Contains(t, advice, "\n   Fix: ")
 			require.Equal(t, c.want, strings.Join(naive.Failed()[0].Remedies, " "), naive)
-			require.Equal(t, strings.Contains(c.want, "haproxy"), strings.Contains(advice, "HAProxy"), advice)
-			require.NotRegexp(t, remedy, naive.String(), "a single line has only the fix in the client")
+			require.Equal(t, c.want != "", strings.Contains(advice, "HAProxy"), advice)
+			require.NotContains(t, naive.String(), "HAProxy", "a single line has only the fix in the client")
 		})
 	}
 }

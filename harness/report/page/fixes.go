@@ -27,7 +27,7 @@ func fixesOf(problems []problem) (list []fix) {
 	}
 
 	if slices.ContainsFunc(problems, func(p problem) bool { return len(p.Remedies) > 0 }) {
-		summary, text := diagnosis.ExplainRemedy(diagnosis.HAProxy)
+		summary, text := diagnosis.ExplainHAProxy()
 		list = append(list, fix{fixID(diagnosis.HAProxy), diagnosis.HAProxy + ": " + summary, toHTML(text)})
 	}
 	return list

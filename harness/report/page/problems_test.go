@@ -80,6 +80,13 @@ func TestPageHoldsEachFix(t *testing.T) {
 	}
 }
 
+func TestPageIgnoresRemedyOfOlderRelease(t *testing.T) {
+	old := diagnosedRun("half-open", "no-keepalive", "protect")
+	html := render(t, []report.Run{old}, page.Options{})
+	require.Contains(t, html, `id="fix-no-keepalive"`)
+	require.NotRegexp(t, `fix-protect|fix-haproxy`, html)
+}
+
 func TestPageNamesOnlyRemediesThatHelp(t *testing.T) {
 	hung := diagnosedRun("hung", "stale-watch", diagnosis.HAProxy)
 	silent := diagnosedRun("silent", "stale-watch")
@@ -87,7 +94,7 @@ func TestPageNamesOnlyRemediesThatHelp(t *testing.T) {
 	require.Regexp(t, `Fix in the client.*HAProxy`, header(t, hung))
 	sections := `(?s)id="fix-stale-watch".*id="fix-haproxy".*listen etcd`
 	require.Regexp(t, sections, render(t, []report.Run{hung}, page.Options{}))
-	require.NotRegexp(t, `HAProxy`, render(t, []report.Run{silent}, page.Options{}))
+	require.NotContains(t, render(t, []report.Run{silent}, page.Options{}), "HAProxy")
 	require.Regexp(t, `HAProxy.*That does not fix: silent<`, header(t, silent, hung))
 }
 

@@ -32,11 +32,11 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 		{"suggests HAProxy for a separate program", func(r *record.Record) { r.Outlives = true }, []string{HAProxy}},
 		{"suggests nothing for a Kubernetes controller", func(r *record.Record) { r.Replica = true }, nil},
 		{
-			"suggests only HAProxy for a client with one endpoint",
+			"suggests HAProxy for a client with one endpoint",
 			func(r *record.Record) { r.Connections = r.Connections[:1] },
 			[]string{HAProxy},
 		},
-		{"suggests nothing if the user limit is too short for either remedy", faults(urgent), nil},
+		{"suggests nothing if the user limit is too short for HAProxy", faults(urgent), nil},
 		{
 			"suggests nothing if the watched member only withholds events while another hangs",
 			faults(on("m1", record.Withheld), on("m2", record.Crippled)), nil,
