@@ -3,6 +3,8 @@ package harness_test
 import (
 	"flag"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -10,11 +12,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/api/v3/version"
+	"go.uber.org/zap"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/harness/process"
+	"github.com/stormwatch/stormwatch/internal/plainetcd"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -49,6 +53,37 @@ func TestEtcdBugsFixedBetweenVersions(t *testing.T) {
 			})
 		}
 	}
+}
+
+// In etcd 3.7.4, a progress response makes one of etcd's watch metrics infinite. Every client that requests progress causes this.
+func TestProgressMakesMetricInfinite(t *testing.T) {
+	testutil.Nightly(t)
+	const metric = "etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds_sum"
+	member := plainetcd.Start(t, plainetcd.Options{Binary: process.New(t, "3.7.4").Binary})[0]
+	isInfinite := func() bool { return strings.Contains(scrape(t, member.Endpoint), metric+" +Inf\n") }
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{member.Endpoint}, Logger: zap.NewNop()})
+	require.NoError(t, err)
+	defer client.Close()
+
+	watch := client.Watch(t.Context(), "/key")
+	_, err = client.Put(t.Context(), "/key", "v")
+	require.NoError(t, err)
+	<-watch
+	require.False(t, isInfinite())
+
+	require.NoError(t, client.RequestProgress(t.Context()))
+	testutil.Eventually(t, "the metric is infinite", isInfinite)
+}
+
+// scrape returns the metrics of the member at endpoint, in Prometheus' text format.
+func scrape(t *testing.T, endpoint string) string {
+	response, err := http.Get("http://" + endpoint + "/metrics")
+	require.NoError(t, err)
+	defer response.Body.Close()
+
+	text, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	return string(text)
 }
 
 // revokedByTheOldLeader renews a lease through the new leader while the old leader's disk hangs for longer than the lease's TTL. It returns
