@@ -1,6 +1,5 @@
 // Package snippets has the code that the command explain shows for the promises: a cache (Follow), a registration (Register) and an
-// election (Lead). Run each under Retry, on a client with keepalives. Follow and Lead keep the promise hung-leader only behind
-// HAProxy.
+// election (Lead). Run each under Retry, on a client with keepalives. Follow and Lead do not keep the promise hung-leader.
 package snippets
 
 import (
@@ -181,12 +180,14 @@ func (l *Lease) Renew(ctx context.Context, key string) error {
 		return err
 	}
 
-	isOurs := clientv3.Compare(clientv3.LeaseValue(key), "=", l.id)
-	response, err := l.client.Txn(ctx).If(isOurs).Commit()
-	if err == nil && !response.Succeeded {
+	response, err := l.client.Get(ctx, key)
+	if err != nil {
+		return err
+	}
+	if len(response.Kvs) == 0 || response.Kvs[0].Lease != int64(l.id) {
 		return errLost
 	}
-	return err
+	return nil
 }
 
 // Hold renews the lease of a key. It returns when the key is lost, or shortly before it can expire.
@@ -262,10 +263,12 @@ func Campaign(ctx context.Context, c *clientv3.Client, e *concurrency.Election, 
 		return err
 	}
 
-	isOurs := clientv3.Compare(clientv3.CreateRevision(e.Key()), "=", e.Rev())
-	response, err := c.Txn(ctx).If(isOurs).Commit()
-	if err == nil && !response.Succeeded {
+	response, err := c.Get(ctx, e.Key())
+	if err != nil {
+		return err
+	}
+	if len(response.Kvs) == 0 || response.Kvs[0].CreateRevision != e.Rev() {
 		return concurrency.ErrSessionExpired
 	}
-	return err
+	return nil
 }
