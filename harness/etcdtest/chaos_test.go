@@ -162,7 +162,7 @@ func plainValues(s manager.Snapshot) map[string]string {
 // everyFault lists all kinds of faults except late-login, which needs a cluster with authentication.
 var everyFault = strings.Replace(strings.Join(chaos.KindNames(), " "), "late-login", "", 1)
 
-func TestChaosPassesGuard(t *testing.T) {
+func TestChaosPassesManagedCache(t *testing.T) {
 	testutil.Long(t)
 	passesChaos(t, etcdtest.Options{Runs: 4, Members: 3, With: everyFault}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Put("/s/a", "1")

@@ -23,9 +23,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// leavesHungLeader makes the member that a cache watches the leader, hangs that member's disk, and writes a key. It reports whether the
+// survivesHungLeader makes the member that a cache watches the leader, hangs that member's disk, and writes a key. It reports whether the
 // cache has the new value a minute later.
-func leavesHungLeader(t *testing.T, seed uint64, open func(context.Context, []string) *Cache) (fresh bool) {
+func survivesHungLeader(t *testing.T, seed uint64, open func(context.Context, []string) *Cache) (fresh bool) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		cache := open(t.Context(), etcd.Endpoints())
 		watched := etcd.Watched()
@@ -43,18 +43,18 @@ func leavesHungLeader(t *testing.T, seed uint64, open func(context.Context, []st
 	return fresh
 }
 
-// The cache that uses package manager/guard moved away from the hung leader with 30 of 30 seeds, and the cache with a plain watch never did
+// The cache that uses the reference manager stayed fresh with 30 of 30 seeds, and the cache with a plain watch never left the hung leader
 // (etcd 3.7.4, two shared cores):
 //
-//	go test -v ./harness/etcdtest -run OnlyGuarded -all
-func TestOnlyGuardedCacheLeavesHungLeader(t *testing.T) {
+//	go test -v ./harness/etcdtest -run OnlyManagedCache -all
+func TestOnlyManagedCacheSurvivesHungLeader(t *testing.T) {
 	seeds := uint64(3)
 	if testutil.IsNightly() {
 		seeds = 30
 	}
 	for seed := range seeds {
-		require.True(t, leavesHungLeader(t, seed, OpenCache), "seed %d", seed)
-		require.False(t, leavesHungLeader(t, seed, openPlainCache), "seed %d", seed)
+		require.True(t, survivesHungLeader(t, seed, OpenCache), "seed %d", seed)
+		require.False(t, survivesHungLeader(t, seed, openPlainCache), "seed %d", seed)
 	}
 }
 

@@ -30,10 +30,10 @@ func (c *Cache) All() map[string]string {
 	return values
 }
 
-// OpenCache follows a cluster with a guarded watch until ctx ends.
+// OpenCache follows a cluster with the reference manager until ctx ends.
 func OpenCache(ctx context.Context, endpoints []string) *Cache {
 	c := new(Cache)
-	m := must(manager.New(manager.Config{Prefixes: []string{"/"}, OnChange: func(_ string, v manager.View) {
+	update := func(_ string, v manager.View) {
 		s := v.Prefixes["/"]
 		for key := range c.All() {
 			if _, ok := s.Values[key]; !ok {
@@ -43,9 +43,13 @@ func OpenCache(ctx context.Context, endpoints []string) *Cache {
 		for key, value := range s.Values {
 			c.values.Store(key, value.Value)
 		}
-	}}))
+	}
+
+	m := must(manager.New(manager.Config{Prefixes: []string{"/"}, OnChange: update}))
 	context.AfterFunc(ctx, func() { _ = m.Close() })
-	_ = m.Apply(ctx, []manager.Target{{Cluster: "main", Endpoints: endpoints}})
+	if err := m.Apply(ctx, []manager.Target{{Cluster: "main", Endpoints: endpoints}}); err != nil {
+		panic(err)
+	}
 	return c
 }
 

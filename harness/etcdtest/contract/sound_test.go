@@ -16,7 +16,7 @@ import (
 
 const flawless flaw = ""
 
-func guardedCache(p contract.Process) (values func() []string, stop func() error, err error) {
+func managedCache(p contract.Process) (values func() []string, stop func() error, err error) {
 	m, err := manager.New(manager.Config{Prefixes: []string{"/services/"}})
 	if err != nil {
 		return nil, nil, err
@@ -28,7 +28,8 @@ func guardedCache(p contract.Process) (values func() []string, stop func() error
 		}
 		return list
 	}
-	return values, m.Close, m.Apply(p.Context, []manager.Target{{Cluster: "main", Endpoints: p.Endpoints}})
+	err = m.Apply(p.Context, []manager.Target{{Cluster: "main", Endpoints: p.Endpoints}})
+	return values, m.Close, err
 }
 
 // briefly tries a request up to twice, with a timeout of 1 s each. gRPC's round robin sends the second attempt to another member.
