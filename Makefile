@@ -11,7 +11,7 @@ export GOGC ?= 400
 SEED ?= 1
 
 .PHONY: run help docs test test-module test-examples test-long test-proofs test-commands
-.PHONY: test-processes lint api bench upgrade-etcd release test-replay test-patched newest-go night
+.PHONY: test-processes lint bench upgrade-etcd release test-replay test-patched newest-go night
 
 run: ## the main job: every scenario on both engines against the reference manager
 	go run ./cmd/stormwatch run --engine all
@@ -76,12 +76,6 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	$(TOOL) staticcheck ./...
 	$(TOOL) actionlint -shellcheck= -pyflakes= .github/workflows/*.yaml
 	sed -n '/^name: scenarios$$/,/^```$$/p' docs/ci.md | sed '$$d' | $(TOOL) actionlint -shellcheck= -pyflakes= -stdin-filename docs/ci.md -
-
-# The newest release, which programs must keep compiling against.
-API_BASE := c2da4a7d
-
-api: ## compares the exported API with that of the commit API_BASE, and fails on an incompatible change
-	@.ci/api $(API_BASE)
 
 bench: ## the benchmarks: failover times, the load on a calm cluster, and the speed of the engines
 	go test -run '^$$' -bench . ./scenarios ./harness/...

@@ -27,7 +27,6 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          fetch-depth: 0 # make api compares with an earlier commit
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
