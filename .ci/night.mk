@@ -31,7 +31,7 @@ CROWDED += test-bugs-third      # a reported bug that the default run no longer 
 WAITING += test-programs        # a row of the track record that no longer holds for a program in another language
 WAITING += test-patroni         # the same for a database that people trust with their data
 WAITING += test-settings        # advice that does not work with the library that it names
-WAITING += test-haproxy         # a configuration that we advise, and that is unsafe in production; a failover that only real sockets break
+WAITING += test-haproxy         # a configuration that we advise, and that is unsafe in production
 WAITING += test-old-etcd        # a bug of etcd that a test no longer shows on the version that has it
 WAITING += test-fidelity        # a fault that does not look to a client like the real operation
 WAITING += test-docs            # a document that says what no longer happens
@@ -187,7 +187,7 @@ matrix: ## every scenario with every manager: whether each flawed manager is cau
 race-all: ## every test under the race detector
 	STORMWATCH_TIER=long go test -race -timeout 60m ./...
 
-GOOD := reference,hedged,many-keys,sound,rereads,rewatches,second-look,no-revision,only-asked,one-endpoint,slow-poller,owner
+GOOD := reference,many-keys,sound,rereads,rewatches,second-look,no-revision,only-asked,one-endpoint,slow-poller,owner
 HURT := naive,poller,guarded,no-grace,always-well,stays-unwell,pinned,gives-up,concurrency,contends-once,retry-storm
 RECORDS := $(abspath $(BUILD))/records
 

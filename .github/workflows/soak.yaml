@@ -1,4 +1,4 @@
-# Each night, soak the reference manager, plain and hedged, and compare what fails with what is known to fail. See docs/soak.md.
+# Each night, soak the reference manager, and compare what fails with what is known to fail. See docs/soak.md.
 name: soak
 run-name: Seeds ${{ github.run_number }}000000 and following
 
@@ -28,7 +28,7 @@ jobs:
       # A job that finds a failure ends with an error and must not end the others.
       fail-fast: false
       matrix:
-        manager: [reference, hedged]
+        manager: [reference]
         shard: [0/1]
     env:
       MANAGER: ${{ matrix.manager }}

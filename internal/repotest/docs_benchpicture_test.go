@@ -18,14 +18,9 @@ import (
 // One seed is enough for those texts. All ten seeds run only with -update, which redraws the picture.
 func TestGeneratedBenchPictureMatchesCommand(t *testing.T) {
 	testutil.Long(t)
-	t.Run("the picture in README.md matches the output of its bench command", func(t *testing.T) {
-		testBenchPicture(t, "README.md", "reference,naive", "docs/bench-failover.svg")
-	})
-}
-
-func testBenchPicture(t *testing.T, page, managers, name string) {
-	command := "bench --manager " + managers + " --runs 10 --plot"
-	require.Contains(t, readRepoFile(t, page), command)
+	const name = "docs/bench-failover.svg"
+	const command = "bench --manager reference,naive --runs 10 --plot"
+	require.Contains(t, readRepoFile(t, "README.md"), command)
 	file := filepath.Join(t.TempDir(), "bench.svg")
 	args := append(strings.Fields(command), file)
 	if !*update {
