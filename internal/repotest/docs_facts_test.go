@@ -81,6 +81,12 @@ func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 	sample.requirePrinted(t, lanes.Sentence(report.Run{Engine: "external", Outcome: record.Passed, Verdicts: []record.Verdict{tried}}))
 }
 
+// isAboutRemoval reports whether path is a folder of an older release, and page is one of the two pages that describe removals.
+func isAboutRemoval(page, path string) bool {
+	removed := []string{"manager/failover", "manager/guard", "manager/tiproxy/config", "examples/proxy"}
+	return (page == "CHANGELOG.md" || page == "docs/upgrading.md") && slices.Contains(removed, path)
+}
+
 func TestDocumentedPathsAndTestsExist(t *testing.T) {
 	source := goSource(t)
 	path := regexp.MustCompile(`^(\.ci|\.github|cmd/stormwatch|deploy|docs|examples|fakes|harness|internal|manager|scenarios)/[\w./-]+$`)
@@ -88,6 +94,9 @@ func TestDocumentedPathsAndTestsExist(t *testing.T) {
 	for _, page := range append([]string{"CHANGELOG.md", "docs/track-record/README.md", "docs/track-record/incidents.md"}, documents...) {
 		for line := range strings.Lines(readRepoFile(t, page)) {
 			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
+				if isAboutRemoval(page, m[1]) {
+					continue
+				}
 				_, err := os.Stat(filepath.Join(root, m[1]))
 				isGoSource := strings.HasPrefix(m[1], "internal/runtime/") // a file of Go itself, which the replay build patches
 				if path.MatchString(m[1]) && !isGoSource && err != nil ||
