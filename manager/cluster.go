@@ -88,8 +88,9 @@ func (c *Cluster) DialContext(ctx context.Context, network, address string) (net
 }
 
 // HTTPClient returns the HTTP client that all users of the cluster share. It resolves names with the cluster's name servers and uses the
-// cluster's TLS. It uses no proxy and has no timeout except the request's context. The caller must not change it. Once the handle is
-// invalid, its requests fail with a [*ClusterGoneError], wrapped in the usual *url.Error.
+// cluster's TLS. It uses no proxy. Only the request's context limits a request, except that a TLS handshake must end within
+// Config.Watch.DialTimeout. The caller must not change the client. Once the handle is invalid, its requests fail with a
+// [*ClusterGoneError], wrapped in the usual *url.Error.
 func (c *Cluster) HTTPClient() *http.Client {
 	if c.runtime == nil {
 		return http.DefaultClient
@@ -97,9 +98,11 @@ func (c *Cluster) HTTPClient() *http.Client {
 	return &http.Client{Transport: c.runtime.http}
 }
 
-// Client returns an etcd client for writes, leases and elections, with the target's TLS, name servers and login. It is an ordinary client;
-// see [guard.Client.NewEtcdClient] for its endpoints. The first calls share one attempt to create it, and wait until ctx ends or for
-// Config.Watch.DialTimeout; if that fails, the next call tries again. The client is nil only with an error.
+// Client returns an etcd client for writes, leases and elections, with the target's TLS, name servers and login. It is an ordinary client.
+// It uses the target's endpoints, and the discovered members only while none of those works.
+//
+// The first calls share one attempt to create the client, and wait until ctx ends or for Config.Watch.DialTimeout. If that fails, the next
+// call tries again. The client is nil only with an error.
 //
 // Like any plain client with a login, it can fail a new watch, KeepAliveOnce, Mutex.Lock or Election.Campaign with "invalid auth token"
 // (etcd issue 18437). Retry the call; the session is still valid.

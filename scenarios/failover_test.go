@@ -23,17 +23,15 @@ import (
 // recovers fails the benchmark.
 func BenchmarkFailover(b *testing.B) {
 	for _, c := range bench.Cases() {
-		for _, name := range []string{"reference"} {
-			b.Run("case="+c.Name+"/manager="+name, func(b *testing.B) {
-				s := bench.Series{Case: c}
-				for n := range b.N {
-					s.Measured = append(s.Measured, failover(c, name, uint64(n)+1))
-				}
-				sum := s.Summary()
-				require.Zero(b, sum.Broken+sum.Never, "%+v", s.Measured)
-				reportRecoveries(b, sum.Took)
-			})
-		}
+		b.Run("case="+c.Name+"/manager=reference", func(b *testing.B) {
+			s := bench.Series{Case: c}
+			for n := range b.N {
+				s.Measured = append(s.Measured, failover(c, "reference", uint64(n)+1))
+			}
+			sum := s.Summary()
+			require.Zero(b, sum.Broken+sum.Never, "%+v", s.Measured)
+			reportRecoveries(b, sum.Took)
+		})
 	}
 }
 

@@ -197,8 +197,7 @@ func TestBRWaitFailsWhenProgressIsDropped(t *testing.T) {
 }
 
 func brWaitWithoutProgress(t *testing.T, alpha *etcdtest.Cluster, options manager.WatchOptions) {
-	// The server's writes keep the watch on the topology from timing out, which would also move the watch on the checkpoints.
-	defer keepBackend(alpha, "a:4000", options.ProgressInterval)()
+	putBackend(alpha, "a:4000")
 	r := startTiDB(t, options, targetOn(alpha))
 	wait := r.beginWait("alpha", 0)
 	// Progress requests are still answered, so any idle timeout during this time is a false alarm.

@@ -37,7 +37,7 @@ func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 			if testutil.Delegated(t) {
 				return
 			}
-			c := scenarios.Reference() // The hedged manager watches each key twice, so one watch reveals what the other missed.
+			c := scenarios.Reference() // The reference manager watches each key twice, so one watch reveals what the other missed.
 			good := c.New
 			c.New = func(s harness.Setup) (harness.Manager, error) {
 				m, err := good(s)

@@ -29,7 +29,7 @@ type WaitError struct {
 	Current uint64
 	// Err is the context's error, a *manager.IdleTimeoutError, or an error that is manager.ErrClusterGone or manager.ErrClosed.
 	Err error
-	// Last is the view's last error, which may explain why the checkpoint did not advance; nil if there is none, or if it is Err.
+	// Last is the view's last error, which may explain why the checkpoint did not advance; nil if there is none.
 	Last error
 }
 

@@ -76,7 +76,7 @@ func TestEachIdleTimeoutFailsOneWait(t *testing.T) {
 			var ended *tidb.WaitError
 			require.ErrorAs(t, err, &ended)
 			require.Equal(t, uint64(5), ended.Current)
-			require.InDelta(t, options.IdleTimeout, ended.Elapsed, float64(3*time.Second))
+			require.Equal(t, options.IdleTimeout, ended.Elapsed)
 		}
 	})
 }
@@ -154,5 +154,38 @@ func TestIdleTimeoutEndsCheckpointsOnlyWhileItBlocks(t *testing.T) {
 		require.GreaterOrEqual(t, time.Since(begun), 2*options.IdleTimeout)
 		_, _, more := next()
 		require.False(t, more)
+	})
+}
+
+func TestUnreachableClusterFailsWaitAtIdleTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		options := tidb.PresetBR()
+		alpha := testcluster.StartFake(t, 3)
+		m := startManager(t, configWith(options), fakeTarget(alpha, "alpha"))
+		waiting := wait(t.Context(), m, 0)
+		// The last progress responses arrive at 30 s.
+		time.Sleep(40 * time.Second)
+		alpha.Stop()
+
+		time.Sleep(options.IdleTimeout - 11*time.Second)
+		require.Empty(t, waiting)
+		time.Sleep(2 * time.Second)
+		require.Len(t, waiting, 1)
+		require.ErrorAs(t, (<-waiting).err, new(*manager.IdleTimeoutError))
+	})
+}
+
+func TestOneSilentMemberFailsNoWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		options := tidb.PresetBR()
+		alpha := testcluster.StartFake(t, 2)
+		alpha.Members[0].DropProgress.Store(true)
+		m := startManager(t, configWith(options), fakeTarget(alpha, "alpha"))
+		waiting := wait(t.Context(), m, 0)
+		time.Sleep(3 * options.IdleTimeout)
+		require.ErrorAs(t, view(t, m, "alpha").Err, new(*manager.IdleTimeoutError))
+
+		alpha.Put(checkpointKey, encode(1))
+		require.Equal(t, advance{value: 1}, <-waiting)
 	})
 }

@@ -53,7 +53,7 @@ func (e *AnnouncementError) Error() string {
 func (e *AnnouncementError) Unwrap() error { return e.Err }
 
 // FindPrometheus looks up the cluster's Prometheus in etcd. It asks the members of the cluster one after another, each with a timeout of
-// Config.Watch.RequestTimeout, for up to three rounds, and blocks no longer than ctx. It fails with a [*guard.OpError] if no member
+// Config.Watch.RequestTimeout, for up to three rounds, and blocks no longer than ctx. It fails with a [*manager.OpError] if no member
 // answers, with [ErrNoPrometheus], wrapped, if none is announced, with an [*AnnouncementError] if the announcement cannot be used, and with
 // the errors of [manager.Cluster.Get]. Like TiProxy, it uses the first key with the prefix /topology/prometheus.
 func FindPrometheus(ctx context.Context, c *manager.Cluster) (Prometheus, error) {

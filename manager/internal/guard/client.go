@@ -116,8 +116,8 @@ func Open(cfg Config) (*Client, error) {
 // WatchChanges starts watching the keys under a prefix. It does not block: until the cluster answers, the watch's error is [ErrPending] or
 // the latest failure.
 //
-// If changed is not nil, it is called after every change, except a change to Proven alone. Calls are made in order and one at a time. They
-// run on the goroutines that read the watch, so changed must return quickly and must not close the watch or the client.
+// If changed is not nil, it is called after every change, except a change to Proven or Responded alone. Calls are made in order and one at
+// a time. They run on the goroutines that read the watch, so changed must return quickly and must not close the watch or the client.
 //
 // On a closed client, it returns a closed watch.
 func (c *Client) WatchChanges(prefix string, changed func(Change)) *Watch {

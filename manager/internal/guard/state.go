@@ -32,6 +32,8 @@ type state struct {
 	unpublished, unequal keySet
 	// clusterID is etcd's cluster id; zero until a member has answered.
 	clusterID uint64
+	// responded is when a reader last got a new event or a progress response.
+	responded time.Time
 	// newest is the latest write seen.
 	newest fact
 	// history identifies the cluster that this state was read from. It changes after a restore.
@@ -151,7 +153,7 @@ func (s *state) other(p *position) *position {
 
 // snapshot returns the snapshot of the state, without its values.
 func (s *state) snapshot() Snapshot {
-	next := Snapshot{ClusterID: s.clusterID, History: s.history.number}
+	next := Snapshot{ClusterID: s.clusterID, History: s.history.number, Responded: s.responded}
 	for _, p := range s.positions {
 		if !s.current(p) {
 			continue

@@ -35,6 +35,8 @@ type Snapshot struct {
 	// Proven is when Values was last known to be complete: the start of the last linearizable read whose revision a watched member has
 	// reached. Zero until the cluster has answered.
 	Proven time.Time
+	// Responded is when either stream last got a new event or a progress response. Zero until then.
+	Responded time.Time
 	// ClusterID is etcd's cluster id, which distinguishes different clusters at the same endpoints; zero until the cluster has answered.
 	ClusterID uint64
 	// Err is the most recent error. It remains set after recovery, until another error replaces it. While the watch is unhealthy and a
@@ -161,7 +163,7 @@ func (w *Watch) update(err error, change func(s *state)) {
 	w.mu.Unlock()
 }
 
-// equal compares all fields except Proven and Values.
+// equal compares all fields except Proven, Responded and Values.
 func (s *Snapshot) equal(o Snapshot) bool {
 	return s.Revision == o.Revision && s.History == o.History && s.Healthy == o.Healthy && s.Confirmed == o.Confirmed &&
 		s.Endpoint == o.Endpoint && s.ClusterID == o.ClusterID && s.Err == o.Err

@@ -15,8 +15,8 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// The hedged manager watches on two members at once. So its view must stay as fresh as without a fault, whichever member has the fault.
-func TestHedgedViewStaysFreshUnderFaults(t *testing.T) {
+// The reference manager watches on two members at once. So its view must stay as fresh as without a fault, whichever member has the fault.
+func TestTwoStreamsStayFreshUnderFaults(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
 	for text, on := range map[string]string{
