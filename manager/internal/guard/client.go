@@ -18,8 +18,8 @@ import (
 type Config struct {
 	// Endpoints are the cluster's endpoints, in any form that etcd's client accepts. One is enough to discover the others, unless only
 	// administrators may list the members, as in etcd 3.5.28 and 3.6.9 with authentication; [Snapshot.Err] reports that case. A watch
-	// initially tries them in this order, so shuffle them to spread a fleet. List all members: a majority of these endpoints decides which
-	// cluster is meant, so a single one that comes back empty empties the watches.
+	// initially tries them in this order, so shuffle them to spread a fleet. List all members, because a majority of these endpoints
+	// decides which cluster is meant.
 	Endpoints []string
 	// Cluster is the cluster's name in errors and log lines. It is optional.
 	Cluster string

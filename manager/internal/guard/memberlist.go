@@ -72,6 +72,7 @@ func (p *pool) merge(list *pb.MemberListResponse) {
 		}
 	}
 	p.members = slices.DeleteFunc(slices.Clone(p.members), func(m *member) bool {
+		m.advertised = listed[m]
 		gone := !m.configured && !listed[m]
 		if gone {
 			p.disconnect(m)

@@ -34,6 +34,8 @@ type member struct {
 	dissent *dissent
 	// unreadable is true if the last linearizable read that checkMember sent through this member failed.
 	unreadable bool
+	// advertised is true if the last member list has this endpoint.
+	advertised bool
 	// learner is set from the member list. A learner refuses watches and linearizable reads until it is promoted.
 	learner bool
 	// failedAt and probedAt are pool sequence numbers rather than times, since in virtual time many events happen at the same instant.

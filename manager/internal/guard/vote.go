@@ -15,9 +15,9 @@ import (
 //	connect ─► compare ids ─► log in ─► read the history's facts ─► requests
 //
 // A server that fails the check is refused. Only the configuration defines which cluster is meant, so only configured endpoints can switch
-// the client to another cluster, which begins a new history. A majority of them does so at once. Endpoints that do not answer count against
-// the switch. Otherwise, during a short outage, the client would follow any etcd that has taken over one address. For a long outage, see
-// minority.go.
+// the client to another cluster, which begins a new history. A majority of them does so at once, unless they have only dropped out of a
+// cluster that still works. Endpoints that do not answer count against the switch. Otherwise, during a short outage, the client would follow
+// any etcd that has taken over one address. For a long outage, see minority.go.
 //
 // The first server to answer begins the first history. If it belongs to another etcd, it is followed until the others outvote it.
 
@@ -77,7 +77,7 @@ func (p *pool) countVotes(h *history, refused *member) {
 	}
 
 	for _, majority := range voters {
-		if 2*len(majority) > len(p.configured) {
+		if 2*len(majority) > len(p.configured) && !p.survivesWithout(majority) {
 			p.follow(h, majority)
 			return
 		}
@@ -85,6 +85,15 @@ func (p *pool) countVotes(h *history, refused *member) {
 	if minority, from := p.minority(h); slices.Contains(minority, refused) && !time.Now().Before(from) {
 		p.follow(h, minority)
 	}
+}
+
+// survivesWithout reports whether the voters are addresses of the current cluster's own members, and that cluster still works through a
+// discovered member. That is so if the only configured member has lost its data, and has come back as an empty cluster. Following it would
+// empty the watches. The caller holds the lock.
+func (p *pool) survivesWithout(voters []*member) bool {
+	isUnadvertised := func(m *member) bool { return !m.advertised }
+	discovered := p.members[len(p.configured):]
+	return !slices.ContainsFunc(voters, isUnadvertised) && slices.ContainsFunc(discovered, (*member).works)
 }
 
 // follow begins the history after h, with the cluster that the voters lead to. The caller holds the lock.

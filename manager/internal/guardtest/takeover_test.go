@@ -28,7 +28,8 @@ type takeover struct {
 	taken       atomic.Int64
 }
 
-func startTakeover(t *testing.T, betaID uint64, password string) *takeover {
+// startTakeover opens a client with the given endpoints, or else with those of all members.
+func startTakeover(t *testing.T, betaID uint64, password string, endpoints ...string) *takeover {
 	c := &takeover{alpha: testcluster.StartFake(t, 3), beta: testcluster.StartFake(t, 3)}
 	c.beta.ClusterID = betaID
 	c.alpha.Put(ownerKey, "alpha")
@@ -42,9 +43,12 @@ func startTakeover(t *testing.T, betaID uint64, password string) *takeover {
 		}
 		return c.alpha.Dial(ctx, address)
 	})
+	if len(endpoints) == 0 {
+		endpoints = c.alpha.Endpoints()
+	}
 	var err error
 	c.Client, err = guard.Open(guard.Config{
-		Endpoints: c.alpha.Endpoints(), Username: "user", Password: password, DialOptions: []grpc.DialOption{dialer},
+		Endpoints: endpoints, Username: "user", Password: password, DialOptions: []grpc.DialOption{dialer},
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
@@ -160,4 +164,24 @@ func TestQuickRestoreBeginsHistory(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The only configured member loses its data, and comes back as a cluster of its own. A plain watch would keep its keys.
+func TestOnlyConfiguredMemberDoesNotOutvoteItsCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTakeover(t, 2, "", "http://m0")
+		w := c.WatchChanges(servicePrefix, nil)
+		time.Sleep(5 * time.Second)
+
+		c.take(1)
+		time.Sleep(time.Minute)
+		c.alpha.Put(ownerKey, "still alpha")
+		synctest.Wait()
+		require.Equal(t, "still alpha", w.Snapshot().Values[ownerKey].Value)
+		require.Zero(t, w.Snapshot().History)
+
+		c.alpha.Stop()
+		time.Sleep(10 * time.Second)
+		require.Equal(t, "beta", w.Snapshot().Values[ownerKey].Value, "once the old cluster is gone, the configuration decides")
+	})
 }
