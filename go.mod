@@ -3,11 +3,9 @@ module github.com/stormwatch/stormwatch
 go 1.26.0
 
 require (
-	github.com/BurntSushi/toml v1.6.0
 	github.com/chromedp/cdproto v0.159.0
 	github.com/chromedp/chromedp v0.23.0
 	github.com/coreos/go-semver v0.3.1
-	github.com/fsnotify/fsnotify v1.10.1
 	github.com/pingcap/failpoint v0.0.0-20240528011301-b51a646c7c86
 	github.com/prometheus/client_golang v1.23.2
 	github.com/prometheus/common v0.67.5

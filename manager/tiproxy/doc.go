@@ -7,6 +7,5 @@
 //	metrics := tiproxy.Querier{Manager: m.Manager}
 //	answer, err := metrics.Query(ctx, "up", time.Now())       // from all clusters, with the label cluster
 //
-// Package manager/tiproxy/config makes the manager follow TiProxy's configuration file. The name servers, TLS files and
-// shared HTTP client of a cluster are in manager.Target and manager.Cluster.
+// The name servers, TLS files and shared HTTP client of a cluster are in manager.Target and manager.Cluster.
 package tiproxy
