@@ -40,18 +40,15 @@ test-module:
 	$(GO_TEST) -p $(TEST_JOBS) ./...
 
 test-examples:
-	cd examples && $(GO_TEST) -p 1 ./bugs ./discovery ./settings
+	cd examples && $(GO_TEST) -p 1 ./bugs ./settings
 
 test-long: ## only the long tests: the proofs of the scenarios, the documents' commands, attend, the example's clients and other slow ones
 	$(MAKE) --no-print-directory -j 2 test-proofs test-commands
 
-# The scenarios in which the clients of examples/discovery are tested: some of each theme.
-FEW := killed|isolated|hung-leader|frozen|client-blackholed|answered|compacted|goes-back|member-added|rotated
-
 test-proofs:
 	.ci/long scenarios
 	cd examples && ../.ci/long lab settings
-	cd examples && $(GO_TEST) ./discovery/stormwatch -run '/($(FEW))' -skip TestPlainClientFailsOnStaleMember
+	cd examples && $(GO_TEST) ./discovery/stormwatch -skip TestPlainClientFailsOnStaleMember
 
 test-commands:
 	.ci/long $(filter-out examples scenarios,$(CODE))

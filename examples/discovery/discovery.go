@@ -1,5 +1,6 @@
 // Package discovery finds service instances registered in etcd, one key each under a common prefix. It is a typical first attempt at
-// service discovery: a read and a watch. Only guarded.go uses Stormwatch. The package is not for production.
+// service discovery: a read and a watch. It does not notice a member that has fallen behind, or a cluster that was restored from a
+// backup. The folder stormwatch has its adapter and its tests.
 package discovery
 
 import (

@@ -37,12 +37,12 @@ func subscriber(adapter harness.Mirror) harness.Candidate {
 
 func TestLibraryNeedsOnlyEndpoints(t *testing.T) {
 	passesOn := harness.Mirror{FollowTarget: func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
-		changed := func(instances map[string]string, revision int64) { publish(view(instances, revision, nil)) }
+		changed := func(instances map[string]string, revision int64) { publish(view(instances, revision)) }
 		return subscribe(ctx, target.Endpoints, changed, target.DialOptions...)
 	}}
 	endpointsOnly := harness.Mirror{FollowTarget: func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
 		return subscribe(ctx, target.Endpoints,
-			func(instances map[string]string, revision int64) { publish(view(instances, revision, nil)) })
+			func(instances map[string]string, revision int64) { publish(view(instances, revision)) })
 	}}
 	killed := catalogue().Scenarios[1]
 	require.Equal(t, "leader-killed", killed.Name)

@@ -11,7 +11,7 @@ func main() { cli.Main(catalogue()) }
 
 func catalogue() cli.Catalogue {
 	return cli.Catalogue{
-		Candidates: []harness.Candidate{plain(), guarded()},
+		Candidates: []harness.Candidate{plain()},
 		Scenarios:  append(scenarios.All(), hungAndBlackholed()),
 	}
 }

@@ -66,16 +66,23 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 	}
 }
 
-func TestGuardedClientPassesCatalogue(t *testing.T) {
-	scenarios.Test(t, guarded())
+// reference returns Stormwatch's built-in correct client, with this example's workloads. When the plain client fails a run that the
+// reference passes, the custom scenario or workload is not to blame.
+func reference() harness.Candidate {
+	c := scenarios.Reference()
+	c.Workloads = plain().Workloads
+	return c
 }
 
-func TestGuardedClientPassesCustomScenario(t *testing.T) {
-	harness.Run(t, virtual.New(t, 1), hungAndBlackholed(), guarded(), harness.Options{Seed: 1})
+func TestCustomScenarioDistinguishesClients(t *testing.T) {
+	r := harness.Execute(t.Context(), virtual.New(t, 1), hungAndBlackholed(), plain(), harness.Options{Seed: 1})
+	require.Contains(t, r.FailedOracles(), "freshness", r.String())
+
+	harness.Run(t, virtual.New(t, 1), hungAndBlackholed(), reference(), harness.Options{Seed: 1})
 }
 
 func TestCustomWorkloadDistinguishesClients(t *testing.T) {
-	for scenario, plainly := range map[string]record.Outcome{
+	for scenario, plainOutcome := range map[string]record.Outcome{
 		"leader-killed": record.Passed, "revision-goes-back": record.Failed, "hung-leader-disk": record.Failed,
 	} {
 		i := slices.IndexFunc(catalogue().Scenarios, func(s harness.Scenario) bool { return s.Name == scenario })
@@ -83,8 +90,8 @@ func TestCustomWorkloadDistinguishesClients(t *testing.T) {
 			return harness.Execute(t.Context(), virtual.New(t, 1), catalogue().Scenarios[i], c,
 				harness.Options{Seed: 1, Workload: deployments().Name})
 		}
-		require.Equal(t, plainly, run(plain()).Outcome, scenario)
-		require.Equal(t, record.Passed, run(guarded()).Outcome, scenario)
+		require.Equal(t, plainOutcome, run(plain()).Outcome, scenario)
+		require.Equal(t, record.Passed, run(reference()).Outcome, scenario)
 	}
 }
 
