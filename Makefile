@@ -45,10 +45,15 @@ test-examples:
 test-long: ## only the long tests: the proofs of the scenarios, the documents' commands, attend, the example's clients and other slow ones
 	$(MAKE) --no-print-directory -j 2 test-proofs test-commands
 
+# The scenarios in which examples/discovery/multicluster is tested on every change: some faults of members, and then reloads and shutdown.
+FEW_FAULTS := leader-isolated|client-blackholed|compacted-while-away|token-expired|long-outages
+FEW_RELOADS := cluster-repointed|changed-cluster-hung|changed-twice|clusters-reordered|password-changed|close-while|two-managers
+
 test-proofs:
 	.ci/long scenarios
 	cd examples && ../.ci/long lab settings
 	cd examples && $(GO_TEST) ./discovery/stormwatch -skip TestPlainClientFailsOnStaleMember
+	cd examples && $(GO_TEST) ./discovery/multicluster -run '/($(FEW_FAULTS)|$(FEW_RELOADS))'
 
 test-commands:
 	.ci/long $(filter-out examples scenarios,$(CODE))
