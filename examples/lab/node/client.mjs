@@ -6,15 +6,14 @@
 //     node client.mjs --port 8080 --prefix /services/ alpha=http://127.0.0.1:23791,http://127.0.0.1:23792,http://127.0.0.1:23793
 //
 // By default it trusts its watch, and assumes that silence means nothing has changed. With --check it also reads the
-// prefix through another member once a second, and leaves a member whose watch does not show what that read returned.
+// cluster's revision through another member once a second, and leaves a member that does not reach that revision.
 
 import http from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 
 const requestTimeout = 2000; // ms for a read, and to open a watch
-const checkEvery = 1000; // ms between two freshness checks
-const checkGrace = 300; // ms that the watch may lag behind such a read
+const checkEvery = 1000; // ms between two freshness checks, and for the watched member to catch up
 const retryAfter = 200; // ms between two attempts
 
 const b64 = (text) => Buffer.from(text).toString("base64");
@@ -42,16 +41,30 @@ function post(endpoint, path, body) {
   });
 }
 
-// read reads a prefix linearizably: the values by key, the revision of the read, and the newest key's revision.
-async function read(endpoint, prefix) {
-  const response = await post(endpoint, "/v3/kv/range", rangeOf(prefix));
+// range sends a read and resolves to its answer.
+async function range(endpoint, request) {
+  const response = await post(endpoint, "/v3/kv/range", request);
   response.setTimeout(requestTimeout, () => response.destroy(new Error(`${endpoint} stopped responding`)));
   let text = "";
   for await (const chunk of response.setEncoding("utf8")) text += chunk;
-  const answer = JSON.parse(text);
+  return JSON.parse(text);
+}
+
+// read reads a prefix linearizably: the values by key, and the revision of the read.
+async function read(endpoint, prefix) {
+  const answer = await range(endpoint, rangeOf(prefix));
   const values = new Map((answer.kvs ?? []).map((kv) => [decoded(kv.key), decoded(kv.value)]));
-  const newest = Math.max(0, ...(answer.kvs ?? []).map((kv) => Number(kv.mod_revision)));
-  return { values, revision: Number(answer.header.revision), newest };
+  return { values, revision: Number(answer.header.revision) };
+}
+
+// revisionOf reads one key, which need not exist. A serializable read gives the member's own revision, and any other read the cluster's.
+async function revisionOf(endpoint, key, { serializable }) {
+  try {
+    const answer = await range(endpoint, { key: b64(key), serializable });
+    return Number(answer.header.revision);
+  } catch {
+    return 0; // a member that does not answer counts as behind
+  }
 }
 
 // Cluster mirrors the prefix of one cluster.
@@ -114,25 +127,16 @@ class Cluster {
     }
   }
 
-  // checking periodically verifies that the watch shows what another member has.
+  // checking periodically verifies that the watched member reaches the revision that another member has reported.
   async checking() {
     for (let asked = 0; ; asked++) {
+      const stream = this.stream;
+      const watched = this.endpoints[this.member % this.endpoints.length];
+      const others = this.endpoints.filter((endpoint) => endpoint !== watched);
+      const wanted = await revisionOf(others[asked % others.length] ?? watched, this.prefix, { serializable: false });
       await pause(checkEvery);
-      const others = this.endpoints.filter((_, i) => i !== this.member % this.endpoints.length);
-      const before = this.revision;
-      let other;
-      try {
-        other = await read(others[asked % others.length], this.prefix);
-      } catch {
-        continue; // that member may be the faulty one; the next check asks another
-      }
-      await pause(checkGrace);
-      // A deletion leaves no revision to compare, so also compare the values if nothing has arrived since.
-      const same = this.values.size === other.values.size && [...other.values].every(([key, value]) => this.values.get(key) === value);
-      if (this.stream && (this.revision < other.newest || (this.revision === before && !same))) {
-        this.fresh = false;
-        this.stream.destroy(new Error("it does not show what another member has"));
-      }
+      const reached = await revisionOf(watched, this.prefix, { serializable: true });
+      if (reached < wanted) stream?.destroy(new Error(`${watched} has not reached revision ${wanted}`));
     }
   }
 }

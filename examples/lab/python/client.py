@@ -6,7 +6,7 @@ It only needs the standard library: it uses etcd's JSON API, which the lab's mem
     python3 client.py --port 8080 --prefix /services/ alpha=http://127.0.0.1:23791,http://127.0.0.1:23792,http://127.0.0.1:23793
 
 By default it trusts its watch, and assumes that silence means nothing has changed. With --check it also reads the
-prefix through another member once a second, and leaves a member whose watch does not show what that read returned.
+cluster's revision through another member once a second, and leaves a member that does not reach that revision.
 """
 
 import argparse
@@ -19,8 +19,7 @@ import time
 import urllib.parse
 
 REQUEST_TIMEOUT = 2.0  # seconds for a read, and to open a watch
-CHECK_EVERY = 1.0  # seconds between two freshness checks
-CHECK_GRACE = 0.3  # seconds that the watch may lag behind such a read
+CHECK_EVERY = 1.0  # seconds between two freshness checks, and for the watched member to catch up
 RETRY_AFTER = 0.2  # seconds between two attempts
 
 
@@ -52,16 +51,29 @@ def post(endpoint, path, body, timeout):
     return connection, response
 
 
-def read(endpoint, prefix):
-    """Reads a prefix linearizably: the values by key, and the revision of the read."""
-    connection, response = post(endpoint, "/v3/kv/range", prefix_range(prefix), REQUEST_TIMEOUT)
+def get(endpoint, request):
+    """Sends a read and returns its answer."""
+    connection, response = post(endpoint, "/v3/kv/range", request, REQUEST_TIMEOUT)
     try:
-        answer = json.load(response)
+        return json.load(response)
     finally:
         connection.close()
+
+
+def read(endpoint, prefix):
+    """Reads a prefix linearizably: the values by key, and the revision of the read."""
+    answer = get(endpoint, prefix_range(prefix))
     values = {decoded(kv["key"]): decoded(kv.get("value", "")) for kv in answer.get("kvs", [])}
-    newest = max((int(kv["mod_revision"]) for kv in answer.get("kvs", [])), default=0)
-    return values, int(answer["header"]["revision"]), newest
+    return values, int(answer["header"]["revision"])
+
+
+def revision_of(endpoint, key, serializable):
+    """Reads one key, which need not exist. A serializable read returns the member's own revision, and any other read the cluster's."""
+    try:
+        answer = get(endpoint, {"key": b64(key), "serializable": serializable})
+    except (OSError, http.client.HTTPException, ValueError):
+        return 0  # a member that does not answer counts as behind
+    return int(answer["header"]["revision"])
 
 
 class Cluster:
@@ -97,7 +109,7 @@ class Cluster:
 
     def watch(self, endpoint):
         """Reads the prefix through a member and watches it there, until the watch ends."""
-        values, revision, _ = read(endpoint, self.prefix)
+        values, revision = read(endpoint, self.prefix)
         with self.lock:
             if revision < self.revision:
                 raise OSError(f"{endpoint} is behind")
@@ -136,23 +148,20 @@ class Cluster:
             self.revision = max(self.revision, int(events[-1]["kv"]["mod_revision"]))
 
     def checking(self):
-        """Periodically verifies that the watch shows what another member has."""
+        """Periodically verifies that the watched member reaches the revision that another member has reported."""
         asked = 0
         while True:
-            time.sleep(CHECK_EVERY)
-            others = [e for i, e in enumerate(self.endpoints) if i != self.member % len(self.endpoints)]
-            asked += 1
-            before = self.revision
-            try:
-                values, _, newest = read(others[asked % len(others)], self.prefix)
-            except (OSError, http.client.HTTPException, ValueError):
-                continue  # that member may be the faulty one; the next check asks another
-            time.sleep(CHECK_GRACE)
             with self.lock:
-                # A deletion leaves no revision to compare, so also compare the values if nothing has arrived since.
-                behind = self.revision < newest or (self.revision == before and self.values != values)
-                if behind and self.connection:
-                    self.error, self.fresh = "the watch does not show what another member has", False
+                connection = self.connection
+                watched = self.endpoints[self.member % len(self.endpoints)]
+            others = [e for e in self.endpoints if e != watched] or [watched]
+            asked += 1
+            wanted = revision_of(others[asked % len(others)], self.prefix, serializable=False)
+            time.sleep(CHECK_EVERY)
+            reached = revision_of(watched, self.prefix, serializable=True)
+            with self.lock:
+                if reached < wanted and connection and connection is self.connection:
+                    self.error, self.fresh = f"{watched} has not reached revision {wanted}", False
                     try:
                         self.connection.sock.shutdown(2)  # interrupts the watch's read
                     except OSError:
