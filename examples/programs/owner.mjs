@@ -21,9 +21,9 @@ async function hold() {
   while (Date.now() < until) {
     sent = Date.now();
     const ask = (path, body) => call(path, body, Math.min(1000, until - Date.now())).catch((error) => console.error(error.message));
-    const mine = await ask("/v3/kv/txn", { compare: [{ key, target: "LEASE", result: "EQUAL", lease: ID }] });
-    if (mine && !mine.succeeded) return; // the key was deleted, which a renewal does not reveal
-    const renewal = await ask("/v3/lease/keepalive", { ID });
+    const read = await ask("/v3/kv/range", { key }); // a linearizable read
+    if (read && read.kvs?.[0].lease !== ID) return; // the key was deleted, which a renewal does not reveal
+    const renewal = read && await ask("/v3/lease/keepalive", { ID }); // renews only after the key has been seen
     if (renewal) until = sent + 1000 * Number(renewal.result.TTL ?? 0); // without a TTL the lease is gone
     await pause(Math.min(1000 * ttl / 5, Math.max(until - Date.now(), 0)));
   }

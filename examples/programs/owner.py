@@ -30,8 +30,8 @@ def hold():
     while time.time() < until:
         sent = time.time()
         try:
-            mine = {"key": key, "target": "LEASE", "result": "EQUAL", "lease": lease}
-            if not call("/v3/kv/txn", {"compare": [mine]}, min(1, until - sent)).get("succeeded"):
+            kvs = call("/v3/kv/range", {"key": key}, min(1, until - sent)).get("kvs")  # a linearizable read
+            if not kvs or kvs[0].get("lease") != lease:
                 return  # the key was deleted, which a renewal does not reveal
             renewal = call("/v3/lease/keepalive", {"ID": lease}, min(1, until - time.time()))
             until = sent + int(renewal["result"].get("TTL", 0))  # without a TTL the lease is gone
