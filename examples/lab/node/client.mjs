@@ -97,7 +97,6 @@ class Cluster {
   // watch reads the prefix through a member and watches it there, until the watch ends.
   async watch(endpoint) {
     const { values, revision } = await read(endpoint, this.prefix);
-    if (revision < this.revision) throw new Error(`${endpoint} is behind`);
     Object.assign(this, { values, revision, fresh: true });
     const create = { create_request: { ...rangeOf(this.prefix), start_revision: String(revision + 1) } };
     this.stream = await post(endpoint, "/v3/watch", create);

@@ -111,8 +111,6 @@ class Cluster:
         """Reads the prefix through a member and watches it there, until the watch ends."""
         values, revision = read(endpoint, self.prefix)
         with self.lock:
-            if revision < self.revision:
-                raise OSError(f"{endpoint} is behind")
             self.values, self.revision, self.fresh = values, revision, True
         create = {"create_request": {**prefix_range(self.prefix), "start_revision": str(revision + 1)}}
         connection, response = post(endpoint, "/v3/watch", create, REQUEST_TIMEOUT)
