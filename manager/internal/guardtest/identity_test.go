@@ -53,7 +53,11 @@ func TestForeignServerAtAdvertisedAddressIsRejected(t *testing.T) {
 				for value := range uint64(100) {
 					other.Put(checkpointKey, encode(1000+value))
 				}
+				// Only known writes distinguish a server with the same ids, so hide its address until the watches have read their keys.
+				alpha.DenyMemberList.Store(true)
 				m := start(t, configWithForeignMember(alpha, other, 2))
+				synctest.Wait()
+				alpha.DenyMemberList.Store(false)
 				time.Sleep(time.Minute)
 				require.True(t, m.view().Healthy)
 				require.Empty(t, m.stale("http://m0"), "the other server is no witness")

@@ -31,23 +31,23 @@ func TestIdleConnectionIsNotPinged(t *testing.T) {
 // request on that connection times out, and triggers a keepalive ping. When the ping times out too, gRPC closes the connection.
 func TestNextRequestClosesFrozenIdleConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		alpha := testcluster.StartFake(t, 2)
+		alpha := testcluster.StartFake(t, 3)
 		m := start(t, fakeConfig(alpha, guard.Options{ProbeInterval: 20 * time.Minute, SyncInterval: 24 * time.Hour}))
 		time.Sleep(20*time.Minute + time.Second)
-		require.Equal(t, int64(1), alpha.Members[1].Dials.Load(), "the witness")
-		alpha.Members[1].Freeze()
+		require.Equal(t, int64(1), alpha.Members[2].Dials.Load(), "the witness")
+		alpha.Members[2].Freeze()
 		time.Sleep(20*time.Minute - 2*time.Second)
 		require.Zero(t, m.probes(guard.ProbeUnanswered))
 		// The next probe is sent in 1 s. The probe times out after another 1 s, and gRPC's keepalive ping after 3 s more.
 		time.Sleep(2*time.Second + 3*time.Second + 100*time.Millisecond)
 		require.Positive(t, m.probes(guard.ProbeUnanswered))
-		require.Greater(t, alpha.Members[1].Dials.Load(), int64(1), "it was given up, and gRPC tries again")
+		require.Greater(t, alpha.Members[2].Dials.Load(), int64(1), "it was given up, and gRPC tries again")
 		require.Equal(t, int64(1), alpha.Members[0].Dials.Load())
 	})
 }
 
-// The watched member freezes after a long time without events. The client must still notice within one probe interval of 1 s plus the grace
-// period of 300 ms.
+// A watched member freezes after a long time without events. The other stream must deliver the next write at once, and the frozen member
+// must be left at the idle timeout of 10 s.
 func TestFreezeDetectedAfterLongSilence(t *testing.T) {
 	testutil.SkipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -56,7 +56,10 @@ func TestFreezeDetectedAfterLongSilence(t *testing.T) {
 		time.Sleep(longTime())
 		alpha.Members[0].Freeze()
 		alpha.Put(checkpointKey, encode(1))
-		time.Sleep(time.Second + 300*time.Millisecond + 10*time.Millisecond)
+		synctest.Wait()
 		require.Equal(t, uint64(1), m.view().Checkpoints["backup"])
+
+		time.Sleep(10*time.Second + time.Millisecond)
+		require.Equal(t, []int64{2, 2, 2}, alpha.Creates())
 	})
 }

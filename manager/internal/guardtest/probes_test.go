@@ -50,21 +50,28 @@ func TestProbesPreferUnwatchedMember(t *testing.T) {
 	})
 }
 
+// The user loses the permission for the first and the last of three prefixes, and for the key that the probes read.
 func TestForbiddenPrefixDoesNotBlockProbes(t *testing.T) {
-	for _, forbidden := range []string{servicePrefix, checkpointPrefix} {
-		synctest.Test(t, func(t *testing.T) {
-			alpha := testcluster.StartFake(t, 3)
-			alpha.Put(forbidden+"key", encode(1))
-			m := start(t, fakeConfig(alpha, guard.Options{}))
-			time.Sleep(10 * time.Second)
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		alpha.Put("/secret/first/key", "value")
+		c, err := guard.Open(fakeConfig(alpha, guard.Options{}))
+		require.NoError(t, err)
+		defer func() { require.NoError(t, c.Close()) }()
+		var watches []*guard.Watch
+		for _, prefix := range []string{"/secret/first/", "/open/", "/secret/last/"} {
+			watches = append(watches, c.WatchChanges(prefix, nil))
+			time.Sleep(time.Second)
+		}
 
-			alpha.Forbidden.Store(&forbidden)
-			writeElsewhere(alpha, 30*time.Second)
-			require.NoError(t, m.view().Err)
-			require.Less(t, time.Since(m.services.Status().Proven), 2*time.Second)
-			require.Less(t, time.Since(m.checkpoint.Status().Proven), 2*time.Second)
-		})
-	}
+		forbidden := "/secret/"
+		alpha.Forbidden.Store(&forbidden)
+		writeElsewhere(alpha, 30*time.Second)
+		for _, w := range watches {
+			require.NoError(t, w.Status().Err)
+			require.Less(t, time.Since(w.Status().Proven), 2*time.Second)
+		}
+	})
 }
 
 // All members hang, but still answer progress requests. Those answers do not prove that the watch has seen every write, so the watch must
