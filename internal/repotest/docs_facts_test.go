@@ -58,6 +58,9 @@ func TestDocumentedNamesOccurInTheSource(t *testing.T) {
 	for _, page := range append([]string{"CHANGELOG.md"}, documents...) {
 		for line := range strings.Lines(readRepoFile(t, page)) {
 			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
+				if isAboutRemoval(page, m[1]) {
+					continue
+				}
 				parts := strings.Split(strings.TrimPrefix(m[1], "stormwatch_"), ".")
 				if name.MatchString(m[1]) && slices.ContainsFunc(parts, func(part string) bool { return !known[part] }) {
 					t.Errorf("%s mentions %s, which the source does not", page, m[1])
@@ -81,10 +84,10 @@ func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 	sample.requirePrinted(t, lanes.Sentence(report.Run{Engine: "external", Outcome: record.Passed, Verdicts: []record.Verdict{tried}}))
 }
 
-// isAboutRemoval reports whether path is a folder of an older release, and page is one of the two pages that describe removals.
-func isAboutRemoval(page, path string) bool {
-	removed := []string{"manager/failover", "manager/guard", "manager/tiproxy/config", "examples/proxy"}
-	return (page == "CHANGELOG.md" || page == "docs/upgrading.md") && slices.Contains(removed, path)
+// isAboutRemoval reports whether name is a folder or a Go name of an older release, and page is one of the two that describe removals.
+func isAboutRemoval(page, name string) bool {
+	removed := []string{"manager/failover", "manager/guard", "manager/tiproxy/config", "examples/proxy", "Hedged", "scenarios.Hedged"}
+	return (page == "CHANGELOG.md" || page == "docs/upgrading.md") && slices.Contains(removed, name)
 }
 
 func TestDocumentedPathsAndTestsExist(t *testing.T) {

@@ -189,3 +189,23 @@ func TestOneSilentMemberFailsNoWait(t *testing.T) {
 		require.Equal(t, advance{value: 1}, <-waiting)
 	})
 }
+
+// In a quiet cluster, the watches of a changed target take over before they get their first progress response.
+func TestChangedTargetFailsNoWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		options := tidb.PresetBR()
+		alpha := testcluster.StartFake(t, 3)
+		target := fakeTarget(alpha, "alpha")
+		m := startManager(t, configWith(options), target)
+		waiting := wait(t.Context(), m, 0)
+		time.Sleep(options.IdleTimeout + 35*time.Second)
+
+		target.Endpoints = target.Endpoints[:2]
+		require.NoError(t, m.Apply(t.Context(), []manager.Target{target}))
+		time.Sleep(options.IdleTimeout)
+		require.Empty(t, waiting)
+
+		alpha.Put(checkpointKey, encode(1))
+		require.Equal(t, advance{value: 1}, <-waiting)
+	})
+}

@@ -27,7 +27,7 @@ type attachment struct {
 	// bytesAtRecv is how many bytes had been received from the member at lastRecv.
 	bytesAtRecv int64
 	// idle fires when the member has been silent for the idle timeout, grace when the time to catch up with a probe is over, and
-	// unprovenTimer when no probe has been answered for too long.
+	// unprovenTimer when the reader has not passed a probe for too long.
 	idle, grace, unprovenTimer *time.Timer
 	// noProgress is true if the server is a proxy that ignores progress requests.
 	noProgress bool
@@ -41,8 +41,8 @@ type attachment struct {
 	// that response arrived.
 	progress   int64
 	progressAt time.Time
-	// confirmed is true once a probe, or without probes any watch response, has shown that the reader is up to date. unproven is true if no
-	// probe has been answered for too long.
+	// confirmed is true once a probe, or without probes any watch response, has shown that the reader is up to date. unproven is true if the
+	// reader has not passed a probe for too long.
 	confirmed, unproven bool
 }
 
@@ -73,9 +73,7 @@ func (r *reader) attach(ctx context.Context, m *member) (time.Duration, error) {
 		return 0, err
 	}
 	err = a.follow(ctx)
-	if !a.maySkipAfter(err) {
-		a.position.quietUntil = 0
-	}
+	a.limitSkip(err)
 	return time.Since(a.created), err
 }
 
@@ -148,7 +146,7 @@ func (a *attachment) reasonToLeave() error {
 	return &OpError{Where: a.watch.where(a.member, a.begun), Op: "watch", Err: refusal}
 }
 
-// healthyFor returns how much longer the attachment counts as healthy if no probe is answered. Attaching does not restart this time, so a
+// healthyFor returns how much longer the attachment counts as healthy unless another probe finds nothing wrong. Attaching does not restart this time, so a
 // slow snapshot or failed attempts on other members may already have used it up.
 func (a *attachment) healthyFor() time.Duration {
 	return a.watch.cfg.Options.unprovenAfter() - time.Since(a.position.checked)
@@ -194,7 +192,8 @@ func (a *attachment) follow(ctx context.Context) error {
 
 // markProven records that the reader was up to date at the given time. The caller holds the watch's lock.
 func (a *attachment) markProven(at time.Time) {
-	a.position.proven, a.confirmed = at, true
+	a.position.proven = at
+	a.confirmed = true
 	a.pending = nil
 	a.grace.Stop()
 	a.markChecked(at)
@@ -309,7 +308,8 @@ func (a *attachment) receive(response *pb.WatchResponse) error {
 		a.clearPending()
 		if progress && a.pending != nil {
 			// The member has not reached the probe's revision yet. A follower is often slightly behind, so request progress again soon.
-			a.stream.progress.Reset(a.watch.cfg.Options.ProbeGrace / 2)
+			o := a.watch.cfg.Options
+			a.stream.progress.Reset(min(o.ProbeGrace/2, o.ProgressInterval))
 		}
 	})
 	return err

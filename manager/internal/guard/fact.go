@@ -69,7 +69,13 @@ func (w *Watch) contradiction(h *history, prefix string, resp *pb.RangeResponse)
 		return fact{}, false
 	}
 
+	other := s.other(s.ahead)
+	hasTwoCopies := s.current(other) && other.reached > 0
 	for _, kv := range resp.Kvs {
+		if _, isDisputed := s.unequal[string(kv.Key)]; isDisputed && hasTwoCopies {
+			// The shown value may stem from a member that lost an event, which is no sign of a restore.
+			continue
+		}
 		value, exists := s.ahead.values[string(kv.Key)]
 		f = fact{key: string(kv.Key), at: s.ahead.reached, value: value}
 		if exists && f.key == s.newest.key {

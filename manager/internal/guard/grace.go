@@ -13,7 +13,7 @@ import (
 // busyLink is how many bytes must arrive ahead of a response to show that a link has a queue.
 const busyLink = 8 << 10
 
-// pendingProbe is a probe whose result the reader has not delivered yet.
+// pendingProbe is a probe whose revision the reader has not reached yet.
 type pendingProbe struct {
 	probe
 	// lateAfter is when the probe's grace period would end without the extension in reader.slack.
@@ -47,7 +47,7 @@ func (a *attachment) startGrace(p probe) {
 	o := a.watch.cfg.Options
 	grace := 2 * (o.ProbeGrace + p.latency) // for the progress request, and for its response
 	// On a new watch the progress request is delayed, because etcd drops it until the watch has caught up, which takes up to 100 ms.
-	a.stream.progress.Reset(o.ProbeGrace - time.Since(a.created))
+	a.stream.progress.Reset(min(o.ProbeGrace, o.ProgressInterval) - time.Since(a.created))
 	if time.Since(a.lateAt) > o.Quarantine {
 		a.slack = 0
 	}
@@ -68,13 +68,14 @@ func (a *attachment) endGrace(ctx context.Context) error {
 	case isBusy && !a.pending.lastChance:
 		a.extendGrace(ctx)
 	case !isBusy && !hasAnswered:
-		// Only the idle timeout decides when a member has been silent for too long. Until then the reader stays as healthy as it was.
+		// Only the idle timeout decides when a member has been silent for too long. Until then the reader stays as healthy as it was,
+		// because a member that does not answer progress requests may well deliver all events.
 		if !a.unproven {
 			a.watch.update(nil, func(*state) { a.markChecked(a.pending.begun) })
 		}
 		a.lateAt = time.Now()
 		a.pending = nil
-	case a.healthyFor() > 0 && a.otherHasDelivered():
+	case a.mayStillRecover() && a.otherHasDelivered():
 		// The watch misses nothing, so give the member time to recover. Operators compact and then defragment, which stops a member for
 		// seconds. A reader that moved then would find its revision compacted, and would have to reread all keys.
 		a.pending = nil
@@ -91,6 +92,12 @@ func (a *attachment) extendGrace(ctx context.Context) {
 	a.pending.bytesBefore = a.client.connections.received.Load()
 	a.pending.lastChance = !a.client.hasQueue(ctx)
 	a.grace.Reset(a.watch.cfg.Options.ProbeTimeout)
+}
+
+// mayStillRecover reports whether a late member gets more time. It does until the reader is unproven. A reader that has nowhere else to go
+// returns to the same member, so each new attachment gets as much time as a silent one, or it would end at every probe.
+func (a *attachment) mayStillRecover() bool {
+	return a.healthyFor() > 0 || time.Since(a.created) < a.watch.cfg.Options.maxSilence()
 }
 
 // otherHasDelivered reports whether the other reader is attached, and has reached the revision of this reader's pending probe.

@@ -109,6 +109,14 @@ func (o Options) Complete() (Options, error) {
 	return o, errors.Join(errs...)
 }
 
+// ProofInterval returns how often a healthy watch of a quiet prefix learns that it is up to date. The options must be complete.
+func (o Options) ProofInterval() time.Duration {
+	if o.WithoutProbe {
+		return o.ProgressInterval
+	}
+	return o.ProbeInterval
+}
+
 // unprovenAfter returns how long after the last answered probe a watch becomes unproven. It includes the wait until the next probe is due.
 func (o Options) unprovenAfter() time.Duration { return o.ProbeInterval + o.maxSilence() }
 

@@ -23,14 +23,23 @@ type progressMark struct {
 // resumeRevision returns the revision from which the reader watches on another member.
 func (p *position) resumeRevision() int64 { return max(p.reached, p.quietUntil) }
 
-// maySkipAfter reports whether the reader may resume from a progress response after its attachment has ended with err. That is so only if
-// it leaves a late or silent member of a cluster that still answers probes. In all other cases a plain watch would lose its stream too, and
-// would resume at its last event. The reader then does the same, so that it cannot skip an event which the plain watch would get.
-func (a *attachment) maySkipAfter(err error) bool {
+// limitSkip decides how far the reader may skip ahead after its attachment has ended with err.
+//
+// It may skip only if it leaves a late or silent member of a cluster that still answers probes. Otherwise the connection has failed, and the
+// reader resumes at its last event, as a plain watch does. It also skips only revisions that the other reader's member has vouched for, so
+// that one member's false progress cannot hide an event from both readers.
+func (a *attachment) limitSkip(err error) {
+	w := a.watch
 	isVoluntary := errors.As(err, new(*StaleError)) || errors.As(err, new(*IdleTimeoutError))
-	pool := a.watch.client.pool
-	isProbed := !pool.cfg.Options.WithoutProbe && !pool.isProbeOverdue()
-	return isVoluntary && isProbed
+	isProbed := !w.cfg.Options.WithoutProbe && !w.client.pool.isProbeOverdue()
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var limit int64
+	if other := w.state.other(a.position); isVoluntary && isProbed && w.state.current(other) {
+		limit = other.resumeRevision()
+	}
+	a.position.quietUntil = min(a.position.quietUntil, limit)
 }
 
 // recordProgress records a progress response. The reader may resume from its revision only once a later response has followed it, with no
@@ -52,4 +61,5 @@ func (a *attachment) recordProgress(revision int64) {
 func (a *attachment) forgetProgress() {
 	a.position.quietUntil = 0
 	a.unsettled = progressMark{}
+	a.progress = 0
 }

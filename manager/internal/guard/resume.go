@@ -31,7 +31,7 @@ func (r *reader) needsRead(h *history) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	limit := abandonAfter + w.cfg.Options.ProbeInterval
+	limit := abandonAfter + w.cfg.Options.ProofInterval()
 	other := w.state.other(r.position)
 	wasLongOutage := time.Since(r.position.checked) > limit && time.Since(other.checked) > limit
 	return r.mustRead || r.position.history != h || wasLongOutage

@@ -32,7 +32,7 @@ type state struct {
 	unpublished, unequal keySet
 	// clusterID is etcd's cluster id; zero until a member has answered.
 	clusterID uint64
-	// responded is when a reader last got a new event or a progress response.
+	// responded is when a reader last got a snapshot, a new event or a progress response.
 	responded time.Time
 	// newest is the latest write seen.
 	newest fact
@@ -53,7 +53,7 @@ type position struct {
 	// response: a member that withholds events may still answer progress requests, with a revision past those events.
 	reached int64
 	// quietUntil is the revision up to which a member's progress responses have reported no further event, or zero. It only decides where the
-	// reader resumes, and only the reader's goroutine uses it; see progress.go.
+	// reader resumes; see progress.go.
 	quietUntil int64
 	// readAt is the revision of the reader's last snapshot. At that revision the reader is right, whatever the other one has.
 	readAt int64
@@ -63,8 +63,8 @@ type position struct {
 	attached *attachment
 	// proven is when the reader was last known to have delivered everything.
 	proven time.Time
-	// checked is the start of the last probe or snapshot that found nothing wrong. It is later than proven while the member does
-	// not answer progress requests.
+	// checked is the start of the last probe or snapshot that found nothing wrong. It is later than proven while the member does not answer
+	// progress requests.
 	checked time.Time
 }
 
@@ -119,6 +119,7 @@ func (s *state) replace(p *position, resp *pb.RangeResponse, begun time.Time) {
 	s.touchReplaced(p, before)
 	p.history, p.reached, p.proven = s.history, resp.Header.Revision, begun
 	p.checked = begun
+	s.responded = time.Now()
 	p.quietUntil, p.readAt = 0, p.reached
 	if p.reached == s.ahead.reached {
 		s.show(p)

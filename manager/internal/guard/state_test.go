@@ -239,3 +239,16 @@ func TestContradictsDetectsDifferentHistory(t *testing.T) {
 		require.Equal(t, c.want, found, name)
 	}
 }
+
+// Before etcd 3.5.8, a progress response can overtake events. An event at a lower revision then shows that the response was false.
+func TestEventRefutesEarlierProgress(t *testing.T) {
+	s := newScript(t)
+	s.load(0, 10, nil)
+	a := &attachment{reader: s.readers[0]}
+	a.recordProgress(30)
+	require.True(t, a.delivered(probe{revision: 30}))
+
+	s.deliver(0, "a", 1, 11)
+	a.forgetProgress()
+	require.False(t, a.delivered(probe{revision: 30}))
+}

@@ -33,9 +33,10 @@ type Snapshot struct {
 	// Endpoint is the endpoint of one of the two members that the watch is attached to; empty while it is attached to none.
 	Endpoint string
 	// Proven is when Values was last known to be complete: the start of the last linearizable read whose revision a watched member has
-	// reached. Zero until the cluster has answered.
+	// reached. Before etcd 3.5.8, a member can report that revision while it still has events to send, so Proven can be too recent
+	// for a watch that is catching up. Zero until the cluster has answered.
 	Proven time.Time
-	// Responded is when either stream last got a new event or a progress response. Zero until then.
+	// Responded is when the watch last read its keys, or got a new event or a progress response. Zero until the cluster has answered.
 	Responded time.Time
 	// ClusterID is etcd's cluster id, which distinguishes different clusters at the same endpoints; zero until the cluster has answered.
 	ClusterID uint64

@@ -161,3 +161,27 @@ func TestQuarantineDecidesNextMember(t *testing.T) {
 		})
 	}
 }
+
+// The third member is down, so the streams that leave the stalled member can only return to it. They must not do so at every probe.
+func TestLateMemberWithoutSpareIsRetriedRarely(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		alpha.Members[2].Refuse.Store(true)
+		m := start(t, fakeConfig(alpha, guard.Options{}))
+		writeElsewhere(alpha, 5*time.Second)
+
+		alpha.Members[1].Stall()
+		writeElsewhere(alpha, 100*time.Second)
+		require.LessOrEqual(t, alpha.Members[1].Creates.Load(), int64(2*11), "one stream for each watch every 10 s")
+		require.True(t, m.view().Healthy)
+	})
+}
+
+func TestLongProbeGraceCausesNoIdleTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		start(t, fakeConfig(alpha, guard.Options{ProbeGrace: 30 * time.Second}))
+		writeElsewhere(alpha, time.Minute)
+		require.Equal(t, []int64{2, 2, 0}, alpha.Creates())
+	})
+}

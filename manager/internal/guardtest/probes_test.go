@@ -165,3 +165,26 @@ func TestSlowCallbackDelaysNoProbe(t *testing.T) {
 		require.EqualValues(t, 2, alpha.Probes())
 	})
 }
+
+// The members confirm each new watch, and then send neither events nor progress responses. That looks the same as a quiet prefix with
+// dropped progress responses, so the watch stays healthy. Its error and the age of its proof must show the doubt, and it must not keep
+// rereading its keys.
+func TestSilentStreamsProveNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		m := start(t, fakeConfig(alpha, guard.Options{}))
+		time.Sleep(5500 * time.Millisecond)
+		for _, member := range alpha.Members {
+			member.DropProgress.Store(true)
+			member.Withhold.Store(true)
+		}
+		alpha.Put(checkpointKey, encode(1))
+		written := time.Now()
+
+		time.Sleep(2 * time.Minute)
+		s := m.checkpoint.Status()
+		require.True(t, s.Proven.Before(written))
+		require.ErrorAs(t, s.Err, new(*guard.IdleTimeoutError))
+		require.Equal(t, int64(2*2), total(alpha, snapshots), "each stream has read once")
+	})
+}

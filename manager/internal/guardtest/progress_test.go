@@ -121,3 +121,27 @@ func TestEventThatOneMoveSkippedIsNotLost(t *testing.T) {
 		require.NotContains(t, m.view().Services, ownerKey)
 	})
 }
+
+// With one member in reach, no second stream could reveal a skipped event. So the stream must not trust that member's progress.
+func TestOnlyStreamSkipsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha, m := startWithOwner(t, 1)
+		member := alpha.Members[0]
+		overtakeDeletion(alpha, 3*time.Second, member)
+		member.DropProgress.Store(true)
+		writeElsewhere(alpha, leaveTime)
+		require.NotContains(t, m.view().Services, ownerKey)
+	})
+}
+
+// The other stream's member has been frozen since before the deletion, so only one member claims that there was no event.
+func TestStreamSkipsOnlyWhatBothMembersReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha, m := startWithOwner(t, 5)
+		alpha.Members[1].Freeze()
+		overtakeDeletion(alpha, 3*time.Second, alpha.Members[0])
+		alpha.Members[0].Stall()
+		writeElsewhere(alpha, 3*time.Second)
+		require.NotContains(t, m.view().Services, ownerKey)
+	})
+}

@@ -189,3 +189,26 @@ func TestLostUpdateIsFoundAmidOtherWrites(t *testing.T) {
 		require.Equal(t, "lost", m.view().Services[servicePrefix+"100"].Value)
 	})
 }
+
+// The faster member loses an update, so the watch briefly shows its keys. The slower stream then rereads the keys, which contradict the
+// shown ones. That must not count as a restore, which would make the client refuse the correct member.
+func TestLostUpdateIsNoRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		alpha := testcluster.StartFake(t, 3)
+		alpha.Members[1].Lag = 20 * time.Millisecond
+		alpha.Members[2].Lag = 20 * time.Millisecond
+		alpha.Put(ownerKey, "old")
+		m := start(t, fakeConfig(alpha, guard.Options{}))
+		time.Sleep(5 * time.Second)
+
+		alpha.Members[0].Withhold.Store(true)
+		alpha.Put(ownerKey, "new")
+		synctest.Wait()
+		alpha.Members[0].Withhold.Store(false)
+		alpha.Put(servicePrefix+"later", "x")
+
+		time.Sleep(5 * time.Second)
+		require.Equal(t, "new", m.view().Services[ownerKey].Value)
+		require.Zero(t, m.services.Status().History)
+	})
+}

@@ -67,3 +67,23 @@ func TestManyKeysRegisterInDistantCluster(t *testing.T) {
 		require.Len(t, etcd.List("/instances/1/"), 100)
 	})
 }
+
+// While etcd is full, each refresh of the registration fails, and each new attempt reads all its keys.
+func TestFullEtcdGetsFewReadsFromLargeRegistration(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		var tap testcluster.Tap
+		target := targetOf(etcd)
+		target.DialOptions = tap.DialOptions()
+		s := start(t, target)
+		require.NoError(t, s.SetRegistration(registration(numberedKeys(127)...)))
+		time.Sleep(5 * time.Second)
+		etcd.Inject(fault.Alarm(etcd.Cluster()))
+		time.Sleep(90 * time.Second)
+		require.Error(t, s.view().RegistrationErr)
+
+		tap.Take()
+		const seconds = 120
+		time.Sleep(seconds * time.Second)
+		require.Less(t, tap.Take().SingleReads, 8*seconds)
+	}, oneMember)
+}
