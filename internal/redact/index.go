@@ -18,10 +18,11 @@ type span [2]int
 // index finds any of a large number of secrets in a text. A search's time depends on the length of the text, and hardly on the number of
 // secrets.
 type index struct {
-	sorted     []string
-	starts     map[string]bool // the first startLen bytes of each secret, which rule out most positions in a text
-	startLen   int
-	isWordByte func(byte) bool // if it is set, a secret counts only as a whole word
+	sorted   []string
+	starts   map[string]bool // the first startLen bytes of each secret, which rule out most positions in a text
+	startLen int
+	// If these are set, a secret counts only as a whole word. They report whether the byte before or after it continues the word.
+	joinsBefore, joinsAfter func(byte) bool
 }
 
 // pieceLength is the size of the pieces in which a long secret is indexed. It bounds the cost of a comparison.
@@ -66,13 +67,15 @@ func (idx *index) longestPrefix(text string) int {
 	return 0
 }
 
+func (idx *index) needsWholeWord() bool { return idx.joinsBefore != nil }
+
 // isBounded reports whether a secret that was found in a text is a whole word, or does not have to be one.
 func (idx *index) isBounded(text string, at span) bool {
-	if idx.isWordByte == nil {
+	if !idx.needsWholeWord() {
 		return true
 	}
-	beginsWord := at[0] == 0 || !idx.isWordByte(text[at[0]-1])
-	endsWord := at[1] == len(text) || !idx.isWordByte(text[at[1]])
+	beginsWord := at[0] == 0 || !idx.joinsBefore(text[at[0]-1])
+	endsWord := at[1] == len(text) || !idx.joinsAfter(text[at[1]])
 	return beginsWord && endsWord
 }
 
@@ -111,7 +114,7 @@ func (idx *index) find(text string, encodings int) (spans []span) {
 		for skip := range 4 { // the encoded text may begin anywhere in the word
 			plain, _ := base64.RawStdEncoding.DecodeString(word[skip:]) // after an error, plain has what was decoded so far
 			// Any word decodes to some bytes, which may contain a short secret by chance.
-			if idx.isWordByte != nil && !utf8.Valid(plain) {
+			if idx.needsWholeWord() && !utf8.Valid(plain) {
 				continue
 			}
 			if len(idx.find(string(plain), encodings-1)) > 0 {

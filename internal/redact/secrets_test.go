@@ -171,6 +171,10 @@ func TestSecretWithPlaceholderIsHidden(t *testing.T) {
 		{"app --password hunter{number} {alpha}", "app --password *** {alpha}", "hunter1", "***1"},
 		{"app --password 'abc{number}'", "app --password ***", "abc1 abcd", "***1 abcd"},
 		{"app --token first,{alpha.password},second", "app --token ***", "first,x,second", "***x***"},
+		{"app --password 987{number}", "app --password ***", "9871 19871", "***1 19871"},
+		{"app --password {number}987", "app --password ***", "1987 19871", "1*** 19871"},
+		{"app --password 'hunter{number},x=y9z'", "app --password ***", "hunter1,x=y9z", "***1***"},
+		{"app --password='hunter{number},x=y9z'", "app --password=***", "hunter1,x=y9z", "***1***"},
 		{"app -u me:{port}hunter", "app -u me:***", "80hunter", "80***"},
 		{"app postgres://app{number}:hunter{number}@db", "app postgres://app{number}:***@db", "app1 hunter1", "app1 ***1"},
 		{"app http://Zq81x{number}@web", "app http://***@web", "Zq81x1", "***1"},
@@ -188,6 +192,24 @@ func TestSecretWithPlaceholderIsHidden(t *testing.T) {
 		assert.Equal(t, harmless, HideFlags(harmless))
 	}
 	assert.Equal(t, "--env 'PASSWORD=***'", HideFlags("--env 'PASSWORD=hunter{number}'"))
+}
+
+func TestPasswordAnywhereInNameMarksSecret(t *testing.T) {
+	for _, name := range []string{"PASSWORD_DB", "SECRET_KEY_BASE"} {
+		variable := name + "=correct-horse-{number}"
+		assert.Equal(t, "--env '"+name+"=***'", HideArgs([]string{"--env", variable}))
+		assert.Equal(t, "***1", SecretsOfSettings([]string{variable}, nil).Hide("correct-horse-1"), name)
+	}
+}
+
+func TestOrdinaryTextIsNotMasked(t *testing.T) {
+	assert.Equal(t, "--exec 'app --password *** 2>/dev/null'", HideFlags("--exec 'app --password dev 2>/dev/null'"))
+
+	const paths = "--env 'OWN_KEY=services/web1-{number}' --env 'LOCK_KEY=k8s/lock{number}'"
+	assert.Equal(t, paths, HideFlags(paths))
+
+	s := SecretsIn(map[string]string{"/peer": "role:leader@node1", "/owner": "mailto:bob@example.com", "/db": "app:dev@tcp(db)/shop"})
+	assert.Equal(t, "leader bob ***", s.Hide("leader bob dev"))
 }
 
 func TestShortSecretIsHiddenAsWholeWord(t *testing.T) {

@@ -15,9 +15,10 @@ var (
 	// matches a text with a space at either end, which is a fragment of a line.
 	trivialValue = regexp.MustCompile(`(?i)^(?:.|-?\d\d?|nil|null|` + boolWord + `|[\s"'\\*{}\[\]|>+-]*)$|^\s.{0,6}$|^.{0,6}\s$`)
 	// ordinaryValue matches a path, or words and numbers with separators between them, such as 30s, v1 and web-1, but not s3cr3t.
-	ordinaryValue = regexp.MustCompile(`^/|^(?:(?:[A-Z]?[a-z]+|[A-Z]+|v?\d+[a-z]{0,2})?(?:[-_./:,='" ]|$))*$`)
-	// passwordName matches a name that leaves no doubt, such as DB_PASSWORD, but not MAX_TOKENS or SORT_KEY.
-	passwordName = regexp.MustCompile(`(?i)` + secretSuffix + `[_\d]*$|` + userPassword.String())
+	ordinaryValue = regexp.MustCompile(`^/|^[a-z0-9_.-]+/[a-z0-9_./-]*$|^(?:(?:[A-Z]?[a-z]+|[A-Z]+|v?\d+[a-z]{0,2})?(?:[-_./:,='" ]|$))*$`)
+	// passwordName matches a name that leaves no doubt, such as DB_PASSWORD or SECRET_KEY_BASE, but not MAX_TOKENS or SORT_KEY. In a path
+	// such as /secrets/db/port, only the last name counts.
+	passwordName = regexp.MustCompile(`(?i)` + secretSuffix + `[_\d]*$|(?:passw(?:or)?d|secret)[^/]*$`)
 )
 
 // isLikelySecret reports whether a short value, or the text beside a placeholder, is a secret. name is the name of its setting.
@@ -49,8 +50,8 @@ func appendSecrets(all []string, name string, values ...string) []string {
 	return all
 }
 
-// newWordIndex indexes secrets that count only if no byte for which isWordByte holds comes directly before or after them.
-func newWordIndex(secrets []string, isWordByte func(byte) bool) *index {
+// newWordIndex indexes secrets that count only if joinsBefore does not hold for the byte before them, nor joinsAfter for the byte after.
+func newWordIndex(secrets []string, joinsBefore, joinsAfter func(byte) bool) *index {
 	var words []string
 	for _, secret := range secrets {
 		if !trivialValue.MatchString(secret) {
@@ -59,7 +60,7 @@ func newWordIndex(secrets []string, isWordByte func(byte) bool) *index {
 		}
 	}
 	x := newIndex(words)
-	x.isWordByte = isWordByte
+	x.joinsBefore, x.joinsAfter = joinsBefore, joinsAfter
 	return x
 }
 
@@ -67,11 +68,15 @@ func newWordIndex(secrets []string, isWordByte func(byte) bool) *index {
 // beside it into a whole word, and a second call of [Secrets.Hide] would change the result.
 func isLetter(b byte) bool { return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || b == '*' }
 
-func isLetterOrDigit(b byte) bool { return isLetter(b) || '0' <= b && b <= '9' || b == '_' }
+// isDigit reports whether a byte is a digit. The asterisk counts too, as it does for isLetter.
+func isDigit(b byte) bool { return '0' <= b && b <= '9' || b == '*' }
+
+func isLetterOrDigit(b byte) bool { return isLetter(b) || isDigit(b) || b == '_' }
+
+func never(byte) bool { return false }
 
 // WithoutShort returns s without the secrets that are hidden only as whole words. Use it for the names of keys that the checks compare,
 // since a password such as "app" would otherwise change the name /app/leader.
 func (s Secrets) WithoutShort() Secrets {
-	isShort := func(x *index) bool { return x.isWordByte != nil }
-	return Secrets{slices.DeleteFunc(slices.Clone(s.indexes), isShort)}
+	return Secrets{slices.DeleteFunc(slices.Clone(s.indexes), (*index).needsWholeWord)}
 }
