@@ -34,6 +34,15 @@ func (t Template) Fill(i int) string {
 	return strings.NewReplacer("{n}", strconv.Itoa(i%MaxN+1), "{id}", strconv.Itoa(t.FirstID+i%idsPerKey)).Replace(t.Value)
 }
 
+// normalizedValue returns the template's value as [views.Normalize] spells it, with its placeholders. Two unlikely numbers stand in for the
+// placeholders meanwhile, because {"id": {id}} is not JSON. A filled value would not do: if hunter1 became a secret, then hunter2 and
+// hunter12 would both be recorded as ***2.
+func (t Template) normalizedValue() string {
+	const n, id = "918273645501", "918273645502"
+	filled := strings.NewReplacer("{n}", n, "{id}", id).Replace(t.Value)
+	return strings.NewReplacer(n, "{n}", id, "{id}").Replace(views.Normalize(filled))
+}
+
 // Subject returns the name of the view's entry that holds the value of the template's key.
 func (t Template) Subject() record.Subject { return record.Subject{Kind: keyKind, Name: t.Key} }
 
@@ -74,7 +83,7 @@ func FromTemplates(templates []Template) *Workload {
 		w.Kinds = []record.Kind{{Name: keyKind, Every: 1}}
 		w.secrets = w.secrets.Union(redact.SecretsOfTemplate(t.Key, t.Value))
 		// Normalizing JSON can change how a secret is spelled.
-		if normalized := views.Normalize(t.Fill(0)); normalized != t.Fill(0) {
+		if normalized := t.normalizedValue(); normalized != t.Value {
 			w.secrets = w.secrets.Union(redact.SecretsOfTemplate(t.Key, normalized))
 		}
 	}
