@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -195,6 +196,22 @@ func TestAttendMasksSecretsOfEveryInput(t *testing.T) {
 	outputs := assertNoPlantedSecret(t, r, out, origins)
 	assert.Contains(t, outputs["record"], "password=*** pool=730000001", "the output of the probe")
 	assert.Contains(t, outputs["record"], "password=*** pool=730000002", "a value that was written")
+
+	// The password is in a command, in a watched key and in the view, but nothing marks it as a secret.
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
+	require.NoError(t, err)
+	defer client.Close()
+	_, err = client.Put(ctx, "/login/copy", password)
+	require.NoError(t, err)
+	view := `{"clusters": [{"cluster": "etcd", "keys": {"/login/copy": "` + password + `"}}]}`
+	out = t.TempDir()
+	r = call(ctx, append(outputFlagsIn(out), "attend", "--endpoints", endpoint, "--user", "app", "--password-file", passwordFile,
+		"--watches", "/login/", "--ask", "echo "+shell.Quote(view), "--values", "--for", "2s")...)
+	assertNoPlantedSecret(t, r, out, origins)
+	out = t.TempDir()
+	r = call(ctx, append(outputFlagsIn(out), "attend", "--endpoints", endpoint, "--user", "app", "--password-file", passwordFile,
+		"--probe", "true app "+password, "--for", "2s")...)
+	assertNoPlantedSecret(t, r, out, origins)
 	end()
 	<-lab.done
 }

@@ -301,10 +301,12 @@ func (sess *Session) recordedValue(text string) string {
 	if strings.ContainsRune(text, utf8.RuneError) { // also matches invalid UTF-8
 		text = replacementChars.ReplaceAllString(strings.ToValidUTF8(text, "\uFFFD"), "\uFFFD")
 	}
-	if sess.Values && text != "" {
+	normalized := views.Normalize(text)
+	// A value that contains the login's password is hashed rather than masked, because masking could make different values equal.
+	isShown := sess.Values && text != "" && sess.Login.Hide(normalized) == normalized
+	if isShown {
 		return cluster.RecordedValue(sess.workload, text)
 	}
-	text = views.Normalize(text)
-	hash := sha256.Sum256(append(sess.state.salt[:sha256.Size:sha256.Size], text...))
+	hash := sha256.Sum256(append(sess.state.salt[:sha256.Size:sha256.Size], normalized...))
 	return "#" + hex.EncodeToString(hash[:4])
 }
