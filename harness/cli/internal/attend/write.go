@@ -19,8 +19,8 @@ import (
 // writer writes the key of --write. It uses one member at a time. After an error it reconnects, possibly to another member, with the
 // current credentials.
 //
-// The writer changes only a key that it has created, and recognizes that key by its lease. This also works if the response to a write was
-// lost. A put by another client removes or replaces the lease, so the key then belongs to that client.
+// The writer changes only a key that it has created, and recognizes that key by its lease and its value. This also works if the response to
+// a write was lost. A put by another client changes the lease, or with ignore_lease only the value. The key then belongs to that client.
 type writer struct {
 	session *Session
 	cluster.Template
@@ -96,38 +96,57 @@ func (w *writer) put(ctx context.Context) error {
 		}
 		w.leases = append(w.leases, lease.ID)
 	}
-	return w.commit(ctx, revision, clientv3.OpPut(w.Key, w.value(), clientv3.WithLease(w.lastLease())))
+	return w.commit(ctx, revision, clientv3.OpPut(w.Key, w.value(w.n), clientv3.WithLease(w.lastLease())))
 }
 
 // remove deletes the key, unless it belongs to another client.
 func (w *writer) remove(ctx context.Context) error {
-	// A write may still be on its way. Without its lease, it cannot create the key again.
-	_, err := w.client.Revoke(ctx, w.lastLease())
-	if err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-		return err
-	}
-	// After a failed write, the key may still have an earlier lease.
 	revision, err := w.modRevision(ctx)
 	if err != nil {
 		return err
 	}
-	return w.commit(ctx, revision, clientv3.OpDelete(w.Key))
+	err = w.commit(ctx, revision, clientv3.OpDelete(w.Key))
+	if errors.Is(err, errKeyChanged) {
+		return w.remove(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	// A write may still be on its way. Without its lease, it cannot create the key again. The lease is revoked last, because that would
+	// also delete a value that another client has put with ignore_lease.
+	_, err = w.client.Revoke(ctx, w.lastLease())
+	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
+		return nil
+	}
+	return err
 }
 
 func (w *writer) lastLease() clientv3.LeaseID { return w.leases[len(w.leases)-1] }
 
 // modRevision returns the revision of the key's last change, or zero if the key does not exist. It returns errForeignKey if the key has
-// none of the writer's leases.
+// none of the writer's leases, or none of its values.
 func (w *writer) modRevision(ctx context.Context) (int64, error) {
 	found, err := w.client.Get(ctx, w.Key)
 	if err != nil || len(found.Kvs) == 0 {
 		return 0, err
 	}
 	kv := found.Kvs[0]
-	if !slices.Contains(w.leases, clientv3.LeaseID(kv.Lease)) {
+	isOwn := slices.Contains(w.leases, clientv3.LeaseID(kv.Lease)) && w.isOwnValue(string(kv.Value))
+	if !isOwn {
 		return 0, errForeignKey
 	}
 	return kv.ModRevision, nil
+}
+
+// isOwnValue reports whether one of the writer's attempts had this value. That is usually the latest attempt, but a restore from a backup
+// can bring back any earlier value.
+func (w *writer) isOwnValue(value string) bool {
+	for n := w.n; n > 0; n-- {
+		if w.value(n) == value {
+			return true
+		}
+	}
+	return false
 }
 
 // commit applies op if the key still has the revision that modRevision returned. op must be a put or a deletion, because etcd 3.5.4 can
@@ -141,14 +160,14 @@ func (w *writer) commit(ctx context.Context, revision int64, op clientv3.Op) err
 	return err
 }
 
-// value returns the value for the current write. Normally {n} is the number of the write. If a probe has to print the value, {n} is left to
-// Template.Fill, whose counter wraps around.
-func (w *writer) value() string {
+// value returns the value of write number n, counting from 1. Normally {n} is that number. If a probe has to print the value, {n} is left
+// to Template.Fill, whose counter wraps around.
+func (w *writer) value(n int) string {
 	t := w.Template
 	if !w.session.ProbeView {
-		t.Value = strings.ReplaceAll(t.Value, "{n}", strconv.Itoa(w.n))
+		t.Value = strings.ReplaceAll(t.Value, "{n}", strconv.Itoa(n))
 	}
-	return t.Fill(w.n - 1)
+	return t.Fill(n - 1)
 }
 
 // tryMembers calls try until f succeeds or finds another client's key, and at most once for each endpoint.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -173,6 +174,26 @@ func TestWriterYieldsToAnotherClient(t *testing.T) {
 			requireTheirs(t, s)
 			require.ErrorContains(t, s.err, "another client has written")
 			require.Empty(t, s.failed())
+		})
+	}
+}
+
+// A put with ignore_lease leaves the session's lease on the key, so only the value shows that the key belongs to another client.
+func TestWriterYieldsToPutThatKeepsItsLease(t *testing.T) {
+	testutil.SkipIfShort(t)
+	for name, isDue := range map[string]func(writeRequest) bool{
+		"before a write":      func(r writeRequest) bool { return r.number == 3 },
+		"before the deletion": func(r writeRequest) bool { return r.isDeletion },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := runWriter(t, 10*time.Second, func(r writeRequest, other *clientv3.Client) error {
+				if isDue(r) {
+					_, err := other.Put(other.Ctx(), probeKey, "theirs", clientv3.WithIgnoreLease())
+					assert.NoError(t, err)
+				}
+				return r.send()
+			})
+			requireTheirs(t, s)
 		})
 	}
 }
