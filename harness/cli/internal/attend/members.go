@@ -19,11 +19,11 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// On every readsForStatus-th read of a member, the session also requests its status, to learn the leader. On every readsForCheck-th read,
-// it refreshes the member list and looks for events that the watches missed.
+// On every readsForStatus-th read of a member, the session also requests its status, to learn the leader. On every readsForMembers-th
+// read, it refreshes the member list.
 const (
-	readsForStatus = 5
-	readsForCheck  = 60
+	readsForStatus  = 5
+	readsForMembers = 60
 )
 
 // members tracks the members that are queried, each named by its endpoint's host and port. sess.mu guards all fields.
@@ -87,7 +87,7 @@ func (sess *Session) pollMember(ctx context.Context, member string, client *clie
 	}
 	sess.mu.Lock()
 	sess.members.recordAnswer(member, read.Header.MemberId, sess.Now())
-	n, behind := sess.members.reads[member], sess.pendingRevision
+	n := sess.members.reads[member]
 	sess.mu.Unlock()
 	sess.handleHeader(read.Header, before, client)
 	if n%readsForStatus == 1 {
@@ -99,14 +99,10 @@ func (sess *Session) pollMember(ctx context.Context, member string, client *clie
 			sess.reportStatusDenied()
 		}
 	}
-	if n%readsForCheck == 1 {
-		if sess.Discover {
-			sess.discover(ctx, client)
-		}
+	if n%readsForMembers == 1 && sess.Discover {
+		sess.discover(ctx, client)
 	}
-	if n%readsForCheck == 1 || behind > 0 {
-		sess.checkMissedEvents(ctx, kv, behind)
-	}
+	sess.checkMissedEvents(ctx, kv)
 	if n%readsForStatus == 1 {
 		sess.learnTTL(ctx, pb.NewLeaseClient(client.ActiveConnection()))
 	}

@@ -245,34 +245,6 @@ func (sess *Session) earliestCommit(revision int64) (at time.Time) {
 	return at
 }
 
-// checkMissedEvents queries a member for keys that were modified after the last event that the watches delivered, up to revision upTo. If
-// upTo is zero, there is no upper limit. It records the first such revision in state.missed.
-func (sess *Session) checkMissedEvents(ctx context.Context, kv pb.KVClient, upTo int64) {
-	complete := true
-	for _, prefix := range sess.prefixes {
-		sess.mu.Lock()
-		next := sess.state.next[prefix]
-		sess.mu.Unlock()
-		r, err := kv.Range(ctx, &pb.RangeRequest{
-			Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix)), MinModRevision: next, MaxModRevision: upTo,
-			KeysOnly: true, Limit: 1,
-		})
-		if complete = complete && err == nil && len(r.Kvs) == 0; err != nil || len(r.Kvs) == 0 {
-			continue
-		}
-		sess.mu.Lock()
-		if sess.state.missed.revision == 0 {
-			sess.state.missed = revisionSample{at: time.Now(), revision: r.Kvs[0].ModRevision}
-		}
-		sess.mu.Unlock()
-	}
-	sess.mu.Lock()
-	defer sess.mu.Unlock()
-	if complete && sess.pendingRevision == upTo {
-		sess.pendingRevision = 0
-	}
-}
-
 // isCompared reports whether a key is expected in the programs' views.
 func (sess *Session) isCompared(key string) bool {
 	if sess.ProbeView {
