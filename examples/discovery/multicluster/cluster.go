@@ -10,14 +10,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 )
 
 const (
-	requestTimeout = 5 * time.Second // for a login, a read of all keys, or the creation of a watch; raise it for a large prefix
-	backoffCap     = 3 * time.Second // the longest pause between two dials, instead of gRPC's two minutes
+	requestTimeout = 5 * time.Second  // for a login, a read of all keys, or the creation of a watch; raise it for a large prefix
+	redialCap      = 3 * time.Second  // the longest pause between two dials, instead of gRPC's two minutes
+	firstBackoff   = 2 * time.Second  // the longest pause after a first error; it doubles with each further error
+	backoffCap     = 10 * time.Second // the longest pause after any error
+	stableAfter    = 30 * time.Second // an attempt that lasts this long has worked, so its error counts as a first error
 )
 
 // Snapshot is the last known state of a cluster. Callers share Values, and must not modify it.
@@ -33,6 +37,10 @@ type cluster struct {
 	config   clientv3.Config
 	stop     context.CancelFunc
 	snapshot atomic.Pointer[Snapshot]
+
+	// Only run uses these fields.
+	backoff      time.Duration // the upper limit of the last pause
+	attemptBegan time.Time     // when the last pause ended
 }
 
 // run keeps the snapshot up to date until ctx ends.
@@ -55,16 +63,22 @@ func (c *cluster) run(ctx context.Context) {
 func (c *cluster) pauseAfter(ctx context.Context, err error) {
 	last := c.snapshot.Load()
 	c.snapshot.Store(&Snapshot{Values: last.Values, Revision: last.Revision, Err: err})
+	// A successful read does not reset the backoff. Otherwise a watch that always fails would repeat the read of all keys at full speed.
+	if time.Since(c.attemptBegan) >= stableAfter {
+		c.backoff = 0
+	}
+	c.backoff = min(max(2*c.backoff, firstBackoff), backoffCap)
 	select {
-	case <-time.After(time.Second + rand.N(time.Second)):
+	case <-time.After(c.backoff/2 + rand.N(c.backoff/2)):
 	case <-ctx.Done():
 	}
+	c.attemptBegan = time.Now()
 }
 
 // connect creates a client. With a password it also logs in, and so fails while the cluster is unreachable.
 func connect(ctx context.Context, config clientv3.Config) (*clientv3.Client, error) {
 	redial := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: 20 * time.Second}
-	redial.Backoff.MaxDelay = backoffCap
+	redial.Backoff.MaxDelay = redialCap
 	config.DialOptions = append(slices.Clone(config.DialOptions), grpc.WithConnectParams(redial))
 	config.DialKeepAliveTime = 10 * time.Second
 	config.DialKeepAliveTimeout = 3 * time.Second
@@ -75,9 +89,7 @@ func connect(ctx context.Context, config clientv3.Config) (*clientv3.Client, err
 
 // follow reads all keys, and then watches them until the watch ends. Each call begins with a read, so a compaction needs no special case.
 func (c *cluster) follow(ctx context.Context, client *clientv3.Client) error {
-	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
-	defer cancel()
-
+	ctx = clientv3.WithRequireLeader(ctx)
 	readCtx, cancelRead := context.WithTimeout(ctx, requestTimeout)
 	defer cancelRead()
 	read, err := client.Get(readCtx, c.prefix, clientv3.WithPrefix())
@@ -88,8 +100,23 @@ func (c *cluster) follow(ctx context.Context, client *clientv3.Client) error {
 	for _, kv := range read.Kvs {
 		values[string(kv.Key)] = string(kv.Value)
 	}
-	revision := read.Header.Revision
-	c.snapshot.Store(&Snapshot{Values: maps.Clone(values), Revision: revision})
+	c.snapshot.Store(&Snapshot{Values: values, Revision: read.Header.Revision})
+
+	err = c.watch(ctx, client)
+	// gRPC uses the members in turn. If two are reachable, every read could go to the healthy member, and every watch to the member that
+	// has no leader. A second watch goes to the next member.
+	if errors.Is(err, rpctypes.ErrNoLeader) {
+		err = c.watch(ctx, client)
+	}
+	return err
+}
+
+// watch applies the changes after the snapshot's revision, until the watch ends.
+func (c *cluster) watch(ctx context.Context, client *clientv3.Client) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	last := c.snapshot.Load()
+	values, revision := maps.Clone(last.Values), last.Revision
 
 	watcher := clientv3.NewWatcher(client) // its new stream uses the current auth token, and may go to another member
 	defer watcher.Close()

@@ -65,6 +65,7 @@ func (m *Manager) Close() {
 
 func (m *Manager) start(config clientv3.Config, initial *Snapshot) *cluster {
 	ctx, stop := context.WithCancel(context.Background())
+	config.Endpoints = slices.Clone(config.Endpoints) // the caller may reuse its slice for the next Apply
 	c := &cluster{prefix: m.Prefix, config: config, stop: stop}
 	c.snapshot.Store(initial)
 	m.running.Go(func() { c.run(ctx) })
