@@ -61,6 +61,19 @@ func TestSoakOfHedgedResumesWithReference(t *testing.T) {
 	require.Contains(t, string(runs), `"manager":"reference"`, output)
 }
 
+func TestSoakOfProtectedAdvisesNewSoak(t *testing.T) {
+	dir := t.TempDir()
+	const params = `{"version": 1, "first_seed": 1, "last_seed": 1, "engine": "virtual", "manager": "protected", "shard": "0/1"}`
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "soak.json"), []byte(params), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "runs.jsonl"), nil, 0o600))
+
+	for _, flags := range [][]string{nil, {"--manager", "naive"}} {
+		output, status := runCommand(t.Context(), catalogue(), append([]string{"soak", "--resume", "--out", dir}, flags...)...)
+		require.Equal(t, 2, status, output)
+		require.Contains(t, output, "start a new soak with another --manager and another --out")
+	}
+}
+
 func TestOwnManagerMayBeCalledHedged(t *testing.T) {
 	own := catalogue()
 	own.Candidates[1].Name = "hedged"
