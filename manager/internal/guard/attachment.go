@@ -41,8 +41,8 @@ type attachment struct {
 	// that response arrived.
 	progress   int64
 	progressAt time.Time
-	// confirmed is true once a probe, or without probes any watch response, has shown that the reader is up to date. unproven is true if the
-	// reader has not passed a probe for too long.
+	// confirmed is true once a probe, or without probes any watch response, has shown that the reader is up to date. unproven is true if
+	// the reader has not passed a probe for too long.
 	confirmed, unproven bool
 }
 
@@ -146,8 +146,8 @@ func (a *attachment) reasonToLeave() error {
 	return &OpError{Where: a.watch.where(a.member, a.begun), Op: "watch", Err: refusal}
 }
 
-// healthyFor returns how much longer the attachment counts as healthy unless another probe finds nothing wrong. Attaching does not restart this time, so a
-// slow snapshot or failed attempts on other members may already have used it up.
+// healthyFor returns how much longer the attachment counts as healthy unless another probe finds nothing wrong. Attaching does not restart
+// this time, so a slow snapshot or failed attempts on other members may already have used it up.
 func (a *attachment) healthyFor() time.Duration {
 	return a.watch.cfg.Options.unprovenAfter() - time.Since(a.position.checked)
 }

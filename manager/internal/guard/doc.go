@@ -1,5 +1,5 @@
-// Package guard watches the keys under a prefix of one etcd cluster, and keeps them current while a member is stale. It provides the watches
-// of the reference manager, whose README lists their cost and their limits. Begin reading at [Client.WatchChanges], and then follow
+// Package guard watches the keys under a prefix of one etcd cluster, and keeps them current while a member is stale. It provides the
+// watches of the reference manager, whose README lists their cost and their limits. Begin reading at [Client.WatchChanges], and then follow
 // reader.go, attachment.go and grace.go.
 //
 // A plain watch trusts its member. But for as long as a leader's disk hangs, it keeps calling itself leader and answering progress

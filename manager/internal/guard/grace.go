@@ -6,9 +6,9 @@ import (
 )
 
 // After a probe, a reader requests progress, and its member has a grace period to report the probe's revision. A member that reports a
-// lower revision is late. But switching members helps only if that member is at fault, and each switch adds load. So a reader stays on a late
-// member for a while if the other reader is up to date. The grace period also grows with the network's latency, while the link is congested,
-// and when all members are late.
+// lower revision is late. But switching members helps only if that member is at fault, and each switch adds load. So a reader stays on a
+// late member for a while if the other reader is up to date. The grace period also grows with the network's latency, while the link is
+// congested, and when all members are late.
 
 // busyLink is how many bytes must arrive ahead of a response to show that a link has a queue.
 const busyLink = 8 << 10

@@ -14,8 +14,8 @@ type Options struct {
 	ProgressInterval time.Duration
 	// IdleTimeout is how long a member may be silent before a watch leaves it. Default 10 s, so that one lost answer causes no move.
 	IdleTimeout time.Duration
-	// FailWaitOnIdle makes a wait for a checkpoint in package manager/tidb fail after IdleTimeout without a response on its watch. The watch
-	// itself continues as usual.
+	// FailWaitOnIdle makes a wait for a checkpoint in package manager/tidb fail after IdleTimeout without a response on its watch. The
+	// watch itself continues as usual.
 	FailWaitOnIdle bool
 	// WithoutProbe turns the freshness probe off. Then a watch does not notice a leader with a hung disk, which keeps answering progress
 	// requests. It stays on that leader, and depends on its other stream.

@@ -25,9 +25,9 @@ func (p *position) resumeRevision() int64 { return max(p.reached, p.quietUntil) 
 
 // limitSkip decides how far the reader may skip ahead after its attachment has ended with err.
 //
-// It may skip only if it leaves a late or silent member of a cluster that still answers probes. Otherwise the connection has failed, and the
-// reader resumes at its last event, as a plain watch does. It also skips only revisions that the other reader's member has vouched for, so
-// that one member's false progress cannot hide an event from both readers.
+// It may skip only if it leaves a late or silent member of a cluster that still answers probes. Otherwise the connection has failed, and
+// the reader resumes at its last event, as a plain watch does. It also skips only revisions that the other reader's member has vouched for,
+// so that one member's false progress cannot hide an event from both readers.
 func (a *attachment) limitSkip(err error) {
 	w := a.watch
 	isVoluntary := errors.As(err, new(*StaleError)) || errors.As(err, new(*IdleTimeoutError))

@@ -25,7 +25,8 @@ func isCompaction(err error) bool {
 // needsRead reports whether the reader must read a snapshot before it can watch a server whose history is h.
 //
 // That includes the first reader to return after a long outage. In that time, the cluster can be restored from a backup and pass the
-// reader's revision again, and no event would show what was undone. The other reader can then resume, because it is compared with the first.
+// reader's revision again, and no event would show what was undone. The other reader can then resume, because it is compared with the
+// first.
 func (r *reader) needsRead(h *history) bool {
 	w := r.watch
 	w.mu.Lock()

@@ -24,8 +24,9 @@ type state struct {
 	positions [2]*position
 	// ahead is the position of the reader whose keys are shown.
 	ahead *position
-	// reconnecting is nil while a reader is attached. Otherwise it is the position of the reader that was attached last, and the other reader
-	// waits for it. So an outage causes no more attempts than with one reader, and a reader that can resume gets the only member in reach.
+	// reconnecting is nil while a reader is attached. Otherwise it is the position of the reader that was attached last, and the other
+	// reader waits for it. So an outage causes no more attempts than with one reader, and a reader that can resume gets the only member in
+	// reach.
 	reconnecting *position
 	// unpublished has the keys that changed since the last published snapshot. unequal has the keys on which the two readers
 	// differ. With these sets, an update need not look at any other key.
@@ -52,8 +53,8 @@ type position struct {
 	// reached is the revision up to which the reader has delivered everything. Only snapshots and events raise it, never a progress
 	// response: a member that withholds events may still answer progress requests, with a revision past those events.
 	reached int64
-	// quietUntil is the revision up to which a member's progress responses have reported no further event, or zero. It only decides where the
-	// reader resumes; see progress.go.
+	// quietUntil is the revision up to which a member's progress responses have reported no further event, or zero. It only decides where
+	// the reader resumes; see progress.go.
 	quietUntil int64
 	// readAt is the revision of the reader's last snapshot. At that revision the reader is right, whatever the other one has.
 	readAt int64

@@ -16,8 +16,8 @@ import (
 //
 // A server that fails the check is refused. Only the configuration defines which cluster is meant, so only configured endpoints can switch
 // the client to another cluster, which begins a new history. A majority of them does so at once, unless they have only dropped out of a
-// cluster that still works. Endpoints that do not answer count against the switch. Otherwise, during a short outage, the client would follow
-// any etcd that has taken over one address. For a long outage, see minority.go.
+// cluster that still works. Endpoints that do not answer count against the switch. Otherwise, during a short outage, the client would
+// follow any etcd that has taken over one address. For a long outage, see minority.go.
 //
 // The first server to answer begins the first history. If it belongs to another etcd, it is followed until the others outvote it.
 

@@ -176,8 +176,8 @@ func TestWatchBacksOffWhileAllMembersAreLate(t *testing.T) {
 	})
 }
 
-// delayProgress is a fault that delays a member's progress responses by 1.5 s. After each probe, the member's next response is therefore the
-// answer to an earlier request, and has an old revision.
+// delayProgress is a fault that delays a member's progress responses by 1.5 s. After each probe, the member's next response is therefore
+// the answer to an earlier request, and has an old revision.
 type delayProgress struct{ member *harness.Member }
 
 func (delayProgress) Name() string   { return "DelayProgress" }
