@@ -40,7 +40,8 @@ func overNarrowLink(alpha *testcluster.Fake, rate int) manager.Target {
 // to "last".
 func startBurst(t *testing.T, alpha *testcluster.Fake, rate int) service {
 	s := start(t, overNarrowLink(alpha, rate))
-	time.Sleep(5 * time.Second)
+	// Write between two probes. A probe amid the writes would see only some of them, and prove the view as soon as those have arrived.
+	time.Sleep(5*time.Second + 100*time.Millisecond)
 
 	for range 200 {
 		alpha.Put(prefix+"large", strings.Repeat("x", 10_000))
@@ -88,13 +89,17 @@ func TestWatchLeavesMemberThatFreezesDuringBurst(t *testing.T) {
 		s := startBurst(t, alpha, 100_000)
 		time.Sleep(5 * time.Second)
 		alpha.Members[0].Freeze()
-		for range 13 {
-			time.Sleep(time.Second)
+		frozen := time.Now()
+		for alpha.Members[2].Creates.Load() == 0 {
 			require.False(t, s.view().Healthy)
+			require.Less(t, time.Since(frozen), 13*time.Second, "the stream has not left the frozen member")
+			time.Sleep(100 * time.Millisecond)
+			synctest.Wait()
 		}
-		require.Equal(t, []int64{1, 1, 1}, alpha.Creates())
 
-		time.Sleep(5 * time.Second)
+		// The other stream has the whole burst about 15 s after the freeze. The next probe may go to the frozen member and time out, or
+		// queue behind the data of the stream that has moved, so only the third probe is sure to prove the view.
+		time.Sleep(19*time.Second - time.Since(frozen))
 		s.requireValue("last")
 	})
 }
