@@ -146,23 +146,28 @@ func TestReleasingLockWithErrorFails(t *testing.T) {
 	require.Contains(t, requireFailure(t, r, "one owner"), "although its lease was fresh")
 }
 
-func TestManyKeysAllowTwoGracePeriods(t *testing.T) {
+// A manager whose probes fetch only the cluster's revision needs one grace period for its progress request, and one for the response. The
+// failover bound allows for both if the manager declares a CompareInterval.
+func TestCompareIntervalAllowsTwoGracePeriods(t *testing.T) {
 	testutil.Long(t)
-	c := scenarios.ManyKeys()
-	usual := c.Timing
-	c.Timing = func(suggested harness.ManagerTiming) harness.ManagerTiming {
-		suggested.ProbeGrace, suggested.IdleTimeout = 25*time.Second, 90*time.Second
-		return usual(suggested)
+	for compareInterval, want := range map[time.Duration]record.Outcome{0: record.Failed, time.Second: record.Passed} {
+		c := scenarios.Reference()
+		c.Timing = func(suggested harness.ManagerTiming) harness.ManagerTiming {
+			suggested.ProbeGrace = 25 * time.Second
+			suggested.IdleTimeout = 90 * time.Second
+			suggested.CompareInterval = compareInterval
+			return suggested
+		}
+		r := execute(t, threeMembers, c, func(w *harness.World) {
+			w.StartManager()
+			w.Sleep(5 * time.Second)
+			for _, member := range w.Cluster("alpha").AttachedMembers() {
+				defer w.Inject(fault.HangApply(member)).Heal()
+			}
+			w.Sleep(time.Minute)
+		})
+		require.Equal(t, want, r.Outcome, r.String())
 	}
-	r := execute(t, threeMembers, c, func(w *harness.World) {
-		follower := w.Cluster("alpha").Followers()[0]
-		w.StartManager(harness.WatchOn(follower))
-		w.Sleep(5 * time.Second)
-		hang := w.Inject(fault.HangApply(follower))
-		w.Sleep(time.Minute)
-		hang.Heal()
-	})
-	require.Equal(t, record.Passed, r.Outcome, r.String())
 }
 
 // The failover bound includes a manager's long backoff, such as kube-apiserver's 30 s, only once. If the bound counted the backoff again as
