@@ -209,3 +209,20 @@ func TestChangedTargetFailsNoWait(t *testing.T) {
 		require.Equal(t, advance{value: 1}, <-waiting)
 	})
 }
+
+// Without probes, a watch rereads its keys after its idle timeout. That must not restart the timer of a wait that began a little later.
+func TestRereadDoesNotProlongWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		options := tidb.PresetBR()
+		options.WithoutProbe = true
+		alpha, silent := startSilenceable(t, 3, checkpointPrefix)
+		silent.Store(true)
+		m := startManager(t, configWith(options), fakeTarget(alpha, "alpha"))
+		time.Sleep(5 * time.Second)
+
+		waiting := wait(t.Context(), m, 0)
+		time.Sleep(options.IdleTimeout + time.Second)
+		require.Len(t, waiting, 1)
+		require.ErrorAs(t, (<-waiting).err, new(*manager.IdleTimeoutError))
+	})
+}

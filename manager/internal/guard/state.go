@@ -33,7 +33,7 @@ type state struct {
 	unpublished, unequal keySet
 	// clusterID is etcd's cluster id; zero until a member has answered.
 	clusterID uint64
-	// responded is when a reader last got a snapshot, a new event or a progress response.
+	// responded is when a reader last got a new event or a progress response, or else when the keys were first read.
 	responded time.Time
 	// newest is the latest write seen.
 	newest fact
@@ -120,7 +120,9 @@ func (s *state) replace(p *position, resp *pb.RangeResponse, begun time.Time) {
 	s.touchReplaced(p, before)
 	p.history, p.reached, p.proven = s.history, resp.Header.Revision, begun
 	p.checked = begun
-	s.responded = time.Now()
+	if s.responded.IsZero() {
+		s.responded = time.Now()
+	}
 	p.quietUntil, p.readAt = 0, p.reached
 	if p.reached == s.ahead.reached {
 		s.show(p)

@@ -36,7 +36,7 @@ type Snapshot struct {
 	// reached. Before etcd 3.5.8, a member can report that revision while it still has events to send, so Proven can be too recent
 	// for a watch that is catching up. Zero until the cluster has answered.
 	Proven time.Time
-	// Responded is when the watch last read its keys, or got a new event or a progress response. Zero until the cluster has answered.
+	// Responded is when the watch last got a new event or a progress response, or else when it first read its keys. Zero until then.
 	Responded time.Time
 	// ClusterID is etcd's cluster id, which distinguishes different clusters at the same endpoints; zero until the cluster has answered.
 	ClusterID uint64
