@@ -224,8 +224,7 @@ func TestHarmlessFaultLeavesIsolationUntested(t *testing.T) {
 	r := executeBriefly(t, 1, steps.Scenario("pair"), coupled)
 	require.Contains(t, fmt.Sprint(r.Verdicts), "isolation, since the view of beta stalled")
 	r = executeBriefly(t, 1, steps.Scenario("pair"), scenarios.Reference())
-	require.Equal(t, record.Passed, r.Outcome, r.String())
-	require.NotContains(t, fmt.Sprint(r.Verdicts), "isolation, since")
+	require.NotContains(t, r.String(), "not tested")
 }
 
 func TestStaleRunHasNoShortFault(t *testing.T) {

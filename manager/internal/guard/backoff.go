@@ -8,10 +8,6 @@ import (
 // jitter is how much a pause varies, so that many watches that failed together do not retry together.
 const jitter = 0.1
 
-// soonest is the shortest delay of a timer. In a testing/synctest bubble, two timers that are due as soon as they are set can crash Go's
-// race detector.
-const soonest = time.Nanosecond
-
 // Backoff is a pause between attempts that doubles from Base to Limit and varies by 10 %. It is not safe for concurrent use.
 type Backoff struct {
 	Base, Limit time.Duration
@@ -36,7 +32,7 @@ func Pause(ctx context.Context, d time.Duration) bool { return pauseUntil(ctx, d
 // pauseUntil is a Pause that also ends when it can receive from wake.
 func pauseUntil(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	select {
-	case <-time.After(max(d, soonest)):
+	case <-time.After(d):
 	case <-wake:
 	case <-ctx.Done():
 		return false

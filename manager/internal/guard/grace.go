@@ -48,7 +48,7 @@ func (a *attachment) startGrace(p probe) {
 	grace := 2 * (o.ProbeGrace + p.latency) // for the progress request, and for its response
 	// On a new watch the progress request is delayed, because etcd drops it until the watch has caught up, which takes up to 100 ms.
 	delay := min(o.ProbeGrace, o.ProgressInterval) - time.Since(a.created)
-	a.stream.progress.Reset(max(delay, soonest))
+	a.stream.requestProgressAfter(delay)
 	if time.Since(a.lateAt) > o.Quarantine {
 		a.slack = 0
 	}

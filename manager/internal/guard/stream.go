@@ -21,6 +21,8 @@ type stream struct {
 	responses chan *pb.WatchResponse
 	// progress fires when the next progress request is due. Each request resets it to the interval.
 	progress *time.Timer
+	// progressDue gets a signal if a progress request is due at once.
+	progressDue chan struct{}
 	// ended receives the one error that ended the stream.
 	ended chan error
 	tasks sync.WaitGroup
@@ -30,7 +32,10 @@ type stream struct {
 // supportsProgress. Both happen in goroutines, since opening a stream waits for the connection, and sending waits if the member does not
 // read.
 func openStream(ctx context.Context, client *clientv3.Client, create *pb.WatchCreateRequest, interval time.Duration) *stream {
-	s := &stream{responses: make(chan *pb.WatchResponse), progress: time.NewTimer(interval), ended: make(chan error, 1)}
+	s := &stream{
+		responses: make(chan *pb.WatchResponse), ended: make(chan error, 1),
+		progress: time.NewTimer(interval), progressDue: make(chan struct{}, 1),
+	}
 	s.tasks.Go(func() { s.ended <- s.run(ctx, client, create, interval) })
 	return s
 }
@@ -71,15 +76,27 @@ func (s *stream) run(ctx context.Context, client *clientv3.Client, create *pb.Wa
 // crashes on them. Both reject a watch on an empty range immediately, but only a member identifies itself in the response.
 func supportsProgress(refusal *pb.WatchResponse) bool { return refusal.Header.GetClusterId() != 0 }
 
+// requestProgressAfter schedules the next progress request. It sets no timer that is due at once, because in a testing/synctest bubble two
+// such timers can crash Go's race detector.
+func (s *stream) requestProgressAfter(delay time.Duration) {
+	if delay > 0 {
+		s.progress.Reset(delay)
+	} else {
+		signal(s.progressDue)
+	}
+}
+
 // requestProgress requests progress until ctx ends.
 func (s *stream) requestProgress(ctx context.Context, rpc pb.Watch_WatchClient, interval time.Duration) {
 	for {
 		select {
 		case <-s.progress.C:
-			s.progress.Reset(interval)
-			_ = rpc.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
+		case <-s.progressDue:
 		case <-ctx.Done():
 			return
 		}
+
+		s.progress.Reset(interval)
+		_ = rpc.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
 	}
 }

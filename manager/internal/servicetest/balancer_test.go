@@ -69,13 +69,12 @@ func TestHealthyBalancerKeepsConnectionAndProofs(t *testing.T) {
 		s := start(t, behindBalancer(alpha))
 		time.Sleep(time.Minute)
 		for range 60 {
-			// After a write, the proof needs a progress response, which follows the probe by a moment.
-			time.Sleep(time.Millisecond)
-			require.Equal(t, time.Millisecond, time.Since(s.view().Proven()))
+			synctest.Wait()
+			require.Zero(t, time.Since(s.view().Proven()))
 
 			// The next call of view runs at the same instant as a probe. Whichever is first, Proven must be no older than the previous
 			// probe.
-			time.Sleep(time.Second - time.Millisecond)
+			time.Sleep(time.Second)
 			require.LessOrEqual(t, time.Since(s.view().Proven()), time.Second)
 		}
 		require.Zero(t, alpha.Members[1].Dials.Load())
