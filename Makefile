@@ -21,7 +21,7 @@ help: ## this list
 	@echo; echo 'The steps of make night, and other slow targets, are in .ci/night.mk.'
 
 docs: ## the generated parts of the docs: the commands, the scenario index, the checks, the fixes, the failpoints and the README's picture
-	go test ./internal/repotest ./harness/cli -run TestGenerated -update -count 1
+	go test ./harness/internal/repotest ./harness/cli -run TestGenerated -update -count 1
 
 # The compiler and the linker get a lower priority, so that they do not stall the tests that already run. They are short-lived, so
 # they collect garbage only near a limit.
@@ -72,7 +72,7 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	@files=$$($(TOOL) gofumpt -l $(CODE)); test -z "$$files" || { echo "not formatted by gofumpt:"; echo "$$files"; exit 1; }
 	@long=$$(find $(CODE) -name '*.go' -exec cat {} + | sed 's/\t/    /g' | LC_ALL=C.UTF-8 grep -E '^.{141}'); \
 		test -z "$$long" || { echo "longer than 140 columns:"; echo "$$long"; exit 1; }
-	go vet ./... $(addprefix ./harness/schedule/shrink/testdata/,virtual embedded process)
+	go vet ./... $(addprefix ./harness/internal/shrink/testdata/,virtual embedded process)
 	cd examples && go vet ./...
 	cd examples/service && go vet ./...
 	$(TOOL) staticcheck ./...
@@ -102,7 +102,7 @@ REPEATS ?= 2
 
 test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same digest; UPDATE=-update regenerates golden transcripts
 	go run ./cmd/stormwatch overlay $(BUILD)/overlay
-	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./harness/replay
+	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./internal/replay
 	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 3h \
 		-need-replay -first-seed $(SEED) -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
 	STORMWATCH_REPLAY_BUILD=yes go test ./harness/cli/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
@@ -113,7 +113,7 @@ test-patched: ## stormwatch test in a user's module; after test-replay it has li
 newest-go: ## the tests that depend on Go's runtime, with the newest Go that the module proxy has, release candidates too
 	@versions=$$(go list -m -versions go) && export GOTOOLCHAIN=go$${versions##* } && go version || \
 		{ echo "the module proxy offers no Go toolchain: skipping this check"; exit 0; }; \
-	STORMWATCH_TIER=long go test -vet=off ./harness/etcdtest ./harness/virtual ./harness/replay ./internal/goroutine ./internal/gobuild && \
+	STORMWATCH_TIER=long go test -vet=off ./harness/etcdtest ./harness/virtual ./internal/replay ./internal/goroutine ./internal/gobuild && \
 	go test -vet=off ./harness/cli ./harness/cli/internal/runner -run 'Crash|Panic|DeathOfChild'
 
 # Each day has a thousand seeds of its own.

@@ -94,7 +94,7 @@ test-memory: ## attend for a simulated day
 	go test -count 1 -timeout 3h ./harness/cli/internal/attend -run MemoryStopsGrowingAfterTwoHours -day
 
 test-docs: ## every command of every document, as typed
-	go test -count 1 -timeout 2h ./internal/repotest ./cmd/stormwatch -all
+	go test -count 1 -timeout 2h ./harness/internal/repotest ./cmd/stormwatch -all
 
 # Four minutes on two cores. The first time it also downloads and builds Kubernetes' storage and go-zero, which takes another three.
 test-wild: ## tests of widely used libraries: examples/wild
@@ -103,7 +103,7 @@ test-wild: ## tests of widely used libraries: examples/wild
 
 test-programs: ## real programs in other languages: examples/programs. The first run installs them
 	examples/programs/install
-	$(call twice,go test -timeout 40m ./internal/repotest -run TestTrackRecordProgramsReproduce -count 1 -parallel 4 -programs)
+	$(call twice,go test -timeout 40m ./harness/internal/repotest -run TestTrackRecordProgramsReproduce -count 1 -parallel 4 -programs)
 
 test-settings: ## the settings that explain gives for etcdctl, Python and Node, with the effects that it claims; about four minutes
 	examples/programs/install
@@ -133,14 +133,14 @@ test-kubernetes: ## docs/kubernetes.md and examples/kubernetes/mistakes. Without
 	test -x $(KUBEBUILDER_ASSETS)/kube-apiserver || go -C examples/kubernetes build -o $(KUBERNETES)/kube-apiserver ./apiserver
 	go -C examples/kubernetes test ./fence
 	go -C examples/kubernetes build -o $(KUBERNETES)/ ./controller ./mistakes
-	KUBEBUILDER_ASSETS=$(KUBEBUILDER_ASSETS) go test ./internal/repotest -run 'TestAControllerFails|TestControllerMistakes' -count 1 -timeout 40m \
+	KUBEBUILDER_ASSETS=$(KUBEBUILDER_ASSETS) go test ./harness/internal/repotest -run 'TestAControllerFails|TestControllerMistakes' -count 1 -timeout 40m \
 		-parallel 4 -controller $(KUBERNETES)/controller -mistakes $(KUBERNETES)/mistakes
 
 PROMETHEUS := v0.316.0
 
 test-alert: ## the alert of docs/reference/game-days.md, in Prometheus' own engine. The first run builds it, which takes a few minutes
 	test -x $(BUILD)/promtool || GOBIN=$(abspath $(BUILD)) go install github.com/prometheus/prometheus/cmd/promtool@$(PROMETHEUS)
-	go test ./internal/repotest -run TestTheAlert -count 1 -promtool $(abspath $(BUILD))/promtool
+	go test ./harness/internal/repotest -run TestTheAlert -count 1 -promtool $(abspath $(BUILD))/promtool
 
 test-patroni: ## Patroni, whose replica believes a silent watch: it fails as the track record says. The first time it installs PostgreSQL
 	examples/programs/patroni/install

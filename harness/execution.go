@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/requirement"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/replay"
 )
 
 // This file has what surrounds the steps of a run: the engine, the world, and the end of the record. The steps are in execute.go.

@@ -11,13 +11,10 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bench"
-	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/tidb"
@@ -77,15 +74,12 @@ func measureIdleIn(t *testing.T, e *virtual.Engine, clusters, members int, cfg *
 	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	board := point.NewBoard(e.Timing().Heartbeat, nil)
-	defer board.Close()
 	var requests, messages atomic.Int64
 	var targets []manager.Target
 	for i := range clusters {
 		name := fmt.Sprintf("c%d", i)
-		env := harness.Env{
-			Timing: e.Timing(), Log: zap.NewNop(), Recorder: record.NewRecorder(e.Timing()), Board: board, Dir: filepath.Join(dir, name),
-		}
+		env := harness.NewEnv(e.Timing(), filepath.Join(dir, name))
+		defer env.Board.Close()
 		require.NoError(t, os.Mkdir(env.Dir, 0o700))
 		running, err := e.Start(ctx, harness.Spec{Name: name, Members: members}, env)
 		require.NoError(t, err)

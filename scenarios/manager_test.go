@@ -17,9 +17,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
@@ -31,8 +28,8 @@ import (
 type testCluster struct {
 	t       *testing.T
 	timing  bound.Timing
-	board   *point.Board
-	running engine.Addresses
+	env     harness.Env
+	running harness.Members
 }
 
 var memberNames = []string{"m1", "m2", "m3"}
@@ -47,16 +44,13 @@ func withCluster(t *testing.T, test func(c *testCluster)) {
 		defer os.RemoveAll(dir)
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		board := point.NewBoard(e.Timing().Heartbeat, nil)
-		defer board.Close()
-		env := harness.Env{
-			Timing: e.Timing(), Log: zap.NewNop(), Recorder: record.NewRecorder(e.Timing()), Board: board, Dir: filepath.Join(dir, "alpha"),
-		}
+		env := harness.NewEnv(e.Timing(), filepath.Join(dir, "alpha"))
+		defer env.Board.Close()
 		require.NoError(t, os.Mkdir(env.Dir, 0o700))
 		running, err := e.Start(ctx, harness.Spec{Name: "alpha", Members: len(memberNames)}, env)
 		require.NoError(t, err)
 		defer running.Close()
-		test(&testCluster{t: t, timing: e.Timing(), board: board, running: running})
+		test(&testCluster{t: t, timing: e.Timing(), env: env, running: running})
 	}))
 }
 
@@ -69,28 +63,28 @@ func (c *testCluster) target(options ...grpc.DialOption) manager.Target {
 }
 
 // hang blocks a member at the given failpoints, and returns a function that releases the member.
-func (c *testCluster) hang(member string, points ...point.Name) (heal func()) {
-	var enabled []*point.Thrown
+func (c *testCluster) hang(member string, points ...string) (heal func()) {
+	var enabled []func()
 	for _, p := range points {
-		t, err := c.board.Throw(c.board.Path("alpha", member, p), point.Decision{Kind: point.Hang}.Terms())
+		heal, err := c.env.Enable(context.Background(), c.running, "alpha", member, p, `return("hang")`)
 		require.NoError(c.t, err)
-		enabled = append(enabled, t)
+		enabled = append(enabled, heal)
 	}
 	return func() {
-		for _, t := range enabled {
-			t.Heal()
+		for _, heal := range enabled {
+			heal()
 		}
 	}
 }
 
 // clientPoints are the failpoints between a member and its clients.
-var clientPoints = []point.Name{point.ClientAccept, point.ClientRead, point.ClientWrite}
+var clientPoints = []string{"client-accept", "client-read", "client-write"}
 
 // peerPoints returns the failpoints between a member and its peers.
-func peerPoints(member string) (points []point.Name) {
+func peerPoints(member string) (points []string) {
 	for _, m := range memberNames {
 		if m != member {
-			points = append(points, point.PeerSend(m), point.PeerRecv(m))
+			points = append(points, "peer-send/"+m, "peer-recv/"+m)
 		}
 	}
 	return points
@@ -178,13 +172,13 @@ func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
 	testutil.Parallel(t)
 	for _, fault := range []struct {
 		name   string
-		points func(member string) []point.Name
+		points func(member string) []string
 		// settle makes the test wait for a new leader if the hung member was the leader. Without a leader, no lease can be revoked.
 		settle bool
 	}{
-		{"is cut off from its clients", func(string) []point.Name { return clientPoints }, false},
-		{"is frozen", func(member string) []point.Name { return append(peerPoints(member), clientPoints...) }, true},
-		{"has a hung disk", func(string) []point.Name { return []point.Name{point.WALSave} }, true},
+		{"is cut off from its clients", func(string) []string { return clientPoints }, false},
+		{"is frozen", func(member string) []string { return append(peerPoints(member), clientPoints...) }, true},
+		{"has a hung disk", func(string) []string { return []string{"wal-save"} }, true},
 	} {
 		for _, member := range memberNames {
 			for name, end := range map[string]func(m *tidb.Manager) error{
@@ -202,7 +196,7 @@ func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
 	}
 }
 
-func endUnderFault(c *testCluster, member string, points []point.Name, settle bool, end func(*tidb.Manager) error) {
+func endUnderFault(c *testCluster, member string, points []string, settle bool, end func(*tidb.Manager) error) {
 	t := c.t
 	registration, err := tiproxy.Instance{Address: "10.0.0.8:6000"}.Registration()
 	require.NoError(t, err)

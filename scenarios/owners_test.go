@@ -17,7 +17,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -38,7 +37,7 @@ func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 // requireClaims fails the test unless the check "one owner" passed. The check does not pass if it had no claim of a lock to judge.
 func requireClaims(t *testing.T, r *harness.Result) {
 	t.Helper()
-	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Oracle == oracle.OneOwner{}.Name() })
+	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Oracle == "one owner" })
 	require.GreaterOrEqual(t, i, 0, "the run has no verdict on ownership: %s", r)
 	require.Equal(t, record.Passed, r.Verdicts[i].Outcome, r.Verdicts[i])
 }

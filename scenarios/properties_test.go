@@ -21,7 +21,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -177,7 +176,7 @@ func requireLooserLimitPasses(t *testing.T, result *harness.Result, limit time.D
 		}
 	}
 
-	for _, v := range oracle.Judge(r) {
+	for _, v := range harness.Judge(r) {
 		require.NotEqual(t, record.Failed, v.Outcome, "the same run fails %s within %v: %s", v.Oracle, limit, v.Evidence)
 	}
 }

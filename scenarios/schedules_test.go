@@ -1,18 +1,15 @@
 package scenarios_test
 
 import (
-	"context"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/harness/schedule/draw"
-	"github.com/stormwatch/stormwatch/harness/soak"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/draw"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
@@ -58,35 +55,4 @@ func TestScheduleRunsRivalAndCloseSteps(t *testing.T) {
 	require.Len(t, r.Record.Closings, 1, "the rival's")
 	require.Len(t, r.Record.Others, 1)
 	require.Less(t, r.Record.ManagerClosed, r.Record.Faults[0].To, "the fault was in force")
-}
-
-func TestSoakNamesFaultsThatWereTooShort(t *testing.T) {
-	testutil.Long(t)
-	if testutil.Delegated(t) {
-		return
-	}
-
-	var runs []*harness.Result
-	summaryWith := func(step string) string {
-		runs = append(runs, runFollower(t, watcher{}.candidate(), "watch alpha/leader; "+step))
-		dir := t.TempDir()
-		require.NoError(t, soak.Run(t.Context(), soak.Config{
-			Params: soak.Params{Version: soak.Version, First: 1, Last: uint64(len(runs)), Engine: "virtual", Manager: "watcher"},
-			Dir:    dir,
-			Draw:   func(uint64) schedule.Schedule { return schedule.Schedule{} },
-			Run:    func(_ context.Context, seed uint64, _ schedule.Schedule) *harness.Result { return runs[seed-1] },
-		}))
-		summary, _, err := soak.Merge(dir)
-		require.NoError(t, err)
-
-		var text strings.Builder
-		summary.Print(&text)
-		return text.String()
-	}
-
-	const line = "not tested: whether it recovers during HangDisk:"
-	require.NotContains(t, summaryWith("5s for 8s Reset(alpha/m1); 5s for 8s Reset(alpha/m2); 5s for 8s Reset(alpha/m3)"), "not tested")
-	require.Contains(t, summaryWith("5s for 8s HangDisk(alpha/leader)"), line)
-	require.Contains(t, summaryWith("5s for 30s HangDisk(alpha/follower)"), line)
-	require.NotContains(t, summaryWith("5s for 30s HangDisk(alpha/leader)"), line)
 }

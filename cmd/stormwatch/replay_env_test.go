@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/stormwatch/stormwatch/harness/schedule/draw"
+	"github.com/stormwatch/stormwatch/internal/draw"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 

@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/replay"
 )
 
 func main() {

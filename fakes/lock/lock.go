@@ -7,7 +7,7 @@
 package lock
 
 import (
-	"github.com/stormwatch/stormwatch/fakes/instance"
+	"github.com/stormwatch/stormwatch/fakes/internal/instance"
 	"github.com/stormwatch/stormwatch/fakes/internal/keyed"
 	"github.com/stormwatch/stormwatch/harness"
 )

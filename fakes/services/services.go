@@ -3,7 +3,7 @@
 package services
 
 import (
-	"github.com/stormwatch/stormwatch/fakes/instance"
+	"github.com/stormwatch/stormwatch/fakes/internal/instance"
 	"github.com/stormwatch/stormwatch/fakes/internal/keyed"
 	"github.com/stormwatch/stormwatch/harness"
 )

@@ -1,7 +1,7 @@
 package tidb
 
 import (
-	"github.com/stormwatch/stormwatch/fakes/instance"
+	"github.com/stormwatch/stormwatch/fakes/internal/instance"
 	"github.com/stormwatch/stormwatch/harness"
 )
 

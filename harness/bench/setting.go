@@ -7,7 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/names"
 )
 
 // Setting overrides one interval of a run's timing. Name is one of the names that [Intervals] returns.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/gobuild"
+	"github.com/stormwatch/stormwatch/internal/replay"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 

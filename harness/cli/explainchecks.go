@@ -8,7 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/helplayout"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
+	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // explainedChecks lists every name that can appear in a verdict: the checks, and the requirements that scenarios set.

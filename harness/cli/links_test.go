@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-// This test does not check that the linked sections of the docs exist. TestDocumentedPathsAndTestsExist in internal/repotest does.
+// This test does not check that the linked sections of the docs exist. TestDocumentedPathsAndTestsExist in harness/internal/repotest does.
 func TestEachLinkIsPrintedOnce(t *testing.T) {
 	failed, skipped := &harness.Result{Outcome: record.Failed}, &harness.Result{Outcome: record.NotAsked}
 	unusable := &harness.Result{Outcome: record.NotJudged, Usage: true}

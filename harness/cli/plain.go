@@ -11,7 +11,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/replay"
 )
 
 // plainFlag is the value of --plain, for commands that may make a replay build.

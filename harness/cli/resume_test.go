@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/against"
-	"github.com/stormwatch/stormwatch/harness/soak"
+	"github.com/stormwatch/stormwatch/harness/internal/soak"
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/junit"
+	"github.com/stormwatch/stormwatch/harness/internal/lanes"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
-	"github.com/stormwatch/stormwatch/harness/report/junit"
 	"github.com/stormwatch/stormwatch/harness/report/page"
-	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 )
 
 // saveFlags name the files that runs are saved to: an HTML page, JSON for a later report, and JUnit XML.

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver"
 	"go.uber.org/zap"
 
-	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
 )
 
 // An etcd server that finds its disk full while it starts may neither become ready nor stop. serve must return anyway, because closing the

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 

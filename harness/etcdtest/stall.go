@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
-	"github.com/stormwatch/stormwatch/harness/replay"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
+	"github.com/stormwatch/stormwatch/internal/replay"
 )
 
 // stall is the error for a bubble in which no goroutine can run and virtual time cannot advance. Package synctest does not advance time

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 )
 
 var delayWatch = define("DelayWatch", "the member's watch events arrive late but in order; progress responses overtake them",

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
+	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // Parse reads the expressions that [Fault.String] prints, such as "HangDisk(alpha/leader)". Faults, roles and methods may be in any letter

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
+	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // This file measures, with plain etcd clients in virtual time, when operations on one member succeed under faults.

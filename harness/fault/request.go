@@ -13,10 +13,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/controller"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // Each of these faults hits the manager's next request of a given kind, such as Put:/shop/*, and then ends by itself.

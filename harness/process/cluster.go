@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"github.com/stormwatch/stormwatch/harness/certs"
-	"github.com/stormwatch/stormwatch/harness/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
-	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 )
 
 // Start starts the members and blocks until all serve and agree on a leader.

@@ -24,13 +24,13 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/rpc"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
+	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/harness/rpc"
 	"github.com/stormwatch/stormwatch/internal/fsynctrap"
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )

@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 )
 
 // Start returns an error.

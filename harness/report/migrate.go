@@ -8,9 +8,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // migrate fills in the fields that older releases did not write. It has to derive some of them from the text of verdicts, which no code

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/harness/schedule/draw"
+	"github.com/stormwatch/stormwatch/internal/draw"
 )
 
 // FuzzScheduleRoundTrip checks that a schedule is unchanged after it is printed and parsed again, both as a file and as one line. Otherwise

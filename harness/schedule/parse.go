@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
+	"github.com/stormwatch/stormwatch/internal/faultkinds"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 

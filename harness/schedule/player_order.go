@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
+	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // dependsOn reports whether t must wait for an earlier task that is still running. Healing a fault that only blocks or delays something

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/faultkinds"
+	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // Schedule is what happens in a run. Instants count from the start of the manager.

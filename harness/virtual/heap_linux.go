@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/replay"
 )
 
 // A cluster under load allocates about 25 MB in a minute of virtual time, which is a tenth of a second of real time, and keeps little of

@@ -6,7 +6,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
 )
 
 // logger returns the logger for the member's server. It writes to the run's log, detects the server's death (see [inprocess.Death]), and

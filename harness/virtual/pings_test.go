@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/stormwatch/stormwatch/harness/certs"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
 )
 
 // etcd closes an idle connection that sends keepalive pings, unless the connection uses TLS. Virtual members must do the same.

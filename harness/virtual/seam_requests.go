@@ -5,7 +5,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdserver"
 
-	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
 )
 
 // replacePeerRequests replaces the round tripper that a server uses for requests to its peers other than raft messages. The original round

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
 )
 
 // An upgrade of etcd that renames or retypes a field that we replace must fail here and name the field.

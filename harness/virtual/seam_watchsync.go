@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
-	"github.com/stormwatch/stormwatch/harness/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
 )
 
 const (

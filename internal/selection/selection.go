@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/names"
 )
 
 // PullRequest is the name that selects all scenarios with [harness.Scenario.PullRequest] set, unless a scenario itself has this name.

@@ -7,7 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/fakes/instance"
+	"github.com/stormwatch/stormwatch/fakes/internal/instance"
 	"github.com/stormwatch/stormwatch/harness"
 )
 

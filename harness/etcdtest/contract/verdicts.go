@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
-	"github.com/stormwatch/stormwatch/harness/replay"
+	"github.com/stormwatch/stormwatch/internal/replay"
 )
 
 type status string

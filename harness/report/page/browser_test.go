@@ -13,10 +13,10 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/lanes"
+	"github.com/stormwatch/stormwatch/harness/internal/lanes/sample"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
-	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
-	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 	"github.com/stormwatch/stormwatch/internal/browser"
 )
 

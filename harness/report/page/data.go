@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/lanes"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
-	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 	"github.com/stormwatch/stormwatch/internal/reseed"
 )
 

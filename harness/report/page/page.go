@@ -20,8 +20,8 @@ import (
 	"io"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/lanes"
 	"github.com/stormwatch/stormwatch/harness/report"
-	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 )
 
 var (

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/lanes/sample"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
-	"github.com/stormwatch/stormwatch/harness/report/page/internal/sample"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/lanes"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
-	"github.com/stormwatch/stormwatch/harness/report/page/lanes"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 

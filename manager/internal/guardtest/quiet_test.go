@@ -13,7 +13,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/point"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager/internal/guard"
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
@@ -151,7 +150,7 @@ func TestWatchBacksOffWhileAllMembersAreLate(t *testing.T) {
 	runQuietClient(t, func(t *testing.T, c *quietClient) {
 		delayAll := func() (heals []func()) {
 			for _, m := range c.etcd.Cluster().Members() {
-				heals = append(heals, c.etcd.Inject(delayProgress{m}))
+				heals = append(heals, c.etcd.Inject(delayProgress(m)))
 			}
 			return heals
 		}
@@ -176,14 +175,8 @@ func TestWatchBacksOffWhileAllMembersAreLate(t *testing.T) {
 	})
 }
 
-// delayProgress is a fault that delays a member's progress responses by 1.5 s. After each probe, the member's next response is therefore
-// the answer to an earlier request, and has an old revision.
-type delayProgress struct{ member *harness.Member }
-
-func (delayProgress) Name() string   { return "DelayProgress" }
-func (delayProgress) String() string { return "DelayProgress" }
-
-func (d delayProgress) Resolve(*harness.World) (harness.Plan, error) {
-	delay := point.Decision{Kind: point.Delay, Delay: 1500 * time.Millisecond}
-	return harness.Plan{Switches: []harness.Switch{{Member: d.member, Point: point.ProgressResponse, Decision: delay}}}, nil
+// delayProgress returns a fault that delays a member's progress responses by 1.5 s. After each probe, the member's next response is
+// therefore the answer to an earlier request, and has an old revision.
+func delayProgress(m *harness.Member) fault.Fault {
+	return fault.Failpoint(m.Cluster(), "stormwatch/"+m.String()+"/progress-response", "return(1500)")
 }

@@ -7,13 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
-	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/point"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -25,8 +22,8 @@ type Cluster struct {
 	Admin   *clientv3.Client
 	Network *Network
 
-	running engine.Members
-	board   *point.Board
+	running harness.Members
+	env     harness.Env
 }
 
 // Member is a member of a Cluster. Host is its client address.
@@ -45,17 +42,14 @@ func StartCluster(t testing.TB, name string, size int) *Cluster {
 // StartClusterOn is StartCluster with the given client addresses.
 func StartClusterOn(t testing.TB, name string, hosts []string) *Cluster {
 	t.Helper()
-	spec := engine.Spec{Name: name, Members: len(hosts)}
+	spec := harness.Spec{Name: name, Members: len(hosts)}
 	require.NoError(t, spec.Check())
 	e := embedded.Engine{Client: func(_, member string) string { return hosts[slices.Index(spec.Names(), member)] }}
-	timing := e.Timing()
-	c := &Cluster{Name: name, Network: NewNetwork(), board: point.NewBoard(timing.Heartbeat, nil)}
-	t.Cleanup(c.board.Close)
+	c := &Cluster{Name: name, Network: NewNetwork(), env: harness.NewEnv(e.Timing(), t.TempDir())}
+	t.Cleanup(c.env.Board.Close)
+	c.env.Died = func(member string, cause error) { t.Errorf("member %s of %s died: %v", member, name, cause) }
 	var err error
-	c.running, err = e.Start(t.Context(), spec, engine.Env{
-		Timing: timing, Board: c.board, Recorder: record.NewRecorder(timing), Dir: t.TempDir(), Log: zap.NewNop(),
-		Died: func(member string, cause error) { t.Errorf("member %s of %s died: %v", member, name, cause) },
-	})
+	c.running, err = e.Start(t.Context(), spec, c.env)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.running.Close()) })
 	for i, member := range spec.Names() {
@@ -161,21 +155,20 @@ func (m *Member) Kill(t testing.TB) {
 // HangDisk blocks writes to the member's log until heal is called or the test ends.
 func (m *Member) HangDisk(t testing.TB) (heal func()) {
 	t.Helper()
-	return m.inject(t, point.WALSave, point.Hang)
+	return m.inject(t, "wal-save", `return("hang")`)
 }
 
 // Withhold drops the member's watch events until the test ends.
 func (m *Member) Withhold(t testing.TB) {
 	t.Helper()
-	m.inject(t, point.WatchEvent, point.Drop)
+	m.inject(t, "watch-event", `return("drop")`)
 }
 
-func (m *Member) inject(t testing.TB, at point.Name, kind point.Kind) (heal func()) {
+func (m *Member) inject(t testing.TB, failpoint, terms string) (heal func()) {
 	t.Helper()
 	c := m.cluster
-	fault, err := c.board.Throw(c.board.Path(c.Name, m.name, at), point.Decision{Kind: kind}.Terms())
+	heal, err := c.env.Enable(t.Context(), c.running, c.Name, m.name, failpoint, terms)
 	require.NoError(t, err)
-	t.Cleanup(fault.Heal)
-	require.NoError(t, c.running.InForce(t.Context(), m.name, at))
-	return fault.Heal
+	t.Cleanup(heal)
+	return heal
 }

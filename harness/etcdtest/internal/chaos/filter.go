@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
-	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/names"
 )
 
 // Entry is one word of Options.With or Options.Without, such as "refused@Range:cache.go". It selects faults by their kind, and optionally

@@ -3,7 +3,7 @@ package cluster
 import (
 	"context"
 
-	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 )
 
 // Ref names a member: by its name in its cluster ("alpha/m1"), or by its role ("alpha/leader"), which World.Resolve looks up when it is

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 
-	"github.com/stormwatch/stormwatch/harness/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 )
 
 // change runs one membership change at a time, limited by the start timeout.

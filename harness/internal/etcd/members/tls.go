@@ -3,7 +3,7 @@ package members
 import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 
-	"github.com/stormwatch/stormwatch/harness/certs"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
 )
 
 // TLSInfo returns etcd's TLS settings for serving clients with the certificates c, or the zero value if c is nil. Clients must present a

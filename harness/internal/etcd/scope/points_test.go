@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 )
 
 // Every failpoint needs an entry in the table rows, which describes its effect. The checks would treat a failpoint without an entry as

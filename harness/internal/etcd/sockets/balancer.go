@@ -8,9 +8,9 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/link"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
-	"github.com/stormwatch/stormwatch/harness/link"
-	"github.com/stormwatch/stormwatch/harness/wire"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/wire"
 )
 
 // BalancerFunc opens two addresses of a member for a manager's load balancer. Connections to the address traffic must begin with a PROXY

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
-	"github.com/stormwatch/stormwatch/harness/wire"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/wire"
 )
 
 // managerProxy is an extra address of a member, dedicated to one out-of-process manager. It records the traffic that the dialer and

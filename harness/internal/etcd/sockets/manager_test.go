@@ -16,10 +16,10 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/certs"
 	"github.com/stormwatch/stormwatch/harness/embedded"
-	"github.com/stormwatch/stormwatch/harness/engine"
-	"github.com/stormwatch/stormwatch/harness/point"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"

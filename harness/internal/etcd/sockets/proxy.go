@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/link"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/link"
 )
 
 const (

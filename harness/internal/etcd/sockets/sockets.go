@@ -18,9 +18,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/link"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
-	"github.com/stormwatch/stormwatch/harness/link"
-	"github.com/stormwatch/stormwatch/harness/wire"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/wire"
 )
 
 // Proxies are the two proxies in front of a member, one for clients and one for peers. They stay open while the member is down.

@@ -5,8 +5,8 @@ package failpoints
 import (
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
-	"github.com/stormwatch/stormwatch/harness/point"
 )
 
 // Operation is a message, a write or a new connection that has reached some failpoints.

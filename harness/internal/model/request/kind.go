@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/names"
+	"github.com/stormwatch/stormwatch/internal/names"
 )
 
 // Kind is a method and the [Pattern] of its keys. The requests about leases have no key.

@@ -25,8 +25,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/link"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
-	"github.com/stormwatch/stormwatch/harness/link"
 	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/supervisor"
 )

@@ -12,11 +12,11 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/link"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
-	"github.com/stormwatch/stormwatch/harness/link"
 )
 
 // Kind returns the [managers.Kind] for a Kubernetes controller.

@@ -18,7 +18,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/harness/wire"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/wire"
 	"github.com/stormwatch/stormwatch/internal/freeport"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )

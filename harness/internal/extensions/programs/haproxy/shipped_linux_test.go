@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/harness/certs"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 

@@ -1,0 +1,10 @@
+// Package inprocess is shared by the engines that run etcd's server in this process. [Server] calls a server without a network, [Death]
+// keeps the process alive when a server exits, and [Field] reaches a server's unexported fields.
+package inprocess
+
+import "sync"
+
+// Variables guards the process-wide variables of etcd, gRPC and Go that the virtual engine changes. A virtual run holds the lock for
+// writing. An embedded cluster needs the original values, so it holds the lock for reading. Use only TryLock and TryRLock: the holder may
+// belong to the same test, and waiting would deadlock.
+var Variables sync.RWMutex
