@@ -108,7 +108,7 @@ func TestMirrorCallsOwnBesideFollowTarget(t *testing.T) {
 			return nil
 		},
 	}
-	m, err := mirror.New(harness.Setup{Workload: &harness.Workload{Things: []harness.Lock{{Prefix: "/night/"}}}})
+	m, err := mirror.New(harness.Setup{Workload: &harness.Workload{Locks: []harness.Lock{{Prefix: "/night/"}}}})
 	require.NoError(t, err)
 	defer m.Close()
 	noDial := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("no etcd") })

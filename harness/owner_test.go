@@ -166,7 +166,7 @@ func TestClaimSurvivesReleaseByEarlierCall(t *testing.T) {
 		calls <- owns
 		<-over
 		return ctx.Err()
-	}}.New(harness.Setup{Workload: &harness.Workload{Things: lock.Workload().Things[:1]}})
+	}}.New(harness.Setup{Workload: &harness.Workload{Locks: lock.Workload().Locks[:1]}})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, o.Close()) }()
 	apply := func(endpoint string) {

@@ -205,7 +205,7 @@ func TestClaimExpiresAtUntil(t *testing.T) {
 
 func TestPanicInClaimsIsReported(t *testing.T) {
 	workload := counters.Workload()
-	workload.Things = []harness.Lock{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
+	workload.Locks = []harness.Lock{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
 	c := plain()
 	c.Workloads = []*harness.Workload{workload}
 	c.New = func(s harness.Setup) (harness.Manager, error) {
@@ -222,7 +222,7 @@ func (panickingClaimer) Claims(string) []harness.Claim { panic("no claims here")
 
 func TestUnclaimedLockFailsRun(t *testing.T) {
 	workload := counters.Workload()
-	workload.Things = []harness.Lock{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
+	workload.Locks = []harness.Lock{{Subject: harness.Subject{Kind: "lock", Name: "l"}, Prefix: "/l/"}}
 	c := plain()
 	c.Workloads = []*harness.Workload{workload}
 	c.New = func(s harness.Setup) (harness.Manager, error) {

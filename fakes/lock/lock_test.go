@@ -23,8 +23,8 @@ func TestKeysUnderPrefixAreJobs(t *testing.T) {
 
 func TestLockKeysAreNotFacts(t *testing.T) {
 	w := lock.Workload()
-	require.NotEmpty(t, w.Things)
-	for _, l := range w.Things {
+	require.NotEmpty(t, w.Locks)
+	for _, l := range w.Locks {
 		require.True(t, strings.HasSuffix(l.Prefix, "/"), l.Prefix)
 		require.Empty(t, w.Facts(map[string]string{l.Prefix + "1f": "manager 1"}))
 	}

@@ -65,12 +65,12 @@ func TestBudgetsIncludeSlack(t *testing.T) {
 func TestDeadConnectionFollowsKeepalive(t *testing.T) {
 	b := Bounds{Timing: Production()}
 	require.Equal(t, 13*time.Second, b.DeadConnection())
-	require.Equal(t, b.SilentLeader(), b.CutOff(), "keepalive is faster than a probe")
+	require.Equal(t, b.Failover(), b.CutOff(), "keepalive is faster than a probe")
 	require.Equal(t, 13*time.Second, Production().With(Manager{}).KeepAlive, "a manager that names none has that of the engine")
 	b.Timing = b.Timing.With(Manager{KeepAlive: 40 * time.Second})
 	require.Equal(t, 40*time.Second, b.DeadConnection())
 	b.Timing = Production().With(Manager{KeepAlive: time.Second, IdleTimeout: time.Minute})
-	require.Equal(t, b.SilentLeader(), b.CutOff())
+	require.Equal(t, b.Failover(), b.CutOff())
 	slow := Compressed()
 	require.Equal(t, 13*time.Second+slow.Slack, Bounds{Timing: slow}.DeadConnection())
 }

@@ -21,6 +21,6 @@ func customWorkload(writes []string, locks []harness.Lock) (*harness.Workload, e
 		templates = append(templates, t)
 	}
 	w := cluster.FromTemplates(templates)
-	w.Summary, w.Things = "The keys of --write, and what --owns names.", locks
+	w.Summary, w.Locks = "The keys of --write, and what --owns names.", locks
 	return w, nil
 }

@@ -39,7 +39,7 @@ func TestProgramSurvivesScheduleAndBecomesCandidate(t *testing.T) {
 	require.Equal(t, "client.py", c.Name)
 	require.Equal(t, "own", c.Workloads[0].Name)
 	require.Equal(t, []string{"/app/limit", "/x"}, c.Workloads[0].Prefixes)
-	require.Equal(t, "/it's/", c.Workloads[1].Things[0].Prefix, "it may own the same beside another workload")
+	require.Equal(t, "/it's/", c.Workloads[1].Locks[0].Prefix, "it may own the same beside another workload")
 }
 
 func TestExecOverridesScheduleManager(t *testing.T) {

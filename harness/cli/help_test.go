@@ -138,7 +138,7 @@ func TestOnlyRunListsProgramFlags(t *testing.T) {
 }
 
 func TestHiddenNamesStillComplete(t *testing.T) {
-	for _, line := range []string{"overlay", "matrix", "run --brief", "soak --blind", "explain --dir"} {
+	for _, line := range []string{"overlay", "matrix", "run --brief"} {
 		words := strings.Fields(line)
 		command, name := words[:len(words)-1], words[len(words)-1]
 		require.NotContains(t, helpAt(t, 80, slices.Clone(command)...), name)

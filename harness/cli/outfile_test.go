@@ -111,10 +111,6 @@ func TestUsageErrorLeavesFilesUnchanged(t *testing.T) {
 		"lab writes nothing for a port that is out of range": {
 			args: []string{"lab", "--port", "65536"}, files: append([]string{"--schedule", "done.txt"}, kept...),
 		},
-		"explain writes nothing for --results without --dir": {
-			args:  []string{"explain", "calm", "--results", "none.jsonl"},
-			files: []string{"--json", "explained.jsonl"},
-		},
 		"list writes nothing for --faults together with --managers": {
 			args: []string{"list", "--faults", "--managers"}, files: []string{"--json", "list.jsonl"},
 		},

@@ -49,7 +49,7 @@ func TestRecorderTimestampsEvents(t *testing.T) {
 			func() { rec.Taken("alpha") },
 			rec.ManagerClosing,
 			rec.ManagerClosed,
-			func() { rec.Left("Close", "a goroutine") },
+			func() { rec.AddLeftover(Leftover{After: "Close", What: "a goroutine"}) },
 		}
 		for _, event := range events {
 			sleep(s)

@@ -26,7 +26,7 @@ func runWithFixedView(
 ) *harness.Result {
 	t.Helper()
 	w := *counters.Workload()
-	w.Things = locks
+	w.Locks = locks
 	p := harness.Exec{
 		Command:   `echo '{"clusters": [{"cluster": "alpha", ` + view + `}]}'; exec sleep 600 # {alpha}`,
 		Workloads: []*harness.Workload{&w},

@@ -31,7 +31,7 @@ import (
 // workload's counter. In some modes it also takes the lock /jobs/night.
 func program(mode string) harness.Exec {
 	w := *counters.Workload()
-	w.Things = []harness.Lock{{Subject: harness.Subject{Kind: "job", Name: "night"}, Prefix: "/jobs/night/"}}
+	w.Locks = []harness.Lock{{Subject: harness.Subject{Kind: "job", Name: "night"}, Prefix: "/jobs/night/"}}
 	return harness.Exec{
 		Name: mode, Workloads: []*harness.Workload{&w}, Ready: 20 * time.Second,
 		Command: fmt.Sprintf("%s='%s' exec %s -test.run '^TestProgram$' alpha={alpha}", programVariable, mode, testBinary),

@@ -233,7 +233,7 @@ func fakeController(t *testing.T, mode, lease string) harness.Exec {
 	require.NoError(t, os.WriteFile(server, []byte(script), 0o700))
 	w := *counters.Workload()
 	w.Kinds, w.Prefixes, w.Programs = nil, nil, func() []harness.Program { return nil }
-	w.Things = []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: "/registry/leases/" + lease}}
+	w.Locks = []harness.Lock{{Subject: harness.Subject{Name: "leader"}, Prefix: "/registry/leases/" + lease}}
 	return harness.Exec{
 		Name: "controller", Workloads: []*harness.Workload{&w}, Kubernetes: true, APIServer: server,
 		AnyReplica: []string{"ConfigMap mine/beat-*"},

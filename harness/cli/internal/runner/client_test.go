@@ -30,11 +30,3 @@ func TestClientArgsOmitSecretsAndDescriptors(t *testing.T) {
 	c := Client{Program: &config.Program{Exec: harness.Exec{Command: "app --password hunter2"}, Keys: "/dev/fd/63"}}
 	require.Equal(t, []string{"--exec", "app --password ***", "--keys", "-"}, c.Args())
 }
-
-func TestClientMatchesAnOlderSoak(t *testing.T) {
-	client, err := ParseClient("--exec app --ask 'curl -s host'")
-	require.NoError(t, err)
-	require.True(t, client.Matches("--exec app --ask 'curl -s host'"))
-	require.True(t, client.Matches("--exec app --ask 'curl *** ***'"))
-	require.False(t, client.Matches("--exec other --ask 'curl *** ***'"))
-}

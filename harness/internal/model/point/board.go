@@ -68,15 +68,10 @@ func (b *Board) Path(cluster, member string, n Name) Path {
 
 // Thrown is a handle to an enabled failpoint. [Board.Throw] returns it, and [Thrown.Heal] disables the failpoint again.
 type Thrown struct {
-	board        *Board // nil for terms that were set externally
-	path         Path
-	terms        string
-	hit          atomic.Bool
-	*parsedTerms // a pointer, so that Thrown stays comparable
-}
-
-// parsedTerms are the terms of a [Thrown], ready for use.
-type parsedTerms struct {
+	board *Board // nil for terms that were set externally
+	path  Path
+	terms string
+	hit   atomic.Bool
 	// decisions are those that the terms can produce.
 	decisions []Decision
 	// own evaluates the terms apart from the registry, so that their count and their probability do not depend on overlapping terms.
@@ -85,7 +80,7 @@ type parsedTerms struct {
 
 // newThrown parses the terms of a failpoint. If it returns an error, the result never affects an operation.
 func newThrown(b *Board, p Path, terms string) (t *Thrown, err error) {
-	t = &Thrown{board: b, path: p, terms: terms, parsedTerms: new(parsedTerms)}
+	t = &Thrown{board: b, path: p, terms: terms}
 	if t.decisions, err = parseTerms(terms); err != nil {
 		return t, err
 	}
@@ -251,7 +246,7 @@ func (b *Board) active(p Path) []*Thrown {
 		return nil
 	}
 	decisions, _ := parseTerms(terms)
-	return []*Thrown{{path: p, terms: terms, parsedTerms: &parsedTerms{decisions: decisions}}}
+	return []*Thrown{{path: p, terms: terms, decisions: decisions}}
 }
 
 // stack returns the overlapping terms of a failpoint that the board has enabled. It returns none if the failpoint has since been disabled

@@ -21,7 +21,7 @@ func replica(t *testing.T, prefix string) (*Program, *runstate.Run) {
 	t.Cleanup(r.End)
 	return &Program{
 		Exec: Exec{Command: "controller"}, Run: r, Recorder: r.Recorder, Log: zap.NewNop(), grants: map[string]*grant{},
-		Workload: &cluster.Workload{Things: []cluster.Thing{{Subject: record.Subject{Name: "leader"}, Prefix: prefix}}},
+		Workload: &cluster.Workload{Locks: []cluster.Lock{{Subject: record.Subject{Name: "leader"}, Prefix: prefix}}},
 		changed:  make(chan struct{}), History: &apiserver.History{},
 	}, r
 }
