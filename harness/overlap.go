@@ -7,7 +7,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
@@ -28,7 +27,7 @@ func (w *World) endUndoneFaults(clusterName string) {
 	injected := slices.Clone(w.injected)
 	w.mu.Unlock()
 	for _, i := range injected {
-		isOver := i.plan.Scope.Cluster == clusterName && i.plan.isOver != nil && i.plan.isOver()
+		isOver := i.plan.Scope.Cluster == clusterName && i.plan.IsOver != nil && i.plan.IsOver()
 		if !isOver {
 			continue
 		}
@@ -53,7 +52,7 @@ func (w *World) extendFaults(clusterName, member string) {
 			e.Rule = rule.Untested
 			e.Verdict.Cluster = clusterName // the note is about this run, and not about the manager in general
 			w.run.Recorder.Check(e)
-		case i.plan.switchesNow != nil:
+		case i.plan.SwitchesNow != nil:
 			i.extend(member)
 		}
 	}
@@ -62,7 +61,7 @@ func (w *World) extendFaults(clusterName, member string) {
 // extend enables those of the fault's failpoints that concern a new member, and records their effects. The caller holds world.mu.
 func (i *Injection) extend(member string) {
 	w := i.world
-	for _, s := range i.plan.switchesNow() {
+	for _, s := range i.plan.SwitchesNow() {
 		_, to, _ := s.Point.Peers(s.Member.Name())
 		if s.Member.Name() != member && to != member {
 			continue
@@ -75,6 +74,6 @@ func (i *Injection) extend(member string) {
 		i.added = append(i.added, s)
 	}
 	if len(i.added) > 0 {
-		unexported.SetScope(w.run.Recorder, i.plan.Text, scopeOf(w.Bounds(), slices.Concat(i.plan.Switches, i.added), i.plan.Scope))
+		w.run.Recorder.SetScope(i.plan.Text, scopeOf(w.Bounds(), slices.Concat(i.plan.Switches, i.added), i.plan.Scope))
 	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/internal/builtin"
 )
 
 // catchUp returns the scenarios in which a client has to catch up on updates that it missed, mostly after a compaction or failed reads.
@@ -89,9 +88,9 @@ func compactedAtDeletion(w *harness.World) {
 	var heal func()
 	var compact *harness.Injection
 	cutOff := func() { _, heal = onAll(w, alpha, fault.Reset) }
-	wake, isExact := builtin.AroundDeletion(alpha, cutOff, func() { compact = w.Inject(fault.Compact(alpha)) })
+	wake, isExact := alpha.AroundDeletion(cutOff, func() { compact = w.Inject(fault.Compact(alpha)) })
 	if !isExact {
-		builtin.SkipUnlessFailed(w, "no deletion of the workload came right after a revision that the client had received")
+		w.SkipUnlessFailed("no deletion of the workload came right after a revision that the client had received")
 	}
 	if wake == nil {
 		return
@@ -228,8 +227,8 @@ func compactedThenReset(w *harness.World) {
 		// A watch resumes at the revision after its last event, and etcd still has the revision at which it compacted. So the watch fails
 		// only if at least two revisions have passed without an event.
 		wake := alpha.PauseLoad()
-		builtin.WriteOtherKey(alpha)
-		builtin.WriteOtherKey(alpha)
+		alpha.WriteOtherKey()
+		alpha.WriteOtherKey()
 		w.Inject(fault.Compact(alpha))
 		w.Sleep(w.Timing().Heartbeat) // gives every member time to compact
 

@@ -216,7 +216,7 @@ func TestFailureOfFurtherSeedsIsMentionedOnce(t *testing.T) {
 	s := scenarioByName(t, "hung-leader-disk")
 
 	for seed := range uint64(3) {
-		harness.Run(together.Add(log), virtual.New(t, seed), s, initAdapter(plainWatcher("/config/")), harness.Options{Seed: seed})
+		harness.Run(log, virtual.New(t, seed), s, initAdapter(plainWatcher("/config/")), harness.Options{Seed: seed, Suite: together})
 	}
 
 	require.Equal(t, []string{"hung-leader-disk FAILED: stale-watch (see an-earlier-scenario)"}, log.messages)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 )
 
 var loseQuorum = define("LoseQuorum", "members are killed, followers first, until the cluster has no quorum; healing restarts them",
@@ -33,7 +32,7 @@ var loseQuorum = define("LoseQuorum", "members are killed, followers first, unti
 			},
 		}
 		restores := cluster.Restores(on.cluster)
-		unexported.SetIsOver(&plan, func() bool { return cluster.Restores(on.cluster) != restores })
+		plan.IsOver = func() bool { return cluster.Restores(on.cluster) != restores }
 		return plan, checkQuorum(w, on.cluster)
 	})
 

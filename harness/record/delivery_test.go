@@ -7,14 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 )
 
 // A view that never showed a key becomes correct again once that key is deleted. For a manager without a view, an undelivered update
 // therefore counts as having arrived at the time when its key is deleted.
 func TestDeletionSupersedesUndeliveredUpdate(t *testing.T) {
 	r, a, b := Empty(), Subject{Name: "a"}, Subject{Name: "b"}
-	r.Told = map[string]*told.Log{"alpha": {Follows: []delivery.FollowPeriod{{
+	r.Told = map[string]*delivery.Log{"alpha": {Follows: []delivery.FollowPeriod{{
 		Range: delivery.Range{Key: "/", End: "0"},
 		To:    delivery.Never,
 	}}}}

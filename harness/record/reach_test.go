@@ -8,7 +8,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 )
 
 func TestUndialedMemberGrantsNoTime(t *testing.T) {
@@ -44,7 +43,7 @@ func TestUndialedMemberGrantsNoTime(t *testing.T) {
 		r.Manager = 1
 		r.Timing = bound.Production()
 		r.End = time.Hour
-		r.Told = map[string]*told.Log{"alpha": {}}
+		r.Told = map[string]*delivery.Log{"alpha": {}}
 		r.Faults = []Fault{{Name: "Blackhole", From: from, To: to, Scope: ScopeOf("alpha", Unreachable, "m3")}}
 		connect("m1", 0)(r)
 		c.change(r)

@@ -9,13 +9,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 )
 
 func linesOfLog(log *delivery.Log) []string {
 	r := Empty()
 	r.End = time.Hour
-	r.Told = map[string]*told.Log{"alpha": (*told.Log)(log.Copy())}
+	r.Told = map[string]*delivery.Log{"alpha": log.Copy()}
 	return plainLines(r)
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -20,7 +19,7 @@ func TestCleanedUpKeyCountsAsMissing(t *testing.T) {
 		r.End = time.Minute
 		r.Clusters = []record.Cluster{{Name: "alpha"}}
 		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
-		r.Told["alpha"] = &told.Log{
+		r.Told["alpha"] = &delivery.Log{
 			LeaseEvents:   []delivery.LeaseEvent{{Action: delivery.PutKey, Keys: delivery.Range{Key: "/own"}, Lease: 1}},
 			RenewedLeases: []int64{1},
 			Cleanups:      []delivery.Cleanup{{Key: "/own", From: 10 * time.Second, To: back}},
@@ -34,7 +33,7 @@ func TestHarmSaysWhichKeysAreFollowed(t *testing.T) {
 	r := record.NewRecorder(bound.Production()).Finish()
 	r.End = time.Minute
 	r.Clusters = []record.Cluster{{Name: "alpha"}}
-	r.Told["alpha"] = &told.Log{
+	r.Told["alpha"] = &delivery.Log{
 		Follows: []delivery.FollowPeriod{{Range: prefix("/app")}},
 		Updates: []delivery.Update{
 			{Range: prefix("/app/flags")},

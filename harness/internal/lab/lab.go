@@ -54,6 +54,8 @@ type Options struct {
 	// joins the session once it shows data from every cluster. Without any manager you can still break and observe the clusters, but
 	// nothing is judged.
 	View string
+	// WorkloadChanged, if not nil, is called when the user first changes a key of the workload.
+	WorkloadChanged func(what string)
 	// Promises describe the manager at View.
 	Promises Promises
 	// Workloads are the workloads to choose from if Candidate is not used. At least one is then required.
@@ -119,18 +121,17 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 		timing = *o.Timing
 	}
 	scenario := harness.Scenario{Name: "lab", Summary: "a manual session", Clusters: o.Clusters, Body: s.body}
-	// Cancelling ctx ends only the scenario's body. The run then heals, settles and judges.
-	runCtx := context.WithoutCancel(ctx)
-	runCtx = runstate.WithWorkloadChange(runCtx, s.noteWorkloadChange)
+	options := harness.Options{
+		Seed: o.Seed, Workload: o.Workload, Timing: &timing, Dir: o.Dir, Log: o.Log, OnWorkloadChange: s.noteWorkloadChange,
+	}
 	var others runstate.OtherClients
 	// Separate other clients from the manager only if the lab starts the manager. The requests of an external manager cannot be
 	// distinguished from those of any other client.
 	if o.View == "" && o.Candidate.New != nil {
-		runCtx = runstate.WithOtherClients(runCtx, &others)
+		options.OtherClients = &others
 	}
-	r := harness.Execute(runCtx, e, scenario, s.candidate, harness.Options{
-		Seed: o.Seed, Workload: o.Workload, Timing: &timing, Dir: o.Dir, Log: o.Log,
-	})
+	// Cancelling ctx ends only the scenario's body. The run then heals, settles and judges.
+	r := harness.Execute(context.WithoutCancel(ctx), e, scenario, s.candidate, options)
 	_ = s.listener.Close() // needed only if the clusters did not start; otherwise the server has closed it
 	isJudged := r.Outcome == record.Passed || r.Outcome == record.Failed
 	if what := s.workloadChange.Load(); what != nil && isJudged {

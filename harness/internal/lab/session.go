@@ -15,7 +15,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -134,8 +133,8 @@ func (s *session) execute(w *harness.World, c job) (err error) {
 // session continues, because the user may still need the clusters.
 func (s *session) noteWorkloadChange(what string) {
 	isFirst := s.workloadChange.CompareAndSwap(nil, &what)
-	if onChange := runstate.OnWorkloadChange(s.ctx); isFirst && onChange != nil {
-		onChange(what)
+	if isFirst && s.options.WorkloadChanged != nil {
+		s.options.WorkloadChanged(what)
 	}
 }
 

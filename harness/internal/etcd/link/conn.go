@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/failpoints"
 	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 )
 
@@ -39,7 +38,7 @@ type Conn struct {
 // heldWrite is a write that has reached the failpoints, and has not been sent yet.
 type heldWrite struct {
 	data []byte
-	failpoints.Operation
+	*point.Operation
 }
 
 // Unseen excludes the connection from [Link.Open] and [Link.Stranded]. The harness calls it for its own connections.
@@ -50,7 +49,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	if c.writeLost.Load() {
 		return len(b), nil
 	}
-	write := failpoints.Arrive(c.link.board, time.Now(), c.link.writePoints...)
+	write := c.link.board.Arrive(time.Now(), c.link.writePoints...)
 	if c.queue(b, write) {
 		return len(b), nil
 	}
@@ -61,7 +60,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 }
 
 // queue queues a write if a failpoint holds it or an earlier write, and reports whether it did so.
-func (c *Conn) queue(b []byte, write failpoints.Operation) bool {
+func (c *Conn) queue(b []byte, write *point.Operation) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.queued) == 0 && !write.Waits() {
@@ -105,7 +104,7 @@ func (c *Conn) send(b []byte) (int, error) {
 	if err != nil {
 		// The member has closed the connection. Delay this error by the same faults as data from the member. Otherwise the writer would see
 		// the failure long before the reader, and gRPC, which waits for the reader to report it, would retry in a busy loop.
-		failure := failpoints.Arrive(c.link.board, time.Now(), c.link.readPoints...)
+		failure := c.link.board.Arrive(time.Now(), c.link.readPoints...)
 		pass, cut := c.apply(failure.Wait(c.done), c.link.readPoints, &c.readLost)
 		switch {
 		case cut != nil:
@@ -133,7 +132,7 @@ func (c *Conn) apply(k point.Kind, points []point.Path, lost *atomic.Bool) (bool
 
 // cutAfterHeal cuts the connection once data can flow again through the failpoints that dropped its data.
 func (c *Conn) cutAfterHeal(points []point.Path) {
-	if failpoints.AwaitFlow(c.link.board, c.done, points...) == nil {
+	if c.link.board.AwaitFlow(c.done, points...) == nil {
 		c.cut()
 	}
 }

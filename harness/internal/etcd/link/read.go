@@ -5,9 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/failpoints"
 	"github.com/stormwatch/stormwatch/harness/internal/model/point"
-	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 )
 
 // chunk is the result of one read from the member.
@@ -17,7 +15,7 @@ type chunk struct {
 	// sent is when the member sent the data. If the data has crossed another link, that is earlier than its arrival at this one.
 	sent time.Time
 	// Operation is the chunk at the link's failpoints. It is nil if the chunk is an error.
-	failpoints.Operation
+	*point.Operation
 }
 
 // While a failpoint delays the member's data, a connection holds the results of at most maxChunks reads, each of at most maxChunkSize
@@ -27,9 +25,8 @@ const (
 	maxChunkSize = 32 << 10
 )
 
-func init() {
-	unexported.SentAt = func(conn any) time.Time { return conn.(*Conn).unread.sent }
-}
+// SentAt returns when the member sent the data that Read has last returned. Only the goroutine that reads may call it.
+func (c *Conn) SentAt() time.Time { return c.unread.sent }
 
 // Read receives from the member. It blocks while a failpoint delays or holds the data, and returns [ErrCut] if the connection was cut. A
 // delay counts from when the member sent the data, so it does not limit the bandwidth.
@@ -61,7 +58,7 @@ func (c *Conn) passReadPoints(next chunk) (bool, error) {
 	if c.readLost.Load() {
 		return false, nil
 	}
-	delays := func(p point.Path) bool { return failpoints.Can(c.link.board, p, point.Delay) }
+	delays := func(p point.Path) bool { return c.link.board.Can(p, point.Delay) }
 	if c.ahead == nil && next.Waits() && slices.ContainsFunc(c.link.readPoints, delays) {
 		c.ahead = make(chan chunk, maxChunks)
 		go c.readAhead(c.ahead)
@@ -111,7 +108,7 @@ func (c *Conn) readChunk(b []byte) chunk {
 	}
 
 	now := time.Now()
-	next := chunk{data: b[:n], sent: now, Operation: failpoints.Arrive(c.link.board, now, c.link.readPoints...)}
+	next := chunk{data: b[:n], sent: now, Operation: c.link.board.Arrive(now, c.link.readPoints...)}
 	if inner, isLink := c.Conn.(*Conn); isLink {
 		next.sent = inner.unread.sent
 	}

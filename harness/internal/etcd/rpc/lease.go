@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/wire"
-	"github.com/stormwatch/stormwatch/harness/internal/model/failpoints"
 	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 )
 
@@ -26,7 +25,7 @@ type renewal struct {
 	request *pb.LeaseKeepAliveRequest
 	err     error
 	// Operation is the request at the lease-keepalive failpoint. It is nil if there is an error.
-	failpoints.Operation
+	*point.Operation
 }
 
 // maxHeldRenewals is how many requests of one stream can wait at the failpoint at once.
@@ -91,5 +90,5 @@ func (s *keepAliveStream) receive() renewal {
 		return renewal{err: err}
 	}
 	s.member.Recorder.Of(wire.Caller(s.Context())).Asked(s.member.Cluster, s.member.Name)
-	return renewal{request: request, Operation: failpoints.Arrive(s.member.Board, time.Now(), s.member.path(point.LeaseKeepAlive))}
+	return renewal{request: request, Operation: s.member.Board.Arrive(time.Now(), s.member.path(point.LeaseKeepAlive))}
 }

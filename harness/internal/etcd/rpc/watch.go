@@ -12,7 +12,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/wire"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/failpoints"
 	"github.com/stormwatch/stormwatch/harness/internal/model/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -39,11 +38,11 @@ func (m Member) recordMessage(ctx context.Context, at point.Name) {
 
 // pass takes a message through a failpoint, as [point.Board.Pass] does.
 func (m Member) pass(ctx context.Context, at point.Name) point.Kind {
-	return m.wait(ctx, at, failpoints.Arrive(m.Board, time.Now(), m.path(at)))
+	return m.wait(ctx, at, m.Board.Arrive(time.Now(), m.path(at)))
 }
 
 // wait blocks while a failpoint holds a message. It records a held message twice, because a fault that begins meanwhile hits it too.
-func (m Member) wait(ctx context.Context, at point.Name, message failpoints.Operation) point.Kind {
+func (m Member) wait(ctx context.Context, at point.Name, message *point.Operation) point.Kind {
 	m.recordMessage(ctx, at)
 	if message.Waits() {
 		defer m.recordMessage(ctx, at)
@@ -100,7 +99,7 @@ type servedWatch struct {
 // heldEvents is a watch response with events that is held at a failpoint.
 type heldEvents struct {
 	response *pb.WatchResponse
-	failpoints.Operation
+	*point.Operation
 }
 
 // RecvMsg receives the next request that the failpoints let through.
@@ -169,7 +168,7 @@ func (w *watchStream) dropOrQueue(r *pb.WatchResponse) bool {
 	id := r.GetWatchId()
 	// A delay counts from now, and not from when the response reaches the head of the queue. Delays therefore do not add up.
 	all, ofKey := w.member.path(point.WatchEvent), w.member.path(point.WatchEvent.OfKey(w.open[id].key))
-	events := failpoints.Arrive(w.member.Board, time.Now(), all, ofKey)
+	events := w.member.Board.Arrive(time.Now(), all, ofKey)
 	if !events.Waits() && len(w.held[id]) == 0 {
 		return events.Wait(w.done) == point.Drop
 	}

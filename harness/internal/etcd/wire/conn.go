@@ -7,14 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/link"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // DialContext connects a client in this process to the address of a member.
-//
-// Users do not need it: it is exported for package virtual.
 func (w *Wire) DialContext(ctx context.Context, address string) (net.Conn, error) {
 	return w.Connect(address, ctx.Done(), func() (net.Conn, error) { return w.Dial(ctx, address) })
 }
@@ -81,7 +79,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		c.in.scan(b[:n])
 		c.mu.Lock()
 		waits := len(c.openStreams) > 0
-		arrived := c.takeLogs(unexported.SentAt(c.Conn))
+		arrived := c.takeLogs(c.Conn.(*link.Conn).SentAt())
 		c.mu.Unlock()
 		for _, one := range arrived {
 			one.log()

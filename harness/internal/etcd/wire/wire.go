@@ -108,8 +108,6 @@ func (w *Wire) DialOptions() []grpc.DialOption {
 }
 
 // Cut resets the wire's connections to a member.
-//
-// Users do not need it: it is exported for the engines.
 func (w *Wire) Cut(member string) { w.linkTo(member).Cut() }
 
 // Interceptors returns only the dial options that record calls.
@@ -126,8 +124,6 @@ func (w *Wire) Forget() {
 }
 
 // InterceptUnary is the gRPC interceptor that records a call.
-//
-// Users do not need it: it is exported for package virtual.
 func (w *Wire) InterceptUnary(
 	ctx context.Context, method string, request, response any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
 ) error {
@@ -219,8 +215,6 @@ func (w *Wire) recordOwnWrite(key, value []byte) {
 }
 
 // InterceptStream is the gRPC interceptor that records a stream.
-//
-// Users do not need it: it is exported for package virtual.
 func (w *Wire) InterceptStream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {

@@ -11,7 +11,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -59,7 +58,7 @@ func TestBriefFloodOfRefusedWatchesLacksBackoff(t *testing.T) {
 				Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
 				Watches: slices.Repeat([]record.Watch{{Cluster: "alpha", Member: "m1", Key: "/a", Closed: at}}, c.open),
 				Traffic: []record.Traffic{{Cluster: "alpha", Second: 5, Watches: 200}},
-				Told:    map[string]*told.Log{"alpha": {}},
+				Told:    map[string]*delivery.Log{"alpha": {}},
 			}
 			r.DeliveryLog("alpha").Waits = []delivery.Wait{{Method: "watch", From: at, To: at, Failed: c.refused, Retried: c.refused}}
 

@@ -12,7 +12,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -110,7 +109,7 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 				log.Locks = []delivery.Range{{Key: "/l/", End: "/l0"}}
 				log.RecordResponse(1, &pb.PutRequest{Key: []byte("/l/1")}, &pb.PutResponse{})
 				log.Marks[0].At = second(1) // The put precedes the harness's discovery of the lock.
-				h.first.Told = map[string]*told.Log{"alpha": (*told.Log)(log)}
+				h.first.Told = map[string]*delivery.Log{"alpha": log}
 				h.work(h.first, 4, 25)
 			},
 		},

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -29,7 +28,7 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 				lease.To, lease.Until = second(20), second(28)
 			}
 			r.Owned = []record.Ownership{lease}
-			r.Faults = []record.Fault{{From: second(10), To: second(30), Scope: record.Scope{Cluster: "alpha", Harm: harm.SuspendsClient}}}
+			r.Faults = []record.Fault{{From: second(10), To: second(30), Scope: record.Scope{Cluster: "alpha", Harm: record.SuspendsClient}}}
 			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
 		}
 	}

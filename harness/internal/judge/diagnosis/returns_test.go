@@ -10,7 +10,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -79,7 +78,7 @@ func TestReturnNeedsAnEarlierBadCall(t *testing.T) {
 				},
 				Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
 				Connections: []record.Connection{{Cluster: "alpha", Member: "m2", Closed: -1}},
-				Told:        map[string]*told.Log{"alpha": (*told.Log)(log)},
+				Told:        map[string]*delivery.Log{"alpha": log},
 			}
 
 			verdicts := []record.Verdict{{

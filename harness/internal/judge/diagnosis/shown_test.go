@@ -11,7 +11,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -39,7 +38,7 @@ func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 			subject, key, log := record.Subject{Name: "/k"}, delivery.Range{Key: "/k"}, delivery.New()
 			r := &record.Record{
 				Run: &record.Run{Timing: bound.Production(), End: c.end}, Manager: 1, ManagerClose: -1,
-				Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Told: map[string]*told.Log{"alpha": (*told.Log)(log)},
+				Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Told: map[string]*delivery.Log{"alpha": log},
 			}
 			show := func(at time.Duration, value string) {
 				r.Views = append(r.Views, record.View{At: at, Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: value}}})
@@ -106,7 +105,7 @@ func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 
 			r := &record.Record{
 				Run: &record.Run{Timing: bound.Production(), End: 60 * s}, Manager: 1, ManagerClose: -1,
-				Tenures: []record.Tenure{{Cluster: "alpha", From: c.tenure, To: -1}}, Told: map[string]*told.Log{"alpha": (*told.Log)(log)},
+				Tenures: []record.Tenure{{Cluster: "alpha", From: c.tenure, To: -1}}, Told: map[string]*delivery.Log{"alpha": log},
 				Views: []record.View{{At: s, Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: "1"}}}},
 			}
 			for n := 1; n <= 2; n++ {
@@ -140,7 +139,7 @@ func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 		subject := record.Subject{Name: "/k"}
 		r := &record.Record{
 			Run: &record.Run{Timing: bound.Production(), End: second(60)}, Manager: 1, ManagerClose: -1,
-			Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Told: map[string]*told.Log{"alpha": (*told.Log)(log)},
+			Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Told: map[string]*delivery.Log{"alpha": log},
 			Views: []record.View{
 				{At: second(1), Cluster: "alpha", Revision: 1, Changes: []record.Change{{Subject: subject, Value: "1"}}},
 				{At: second(4), Cluster: "alpha", Revision: 3},
@@ -194,7 +193,7 @@ func TestOldValuesAreNotCalledIgnored(t *testing.T) {
 		r.Timing = bound.Production()
 		r.End = time.Minute
 		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
-		r.Told = map[string]*told.Log{"alpha": (*told.Log)(log.Copy())}
+		r.Told = map[string]*delivery.Log{"alpha": log.Copy()}
 		r.Views = []record.View{{At: second(1), Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: "1"}}}}
 		r.Commits = []record.Commit{
 			{Begun: second(1), At: second(1), Cluster: "alpha", Subject: subject, Key: "/k", Value: "1", Revision: 1},

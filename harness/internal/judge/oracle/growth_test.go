@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -12,7 +11,7 @@ import (
 func logged(change func(*delivery.Log)) event {
 	return func(r *record.Record) {
 		if r.Told == nil {
-			r.Told = map[string]*told.Log{"alpha": (*told.Log)(delivery.New())}
+			r.Told = map[string]*delivery.Log{"alpha": delivery.New()}
 		}
 		change(r.DeliveryLog("alpha"))
 	}

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -342,7 +341,7 @@ func clientWatch(key string, requested, closed float64, responses ...float64) ev
 			w.Responses = append(w.Responses, at(when))
 		}
 		if r.Told == nil {
-			r.Told = map[string]*told.Log{"alpha": {}}
+			r.Told = map[string]*delivery.Log{"alpha": {}}
 		}
 		r.Told["alpha"].Watches = append(r.Told["alpha"].Watches, w)
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -172,7 +171,7 @@ func (l lateWriteGroup) writerWasPaused() bool {
 	m := l.writer
 	return l.own != nil && !l.own.released() && slices.ContainsFunc(m.Faults, func(f record.Fault) bool {
 		stops := m.Ended(f.To) + m.Timing.LeaseTTL + m.Timing.Slack
-		paused := f.Scope.Harm.Has(harm.SuspendsClient) && f.Scope.Manager == m.Manager
+		paused := f.Scope.Harm.Has(record.SuspendsClient) && f.Scope.Manager == m.Manager
 		return paused && f.From < l.own.to && l.writes[len(l.writes)-1].At <= stops
 	})
 }

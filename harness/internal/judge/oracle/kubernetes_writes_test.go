@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/harm"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -147,7 +146,7 @@ func TestOnlyContendedLeasesCount(t *testing.T) {
 
 func TestSuspendedLeaderHasSeparateFinding(t *testing.T) {
 	paused := func(r *record.Record) {
-		r.Faults = append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1, Harm: harm.SuspendsClient}, From: at(25), To: at(35)})
+		r.Faults = append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1, Harm: record.SuspendsClient}, From: at(25), To: at(35)})
 	}
 	closed := func(r *record.Record) { r.ManagerClose = at(29) }
 	for name, test := range map[string]struct {

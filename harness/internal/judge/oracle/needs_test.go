@@ -10,7 +10,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -47,7 +46,7 @@ func withoutView(r *record.Record) { r.Viewless = true }
 func delivered(change func(*delivery.Log)) event {
 	return func(r *record.Record) {
 		if r.Told == nil {
-			r.Told = map[string]*told.Log{"alpha": {}}
+			r.Told = map[string]*delivery.Log{"alpha": {}}
 		}
 		change(r.DeliveryLog("alpha"))
 	}

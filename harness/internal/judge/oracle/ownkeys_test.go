@@ -10,7 +10,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -306,7 +305,7 @@ func TestRepeatedOutagesLeaveKeyUntested(t *testing.T) {
 func TestCleanedUpKeyIsUntestedUnlessBackInTime(t *testing.T) {
 	cleanup := func(to time.Duration) event {
 		return func(r *record.Record) {
-			r.Told = map[string]*told.Log{"alpha": {Cleanups: []delivery.Cleanup{{Key: "/own", From: at(20), To: to}}}}
+			r.Told = map[string]*delivery.Log{"alpha": {Cleanups: []delivery.Cleanup{{Key: "/own", From: at(20), To: to}}}}
 		}
 	}
 	closes := func(r *record.Record) { r.ManagerClose = at(19) }

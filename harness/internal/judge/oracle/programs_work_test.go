@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -101,7 +100,7 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 		{
 			name: "passes if an instance holds the lock too briefly for the harness to see its key", want: record.Passed,
 			history: run(withLock, prints(30), func(r *record.Record) {
-				r.Told = map[string]*told.Log{"alpha": {LockPuts: []delivery.Put{{Key: key(1), At: at(29.99)}}}}
+				r.Told = map[string]*delivery.Log{"alpha": {LockPuts: []delivery.Put{{Key: key(1), At: at(29.99)}}}}
 			}),
 		},
 		{

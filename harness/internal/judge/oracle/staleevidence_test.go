@@ -8,7 +8,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -30,7 +29,7 @@ func delivers(when float64, revision int64) event {
 		for i := range r.Commits {
 			r.Commits[i].Key = "/k"
 		}
-		r.Told = map[string]*told.Log{"alpha": {Updates: []delivery.Update{{
+		r.Told = map[string]*delivery.Log{"alpha": {Updates: []delivery.Update{{
 			Range: delivery.Range{Key: "/k"}, At: at(when),
 			Revision: revision,
 		}}}}

@@ -10,7 +10,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/internal/model/told"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -21,7 +20,7 @@ func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
 		return func(r *record.Record) {
 			r.Viewless = true
 			read := delivery.Update{Range: delivery.Range{End: "\x00"}, At: at, Revision: 1}
-			r.Told = map[string]*told.Log{"alpha": {Updates: []delivery.Update{read}}}
+			r.Told = map[string]*delivery.Log{"alpha": {Updates: []delivery.Update{read}}}
 		}
 	}
 	stopCommits := func(r *record.Record) {

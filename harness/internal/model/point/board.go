@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/pingcap/failpoint"
-
-	"github.com/stormwatch/stormwatch/harness/internal/model/unexported"
 )
 
 // Board enables and disables the failpoints of one run, and blocks the code that a failpoint delays or hangs. It creates channels and
@@ -31,12 +29,6 @@ type Board struct {
 	// registry of package failpoint has room for one set of terms, and holds the last.
 	stacks map[Path][]*Thrown
 	change chan struct{} // wakes all waiting code; closed and dropped whenever terms change
-}
-
-func init() {
-	unexported.Arrive = func(b *Board, at time.Time, paths ...Path) unexported.Operation[Kind] { return b.arrive(at, paths...) }
-	unexported.Can = (*Board).can
-	unexported.AwaitFlow = (*Board).awaitFlow
 }
 
 // NewBoard makes a board. poll is how often blocked code checks whether its failpoint was disabled externally, by failpoint.Disable or
@@ -120,8 +112,6 @@ func (b *Board) Throw(p Path, terms string) (*Thrown, error) {
 }
 
 // Hit reports whether the terms have applied to an operation.
-//
-// Users do not need it: it is exported for package harness.
 func (t *Thrown) Hit() bool { return t.hit.Load() }
 
 // Heal undoes [Board.Throw] and releases the code that waited because of it. Healing twice does nothing.
@@ -184,8 +174,6 @@ func (b *Board) Close() {
 
 // Abandon is like Close, but does not wake blocked code. It is for a caller outside the run's synctest bubble, which must not close the
 // bubble's channels.
-//
-// Users do not need it: it is exported for package harness.
 func (b *Board) Abandon() {
 	b.mu.Lock()
 	b.change = nil
@@ -226,8 +214,8 @@ func (b *Board) Stops(p Path) bool {
 	})
 }
 
-// can reports whether the current terms of the failpoint can produce a decision of this kind. It does not use up a count.
-func (b *Board) can(p Path, k Kind) bool {
+// Can reports whether the current terms of the failpoint can produce a decision of this kind. It does not use up a count.
+func (b *Board) Can(p Path, k Kind) bool {
 	return slices.ContainsFunc(b.active(p), func(t *Thrown) bool { return t.canProduce(Decision{Kind: k}) })
 }
 
@@ -274,9 +262,9 @@ func (b *Board) AwaitOff(done <-chan struct{}, p Path) error {
 	return b.await(done, func() bool { return !b.On(p) })
 }
 
-// awaitFlow blocks until none of the failpoints drops data or stops all of it. It returns [io.ErrClosedPipe] if done is closed first.
-func (b *Board) awaitFlow(done <-chan struct{}, paths ...Path) error {
-	isBlocked := func(p Path) bool { return b.can(p, Drop) || b.Stops(p) }
+// AwaitFlow blocks until none of the failpoints drops data or stops all of it. It returns [io.ErrClosedPipe] if done is closed first.
+func (b *Board) AwaitFlow(done <-chan struct{}, paths ...Path) error {
+	isBlocked := func(p Path) bool { return b.Can(p, Drop) || b.Stops(p) }
 	return b.await(done, func() bool { return !slices.ContainsFunc(paths, isBlocked) })
 }
 

@@ -13,13 +13,13 @@ import (
 
 // Pass evaluates a failpoint for an operation that has just arrived, and blocks while any of its terms delay or hang the operation. It
 // returns what the caller must do next: Pass, Drop, Refuse, Reset or Fail. It returns Reset if done was closed while it blocked.
-func (b *Board) Pass(done <-chan struct{}, p Path) Kind { return b.arrive(time.Now(), p).Wait(done) }
+func (b *Board) Pass(done <-chan struct{}, p Path) Kind { return b.Arrive(time.Now(), p).Wait(done) }
 
 // Decide evaluates a failpoint once, and returns what to do with the current operation. It draws probabilities and jitter, and uses up
 // counts. The returned Delay includes the jitter. If terms overlap, Decide returns only the strictest of their decisions, whereas
 // [Board.Pass] carries out all of them.
 func (b *Board) Decide(p Path) Decision {
-	return strictest(b.arrive(time.Now(), p).rulings).Decision
+	return strictest(b.Arrive(time.Now(), p).rulings).Decision
 }
 
 // Hold carries out the waiting that d, a result of [Board.Decide], requires. A delay blocks until its time is over or it is healed, and a
@@ -29,7 +29,7 @@ func (b *Board) Hold(done <-chan struct{}, p Path, d Decision) error {
 	if d.Kind != Delay && d.Kind != Hang {
 		return nil
 	}
-	o := &operation{board: b, paths: []Path{p}, arrived: time.Now()}
+	o := &Operation{board: b, paths: []Path{p}, arrived: time.Now()}
 	for _, t := range b.active(p) {
 		if t.canProduce(d) {
 			o.rulings = append(o.rulings, ruling{t, d})
@@ -38,10 +38,10 @@ func (b *Board) Hold(done <-chan struct{}, p Path, d Decision) error {
 	return o.hold(done)
 }
 
-// operation is a message, a write or a new connection on its way through some failpoints. Each set of terms at those failpoints decides on
+// Operation is a message, a write or a new connection on its way through some failpoints. Each set of terms at those failpoints decides on
 // the operation once, and that decision stands until the terms are healed. So a new fault can only keep the operation waiting for longer,
 // and a heal releases the operation only if no other fault holds it.
-type operation struct {
+type Operation struct {
 	board *Board
 	paths []Path
 	// arrived is the time from which delays count.
@@ -92,16 +92,16 @@ func strictest(rulings []ruling) (most ruling) {
 	return most
 }
 
-// arrive evaluates the failpoints for an operation that reached them at the given time. It does not block.
-func (b *Board) arrive(at time.Time, paths ...Path) *operation {
-	o := &operation{board: b, paths: paths, arrived: at}
+// Arrive evaluates the failpoints for an operation that reached them at the given time. It does not block.
+func (b *Board) Arrive(at time.Time, paths ...Path) *Operation {
+	o := &Operation{board: b, paths: paths, arrived: at}
 	o.update()
 	o.first = o.rejection()
 	return o
 }
 
 // rejection returns the strictest ruling that rejects the operation, or a Pass if there is none.
-func (o *operation) rejection() ruling {
+func (o *Operation) rejection() ruling {
 	most := o.first
 	for _, r := range o.rulings {
 		if r.isRejection() {
@@ -112,11 +112,11 @@ func (o *operation) rejection() ruling {
 }
 
 // Waits reports whether a failpoint delays or hangs the operation.
-func (o *operation) Waits() bool { return o.left() > 0 }
+func (o *Operation) Waits() bool { return o.left() > 0 }
 
 // Wait blocks while a failpoint delays or hangs the operation. Its result is that of [Board.Pass]. The operation may have been in a queue
 // since it arrived, so Wait first lets any new terms decide.
-func (o *operation) Wait(done <-chan struct{}) Kind {
+func (o *Operation) Wait(done <-chan struct{}) Kind {
 	if len(o.rulings) == 0 {
 		return Pass
 	}
@@ -128,7 +128,7 @@ func (o *operation) Wait(done <-chan struct{}) Kind {
 }
 
 // hold blocks until no failpoint delays or hangs the operation. It returns [io.ErrClosedPipe] if done is closed first.
-func (o *operation) hold(done <-chan struct{}) error {
+func (o *Operation) hold(done <-chan struct{}) error {
 	return o.board.wait(done, func() time.Duration {
 		o.update()
 		return o.left()
@@ -136,7 +136,7 @@ func (o *operation) hold(done <-chan struct{}) error {
 }
 
 // left returns how much longer the rulings hold the operation. Each failpoint contributes its longest delay, and these delays add up.
-func (o *operation) left() time.Duration {
+func (o *Operation) left() time.Duration {
 	if len(o.rulings) == 0 || o.rejection().isFinal() {
 		return 0
 	}
@@ -158,7 +158,7 @@ func (o *operation) left() time.Duration {
 }
 
 // update forgets the rulings of healed terms, and lets new terms decide on the operation.
-func (o *operation) update() {
+func (o *Operation) update() {
 	var rulings []ruling
 	for _, p := range o.paths {
 		stack := o.board.stack(p)
@@ -178,7 +178,7 @@ func (o *operation) update() {
 }
 
 // externalRuling returns the ruling of the terms that were set externally at a failpoint, or none if there are no such terms.
-func (o *operation) externalRuling(p Path) []ruling {
+func (o *Operation) externalRuling(p Path) []ruling {
 	if o.board.closed.Load() {
 		return nil
 	}
@@ -200,7 +200,7 @@ func (o *operation) externalRuling(p Path) []ruling {
 }
 
 // rulingBy returns what the terms t have decided for the operation, or false if they have not decided yet.
-func (o *operation) rulingBy(t *Thrown) (ruling, bool) {
+func (o *Operation) rulingBy(t *Thrown) (ruling, bool) {
 	for _, r := range o.rulings {
 		if r.isBy(t) {
 			return r, true

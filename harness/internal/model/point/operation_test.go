@@ -171,7 +171,7 @@ func TestFlowResumesUnderADelay(t *testing.T) {
 		enable(t, b, p, `return("10ms")`)
 		time.AfterFunc(time.Second, enable(t, b, p, `return("drop")`).Heal)
 		began := time.Now()
-		require.NoError(t, b.awaitFlow(nil, p))
+		require.NoError(t, b.AwaitFlow(nil, p))
 		require.Equal(t, time.Second, time.Since(began))
 	})
 }
@@ -179,7 +179,7 @@ func TestFlowResumesUnderADelay(t *testing.T) {
 func TestQueuedOperationMeetsLaterTerms(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *Board, p Path) {
 		enable(t, b, p, `return("1s")`)
-		queued := b.arrive(time.Now(), p)
+		queued := b.Arrive(time.Now(), p)
 		time.Sleep(time.Minute)
 		enable(t, b, p, `return("drop")`)
 		require.Equal(t, Drop, queued.Wait(nil))

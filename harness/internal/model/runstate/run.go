@@ -35,9 +35,8 @@ type Run struct {
 	ProgramsDir string
 	// Bare means that the run has no manager and no workload, because a test that uses package etcdtest acts as both.
 	Bare bool
-	// OtherClients is nil unless the context is from [WithOtherClients].
-	OtherClients *OtherClients
-	// OnWorkloadChange is nil unless the context is from [WithWorkloadChange].
+	// OtherClients and OnWorkloadChange are those of harness.Options. They are nil except in the lab.
+	OtherClients     *OtherClients
 	OnWorkloadChange func(what string)
 	// Abort ends the scenario and does not return. It is called on the scenario's goroutine, by operations that have no error result;
 	// everything else returns errors.
@@ -61,8 +60,6 @@ type Run struct {
 // New begins a run, on the engine's clock. It is interrupted when ctx ends.
 func New(ctx context.Context, engine string, t bound.Timing, seed uint64) *Run {
 	r := &Run{Engine: engine, Recorder: record.NewRecorder(t), Log: zap.NewNop()}
-	r.OtherClients, _ = ctx.Value(otherClientsKey{}).(*OtherClients)
-	r.OnWorkloadChange = OnWorkloadChange(ctx)
 	r.timing.Store(&t)
 	r.outer.Store(&ctx)
 	r.Context, r.cancel = context.WithCancel(context.Background())

@@ -1,15 +1,14 @@
-// Package harm classifies the consequences of a fault that record.Effect, which describes single members, does not cover. See [Set].
+package record
+
+// Harm is a set of the consequences of a fault that [Effect], which describes single members, does not cover.
 //
 // Checks and diagnoses test for a harm instead of a fault's name, so that a user's own fault is judged like a built-in one. Only the
 // diagnoses of trials use names, because trials inject only built-in faults.
-package harm
-
-// Set is a set of harms.
-type Set uint16
+type Harm uint16
 
 const (
 	// CutsPeers means that raft messages do not arrive at all. On a slow link they are only late.
-	CutsPeers Set = 1 << iota
+	CutsPeers Harm = 1 << iota
 	// DelaysEvents means that the events of watches arrive after a delay, while the fault lasts.
 	DelaysEvents
 	// DropsProgress means that responses to progress requests are lost.
@@ -33,4 +32,4 @@ const (
 )
 
 // Has reports whether s contains at least one of the given harms.
-func (s Set) Has(harms Set) bool { return s&harms != 0 }
+func (s Harm) Has(harms Harm) bool { return s&harms != 0 }
