@@ -119,7 +119,7 @@ func fillTheDisk(t *testing.T, e harness.Engine, limit uint64, value int, want s
 			}
 			require.NoError(t, restarting.Wait())
 			soon, stop := context.WithTimeout(ctx, 10*e.Timing().Election)
-			led = harness.AwaitLeader(soon, members, spec, e.Timing().Observe) == nil
+			led = engine.AwaitLeader(soon, members, spec, e.Timing().Observe) == nil
 			stop()
 		}
 		mu.Lock()

@@ -19,8 +19,6 @@ import (
 	"strconv"
 	"strings"
 
-	"go.uber.org/zap"
-
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
@@ -70,8 +68,6 @@ type Options struct {
 	Seed uint64
 	// Dir is the directory for the data of the members. The default is the system's temporary directory.
 	Dir string
-	// Log, if not nil, receives etcd's log.
-	Log *zap.Logger
 	// Ready, if not nil, is called once when the clusters and the API are up. It must return quickly.
 	Ready func(Ready)
 	// Joined, if not nil, is called when the manager has joined.
@@ -122,7 +118,7 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 	}
 	scenario := harness.Scenario{Name: "lab", Summary: "a manual session", Clusters: o.Clusters, Body: s.body}
 	options := harness.Options{
-		Seed: o.Seed, Workload: o.Workload, Timing: &timing, Dir: o.Dir, Log: o.Log, OnWorkloadChange: s.noteWorkloadChange,
+		Seed: o.Seed, Workload: o.Workload, Timing: &timing, Dir: o.Dir, OnWorkloadChange: s.noteWorkloadChange,
 	}
 	var others runstate.OtherClients
 	// Separate other clients from the manager only if the lab starts the manager. The requests of an external manager cannot be

@@ -11,15 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
 )
 
-// ViewFormat is the name of the JSON format in which a manager reports its views.
-const ViewFormat = views.Format
-
-type (
-	// Views is what a manager in any language serves as JSON at its --view URL: what it believes of each cluster now.
-	Views = views.Views
-	// ClusterView is what a manager believes of a cluster now.
-	ClusterView = views.Cluster
-)
+// Views is what a manager in any language serves as JSON at its --view URL: what it believes of each cluster now.
+type Views = views.Views
 
 // Promises are what the user declares about a manager in another process, which the lab cannot inspect.
 type Promises struct {

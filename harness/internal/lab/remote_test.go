@@ -15,6 +15,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/views"
 	"github.com/stormwatch/stormwatch/harness/internal/lab"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -28,15 +29,15 @@ func serveView(t testing.TB, manager harness.Manager, fails *atomic.Bool) string
 			http.Error(w, "out of order", http.StatusInternalServerError)
 			return
 		}
-		var views lab.Views
+		var all lab.Views
 		if v, ok := manager.View("alpha"); ok {
-			one := lab.ClusterView{Cluster: "alpha", Revision: v.Revision, Facts: map[string]map[string]string{}}
+			one := views.Cluster{Cluster: "alpha", Revision: v.Revision, Facts: map[string]map[string]string{}}
 			for subject, value := range v.Facts {
 				one.Facts[subject.Kind] = map[string]string{subject.Name: value}
 			}
-			views.Clusters = append(views.Clusters, one)
+			all.Clusters = append(all.Clusters, one)
 		}
-		_ = json.NewEncoder(w).Encode(views)
+		_ = json.NewEncoder(w).Encode(all)
 	}))
 	t.Cleanup(server.Close)
 	return server.URL

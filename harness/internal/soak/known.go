@@ -2,17 +2,12 @@ package soak
 
 import (
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
-
-// ReadKnown reads the lines of a file of known failures. It ignores empty lines and comments after #, and the colour codes and
-// invisible characters in text copied from a terminal or a web page.
-func ReadKnown(from io.Reader) (keys []string, err error) { return known.ReadLines(from) }
 
 // Compare compares the failures with the lines of a known-failures file. It marks each group as known or new, and sets NewFailures, Gone
 // and Replacements. A failure is known in any of these cases:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -113,7 +114,7 @@ func TestRunJoinsGroupPerFailedOracle(t *testing.T) {
 }
 
 func TestFailuresAreNewKnownOrGone(t *testing.T) {
-	known, err := ReadKnown(strings.NewReader("\ufeff# since last week\r\n\r\n  freshness: Freeze  # tikv/pd " +
+	known, err := known.ReadLines(strings.NewReader("\ufeff# since last week\r\n\r\n  freshness: Freeze  # tikv/pd " +
 		"#7351\r\nhonesty: Kill\r\nhonesty: Kill\r\n"))
 	require.NoError(t, err)
 	s := summaryOf(t, failedLine(1, "freshness", Explained{Oracle: "freshness", Kind: "Freeze"}),

@@ -28,7 +28,8 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 				lease.To, lease.Until = second(20), second(28)
 			}
 			r.Owned = []record.Ownership{lease}
-			r.Faults = []record.Fault{{From: second(10), To: second(30), Scope: record.Scope{Cluster: "alpha", Harm: record.SuspendsClient}}}
+			suspended := record.Scope{Cluster: "alpha", Harm: record.SuspendsClient}
+			r.Faults = []record.Fault{{From: second(10), To: second(30), Scope: suspended}}
 			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
 		}
 	}

@@ -257,11 +257,6 @@ func (b *Board) AwaitOn(done <-chan struct{}, p Path) error {
 	return b.await(done, func() bool { return b.On(p) })
 }
 
-// AwaitOff blocks until the failpoint is disabled. It returns [io.ErrClosedPipe] if done is closed first.
-func (b *Board) AwaitOff(done <-chan struct{}, p Path) error {
-	return b.await(done, func() bool { return !b.On(p) })
-}
-
 // AwaitFlow blocks until none of the failpoints drops data or stops all of it. It returns [io.ErrClosedPipe] if done is closed first.
 func (b *Board) AwaitFlow(done <-chan struct{}, paths ...Path) error {
 	isBlocked := func(p Path) bool { return b.Can(p, Drop) || b.Stops(p) }

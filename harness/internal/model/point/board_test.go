@@ -404,18 +404,11 @@ func TestAwaitOnAndOff(t *testing.T) {
 		if took := since(func() error { return b.AwaitOn(never, p) }); took != time.Second {
 			t.Errorf("on after %v, want 1s", took)
 		}
-		// If a failpoint is disabled directly through package failpoint, the Board notices within one poll interval.
-		time.AfterFunc(time.Second+time.Millisecond, func() { _ = failpoint.Disable(string(p)) })
-		if took := since(func() error { return b.AwaitOff(never, p) }); took != time.Second+poll {
-			t.Errorf("off after %v, want 1.05s", took)
-		}
+		require.NoError(t, failpoint.Disable(string(p)))
 		done := make(chan struct{})
 		time.AfterFunc(time.Second, func() { close(done) })
 		if err := b.AwaitOn(done, p); !errors.Is(err, io.ErrClosedPipe) {
 			t.Errorf("AwaitOn says %v, want %v", err, io.ErrClosedPipe)
-		}
-		if err := b.AwaitOff(done, p); !errors.Is(err, io.ErrClosedPipe) {
-			t.Errorf("AwaitOff says %v once done is closed, want %v", err, io.ErrClosedPipe)
 		}
 	})
 }
