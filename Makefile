@@ -64,7 +64,7 @@ test-processes: ## managers on an old and the newest etcd, as processes that nee
 	go test ./harness/fault -run TestDefragmentEffectsOnProcesses -count 1 -processes
 	go test ./harness -run 'TestEnginesGiveSameResponses/(virtual|process)' -count 1 -processes
 	go test ./harness/cli -run TestEtcdProcessesAreCleanedUp -count 1 -processes
-	go test ./harness/internal/etcd/sockets -run TestProxyRecordsClientWithoutDialOptions/process -count 1 -processes
+	go test ./harness/internal/etcd/proxy -run TestProxyRecordsClientWithoutDialOptions/process -count 1 -processes
 
 CODE := cmd deploy examples fakes harness internal manager scenarios
 
@@ -72,7 +72,7 @@ lint: ## formatting, vet, staticcheck, and the workflows
 	@files=$$($(TOOL) gofumpt -l $(CODE)); test -z "$$files" || { echo "not formatted by gofumpt:"; echo "$$files"; exit 1; }
 	@long=$$(find $(CODE) -name '*.go' -exec cat {} + | sed 's/\t/    /g' | LC_ALL=C.UTF-8 grep -E '^.{141}'); \
 		test -z "$$long" || { echo "longer than 140 columns:"; echo "$$long"; exit 1; }
-	go vet ./... $(addprefix ./harness/internal/shrink/testdata/,virtual embedded process)
+	go vet ./... $(addprefix ./harness/internal/search/shrink/testdata/,virtual embedded process)
 	cd examples && go vet ./...
 	cd examples/service && go vet ./...
 	$(TOOL) staticcheck ./...
@@ -94,7 +94,7 @@ upgrade-etcd: ## move to the version ETCD, such as ETCD=3.7.4; see harness/virtu
 release: ## programs and images for people without Go, in .build/release, named by the tag of the checkout
 	git describe --tags --always --dirty # fails outside a checkout, where Go knows no version
 	rm -rf $(BUILD)/release && mkdir -p $(BUILD)/release
-	go run ./deploy/release $(BUILD)/release
+	go run ./internal/release $(BUILD)/release
 
 # How much test-replay runs: seeds of every scenario, and how often each. For a new Go, etcd or release, use SEEDS=10 REPEATS=5.
 SEEDS ?= 3
@@ -102,18 +102,18 @@ REPEATS ?= 2
 
 test-replay: ## SEEDS seeds of every scenario, REPEATS times each, to the same digest; UPDATE=-update regenerates golden transcripts
 	go run ./cmd/stormwatch overlay $(BUILD)/overlay
-	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./internal/replay
+	STORMWATCH_REPLAY_BUILD=yes CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./internal/gobuild
 	CGO_ENABLED=0 go test -trimpath -overlay $(OVERLAY) ./cmd/stormwatch -run 'TestASeedReplays|TestTranscripts|TestDifferentSeeds' -count 1 -timeout 3h \
 		-need-replay -first-seed $(SEED) -seeds $(SEEDS) -repeats $(REPEATS) $(UPDATE)
 	STORMWATCH_REPLAY_BUILD=yes go test ./harness/cli/internal/runner -run TestReplayBuildReplaysSeedExactly -count 1
 
 test-patched: ## stormwatch test in a user's module; after test-replay it has little to compile
-	go test ./internal/gotest -run 'TestTwoPackages|TestRunOfASearch|TestLoops' -count 1 -timeout 30m -patched
+	go test ./internal/workspace -run 'TestTwoPackages|TestRunOfASearch|TestLoops' -count 1 -timeout 30m -patched
 
 newest-go: ## the tests that depend on Go's runtime, with the newest Go that the module proxy has, release candidates too
 	@versions=$$(go list -m -versions go) && export GOTOOLCHAIN=go$${versions##* } && go version || \
 		{ echo "the module proxy offers no Go toolchain: skipping this check"; exit 0; }; \
-	STORMWATCH_TIER=long go test -vet=off ./harness/etcdtest ./harness/virtual ./internal/replay ./internal/goroutine ./internal/gobuild && \
+	STORMWATCH_TIER=long go test -vet=off ./harness/etcdtest ./harness/virtual ./internal/goroutine ./internal/gobuild && \
 	go test -vet=off ./harness/cli ./harness/cli/internal/runner -run 'Crash|Panic|DeathOfChild'
 
 # Each day has a thousand seeds of its own.

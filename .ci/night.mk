@@ -72,16 +72,16 @@ matrix-flawed: ## the flawed managers through every seventh scenario; SEED choos
 		--scenario $$($(MATRIX) list --json - | awk 'NR % 7 == $(SEED) % 7' | $(NAMES))
 
 test-real-time: ## the tests in real time, with the slow ones that make test skips
-	go test -count 1 -timeout 1h -p 1 ./harness ./harness/internal/programtest ./harness/cli ./harness/etcdtest ./manager/internal/guardtest -all
+	go test -count 1 -timeout 1h -p 1 ./harness ./harness/internal/programtest ./harness/cli ./harness/etcdtest ./manager/internal/guard -all
 	go test -count 1 -timeout 30m -p 1 ./scenarios ./harness/fault -run 'InRealTime$$' -all
 	go -C examples test -count 1 ./lab -all
-	go test -count 1 -timeout 30m ./internal/gotest -run TestSpin -patched
+	go test -count 1 -timeout 30m ./internal/workspace -run TestSpin -patched
 
 test-embedded: ## the reference manager through every scenario on the embedded engine; SCENARIOS='leader-killed no-leader' selects
 	go run ./cmd/stormwatch run --engine embedded --seed $(SEED) $(SCENARIOS)
 
 # twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
-twice = kept=$$(mktemp -d) && STORMWATCH_KEEP="$$kept" $(1) && go run ./harness/internal/rejudge -told "$$kept" && rm -r "$$kept"
+twice = kept=$$(mktemp -d) && STORMWATCH_KEEP="$$kept" $(1) && go run ./harness/internal/judge/rejudge -told "$$kept" && rm -r "$$kept"
 
 test-discovery: ## the clients of examples/discovery through every scenario
 	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestLibraryNeedsOnlyEndpoints)
@@ -109,9 +109,9 @@ test-settings: ## the settings that explain gives for etcdctl, Python and Node, 
 	examples/programs/install
 	go -C examples test -count 1 -timeout 20m -parallel 4 ./settings -run 'TestScripts|TestAdvised' -programs $(abspath $(BUILD))/programs
 
-test-haproxy: ## deploy/haproxy.cfg with an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
+test-haproxy: ## our haproxy.cfg with an old and the built-in etcd; it needs Linux and haproxy. The first run builds them
 	for etcd in 3.5.21 $$(go list -m -f '{{slice .Version 1}}' go.etcd.io/etcd/server/v3); do \
-		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/extensions/programs/haproxy -all -etcd $$etcd || exit; \
+		PATH="$$PATH:/usr/sbin" go test -count 1 -timeout 20m ./harness/internal/client/haproxy -all -etcd $$etcd || exit; \
 	done
 
 # A default run keeps about half a core busy.
@@ -168,13 +168,13 @@ test-replay-module: ## the same in a user's module, which takes a minute to buil
 	cd examples && STORMWATCH_REPLAY_BUILD=yes go test ./discovery/stormwatch -run TestASeedReplays -count 1
 
 # Packages with goroutines of our own, where the race detector finds what virtual time cannot show.
-RACE := $(addprefix ./harness/,etcdtest/... embedded point link rpc record schedule internal/client/managers)
-RACE += $(addprefix ./harness/internal/extensions/,programs programs/program kubernetes/controller) ./internal/supervisor ./manager/...
+RACE := $(addprefix ./harness/,etcdtest/... embedded record schedule)
+RACE += $(addprefix ./harness/internal/,inject/... client/managers client/program client/subprocess kubernetes/controller) ./internal/proc ./manager/...
 
 race: ## the tests that benefit from the race detector; it needs a C compiler
 	STORMWATCH_TIER=long go test -race -timeout 30m $(RACE)
 	go test -race -timeout 30m ./harness/process -processes
-	go test -race -timeout 30m ./harness/internal/programtest ./harness/internal/extensions/trials/... -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
+	go test -race -timeout 30m ./harness/internal/programtest ./harness/internal/search/trials -run 'Trial|TestFailureIsAnnounced|TestRefillingProgram' -skip TestStartupTrialAddsTheTimeToStart
 	go test -race -timeout 30m ./scenarios -run 'TestEachRequestFaultFindsItsBug|TestCheckRunsAfterEachTrial'
 
 # The remaining targets are no steps of make night.

@@ -16,10 +16,10 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/process"
-	"github.com/stormwatch/stormwatch/internal/plainetcd"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/plainetcd"
 )
 
 var old = flag.Bool("old", false, "run the tests that need several old versions of etcd, as make test-old-etcd does")

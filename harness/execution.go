@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/requirement"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/replay"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
 // This file has what surrounds the steps of a run: the engine, the world, and the end of the record. The steps are in execute.go.
@@ -77,7 +77,7 @@ func inNewWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Option
 	}
 	w.demands.SkipUntested = s.SkipUntested
 	w.demands.IgnoresClose = w.managers.Kind.StartsOnce
-	if replay.Built() && w.Timing().Virtual() {
+	if gobuild.IsReplayBuild() && w.Timing().Virtual() {
 		w.managers.PaceLoops()
 	}
 	stopWatch := watchStalls(w.Timing().Slack, w.toleratedStalls(), pathLength(e), w.run)
@@ -88,8 +88,8 @@ func inNewWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Option
 		ran.record.Scenario = w.demands
 		// A view that drops an entry after a fault counts as stalled, which is known only from the finished record. The requirements were
 		// evaluated during the run, so evaluate them again.
-		if requirement.DropsFacts(ran.record) {
-			ran.record.Checks, _ = requirement.All(ran.record)
+		if check.DropsFacts(ran.record) {
+			ran.record.Checks, _ = check.JudgeRequirements(ran.record)
 		}
 		ran.invalid = w.run.Cause()
 		ran.stalled = w.withStarvation(ran.record, stalled)

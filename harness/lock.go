@@ -3,7 +3,7 @@ package harness
 import (
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -14,7 +14,7 @@ import (
 func (w *World) RequireOwner(c *Cluster) {
 	since := w.Elapsed()
 	var without []string
-	w.collect(w.newWait(evidence.Owner, c), func() bool {
+	w.collect(w.newWait(check.StageOwner, c), func() bool {
 		without = nil
 		for _, t := range w.managers.VacantLocks(c) {
 			without = append(without, t.Subject.String())
@@ -23,7 +23,7 @@ func (w *World) RequireOwner(c *Cluster) {
 	})
 	took := record.Stamp(w.Elapsed() - since)
 	if len(without) == 0 {
-		w.collect(w.newWait(evidence.Takeover, c), nil)
+		w.collect(w.newWait(check.StageTakeover, c), nil)
 		for _, m := range w.managers.Running() {
 			w.must(m.LearnTTL())
 		}
@@ -48,7 +48,7 @@ func (w *World) RequireOwner(c *Cluster) {
 // or the old owner may get its lock back first. If no takeover happens, the run is reported as having tested nothing; see
 // [Scenario.SkipUntested].
 func (w *World) RequireTakeover(c *Cluster, from int) {
-	wait := w.newWait(evidence.Takeover, c)
+	wait := w.newWait(check.StageTakeover, c)
 	wait.Manager = from
 	w.RequireOwner(c)
 	w.collect(wait, nil)

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // This file keeps an active fault true to its description while other faults begin and end. Faults that share a failpoint need nothing
@@ -17,7 +17,7 @@ import (
 // sharesSetting reports whether the fault has switched on a state that another active fault needs too. The caller holds world.mu.
 func (i *Injection) sharesSetting() bool {
 	isSame := func(other *Injection) bool { return other.plan.Text == i.plan.Text && !other.healed.Load() }
-	return faultkinds.Of(i.name).Is(faultkinds.Setting) && slices.ContainsFunc(i.world.injected, isSame)
+	return faultkind.Of(i.name).Is(faultkind.Setting) && slices.ContainsFunc(i.world.injected, isSame)
 }
 
 // endUndoneFaults ends each fault of a cluster that another fault has undone. For example, a restore starts a member that was killed. If

@@ -2,7 +2,7 @@ package harness
 
 import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -14,9 +14,9 @@ func (w *World) judgesWork() bool { return w.managers.Sources().Claims == manage
 // startStandby starts the second instance of a program with [Exec.Leads] or [Exec.Works], and finds the lock that both instances compete
 // for.
 func (w *World) startStandby(first *managers.Manager) {
-	w.must(programs.ObserveLock(w.managers, first))
+	w.must(program.ObserveLock(w.managers, first))
 	rival := w.start()
-	w.must(programs.FindLock(w.managers, first, rival))
+	w.must(program.FindLock(w.managers, first, rival))
 	rival.Recorder.ManagerReady()
 	w.standby = true
 

@@ -5,8 +5,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/evidence"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -26,9 +25,9 @@ func (w *World) HoldValues(c *Cluster) (release func()) {
 		})
 	}
 	return func() {
-		w.collect(w.newWait(evidence.Values, c), complete)
+		w.collect(w.newWait(check.StageValues, c), complete)
 		if !complete() && w.hasFailedCheck() {
-			w.collect(w.newWait(evidence.Overtime, c), nil)
+			w.collect(w.newWait(check.StageOvertime, c), nil)
 			w.Abort(runstate.ErrOver)
 		}
 		resume()
@@ -71,5 +70,5 @@ func (w *World) showsValues() bool {
 
 // hasFailedCheck reports whether a check fails the run so far.
 func (w *World) hasFailedCheck() bool {
-	return slices.ContainsFunc(oracle.Judge(w.Snapshot()), func(v record.Verdict) bool { return v.Outcome == record.Failed })
+	return slices.ContainsFunc(check.Judge(w.Snapshot()), func(v record.Verdict) bool { return v.Outcome == record.Failed })
 }

@@ -104,7 +104,7 @@ func (c *Cluster) HTTPClient() *http.Client {
 // The first calls share one attempt to create the client, and wait until ctx ends or for Config.Watch.DialTimeout. If that fails, the next
 // call tries again. The client is nil only with an error.
 //
-// Like any plain client with a login, it can fail a new watch, KeepAliveOnce, Mutex.Lock or Election.Campaign with "invalid auth token"
+// Like any plain client with a login, it can fail a new watch, keepAliveOnce, Mutex.Lock or Election.Campaign with "invalid auth token"
 // (etcd issue 18437). Retry the call; the session is still valid.
 //
 // All users of the cluster share the client, and the manager closes it. Its context ends as soon as the handle becomes invalid, and so does

@@ -18,7 +18,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/tidb"
-	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
 
 // BenchmarkCalm measures what a manager costs while nothing happens, per virtual second: requests, stream messages, and CPU time (the
@@ -27,7 +26,7 @@ func BenchmarkCalm(b *testing.B) {
 	for _, c := range []struct{ clusters, members int }{{1, 3}, {10, 3}, {100, 1}} {
 		for name, options := range map[string]manager.WatchOptions{"default": {}, "br": tidb.PresetBR()} {
 			b.Run(fmt.Sprintf("clusters=%d/%s", c.clusters, name), func(b *testing.B) {
-				registration, err := tiproxy.Instance{Address: "10.0.0.8:6000"}.Registration()
+				registration, err := tidb.ProxyInstance{Address: "10.0.0.8:6000"}.Registration()
 				require.NoError(b, err)
 				cfg := tidb.Config{Manager: manager.Config{Watch: options, Registration: registration}}
 				var spent idleCost

@@ -23,7 +23,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/suite"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
@@ -211,7 +210,7 @@ func TestFailureOfFurtherSeedsIsMentionedOnce(t *testing.T) {
 		return
 	}
 	log := &failureLog{TB: t}
-	together := suite.New()
+	together := harness.NewSuite()
 	together.Stories["stale-watch"] = "an-earlier-scenario"
 	s := scenarioByName(t, "hung-leader-disk")
 
@@ -293,7 +292,7 @@ func TestTimerThatFiresAfterClose(t *testing.T) {
 	r = executeAdapter(t, "leader-moved", withTimer(func() { go sleepForAnHour() }))
 	require.Equal(t, record.NotJudged, r.Outcome, r)
 	require.Regexp(t, `sleepForAnHour at \S+firsttest_test.go:\d+; .*stop any timer`, r.Cause)
-	require.NotEqual(t, suite.Reason(r.Cause), suite.Reason(strings.ReplaceAll(r.Cause, "sleepForAnHour", "another")))
+	require.NotEqual(t, harness.SkipReason(r.Cause), harness.SkipReason(strings.ReplaceAll(r.Cause, "sleepForAnHour", "another")))
 }
 
 func TestNoKeepaliveSaysWhoBuiltTheClient(t *testing.T) {

@@ -103,9 +103,9 @@ func isNoted(r *harness.Result, f record.Fault) bool {
 	})
 }
 
-// wasHit reports whether a fault met something that the client was doing. It does not use package untested, whose notes are under test. The
-// client's own history decides for the faults on requests and leases. The client cannot see which member serves it, so the other faults are
-// compared with the recorded watches and connections.
+// wasHit reports whether a fault met something that the client was doing. It does not use judge.UntestedVerdicts, whose notes are under
+// test. The client's own history decides for the faults on requests and leases. The client cannot see which member serves it, so the other
+// faults are compared with the recorded watches and connections.
 func (c *plainClient) wasHit(rec *record.Record, f record.Fault) bool {
 	during := faultPeriod{rec, f}
 	calls := slices.DeleteFunc(slices.Clone(c.calls), func(call plainCall) bool {

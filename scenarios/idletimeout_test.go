@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/fakes/documents"
 	"github.com/stormwatch/stormwatch/fakes/lock"
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/fakes/tidb"
@@ -312,7 +311,7 @@ func TestPausedWorkloadKeepsTheRevision(t *testing.T) {
 	if testutil.Delegated(t) {
 		return
 	}
-	for _, workload := range []*harness.Workload{tidb.Workload(), services.Workload(), lock.Workload(), documents.Workload()} {
+	for _, workload := range []*harness.Workload{tidb.Workload(), services.Workload(), lock.Workload(), services.Documents()} {
 		body := func(w *harness.World) {
 			alpha := w.Cluster("alpha")
 			w.StartManager()

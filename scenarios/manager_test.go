@@ -21,7 +21,6 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/tidb"
-	"github.com/stormwatch/stormwatch/manager/tiproxy"
 )
 
 // testCluster is one cluster of three members in virtual time. It runs without a scenario, a workload or any checks.
@@ -198,7 +197,7 @@ func TestManagerCleansUpWhileMemberHangs(t *testing.T) {
 
 func endUnderFault(c *testCluster, member string, points []string, settle bool, end func(*tidb.Manager) error) {
 	t := c.t
-	registration, err := tiproxy.Instance{Address: "10.0.0.8:6000"}.Registration()
+	registration, err := tidb.ProxyInstance{Address: "10.0.0.8:6000"}.Registration()
 	require.NoError(t, err)
 	m, err := tidb.New(tidb.Config{Manager: manager.Config{
 		Registration: registration, RegisterTimeout: c.timing.RequestTimeout, RegisterPause: c.timing.Heartbeat,

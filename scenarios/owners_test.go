@@ -13,7 +13,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/fakes/flawed"
 	"github.com/stormwatch/stormwatch/fakes/lock"
-	owning "github.com/stormwatch/stormwatch/fakes/owners"
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
@@ -28,7 +27,7 @@ func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 	// The runs are not parallel, because a scheduling delay on a busy machine would make the owner's view and its claim to the lock stale.
 	for _, name := range []string{"owner-blackholed", "two-managers-one-closes"} {
 		t.Run(name, func(t *testing.T) {
-			requireClaims(t, harness.Run(t, embedded.Engine{}, scenarioByName(t, name), owning.Right(),
+			requireClaims(t, harness.Run(t, embedded.Engine{}, scenarioByName(t, name), flawed.CorrectOwner(),
 				harness.Options{Seed: 2, Dir: t.TempDir()}))
 		})
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/internal/reload"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // reloads returns the scenarios that combine the kinds of reload: adding or removing a cluster, and changing its endpoints or its login.
@@ -55,10 +55,10 @@ func reloadPairs(w *harness.World) {
 	// Wait until the first election is long past, because the leak check for a removed cluster is postponed right after an election.
 	w.Sleep(w.Bounds().Election())
 
-	for _, pair := range reload.Pairs() {
+	for _, pair := range record.ReloadPairs() {
 		plan := reloadPlan{}
 		for side, kind := range pair {
-			if kind == reload.Add || kind == reload.Remove {
+			if kind == record.ReloadAdds || kind == record.ReloadRemoves {
 				plan[transient[side]] = kind
 			} else {
 				plan[permanent[side]] = kind
@@ -73,10 +73,10 @@ func progressDroppedAfterReload(w *harness.World) {
 	w.StartManager(harness.Without(delta))
 	skipWithoutIdleTimeout(w)
 
-	reloadPlan{delta: reload.Add}.apply(w)
+	reloadPlan{delta: record.ReloadAdds}.apply(w)
 	// If the clusters share an idle timer, removing one of them must not stop it.
-	reloadPlan{delta: reload.Remove}.apply(w)
-	reloadPlan{beta: reload.ChangeEndpoints, gamma: reload.ChangeLogin, delta: reload.Add}.apply(w)
+	reloadPlan{delta: record.ReloadRemoves}.apply(w)
+	reloadPlan{beta: record.ReloadChangesEndpoints, gamma: record.ReloadChangesLogin, delta: record.ReloadAdds}.apply(w)
 	requireIdleTimeouts(w)
 }
 
@@ -106,26 +106,26 @@ func ownerReloaded(w *harness.World) {
 }
 
 // reloadPlan is what one reload does to each cluster. Clusters without an entry are kept.
-type reloadPlan map[*harness.Cluster]reload.Kind
+type reloadPlan map[*harness.Cluster]record.ReloadKind
 
 // apply changes the endpoints or passwords of the clusters in the plan, so that their old settings stop working. Then it reloads the
 // manager, and requires a fresh view of each managed cluster.
 func (p reloadPlan) apply(w *harness.World) {
-	for _, c := range p.clusters(w, reload.ChangeEndpoints) {
+	for _, c := range p.clusters(w, record.ReloadChangesEndpoints) {
 		// Cut the manager off, or it could find the new endpoints in the member list without the reload.
 		cut := w.Inject(fault.BlackholeManager(c, firstManager))
 		replaceMembers(w, c)
 		w.Sleep(w.Bounds().Election()) // lets the new members elect a leader before the reload
 		cut.Heal()
 	}
-	for _, c := range p.clusters(w, reload.ChangeLogin) {
+	for _, c := range p.clusters(w, record.ReloadChangesLogin) {
 		w.Inject(fault.ChangePassword(c))
 		// Reset the connections, because an open watch would keep working with the old password.
 		_, heal := onAll(w, c, fault.Reset)
 		heal()
 	}
 
-	managed := slices.DeleteFunc(w.Clusters(), func(c *harness.Cluster) bool { return p[c] == reload.Remove })
+	managed := slices.DeleteFunc(w.Clusters(), func(c *harness.Cluster) bool { return p[c] == record.ReloadRemoves })
 	w.Manage(managed...)
 	w.Sleep(w.Bounds().Election()) // a client may reload in the background
 
@@ -135,6 +135,6 @@ func (p reloadPlan) apply(w *harness.World) {
 }
 
 // clusters returns the clusters that get the given kind of change, in the scenario's order.
-func (p reloadPlan) clusters(w *harness.World, kind reload.Kind) []*harness.Cluster {
+func (p reloadPlan) clusters(w *harness.World, kind record.ReloadKind) []*harness.Cluster {
 	return slices.DeleteFunc(w.Clusters(), func(c *harness.Cluster) bool { return p[c] != kind })
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/reload"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -44,17 +43,17 @@ func (m *lapsingManager) Apply(ctx context.Context, targets []harness.Target) er
 func TestIgnoredChangeFailsAtItsReload(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
-	clusters := map[reload.Kind][2]string{
-		reload.Add:             {"alpha", "delta"},
-		reload.Remove:          {"alpha", "delta"},
-		reload.ChangeEndpoints: {"beta", "gamma"},
-		reload.ChangeLogin:     {"beta", "gamma"},
+	clusters := map[record.ReloadKind][2]string{
+		record.ReloadAdds:             {"alpha", "delta"},
+		record.ReloadRemoves:          {"alpha", "delta"},
+		record.ReloadChangesEndpoints: {"beta", "gamma"},
+		record.ReloadChangesLogin:     {"beta", "gamma"},
 	}
 
-	tested := map[reload.Kind]bool{}
-	for i, pair := range reload.Pairs() {
+	tested := map[record.ReloadKind]bool{}
+	for i, pair := range record.ReloadPairs() {
 		for side, kind := range pair {
-			if kind == reload.Keep || tested[kind] && !testutil.IsNightly() {
+			if kind == record.ReloadKeeps || tested[kind] && !testutil.IsNightly() {
 				continue
 			}
 			tested[kind] = true

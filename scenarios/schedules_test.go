@@ -9,7 +9,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
-	"github.com/stormwatch/stormwatch/internal/draw"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
@@ -24,7 +23,7 @@ func TestReferencePassesRandomSchedules(t *testing.T) {
 	steps, leftOut := 0, 0
 	for _, seed := range testSeeds(2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := draw.Schedule(seed, draw.Space{Workloads: []string{"tidb", "services"}})
+			s := schedule.Draw(seed, schedule.Space{Workloads: []string{"tidb", "services"}})
 			r := harness.Run(t, virtual.New(t, seed), s.Scenario("drawn"), scenarios.Reference(),
 				harness.Options{Seed: seed, Workload: s.Run.Workload, Again: again(t)})
 			steps += len(s.Steps)
@@ -39,7 +38,7 @@ func TestDrawnTrialFindsGapAfterRead(t *testing.T) {
 	if testutil.Delegated(t) {
 		return
 	}
-	s := draw.Schedule(24, draw.Space{Faults: []string{"ChangeAfterReadBusy"}})
+	s := schedule.Draw(24, schedule.Space{Faults: []string{"ChangeAfterReadBusy"}})
 	r := execute(t, s.Scenario("drawn"), managerByName(t, "watches-from-now"))
 	require.Equal(t, []string{"recovery"}, r.FailedOracles(), r)
 }

@@ -8,8 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
-	"github.com/stormwatch/stormwatch/internal/outcomes"
-	"github.com/stormwatch/stormwatch/internal/suite"
+	"github.com/stormwatch/stormwatch/internal/batch"
 )
 
 // maxNames is the most scenarios that a line of the summary names.
@@ -30,14 +29,14 @@ func (s *summary) add(r *harness.Result, untested []string) {
 	for _, line := range untested {
 		s.untested.add(r.Scenario, line, line)
 	}
-	for _, run := range outcomes.Unjudged([]*harness.Result{r}) {
-		s.unjudged.add(r.Scenario, suite.Reason(run.Cause), run.Cause+"\nagain: "+r.Again)
+	for _, run := range batch.Unjudged([]*harness.Result{r}) {
+		s.unjudged.add(r.Scenario, harness.SkipReason(run.Cause), run.Cause+"\nagain: "+r.Again)
 	}
 }
 
 // String returns the number of runs with each outcome, what they have not shown, and their problems.
 func (s *summary) String() string {
-	text := "scenarios: " + outcomes.Counts(s.results)
+	text := "scenarios: " + batch.Counts(s.results)
 	text += s.skipped.format("skipped") + s.untested.format("not tested") + s.unjudged.format("not judged")
 	if problems := report.Problems(s.results); problems != "" {
 		text += "\n\n" + problems

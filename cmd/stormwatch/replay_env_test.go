@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/stormwatch/stormwatch/internal/draw"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
@@ -40,7 +40,7 @@ func TestADrawnScheduleReplaysInAnyEnvironment(t *testing.T) {
 	}
 	for seed := *firstSeed; seed < *firstSeed+uint64(*drawn); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := draw.Schedule(seed, draw.Space{Workloads: workloads})
+			s := schedule.Draw(seed, schedule.Space{Workloads: workloads})
 			args := []string{
 				"try", s.Line(), "--manager", m.Name, "--workload", cmp.Or(s.Run.Workload, workloads[0]), "--seed", fmt.Sprint(seed),
 				"--json", "-", "--transcript=full",

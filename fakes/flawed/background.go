@@ -7,8 +7,6 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/stormwatch/stormwatch/fakes/internal/etcdclient"
 )
 
 // These background tasks use a cluster's client alongside the main watch, until ctx ends.
@@ -16,12 +14,12 @@ import (
 // recreateLoop waits half a minute, then keeps creating an extra watch and discarding it as broken, as PD did (tikv/pd #7351).
 func recreateLoop(ctx context.Context, c *cluster, client *clientv3.Client) {
 	s := c.manager.setup
-	etcdclient.Pause(ctx, 30*time.Second)
+	pauseFor(ctx, 30*time.Second)
 	for ctx.Err() == nil {
 		watchCtx, cancel := context.WithCancel(ctx)
 		<-client.Watch(watchCtx, s.Workload.Prefixes[0], clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 		cancel()
-		etcdclient.Pause(ctx, s.Timing.Heartbeat)
+		pauseFor(ctx, s.Timing.Heartbeat)
 	}
 }
 
@@ -39,7 +37,7 @@ func retryStorm(ctx context.Context, c *cluster, client *clientv3.Client) {
 				break
 			}
 		}
-		etcdclient.Pause(ctx, s.Timing.IdleTimeout)
+		pauseFor(ctx, s.Timing.IdleTimeout)
 	}
 }
 
@@ -55,13 +53,13 @@ func leakWatchPerTerm(ctx context.Context, c *cluster, client *clientv3.Client) 
 			term = resp.Header.RaftTerm
 			client.Watch(ctx, s.Workload.Prefixes[0], clientv3.WithPrefix())
 		}
-		etcdclient.Pause(ctx, s.Timing.RequestTimeout)
+		pauseFor(ctx, s.Timing.RequestTimeout)
 	}
 }
 
 // leakWatches opens one more watch at each interval, and never closes any.
 func leakWatches(ctx context.Context, c *cluster, client *clientv3.Client) {
-	for s := c.manager.setup; ctx.Err() == nil; etcdclient.Pause(ctx, s.Timing.RequestTimeout) {
+	for s := c.manager.setup; ctx.Err() == nil; pauseFor(ctx, s.Timing.RequestTimeout) {
 		client.Watch(ctx, s.Workload.Prefixes[0], clientv3.WithPrefix())
 	}
 }
@@ -69,7 +67,7 @@ func leakWatches(ctx context.Context, c *cluster, client *clientv3.Client) {
 // readThroughFirstClient reads a key at intervals, through the first client that the manager ever had for the cluster.
 func readThroughFirstClient(ctx context.Context, c *cluster, client *clientv3.Client) {
 	first, _ := c.manager.firstClients.LoadOrStore(c.target.Cluster, client)
-	for s := c.manager.setup; ctx.Err() == nil; etcdclient.Pause(ctx, s.Timing.IdleTimeout) {
+	for s := c.manager.setup; ctx.Err() == nil; pauseFor(ctx, s.Timing.IdleTimeout) {
 		answers(ctx, c, first.(*clientv3.Client))
 	}
 }
@@ -78,7 +76,7 @@ func readThroughFirstClient(ctx context.Context, c *cluster, client *clientv3.Cl
 // cluster is back, even after ctx has ended.
 func reconnectWithoutContext(ctx context.Context, c *cluster, client *clientv3.Client) {
 	hasAnswered := false
-	for s := c.manager.setup; ctx.Err() == nil; etcdclient.Pause(ctx, s.Timing.RequestTimeout) {
+	for s := c.manager.setup; ctx.Err() == nil; pauseFor(ctx, s.Timing.RequestTimeout) {
 		if answers(ctx, c, client) {
 			hasAnswered = true
 			continue
@@ -124,7 +122,7 @@ func restartForNewMember(ctx context.Context, c *cluster, client *clientv3.Clien
 		for _, prefix := range prefixes {
 			c.state.forget(prefix)
 		}
-		etcdclient.Pause(ctx, 2*c.manager.setup.Timing.Heartbeat) // simulate the time that new connections would take
+		pauseFor(ctx, 2*c.manager.setup.Timing.Heartbeat) // simulate the time that new connections would take
 		for _, prefix := range prefixes {
 			if resp, err := client.Get(ctx, prefix, clientv3.WithPrefix()); err == nil {
 				c.state.replace(prefix, resp)
@@ -136,7 +134,7 @@ func restartForNewMember(ctx context.Context, c *cluster, client *clientv3.Clien
 // eachNewMember calls f with the endpoint of each new member in the member list.
 func (c *cluster) eachNewMember(ctx context.Context, client *clientv3.Client, f func(endpoint string)) {
 	every, known := c.manager.setup.Timing.RequestTimeout, slices.Clone(c.target.Endpoints)
-	for ; ctx.Err() == nil; etcdclient.Pause(ctx, every) {
+	for ; ctx.Err() == nil; pauseFor(ctx, every) {
 		attempt, cancel := context.WithTimeout(ctx, every)
 		list, err := client.MemberList(attempt)
 		cancel()

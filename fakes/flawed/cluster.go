@@ -83,7 +83,7 @@ func (c *cluster) connect() error {
 			groups = append(groups, []string{endpoint})
 		}
 	}
-	shared := &token{fetchLock: newLock()}
+	shared := &token{fetchLock: newChanMutex()}
 	for _, endpoints := range groups {
 		config.Endpoints = endpoints
 		m, err := newMember(config, c.traits, shared)

@@ -7,7 +7,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
-	"github.com/stormwatch/stormwatch/fakes/internal/etcdclient"
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
@@ -22,7 +21,7 @@ type design struct {
 var sound = design{
 	traits: func(t bound.Timing) traits {
 		return traits{
-			client: etcdclient.DialConfig(t.BackoffCap), eachMember: true, requireLeader: true, resume: true,
+			client: dialConfig(t.BackoffCap), eachMember: true, requireLeader: true, resume: true,
 			progress: t.ProgressInterval, idle: t.IdleTimeout, request: t.RequestTimeout,
 			// The pause stays well below BackoffCap, so that one more failed attempt and pause still fit within it.
 			retry: t.Heartbeat, maxRetry: t.BackoffCap / 3,
@@ -49,7 +48,7 @@ var plain = design{
 var guarded = design{
 	traits: func(t bound.Timing) traits {
 		return traits{
-			client: etcdclient.DialConfig(t.BackoffCap), requireLeader: true, progress: t.ProgressInterval, idle: t.IdleTimeout,
+			client: dialConfig(t.BackoffCap), requireLeader: true, progress: t.ProgressInterval, idle: t.IdleTimeout,
 			request: t.RequestTimeout, retry: t.BackoffCap, mistakes: mistakes{fromNext: true, trustsProgress: true},
 		}
 	},
@@ -65,7 +64,7 @@ var guarded = design{
 // that does not answer fail repeatedly.
 var polling = design{
 	traits: func(t bound.Timing) traits {
-		return traits{client: etcdclient.DialConfig(t.BackoffCap), poll: t.Poll, request: t.RequestTimeout, maxRetry: t.BackoffCap}
+		return traits{client: dialConfig(t.BackoffCap), poll: t.Poll, request: t.RequestTimeout, maxRetry: t.BackoffCap}
 	},
 	intervals: func(suggested bound.Manager) bound.Manager {
 		return bound.Manager{

@@ -1,12 +1,12 @@
-// Package flawed has managers (etcd clients under test) with one known mistake each. They test the harness, which must be able to
-// distinguish them from a correct manager. Begin with the table in table.go; traits.go describes each mistake.
+// Package flawed has the managers (etcd clients under test) that test the harness. Most have one known mistake each, which a check must
+// catch. A few are correct, and no check may fail them. Begin with the table in table.go; traits.go describes each mistake.
 //
 //	a design ── one trait changed ──► a flawed manager ── run through the catalogue ──► the check in Candidate.Caught
 //
-// All are built from one small manager with switchable traits, which follows the workload's prefixes. Most share the design of [Sound]: one
-// client per member, and a registration key. In the simpler designs, a single client chooses the members.
+// The managers of [All] are built from one small manager with switchable traits, which follows the workload's prefixes. Most share the
+// design of [Sound]: one client per member, and a registration key. In the simpler designs, a single client chooses the members.
 //
-// This package serves the harness. Programs and tests rarely import it.
+// [Owners] returns the managers that compete for locks, and [Shapes] returns correct managers with other designs.
 package flawed
 
 import (

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/stormwatch/stormwatch/fakes/internal/etcdclient"
 )
 
 // This file implements the mistake "settles". Such a manager closes its watch when the leader changes, and opens another only once the
@@ -19,7 +17,7 @@ var errLeaderChanged = errors.New("the leader changed")
 func (f *follower) awaitLeaderChange(ctx context.Context, m *member) error {
 	first := f.term(ctx, m)
 	for ctx.Err() == nil {
-		etcdclient.Pause(ctx, f.cluster.manager.setup.Timing.Election)
+		pauseFor(ctx, f.cluster.manager.setup.Timing.Election)
 		if now := f.term(ctx, m); now > first && first > 0 {
 			return errLeaderChanged
 		}
@@ -33,7 +31,7 @@ func (f *follower) settle(ctx context.Context, m *member) {
 	f.settleTime = max(f.settleTime, election)
 	term, since := f.term(ctx, m), time.Now()
 	for ctx.Err() == nil && time.Since(since) < f.settleTime {
-		etcdclient.Pause(ctx, election)
+		pauseFor(ctx, election)
 		if now := f.term(ctx, m); now != term {
 			term, since = now, time.Now()
 			f.settleTime *= 2

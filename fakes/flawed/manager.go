@@ -19,7 +19,7 @@ type manager struct {
 	order   []string // cluster order in the last Apply
 	initial []string // cluster order in the first Apply
 	traits  traits
-	lock    lock // shared by all clusters; only some managers use it
+	lock    chanMutex // shared by all clusters; only some managers use it
 
 	firstClients sync.Map // the first client of each cluster, by name; see readThroughFirstClient
 
@@ -32,7 +32,7 @@ type manager struct {
 
 // newManager returns a manager with these traits.
 func (t traits) newManager(s harness.Setup) harness.Manager {
-	m := &manager{setup: s, traits: t, lock: newLock(), clusters: map[string]*cluster{}, handles: map[string]*cluster{}}
+	m := &manager{setup: s, traits: t, lock: newChanMutex(), clusters: map[string]*cluster{}, handles: map[string]*cluster{}}
 	if t.keepsHandles {
 		// The mistake keepsHandles is in View, which the harness would not call on a manager that pushes its views.
 		return m
@@ -288,13 +288,13 @@ func closeAll(clusters []*cluster) error {
 	return errors.Join(errs...)
 }
 
-// lock is a lock that may be held during requests. It is a channel, because blocking on a mutex stalls virtual time.
-type lock chan struct{}
+// chanMutex is a mutex that may be held during requests. It is a channel, because blocking on a mutex stalls virtual time.
+type chanMutex chan struct{}
 
-func newLock() lock { return make(lock, 1) }
+func newChanMutex() chanMutex { return make(chanMutex, 1) }
 
 // acquire takes the lock, and reports whether it did so before ctx ended.
-func (l lock) acquire(ctx context.Context) bool {
+func (l chanMutex) acquire(ctx context.Context) bool {
 	select {
 	case l <- struct{}{}:
 		return true
@@ -303,10 +303,10 @@ func (l lock) acquire(ctx context.Context) bool {
 	}
 }
 
-func (l lock) release() { <-l }
+func (l chanMutex) release() { <-l }
 
 // hold calls f with the lock held, unless ctx ends first.
-func (l lock) hold(ctx context.Context, f func()) {
+func (l chanMutex) hold(ctx context.Context, f func()) {
 	if l.acquire(ctx) {
 		defer l.release()
 		f()

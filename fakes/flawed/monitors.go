@@ -9,8 +9,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
-
-	"github.com/stormwatch/stormwatch/fakes/internal/etcdclient"
 )
 
 // watchMonitors are the goroutines that run alongside a watch and detect when to abandon it.
@@ -139,7 +137,7 @@ func (f *follower) probe(ctx context.Context, watched *member) error {
 		case f.state.has(f.prefix, resp):
 			continue
 		}
-		etcdclient.Pause(ctx, f.traits.probeGrace)
+		pauseFor(ctx, f.traits.probeGrace)
 		if f.state.has(f.prefix, resp) {
 			continue
 		}
@@ -151,7 +149,7 @@ func (f *follower) probe(ctx context.Context, watched *member) error {
 
 // becomesFollower waits for one request timeout, and then reports whether m is a raft follower that knows a leader.
 func (f *follower) becomesFollower(ctx context.Context, m *member) bool {
-	etcdclient.Pause(ctx, f.traits.request)
+	pauseFor(ctx, f.traits.request)
 
 	ctx, cancel := withTimeout(ctx, f.traits.request)
 	defer cancel()

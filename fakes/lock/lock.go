@@ -8,7 +8,6 @@ package lock
 
 import (
 	"github.com/stormwatch/stormwatch/fakes/internal/instance"
-	"github.com/stormwatch/stormwatch/fakes/internal/keyed"
 	"github.com/stormwatch/stormwatch/harness"
 )
 
@@ -21,7 +20,7 @@ const (
 	Leadership = "leadership"
 )
 
-var jobs = keyed.Kind{Name: Job, Prefix: "/jobs/"}
+var jobs = instance.KeyedKind{Name: Job, Prefix: "/jobs/"}
 
 // Workload returns the lock workload. It has a lock and a leadership that only the managers compete for, and workers on other machines. One
 // worker reports progress at each load interval, one holds its job forever, two come and go, and one renames its job in a transaction.

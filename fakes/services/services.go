@@ -1,10 +1,9 @@
-// Package services is the workload of a service registry. Service instances come and go, and announce their addresses under leases, below
-// one prefix. Begin with [Workload].
+// Package services has the workloads that a typical service follows. [Workload] is a service registry, in which instances come and go, and
+// announce their addresses under leases, below one prefix. [Documents] is a configuration store with large values.
 package services
 
 import (
 	"github.com/stormwatch/stormwatch/fakes/internal/instance"
-	"github.com/stormwatch/stormwatch/fakes/internal/keyed"
 	"github.com/stormwatch/stormwatch/harness"
 )
 
@@ -13,7 +12,7 @@ import (
 const Instance = "instance"
 
 // instances have keys of the form /services/<service>/<instance>.
-var instances = keyed.Kind{Name: Instance, Prefix: "/services/"}
+var instances = instance.KeyedKind{Name: Instance, Prefix: "/services/"}
 
 // Workload returns the services workload. It has one instance that announces a new value at each load interval, one that never changes, two
 // that come and go, two that an operator swaps in one transaction, and another client's key, which the manager must not touch.

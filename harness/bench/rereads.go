@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 )
 
 // rereads returns how many times the manager read its whole data set during a span, or -1 if its traffic was not seen. The data set is
 // divided into parts, one for each key at which a read started, weighted by the most values that such a read returned. Reading every part
 // once gives 1, however many pages it takes. Rereading a prefix that holds a tenth of the values gives 0.1.
-func rereads(log *delivery.Log, during trouble.Span) float64 {
+func rereads(log *delivery.Log, during disruption.Span) float64 {
 	if log == nil || len(log.Updates) == 0 {
 		return -1
 	}

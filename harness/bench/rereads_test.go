@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 )
 
 func TestRereadsCountReadsOfAllKeys(t *testing.T) {
@@ -20,7 +20,7 @@ func TestRereadsCountReadsOfAllKeys(t *testing.T) {
 	firstPage := read("a/", "a/5\x00", 15)
 	lastPage := read("a/5\x00", "a0", 15)
 	single := read("config", "", 1)
-	during := trouble.Span{From: time.Second, To: time.Minute}
+	during := disruption.Span{From: time.Second, To: time.Minute}
 
 	for _, c := range []struct {
 		name           string

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/internal/names"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 )
 
 // Setting overrides one interval of a run's timing. Name is one of the names that [Intervals] returns.
@@ -87,7 +87,7 @@ func (s Setting) apply(t bound.Timing, m harness.Candidate) (bound.Timing, error
 		}
 		return t, s.validate(t.With(own))
 	}
-	return t, names.Unknown("interval", s.Name, all)
+	return t, suggest.Unknown("interval", s.Name, all)
 }
 
 // validate checks a timing to which the setting has been applied. It returns a one-line error that begins with the setting.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs"
+	"github.com/stormwatch/stormwatch/harness/internal/client/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -29,8 +29,8 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 			kind := v.Oracle
 			line := v.Evidence
 			switch {
-			case v.Evidence == programs.BypassMessage:
-				kind = programs.BypassMessage
+			case v.Evidence == program.BypassMessage:
+				kind = program.BypassMessage
 			case v.Finding == rule.LeftOut:
 				kind = v.Evidence
 			// A verdict that names a cluster applies only to this scenario, so its line names the scenario.

@@ -13,12 +13,12 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/format"
-	"github.com/stormwatch/stormwatch/internal/names"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 )
 
 // series is one row of bench's table: the measurements of one fault with one client on one engine, over many seeds.
@@ -53,7 +53,7 @@ func (s *series) add(r *harness.Result) {
 	}
 
 	for _, v := range r.Failed() {
-		isWrong := v.Oracle == checktable.NothingLost || v.Oracle == checktable.NoWayBack
+		isWrong := v.Oracle == rule.NothingLost || v.Oracle == rule.NoWayBack
 		if isWrong && !slices.ContainsFunc(s.wrongViews, func(w wrongView) bool { return w.verdict.Oracle == v.Oracle }) {
 			s.wrongViews = append(s.wrongViews, wrongView{r.Seed, v})
 		}
@@ -167,7 +167,7 @@ func (b *benchmark) chosenCases() ([]bench.Case, error) {
 	for _, name := range b.cases {
 		one, ok := byName[name]
 		if !ok {
-			return nil, names.Unknown("case", name, all)
+			return nil, suggest.Unknown("case", name, all)
 		}
 		list = append(list, one)
 	}

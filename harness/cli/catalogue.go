@@ -8,8 +8,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
-	"github.com/stormwatch/stormwatch/internal/names"
-	"github.com/stormwatch/stormwatch/internal/selection"
+	"github.com/stormwatch/stormwatch/internal/batch"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 )
 
 // Catalogue is what a command offers: the managers that it can test and the scenarios that it can run them through.
@@ -30,7 +30,7 @@ type Catalogue struct {
 	ForProbes []string
 
 	keys *keys.Loader
-	gate *gate
+	gate *gateSummary
 	args []string // the command line, without the program's name
 }
 
@@ -107,7 +107,7 @@ func (c Catalogue) candidate(name string) (harness.Candidate, error) {
 	if name == "hedged" || name == "protected" {
 		return harness.Candidate{}, fmt.Errorf("the manager %s was removed; choose another with --manager, such as %s", name, all[0])
 	}
-	return harness.Candidate{}, names.Unknown("manager", name, all)
+	return harness.Candidate{}, suggest.Unknown("manager", name, all)
 }
 
 // savedManager returns the manager that runs a schedule or a soak whose file names saved. That is the same manager, except for hedged,
@@ -126,7 +126,7 @@ func (c Catalogue) scenario(name string) (harness.Scenario, error) {
 	if i := slices.Index(all, name); i >= 0 {
 		return c.Scenarios[i], nil
 	}
-	return harness.Scenario{}, names.Unknown("scenario", name, all)
+	return harness.Scenario{}, suggest.Unknown("scenario", name, all)
 }
 
 // selectScenarios returns the scenarios with the wanted names, without duplicates. If wanted is empty, it returns all scenarios that do not
@@ -141,7 +141,7 @@ func (c Catalogue) selectScenarios(wanted []string) ([]harness.Scenario, error) 
 	if slices.Contains(wanted, staleLeader) && !slices.Contains(c.scenarioNames(), staleLeader) {
 		return nil, fmt.Errorf("no scenario is called %q: %s", staleLeader, staleLeaderHint)
 	}
-	return selection.Find(c.Scenarios, wanted)
+	return batch.Select(c.Scenarios, wanted)
 }
 
 // The manual discusses the "stale leader" so prominently that users may try it as the name of a scenario. The hint tells them what to run.

@@ -11,7 +11,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/internal/gobuild"
-	"github.com/stormwatch/stormwatch/internal/replay"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -244,7 +243,7 @@ func TestVersionPrintsBuildKind(t *testing.T) {
 	c := call(t.Context(), "version")
 	require.Equal(t, exitPassed, c.code)
 	require.Contains(t, c.stdout, "etcd 3.")
-	if replay.Built() {
+	if gobuild.IsReplayBuild() {
 		require.Contains(t, c.stdout, "replay build")
 	} else {
 		require.Contains(t, c.stdout, "plain build")

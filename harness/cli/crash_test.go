@@ -10,9 +10,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/outcomes"
+	"github.com/stormwatch/stormwatch/internal/batch"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -101,8 +101,8 @@ func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
 func TestCountsAgreeWithExitStatus(t *testing.T) {
 	unjudged := &harness.Result{Outcome: record.NotJudged}
 	results := []*harness.Result{{Outcome: record.Failed, Known: true, Trials: []*harness.Result{unjudged}}}
-	require.NotEmpty(t, outcomes.Unjudged(results))
-	require.Equal(t, "0 passed, 0 failed, 1 not judged", outcomes.Counts(results))
+	require.NotEmpty(t, batch.Unjudged(results))
+	require.Equal(t, "0 passed, 0 failed, 1 not judged", batch.Counts(results))
 }
 
 func TestCrashEndsOnlyItsTrial(t *testing.T) {
@@ -149,9 +149,9 @@ func TestBusyLoopIsRepeatedInReplayBuild(t *testing.T) {
 		"no crash: busy-loop": "replayed, inexact: 1",
 		"no crash: crash":     "endless loop",
 	} {
-		list, err := known.Read(line, nil)
+		list, err := rank.ReadKnown(line, nil)
 		require.NoError(t, err)
-		b := &batch{known: list, unsticks: true, replayBuild: func() string { return replayed }}
+		b := &batchRunner{known: list, unsticks: true, replayBuild: func() string { return replayed }}
 		r := b.runSpec(t.Context(), runner.Worker{Binary: plain}, spec, func(string) {})
 		require.Contains(t, r.String(), want, line)
 	}

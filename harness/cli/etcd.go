@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
-	"github.com/stormwatch/stormwatch/internal/names"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 )
 
 func newEtcd() *cobra.Command {
@@ -24,7 +24,7 @@ func newEtcd() *cobra.Command {
 			if len(args) == 0 {
 				return c.Help()
 			}
-			return names.Unknown("etcd command", args[0], mapSlice(c.Commands(), (*cobra.Command).Name))
+			return suggest.Unknown("etcd command", args[0], mapSlice(c.Commands(), (*cobra.Command).Name))
 		},
 	}
 	each := func(do func(c *cobra.Command, version string) error) func(*cobra.Command, []string) error {

@@ -5,24 +5,24 @@ import (
 	"io"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/cli/internal/helplayout"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 )
 
 // explainedChecks lists every name that can appear in a verdict: the checks, and the requirements that scenarios set.
-var explainedChecks = checktable.Rows(checktable.Oracle, checktable.Requirement)
+var explainedChecks = rule.ChecksByName(rule.RecordCheck, rule.Requirement)
 
 func checkNames() []string {
-	return mapSlice(explainedChecks, func(c checktable.Row) string { return c.Name })
+	return mapSlice(explainedChecks, func(c rule.CheckInfo) string { return c.Name })
 }
 
 // checkTopic returns the topic of a check.
-func checkTopic(c checktable.Row) topic {
+func checkTopic(c rule.CheckInfo) topic {
 	summary, _, _ := strings.Cut(c.Text, ". ")
 	return topic{c.Name, "check", strings.TrimSuffix(summary, "."), func(out io.Writer) {
-		fmt.Fprintf(out, "# %s: a check\n\n%s\n\n%s\n\n", c.Name, helplayout.Wrap(c.Text), helplayout.Wrap("If a check fails, `--verbose` "+
+		fmt.Fprintf(out, "# %s: a check\n\n%s\n\n%s\n\n", c.Name, terminal.Wrap(c.Text), terminal.Wrap("If a check fails, `--verbose` "+
 			"prints the evidence, and `--report FILE` draws the timeline. For the time limits and the outcomes of a run, see "+
 			"docs/reference/verdicts.md."))
 	}}
@@ -33,9 +33,9 @@ func faultTopic(d fault.Description) topic {
 	use := "Use it in a schedule for `try`. It lasts until the end, unless you add a time such as `for 30s`. " +
 		"See docs/reference/schedules.md."
 	switch {
-	case faultkinds.Of(d.Name).Is(faultkinds.Job):
+	case faultkind.Of(d.Name).Is(faultkind.Job):
 		use = "It works only in a trial of a job. See docs/jobs.md."
-	case faultkinds.Of(d.Name).Is(faultkinds.Trial):
+	case faultkind.Of(d.Name).Is(faultkind.Trial):
 		use = "It works only in a trial, such as those of the scenario `request-faults`. See docs/reference/request-faults.md."
 	case d.Once:
 		use = "Use it in a schedule for `try`. It needs no healing. See docs/reference/schedules.md."
@@ -47,7 +47,7 @@ func faultTopic(d fault.Description) topic {
 		use = "Its cluster needs authentication. " + use
 	}
 	return topic{d.Name, "fault", d.About, func(out io.Writer) {
-		effect := helplayout.Wrap("Effect: " + d.About + ".")
-		fmt.Fprintf(out, "# %s: a fault\n\n%s\n\n    %s\n\n%s\n\n", d.Name, effect, d.Usage, helplayout.Wrap(use))
+		effect := terminal.Wrap("Effect: " + d.About + ".")
+		fmt.Fprintf(out, "# %s: a fault\n\n%s\n\n    %s\n\n%s\n\n", d.Name, effect, d.Usage, terminal.Wrap(use))
 	}}
 }

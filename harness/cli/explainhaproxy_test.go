@@ -9,7 +9,7 @@ import (
 )
 
 func TestExplainPrintsTheShippedHAProxyFile(t *testing.T) {
-	shipped, err := os.ReadFile("../../deploy/haproxy.cfg")
+	shipped, err := os.ReadFile("../internal/client/haproxy/haproxy.cfg")
 	require.NoError(t, err)
 	text := explainWith(t, nil, "haproxy")
 	require.Contains(t, text, string(shipped))

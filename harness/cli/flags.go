@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 // The descriptions of --json.
@@ -22,10 +22,10 @@ const (
 type withinFlag struct{ limits harness.Limits }
 
 // Set adds one value of the flag: "30s" is a limit for every fault, "HangDisk=30s" one for a single fault.
-func (w *withinFlag) Set(text string) error { return (*faultkinds.Limits)(&w.limits).Set(text) }
+func (w *withinFlag) Set(text string) error { return (*faultkind.Limits)(&w.limits).Set(text) }
 
 // values returns the limits as values of the flag.
-func (w *withinFlag) values() []string { return faultkinds.Limits(w.limits).Values() }
+func (w *withinFlag) values() []string { return faultkind.Limits(w.limits).Values() }
 
 // args returns the limits as flags of a command line.
 func (w *withinFlag) args() (list []string) {

@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/harness/cli/internal/against"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/gate"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// gate collects the summary of a command with --against, which serves as a CI gate that fails only on new problems. [Execute] prints the
-// summary, because whether the gate passed follows from the final exit status.
-type gate struct {
+// gateSummary collects the summary of a command with --against, which serves as a CI gate that fails only on new problems. [Execute] prints
+// the summary, because whether the gate passed follows from the final exit status.
+type gateSummary struct {
 	baseline string   // a description of the baseline; empty without --against
 	notes    []string // caveats about the comparison
 	counts   string
@@ -29,12 +29,12 @@ func describeBaseline(id string) string {
 	if filepath.IsAbs(id) {
 		return "the program " + id
 	}
-	return fmt.Sprintf("commit %.*s", against.ShortHash, id)
+	return fmt.Sprintf("commit %.*s", gate.ShortHash, id)
 }
 
 // printVerdict prints whether the gate passed, as the last line of the output. It also writes the GitHub job summary, with that line as its
 // heading.
-func (g *gate) printVerdict(cmd *cobra.Command, code int) {
+func (g *gateSummary) printVerdict(cmd *cobra.Command, code int) {
 	verdict := fmt.Sprintf("The gate %s against %s%s.", gateOutcomes[code], g.baseline, g.counts)
 	if code == exitNotJudged && cmd.Context().Err() != nil {
 		verdict += " It was interrupted."

@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/problems"
+	"github.com/stormwatch/stormwatch/harness/internal/report/problems"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -136,8 +136,8 @@ func TestOnlyNewFailuresAreCalledFailed(t *testing.T) {
 	leak := compared("leaks", "close-leak", rank.Old)
 	old := oldRun("aged", leak)
 	mixed := resultOf("mixed", compared("freshness", "stale-watch", rank.New), leak)
-	require.Equal(t, "old: leaks", progress.Outcome(old))
-	require.Equal(t, "FAILED freshness", progress.Outcome(mixed))
+	require.Equal(t, "old: leaks", terminal.RunOutcome(old))
+	require.Equal(t, "FAILED freshness", terminal.RunOutcome(mixed))
 
 	results := []*harness.Result{old, mixed, {Scenario: "calm", Outcome: record.Passed}, {Scenario: "lost", Outcome: record.NotJudged}}
 	verdicts := func(p printer) []string {

@@ -14,7 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/problems"
+	"github.com/stormwatch/stormwatch/harness/internal/report/problems"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
-	"github.com/stormwatch/stormwatch/harness/cli/internal/helplayout"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 )
 
 // withSubcommands returns cmd and all its subcommands, at any depth.
@@ -44,10 +44,10 @@ func helpAt(t *testing.T, columns int, command ...string) string {
 func refersToRun(cmd *cobra.Command, flag string) bool {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	new(config.Program).AddFlags(flags)
-	return flags.Lookup(flag) != nil && slices.ContainsFunc(flagGroupsOf(cmd), func(g helplayout.Group) bool { return g.Note != "" })
+	return flags.Lookup(flag) != nil && slices.ContainsFunc(flagGroupsOf(cmd), func(g terminal.FlagGroup) bool { return g.Note != "" })
 }
 
-func groupNames(groups []helplayout.Group) (all []string) {
+func groupNames(groups []terminal.FlagGroup) (all []string) {
 	for _, g := range groups {
 		all = append(all, strings.Fields(g.Names)...)
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/cli/internal/helplayout"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
 )
 
 var update = flag.Bool("update", false, "write docs/reference/commands.md, as make docs does")
@@ -27,7 +27,7 @@ const commandsIntroduction = "# Commands and flags\n\n" +
 func TestGeneratedCommandsPageMatchesHelp(t *testing.T) {
 	const file = "../../docs/reference/commands.md"
 	root := Catalogue{Candidates: []harness.Candidate{{Name: "reference"}}}.command("stormwatch")
-	page := commandsPage{described: map[helplayout.Row]firstUse{}}
+	page := commandsPage{described: map[terminal.Row]firstUse{}}
 	page.WriteString(commandsIntroduction)
 	for _, g := range commandGroups {
 		fmt.Fprintf(&page, "\n## %s\n", g.Title)
@@ -43,14 +43,14 @@ func TestGeneratedCommandsPageMatchesHelp(t *testing.T) {
 	require.Equal(t, page.String(), string(saved), "run make docs to regenerate it")
 	for _, cmd := range withSubcommands(root)[1:] {
 		require.Contains(t, page.String(), "`"+strings.TrimPrefix(cmd.CommandPath(), "stormwatch "))
-		cmd.Flags().VisitAll(func(f *pflag.Flag) { require.Contains(t, page.String(), "`"+helplayout.FlagRow(f).Name+"`") })
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { require.Contains(t, page.String(), "`"+terminal.FlagRow(f).Name+"`") })
 	}
 }
 
 // commandsPage builds docs/reference/commands.md.
 type commandsPage struct {
 	strings.Builder
-	described map[helplayout.Row]firstUse // the key is a flag's name and its description without the default value
+	described map[terminal.Row]firstUse // the key is a flag's name and its description without the default value
 }
 
 // firstUse holds the first command under which the page describes a flag, and the full text of that description.
@@ -75,9 +75,9 @@ func (p *commandsPage) addCommand(cmd *cobra.Command) {
 	}
 	for _, g := range flagGroupsOf(cmd) {
 		for i, f := range g.Flags(cmd) {
-			row := helplayout.FlagRow(f)
+			row := terminal.FlagRow(f)
 			meaning, _, _ := strings.Cut(row.Text, " (default")
-			if first, ok := p.described[helplayout.Row{Name: row.Name, Text: meaning}]; ok {
+			if first, ok := p.described[terminal.Row{Name: row.Name, Text: meaning}]; ok {
 				name := "`--" + f.Name + "`"
 				if row.Text != first.text {
 					name += row.Text[len(meaning):]
@@ -85,10 +85,10 @@ func (p *commandsPage) addCommand(cmd *cobra.Command) {
 				share(first.command, name)
 				continue
 			}
-			p.described[helplayout.Row{Name: row.Name, Text: meaning}] = firstUse{cmd.Name(), row.Text}
+			p.described[terminal.Row{Name: row.Name, Text: meaning}] = firstUse{cmd.Name(), row.Text}
 			if i == 0 && cmd.Name() == "run" { // only the table of run is long enough to need headings
 				rows = append(rows, "| **"+g.Title+"** | |")
-			} else if g.Title == helplayout.HiddenTitle {
+			} else if g.Title == terminal.HiddenTitle {
 				row.Text = "*hidden*: " + row.Text
 			}
 			rows = append(rows, fmt.Sprintf("| `%s` | %s |", row.Name, strings.ReplaceAll(row.Text, "$", `\$`)))

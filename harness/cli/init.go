@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/internal/gotest"
+	"github.com/stormwatch/stormwatch/internal/workspace"
 )
 
 func newInit() *cobra.Command {
@@ -26,7 +26,7 @@ func newInit() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return gotest.Init(c.Context(), dir, *clone, c.OutOrStdout())
+		return workspace.Init(c.Context(), dir, *clone, c.OutOrStdout())
 	}
 	return cmd
 }

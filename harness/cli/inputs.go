@@ -8,7 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
 )
 
 // inputFlags are the flags that name an input file, which no output may overwrite. The input files of the program and of the engine are

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/known"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -22,13 +22,13 @@ func readKnownLines(name string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--known: %w", err)
 	}
-	return known.ReadLines(strings.NewReader(saved))
+	return rank.ReadKnownLines(strings.NewReader(saved))
 }
 
 // warnUnknownNames prints a warning for each misspelt name in the lines of a --known file. A misspelt line cannot hide a failure, so it is
 // not worth aborting a nightly soak for.
 func warnUnknownNames(out io.Writer, lines, scenarios []string) {
-	for _, e := range known.Parse(lines) {
+	for _, e := range rank.ParseKnown(lines) {
 		if err := e.Validate(scenarios); err != nil {
 			fmt.Fprintf(out, "warning: --known: %v\n", err)
 		}
@@ -36,13 +36,13 @@ func warnUnknownNames(out io.Writer, lines, scenarios []string) {
 }
 
 // readKnownFailures reads a file of known failures, and rejects misspelt names. scenarios lists the valid scenarios; nil allows any.
-func readKnownFailures(name string, scenarios []string) (known.List, error) {
+func readKnownFailures(name string, scenarios []string) (rank.KnownList, error) {
 	lines, err := readKnownLines(name)
 	if err != nil {
 		return nil, err
 	}
 
-	list, err := known.Read(strings.Join(lines, "\n"), scenarios)
+	list, err := rank.ReadKnown(strings.Join(lines, "\n"), scenarios)
 	if err != nil {
 		return nil, fmt.Errorf("--known: %w", err)
 	}

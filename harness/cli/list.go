@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/cli/internal/against"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/gate"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
-	"github.com/stormwatch/stormwatch/internal/selection"
+	"github.com/stormwatch/stormwatch/internal/batch"
 )
 
 func newList(c Catalogue) *cobra.Command {
@@ -87,12 +87,12 @@ func (c Catalogue) listScenarios() (list []listEntry) {
 		// DefaultFor lists the kinds of client that run this scenario by default: "programs", "probes" or "controllers".
 		DefaultFor []string `json:"default_for,omitempty"`
 	}
-	isNameTaken := slices.Contains(c.scenarioNames(), selection.PullRequest)
+	isNameTaken := slices.Contains(c.scenarioNames(), batch.PullRequest)
 	for _, s := range c.Scenarios {
 		defaultFor := c.defaultFor(s)
 		marks := defaultMark(s, defaultFor)
 		if s.PullRequest && !isNameTaken {
-			marks += "[in " + selection.PullRequest + "] "
+			marks += "[in " + batch.PullRequest + "] "
 		}
 		text := s.Name + "\t" + marks + s.Summary
 		if s.Incident != "" {
@@ -142,8 +142,8 @@ func (c Catalogue) listManagers() (list []listEntry) {
 		Summary   string   `json:"summary"`
 		Workloads []string `json:"workloads"`
 		// Caught is the check that must catch the manager's known bug.
-		Caught string         `json:"caught,omitempty"`
-		Timing against.Timing `json:"timing"`
+		Caught string      `json:"caught,omitempty"`
+		Timing gate.Timing `json:"timing"`
 	}
 	for _, m := range c.Candidates {
 		workloads := workloadNames(m)

@@ -118,7 +118,7 @@ func (m *matrix) run(cmd *cobra.Command, file string) error {
 	for i := range m.cells {
 		m.cells[i] = make([]*matrixCell, len(m.managers))
 	}
-	b := batch{
+	b := batchRunner{
 		outputs: newOutputs(cmd),
 		worker:  runner.Worker{Keys: m.catalogue.keys}, engines: []runner.Engine{virtualEngine}, run: m.runAt,
 		runsPerChild: matrixRunsPerChild,

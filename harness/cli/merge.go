@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/harness/cli/internal/chart"
-	"github.com/stormwatch/stormwatch/harness/internal/soak"
+	"github.com/stormwatch/stormwatch/harness/internal/report/chart"
+	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
 )
 
 // mergeFlags are the flags of merge.

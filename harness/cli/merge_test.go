@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
-	"github.com/stormwatch/stormwatch/harness/internal/soak"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
+	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -122,7 +122,7 @@ func TestMergeWritesItsSummaryAsJSON(t *testing.T) {
 
 func TestJobSummaryHasTablesOnlyIfVerbose(t *testing.T) {
 	run := failedRun(1, "Kill")
-	run.Margins = []oracle.Margin{{Bound: "calm", Used: 36}}
+	run.Margins = []check.Margin{{Bound: "calm", Used: 36}}
 	dir := writeShard(t, soak.Shard{}, run)
 	summary := fakeGitHubActions(t)
 
@@ -134,7 +134,7 @@ func TestJobSummaryHasTablesOnlyIfVerbose(t *testing.T) {
 
 func TestMergePlotsSummary(t *testing.T) {
 	run := failedRun(1, "Kill")
-	run.Margins = []oracle.Margin{{Bound: "calm", Used: 0.5}}
+	run.Margins = []check.Margin{{Bound: "calm", Used: 0.5}}
 	dir, plots := writeShard(t, soak.Shard{}, run), t.TempDir()
 	svg, png := filepath.Join(plots, "soak.svg"), filepath.Join(plots, "soak.png")
 	require.Equal(t, exitFailed, call(t.Context(), "merge", dir, "--plot", svg).code, "a failure is one with a picture too")

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/stormwatch/stormwatch/internal/replay"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
 func newOverlay() *cobra.Command {
@@ -19,7 +19,7 @@ func newOverlay() *cobra.Command {
 			"  CGO_ENABLED=0 go build -trimpath -overlay .build/overlay/overlay.json -o .build/mine .",
 		Args: oneArgument("a directory to write to, such as .build/overlay"),
 		RunE: func(c *cobra.Command, args []string) error {
-			path, err := replay.Write(args[0])
+			path, err := gobuild.WriteOverlay(args[0])
 			if err != nil {
 				return err
 			}

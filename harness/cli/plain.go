@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/stormwatch/stormwatch/harness/cli/internal/progress"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/internal/replay"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/terminal"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
 // plainFlag is the value of --plain, for commands that may make a replay build.
@@ -25,7 +25,7 @@ func (p *plainFlag) add(f *pflag.FlagSet) {
 // allowsBuild reports whether this program should compile a replay build of itself. It should not if the user has turned that off, or if it
 // already is a replay build.
 func (p *plainFlag) allowsBuild() bool {
-	return !p.plain && os.Getenv(runner.PlainEnv) == "" && !replay.Built()
+	return !p.plain && os.Getenv(runner.PlainEnv) == "" && !gobuild.IsReplayBuild()
 }
 
 // worker returns a command's worker. It uses a replay build if possible, unless --plain is set or no engine is virtual. It blocks during
@@ -48,7 +48,7 @@ func replayBinary(ctx context.Context, stderr io.Writer, purpose string) string 
 	}
 	fmt.Fprintf(stderr, "recompiling this program so that %s, from this folder's Go module: minutes the first "+
 		"time, then seconds; --plain skips this\n", purpose)
-	p := progress.NewBuild(stderr)
+	p := terminal.NewBuildProgress(stderr)
 	path, err := runner.BuildReplay(ctx, p.Skip)
 	p.Close()
 	switch {

@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/internal/replay"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
 func TestFailedReplayBuildWarnsWithCause(t *testing.T) {
-	if replay.Built() {
+	if gobuild.IsReplayBuild() {
 		t.Skip("this is a replay build, which needs no other")
 	}
 	var out bytes.Buffer
@@ -22,7 +22,7 @@ func TestFailedReplayBuildWarnsWithCause(t *testing.T) {
 }
 
 func TestInterruptedReplayBuildIsSilent(t *testing.T) {
-	if replay.Built() {
+	if gobuild.IsReplayBuild() {
 		t.Skip("this is a replay build, which needs no other")
 	}
 	ctx, cancel := context.WithCancel(t.Context())

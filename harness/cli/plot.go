@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/bench"
-	"github.com/stormwatch/stormwatch/harness/cli/internal/chart"
+	"github.com/stormwatch/stormwatch/harness/internal/report/chart"
 )
 
 // plotFile is the file that --plot names. The zero value draws nothing.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/problems"
-	"github.com/stormwatch/stormwatch/internal/outcomes"
+	"github.com/stormwatch/stormwatch/harness/internal/report/problems"
+	"github.com/stormwatch/stormwatch/internal/batch"
 )
 
 // problem is one bug of the client.
@@ -43,7 +43,7 @@ func (p printer) problems(results []*harness.Result) []*problem {
 // counts returns the last line of the output, with the number of runs for each outcome and the number of problems.
 func (p printer) counts(results []*harness.Result) string {
 	if p.external {
-		return outcomes.Counts(results)
+		return batch.Counts(results)
 	}
-	return outcomes.Counts(results) + rank.Count(problems.All(results))
+	return batch.Counts(results) + rank.Count(problems.All(results))
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/cli/internal/against"
-	"github.com/stormwatch/stormwatch/harness/internal/soak"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/gate"
+	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
@@ -48,7 +48,7 @@ func TestInterruptedSoakAdvisesItsWholeCommand(t *testing.T) {
 }
 
 func TestResumeCommandKeepsTheBaselineCommit(t *testing.T) {
-	s := soakCommand{against: "main", baseline: &against.Build{Commit: "0123abcd"}}
+	s := soakCommand{against: "main", baseline: &gate.Build{Commit: "0123abcd"}}
 	command := s.resumeCommand(newSoak(catalogue()), []string{"soak", "--against=main"})
 	require.True(t, strings.HasSuffix(command, " soak --against 0123abcd --resume"), command)
 }

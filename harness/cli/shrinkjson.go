@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/shrink"
+	"github.com/stormwatch/stormwatch/harness/internal/search/shrink"
 )
 
 // shrinkResultFormat is the format of the object that shrink --json writes.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/gitbuild"
+	"github.com/stormwatch/stormwatch/internal/workspace"
 )
 
 func TestVersionFollowsAReplacement(t *testing.T) {
@@ -26,15 +26,15 @@ func TestVersionNamesADifferentClient(t *testing.T) {
 }
 
 func TestReportNamesTheShippedClientAndOnlyVerboselyOtherModules(t *testing.T) {
-	dependencies := []gitbuild.Dependency{
-		{Of: "example.com/shop", Path: gitbuild.EtcdClient, Wanted: "v3.5.21", Built: "v3.7.4"},
+	dependencies := []workspace.Dependency{
+		{Of: "example.com/shop", Path: workspace.EtcdClient, Wanted: "v3.5.21", Built: "v3.7.4"},
 		{Of: "example.com/shop", Path: "example.com/raised", Wanted: "v1.0.0", Built: "v1.1.0"},
 		{Of: "example.com/shop", Path: "example.com/same", Wanted: "v1.0.0", Built: "v1.0.0"},
-		{Of: "example.com/shop/own", Path: gitbuild.EtcdClient, Wanted: "v3.7.4", Built: "v3.7.4"},
+		{Of: "example.com/shop/own", Path: workspace.EtcdClient, Wanted: "v3.7.4", Built: "v3.7.4"},
 	}
 	const line = "judged with etcd's client 3.7.4; example.com/shop ships 3.5.21"
-	require.Equal(t, line, gitbuild.DescribeClient("3.7.4", dependencies, false))
-	verbose := gitbuild.DescribeClient("3.7.4", dependencies, true)
+	require.Equal(t, line, workspace.DescribeClient("3.7.4", dependencies, false))
+	verbose := workspace.DescribeClient("3.7.4", dependencies, true)
 	require.Equal(t, line+"; this build also has example.com/raised v1.1.0 instead of v1.0.0", verbose)
-	require.Contains(t, gitbuild.DescribeClient("3.7.4", nil, false), "version is unknown")
+	require.Contains(t, workspace.DescribeClient("3.7.4", nil, false), "version is unknown")
 }

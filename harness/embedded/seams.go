@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/raft/v3"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 // This file finds the unexported fields, of etcd and of package sync, that the engine needs in order to inject faults into an unmodified
@@ -33,13 +33,13 @@ func findSaveLocks(s *etcdserver.EtcdServer) (saveLocks, error) {
 	if err != nil {
 		return l, err
 	}
-	if l.storage, err = inprocess.Field[sync.RWMutex]("raft log", *storage, "mux"); err != nil {
+	if l.storage, err = members.PrivateField[sync.RWMutex]("raft log", *storage, "mux"); err != nil {
 		return l, err
 	}
-	if l.readers, err = inprocess.Field[atomic.Int32]("raft log", l.storage, "readerCount"); err != nil {
+	if l.readers, err = members.PrivateField[atomic.Int32]("raft log", l.storage, "readerCount"); err != nil {
 		return l, err
 	}
-	if l.wal, err = inprocess.Field[*wal.WAL]("raft log", *storage, "w"); err != nil {
+	if l.wal, err = members.PrivateField[*wal.WAL]("raft log", *storage, "w"); err != nil {
 		return l, err
 	}
 	l.storage.RLock()
@@ -56,20 +56,20 @@ func findSaveLocks(s *etcdserver.EtcdServer) (saveLocks, error) {
 
 // storageOf returns the server's storage of its raft log.
 func storageOf(s *etcdserver.EtcdServer) (*serverstorage.Storage, error) {
-	return inprocess.Field[serverstorage.Storage]("raft log", s, "r", "raftNodeConfig", "storage")
+	return members.PrivateField[serverstorage.Storage]("raft log", s, "r", "raftNodeConfig", "storage")
 }
 
 func raftNodeOf(s *etcdserver.EtcdServer) (*raft.Node, error) {
-	return inprocess.Field[raft.Node]("raft node", s, "r", "raftNodeConfig", "Node")
+	return members.PrivateField[raft.Node]("raft node", s, "r", "raftNodeConfig", "Node")
 }
 
 func walLock(w *wal.WAL) (*sync.Mutex, error) {
-	return inprocess.Field[sync.Mutex]("raft log", w, "mu")
+	return members.PrivateField[sync.Mutex]("raft log", w, "mu")
 }
 
 // walWriter is where the log writes its records. The caller holds the lock of the log.
 func walWriter(w *wal.WAL) (*io.Writer, error) {
-	return inprocess.Field[io.Writer]("raft log", w, "encoder", "bw", "w")
+	return members.PrivateField[io.Writer]("raft log", w, "encoder", "bw", "w")
 }
 
 // failingWriter is a file of a raft log that cannot be written any more.
@@ -122,13 +122,13 @@ func (l saveLocks) writerWaits() bool { return l.readers.Load() < 0 }
 
 // peerTransport returns the transport of the requests that the server makes to its peers outside rafthttp.
 func peerTransport(s *etcdserver.EtcdServer) (*http.Transport, error) {
-	rt, err := inprocess.Field[http.RoundTripper]("requests to peers", s, "peerRt")
+	rt, err := members.PrivateField[http.RoundTripper]("requests to peers", s, "peerRt")
 	if err != nil {
 		return nil, err
 	}
 	transport, ok := (*rt).(*http.Transport)
 	if !ok {
-		return nil, inprocess.Missing("requests to peers", fmt.Sprintf("the transport for them is a %T, not an *http.Transport", *rt))
+		return nil, members.MissingSeam("requests to peers", fmt.Sprintf("the transport for them is a %T, not an *http.Transport", *rt))
 	}
 	return transport, nil
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/chaosfault"
+	"github.com/stormwatch/stormwatch/harness/internal/report/explain"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -190,7 +190,7 @@ func TestSlowTimeoutIsExcused(t *testing.T) {
 
 func TestEachFaultIsDescribed(t *testing.T) {
 	var described []string
-	for _, group := range chaosfault.Groups {
+	for _, group := range explain.ChaosGroups {
 		for _, f := range group.Faults {
 			described = append(described, f.Name)
 		}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/internal/replay"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -264,7 +264,7 @@ func TestChaosWithoutRequestsFails(t *testing.T) {
 }
 
 func TestChaosSkipsRunThatMutexStops(t *testing.T) {
-	if replay.Built() {
+	if gobuild.IsReplayBuild() {
 		t.Skip("no mutex stops the clock in this build")
 	}
 	if !inChild(t, "FAIL", `--- SKIP: \S+/late-request@`, `Options.Strict: 1 more skipped: .*a mutex stops virtual time`) {

@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/direct"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 // Instance returns a handle on the same cluster for another instance of the code under test. The handle has its own endpoints, so a fault

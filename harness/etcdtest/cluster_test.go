@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -60,13 +60,13 @@ func TestOnlyManagedCacheSurvivesHungLeader(t *testing.T) {
 
 func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
 	testutil.Long(t)
-	for _, kind := range faultkinds.All {
+	for _, kind := range faultkind.All {
 		needsProgram := strings.HasPrefix(kind.Arguments, "MANAGER") || kind.Name == "DeleteParent"
 		// Inject rejects these two faults, which only a trial of the scenario request-faults can use.
 		if kind.Name == "RefuseConnections" || kind.Name == "ChangeAfterReadBusy" {
 			continue
 		}
-		if needsProgram || kind.Is(faultkinds.TLS|faultkinds.Auth|faultkinds.Job) || kind.Name == "Upgrade" {
+		if needsProgram || kind.Is(faultkind.TLS|faultkind.Auth|faultkind.Job) || kind.Name == "Upgrade" {
 			continue
 		}
 		t.Run(kind.Name, func(t *testing.T) {

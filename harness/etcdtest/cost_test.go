@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
-	"github.com/stormwatch/stormwatch/internal/cputime"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
 // leakyCallers describes a race of three callers that open watches and never close them, as a library without a Close method does.
@@ -62,7 +62,7 @@ func BenchmarkLeak(b *testing.B) {
 			for b.Loop() {
 				require.True(b, passes(func(t *testing.T) {
 					etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-						starts = append(starts, cputime.Used())
+						starts = append(starts, goroutine.CPUTime())
 						callers.race(t, etcd)
 					}, etcdtest.Options{NoFaults: true, Deviations: math.MaxInt, Runs: runs + 1})
 				}))
@@ -87,7 +87,7 @@ func BenchmarkStart(b *testing.B) {
 // BenchmarkChaos reports the average processor time of one run of Chaos that tests a correct cache.
 func BenchmarkChaos(b *testing.B) {
 	runs := 0
-	before := cputime.Used()
+	before := goroutine.CPUTime()
 	for b.Loop() {
 		require.True(b, passes(func(t *testing.T) {
 			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -96,5 +96,5 @@ func BenchmarkChaos(b *testing.B) {
 			})
 		}))
 	}
-	b.ReportMetric((cputime.Used()-before).Seconds()*1000/float64(runs), "ms/run")
+	b.ReportMetric((goroutine.CPUTime()-before).Seconds()*1000/float64(runs), "ms/run")
 }

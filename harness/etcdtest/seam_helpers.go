@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -29,8 +29,8 @@ func (f *fixture) helpers() map[string]bool {
 		// The t of a synctest bubble records its helpers in its parent.
 		owner = []string{"common", "parent"}
 	}
-	mu, muErr := inprocess.Field[sync.RWMutex]("helpers", f.t, append(owner, "mu")...)
-	counters, err := inprocess.Field[map[uintptr]struct{}]("helpers", f.t, append(owner, "helperPCs")...)
+	mu, muErr := members.PrivateField[sync.RWMutex]("helpers", f.t, append(owner, "mu")...)
+	counters, err := members.PrivateField[map[uintptr]struct{}]("helpers", f.t, append(owner, "helperPCs")...)
 	if muErr != nil || err != nil {
 		return nil
 	}

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/explore"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
-	"github.com/stormwatch/stormwatch/internal/replay"
 )
 
 // stall is the error for a bubble in which no goroutine can run and virtual time cannot advance. Package synctest does not advance time
@@ -132,7 +132,7 @@ func (s *stall) patience() time.Duration {
 
 // isHeldOutside reports whether the mutex was locked outside the bubble. That can be inferred only under stormwatch test, whose patched
 // runtime lets time advance for any mutex that was locked inside.
-func (s *stall) isHeldOutside() bool { return replay.Built() && !s.inherited }
+func (s *stall) isHeldOutside() bool { return gobuild.IsReplayBuild() && !s.inherited }
 
 // isDeadlock reports whether the code would hang in real time too.
 func (s *stall) isDeadlock() bool { return s.hasOwnCause() && len(s.holders) == 0 }
@@ -147,7 +147,7 @@ func (s *stall) Error() string {
 	case len(s.external) > 0:
 		return "a wait for something outside the bubble stops virtual time; make contexts and channels in the body, " +
 			"and use etcdtest.Start for code with sockets of its own\n" + describeWaits(s.external)
-	case replay.Built():
+	case gobuild.IsReplayBuild():
 		return "a mutex stops virtual time, even with stormwatch test, if it was locked outside the body or in an earlier run; " +
 			"make it in the body, and hold or await at most 4,096 at once\n" + describeWaits(s.waiters)
 	case len(s.holders) == 0:

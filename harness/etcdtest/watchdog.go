@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/internal/cputime"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -81,7 +80,7 @@ type workMeter struct {
 	processor time.Duration
 }
 
-func newWorkMeter() workMeter { return workMeter{wall: time.Now(), processor: cputime.Used()} }
+func newWorkMeter() workMeter { return workMeter{wall: time.Now(), processor: goroutine.CPUTime()} }
 
 // lap returns how long goroutines have worked since the last call. If they are computing, that is the processor time. Otherwise it is the
 // wall time, because they may be in a system call, which uses no processor time.

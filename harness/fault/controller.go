@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/controller"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/controller"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -59,7 +59,7 @@ func controllerPlan(
 }
 
 // writeFault injects a fault into a controller's next write of the given kind, and blocks until that write has happened.
-type writeFault func(context.Context, *harness.ManagerProcess, writes.Kind) error
+type writeFault func(context.Context, *harness.ManagerProcess, objects.WriteKind) error
 
 // writePlan returns the plan of a fault that hits one write of a controller, and needs no healing.
 func writePlan(w *harness.World, on resolvedArgs, hit writeFault) (harness.Plan, error) {
@@ -71,7 +71,7 @@ func writePlan(w *harness.World, on resolvedArgs, hit writeFault) (harness.Plan,
 // resolveTarget sets on.write from the target of a fault on a controller. It first replaces the target "untried" with a kind of write, or a
 // resource, that this fault has not hit yet.
 func resolveTarget(w *harness.World, fault string, on *resolvedArgs) error {
-	if on.target == writes.Untried {
+	if on.target == objects.Untried {
 		process, err := w.Process(on.manager)
 		if err != nil {
 			return err
@@ -80,6 +80,6 @@ func resolveTarget(w *harness.World, fault string, on *resolvedArgs) error {
 			return err
 		}
 	}
-	on.write, _ = writes.Parse(on.target) // Parse fails if the target is a resource, and then write is not used
+	on.write, _ = objects.ParseWriteKind(on.target) // Parse fails if the target is a resource, and then write is not used
 	return nil
 }

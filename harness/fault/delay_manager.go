@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var delayManager = define("DelayManager", "all traffic from the cluster to one client is delayed; the other direction is not",

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var delayWatch = define("DelayWatch", "the member's watch events arrive late but in order; progress responses overtake them",

@@ -2,7 +2,7 @@ package fault
 
 import (
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var failRequest = define("FailRequest", "the member rejects calls to the given method with a timeout error, without executing them",

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/clientpoint"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var anyFailpoint = define("Failpoint", "a failpoint of a member, or in the client's own Go code, is switched on",
@@ -16,7 +16,7 @@ var anyFailpoint = define("Failpoint", "a failpoint of a member, or in the clien
 			return planMemberPoint(w, on)
 		}
 		return harness.Plan{Do: func(context.Context) (func(context.Context) error, error) {
-			restore, err := clientpoint.Enable(on.path, on.terms)
+			restore, err := point.EnableInClient(on.path, on.terms)
 			if err != nil {
 				return nil, err
 			}

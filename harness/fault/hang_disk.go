@@ -2,7 +2,7 @@ package fault
 
 import (
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var hangDisk = defineSwitch("HangDisk", "writes to the member's disk hang, which blocks its raft loop",

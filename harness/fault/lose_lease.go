@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/trap"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -16,7 +16,7 @@ var loseLease = define("LoseLease", "the client's leases in the cluster are revo
 				ctx, cancel := context.WithTimeout(ctx, w.Bounds().LostLeader())
 				defer cancel()
 
-				traps.RecordLeaseLoss(on.cluster)
+				trap.RecordLeaseLoss(on.cluster)
 				return nil, on.cluster.LoseLeases(ctx)
 			},
 		}, checkQuorum(w, on.cluster)

@@ -2,7 +2,7 @@ package fault
 
 import (
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var loseName = defineSwitch("LoseName", "the member's host name stops resolving; open connections keep working; needs the virtual engine",

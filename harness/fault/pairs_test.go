@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -125,15 +125,15 @@ func earliest(op operation, fault period, alone successTimes) time.Duration {
 	return at
 }
 
-// holdingFaults returns an expression for each fault in faultkinds.All that may delay or block an operation. Faults with a delay parameter
+// holdingFaults returns an expression for each fault in faultkind.All that may delay or block an operation. Faults with a delay parameter
 // get the given delay. In an expression, $M is a follower, $L the leader, $F the other follower, and $T the length of the fault's period.
 func holdingFaults(delay time.Duration) (all []string) {
-	for _, k := range faultkinds.All {
-		endsConnections := k.Is(faultkinds.Restarts | faultkinds.Rebuilds)
-		needsProgram := k.Is(faultkinds.Job|faultkinds.Trial) || strings.HasPrefix(k.Arguments, "MANAGER")
-		isInstant := k.Is(faultkinds.Once) && !strings.Contains(k.Arguments, "DELAY")
+	for _, k := range faultkind.All {
+		endsConnections := k.Is(faultkind.Restarts | faultkind.Rebuilds)
+		needsProgram := k.Is(faultkind.Job|faultkind.Trial) || strings.HasPrefix(k.Arguments, "MANAGER")
+		isInstant := k.Is(faultkind.Once) && !strings.Contains(k.Arguments, "DELAY")
 		// The probes send no password, so they cannot notice a fault on authentication.
-		if endsConnections || needsProgram || isInstant || k.Is(faultkinds.Auth) {
+		if endsConnections || needsProgram || isInstant || k.Is(faultkind.Auth) {
 			continue
 		}
 
@@ -141,7 +141,7 @@ func holdingFaults(delay time.Duration) (all []string) {
 			"CLUSTER": {"alpha"}, "MEMBER": {"$M"}, "GROUPS": {"[$M], [$L $F]", "[$L $F], [$M]"}, "MANAGER": {"1"},
 			"METHOD": {"Range", "Put"}, "DELAY": {delay.String()}, "JITTER": {"0s"}, "FAILPOINT": failpointArguments(delay),
 		}
-		if k.Is(faultkinds.Once) {
+		if k.Is(faultkind.Once) {
 			values["DELAY"] = []string{"$T"} // for a fault that ends by itself, the delay parameter is its duration
 		}
 		parameters := strings.Fields(strings.Replace(k.Arguments, "PATH TERMS", "FAILPOINT", 1))

@@ -11,10 +11,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
-	"github.com/stormwatch/stormwatch/internal/names"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -40,7 +40,7 @@ type (
 	groupParameter struct{ other bool }
 )
 
-// parameters maps each word that can appear in faultkinds.Kind.Arguments to the parameters that it stands for.
+// parameters maps each word that can appear in faultkind.Kind.Arguments to the parameters that it stands for.
 var parameters = map[string][]parameter{
 	"CLUSTER": {clusterParameter{}}, "MEMBER": {memberParameter{}}, "GROUPS": {groupParameter{}, groupParameter{other: true}},
 	"MANAGER": {managerParameter{}}, "POSITION": {positionParameter{}}, "RESOURCE": {resourceParameter{}},
@@ -164,7 +164,7 @@ func (methodParameter) parse(text string, into *arguments) error {
 	methods := point.Methods()
 	i := slices.IndexFunc(methods, func(method string) bool { return strings.EqualFold(method, text) })
 	if i < 0 {
-		return names.Unknown("method", text, methods)
+		return suggest.Unknown("method", text, methods)
 	}
 	into.method = methods[i]
 	return nil
@@ -302,7 +302,7 @@ func (positionParameter) usage() string {
 func (positionParameter) print(a arguments) string { return cmp.Or(a.target, "1") }
 
 func (positionParameter) parse(text string, into *arguments) error {
-	kind, err := writes.Parse(text)
+	kind, err := objects.ParseWriteKind(text)
 	into.target = kind.String()
 	return err
 }
@@ -318,7 +318,7 @@ func (resourceParameter) usage() string            { return "a Kubernetes resour
 func (resourceParameter) print(a arguments) string { return cmp.Or(a.target, "pods") }
 
 func (resourceParameter) parse(text string, into *arguments) error {
-	if into.target = text; !writes.IsResource(text) {
+	if into.target = text; !objects.IsResource(text) {
 		return fmt.Errorf("%q is not a resource, which is plural and in lower case", text)
 	}
 	return nil

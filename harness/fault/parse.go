@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 // Parse reads the expressions that [Fault.String] prints, such as "HangDisk(alpha/leader)". Faults, roles and methods may be in any letter
@@ -76,12 +76,12 @@ func split(text string) []string {
 }
 
 func findKind(name string) (*kind, error) {
-	for _, k := range faultkinds.All {
+	for _, k := range faultkind.All {
 		if strings.EqualFold(k.Name, name) {
 			return registry[k.Name], nil
 		}
 	}
-	return nil, faultkinds.Unknown(name)
+	return nil, faultkind.Unknown(name)
 }
 
 // usage returns a kind's expression with descriptions in place of arguments.
@@ -104,10 +104,10 @@ type Description struct {
 
 // All describes every kind of fault, sorted by name.
 func All() []Description {
-	list := make([]Description, len(faultkinds.All))
-	for i, row := range faultkinds.All {
+	list := make([]Description, len(faultkind.All))
+	for i, row := range faultkind.All {
 		k := registry[row.Name]
-		list[i] = Description{k.Name, k.usage(), k.summary, k.target(), k.Is(faultkinds.Once), k.Is(faultkinds.TLS), k.Is(faultkinds.Auth)}
+		list[i] = Description{k.Name, k.usage(), k.summary, k.target(), k.Is(faultkind.Once), k.Is(faultkind.TLS), k.Is(faultkind.Auth)}
 	}
 	return list
 }

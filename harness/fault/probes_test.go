@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 // This file measures, with plain etcd clients in virtual time, when operations on one member succeed under faults.
@@ -33,7 +33,7 @@ func (p period) String() string { return fmt.Sprintf("%v-%v %s", p.from, p.to, p
 func needsTLS(faults ...period) bool {
 	return slices.ContainsFunc(faults, func(p period) bool {
 		name, _, _ := strings.Cut(p.fault, "(")
-		return faultkinds.Of(name).Is(faultkinds.TLS)
+		return faultkind.Of(name).Is(faultkind.TLS)
 	})
 }
 

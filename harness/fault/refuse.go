@@ -2,7 +2,7 @@ package fault
 
 import (
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var refuse = defineSwitch("Refuse", "the member refuses new client connections; open ones keep working",

@@ -10,44 +10,44 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/controller"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/judge/kubejudge/writes"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/trap"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/controller"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // Each of these faults hits the manager's next request of a given kind, such as Put:/shop/*, and then ends by itself.
 var (
 	refuseRequest = defineTrap("RefuseRequest", "one write, grant, renewal or revocation of the client is refused",
-		(*traps.Trap).Refuse)
+		(*trap.Trap).Refuse)
 	loseResponse = defineTrap("LoseResponse", "one write of the client is applied, and answered with a timeout",
-		(*traps.Trap).LoseResponse)
+		(*trap.Trap).LoseResponse)
 	stallRead = defineTrap("StallRead", "one read of the client gets no answer until etcd's own timeout",
-		(*traps.Trap).Stall)
+		(*trap.Trap).Stall)
 	endWatch = defineTrap("EndWatch", "the stream of one watch of the client ends with an error",
-		(*traps.Trap).EndWatch)
+		(*trap.Trap).EndWatch)
 	compactWatch = defineTrap("CompactWatch", "one watch of the client falls behind a compaction, and is cancelled",
-		(*traps.Trap).CompactWatch)
+		(*trap.Trap).CompactWatch)
 	changeAfterRead = defineTrap("ChangeAfterRead",
 		"in a trial, a key changes between the client's read and its watch, and no key changes again",
-		func(t *traps.Trap) { t.ChangeAfterRead(false) })
+		func(t *trap.Trap) { t.ChangeAfterRead(false) })
 	changeAfterReadBusy = defineTrap("ChangeAfterReadBusy", "as ChangeAfterRead, but another key of the range keeps changing",
-		func(t *traps.Trap) { t.ChangeAfterRead(true) })
+		func(t *trap.Trap) { t.ChangeAfterRead(true) })
 	holdWrite = defineTrap("HoldWrite", "in a trial, one write of a lock's holder is delayed until its rival has the lock",
-		(*traps.Trap).HoldWrite)
+		(*trap.Trap).HoldWrite)
 	loseLeaseBeforeWrite = defineTrap("LoseLeaseBeforeWrite", "in a trial, a lease is revoked just before one write that uses it",
-		(*traps.Trap).LoseLeaseBeforeWrite)
+		(*trap.Trap).LoseLeaseBeforeWrite)
 	refuseConnections = defineTrap("RefuseConnections", "in a trial, etcd is unreachable for 7 s from the client's first attempt",
-		(*traps.Trap).RefuseConnections)
+		(*trap.Trap).RefuseConnections)
 	killJob = defineTrap("KillJob", "in a trial, a job is killed after one write, and run again",
-		(*traps.Trap).KillJob)
+		(*trap.Trap).KillJob)
 	killJobBefore = defineTrap("KillJobBefore", "in a trial, a job is killed just before one write reaches etcd, and run again",
-		(*traps.Trap).KillJobBefore)
+		(*trap.Trap).KillJobBefore)
 	refuseFrom = defineTrap("RefuseFrom", "in a trial, a job's requests are refused from one read or write on, for 20 s or until it exits",
-		(*traps.Trap).RefuseFrom)
+		(*trap.Trap).RefuseFrom)
 )
 
 // RefuseRequest refuses a manager's next write, grant, renewal or revocation of a kind, such as "Put:/shop/*", or "create:pods" for a
@@ -140,7 +140,7 @@ var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "Kil
 
 // defineTrap registers a kind of fault that sets a trap, which intercepts the next matching request. The record shows the fault as active
 // until the trap has handled that request.
-func defineTrap(name, about string, set func(*traps.Trap)) *kind {
+func defineTrap(name, about string, set func(*trap.Trap)) *kind {
 	return define(name, about, func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		if on.target != "" {
 			return writePlan(w, on, writeFaults[name])
@@ -150,12 +150,12 @@ func defineTrap(name, about string, set func(*traps.Trap)) *kind {
 			return harness.Plan{}, runstate.Usage(err)
 		}
 
-		trap := traps.New(name, on.cluster, on.manager, on.request)
+		trap := trap.New(name, on.cluster, on.manager, on.request)
 		trap.Skip = on.skip
-		if faultkinds.Of(name).Is(faultkinds.Job) && !trap.IsForJob() {
+		if faultkind.Of(name).Is(faultkind.Job) && !trap.IsForJob() {
 			return harness.Plan{}, runstate.Usage(errors.New("only a trial of a job has this fault: it needs --job and \"trial startup\""))
 		}
-		if faultkinds.Of(name).Is(faultkinds.Trial) && !trap.IsJudged() {
+		if faultkind.Of(name).Is(faultkind.Trial) && !trap.IsJudged() {
 			return harness.Plan{}, errors.New("only a trial can judge it: add the line \"trial startup\" or \"trial running\"")
 		}
 		plan := harness.Plan{Scope: record.Scope{Manager: on.manager}, Lingers: trap.IsActive}
@@ -185,7 +185,7 @@ func (p requestParameter) print(a arguments) string {
 }
 
 func (p requestParameter) parse(text string, into *arguments) (err error) {
-	if p.ofControllers && (text == writes.Untried || writes.HasVerb(text)) {
+	if p.ofControllers && (text == objects.Untried || objects.HasVerb(text)) {
 		return positionParameter{}.parse(text, into)
 	}
 

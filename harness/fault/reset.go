@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var reset = define("Reset", "the member's client connections are cut with a TCP reset, and so is each new one",

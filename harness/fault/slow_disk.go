@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 var slowDisk = define("SlowDisk", "each write to the member's raft log takes longer",

@@ -10,11 +10,10 @@ import (
 	"sync/atomic"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 // Start starts the members and blocks until all serve and agree on a leader.
@@ -24,11 +23,11 @@ func (e Engine) Start(ctx context.Context, spec engine.Spec, env engine.Env) (en
 		return nil, err
 	}
 	env.Dir = dir
-	c := &cluster{Cluster: members.Cluster[*member]{Name: spec.Name, Env: env, Dial: sockets.Dial}, engine: e}
-	c.New, c.DialInternal = c.newMember, sockets.InternalDialer(&c.Cluster, proxies)
+	c := &cluster{Cluster: members.Cluster[*member]{Name: spec.Name, Env: env, Dial: proxy.Dial}, engine: e}
+	c.New, c.DialInternal = c.newMember, proxy.InternalDialer(&c.Cluster, proxies)
 	c.binary.Store(&e.Binary)
 	if spec.Auth {
-		if c.root, err = certs.NewFor(filepath.Join(dir, "root"), spec.Name, "root"); err != nil {
+		if c.root, err = engine.NewCertificatesFor(filepath.Join(dir, "root"), spec.Name, "root"); err != nil {
 			return nil, err
 		}
 	}
@@ -46,7 +45,7 @@ type cluster struct {
 	binary atomic.Pointer[string]
 	// root holds the certificates that identify the harness as the user root. It is nil without authentication. The harness avoids a
 	// password, because logging in is a write, which would hang whenever the cluster does.
-	root *certs.Certificates
+	root *engine.Certificates
 	// interceptErr is the reason why members' syncs cannot be intercepted, or nil if they can.
 	interceptErr atomic.Pointer[error]
 }
@@ -99,14 +98,14 @@ func (c *cluster) Upgrade(version string) {
 	c.binary.Store(&binary)
 }
 
-// Doors returns a function that opens a member's endpoint for a manager in a separate process; see [sockets.ManagerEndpoints].
+// Doors returns a function that opens a member's endpoint for a manager in a separate process; see [proxy.ManagerEndpoints].
 func (c *cluster) Doors(manager int) func(member string) (url string, err error) {
-	return sockets.ManagerEndpoints(&c.Cluster, manager, proxies)
+	return proxy.ManagerEndpoints(&c.Cluster, manager, proxies)
 }
 
-// BalancerDoors returns a function that opens a member's endpoint for a manager's load balancer; see [sockets.BalancerEndpoints].
-func (c *cluster) BalancerDoors(manager int, onBypass func()) sockets.BalancerFunc {
-	return sockets.BalancerEndpoints(&c.Cluster, manager, proxies, onBypass)
+// BalancerDoors returns a function that opens a member's endpoint for a manager's load balancer; see [proxy.BalancerEndpoints].
+func (c *cluster) BalancerDoors(manager int, onBypass func()) proxy.BalancerFunc {
+	return proxy.BalancerEndpoints(&c.Cluster, manager, proxies, onBypass)
 }
 
-func proxies(m *member) *sockets.Proxies { return m.proxies }
+func proxies(m *member) *proxy.Proxies { return m.proxies }

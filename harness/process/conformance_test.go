@@ -32,8 +32,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -89,7 +89,7 @@ func startProxiedAndDirect(t *testing.T, version string, secured bool) (proxied,
 	direct = server{network: "unix", address: filepath.Join(dir, "m1.run", "etcd-client:0")}
 	if secured {
 		var err error
-		env.Certificates, err = certs.New(filepath.Join(dir, "certificates"), "alpha")
+		env.Certificates, err = engine.NewCertificates(filepath.Join(dir, "certificates"), "alpha")
 		require.NoError(t, err)
 		direct.address = filepath.Join(dir, "m1.run", "secured:0")
 		direct.tls = env.Certificates.Client().Clone()

@@ -27,18 +27,16 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/rpc"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/sockets"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/rpc"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/internal/fsynctrap"
-	"github.com/stormwatch/stormwatch/internal/supervisor"
+	"github.com/stormwatch/stormwatch/internal/proc"
 )
 
 // incarnation is one lifetime of a member's etcd process, from a start to the next stop.
 type incarnation struct {
 	member    *member
-	process   *fsynctrap.Process
+	process   *proc.Trapped
 	syncs     *syncHandler
 	grpcProxy *proxy.Server
 	log       *logTail
@@ -78,11 +76,11 @@ func (m *member) startProcess() (r *incarnation, err error) {
 		return nil, errors.Join(err, r.workDir.Close())
 	}
 	cmd := exec.Command(*m.cluster.binary.Load())
-	output := supervisor.NewLineWriter(r.log.handleLine)
+	output := proc.NewLineWriter(r.log.handleLine)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, output, output
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }), m.etcdEnv()...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // etcd is killed if the harness dies
-	if r.process, err = fsynctrap.Start(cmd); err != nil {
+	if r.process, err = proc.StartTrapped(cmd); err != nil {
 		r.grpcProxy.Close()
 		return nil, errors.Join(fmt.Errorf("start etcd: %w", err), r.workDir.Close())
 	}
@@ -116,7 +114,7 @@ func (m *member) etcdEnv() []string {
 	}
 	advertised := m.Address
 	if m.Misadvertises.Load() {
-		advertised = sockets.DeadAddress
+		advertised = proxy.DeadAddress
 	}
 	listen := "unix://" + clientSocket
 	var more []string
@@ -165,7 +163,7 @@ func (i *incarnation) dialer(socket string) func(context.Context, string) (net.C
 func (i *incarnation) startProxy() (err error) {
 	m := i.member
 	intercepted := rpc.Member{Board: m.Env.Board, Recorder: m.Env.Recorder, Cluster: m.Cluster, Name: m.Name}
-	if i.grpcProxy, err = proxy.New(proxy.Options{
+	if i.grpcProxy, err = proxy.NewServer(proxy.ServerOptions{
 		Certificates: m.Env.Certificates, Dial: i.dialer(etcdPrefix + clientSocket),
 		Server: members.Intercept(m.Env, m.Name, intercepted.ServerOptions()),
 	}); err != nil {

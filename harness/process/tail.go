@@ -11,7 +11,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/stormwatch/stormwatch/internal/logs"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
 // logTail forwards etcd's output to a logger, and keeps the lines that may explain why etcd exited.
@@ -51,7 +51,7 @@ func (t *logTail) handleLine(output string) {
 	if t.fatal == "" && (e.Level > zapcore.ErrorLevel || strings.HasPrefix(text, "panic: ") || strings.HasPrefix(text, "fatal error: ")) {
 		t.fatal = text
 	}
-	t.log.Log(min(e.Level, zapcore.ErrorLevel), e.Message, zap.String("error", e.Error), logs.Original(line))
+	t.log.Log(min(e.Level, zapcore.ErrorLevel), e.Message, zap.String("error", e.Error), runstate.OriginalLog(line))
 }
 
 // exitReason returns the best explanation that etcd gave for exiting.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 // faultsInReach returns the faults on a cluster that the manager may have noticed. Only these faults give the manager time to recover. A
@@ -17,7 +17,7 @@ func (r *Record) faultsInReach(cluster string) []Fault {
 		return faults
 	}
 
-	return slices.DeleteFunc(faults, func(f Fault) bool { return faultkinds.Of(f.Name).Is(faultkinds.Local) && !r.hasDialed(log, f) })
+	return slices.DeleteFunc(faults, func(f Fault) bool { return faultkind.Of(f.Name).Is(faultkind.Local) && !r.hasDialed(log, f) })
 }
 
 // hasAllDials reports whether the record is certain to contain every connection of the manager to the cluster. That requires a run in

@@ -7,7 +7,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 )
 
 // stallLines returns the transcript lines for the stalls of all managers: the periods in which a view exceeded the steady-state staleness
@@ -29,7 +29,7 @@ func (r *Record) ownStallLines() (l lines) {
 		}
 
 		// model is the last stall that is printed in full. Later stalls of about the same length are folded as its repeats.
-		var model trouble.Stall
+		var model disruption.Stall
 		for _, s := range r.viewHistory(t).stallsUntilCaughtUp() {
 			// A new view lacks all earlier updates. That is not a stall if the view catches up within the startup bound. Even if it takes
 			// longer, the age of those updates is not printed, because they may be much older than the view.
@@ -64,7 +64,7 @@ func (r *Record) ownStallLines() (l lines) {
 // stallsUntilCaughtUp returns the view's stalls, each extended until the view next showed a missing update. The extension is needed because
 // a stall also ends when the steady-state limit rises, as it does while the control client is delayed too. Printing "view caught up" at
 // that time would be false.
-func (v viewHistory) stallsUntilCaughtUp() (stalls []trouble.Stall) {
+func (v viewHistory) stallsUntilCaughtUp() (stalls []disruption.Stall) {
 	for _, s := range v.stalls {
 		if !s.Dropped {
 			i := sort.Search(len(v.points), func(i int) bool { return v.points[i].At >= s.To })

@@ -3,7 +3,7 @@ package record
 import (
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 )
 
 // StartTrial records that the run is a trial, a short run in which a single request goes wrong, or one of the fault-free runs that precede

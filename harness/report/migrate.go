@@ -7,10 +7,9 @@ import (
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
 )
 
 // migrate fills in the fields that older releases did not write. It has to derive some of them from the text of verdicts, which no code
@@ -35,7 +34,7 @@ func (r *Run) migrate() {
 // oldRule derives the Rule and Trigger of a verdict from an older release, which saved only the evidence. For a failure, it uses the
 // normalized text of the evidence and of the first error in their place.
 func oldRule(v record.Verdict, external bool) (name, trigger string) {
-	isCheck := slices.Contains(checktable.Names(checktable.Oracle), v.Oracle)
+	isCheck := slices.Contains(rule.CheckNames(rule.RecordCheck), v.Oracle)
 	switch {
 	case isCheck && v.Outcome == record.Failed:
 		if found := oldErrorPattern.FindStringSubmatch(v.Evidence); found != nil {
@@ -78,7 +77,7 @@ func (f *Fault) migrate() {
 		return
 	}
 	f.Kind, _, _ = strings.Cut(f.Text, "(")
-	f.Word = faultkinds.Of(f.Kind).Word
+	f.Word = faultkind.Of(f.Kind).Word
 	for _, named := range memberPattern.FindAllStringSubmatch(f.Text, -1) {
 		if named[1] == f.Cluster {
 			f.On = append(f.On, named[2])

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/schedule"
-	"github.com/stormwatch/stormwatch/internal/draw"
 )
 
 // FuzzScheduleRoundTrip checks that a schedule is unchanged after it is printed and parsed again, both as a file and as one line. Otherwise
@@ -17,7 +16,7 @@ func FuzzScheduleRoundTrip(f *testing.F) {
 	f.Add("cluster a 1 tls auth; watch a/m1; Rest(a) for 2s at 1s")
 	f.Add("trial startup; RefuseRequest(alpha, 1, Put:/shop/a%3Bb/*)")
 	for seed := uint64(20); seed < 26; seed++ {
-		f.Add(draw.Schedule(seed, draw.Space{}).String())
+		f.Add(schedule.Draw(seed, schedule.Space{}).String())
 	}
 
 	f.Fuzz(func(t *testing.T, text string) {

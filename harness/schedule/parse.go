@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -171,7 +171,7 @@ func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 	case "within":
 		err = set("LIMIT, such as within 30s")
 		for _, limit := range words[1:] {
-			err = cmp.Or(err, (*faultkinds.Limits)(&s.Within).Set(limit))
+			err = cmp.Or(err, (*faultkind.Limits)(&s.Within).Set(limit))
 		}
 	case "trial":
 		s.Trial, err = strings.ToLower(value), set(atStartup+", or trial "+whileRunning)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -124,11 +124,11 @@ func parseAction(expression string) (Action, error) {
 	case isTimingWord(name), slices.ContainsFunc(strings.Fields(tail), isTimingWord):
 		return nil, fmt.Errorf("%q is not a step; a fault is healed when its \"for\" ends, and each step has its own start time, "+
 			"as in: 5s for 30s HangDisk(alpha/leader)", expression)
-	case slices.ContainsFunc(faultkinds.All, func(k faultkinds.Kind) bool { return isName(k.Name) }):
+	case slices.ContainsFunc(faultkind.All, func(k faultkind.Kind) bool { return isName(k.Name) }):
 		f, err := fault.Parse(expression)
 		return Inject{f}, err
 	case other < 0:
-		return nil, faultkinds.Unknown(name, otherActions...)
+		return nil, faultkind.Unknown(name, otherActions...)
 	}
 
 	name = otherActions[other]

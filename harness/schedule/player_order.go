@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 // dependsOn reports whether t must wait for an earlier task that is still running. Healing a fault that only blocks or delays something
@@ -22,31 +22,31 @@ func (t *task) dependsOn(earlier *task) bool {
 	case earlier.startsRival():
 		return !t.Undo
 	case t.isReload():
-		return earlier.isReload() || earlier.isOnProgram() || earlier.is(faultkinds.Rebuilds) || earlier.isOnCredentials()
+		return earlier.isReload() || earlier.isOnProgram() || earlier.is(faultkind.Rebuilds) || earlier.isOnCredentials()
 	case t.isOnProgram():
 		return earlier.isReload()
 	case earlier.isReload() || !t.sharesCluster(earlier):
 		return false
-	case !t.Undo && (t.is(faultkinds.Rebuilds) || earlier.is(faultkinds.Rebuilds)):
+	case !t.Undo && (t.is(faultkind.Rebuilds) || earlier.is(faultkind.Rebuilds)):
 		return true
 	case t.isOnCredentials():
 		return earlier.isOnCredentials()
 	}
-	const stops = faultkinds.Rebuilds | faultkinds.Restarts
+	const stops = faultkind.Rebuilds | faultkind.Restarts
 	return t.is(stops) && earlier.is(stops) && !t.isOnOtherMember(earlier)
 }
 
 // kind returns the kind of the task's fault; the zero kind if it is another action.
-func (t *task) kind() faultkinds.Kind {
+func (t *task) kind() faultkind.Kind {
 	if inject, ok := t.action.(Inject); ok {
-		return faultkinds.Of(inject.Fault.Name())
+		return faultkind.Of(inject.Fault.Name())
 	}
-	return faultkinds.Kind{}
+	return faultkind.Kind{}
 }
 
-func (t *task) is(trait faultkinds.Trait) bool { return t.kind().Is(trait) }
+func (t *task) is(trait faultkind.Trait) bool { return t.kind().Is(trait) }
 
-func (t *task) isOnCredentials() bool { return t.kind().Is(faultkinds.Auth | faultkinds.TLS) }
+func (t *task) isOnCredentials() bool { return t.kind().Is(faultkind.Auth | faultkind.TLS) }
 
 // isOnProgram reports whether the task is about a fault on a program's own process, or on its API server.
 func (t *task) isOnProgram() bool { return t.kind().Name != "" && len(t.action.Clusters()) == 0 }
@@ -80,7 +80,7 @@ func (t *task) memberName() string {
 	inject, _ := t.action.(Inject)
 	m, ok := inject.Fault.Member()
 	isRole := slices.Contains([]string{harness.RoleLeader, harness.RoleFollower, harness.RoleWatched}, m.Member)
-	if !ok || !t.is(faultkinds.Restarts) || isRole {
+	if !ok || !t.is(faultkind.Restarts) || isRole {
 		return ""
 	}
 	return m.Member

@@ -11,7 +11,8 @@
 //	until 1m
 //
 // docs/reference/schedules.md describes the syntax. [Parse] reads a schedule, [Schedule.String] prints it, and [Schedule.Scenario] turns it
-// into a scenario that runs with any manager on any engine. The scenario adds no requirements: the usual checks judge the run.
+// into a scenario that runs with any manager on any engine. The scenario adds no requirements: the usual checks judge the run. [Draw]
+// generates the random schedules of a soak.
 package schedule
 
 import (
@@ -23,7 +24,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/internal/faultkinds"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 // Schedule is what happens in a run. Instants count from the start of the manager.
@@ -109,7 +110,7 @@ func (s Schedule) String() string {
 	for _, line := range s.Run.lines() {
 		fmt.Fprintln(&b, line)
 	}
-	if limits := faultkinds.Limits(s.Within).Values(); len(limits) > 0 {
+	if limits := faultkind.Limits(s.Within).Values(); len(limits) > 0 {
 		fmt.Fprintln(&b, "within", strings.Join(limits, " "))
 	}
 	for _, c := range s.Clusters {

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/traps"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/trap"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 )
 
 // The values of [Schedule.Trial].
@@ -88,6 +88,6 @@ func (s Schedule) runTrial(w *harness.World) {
 		injectFirst()
 	default:
 		w.StartManager()
-		traps.InjectPair(w.Cluster(s.Steps[0].Action.Clusters()[0]), injectFirst, injectSecond)
+		trap.InjectPair(w.Cluster(s.Steps[0].Action.Clusters()[0]), injectFirst, injectSecond)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"github.com/stormwatch/stormwatch/internal/replay"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
 // A cluster under load allocates about 25 MB in a minute of virtual time, which is a tenth of a second of real time, and keeps little of
@@ -27,7 +27,7 @@ const (
 // the returned ballast alive. It does nothing under the race detector, which touches all allocated memory, or in a replay build, whose
 // runtime enables huge pages itself.
 var prepareHeap = sync.OnceValue(func() (ballast []byte) {
-	if replay.Built() {
+	if gobuild.IsReplayBuild() {
 		return nil
 	}
 	ballast = allocUntouched(ballastSize)

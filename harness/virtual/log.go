@@ -6,12 +6,12 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
 
-// logger returns the logger for the member's server. It writes to the run's log, detects the server's death (see [inprocess.Death]), and
+// logger returns the logger for the member's server. It writes to the run's log, detects the server's death (see [members.Death]), and
 // slows down one of etcd's retry loops (see pacer).
-func (m *member) logger(d *inprocess.Death) *zap.Logger {
+func (m *member) logger(d *members.Death) *zap.Logger {
 	pace := pacer{LevelEnabler: zapcore.WarnLevel, pause: m.Env.Timing.Heartbeat}
 	return d.Logger(m.Env.Log.Named(m.Name)).WithOptions(
 		zap.WrapCore(func(c zapcore.Core) zapcore.Core { return zapcore.NewTee(c, pace) }),

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/internal/cputime"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -21,7 +20,7 @@ type loopDetector struct {
 	stack string
 }
 
-func newLoopDetector() loopDetector { return loopDetector{since: cputime.Used()} }
+func newLoopDetector() loopDetector { return loopDetector{since: goroutine.CPUTime()} }
 
 // check reports whether only the manager is running in a stalled bubble. It is called repeatedly. Once the loop counts as endless, check
 // prints its location and panics. Only CPU time counts, so a slow machine makes no difference. Work in the harness or in etcd does not
@@ -29,7 +28,7 @@ func newLoopDetector() loopDetector { return loopDetector{since: cputime.Used()}
 func (l *loopDetector) check(b *bubble) bool {
 	found := l.stack != ""
 	// Dumping the stacks is expensive, so wait until virtual time has stood still for a fifth of the CPU limit.
-	if !found && cputime.Used()-l.since < b.busyLoopLimit/5 {
+	if !found && goroutine.CPUTime()-l.since < b.busyLoopLimit/5 {
 		return false
 	}
 	at := b.runningManagerStack()
@@ -38,13 +37,13 @@ func (l *loopDetector) check(b *bubble) bool {
 		return false
 	}
 	if !found {
-		*l = loopDetector{since: cputime.Used(), stack: at}
+		*l = loopDetector{since: goroutine.CPUTime(), stack: at}
 	}
 	if len(at) < len(l.stack) {
 		l.stack = at
 	}
 	// Report the loop in the format of a fatal error of the Go runtime.
-	if cputime.Used()-l.since >= b.busyLoopLimit {
+	if goroutine.CPUTime()-l.since >= b.busyLoopLimit {
 		what := fmt.Sprintf("fatal error: endless loop: the manager ran for %v without a pause, and virtual time stood still",
 			b.busyLoopLimit)
 		fmt.Fprintf(os.Stderr, "%s\n\n%s\n\n", what, strings.Replace(l.stack, "[runnable", "[running", 1))

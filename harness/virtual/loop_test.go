@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/internal/cputime"
+	"github.com/stormwatch/stormwatch/internal/goroutine"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -70,7 +70,7 @@ func TestBusyLoopPanicsWithItsLocation(t *testing.T) {
 
 // compute keeps the processor busy until the process has used d of processor time.
 func compute(d time.Duration) {
-	for until := cputime.Used() + d; cputime.Used() < until; {
+	for until := goroutine.CPUTime() + d; goroutine.CPUTime() < until; {
 	}
 }
 

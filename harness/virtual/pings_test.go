@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 )
 
 // etcd closes an idle connection that sends keepalive pings, unless the connection uses TLS. Virtual members must do the same.
@@ -27,7 +27,7 @@ func TestIdlePingsCloseOnlyPlaintextConnections(t *testing.T) {
 				var config *tls.Config
 				if secured {
 					var err error
-					l.env.Certificates, err = certs.New(filepath.Join(l.dir, "certificates"), "alpha")
+					l.env.Certificates, err = engine.NewCertificates(filepath.Join(l.dir, "certificates"), "alpha")
 					require.NoError(t, err)
 					config = l.env.Certificates.Client()
 				}

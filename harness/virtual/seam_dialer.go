@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
 
 // globalDialOptions is a variable of gRPC: the options with which every client connection starts. By default gRPC dials through the
@@ -71,7 +71,7 @@ func wrapDialer(wrap func(dialer) dialer) grpc.DialOption {
 
 // dialerField returns the dialer in gRPC's options for a connection.
 func dialerField(options reflect.Value) (*dialer, error) {
-	return inprocess.Field[dialer]("gRPC's dialer", options.Interface(), "copts", "Dialer")
+	return members.PrivateField[dialer]("gRPC's dialer", options.Interface(), "copts", "Dialer")
 }
 
 // checkDialer returns an error unless an option has the fields that wrapDialer needs.

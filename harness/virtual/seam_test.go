@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
 
 // An upgrade of etcd that renames or retypes a field that we replace must fail here and name the field.
@@ -21,19 +21,19 @@ func TestReplacedEtcdFieldsExist(t *testing.T) {
 	s := &etcdserver.EtcdServer{}
 	for name, find := range map[string]func() error{
 		"etcd still has the private field for its raft transport": func() error {
-			_, err := inprocess.Field[rafthttp.Transporter]("raft transport", s, "r", "raftNodeConfig", "transport")
+			_, err := members.PrivateField[rafthttp.Transporter]("raft transport", s, "r", "raftNodeConfig", "transport")
 			return err
 		},
 		"etcd still has the private field for its raft log storage": func() error {
-			_, err := inprocess.Field[serverstorage.Storage]("raft log", s, "r", "raftNodeConfig", "storage")
+			_, err := members.PrivateField[serverstorage.Storage]("raft log", s, "r", "raftNodeConfig", "storage")
 			return err
 		},
 		"etcd still has the private field that the harness uses to hang the apply loop": func() error {
-			_, err := inprocess.Field[cindex.ConsistentIndexer]("apply loop", s, "consistIndex")
+			_, err := members.PrivateField[cindex.ConsistentIndexer]("apply loop", s, "consistIndex")
 			return err
 		},
 		"etcd still has the private field for its HTTP requests to peers": func() error {
-			_, err := inprocess.Field[http.RoundTripper]("requests to peers", s, "peerRt")
+			_, err := members.PrivateField[http.RoundTripper]("requests to peers", s, "peerRt")
 			return err
 		},
 		"the package variables that the virtual engine overrides can still be set": func() error {

@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/inprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/members"
 )
 
 const (
@@ -32,7 +32,7 @@ func checkSyncWatchers(method any) error {
 	}
 
 	if argumentSize(method) != receiverSize {
-		return inprocess.Missing("watch sync", "the signature of mvcc.watchableStore.syncWatchers is not func() int")
+		return members.MissingSeam("watch sync", "the signature of mvcc.watchableStore.syncWatchers is not func() int")
 	}
 	return nil
 }
@@ -49,8 +49,8 @@ func argumentSize(function any) int32 {
 // A pass sends each watch at most 1,000 revisions. When it leaves fewer watches behind than before, etcd's own loop waits for as long as
 // the pass took, with Ticker.Reset. That panics if the pass took no time (etcd #22296), as it always does in virtual time.
 func replaceWatchSync(store mvcc.WatchableKV) error {
-	stop, stopErr := inprocess.Field[chan struct{}]("watch sync", store, "stopc")
-	running, runningErr := inprocess.Field[sync.WaitGroup]("watch sync", store, "wg")
+	stop, stopErr := members.PrivateField[chan struct{}]("watch sync", store, "stopc")
+	running, runningErr := members.PrivateField[sync.WaitGroup]("watch sync", store, "wg")
 	if err := errors.Join(stopErr, runningErr); err != nil {
 		return err
 	}

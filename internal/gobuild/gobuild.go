@@ -1,6 +1,6 @@
 // Package gobuild runs the user's go command. It also creates the overlay for a replay build, which is a build whose Go runtime is patched
 // so that a run repeats exactly from its seed. Begin reading at [Command.Run] and [Toolchain.WriteOverlay]. The patches are in edits.go,
-// mutex.go and streak.go.
+// mutex.go and streak.go, and replay.go prepares a process of such a build for its run.
 package gobuild
 
 import (
@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/internal/supervisor"
+	"github.com/stormwatch/stormwatch/internal/proc"
 )
 
 // SplitGenproto is a version of the module Genproto from after some of its packages became separate modules. Early releases of etcd 3.5
@@ -46,7 +46,7 @@ func (c Command) Run(ctx context.Context, args ...string) (string, error) {
 	cmd.Env = slices.Concat(cmd.Environ(), []string{"CGO_ENABLED=0"}, c.Toolchain.Env(), c.Env)
 	var out, problems bytes.Buffer
 	// go build -v prints the name of each compiled package to standard error.
-	stderr := supervisor.NewLineWriter(func(line string) {
+	stderr := proc.NewLineWriter(func(line string) {
 		switch {
 		case line == "" || strings.HasPrefix(line, "go: downloading "):
 		case strings.ContainsAny(line, " \t"):

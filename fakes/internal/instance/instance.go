@@ -1,5 +1,5 @@
 // Package instance has the simulated programs that several workloads share. Begin with [Instance], a service instance that announces itself
-// under a lease.
+// under a lease. [KeyedKind] serves the workloads that store each entry of the view as one key under a common prefix.
 package instance
 
 import (

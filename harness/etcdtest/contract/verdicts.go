@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/chaos"
-	"github.com/stormwatch/stormwatch/internal/replay"
+	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
 type status string
@@ -54,7 +54,7 @@ func (all verdicts) rows() (rows verdicts) {
 		case slices.ContainsFunc(all, verdict.hasDeadlockNote):
 			v.status = known
 			v.detail = "a run that gives only notes has deadlocked"
-		case replay.Built():
+		case gobuild.IsReplayBuild():
 			v.detail = "under stormwatch test, a deadlock breaks the promise of its run"
 		case slices.ContainsFunc(all, isUntested):
 			v.detail = "no run has deadlocked, but other promises were not tested"

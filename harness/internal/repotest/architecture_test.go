@@ -140,12 +140,12 @@ var extensionImporters = []string{
 	"harness/fault",
 	"harness/internal/client/managers",
 	"harness/internal/etcd/cluster",
-	"harness/internal/etcd/intercept",
+	"harness/internal/inject/rpc",
 	"harness/internal/judge",
 	"harness/internal/judge/diagnosis",
-	"harness/internal/judge/untested",
-	"harness/internal/lab",
-	"harness/internal/judge/oracle",
+	"harness/internal/judge",
+	"harness/cli/internal/lab",
+	"harness/internal/judge/check",
 	"harness/record",
 	"harness/schedule",
 	"harness/virtual",
@@ -205,9 +205,9 @@ func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
 // Only the packages that judge a run may import package oracle. Other packages of the harness get the names of the checks from package
 // checktable, and packages outside the harness write those names as plain strings, as users do.
 func TestOnlyPackagesThatJudgeImportOracle(t *testing.T) {
-	judges := []string{"harness", "harness/internal/judge", "harness/internal/rejudge", "harness/internal/lab", "harness/internal/soak"}
+	judges := []string{"harness", "harness/internal/judge", "harness/internal/judge/rejudge", "harness/cli/internal/lab", "harness/internal/search/soak"}
 	for name, imported := range imports(t) {
-		if slices.Contains(imported, "harness/internal/judge/oracle") {
+		if slices.Contains(imported, "harness/internal/judge/check") {
 			require.Contains(t, judges, name)
 		}
 	}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/lab"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -30,11 +29,14 @@ type background struct {
 	view     int // replaces viewPort
 }
 
+// labPort is the first port of a lab in the documents.
+const labPort = 23790
+
 // viewPort is the port on which the example managers in the documents serve their view. In the nightly tier (-all), a second program may
 // use the next port.
 const viewPort = 8080
 
-// The labs that these tests start use ports from firstPort up to portLimit. That range lies above the ports of package freeport, and below
+// The labs that these tests start use ports from firstPort up to portLimit. That range lies above the ports of proc.FreePorts, and below
 // the ephemeral ports.
 const (
 	firstPort    = 30000
@@ -61,9 +63,9 @@ func (b *background) remapPorts(t *testing.T, line string) string {
 		case port == viewPort:
 			b.allocatePorts(t)
 			return m[1] + strconv.Itoa(b.view)
-		case port >= lab.DefaultPort && port < lab.DefaultPort+portsPerLab:
+		case port >= labPort && port < labPort+portsPerLab:
 			b.allocatePorts(t)
-			return m[1] + strconv.Itoa(port-lab.DefaultPort+b.port)
+			return m[1] + strconv.Itoa(port-labPort+b.port)
 		}
 		return match
 	})
@@ -80,7 +82,7 @@ func (b *background) allocatePorts(t *testing.T) {
 	}
 	if testutil.IsNightly() {
 		documentedPorts.Lock()
-		b.port, b.view = lab.DefaultPort, viewPort
+		b.port, b.view = labPort, viewPort
 		require.True(t, portsFree(b.port, portsPerLab) && portsFree(b.view, 2), "a port from %d or from %d on is taken", b.view, b.port)
 		return
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/lab"
-	"github.com/stormwatch/stormwatch/harness/internal/lanes"
-	"github.com/stormwatch/stormwatch/harness/internal/soak"
+	"github.com/stormwatch/stormwatch/harness/internal/model/views"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
+	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -86,7 +86,7 @@ func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 
 // isAboutRemoval reports whether name is a folder or a Go name of an older release, and page is one of the two that describe removals.
 func isAboutRemoval(page, name string) bool {
-	removed := []string{"manager/failover", "manager/guard", "manager/tiproxy/config", "examples/proxy", "Hedged", "scenarios.Hedged"}
+	removed := []string{"manager/failover", "manager/guard", "manager/tidb/config", "examples/proxy", "Hedged", "scenarios.Hedged"}
 	return (page == "CHANGELOG.md" || page == "docs/upgrading.md") && slices.Contains(removed, name)
 }
 
@@ -135,7 +135,7 @@ func TestDocumentedJSONSamplesMatchTheFormats(t *testing.T) {
 		func(b block) bool { return b.language != "json" })
 	// formats has the Go type of each JSON sample, in the order of the samples in the documents. For an unexported type, it has the file
 	// that declares the type instead.
-	formats := []any{&lab.Views{}, &report.Run{}, &report.Run{}, &soak.Line{}, "harness/cli/shrinkjson.go", "harness/bench/series.go"}
+	formats := []any{&views.Views{}, &report.Run{}, &report.Run{}, &soak.Line{}, "harness/cli/shrinkjson.go", "harness/bench/series.go"}
 	require.Len(t, samples, len(formats))
 	for i, b := range samples {
 		require.True(t, json.Valid([]byte(b.text)), b)

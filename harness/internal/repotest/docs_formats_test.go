@@ -190,8 +190,8 @@ func TestDocumentedFormatsHaveAllFields(t *testing.T) {
 	var source strings.Builder
 	for _, file := range []string{
 		"result.go", "record/verdict.go", "internal/judge/harm.go", "report/run.go", "report/managed.go", "report/effects.go",
-		"internal/soak/line.go", "internal/soak/summary.go", "internal/soak/params.go", "internal/judge/oracle/margins.go",
-		"cli/shrinkjson.go", "bench/series.go",
+		"internal/search/soak/line.go", "internal/search/soak/summary.go", "internal/search/soak/params.go",
+		"internal/judge/check/margins.go", "cli/shrinkjson.go", "bench/series.go",
 	} {
 		source.WriteString(readRepoFile(t, "harness/"+file))
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli"
-	"github.com/stormwatch/stormwatch/harness/internal/lanes"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -145,7 +145,7 @@ func TestGeneratedFailpointListMatchesCode(t *testing.T) {
 	suffixes := map[string]string{"peer-send": "/PEER", "peer-recv": "/PEER", "unary": "/METHOD", "request": "/N/KIND"}
 	examples := map[string][]string{"": {""}, "/PEER": {"/m2"}, "/METHOD": {"/Txn"}, "/N/KIND": {"/1/Put", "/1/Watch"}}
 	table := bytes.NewBufferString(head)
-	names := captures(t, `(?s)// The fault points\..*?const \((.*?)\n\)`, readRepoFile(t, "harness/internal/model/point/point.go"))[0]
+	names := captures(t, `(?s)// The fault points\..*?const \((.*?)\n\)`, readRepoFile(t, "harness/internal/inject/point/point.go"))[0]
 	declarations := regexp.MustCompile(`(?s)// \w+ is evaluated (.*?)\n\t\w+ (?:Name )?= "([\w-]+)"`).FindAllStringSubmatch(names, -1)
 	require.Len(t, declarations, strings.Count(names, ` = "`), `the comment of each point must say when it "is evaluated"`)
 	for _, m := range declarations {

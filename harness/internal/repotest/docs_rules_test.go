@@ -52,8 +52,8 @@ var testedElsewhere = []struct {
 
 // needsUserProgram lists the pages whose commands need a program of the reader, and why. These commands are only parsed.
 var needsUserProgram = map[string]string{
-	"docs/reference/stormwatch-test.md": "example.com/shop is the reader's module; the tests of internal/gotest use both layouts",
-	"docs/reference/init.md":            "it sets up the reader's module; the tests of internal/gotest run init in a small one",
+	"docs/reference/stormwatch-test.md": "example.com/shop is the reader's module; the tests of internal/workspace use both layouts",
+	"docs/reference/init.md":            "it sets up the reader's module; the tests of internal/workspace run init in a small one",
 	kubernetesGuide:                     "./bin/manager is the reader's controller, and needs an API server; make test-kubernetes runs one",
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli"
-	"github.com/stormwatch/stormwatch/internal/archive"
+	"github.com/stormwatch/stormwatch/harness/internal/judge"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -255,7 +255,7 @@ func (s *shell) saveRecords(t *testing.T) {
 	t.Helper()
 	dir := filepath.Join(s.clone, ".build", "records", "catalogue")
 	require.NoError(t, os.MkdirAll(dir, 0o755))
-	output, code := runStormwatch(t, s.clone, []string{archive.EnvDir + "=" + dir}, "run", "leader-killed")
+	output, code := runStormwatch(t, s.clone, []string{judge.ArchiveEnv + "=" + dir}, "run", "leader-killed")
 	require.Zero(t, code, output)
 }
 

@@ -13,11 +13,11 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/lanes"
-	"github.com/stormwatch/stormwatch/harness/internal/lanes/sample"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes/sample"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"
-	"github.com/stormwatch/stormwatch/internal/browser"
+	"github.com/stormwatch/stormwatch/internal/testutil/browser"
 )
 
 // open writes the HTML report of runs to a file, and opens the file in a new browser tab. When the test ends, it requires that the browser

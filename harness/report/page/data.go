@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/lanes"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
-	"github.com/stormwatch/stormwatch/internal/reseed"
+	"github.com/stormwatch/stormwatch/internal/batch"
 )
 
 // details is the data that the page's script displays when the reader opens a run.
@@ -81,7 +81,7 @@ func detailsOf(r report.Run, id string, live bool) (details, error) {
 		Title: lanes.Title(r), Sentence: lanes.Sentence(r), Words: lanes.Words(r), Verdicts: r.Verdicts,
 		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: outcomeText(r), Job: r.Job,
 	}
-	reruns := reseed.Summary{Outcome: r.Outcome, Seed: r.Seed, Runs: r.Runs, LaterRuns: r.LaterRuns}
+	reruns := batch.SeedSummary{Outcome: r.Outcome, Seed: r.Seed, Runs: r.Runs, LaterRuns: r.LaterRuns}
 	if note := reruns.Note(); note != "" {
 		d.Sentence += " " + note
 	}

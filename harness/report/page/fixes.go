@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/haproxy"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
 )
 
@@ -27,7 +28,7 @@ func fixesOf(problems []problem) (list []fix) {
 	}
 
 	if slices.ContainsFunc(problems, func(p problem) bool { return len(p.Remedies) > 0 }) {
-		summary, text := diagnosis.ExplainHAProxy()
+		summary, text := haproxy.Explain()
 		list = append(list, fix{fixID(diagnosis.HAProxy), diagnosis.HAProxy + ": " + summary, toHTML(text)})
 	}
 	return list

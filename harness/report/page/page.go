@@ -20,7 +20,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/lanes"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/report"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
-	"github.com/stormwatch/stormwatch/harness/internal/lanes/sample"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes/sample"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/harness/report/page"

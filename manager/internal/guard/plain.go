@@ -16,7 +16,7 @@ import (
 // requests go back to it. With a login, NewEtcdClient blocks for up to [Options.DialTimeout].
 //
 // Like any plain client with a login, it can get "invalid auth token" from a member that has not yet applied that login (etcd issue
-// 18437). This ends a new watch, and fails KeepAliveOnce, Mutex.Lock or Election.Campaign. Retry the call; the session is still valid.
+// 18437). This ends a new watch, and fails keepAliveOnce, Mutex.Lock or Election.Campaign. Retry the call; the session is still valid.
 // Check the error's text, since errors.Is does not recognize it when it comes from a watch or a lock.
 //
 // An open watch stream keeps the token that it began with, as in any plain client. That token expires if the client makes no requests for

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// monitor is the [program.Monitor] of one program. It keeps only counts, and forwards each probe to the windows. sess.mu guards it.
+// monitor is the [subprocess.Monitor] of one program. It keeps only counts, and forwards each probe to the windows. sess.mu guards it.
 type monitor struct {
 	session        *Session
 	index          int

@@ -11,8 +11,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -21,10 +21,10 @@ import (
 func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at time.Duration) bool) (a *Session, all []*record.Record) {
 	synctest.Test(t, func(*testing.T) {
 		a = New(Options{
-			Cluster: "etcd", Programs: []program.Exec{{}, {Probe: "true"}}, Timing: bound.Outside(), Window: 5 * time.Minute,
+			Cluster: "etcd", Programs: []subprocess.Exec{{}, {Probe: "true"}}, Timing: bound.Outside(), Window: 5 * time.Minute,
 			Report: func(string) {}, Judge: func(_ time.Time, r *record.Record, _ bool) { all = append(all, r) },
 		})
-		a.programs, a.unresponsive = []*program.Program{{}, {}}, make([]bool, 2)
+		a.programs, a.unresponsive = []*subprocess.Program{{}, {}}, make([]bool, 2)
 		a.members.config.Endpoints = []string{"http://m1", "http://m2"}
 		close(a.state.loaded)
 		for !a.finished() {
@@ -69,7 +69,7 @@ func TestProbesMayFailBrieflyAfterUnseenFault(t *testing.T) {
 		"passes if probes fail for 30 s while etcd does not answer": {between(30, 60), between(30, 60), record.Passed},
 	} {
 		_, all := runProbedSession(t, 2*time.Minute, c.fails, c.unread)
-		v := oracle.JudgeBy(all[0], oracle.Availability{})[0]
+		v := check.JudgeBy(all[0], check.Availability{})[0]
 		require.Equal(t, c.want, v.Outcome, "%s: %v", name, v)
 	}
 }
@@ -78,7 +78,7 @@ func TestProbesCountWhileViewIsAway(t *testing.T) {
 	for fails, want := range map[time.Duration]record.Outcome{40: record.Passed, 120: record.Failed} {
 		_, all := runProbedSession(t, 2*time.Minute, between(30, fails), between(0, 0))
 		all[0].Others[0].Tenures[0].To = 35 * time.Second
-		v := oracle.JudgeBy(all[0], oracle.Availability{})[0]
+		v := check.JudgeBy(all[0], check.Availability{})[0]
 		require.Equal(t, want, v.Outcome, v)
 	}
 }

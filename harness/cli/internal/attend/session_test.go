@@ -17,8 +17,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
+	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -63,7 +63,7 @@ func runSessionOn(
 			Cluster: "staging", Config: func() (clientv3.Config, error) { return target.Config(), nil },
 			ViewPrefixes: []string{counters.Prefix},
 			In:           from,
-			Programs:     []program.Exec{{}}, Timing: bound.Outside().With(bound.Manager{}), Window: time.Hour, Log: zap.NewNop(),
+			Programs:     []subprocess.Exec{{}}, Timing: bound.Outside().With(bound.Manager{}), Window: time.Hour, Log: zap.NewNop(),
 			Report: func(what string) { s.mu.Lock(); defer s.mu.Unlock(); s.reports = append(s.reports, what) },
 			Judge: func(_ time.Time, r *record.Record, over bool) {
 				if over {

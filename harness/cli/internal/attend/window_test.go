@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
+	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -17,7 +17,7 @@ import (
 func TestOpenWindowIncludesAllPrograms(t *testing.T) {
 	var judged *record.Record
 	a := New(Options{Timing: bound.Outside(), Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r }})
-	a.programs, a.unresponsive = []*program.Program{{}, {}}, make([]bool, 2)
+	a.programs, a.unresponsive = []*subprocess.Program{{}, {}}, make([]bool, 2)
 	a.openWindow()
 	a.windows[0].judge(false)
 	require.Len(t, judged.Others, 1)
@@ -28,10 +28,10 @@ func TestHarnessStallIsNotChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var judged *record.Record
 		a := New(Options{
-			Programs: []program.Exec{{}}, Timing: bound.Outside(), Report: func(string) {},
+			Programs: []subprocess.Exec{{}}, Timing: bound.Outside(), Report: func(string) {},
 			Judge: func(_ time.Time, r *record.Record, _ bool) { judged = r },
 		})
-		a.programs, a.unresponsive = []*program.Program{{}}, make([]bool, 1)
+		a.programs, a.unresponsive = []*subprocess.Program{{}}, make([]bool, 1)
 		close(a.state.loaded)
 		look := func(after time.Duration) {
 			<-time.After(after)

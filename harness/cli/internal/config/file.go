@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/stormwatch/stormwatch/internal/names"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
 
@@ -131,7 +131,7 @@ func (f *File) decode(content string) error {
 		case composeKeys[key] != "":
 			return lineError(line, "%s is a key of Compose; %s", key, composeKeys[key])
 		case i < 0:
-			return lineError(line, "%w", names.Unknown("key", key, Keys()))
+			return lineError(line, "%w", suggest.Unknown("key", key, Keys()))
 		case f.lines[key] > 0:
 			return lineError(line, "%s: the key is already on line %d", key, f.lines[key])
 		}

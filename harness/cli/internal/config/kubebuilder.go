@@ -4,7 +4,7 @@ import (
 	"maps"
 	"os"
 
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
 )
 
 // The conventions of a project that kubebuilder or the Operator SDK has made.

@@ -9,7 +9,7 @@ import (
 	"fmt"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
+	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
@@ -27,8 +27,8 @@ type Program struct {
 	Overrides []string `json:"-"`
 }
 
-// Placeholders returns p as a [program.Exec], whose methods inspect the placeholders in the commands, such as {alpha}.
-func (p Program) Placeholders() program.Exec { return program.ExecOf(p.Exec) }
+// Placeholders returns p as a [subprocess.Exec], whose methods inspect the placeholders in the commands, such as {alpha}.
+func (p Program) Placeholders() subprocess.Exec { return subprocess.ExecOf(p.Exec) }
 
 // Digest returns a short hash of the settings. It leaves out secrets, since a weak one could be guessed from its hash.
 func (p Program) Digest() string {

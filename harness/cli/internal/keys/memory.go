@@ -7,7 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/internal/format"
-	"github.com/stormwatch/stormwatch/internal/memory"
+	"github.com/stormwatch/stormwatch/internal/proc"
 )
 
 // These constants estimate how many bytes of memory the keys of --keys need. The figures are rounded up from the measurements in
@@ -75,7 +75,7 @@ func (l *Loader) CheckRoom(engine runner.EngineKind, members int) error {
 // tightestDemand returns the memory limit that allows the fewest parallel runs. It includes per-process limits such as ulimit -d, because
 // parallel trials share one process.
 func (l *Loader) tightestDemand(engine runner.EngineKind, members int64) demand {
-	none := demand{need: 1, room: memory.Unlimited}
+	none := demand{need: 1, room: proc.UnlimitedMemory}
 	if l == nil {
 		return none
 	}

@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/internal/memory"
+	"github.com/stormwatch/stormwatch/internal/proc"
 )
 
 func TestWorkersFitIntoMemory(t *testing.T) {
-	const gb, ample = 1 << 30, memory.Unlimited
+	const gb, ample = 1 << 30, proc.UnlimitedMemory
 	saved := &savedKeys{Values: map[string]string{}}
 	megabyte := strings.Repeat("x", 1<<20)
 	for i := range 100 {
@@ -33,7 +33,7 @@ func TestWorkersFitIntoMemory(t *testing.T) {
 	} {
 		l, stderr := withInput(t, "")
 		l.loaded = saved
-		l.room = memory.Room{Machine: ample, Cgroup: c.cgroup, Data: ample, AddressSpace: c.addressSpace}
+		l.room = proc.MemoryRoom{Machine: ample, Cgroup: c.cgroup, Data: ample, AddressSpace: c.addressSpace}
 
 		workers, err := l.Workers(runner.Engine{Kind: runner.Embedded}, c.members, c.given)
 		if c.refused == "" {

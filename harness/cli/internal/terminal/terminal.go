@@ -1,4 +1,5 @@
-// Package terminal writes the command's output: it escapes what could control a terminal, and knows the terminal's width and colours.
+// Package terminal writes the command's output for a terminal. It escapes what could control the terminal ([TextWriter]), knows its width
+// and colours, lays out the help ([PrintHelp]), and shows the progress of a command ([Progress]).
 package terminal
 
 import (

@@ -8,8 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/rpc"
 )
 
 const (
@@ -31,7 +30,7 @@ func refuse(r *Run, m *message) error {
 
 // refusal returns the error for a request that etcd does not serve, and adds it to the story.
 func (r *Run) refusal(m *message) error {
-	err := explore.Refusal(m.request, func(ctx context.Context) {
+	err := rpc.Refusal(m.request, func(ctx context.Context) {
 		defer r.disturb(true)()
 		r.noteResult(m.event, "until its deadline")
 		<-ctx.Done()
@@ -42,7 +41,7 @@ func (r *Run) refusal(m *message) error {
 
 func loseResponse(r *Run, m *message) error {
 	var answer error
-	lost := explore.LoseResponse(m.ctx, func() error {
+	lost := rpc.DropResponse(m.ctx, func() error {
 		answer = m.send()
 		return answer
 	})
@@ -51,7 +50,7 @@ func loseResponse(r *Run, m *message) error {
 
 func breakConnection(r *Run, m *message) error {
 	answer := m.send()
-	return r.replaceAnswer(answer, m.unlessAbandoned(intercept.ErrBroken))
+	return r.replaceAnswer(answer, m.unlessAbandoned(rpc.ErrBroken))
 }
 
 // replaceAnswer returns fault in place of etcd's real answer. If the run's faults have ended meanwhile, it returns answer, because a
@@ -128,14 +127,14 @@ func outlastTimeout(r *Run, m *message) error {
 
 func delayWrite(r *Run, m *message) error {
 	r.applyLater(m, lateTime)
-	return intercept.ErrDelayed
+	return rpc.ErrDelayed
 }
 
 // overtakeWrite fails a write with a timeout, and applies it after the same client's next write, or at the latest after stallTime.
 func overtakeWrite(r *Run, m *message) error {
 	applyNow := r.applyLater(m, stallTime)
 	r.locked(func() { r.overtaken[m.client] = applyNow })
-	return intercept.ErrDelayed
+	return rpc.ErrDelayed
 }
 
 // sendOvertaken applies the client's write that overtakeWrite has held back, if there is one.

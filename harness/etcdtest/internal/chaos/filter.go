@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
-	"github.com/stormwatch/stormwatch/internal/names"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 )
 
 // Entry is one word of Options.With or Options.Without, such as "refused@Range:cache.go". It selects faults by their kind, and optionally
@@ -48,11 +48,11 @@ func parseEntry(word string) (Entry, error) {
 	e := Entry{fault: kindNamed(name), method: method, file: reservedRE.ReplaceAllString(file, "-")}
 	switch {
 	case e.fault == nil:
-		return e, names.Unknown("fault", name, KindNames())
+		return e, suggest.Unknown("fault", name, KindNames())
 	case method == "Get":
 		return e, errors.New("etcd calls that method Range")
 	case hasPlace && !slices.Contains(methods, method):
-		return e, names.Unknown("method", method, methods)
+		return e, suggest.Unknown("method", method, methods)
 	case hasFile && !fileRE.MatchString(file):
 		return e, errors.New("want a file without a folder or a line, as in refused@Range:cache.go")
 	}

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/explore"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
@@ -84,7 +84,7 @@ func (m *message) describeResult(response any, err error) string {
 	case m.is(writes) && m.event.fault != "":
 		return describeWrite(response, nil)
 	}
-	return explore.DescribeResult(response, nil)
+	return request.DescribeResult(response, nil)
 }
 
 // newMessage returns a message whose call site is that of the calling goroutine. Its send function does nothing until the caller replaces

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/gotests/explore"
+	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/explore"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 

@@ -9,7 +9,7 @@
 //
 // Package etcdtest makes each run (runner.go) in a harness.BareWorld, which has no manager, workload or checks (harness/gotests_bare.go).
 // gRPC's global dial options connect any client to the simulated cluster by its endpoints alone (harness/virtual/network.go), and add the
-// interceptors of package explore or chaos. An Outcome is plain data, so it can come from another process (package isolate).
+// interceptors of package explore or chaos. An Outcome is plain data, so it can come from another process (see [Pool]).
 package search
 
 import "fmt"

@@ -14,8 +14,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/process"
-	"github.com/stormwatch/stormwatch/internal/plainetcd"
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/testutil/plainetcd"
 )
 
 // target is the member, or the whole cluster, that an operation hits. The tests send requests to two members, called "here" and

@@ -11,8 +11,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -27,7 +27,7 @@ type Check struct {
 	first    *Manager // the running manager with the lowest number
 	function CheckFunc
 	targets  []cluster.Target
-	commands []*program.Checker // one for each instance
+	commands []*subprocess.Checker // one for each instance
 }
 
 // NewCheck prepares the check of the managers that run now. function may be nil. It returns a [runstate.SkipError] if the check cannot work
@@ -77,7 +77,7 @@ func (g *Group) ControlTarget(c *cluster.Cluster, manager int) (t cluster.Target
 }
 
 // Run runs the check once. The function has to pass for each cluster, and the command for one instance, since a standby may not answer.
-func (c *Check) Run(ctx context.Context) (result program.CheckResult) {
+func (c *Check) Run(ctx context.Context) (result subprocess.CheckResult) {
 	defer func() { c.first.group.CheckFailure = result.Failure }()
 	for i, t := range c.targets {
 		if c.function != nil && c.first.Has(c.first.group.Clusters[i]) {
@@ -102,14 +102,14 @@ func (c *Check) Run(ctx context.Context) (result program.CheckResult) {
 
 // call calls the check function for one cluster. The function may query the manager, so the manager's requests during the call count
 // neither towards its request rate, nor as polls.
-func (c *Check) call(ctx context.Context, t cluster.Target) program.CheckResult {
-	ctx, cancel := context.WithTimeout(ctx, program.CheckTimeout)
+func (c *Check) call(ctx context.Context, t cluster.Target) subprocess.CheckResult {
+	ctx, cancel := context.WithTimeout(ctx, subprocess.CheckTimeout)
 	defer cancel()
 	config := t.Config
 	config.Context = ctx
 	client, err := clientv3.New(config)
 	if err != nil {
-		return program.CheckResult{Failure: fmt.Sprintf("connect to %s: %v", t.Cluster, err), Unfinished: true}
+		return subprocess.CheckResult{Failure: fmt.Sprintf("connect to %s: %v", t.Cluster, err), Unfinished: true}
 	}
 	defer client.Close()
 	m := c.first
@@ -121,11 +121,11 @@ func (c *Check) call(ctx context.Context, t cluster.Target) program.CheckResult 
 	answered(m.run.Timing().Heartbeat)
 	switch _, panicked := errors.AsType[runstate.PanicError](err); {
 	case err == nil:
-		return program.CheckResult{}
+		return subprocess.CheckResult{}
 	case ctx.Err() != nil:
-		return program.CheckResult{Failure: fmt.Sprintf("%s: no answer within %v", t.Cluster, program.CheckTimeout), Unfinished: true}
+		return subprocess.CheckResult{Failure: fmt.Sprintf("%s: no answer within %v", t.Cluster, subprocess.CheckTimeout), Unfinished: true}
 	default:
-		return program.CheckResult{Failure: t.Cluster + ": " + format.Error(err.Error()), Broken: panicked}
+		return subprocess.CheckResult{Failure: t.Cluster + ": " + format.Error(err.Error()), Broken: panicked}
 	}
 }
 

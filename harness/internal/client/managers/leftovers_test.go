@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
-// launchedClient is the client of a separate program. It embeds viewlessClient only for the methods that package programs normally
+// launchedClient is the client of a separate program. It embeds viewlessClient only for the methods that package program normally
 // supplies.
 type launchedClient struct {
 	*Launcher

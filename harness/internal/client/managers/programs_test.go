@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -25,7 +25,7 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 		r.Recorder.Cluster("alpha", []string{"m1", "m2", "m3"})
 		m := &Launcher{
 			Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1},
-			Program: &program.Program{Exec: program.Exec{Restart: true, Ready: 30 * time.Second}},
+			Program: &subprocess.Program{Exec: subprocess.Exec{Restart: true, Ready: 30 * time.Second}},
 		}
 		m.Clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 3}, timing)}
 		may := func() bool { return m.allowRestart(10 * time.Second) }
@@ -64,7 +64,7 @@ func TestActiveClientFaultExcusesExit(t *testing.T) {
 		r := runstate.New(t.Context(), "", timing, 0)
 		defer r.End()
 		r.Recorder.Cluster("alpha", []string{"m1"})
-		m := &Launcher{Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1}, Program: &program.Program{}}
+		m := &Launcher{Manager: &Manager{run: r, Recorder: r.Recorder, Number: 1}, Program: &subprocess.Program{}}
 		m.Clusters = []*cluster.Cluster{cluster.New(r, nil, &cluster.Workload{}, engine.Spec{Name: "alpha", Members: 1}, timing)}
 		require.False(t, m.hasReasonToExit())
 		heal := r.Recorder.Fault(record.Fault{Name: "HangManagerDisk", Scope: record.Scope{Manager: 1}})

@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/programs/program"
-	"github.com/stormwatch/stormwatch/harness/internal/extensions/trials/trial"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
+	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -64,7 +64,7 @@ func (p *Launcher) StartTrial(targets []cluster.Target) error {
 // onExitWhileStarting is onExit for a program whose start a trial has disturbed. The program may then exit with an error, and is restarted.
 // A crash, such as a panic, still fails the run.
 func (p *Launcher) onExitWhileStarting(pause time.Duration) (restart bool) {
-	if ended := p.Program.DescribeExit(); program.RuntimeFault.MatchString(ended) {
+	if ended := p.Program.DescribeExit(); subprocess.RuntimeFault.MatchString(ended) {
 		p.run.Fail(runstate.Expectation(runstate.NoCrash, "", record.Failed,
 			"the program crashed while it was starting, which --restart does not excuse: %s", ended))
 		return false

@@ -1,5 +1,5 @@
-// Package observe records a manager's views, the locks that it claims, and its own keys. Begin with [Observer], which does that for one
-// cluster.
+// Package observe records what a manager knows, and what it could have known. An [Observer] records a manager's views of one cluster, the
+// locks that it claims, and its own keys. A [ControlClient] reads the same cluster beside the manager.
 package observe
 
 import (

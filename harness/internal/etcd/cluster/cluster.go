@@ -21,10 +21,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/rpc"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -52,8 +51,8 @@ type Cluster struct {
 	// broken means that a member has died without a fault, which ends the run.
 	broken atomic.Bool
 	// certificates are the TLS certificates of the members and clients. It is nil if the members serve without TLS.
-	certificates *certs.Certificates
-	requests     *intercept.Requests
+	certificates *engine.Certificates
+	requests     *rpc.Requests
 	leases       *leaseTable
 
 	mu      sync.Mutex
@@ -86,7 +85,7 @@ type Managers interface {
 func New(r *runstate.Run, managers Managers, w *Workload, spec engine.Spec, timing bound.Timing) *Cluster {
 	c := &Cluster{run: r, managers: managers, name: spec.Name, load: newLoad(timing.Load), auth: spec.Auth, added: spec.Members}
 	c.ledger, c.initialKeys = newLedger(c, w, timing), slices.Sorted(maps.Keys(w.Keys))
-	c.requests = &intercept.Requests{Run: r, Cluster: c.name, Compact: c.compactAhead, Disconnect: c.disconnect}
+	c.requests = &rpc.Requests{Run: r, Cluster: c.name, Compact: c.compactAhead, Disconnect: c.disconnect}
 	c.leases = &leaseTable{firstExpiry: map[int64]time.Time{}, removals: map[int64]int{}}
 	for _, name := range spec.Names() {
 		c.members = append(c.members, &Member{cluster: c, name: name})
@@ -102,7 +101,7 @@ func Start(ctx context.Context, abort func(), c *Cluster, e engine.Engine, spec 
 		return err
 	}
 	if spec.TLS {
-		if c.certificates, err = certs.New(filepath.Join(dir, "certificates"), c.name); err != nil {
+		if c.certificates, err = engine.NewCertificates(filepath.Join(dir, "certificates"), c.name); err != nil {
 			return err
 		}
 	}
@@ -318,7 +317,7 @@ func (c *Cluster) RemoveMember(ctx context.Context, m *Member) error {
 }
 
 // Certificates returns the certificates of the cluster's members and clients; nil if the members serve without TLS.
-func (c *Cluster) Certificates() *certs.Certificates { return c.certificates }
+func (c *Cluster) Certificates() *engine.Certificates { return c.certificates }
 
 // Outdated reports whether a manager still uses a TLS configuration or a password for the cluster that has been replaced since.
 func (c *Cluster) Outdated() bool { return c.managers.Outdated(c) }

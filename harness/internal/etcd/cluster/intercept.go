@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/intercept"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/rpc"
 )
 
 // Requests returns the interceptor of the managers' requests to a cluster.
-func Requests(c *Cluster) *intercept.Requests { return c.requests }
+func Requests(c *Cluster) *rpc.Requests { return c.requests }
 
 // OnHeal registers f to be called by [Heal]. A fault that normally ends by itself uses it to clean up, and to stop waiting for a request
 // that never came.

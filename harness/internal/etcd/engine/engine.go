@@ -1,6 +1,9 @@
 // Package engine defines the interface between the harness and the engines that run etcd. An [Engine] starts clusters, and [Members] lets
 // the harness reach, break and change the members of one. The interface relies only on what every etcd server exposes, so members may run
-// as separate processes or in this one.
+// as separate processes or in this one. [Certificates] serves the clusters that use TLS.
+//
+// The engines themselves are the packages virtual, embedded and process in the folder harness. A new engine implements these interfaces
+// in a package beside them, with the help of package members, and gets its name for the flag --engine in harness/cli/internal/runner.
 package engine
 
 import (
@@ -17,8 +20,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/certs"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -59,7 +61,7 @@ type (
 		Dir      string           // an existing directory for the cluster, which the harness removes
 		Log      *zap.Logger      // receives etcd's log
 		// Certificates are the certificates with which the members serve clients over TLS. Nil: they serve without TLS.
-		Certificates *certs.Certificates
+		Certificates *Certificates
 		// Died, if not nil, is called once for a member that exits by itself, for example because its disk is full or its data is damaged.
 		// If a failpoint made a write fail, the cause wraps [point.ErrFailed]. The member is down from then on. Died must not block.
 		Died func(member string, cause error)

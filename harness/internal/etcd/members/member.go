@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/link"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/link"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
 // Host is the engine-specific implementation of a member. It embeds a [Member].

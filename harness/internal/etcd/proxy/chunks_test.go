@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
-	"github.com/stormwatch/stormwatch/internal/freeport"
+	"github.com/stormwatch/stormwatch/internal/proc"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -68,7 +68,7 @@ func TestJSONChunksAreThoseOfEtcd(t *testing.T) {
 // startEtcd starts a plain etcd member, without any of the harness's failpoints or proxies.
 func startEtcd(t *testing.T) *embed.Etcd {
 	// etcd's JSON gateway dials the configured client port, so that port must be a real one and not 0.
-	ports, err := freeport.Find(1)
+	ports, err := proc.FreePorts(1)
 	require.NoError(t, err)
 
 	config := embed.NewConfig()
@@ -90,7 +90,7 @@ func startEtcd(t *testing.T) *embed.Etcd {
 func startHeldProxy(t *testing.T, etcd string) (address string, answered <-chan struct{}, resume func()) {
 	held, resume := context.WithCancel(t.Context())
 	hasHeader := make(chan struct{})
-	front, err := proxy.New(proxy.Options{
+	front, err := proxy.NewServer(proxy.ServerOptions{
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", etcd)
 		},

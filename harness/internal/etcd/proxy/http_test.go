@@ -50,7 +50,7 @@ func TestWatchSurvivesAnAnswerThatOvertakesItsRequest(t *testing.T) {
 		}
 	}))
 	defer etcd.Close()
-	front, err := proxy.New(proxy.Options{
+	front, err := proxy.NewServer(proxy.ServerOptions{
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", etcd.Listener.Addr().String())
 		},

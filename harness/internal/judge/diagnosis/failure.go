@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
@@ -40,7 +39,7 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 		number = f.violation.Managers[0]
 	}
 	// A trial's recovery verdict covers all managers together, so take the manager's number from the trial.
-	if r.Trial != nil && f.fromCheck(checktable.Recovery) {
+	if r.Trial != nil && f.fromCheck(rule.Recovery) {
 		number = r.Trial.Manager
 	}
 	if i := slices.IndexFunc(f.all, func(m *record.Record) bool { return m.Manager == number }); i >= 0 {
@@ -71,16 +70,16 @@ func (f *failure) fromCheck(checks ...string) bool { return slices.Contains(chec
 
 // viewWasStale holds if the client's data was too old, whether or not another cluster had a fault.
 func viewWasStale(f *failure) bool {
-	return f.fromCheck(checktable.Freshness, checktable.Isolation) && f.hasRule(rule.StaleView, rule.NotShown)
+	return f.fromCheck(rule.Freshness, rule.Isolation) && f.hasRule(rule.StaleView, rule.NotShown)
 }
 
 // viewWentBack holds if the client showed older data than before, although etcd had not gone back itself.
-func viewWentBack(f *failure) bool { return f.fromCheck(checktable.NoWayBack) && len(f.Restores) == 0 }
+func viewWentBack(f *failure) bool { return f.fromCheck(rule.NoWayBack) && len(f.Restores) == 0 }
 
 // wasLate holds if the client's view or its own key came back too late.
 func wasLate(f *failure) bool { return viewWasStale(f) || f.hasRule(rule.OwnKeyLate) }
 
-func wasUnavailable(f *failure) bool { return f.fromCheck(checktable.Availability) }
+func wasUnavailable(f *failure) bool { return f.fromCheck(rule.Availability) }
 func crashed(f *failure) bool        { return f.v.Oracle == runstate.NoCrash.String() }
 
 // of returns the same failure with the record of another client.

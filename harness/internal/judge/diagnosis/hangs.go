@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -43,6 +42,6 @@ func (f *failure) followsHang(began time.Duration) bool {
 	}
 
 	beganEarlier := f.v.At < began || slices.ContainsFunc(f.v.Wrong, func(w record.Wrong) bool { return w.From < began })
-	isUnsafe := f.fromCheck(checktable.NothingLost, checktable.NoWayBack) || f.hasRule(rule.TwoOwners, rule.WithoutKey)
+	isUnsafe := f.fromCheck(rule.NothingLost, rule.NoWayBack) || f.hasRule(rule.TwoOwners, rule.WithoutKey)
 	return !beganEarlier && !isUnsafe && !crashed(f)
 }

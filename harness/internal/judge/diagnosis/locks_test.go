@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -118,7 +118,7 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 			h := newTwoInstances()
 			h.first.Lock = record.Lock{Cluster: "alpha", Key: "/l/", End: "/l0"}
 			c.history(h)
-			verdicts := oracle.JudgeBy(h.first, oracle.OneOwner{})
+			verdicts := check.JudgeBy(h.first, check.OneOwner{})
 			Apply(h.first, verdicts)
 			v := verdicts[0]
 			require.Equal(t, c.want, v.Diagnosis, v)

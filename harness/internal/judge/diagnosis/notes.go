@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -42,7 +42,7 @@ func (f *failure) adapterMistake() string {
 	if !hasStarted && len(errors) > 0 {
 		return fmt.Sprintf("Its start has never succeeded: %s.", format.Error(errors[len(errors)-1].Text))
 	}
-	if f.fromCheck(checktable.OwnKeys) && !f.log.UsesLeasedKeys {
+	if f.fromCheck(rule.OwnKeys) && !f.log.UsesLeasedKeys {
 		return "It never put a key under a lease. NewRegistration requires that, and so does NewCache if Timing has a LeaseTTL."
 	}
 
@@ -101,7 +101,7 @@ func (f *failure) slowRecoveries() (faults []string) {
 
 	recoveries := f.AllRecoveries("")
 	for _, stale := range f.v.Wrong {
-		i := slices.IndexFunc(recoveries, func(r trouble.Recovery) bool {
+		i := slices.IndexFunc(recoveries, func(r disruption.Recovery) bool {
 			return r.Cluster == stale.Cluster && r.From <= stale.From && stale.To < r.End()
 		})
 		if i < 0 {
@@ -122,7 +122,7 @@ func (f *failure) slowRecoveries() (faults []string) {
 }
 
 // hadFault reports whether the fault behind the recovery r was still active when the view became fresh again.
-func (f *failure) hadFault(r trouble.Recovery) bool {
+func (f *failure) hadFault(r disruption.Recovery) bool {
 	return slices.ContainsFunc(f.FaultsOn(r.Cluster), func(fault record.Fault) bool {
 		return fault.Name == r.Fault && fault.From <= r.From && fault.InForce(r.From+r.Took)
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -36,7 +36,7 @@ func stalledUntil(fresh time.Duration) *record.Record {
 }
 
 func freshnessFailure(t *testing.T, r *record.Record) record.Verdict {
-	verdicts := oracle.JudgeBy(r, oracle.Freshness{})
+	verdicts := check.JudgeBy(r, check.Freshness{})
 	require.Equal(t, record.Failed, verdicts[0].Outcome, verdicts[0])
 	Apply(r, verdicts)
 	return verdicts[0]

@@ -8,7 +8,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/reload"
 )
 
 // nameReload adds a sentence to the verdict if the failure began soon after a reload of the manager's configuration.
@@ -49,9 +48,9 @@ func (f *failure) onset() (at time.Duration, exact bool) {
 
 // lastReload returns the last reload of the manager's configuration before the time at. It returns false if there is none, or if the
 // manager was closed before the failure.
-func (f *failure) lastReload(at time.Duration) (reload.Event, bool) {
+func (f *failure) lastReload(at time.Duration) (record.Reload, bool) {
 	if 0 <= f.ManagerClose && f.ManagerClose < f.v.At {
-		return reload.Event{}, false
+		return record.Reload{}, false
 	}
 
 	for _, e := range slices.Backward(f.Reloads) {
@@ -60,16 +59,16 @@ func (f *failure) lastReload(at time.Duration) (reload.Event, bool) {
 			return e, true
 		}
 	}
-	return reload.Event{}, false
+	return record.Reload{}, false
 }
 
 // follows reports whether a failure that began at the time at came soon after the reload e, with no fault that could explain it instead.
-func (f *failure) follows(e reload.Event, at time.Duration) bool {
+func (f *failure) follows(e record.Reload, at time.Duration) bool {
 	if f.v.Oracle == runstate.Apply.String() {
 		return true
 	}
 	if f.isLeftover() {
-		return slices.ContainsFunc(e.Changes, func(c reload.Change) bool { return c.Kind == reload.Remove })
+		return slices.ContainsFunc(e.Changes, func(c record.ReloadChange) bool { return c.Kind == record.ReloadRemoves })
 	}
 
 	// The window is generous, because a staleness limit applies again only once the control client has recovered.

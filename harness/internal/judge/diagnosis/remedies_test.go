@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -54,7 +54,7 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 			}
 			c.change(r)
 
-			stale := record.Verdict{Oracle: oracle.Freshness{}.Name(), Rule: rule.StaleView, Cluster: "alpha", At: 20 * time.Second}
+			stale := record.Verdict{Oracle: check.Freshness{}.Name(), Rule: rule.StaleView, Cluster: "alpha", At: 20 * time.Second}
 			require.Equal(t, c.want, newFailure(r, stale).remedies())
 		})
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -64,7 +64,7 @@ func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 				show(c.gone, "")
 			}
 			verdicts := []record.Verdict{{
-				Oracle: oracle.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: deleted + 2*s,
+				Oracle: check.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: deleted + 2*s,
 			}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
@@ -119,7 +119,7 @@ func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 			}
 
 			verdicts := []record.Verdict{{
-				Oracle: oracle.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: 8 * s,
+				Oracle: check.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: 8 * s,
 			}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
@@ -149,7 +149,7 @@ func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 			{Cluster: "alpha", Subject: subject, Key: "/k", Value: "1", Revision: 1},
 			{Cluster: "alpha", Subject: subject, Revision: 2, Begun: second(2), At: second(2)},
 		}
-		verdicts := []record.Verdict{{Oracle: oracle.NothingLost{}.Name(), Rule: rule.WrongRevision, Outcome: record.Failed, At: second(4)}}
+		verdicts := []record.Verdict{{Oracle: check.NothingLost{}.Name(), Rule: rule.WrongRevision, Outcome: record.Failed, At: second(4)}}
 		Apply(r, verdicts)
 		return verdicts[0].Diagnosis
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -103,7 +103,7 @@ func TestLatenessFiguresExplainTheFailure(t *testing.T) {
 			r.Views = append(r.Views, record.View{Cluster: "alpha", At: l.shown, Changes: []record.Change{{Value: value}}})
 		}
 
-		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
+		v := check.JudgeBy(r, check.Freshness{})[0]
 		require.Equal(t, want, newFailure(r, v).lateness())
 	}
 }
@@ -122,7 +122,7 @@ func TestLongSilenceIsReportedInFull(t *testing.T) {
 	r.Watches = []record.Watch{{Cluster: "alpha", Member: "m1", Closed: -1}}
 	r.Commits = []record.Commit{{Cluster: "alpha", Begun: 11 * s, At: 11 * s, Value: "1"}}
 
-	f := newFailure(r, oracle.JudgeBy(r, oracle.Freshness{})[0])
+	f := newFailure(r, check.JudgeBy(r, check.Freshness{})[0])
 	require.Equal(t, "It sent no ping on the silent connection to m1 for 900 s.", findDeadConnection(f))
 	require.Equal(t, "It did not recover within 900 s; the failover bound is 11.95 s.", f.lateness())
 }
@@ -154,7 +154,7 @@ func TestLatenessCoversTheWholeStall(t *testing.T) {
 			r.Views = append(r.Views, record.View{Cluster: "alpha", At: max(at, c.shown), Changes: []record.Change{{Value: value}}})
 		}
 
-		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
+		v := check.JudgeBy(r, check.Freshness{})[0]
 		assert.Equal(t, c.want, newFailure(r, v).lateness(), c)
 	}
 }
@@ -177,7 +177,7 @@ func TestStallFromBeforeTheLastChangeIsGivenByAge(t *testing.T) {
 		r.Commits = []record.Commit{{Cluster: "alpha", Begun: 16 * s, At: 16 * s, Value: "1"}}
 		r.Views = []record.View{{Cluster: "alpha", At: shown, Changes: []record.Change{{Value: "1"}}}}
 
-		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
+		v := check.JudgeBy(r, check.Freshness{})[0]
 		assert.Equal(t, want, newFailure(r, v).lateness())
 	}
 }
@@ -198,7 +198,7 @@ func TestOrdinaryLagAtTheFaultIsNoEarlierStall(t *testing.T) {
 			r.Views = append(r.Views, record.View{Cluster: "alpha", At: max(at, 50*s), Changes: []record.Change{{Value: value}}})
 		}
 
-		v := oracle.JudgeBy(r, oracle.Freshness{})[0]
+		v := check.JudgeBy(r, check.Freshness{})[0]
 		assert.Equal(t, "It recovered after 35 s; the failover bound is 11.95 s.", newFailure(r, v).lateness(), age)
 	}
 }

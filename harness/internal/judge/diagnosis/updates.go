@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
@@ -22,7 +21,7 @@ func mayLackData(f *failure) bool {
 
 // wasStaleOrIncomplete holds if the view lacked an update, whether a check of staleness or the check "nothing lost" found that.
 func wasStaleOrIncomplete(f *failure) bool {
-	return viewWasStale(f) || f.fromCheck(checktable.NothingLost)
+	return viewWasStale(f) || f.fromCheck(rule.NothingLost)
 }
 
 // received reports whether etcd delivered any data to the manager between the time since and the failure.

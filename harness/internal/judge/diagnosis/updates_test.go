@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -30,7 +30,7 @@ func TestNewTokenIsNotCalledExpired(t *testing.T) {
 		}
 
 		verdicts := []record.Verdict{{
-			Oracle: oracle.Freshness{}.Name(), Rule: rule.StaleView, Outcome: record.Failed, Evidence: "stale", At: 30 * time.Second,
+			Oracle: check.Freshness{}.Name(), Rule: rule.StaleView, Outcome: record.Failed, Evidence: "stale", At: 30 * time.Second,
 		}}
 		Apply(r, verdicts)
 		return verdicts[0].Diagnosis

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -19,7 +18,7 @@ const advice = "To find out, disturb each member in turn, as docs/reference/game
 // reports whether any member was disrupted. The text is empty for a run that was not judged.
 func FaultSummary(r Run) (text string, faulty bool) {
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool {
-		return v.Oracle == checktable.Load && v.Outcome == record.Passed
+		return v.Oracle == rule.Load && v.Outcome == record.Passed
 	})
 	if i < 0 {
 		return "", false

@@ -7,8 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/judge/oracle"
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -116,12 +115,12 @@ func TestConsequenceIsFoldedUnderItsCause(t *testing.T) {
 
 func TestEachCheckHasItsRow(t *testing.T) {
 	var oracles []string
-	for _, o := range oracle.All() {
+	for _, o := range check.All() {
 		oracles = append(oracles, o.Name())
 	}
-	require.ElementsMatch(t, oracles, checktable.Names(checktable.Oracle))
-	require.ElementsMatch(t, runstate.Requirements, append(checktable.Names(checktable.Requirement), checktable.Recovery))
-	require.True(t, slices.IsSortedFunc(checktable.Table, func(a, b checktable.Row) int { return int(a.Rank - b.Rank) }))
+	require.ElementsMatch(t, oracles, rule.CheckNames(rule.RecordCheck))
+	require.ElementsMatch(t, runstate.Requirements, append(rule.CheckNames(rule.Requirement), rule.Recovery))
+	require.True(t, slices.IsSortedFunc(rule.Checks, func(a, b rule.CheckInfo) int { return int(a.Rank - b.Rank) }))
 }
 
 func TestSymptomIsTheTitleWithoutADiagnosis(t *testing.T) {

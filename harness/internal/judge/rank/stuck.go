@@ -3,7 +3,6 @@ package rank
 import (
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -27,10 +26,10 @@ func weightOf(v record.Verdict) []int {
 	var place, ends int
 	switch {
 	// Nothing outweighs a harm that is unknown, or that hits other clients.
-	case harm == int(checktable.Unranked), v.Rule == rule.ForeignKeyGone:
-		harm = int(checktable.Down)
-	case v.Oracle == checktable.Leaks: // this includes a hung Close, which comes last in a run, and so can hide only leaks
-		harm, place = int(checktable.Waste), 1
+	case harm == int(rule.Unranked), v.Rule == rule.ForeignKeyGone:
+		harm = int(rule.Down)
+	case v.Oracle == rule.Leaks: // this includes a hung Close, which comes last in a run, and so can hide only leaks
+		harm, place = int(rule.Waste), 1
 	case v.Finding == rule.Ownerless, v.Rule == rule.Unclaimed: // having no owner is safer than having two
 		place = 1
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/trouble"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 )
 
 func TestKeyReplacesOnlyOneOfItsKind(t *testing.T) {
@@ -33,7 +33,7 @@ func TestKeyReplacesOnlyOneOfItsKind(t *testing.T) {
 		l.Advance(time.Minute, 1, false)
 		keep(c.next, 8)
 
-		outage := trouble.Spans{{From: 2 * time.Second, To: time.Minute}}
+		outage := disruption.Spans{{From: 2 * time.Second, To: time.Minute}}
 		require.Equal(t, c.want, l.RequiredKeys(outage), "%s after %s", c.next, c.lost)
 	}
 }

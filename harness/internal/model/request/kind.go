@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/internal/names"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 )
 
 // Kind is a method and the [Pattern] of its keys. The requests about leases have no key.
@@ -111,7 +111,7 @@ func Parse(text string, of Class) (Kind, error) {
 	k := Kind{method, Pattern(delivery.Range{Key: key})}
 	switch {
 	case k.Class() == 0:
-		return Kind{}, names.Unknown("method", method, of.Methods())
+		return Kind{}, suggest.Unknown("method", method, of.Methods())
 	case k.Class()&of == 0:
 		return Kind{}, fmt.Errorf("it cannot hit a %s, only %s", method, strings.Join(of.Methods(), ", "))
 	case err != nil:

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/checktable"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -31,9 +30,9 @@ const (
 
 // Requirements holds the name of each [Requirement], as it appears in verdicts and in files of known failures.
 var Requirements = [...]string{
-	checktable.Start, checktable.Recovery, checktable.Fresh, checktable.Calm, checktable.Steady, checktable.Owner, checktable.Apply,
-	rule.IdleTimeoutRequired, checktable.NoCrash,
-	checktable.Measured, rule.Impact, checktable.SecondRun,
+	rule.Start, rule.Recovery, rule.Fresh, rule.Calm, rule.Steady, rule.Owner, rule.Apply,
+	rule.IdleTimeoutRequired, rule.NoCrash,
+	rule.Measured, rule.Impact, rule.SecondRun,
 }
 
 // ErrorRequirements are the names of the requirements whose evidence is an error of the client.

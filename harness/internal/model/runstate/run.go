@@ -1,5 +1,5 @@
-// Package runstate holds the state that all parts of a run share: its clock, its record, its directories, and whether it may continue.
-// Begin with [Run].
+// Package runstate holds the state that all parts of a run share: its clock, its record, its directories and logs, and whether it may
+// continue. Begin with [Run].
 package runstate
 
 import (
@@ -13,9 +13,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/internal/model/point"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/logs"
 )
 
 // ProgressLogger is the name of the logger that reports what the harness is waiting for during a long wait.
@@ -28,7 +27,7 @@ type Run struct {
 	Recorder *record.Recorder
 	Board    *point.Board
 	Log      *zap.Logger
-	Logs     *logs.Folder    // nil if the complete logs are not kept
+	Logs     *LogFolder      // nil if the complete logs are not kept
 	Dir      string          // the directory for the run's data
 	Context  context.Context // cancelled by End
 	// ProgramsDir is the directory that holds a subdirectory for each instance of a program. It is empty if the program needs none.

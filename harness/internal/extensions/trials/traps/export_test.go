@@ -1,3 +1,0 @@
-package traps
-
-var KeepBusy = (*Trap).keepBusy

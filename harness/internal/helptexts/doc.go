@@ -1,2 +1,0 @@
-// Package helptexts groups the explanatory texts that "stormwatch explain", the manual and the tests of package etcdtest share.
-package helptexts

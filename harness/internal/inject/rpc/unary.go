@@ -1,0 +1,32 @@
+package rpc
+
+import (
+	"context"
+	"path"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/status"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/wire"
+	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+)
+
+// interceptUnary applies the failpoint of the call's method. A dropped response stays lost even after the failpoint is healed, so the
+// caller waits until its deadline or until its connection ends.
+func (m Member) interceptUnary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+	m.Recorder.Of(wire.Caller(ctx)).Asked(m.Cluster, m.Name)
+	kind := m.pass(ctx, point.Unary(path.Base(info.FullMethod)))
+	if kind == point.Reset && ctx.Err() != nil {
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
+	if kind == point.Fail {
+		return nil, rpctypes.ErrGRPCTimeout
+	}
+	response, err := handle(ctx, request)
+	if kind == point.Drop {
+		<-ctx.Done()
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
+	return response, err
+}

@@ -1,0 +1,3 @@
+package trap
+
+var KeepBusy = (*Trap).keepBusy

@@ -1,0 +1,69 @@
+package check
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
+	"github.com/stormwatch/stormwatch/harness/internal/model/requirement"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// A state is what a record shows about a view's recovery from a fault.
+type state int
+
+const (
+	// unknown means that the view is not stalling, but that there has been no update with which it could prove a recovery.
+	unknown state = iota
+	// recovered means that the view has shown a new update, and has stopped stalling.
+	recovered
+	// stale means that the view lacks updates, or may only be between two stalls.
+	stale
+)
+
+// recoveryState decides whether the view has recovered from q's fault by the end of the record. The scenarios and the benchmark both wait
+// for this decision and report it. Whether the recovery was in time is a separate question; see worstRecovery.
+//
+// last is the recovery after the latest start or end of a fault, or the zero value if the fault does not concern the cluster.
+func recoveryState(r *record.Record, q requirement.Requirement, last disruption.Recovery) state {
+	// Count from when the fault took effect, because showing an earlier update does not prove a recovery.
+	_, isFresh := r.Recovery(q.Cluster, q.Fault.Active)
+	hasUpdate := HasUpdate(r, q.Cluster, q.Fault.Active)
+	wasBehind := len(last.Stalls) > 0 || last.Late
+
+	switch {
+	case last.IsStalling() && !last.Tolerated:
+		return stale
+	case !isFresh && (hasUpdate || wasBehind):
+		return stale
+	case !hasUpdate:
+		return unknown
+	// A fault can end by itself, as HalfOpen does when the manager reconnects. The view has then caught up only on older updates.
+	case wasBehind && last.Took < 0:
+		return unknown
+	}
+	return recovered
+}
+
+// HasUpdate reports whether the cluster has committed an update that began after since, and with which the view can prove that it is fresh.
+//
+// For a manager that is judged by its traffic, etcd must also have delivered the update. The view that the harness derives for such a
+// manager shows the updates of the keys that the manager does not follow at once, even if the manager's watch is dead.
+func HasUpdate(r *record.Record, cluster string, since time.Duration) bool {
+	var log delivery.Log
+	if whole := r.DeliveryLog(cluster); whole != nil {
+		// recordAt does not rewind the log, so leave out the deliveries from the end of r on. In virtual time, those at the very end may
+		// be the effect of the scenario's next step, such as healing the fault.
+		n := sort.Search(len(whole.Updates), func(i int) bool { return whole.Updates[i].At >= r.End })
+		log.Updates = whole.Updates[:n]
+	}
+
+	return slices.ContainsFunc(r.Commits, func(c record.Commit) bool {
+		if c.Cluster != cluster || c.Begun <= since {
+			return false
+		}
+		return !r.Viewless || log.HasSeen(delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun})
+	})
+}

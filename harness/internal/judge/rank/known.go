@@ -1,0 +1,223 @@
+package rank
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/diagnosis"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/suggest"
+	"github.com/stormwatch/stormwatch/internal/text"
+)
+
+// This file parses the lines of a --known file, and decides which failures they accept. All commands share this format:
+//
+//	stale-watch                                 a problem, everywhere
+//	freshness                                   every failure of a check, unless a soak has shrunk it
+//	own keys: foreign-key-gone                  a problem, in one check; without a diagnosis, it is named after its rule
+//	freshness: undiagnosed                      the problems of a check that have no diagnosis
+//	no crash: crash in main.load                the panics in one function
+//	freshness: HangDisk on the watched leader   the failures of a check that a soak has shrunk to this cause
+//	hung-leader-disk: stale-watch, honesty      problems and checks, in one scenario
+//	hung-leader-disk: isolation: stale-view     a problem, in one check of one scenario
+
+// Undiagnosed stands for all failures that no diagnosis fits.
+const Undiagnosed = "undiagnosed"
+
+// These lists hold the names that may appear in a line. checks includes the requirements, some of which share their name with a scenario,
+// such as "calm". oracles excludes them.
+var (
+	oracles  = rule.CheckNames(rule.RecordCheck)
+	checks   = rule.CheckNames(rule.RecordCheck, rule.Requirement)
+	rules    = ruleNames()
+	problems = slices.Concat(diagnosis.Names(), rules, []string{Undiagnosed})
+	allNames = slices.Concat(checks, problems)
+)
+
+// ruleNames returns the names that failures without a diagnosis have, which are derived from their rules. It omits the few rules that have
+// the same name as a diagnosis.
+func ruleNames() (all []string) {
+	for r := range rule.Failures {
+		if name := rule.Name(r); !slices.Contains(diagnosis.Names(), name) {
+			all = append(all, name)
+		}
+	}
+	slices.Sort(all)
+	return all
+}
+
+// KnownEntry is one item of a --known file. Name is a problem, a check, or the cause of a shrunk failure. Scope is the scenario or check
+// before the first colon, or empty. Check is set only in the three-part form "scenario: check: problem".
+type KnownEntry struct{ Scope, Check, Name string }
+
+// String returns the entry as a line.
+func (e KnownEntry) String() string {
+	text := e.Name
+	for _, scope := range []string{e.Check, e.Scope} {
+		if scope != "" {
+			text = scope + ": " + text
+		}
+	}
+	return text
+}
+
+// ParseKnown returns the entries of lines without comments, in order and each once. It does not validate them: see [KnownEntry.Validate].
+func ParseKnown(lines []string) (entries KnownList) {
+	seen := map[KnownEntry]bool{}
+	for _, line := range lines {
+		for _, e := range parseLine(line) {
+			if !seen[e] {
+				seen[e], entries = true, append(entries, e)
+			}
+		}
+	}
+	return entries
+}
+
+func parseLine(line string) (entries []KnownEntry) {
+	scope, rest, scoped := strings.Cut(line, ":")
+	scope, rest = strings.TrimSpace(scope), strings.TrimSpace(rest)
+	if !scoped || scope == "" {
+		scope, rest = "", line
+	}
+	for name := range strings.SplitSeq(rest, ",") {
+		// Drop a suffix that was copied from the table of "stormwatch run", as in "freshness by 10.8s".
+		name, _, _ = strings.Cut(strings.TrimSpace(name), " by ")
+		e := KnownEntry{Scope: scope, Name: name}
+		checkName, problem, found := strings.Cut(name, ":")
+		if found && scope != "" && resemblesName(checkName) {
+			e.Check = checkName
+			e.Name = strings.TrimSpace(problem)
+		}
+		entries = append(entries, e)
+	}
+	if !slices.ContainsFunc(entries, func(e KnownEntry) bool { return resemblesName(e.Name) }) {
+		return []KnownEntry{{Scope: scope, Name: rest}}
+	}
+	return entries
+}
+
+// resemblesName reports whether s is meant as a problem or a check, even if it is misspelt. Causes are free text, but none is a single word
+// in lower case.
+func resemblesName(s string) bool {
+	lower := strings.ToLower(s)
+	return s == lower && !strings.Contains(s, " ") ||
+		slices.ContainsFunc(allNames, func(name string) bool { return len(s) <= len(name)+1 && text.EditDistance(lower, name) <= 1 })
+}
+
+// isCause reports whether the entry has the form "check: cause", where the cause is free text, such as the fault to which a soak has shrunk
+// a failure.
+func (e KnownEntry) isCause() bool { return slices.Contains(checks, e.Scope) && !resemblesName(e.Name) }
+
+// isOfCheck reports whether the entry's scope is a check, as opposed to a scenario. That is ambiguous if a requirement and a scenario have
+// the same name. Followed by a diagnosis, such a name means the scenario. Followed by a rule, it means the requirement, except for "calm",
+// whose failures have no rule.
+func (e KnownEntry) isOfCheck() bool {
+	if e.Check != "" { // the scope is a scenario
+		return false
+	}
+
+	isRule := slices.Contains(rules, e.Name) && e.Scope != runstate.Calm.String()
+	isOfRequirement := slices.Contains(checks, e.Scope) && (isRule || e.Name == Undiagnosed)
+	return slices.Contains(oracles, e.Scope) || e.isCause() || isOfRequirement
+}
+
+// IsOfScenario reports whether the entry applies only to a scenario or a schedule, and so never to a soak.
+func (e KnownEntry) IsOfScenario() bool {
+	return e.Scope != "" && !e.isOfCheck() && slices.Contains(allNames, e.Name)
+}
+
+// IsProblem reports whether the entry names one problem. A check or a cause may stand for several.
+func (e KnownEntry) IsProblem() bool { return slices.Contains(problems, e.Name) }
+
+// Validate returns an error if the entry has a name that does not exist. scenarios are the valid scenarios; nil allows any, since a
+// schedule is named after its file.
+func (e KnownEntry) Validate(scenarios []string) error {
+	isName := slices.Contains(allNames, e.Name)
+	switch {
+	case e.Check != "" && !slices.Contains(checks, e.Check):
+		return fmt.Errorf("%.100s: %w", e.Scope, suggest.Unknown("check", e.Check, checks))
+	case e.Check != "" && slices.Contains(oracles, e.Scope) && !slices.Contains(scenarios, e.Scope):
+		return fmt.Errorf("%s and %s share a line: want a line for each check", e.Scope, e.Check)
+	case e.Check != "" && !e.IsProblem():
+		return fmt.Errorf("%.100s: %w", e.Scope, suggest.Unknown("problem", e.Name, problems))
+	case e.Scope == "" && !isName:
+		return fmt.Errorf("%.100q names no failure; want a problem or a check; %s", e.Name, suggest.Offer(e.Name, allNames))
+	case e.Scope == "" || e.isCause():
+		return nil
+	case e.isOfCheck() && !e.IsProblem():
+		return fmt.Errorf("%s: %w", e.Scope, suggest.Unknown("problem", e.Name, problems))
+	case e.isOfCheck():
+		return nil
+	case slices.Contains(problems, e.Scope) && !isName:
+		return fmt.Errorf("%.100q: want only the problem's name, %s; a comment starts with #", e, e.Scope)
+	case slices.Contains(scenarios, e.Scope) || scenarios == nil && resemblesName(e.Name):
+		if !isName {
+			return fmt.Errorf("%.100s: %w", e.Scope, suggest.Unknown("problem or check", e.Name, allNames))
+		}
+		return nil
+	case !resemblesName(e.Name):
+		return suggest.Unknown("check", e.Scope, checks)
+	}
+	return suggest.Unknown("scenario", e.Scope, slices.Concat(scenarios, oracles))
+}
+
+// Failure is a failed verdict.
+type Failure struct {
+	record.Verdict
+	// Scenario is the run's name in the table of results. It is empty in a soak.
+	Scenario string
+	// Cause is the kind of cause; empty unless a soak has shrunk the failure.
+	Cause string
+}
+
+// Accepts reports whether the entry makes a failure known.
+func (e KnownEntry) Accepts(f Failure) bool {
+	problem := e.namesProblem(f.Verdict)
+	switch {
+	case e.Check != "":
+		return problem && e.Scope == f.Scenario && e.Check == f.Oracle
+	case e.Scope == "":
+		return problem || e.Name == f.Oracle && f.Cause == ""
+	case e.Scope == f.Scenario:
+		// Known files written for earlier releases list these two rules under the check "freshness".
+		moved := f.Rule == rule.Duplicate || f.Rule == rule.DeletedInUse
+		return problem || e.Name == f.Oracle || moved && e.Name == rule.Freshness
+	}
+	return e.Scope == f.Oracle && (f.Cause != "" && e.Name == f.Cause || problem && e.isOfCheck())
+}
+
+// namesProblem reports whether e.Name is a name of the problem that v reports. If v has a diagnosis, the name of its rule does not match.
+func (e KnownEntry) namesProblem(v record.Verdict) bool {
+	switch {
+	case e.Name == "":
+		return false
+	// Known files written for earlier releases may use any of these names for a lease or a key that was left behind.
+	case v.Diagnosis == diagnosis.LeaseLeft, v.Finding == rule.BesideLease:
+		return slices.Contains([]string{diagnosis.LeaseLeft, "close-leak", rule.Name(v.Rule), Undiagnosed}, e.Name)
+	// Known files written for earlier releases use ignored-update for a view that is stale because it keeps old values.
+	case v.Diagnosis == diagnosis.OldValuesKept && e.Name == diagnosis.IgnoredUpdate:
+		return v.Rule != rule.GrowingValues
+	case v.Diagnosis != "":
+		return e.Name == v.Diagnosis || e.Name == v.Finding && !slices.Contains(rules, e.Name)
+	// Known files written for earlier releases use "hang" for a job that missed the user limit.
+	case e.Name == rule.JobHang && v.Finding == rule.MissedLimit:
+		return true
+	// The plain name matches a crash in any function. Known files written for earlier releases also use "crash" for a busy loop.
+	case runstate.IsCrash(v) && (e.Name == rule.Crash || e.Name == rule.Name(v.Rule)):
+		return true
+	}
+	return slices.Contains([]string{Undiagnosed, Name(v), v.Finding}, e.Name)
+}
+
+// NarrowestEntry returns the entry that accepts v's problem in any scenario, and as few other failures as possible.
+func NarrowestEntry(v record.Verdict) KnownEntry {
+	if v.Diagnosis == "" {
+		return KnownEntry{Scope: v.Oracle, Name: cmp.Or(Name(v), Undiagnosed)}
+	}
+	return KnownEntry{Name: v.Diagnosis}
+}

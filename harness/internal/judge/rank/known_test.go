@@ -1,0 +1,150 @@
+package rank
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+func TestLinesAcceptOnlyTheirFailures(t *testing.T) {
+	failure := func(scenario, check, diagnosis, cause string) Failure {
+		return Failure{record.Verdict{Oracle: check, Diagnosis: diagnosis}, scenario, cause}
+	}
+	failures := map[string]Failure{
+		"run":         failure("calm", "freshness", "stale-watch", ""),
+		"soak":        failure("", "freshness", "stale-watch", ""),
+		"shrunk":      failure("", "freshness", "stale-watch", "Kill"),
+		"honesty":     failure("", "honesty", "stale-watch", ""),
+		"undiagnosed": failure("", "freshness", "", ""),
+		"requirement": failure("hung-leader", "calm", "stale-watch", ""),
+		"crash":       failure("", "no crash", "", "no fault"),
+	}
+	for line, want := range map[string][]string{
+		"stale-watch":                     {"run", "soak", "shrunk", "honesty", "requirement"},
+		"no-keepalive":                    nil,
+		"no-keepalive, honesty":           {"honesty"},
+		"freshness":                       {"run", "soak", "undiagnosed"},
+		"freshness: stale-watch":          {"run", "soak", "shrunk"},
+		"freshness: undiagnosed":          {"undiagnosed"},
+		"freshness: Kill":                 {"shrunk"},
+		"honesty: Kill":                   nil,
+		"honesty: gone since":             nil,
+		"no crash: no fault":              {"crash"},
+		"no crash: undiagnosed":           {"crash"},
+		"calm: stale-watch":               {"run"},
+		"calm: leaks, freshness by 10.8s": {"run"},
+		"hung-leader: calm":               {"requirement"},
+	} {
+		entries := ParseKnown([]string{line})
+		for _, e := range entries {
+			require.NoError(t, e.Validate([]string{"calm", "hung-leader"}), line)
+		}
+		var got []string
+		for name, f := range failures {
+			if slices.ContainsFunc(entries, func(e KnownEntry) bool { return e.Accepts(f) }) {
+				got = append(got, name)
+			}
+		}
+		require.ElementsMatch(t, want, got, line)
+	}
+}
+
+func TestMisspeltNamesGetTheNearest(t *testing.T) {
+	for line, want := range map[string]string{
+		"stale-wach":                   `"stale-wach" names no failure; want a problem or a check; the nearest: stale-watch`,
+		"Stale-Watch":                  "the nearest: stale-watch",
+		"freshness: stale-wach":        `freshness: no problem is called "stale-wach"; the nearest: stale-watch`,
+		"freshness:":                   `no problem is called ""`,
+		"freshnes: Kill":               `no check is called "freshnes"; the nearest: freshness`,
+		"freshnes: stale-watch":        "the nearest: freshness",
+		"calm: one ownr":               `calm: no problem or check is called "one ownr"; the nearest: one owner`,
+		"calm: leeks: key-left":        `calm: no check is called "leeks"; the nearest: leaks`,
+		"calm: leaks: key-lft":         `calm: no problem is called "key-lft"; the nearest: key-left`,
+		"clam: leaks: key-left":        `no scenario is called "clam"`,
+		"hung-leadr: honesty":          `no scenario is called "hung-leadr"; the nearest: hung-leader`,
+		"stale-watch: it stays behind": "want only the problem's name, stale-watch",
+	} {
+		require.ErrorContains(t, ParseKnown([]string{line})[0].Validate([]string{"calm", "hung-leader"}), want, line)
+	}
+	require.NoError(t, KnownEntry{Scope: "last-night", Name: "honesty"}.Validate(nil), "a schedule may have any name")
+}
+
+func TestRuleAcceptsOnlyItsUndiagnosedFailures(t *testing.T) {
+	failure := func(check, broken, diagnosis string) Failure {
+		return Failure{Verdict: record.Verdict{Oracle: check, Rule: broken, Finding: broken, Diagnosis: diagnosis}, Scenario: "calm"}
+	}
+	failures := map[string]Failure{
+		"foreign":   failure("own keys", rule.ForeignKeyGone, ""),
+		"late":      failure("own keys", rule.OwnKeyLate, ""),
+		"diagnosed": failure("own keys", rule.OwnKeyLate, "no-retry"),
+		"finding":   failure("end state", rule.Unfinished, "unfinished-object"),
+		"start":     failure("start", rule.StartFailed, ""),
+		"panic":     {Verdict: record.Verdict{Oracle: "no crash", Rule: rule.Crash, Finding: "crash in a.(*B).run"}},
+		"loop":      {Verdict: record.Verdict{Oracle: "no crash", Rule: rule.BusyLoop, Finding: "busy-loop in a.load"}},
+		"exit":      failure("no crash", rule.Crash, ""),
+	}
+	for line, want := range map[string][]string{
+		"own keys: foreign-key-gone":   {"foreign"},
+		"own-key-late":                 {"late"},
+		"calm: own-key-late":           {"late"},
+		"calm: own keys: own-key-late": {"late"},
+		"calm: leaks: own-key-late":    nil,
+		"leaks: own-key-late":          nil,
+		"own keys: undiagnosed":        {"foreign", "late"},
+		"unfinished":                   nil,
+		"start: start-failed":          {"start"},
+
+		"no crash: crash":               {"panic", "exit", "loop"},
+		"no crash: busy-loop":           {"loop"},
+		"no crash: busy-loop in a.load": {"loop"},
+		"no crash: crash in a.(*B).run": {"panic"},
+		"no crash: crash in a.load":     nil,
+	} {
+		list, err := ReadKnown("\ufeff# accepted\r\n  "+line+"\r\n", []string{"calm"})
+		require.NoError(t, err, line)
+
+		var got []string
+		for name, f := range failures {
+			if list.Accepts(f) {
+				got = append(got, name)
+			}
+		}
+		require.ElementsMatch(t, want, got, line)
+	}
+}
+
+func TestRareProblemsGetTheirScenarios(t *testing.T) {
+	var failures []Failure
+	add := func(v record.Verdict, scenarios ...string) {
+		for _, s := range scenarios {
+			failures = append(failures, Failure{Verdict: v, Scenario: s})
+		}
+	}
+	add(record.Verdict{Oracle: "leaks", Rule: rule.GoroutineLeft}, "a", "b", "c", "d")
+	add(record.Verdict{Oracle: "own keys", Rule: rule.OwnKeyLate}, "a", "a", "b", "c")
+	add(record.Verdict{Oracle: "freshness", Diagnosis: "stale-watch", Known: true}, "a", "b", "c")
+	add(record.Verdict{Oracle: "freshness", Diagnosis: "stale-watch"}, "d")
+	add(record.Verdict{Oracle: "freshness", Diagnosis: "no-retry", Known: true}, "a")
+
+	require.Equal(t, "[leaks: goroutine-left a: own keys: own-key-late b: own keys: own-key-late c: own keys: own-key-late stale-watch]",
+		fmt.Sprint(ProposeKnown(failures)))
+	require.Equal(t, []string{"stale-watch"}, Elsewhere(failures))
+}
+
+func TestKnownLeaseAcceptsNoKeyWithoutALease(t *testing.T) {
+	key := Failure{Verdict: record.Verdict{Oracle: "leaks", Rule: rule.KeyLeft}}
+	require.False(t, ParseKnown([]string{"lease-left", "close-leak"}).Accepts(key))
+}
+
+func TestIgnoredUpdateAcceptsAViewWithOldValues(t *testing.T) {
+	accepts := func(broken string) bool {
+		return KnownEntry{Name: "ignored-update"}.Accepts(Failure{Verdict: record.Verdict{Rule: broken, Diagnosis: "old-values-kept"}})
+	}
+	require.True(t, accepts(rule.NotShown))
+	require.False(t, accepts(rule.GrowingValues))
+}

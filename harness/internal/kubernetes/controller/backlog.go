@@ -1,0 +1,95 @@
+package controller
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Drain stops the user's workload, calls wait so that the controller can empty its queue, and then records the final objects. It lists them
+// through the first API server that answers.
+func (g *group) Drain(wait func()) {
+	for _, r := range g.replicas() {
+		r.program.Server.EndWork()
+	}
+	wait()
+
+	for _, r := range g.replicas() {
+		err := r.program.ListObjects()
+		if err == nil {
+			return
+		}
+		g.Run.Note("the API server of replica %d did not list the objects: %v", r.program.Number, err)
+	}
+}
+
+// ExtendCheck keeps retrying a failed --check while the controller may still be working through its queue. If the controller is still busy
+// after [objects.DrainTimeout], the check is skipped instead of failed.
+func (g *group) ExtendCheck(result subprocess.CheckResult, await managers.AwaitCheckFunc) (_ subprocess.CheckResult, skip runstate.SkipError) {
+	limit := g.Run.Elapsed() + objects.DrainTimeout
+	for result.Failure != "" && !result.Broken {
+		r := g.snapshot()
+		healed, _ := managers.CatchUpPeriod(r)
+		until := max(objects.LastProgress(r)+objects.IdleTime, healed+objects.RetryTime)
+		if until <= r.End {
+			break
+		}
+		if limit <= r.End {
+			return result, runstate.SkipError("the controller had not worked off its backlog; the check still failed: " + result.Failure)
+		}
+
+		result, skip = await(min(until, limit))
+		if skip != "" {
+			break
+		}
+	}
+
+	return result, skip
+}
+
+// ProvokeStuck annotates the objects that look stuck, to make the controller reconcile them again. It then deletes a few comparable
+// objects, to see whether their finalizers are removed without an annotation.
+func (g *group) ProvokeStuck() {
+	g.provoke(record.Annotated, objects.Of(g.snapshot()).Stuck())
+	g.provoke(record.Deleted, objects.Of(g.snapshot()).Controls())
+}
+
+func (g *group) EndScenario() { g.history.Close() }
+
+// provoke annotates or deletes the objects that deeds name; did is [record.Annotated] or [record.Deleted]. It waits for the controller to
+// respond, and records the resulting state of each object.
+func (g *group) provoke(did string, deeds []record.Deed) {
+	running := g.replicas()
+	if len(deeds) == 0 || len(running) == 0 {
+		return
+	}
+	// Prefer the leader. An API server's proxy learns the path of a resource only from its own replica's requests, and a standby may have
+	// sent none.
+	leader := slices.IndexFunc(running, func(r *replica) bool { return len(r.program.Leases()) > 0 })
+	replica := running[max(leader, 0)]
+	ctx, cancel := context.WithTimeout(g.Run.Context, objects.ResponseTime+10*g.Run.Timing().RequestTimeout)
+	defer cancel()
+	var all sync.WaitGroup
+	defer all.Wait()
+	for _, d := range deeds {
+		all.Go(func() {
+			sent := g.Run.Elapsed()
+			d, err := replica.program.Server.Provoke(ctx, record.Deed{
+				Cluster: d.Cluster, Did: did, Foreign: true, Resource: d.Resource, Name: d.Name, Object: d.Object, UID: d.UID,
+			}, objects.ResponseTime)
+			if err != nil {
+				g.Run.Note("%s could not be %s: %v", d.Object, did, err)
+				return
+			}
+			d.At, d.Done = sent, g.Run.Elapsed()
+			replica.program.Recorder.Deed(d)
+			g.Run.Note("Stormwatch has %s %s to see how the controller responds", did, d.Object)
+		})
+	}
+}

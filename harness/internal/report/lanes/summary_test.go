@@ -1,0 +1,28 @@
+package lanes
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes/sample"
+)
+
+// The HTML report sums up a failure in a sentence written for the failed check, and otherwise quotes the evidence. This test makes the
+// author of a new check choose: write a sentence, or add the check to the list quoted.
+func TestEachCheckHasASentence(t *testing.T) {
+	quoted := []string{
+		"load", "watch promises", "no way back", "nothing lost", "idle timeout", "own keys", "end state", "leaks", "gentleness", "honesty",
+		"recovery",
+	}
+	const byFinding = "one owner"
+
+	sentences := sceneOf(sample.HungLeader()).impacts()
+	for _, o := range check.All() {
+		if name := o.Name(); name != byFinding && !slices.Contains(quoted, name) {
+			require.Contains(t, sentences, name, "give it a sentence in impacts, or list it here")
+		}
+	}
+}

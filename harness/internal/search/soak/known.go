@@ -1,0 +1,110 @@
+package soak
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// Compare compares the failures with the lines of a known-failures file. It marks each group as known or new, and sets NewFailures, Gone
+// and Replacements. A failure is known in any of these cases:
+//
+//   - A line accepts it.
+//   - It was not shrunk, and a line accepts a shrunk failure with the same check and problem.
+//   - The comparison with an old build did not find it to be new.
+func (s *Summary) Compare(lines []string) {
+	cases := s.cases
+	// A summary that was read from JSON has only the first failure of each group.
+	if cases == nil {
+		for _, g := range slices.Concat(s.Failures, s.Diagnoses) {
+			cases = append(cases, g.firstCase())
+		}
+	}
+	accepted := s.applyEntries(rank.ParseKnown(lines), cases)
+	shrunk, shrunkKnown := map[problem]bool{}, map[problem]bool{}
+	for i, c := range cases {
+		if p := c.failure.problem(); c.isShrunk() {
+			shrunk[p], shrunkKnown[p] = true, shrunkKnown[p] || accepted[i]
+		}
+	}
+	var newCases []failureCase
+	isNew := map[string]bool{} // indexed both by Group.Key and by keyAndProblem
+	for i, c := range cases {
+		p := c.failure.problem()
+		cases[i].known = accepted[i] || c.failure.isExcused() || !c.isShrunk() && shrunkKnown[p]
+		if cases[i].known {
+			continue
+		}
+		isNew[c.group.Key], isNew[keyAndProblem(c.group)] = true, true
+		// Leave out a failure that was not shrunk if a shrunk failure shows the same problem.
+		if c.isShrunk() || !shrunk[p] {
+			c.group.Status, c.group.Count = New, 0
+			newCases = append(newCases, c)
+		}
+	}
+	s.NewFailures = groupBy(newCases, keyAndProblem)
+	status := map[bool]Status{true: New, false: Known}
+	for i, g := range s.Failures {
+		s.Failures[i].Status = status[isNew[g.Key]]
+	}
+	for i, g := range s.Diagnoses {
+		s.Diagnoses[i].Status = status[isNew[keyAndProblem(g)]]
+	}
+}
+
+// applyEntries returns which failures the entries accept, and sets Gone and Replacements.
+func (s *Summary) applyEntries(entries []rank.KnownEntry, cases []failureCase) (accepted []bool) {
+	accepted = make([]bool, len(cases))
+	s.Gone, s.Replacements = []string{}, map[string][]string{}
+	for _, e := range entries {
+		problems := map[string]bool{}
+		for i, c := range cases {
+			v := c.failure.verdict()
+			if e.Accepts(rank.Failure{Verdict: v, Cause: c.group.Kind}) {
+				accepted[i], problems[rank.NarrowestEntry(v).String()] = true, true
+			}
+		}
+		switch {
+		case len(problems) == 0 && !e.IsOfScenario():
+			s.Gone = append(s.Gone, e.String())
+		case len(problems) > 1:
+			s.Replacements[e.String()] = slices.Sorted(maps.Keys(problems))
+		}
+	}
+	return accepted
+}
+
+// advice is a sentence, and the lines for the file of known failures that follow it.
+type advice struct {
+	text  string
+	lines []string
+}
+
+// knownAdvice returns advice about the known-failures file: which lines matched nothing, which hide several problems, and which lines would
+// accept the new failures.
+func (s *Summary) knownAdvice() (all []advice) {
+	if judged := s.Outcomes.Passed + s.Outcomes.Failed; judged > 0 && len(s.Gone) > 0 {
+		text := fmt.Sprintf("Not seen in %s, although known:", format.Plural(judged, "run", "runs"))
+		all = append(all, advice{text, s.Gone})
+	}
+	for _, line := range slices.Sorted(maps.Keys(s.Replacements)) {
+		lines := s.Replacements[line]
+		all = append(all, advice{fmt.Sprintf("The known line %q hides %d problems, and would hide a new one. Use these lines instead:",
+			line, len(lines)), lines})
+	}
+	var lines []string
+	for _, r := range s.Results() {
+		for _, v := range r.Verdicts {
+			if !v.Known {
+				lines = append(lines, rank.NarrowestEntry(v).String())
+			}
+		}
+	}
+	if slices.Sort(lines); len(lines) > 0 {
+		all = append(all, advice{"To accept the new failures, add these lines to a file for --known:", slices.Compact(lines)})
+	}
+	return all
+}

@@ -1,0 +1,336 @@
+// Package soak runs many random schedules against a manager in parallel, and saves each run as a line of a file. Start reading at [Run],
+// which executes a soak, and [Merge], which summarizes one.
+//
+//	seed ──► schedule ──► run ──► line ──► runs.jsonl ──► summary
+//	                                │          ▲
+//	                                └─ failed ─┘ shrunk, with its cause: one more line
+//
+// A result depends only on its seed. It does not matter how many workers there are, how the seeds are split across machines (see [Shard]),
+// or whether the soak was interrupted: it reads its lines and runs the missing seeds.
+package soak
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// Explanations is how many failures with the same check and problem a soak shrinks in order to find their cause. Further failures would
+// mostly have the same cause, and each costs dozens of runs.
+const Explanations = 5
+
+// Config configures a soak.
+type Config struct {
+	Params
+	// Dir is the directory for the results. Unless Resume is set, it must be empty or missing. With Resume, a soak in it continues.
+	Dir    string
+	Resume bool
+	// Outputs are files that the caller writes, such as a report. A directory with nothing else counts as empty.
+	Outputs []string
+	// Workers is the number of parallel runs, by default 1.
+	Workers int
+	// Draw draws the schedule of a seed. The same seed gives the same schedule.
+	Draw func(seed uint64) schedule.Schedule
+	// Run executes a run. If ctx ends, it must return promptly, with either its result or "not judged". It is called concurrently.
+	Run func(ctx context.Context, seed uint64, s schedule.Schedule) *harness.Result
+	// Explain, if not nil, looks for the cause of a failed check. It must return promptly when ctx ends, and its result is then ignored.
+	// When the time for the search is up, ctx's error is [context.DeadlineExceeded], possibly from the start.
+	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, oracle string) Explained
+	// ExplainFailure, if not nil, is called instead of Explain. It receives the whole failure, so it can distinguish several problems that
+	// one check found in the same run.
+	ExplainFailure func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained
+	// Enough, if not nil, reports whether a line ends the soak. Runs in progress are then dropped, and only that line's failures are
+	// explained.
+	Enough func(Line) bool
+	// Begun is called for each line read on resume, and Done for each new run. Torn is called if an incomplete last line was removed from
+	// the results file. They are never called concurrently, and may be nil.
+	Begun, Done func(Line)
+	Torn        func(file string)
+}
+
+// ErrHopeless means that the soak was aborted because too many consecutive runs could not be judged.
+var ErrHopeless = errors.New("too many runs in a row could not be judged")
+
+// maxUnjudged is the number of consecutive unjudged runs that ends the soak. Otherwise a full disk, or a manager that never starts, would
+// fill the results with useless runs.
+const maxUnjudged = 100
+
+// runner holds the state of a running soak.
+type runner struct {
+	Config
+	results      *resultsFile
+	priorElapsed time.Duration
+	start        time.Time
+	// completed holds the seeds that ran before the resume. failed holds the latest line of each of those seeds that failed.
+	completed map[uint64]bool
+	failed    map[uint64]Line
+	// searchTimes holds, for each worker, how much longer it may search for causes in a soak with a time limit.
+	searchTimes chan time.Duration
+
+	mu        sync.Mutex      // guards results, the calls of Done, and the fields below
+	explained map[problem]int // how many failures are explained or being explained
+	finalLine *Line           // the line for which Enough returned true
+	unjudged  int             // how many runs in a row could not be judged
+	runs      int             // how many runs have ended since the resume
+}
+
+// errEnough stops the workers once Config.Enough has returned true.
+var errEnough = errors.New("a run was enough")
+
+// Run executes a soak. It stops when all seeds are done, Enough returns true, time is up, ctx ends or a line cannot be written, and then
+// waits for the runs in progress. It does not look for causes after time is up. Every run with a result is in the results file; the others
+// leave no trace. The end of ctx alone is not an error, but it leaves the soak unfinished, as an error does: see [Summary.Unfinished].
+//
+// The error is a [FileError] if the results cannot be read or written, and wraps [ErrHopeless] if the soak gave up. Any other error is a
+// usage error.
+func Run(ctx context.Context, c Config) (err error) {
+	isNew, err := prepareDir(c.Dir, c.Params, c.Resume, c.Outputs)
+	// A caller may use an ended ctx to set up a soak, and then resume it at once. Take no lock in that case, because a child process that
+	// is just starting shares this process's open files, and could still hold the lock on resume.
+	if err != nil || isNew && ctx.Err() != nil {
+		return err
+	}
+	results, err := openResults(c.Dir, c.Params)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, results.close()) }()
+	r := &runner{
+		Config: c, results: results, start: time.Now(), completed: map[uint64]bool{}, failed: map[uint64]Line{},
+		explained: map[problem]int{},
+	}
+	err = r.resume()
+	if err == nil {
+		err = r.work(ctx)
+	}
+	if errors.Is(err, errEnough) {
+		err = r.explain(ctx, *r.finalLine)
+	}
+	if err != nil || r.wasCutShort(ctx) {
+		return err
+	}
+	return setUnfinished(c.Dir, false)
+}
+
+// wasCutShort reports whether ctx ended before the soak was complete. A soak without a time limit is complete once all its seeds have run.
+func (r *runner) wasCutShort(ctx context.Context) bool {
+	isComplete := r.For == 0 && len(r.completed)+r.runs >= r.Seeds()
+	return ctx.Err() != nil && !isComplete
+}
+
+// resume reads the lines that are already in the results file, so that their seeds are not run again.
+func (r *runner) resume() error {
+	torn, err := r.results.read(func(l Line) error {
+		if r.Draw(l.Seed).String() != l.Schedule {
+			return fmt.Errorf("seed %d has a schedule that this program does not draw: another version of it began the soak", l.Seed)
+		}
+		r.priorElapsed = max(r.priorElapsed, time.Duration(l.Elapsed*float64(time.Millisecond)))
+		if r.Begun != nil && !r.completed[l.Seed] {
+			r.Begun(l)
+		}
+		r.completed[l.Seed] = true
+		if len(l.Failed) > 0 {
+			r.failed[l.Seed] = l
+		}
+		if r.Enough != nil && r.Enough(l) {
+			r.finalLine = &l
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if torn && r.Torn != nil {
+		r.Torn(r.results.name)
+	}
+	for _, l := range r.failed {
+		// Count each problem once per run, although a run with several managers may report it more than once.
+		counted := map[problem]bool{}
+		for _, f := range l.Failed {
+			if _, found := f.explanation(l.Explained); found && !counted[f.problem()] {
+				counted[f.problem()] = true
+				r.explained[f.problem()]++
+			}
+		}
+	}
+	if r.finalLine != nil {
+		return errEnough
+	}
+	return nil
+}
+
+// work explains the failures from before the resume, and executes the remaining runs.
+func (r *runner) work(ctx context.Context) error {
+	if err := setUnfinished(r.Dir, true); err != nil {
+		return err
+	}
+
+	workers, groupCtx := errgroup.WithContext(ctx)
+	workers.SetLimit(max(r.Workers, 1))
+	r.searchTimes = make(chan time.Duration, max(r.Workers, 1))
+	for range cap(r.searchTimes) {
+		r.searchTimes <- r.timeLeft() / 2
+	}
+	for _, seed := range slices.Sorted(maps.Keys(r.failed)) {
+		workers.Go(func() error { return r.explain(groupCtx, r.failed[seed]) })
+	}
+	over := func() bool { return groupCtx.Err() != nil || r.For > 0 && r.timeLeft() <= 0 }
+	for i := range r.Seeds() {
+		seed := r.firstSeed() + uint64(i)*r.Shard.count()
+		if over() {
+			break
+		}
+		if r.completed[seed] {
+			continue
+		}
+		workers.Go(func() error {
+			if over() { // the soak may have ended while this run waited for a worker
+				return nil
+			}
+			return r.runSeed(groupCtx, seed)
+		})
+	}
+	return workers.Wait()
+}
+
+// withDeadline returns the context for a search for causes, which also ends when the time of the soak is over. While there are seeds to
+// run, it ends as soon as the worker has spent half of the soak's time on searches. Otherwise a short soak of a faulty manager would shrink
+// its first failures, and run nothing else. The caller must call the returned function exactly once.
+func (r *runner) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if r.For == 0 {
+		return context.WithCancel(ctx)
+	}
+	if !r.hasRunsLeft() {
+		return context.WithTimeout(ctx, r.timeLeft())
+	}
+	searchTime := <-r.searchTimes
+	end := time.Now().Add(searchTime)
+	ctx, cancel := context.WithTimeout(ctx, min(searchTime, r.timeLeft()))
+	return ctx, func() {
+		cancel()
+		r.searchTimes <- time.Until(end)
+	}
+}
+
+// hasRunsLeft reports whether some seed has no result yet, and Enough has not ended the soak.
+func (r *runner) hasRunsLeft() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.finalLine == nil && len(r.completed)+r.runs < r.Seeds()
+}
+
+// timeLeft returns how much longer a soak with a time limit may run.
+func (r *runner) timeLeft() time.Duration { return time.Duration(r.For) - r.elapsed() }
+
+// elapsed returns the soak's total running time, across resumes.
+func (r *runner) elapsed() time.Duration { return r.priorElapsed + time.Since(r.start) }
+
+// runSeed runs a seed, and explains its failures.
+func (r *runner) runSeed(ctx context.Context, seed uint64) error {
+	s := r.Draw(seed)
+	result := r.Run(ctx, seed, s)
+	if result.Outcome == record.NotJudged && ctx.Err() != nil {
+		return nil // the run was interrupted, so leave its seed for a resume
+	}
+	l := lineOf(seed, s, result)
+	if err := r.write(l); err != nil {
+		return err
+	}
+	if err := r.report(l); err != nil {
+		return err
+	}
+	return r.explain(ctx, l)
+}
+
+// write appends a line to the results file, stamped with the soak's running time.
+func (r *runner) write(l Line) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l.Elapsed = format.Ms(r.elapsed())
+	return r.results.append(l)
+}
+
+// report reports a run whose line has been written. It returns an error if the soak should stop.
+func (r *runner) report(l Line) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.runs++
+	if r.Done != nil {
+		r.Done(l)
+	}
+	if r.Enough != nil && r.Enough(l) {
+		r.finalLine = &l
+		return errEnough
+	}
+	if l.Outcome != record.NotJudged {
+		r.unjudged = 0
+		return nil
+	}
+	if r.unjudged++; r.unjudged >= maxUnjudged {
+		return fmt.Errorf("%w (%d); the last cause: %s", ErrHopeless, maxUnjudged, l.Cause)
+	}
+	return nil
+}
+
+// explain looks for the causes of a line's failures, and appends a second copy of the line that includes them. If ctx ends or the time for
+// the search runs out first, the search is left for a later resume.
+func (r *runner) explain(ctx context.Context, l Line) error {
+	deadlineCtx, cancel := r.withDeadline(ctx)
+	defer cancel()
+	before := len(l.Explained)
+	tried := slices.Clone(l.Explained)
+	for _, f := range l.Failed {
+		_, found := f.explanation(tried)
+		isDue := !found && f.canBeShrunk() && l.Outcome == record.Failed
+		if !isDue || ctx.Err() != nil || !r.shouldExplain(f.problem()) {
+			continue
+		}
+		e := r.explainFailure(deadlineCtx, l.Seed, f)
+		tried = append(tried, e)
+		if deadlineCtx.Err() == nil {
+			l.Explained = append(l.Explained, e)
+		}
+	}
+	if len(l.Explained) == before {
+		return nil
+	}
+	return r.write(l)
+}
+
+// explainFailure looks for the cause of one failure.
+func (r *runner) explainFailure(ctx context.Context, seed uint64, f Failure) (e Explained) {
+	if r.ExplainFailure != nil {
+		e = r.ExplainFailure(ctx, seed, r.Draw(seed), f)
+		e.Diagnosis = cmp.Or(f.Diagnosis, rank.Undiagnosed)
+		e.Rule = f.problem().rule
+	} else {
+		e = r.Explain(ctx, seed, r.Draw(seed), f.Oracle)
+	}
+	e.Oracle = f.Oracle
+	return e
+}
+
+// shouldExplain reports whether a problem's failure should be explained, and counts it. With Enough, only the final line's failures are
+// explained.
+func (r *runner) shouldExplain(p problem) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.Explain == nil && r.ExplainFailure == nil || r.explained[p] >= Explanations || r.Enough != nil && r.finalLine == nil {
+		return false
+	}
+	r.explained[p]++
+	return true
+}

@@ -1,0 +1,46 @@
+package batch
+
+import (
+	"fmt"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// Counts formats the number of runs with each outcome.
+func Counts(results []*harness.Result) string {
+	counts, known := map[record.Outcome]int{}, 0
+	for _, r := range results {
+		switch {
+		// A run with known failures and an unjudged trial counts as not judged, as it does for the exit status.
+		case len(Unjudged([]*harness.Result{r})) > 0:
+			counts[record.NotJudged]++
+		case r.Known:
+			known++
+		default:
+			counts[r.Outcome]++
+		}
+	}
+	text := fmt.Sprintf("%d passed, %d failed, %d not judged", counts[record.Passed], counts[record.Failed], counts[record.NotJudged])
+	if n := counts[record.NotAsked]; n > 0 {
+		text += fmt.Sprintf(", %d skipped", n)
+	}
+	if known > 0 {
+		text += fmt.Sprintf(", %d failed as known", known)
+	}
+	return text
+}
+
+// Unjudged returns the runs that were not judged. It includes the unjudged trials of a run that failed only in known ways, because a
+// known failure must not hide them.
+func Unjudged(results []*harness.Result) (unjudged []*harness.Result) {
+	for _, r := range results {
+		if r.Outcome == record.NotJudged {
+			unjudged = append(unjudged, r)
+		} else if r.Known {
+			unjudged = append(unjudged, Unjudged(r.Trials)...)
+		}
+	}
+
+	return unjudged
+}

@@ -1,0 +1,35 @@
+package proc
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"sync/atomic"
+)
+
+// Programs get ports below the ephemeral range, so that the kernel does not hand one out before its program listens on it. Each process
+// starts at a different offset.
+const (
+	firstPort = 15000
+	portCount = 15000
+)
+
+var portsTried atomic.Int64
+
+// FreePorts returns n distinct unused ports.
+func FreePorts(n int) (ports []int, err error) {
+	for range portCount {
+		if len(ports) == n {
+			return ports, nil
+		}
+		port := firstPort + (64*os.Getpid()+int(portsTried.Add(1)))%portCount
+		l, listenErr := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		if listenErr != nil {
+			err = listenErr
+			continue
+		}
+		_ = l.Close()
+		ports = append(ports, port)
+	}
+	return nil, fmt.Errorf("find a free port: %w", err)
+}

@@ -1,0 +1,28 @@
+//go:build !linux
+
+package proc
+
+import (
+	"errors"
+	"syscall"
+)
+
+func onOwnThread(f func()) { go f() }
+
+func listen() (int, error) {
+	return -1, errors.New("only Linux can intercept a program's file syncs")
+}
+
+func (p *Process) close() {}
+
+// Sync is an intercepted fsync or fdatasync call. This platform cannot intercept them.
+type Sync struct{ File string }
+
+// Continue does nothing.
+func (Sync) Continue() {}
+
+// Answer does nothing.
+func (Sync) Answer(syscall.Errno) {}
+
+// Each returns at once.
+func (p *Process) Each(func(Sync), func()) {}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package proc
+
+import "net"
+
+func inodeOf(_, _ *net.TCPAddr) uint32 { return 0 }

@@ -1,0 +1,238 @@
+package workspace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"go/version"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/internal/gobuild"
+)
+
+// lineMark ends each line of go.work that Init has written. All other lines are the user's.
+const lineMark = "// stormwatch init"
+
+var markedLineRE = regexp.MustCompile(`(?m)^.*` + lineMark + `[ \t\r]*$\n?`)
+
+// Folder is the folder that [Init] creates. The service's go.mod is in its parent.
+type Folder struct {
+	// Dir is the folder's absolute path, and Source is the absolute path of Stormwatch's source.
+	Dir, Source string
+	// CopyRoot is set if the folder is in an exported copy of a commit, where git's ignore rules do not apply. It is the root of that copy.
+	CopyRoot string
+
+	// followsOuterWork makes the folder follow a go.work above the service's repository.
+	followsOuterWork bool
+}
+
+// IsFromInit reports whether Init has created the folder.
+func (f Folder) IsFromInit() bool { return f.fileContains("go.mod", createdMark) }
+
+// IsSkeleton reports whether the user has yet to write the function run in the folder's main.go.
+func (f Folder) IsSkeleton() bool { return f.fileContains("main.go", skeletonMark) }
+
+func (f Folder) fileContains(name, text string) bool {
+	content, _ := os.ReadFile(filepath.Join(f.Dir, name)) // a missing file contains nothing
+	return strings.Contains(string(content), text)
+}
+
+func (f Folder) workPath() string { return filepath.Join(f.Dir, "go.work") }
+
+func (f Folder) isIgnored(ctx context.Context, file string) bool {
+	isCopy := f.CopyRoot != ""
+	return !isCopy && exec.CommandContext(ctx, "git", "-C", filepath.Dir(file), "check-ignore", "-q", filepath.Base(file)).Run() == nil
+}
+
+// isAboveRepository reports whether the root of a repository, or of its copy, lies between the service and a file in a parent folder.
+func (f Folder) isAboveRepository(file string) bool {
+	for dir := filepath.Dir(f.Dir); len(dir) > len(filepath.Dir(file)); dir = filepath.Dir(dir) {
+		if dir == f.CopyRoot || exists(filepath.Join(dir, ".git")) {
+			return true
+		}
+	}
+	return false
+}
+
+// CheckGate returns an error if the current workspace was created by Init, and a comparison with an earlier commit could pass in it without
+// testing the change. That is the case, for example, if go.work is out of date.
+func CheckGate(ctx context.Context) error {
+	// Ignore the error, because comparing two prebuilt programs needs no Go toolchain.
+	work, _ := gobuild.Command{}.Run(ctx, "env", "GOWORK")
+	f := Folder{Dir: filepath.Dir(work), Source: filepath.Join(filepath.Dir(work), linkName)}
+	switch {
+	case work != f.workPath() || !f.IsFromInit():
+		return nil
+	case f.IsSkeleton():
+		return errors.New("write the function run in stormwatch/main.go first: it must start your etcd code")
+	case f.isIgnored(ctx, work):
+		return errors.New("git ignores stormwatch/go.work, but the old build needs that of its own commit: add it with git add -f")
+	}
+
+	_, changes, err := f.renewedWork(ctx)
+	if len(changes) > 0 && !f.matchesOuterWork(ctx) {
+		return fmt.Errorf("stormwatch/go.work does not match your service, so a change could go untested; "+
+			"run stormwatch init to update it:\n  %s", strings.Join(changes, "\n  "))
+	}
+	return err
+}
+
+// matchesOuterWork reports whether the folder's go.work is up to date with a go.work above the repository. Earlier releases of Init wrote
+// such a file, and it hides no change.
+func (f Folder) matchesOuterWork(ctx context.Context) bool {
+	f.followsOuterWork = true
+	_, changes, err := f.renewedWork(ctx)
+	return err == nil && len(changes) == 0
+}
+
+// RenewWork makes the folder's go.work match the service.
+func (f Folder) RenewWork(ctx context.Context) error {
+	work, _, err := f.renewedWork(ctx)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(f.workPath(), work, 0o644)
+}
+
+// renewedWork returns the go.work that the folder should have: the user's lines, and then those that the service needs. The changes list
+// how it differs from the present file, each line with a + or a -. Order, layout and comments do not count.
+func (f Folder) renewedWork(ctx context.Context) (work []byte, changes []string, err error) {
+	wanted, err := f.wantedWork(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	content, err := os.ReadFile(f.workPath())
+	if errors.Is(err, os.ErrNotExist) {
+		content = []byte(skeletonFile("go.work"))
+	} else if err != nil {
+		return nil, nil, err
+	}
+	present, _, err := f.editWork(ctx, content)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	if version.Compare("go"+present.Go, "go"+wanted.Go) < 0 {
+		changes = append(changes, "+ go "+wanted.Go)
+	} else {
+		wanted.Go = present.Go
+	}
+	users, text, err := f.editWork(ctx, markedLineRE.ReplaceAll(content, nil), "-go="+wanted.Go)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	work = []byte(text + "\n\n")
+	for _, line := range wanted.lines() {
+		if i := slices.IndexFunc(users.lines(), line.hasSameSubject); i >= 0 {
+			return nil, nil, fmt.Errorf("your line %q in stormwatch/go.work takes the place of %q, which the service needs: "+
+				"remove yours, and run stormwatch init", users.lines()[i], line)
+		}
+		if !slices.Contains(present.lines(), line) {
+			changes = append(changes, "+ "+line.String())
+		}
+		work = fmt.Appendln(work, line, lineMark)
+	}
+	for _, line := range present.lines() {
+		if !slices.Contains(append(wanted.lines(), users.lines()...), line) {
+			changes = append(changes, "- "+line.String())
+		}
+	}
+	return work, changes, nil
+}
+
+// wantedWork returns what the folder's go.work needs for today's service. The versions are those that stormwatch test would use.
+func (f Folder) wantedWork(ctx context.Context) (work manifest, err error) {
+	b := build{arguments: arguments{clone: f.Source}, notes: io.Discard}
+	b.goCommand = gobuild.Command{Dir: filepath.Dir(f.Dir), Env: []string{"GOWORK=auto"}}
+	service, err := readService(ctx, b.goCommand.Dir)
+	if err != nil {
+		return work, err
+	}
+	// Skip the service's go.work if git ignores it, or if it is above the repository. Such a file belongs to one developer, so the result
+	// would differ between clones.
+	p := project{root: service}
+	path, _ := b.goCommand.Run(ctx, "env", "GOWORK")
+	skipsOuterWork := path != "" && !f.followsOuterWork && f.isAboveRepository(path)
+	if !skipsOuterWork && !f.isIgnored(ctx, path) {
+		if p, err = loadProject(ctx, b.goCommand); err != nil {
+			return work, err
+		}
+	}
+	p.modules = slices.DeleteFunc(p.modules, func(m manifest) bool { return m.dir == f.Dir || m.Module == service.Module })
+	// Always include the service, even if its own go.work does not list it.
+	p.modules = slices.Insert(p.modules, 0, service)
+	if p, err = b.enterWorkspace(ctx, p); err != nil {
+		return work, err
+	}
+
+	work = manifest{dir: f.Dir, Go: p.goVersion(), Use: []use{{"."}}, Replace: p.workReplacements()}
+	for _, m := range p.modules {
+		if m.isStormwatch() {
+			m.dir = linkName
+		}
+		work.Use = append(work.Use, use{m.dir})
+	}
+	return work, nil
+}
+
+// editWork applies the flags of go work edit to the content of the folder's go.work, and returns the result both parsed and as text.
+func (f Folder) editWork(ctx context.Context, content []byte, flags ...string) (m manifest, text string, err error) {
+	scratch, err := os.MkdirTemp("", "stormwatch-init-")
+	if err != nil {
+		return m, "", err
+	}
+	defer os.RemoveAll(scratch)
+	if err := os.WriteFile(filepath.Join(scratch, "go.work"), content, 0o600); err != nil {
+		return m, "", err
+	}
+
+	goCommand := gobuild.Command{Dir: scratch, Env: []string{"GOWORK=off"}}
+	if m, err = readManifest(ctx, goCommand, "work", "go.work"); err != nil {
+		return m, "", fmt.Errorf("correct or delete stormwatch/go.work, and run stormwatch init: %w", err)
+	}
+	m.dir = f.Dir
+	text, err = goCommand.Run(ctx, slices.Concat([]string{"work", "edit", "-print"}, flags, []string{"go.work"})...)
+	return m, text, err
+}
+
+// workLine is a line of a go.work. Its subject is the part that another line must not repeat, such as "replace example.com/lib".
+type workLine struct{ subject, rest string }
+
+func (l workLine) String() string { return l.subject + l.rest }
+
+func (l workLine) hasSameSubject(other workLine) bool { return l.subject == other.subject }
+
+// lines returns the use and replace lines of a go.work, with relative paths.
+func (m manifest) lines() (all []workLine) {
+	for _, u := range m.Use {
+		all = append(all, workLine{subject: "use " + m.relative(u.DiskPath)})
+	}
+	for _, r := range m.Replace {
+		target := r.New.Path + " " + r.New.Version
+		if r.New.Version == "" {
+			target = m.relative(r.New.Path)
+		}
+		all = append(all, workLine{"replace " + r.Old.Path, " " + strings.TrimSpace(r.Old.Version+" => "+target)})
+	}
+	return all
+}
+
+// relative returns the path of a folder relative to the manifest, in the syntax of a go.work.
+func (m manifest) relative(path string) string {
+	path, _ = filepath.Rel(m.dir, resolve(m.dir, path)) // cannot fail, since both paths are absolute
+	if path != "." && filepath.IsLocal(path) {
+		path = "./" + path
+	}
+	if strings.ContainsAny(path, " \"'`()[]{},") {
+		return strconv.Quote(path)
+	}
+	return path
+}
