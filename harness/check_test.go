@@ -37,7 +37,7 @@ func runChecked(
 	c.Check = check
 	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{spec}, Body: body}
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, c, harness.Options{Seed: 1})
-	if i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Oracle == "end state" }); i >= 0 {
+	if i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Check == "end state" }); i >= 0 {
 		return r, r.Verdicts[i]
 	}
 	return r, record.Verdict{}
@@ -75,7 +75,7 @@ func TestFailedCheckSaysWhetherAFaultCameFirst(t *testing.T) {
 				step(w)
 			}
 		})
-		require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
+		require.Equal(t, []string{"end state"}, r.FailedChecks(), r)
 		require.Regexp(t, want+": alpha: two orders have the number 17$", v.Evidence)
 		require.Equal(t, test.trigger, v.Trigger, want)
 		for _, sent := range r.Record.Traffic {

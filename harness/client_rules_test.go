@@ -286,5 +286,5 @@ func TestUnusedClusterDoesNotBlockTheVerdict(t *testing.T) {
 	r := execute(t, clusters, client, func(w *harness.World) { w.StartManager() })
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Regexp(t, `not tested: its watch or poll of /none/\* got no update; .* with harness.Keys`, r.String())
-	require.Regexp(t, `follows no key in \w+ that could be updated`, fmt.Sprint(r.NotAsked()))
+	require.Regexp(t, `follows no key in \w+ that could be updated`, fmt.Sprint(r.Skipped()))
 }

@@ -89,7 +89,7 @@ func inNewWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Option
 		// A view that drops an entry after a fault counts as stalled, which is known only from the finished record. The requirements were
 		// evaluated during the run, so evaluate them again.
 		if check.DropsFacts(ran.record) {
-			ran.record.Checks, _ = check.JudgeRequirements(ran.record)
+			ran.record.Requirements, _ = check.JudgeRequirements(ran.record)
 		}
 		ran.invalid = w.run.Cause()
 		ran.stalled = w.withStarvation(ran.record, stalled)

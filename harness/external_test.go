@@ -41,7 +41,7 @@ func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
 	}
 	r := execute(t, oneMember, plain(), func(w *harness.World) {
 		w.StartManager()
-		w.Sleep(w.Bounds().Failover())
+		w.Sleep(w.Bounds().FaultEstimate())
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Len(t, r.Record.Faults, 1)
@@ -50,7 +50,7 @@ func TestExternalFailpointIsRecordedAsFault(t *testing.T) {
 	want := record.ScopeOf("alpha", 0, "m1")
 	want.Slow = time.Second
 	require.Equal(t, want, f.Scope)
-	require.Greater(t, r.MaxStaleness, r.Record.Bounds().Calm(), "a client in its place waits as long")
+	require.Greater(t, r.MaxStaleness, r.Record.Bounds().DeliveryTime(), "a client in its place waits as long")
 	require.Less(t, f.To, time.Duration(0), "nobody heals it")
 }
 
@@ -63,7 +63,7 @@ func TestExternalFailpointAppearsInEvidence(t *testing.T) {
 	c, views := freezableCandidate()
 	r := execute(t, oneMember, c, func(w *harness.World) {
 		w.StartManager()
-		w.Sleep(w.Bounds().Failover())
+		w.Sleep(w.Bounds().FaultEstimate())
 		views.freezeFor(w, 5*time.Second)
 	})
 	require.Contains(t, requireFailure(t, r, "freshness"), "since GO_FAILPOINTS("+failpoints+") began")

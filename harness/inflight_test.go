@@ -34,7 +34,7 @@ func TestInFlightUpdateDoesNotProveRecovery(t *testing.T) {
 		w.Inject(fault.WithholdEvents(alpha.Leader())).RequireRecovery(alpha)
 	}}
 	r := harness.Execute(t.Context(), e, s, c, harness.Options{Seed: 1})
-	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r.String())
+	require.Equal(t, []string{"freshness"}, r.FailedChecks(), r.String())
 	require.Contains(t, r.Failed()[0].Evidence, "WithholdEvents(alpha/m")
 	require.Less(t, r.Recovery, time.Duration(0))
 

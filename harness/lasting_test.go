@@ -107,7 +107,7 @@ func TestStallingViewNeverPasses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := c.run(t)
-			require.Equal(t, []string{"freshness"}, r.FailedOracles(), r.String())
+			require.Equal(t, []string{"freshness"}, r.FailedChecks(), r.String())
 			require.LessOrEqual(t, r.Recovery, time.Duration(0), "it has no recovery time")
 			require.Regexp(t, c.symptom, r.Failed()[0].Symptom)
 		})

@@ -38,7 +38,7 @@ func TestBatchingIsAllowedWithinLimit(t *testing.T) {
 		return execute(t, oneMember, batching(interval, within), func(w *harness.World) {
 			w.StartManager()
 			w.Sleep(30 * time.Second)
-		}).FailedOracles()
+		}).FailedChecks()
 	}
 	require.Empty(t, failed(time.Second, 0))
 	require.Equal(t, []string{"freshness"}, failed(3*time.Second, 0))
@@ -52,7 +52,7 @@ func TestWithinInTimingIsTheGeneralLimit(t *testing.T) {
 		return execute(t, oneMember, c, func(w *harness.World) {
 			w.StartManager()
 			w.Sleep(30 * time.Second)
-		}).FailedOracles()
+		}).FailedChecks()
 	}
 	require.Empty(t, failed(10*time.Second, 0))
 	require.Equal(t, []string{"freshness"}, failed(10*time.Second, 2*time.Second), "Within.Any takes precedence")
@@ -97,7 +97,7 @@ func TestLeaseOutageKeepsViewDeadline(t *testing.T) {
 		}
 		w.Inject(fault.WithholdEvents(alpha.Leader())).RequireRecovery(alpha)
 	})
-	require.Contains(t, r.FailedOracles(), "freshness", r.String())
+	require.Contains(t, r.FailedChecks(), "freshness", r.String())
 }
 
 func TestLateRecoveryReportsPromisedLimit(t *testing.T) {
@@ -109,7 +109,7 @@ func TestLateRecoveryReportsPromisedLimit(t *testing.T) {
 		w.Sleep(30 * time.Second)
 		w.Inject(fault.DelayWatch(alpha.Followers()[0], limit*5/6)).RequireRecovery(alpha)
 	})
-	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r.String())
+	require.Equal(t, []string{"freshness"}, r.FailedChecks(), r.String())
 	require.Equal(t, limit, r.Bound)
 	require.Greater(t, r.Recovery, limit)
 }

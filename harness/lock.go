@@ -31,15 +31,15 @@ func (w *World) RequireOwner(c *Cluster) {
 		if w.managers.LongLeaseReason != "" && w.Timing().LeaseTTL == 0 {
 			w.Skip(longLeaseSkip)
 		}
-		w.expect(runstate.Expectation(runstate.Owner, c.Name(), record.Passed, "%s has an owner for everything after %s", c, took))
+		w.expect(runstate.NewRequirement(runstate.Owner, c.Name(), record.Passed, "%s has an owner for everything after %s", c, took))
 		return
 	}
 	outcome := record.Failed
 	// A missing owner fails the run here only if the lock was never held. A program with Leads or Works held its lock before it was ready.
 	if w.managers.HasAbandonedLock(c) || w.judgesWork() {
-		outcome = record.NotAsked
+		outcome = record.Skipped
 	}
-	w.expect(runstate.Expectation(runstate.Owner, c.Name(), outcome, "%s: no client claims %s after %s: %s",
+	w.expect(runstate.NewRequirement(runstate.Owner, c.Name(), outcome, "%s: no client claims %s after %s: %s",
 		c, strings.Join(without, ", "), took, describeCluster(w.run.Recorder, c, w.Elapsed())))
 }
 

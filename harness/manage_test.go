@@ -70,7 +70,7 @@ func TestHungCallIsTheOnlyProblemAndNamesItsLine(t *testing.T) {
 		t.Run(call, func(t *testing.T) {
 			c := wrapPlain(func(m harness.Manager) harness.Manager { return wrap(m, make(chan struct{})) })
 			r := execute(t, oneMember, c, startManager)
-			require.Contains(t, r.FailedOracles(), "leaks")
+			require.Contains(t, r.FailedChecks(), "leaks")
 			require.Regexp(t, `has 1 problem:\n\n1\. \w+: hung-\w+: `+call+`.*: it waits at manage_test\.go:\d+\n`,
 				report.Problems([]*harness.Result{r}))
 		})
@@ -163,10 +163,10 @@ func TestStaleViewInEarlierTenureFails(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Leader()))
 		w.Inject(fault.HangDisk(alpha.Leader()))
-		w.Sleep(w.Bounds().Regain(2))
+		w.Sleep(w.Bounds().FailoverBound(2))
 		w.Manage()
 		w.Manage(alpha)
-		w.Sleep(w.Bounds().Regain(1))
+		w.Sleep(w.Bounds().FailoverBound(1))
 	})
 	require.Contains(t, requireFailure(t, r, "freshness"), "HangDisk(alpha/m")
 }
@@ -306,7 +306,7 @@ func (m endpointsOnly) Apply(ctx context.Context, targets []harness.Target) erro
 	return m.Manager.Apply(ctx, targets)
 }
 
-func TestClientsWithOnlyEndpointsAreToldApart(t *testing.T) {
+func TestClientsWithOnlyEndpointsAreDistinguished(t *testing.T) {
 	c := plain()
 	c.New = func(s harness.Setup) (harness.Manager, error) {
 		m, err := plain().New(s)
@@ -375,7 +375,7 @@ func TestManagerMustRevokeAcknowledgedLeases(t *testing.T) {
 			w.Inject(test.fault(w.Cluster("alpha").Leader(), test.method))
 			w.CloseManager()
 		})
-		require.Equal(t, test.leaks, slices.Contains(r.FailedOracles(), "leaks"), r.String())
+		require.Equal(t, test.leaks, slices.Contains(r.FailedChecks(), "leaks"), r.String())
 	}
 }
 
@@ -404,5 +404,5 @@ func TestBackgroundRemovalDuringFaultIsNoLeak(t *testing.T) {
 
 	r := removeAlpha("alpha")
 	require.Equal(t, record.Passed, r.Outcome, r.String())
-	require.Contains(t, removeAlpha("beta").FailedOracles(), "leaks", "a fault in another cluster is no excuse")
+	require.Contains(t, removeAlpha("beta").FailedChecks(), "leaks", "a fault in another cluster is no excuse")
 }

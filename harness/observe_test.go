@@ -63,7 +63,7 @@ func TestOwnKeysAreRecheckedEachTenure(t *testing.T) {
 		require.Equal(t, map[string]int{"beta": 1}[k.Cluster], k.Own, "how many keys the manager keeps in %s", k.Cluster)
 	}
 	for _, v := range r.Verdicts {
-		if v.Oracle == "own keys" {
+		if v.Check == "own keys" {
 			require.Contains(t, v.Evidence, "beta: own key /own disappeared at ")
 		}
 	}

@@ -48,10 +48,10 @@ func (w *World) extendFaults(clusterName, member string) {
 		case !isActiveHere:
 		case len(i.plan.Against) > 0:
 			const why = "cutting off %s/%s: it joined during %s, and could reach both groups"
-			e := runstate.Expectation(runstate.Recovery, clusterName, record.NotAsked, why, clusterName, member, i)
+			e := runstate.NewRequirement(runstate.Recovery, clusterName, record.Skipped, why, clusterName, member, i)
 			e.Rule = rule.Untested
 			e.Verdict.Cluster = clusterName // the note is about this run, and not about the manager in general
-			w.run.Recorder.Check(e)
+			w.run.Recorder.AddRequirement(e)
 		case i.plan.SwitchesNow != nil:
 			i.extend(member)
 		}

@@ -266,7 +266,7 @@ func TestLoadResumesIfPauseFails(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		hang := w.Inject(fault.HangDisk(alpha.Leader()))
 		w.Sleep(2 * w.Timing().Load)
-		_, refused = alpha.BringToRest()
+		_, refused = alpha.TryPauseLoad()
 		hang.Heal()
 	})
 	require.ErrorContains(t, refused, "cluster alpha: an update is still under way")

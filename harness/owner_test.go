@@ -50,7 +50,7 @@ func TestNewOwnerJudgesLockingCode(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Len(t, r.Record.Owned, 2)
 	for _, v := range r.Verdicts {
-		if v.Oracle == "freshness" || v.Oracle == "recovery" {
+		if v.Check == "freshness" || v.Check == "recovery" {
 			require.Equal(t, "the manager shows nothing", v.Evidence)
 		}
 	}
@@ -66,7 +66,7 @@ func TestNewOwnerJudgesLockingCode(t *testing.T) {
 
 	r = harness.Execute(t.Context(), virtual.New(t, 1), harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: startManager}, c,
 		harness.Options{Seed: 1, Workload: "services"})
-	require.Equal(t, record.NotAsked, r.Outcome)
+	require.Equal(t, record.Skipped, r.Outcome)
 	require.Contains(t, r.Cause, "the workload services has no locks or elections")
 }
 
@@ -120,7 +120,7 @@ func TestMisplacedLockKeyReportsExpectedPrefix(t *testing.T) {
 		return own(ctx, client, harness.Lock{Subject: lock.Subject, Prefix: "/my/election/" + lock.Subject.Name}, owns)
 	}
 	r := execute(t, threeMembers, harness.NewOwner("mine", harness.Mirror{Own: elsewhere}, lock.Workload()), startManager)
-	require.Equal(t, []string{"one owner"}, r.FailedOracles(), r.String())
+	require.Equal(t, []string{"one owner"}, r.FailedChecks(), r.String())
 	require.Regexp(t, `the declared prefix (/locks/backup/|/leaders/scheduler/) never had a key, .* lies outside it`, r.String())
 }
 

@@ -39,7 +39,7 @@ func executeWithCopies(ctx context.Context, e Engine, s Scenario, c Candidate, o
 	large, copies := cluster.WithCopies(given, prefixes, size)
 	if len(copies) == 0 {
 		why := fmt.Sprintf("the client reads no prefix that has some of the given keys, and fewer than %d", size)
-		first.withdraw(record.NotAsked, why)
+		first.withdraw(record.Skipped, why)
 		return first
 	}
 

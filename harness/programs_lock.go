@@ -21,10 +21,10 @@ func (w *World) startStandby(first *managers.Manager) {
 	w.standby = true
 
 	lock := w.managers.Lock()
-	found := runstate.Expectation(runstate.Owner, lock.Cluster, record.Passed, "the lock is %s in %s", lock, lock.Cluster)
+	found := runstate.NewRequirement(runstate.Owner, lock.Cluster, record.Passed, "the lock is %s in %s", lock, lock.Cluster)
 	found.Rule = rule.LockFound
 	w.expect(found)
 	// Wait until the record shows who holds the lock that was just found.
-	w.await(w.Bounds().Calm(), func() bool { return len(w.managers.VacantLocks(w.Cluster(lock.Cluster))) == 0 })
+	w.await(w.Bounds().DeliveryTime(), func() bool { return len(w.managers.VacantLocks(w.Cluster(lock.Cluster))) == 0 })
 	w.must(first.LearnTTL())
 }

@@ -39,7 +39,7 @@ func TestWatchedRoleFailsDetachedManager(t *testing.T) {
 				resolve(w)
 			}}, c, harness.Options{})
 			require.Equal(t, record.Failed, r.Outcome, r.String())
-			require.Contains(t, r.FailedOracles(), "freshness")
+			require.Contains(t, r.FailedChecks(), "freshness")
 		})
 	}
 }

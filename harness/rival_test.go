@@ -48,13 +48,13 @@ func TestClientFaultAffectsOnlyOneManager(t *testing.T) {
 		w.StartManager()
 		w.StartRival()
 		cut = w.Inject(fault.BlackholeManager(alpha, 2))
-		w.Sleep(10 * w.Bounds().Failover())
+		w.Sleep(10 * w.Bounds().FaultEstimate())
 		cut.RequireCalm("alpha")
-		require.True(t, !w.Lost(alpha, record.LostReach))
+		require.True(t, !w.Lost(alpha, record.Outage))
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	rival := r.Record.Others[0]
-	blind := func(l record.Limit) bool { return l.Of == record.LostReach }
+	blind := func(l record.Limit) bool { return l.Of == record.Outage }
 	require.False(t, slices.ContainsFunc(r.Record.Allowed(r.Record.Tenures[0]), blind))
 	require.True(t, slices.ContainsFunc(rival.Allowed(rival.Tenures[0]), blind))
 	stale := func(r *record.Record) (worst time.Duration) {
@@ -63,8 +63,8 @@ func TestClientFaultAffectsOnlyOneManager(t *testing.T) {
 		}
 		return worst
 	}
-	require.Greater(t, stale(rival), 9*r.Record.Bounds().Failover())
-	require.Less(t, stale(r.Record), r.Record.Bounds().Failover())
+	require.Greater(t, stale(rival), 9*r.Record.Bounds().FaultEstimate())
+	require.Less(t, stale(r.Record), r.Record.Bounds().FaultEstimate())
 }
 
 func TestRivalFailureNamesTheRival(t *testing.T) {
@@ -87,7 +87,7 @@ func TestRivalFailureNamesTheRival(t *testing.T) {
 	require.Equal(t, record.Failed, r.Outcome)
 	var failures []string
 	for _, v := range r.Failed() {
-		failures = append(failures, v.Oracle+": "+v.Evidence)
+		failures = append(failures, v.Check+": "+v.Evidence)
 	}
 	require.Contains(t, failures[0], "manager 2", failures)
 }

@@ -101,7 +101,7 @@ func TestClientMayWriteTheWrittenKey(t *testing.T) {
 				w.Inject(fault.RestoreBumped(alpha))
 				release()
 			})
-			require.Equal(t, test.failed, r.FailedOracles(), r)
+			require.Equal(t, test.failed, r.FailedChecks(), r)
 			require.NotEqual(t, record.NotJudged, r.Outcome, r)
 		})
 	}

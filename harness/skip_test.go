@@ -29,19 +29,19 @@ func TestRequirementsAfterOutageAreTried(t *testing.T) {
 		"recovery": func(w *harness.World, i *harness.Injection) { i.RequireRecovery(w.Cluster("alpha")) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var last record.Expectation
+			var last record.Requirement
 			r := execute(t, oneMember, scenarios.Reference(), func(w *harness.World) {
 				w.StartManager()
 				outage := blackholeMembers(w, w.Cluster("alpha"))
-				w.Sleep(w.Bounds().Failover())
+				w.Sleep(w.Bounds().FaultEstimate())
 				outage.Heal()
 				requirement(w, outage)
 
-				checks := w.Snapshot().Checks
+				checks := w.Snapshot().Requirements
 				last = checks[len(checks)-1]
 			})
 			require.Equal(t, record.Passed, r.Outcome, r.String())
-			require.Equal(t, name, last.Oracle)
+			require.Equal(t, name, last.Check)
 			require.Equal(t, record.Passed, last.Outcome, last.Evidence)
 		})
 	}
@@ -86,7 +86,7 @@ func TestRequirementsDuringOutageAreNotTested(t *testing.T) {
 				}
 				outage := blackholeMembers(w, alpha)
 				if test.noticed {
-					w.Sleep(w.Bounds().Failover())
+					w.Sleep(w.Bounds().FaultEstimate())
 				}
 
 				began := w.Elapsed()

@@ -185,7 +185,7 @@ func TestLongBackoffCountsOnce(t *testing.T) {
 		w.Sleep(55 * time.Second)
 		hang.Heal()
 	})
-	require.Contains(t, r.FailedOracles(), "freshness", r.String())
+	require.Contains(t, r.FailedChecks(), "freshness", r.String())
 }
 
 func TestFaultLimitCoversDeadConnections(t *testing.T) {

@@ -27,7 +27,7 @@ func TestWakeupDelaysSumOverWindow(t *testing.T) {
 func failedResult() Result {
 	return Result{
 		Outcome: record.Failed, Record: record.Empty(),
-		Verdicts: []record.Verdict{{Oracle: "freshness", Outcome: record.Failed, Evidence: "stale"}},
+		Verdicts: []record.Verdict{{Check: "freshness", Outcome: record.Failed, Evidence: "stale"}},
 	}
 }
 
@@ -49,7 +49,7 @@ func TestStallExcusesOnlyUnsuccessfulRuns(t *testing.T) {
 
 	for _, r := range []Result{
 		{Outcome: record.Passed},
-		{Outcome: record.NotAsked, Cause: "no owners"},
+		{Outcome: record.Skipped, Cause: "no owners"},
 		{Outcome: record.NotJudged, Usage: true, Cause: "two members"},
 	} {
 		before := r

@@ -28,7 +28,7 @@ func TestOutageWithoutFaultIsStarvation(t *testing.T) {
 		r.Clusters = []record.Cluster{{Name: "alpha"}, {Name: "beta"}}
 		r.Faults = []record.Fault{{From: time.Second, To: -1, Scope: record.Scope{Cluster: test.faulty}}}
 		r.Commits = []record.Commit{{Cluster: "beta", Begun: began, At: began + test.write}}
-		r.Sights = []record.Sight{
+		r.ControlReads = []record.ControlRead{
 			{Cluster: "beta", Sent: began, Answered: -1},
 			{Cluster: "beta", Sent: began + test.outage, Answered: began + test.outage},
 		}

@@ -44,7 +44,7 @@ func TestStarvedControlClientIsAStall(t *testing.T) {
 	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		alpha := w.Cluster("alpha")
 		w.StartManager(harness.WatchOn(alpha.Member("m2")))
-		w.Sleep(w.Bounds().Usual())
+		w.Sleep(w.Bounds().SteadyStateLimit())
 
 		e.starving.Store(true)
 		w.Inject(fault.Blackhole(alpha.Member("m2"))).RequireRecovery(alpha)

@@ -16,7 +16,7 @@ func TestSeriesKeepsEachFieldOfARun(t *testing.T) {
 		Scenario: "scenario", Engine: "engine", Manager: "manager", Workload: "workload", Seed: 1, Again: "again", Job: true,
 		Outcome: record.Failed, Cause: "cause", Usage: true, Stalled: &StalledError{},
 		Recovery: 2, Bound: 3, Waited: 4, MaxStaleness: 5, Wall: 6, Virtual: 7,
-		Verdicts: []record.Verdict{{Oracle: "freshness"}}, Record: &record.Record{}, Harm: &judge.Harm{},
+		Verdicts: []record.Verdict{{Check: "freshness"}}, Record: &record.Record{}, Harm: &judge.Harm{},
 	}
 	setAfterTheRun := []string{"Runs", "LaterRuns", "Known", "Digest", "Trials", "Schedule", "Unconfirmed"}
 	for field, value := range reflect.ValueOf(*one).Fields() {

@@ -40,7 +40,7 @@ func (w *World) HoldValues(c *Cluster) (release func()) {
 func (w *World) holdMissedUpdate(m *managers.Manager, c *Cluster) {
 	allowed := allowedStaleness(m.Recorder, c)
 	isStale := func() bool { return m.Recorder.Age(c.Name()) > allowed }
-	isExcused := w.Lost(c, record.LostReach) || w.isStandby(m)
+	isExcused := w.Lost(c, record.Outage) || w.isStandby(m)
 	if !w.showsValues() || isExcused || isStale() {
 		return
 	}
@@ -49,12 +49,12 @@ func (w *World) holdMissedUpdate(m *managers.Manager, c *Cluster) {
 	isComplete := func() bool { return m.Recorder.Complete(c.Name()) }
 	w.await(allowed, isComplete)
 	w.await(allowed, func() bool { return !isComplete() })
-	resume, err := c.BringToRest()
+	resume, err := c.TryPauseLoad()
 	if err != nil {
 		return // the workload continues, and the requirement stays undecided
 	}
 
-	w.await(allowed+w.Bounds().Usual(), isComplete)
+	w.await(allowed+w.Bounds().SteadyStateLimit(), isComplete)
 	if isStale() && w.hasFailedCheck() {
 		// Leave the workload paused, because another update could look like a recovery.
 		return

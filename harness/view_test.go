@@ -43,10 +43,10 @@ func execute(t *testing.T, clusters []harness.Spec, c harness.Candidate, body fu
 }
 
 // requireFailure requires that only the given check has failed, and returns the evidence of its first verdict.
-func requireFailure(t *testing.T, r *harness.Result, oracle string) string {
+func requireFailure(t *testing.T, r *harness.Result, checkName string) string {
 	t.Helper()
 	require.Equal(t, record.Failed, r.Outcome, r.String())
-	require.Equal(t, []string{oracle}, r.FailedOracles(), r.String())
+	require.Equal(t, []string{checkName}, r.FailedChecks(), r.String())
 	return r.Failed()[0].Evidence
 }
 
@@ -77,7 +77,7 @@ func TestBlockingViewIsReported(t *testing.T) {
 	})
 	r := execute(t, oneMember, c, startManager)
 	require.Equal(t, record.Failed, r.Outcome, r.String())
-	require.Equal(t, []string{"honesty", "leaks"}, []string{r.Failed()[0].Oracle, r.Failed()[1].Oracle}, r.String())
+	require.Equal(t, []string{"honesty", "leaks"}, []string{r.Failed()[0].Check, r.Failed()[1].Check}, r.String())
 	require.Contains(t, r.Failed()[0].Evidence, "View has not answered after 1s, allowed 5ms")
 	require.Contains(t, r.Failed()[1].Evidence, "goroutine: ")
 }
@@ -130,7 +130,7 @@ func TestIgnoredEventsAreBlamedOnClient(t *testing.T) {
 		w.StartManager()
 		w.Sleep(20 * time.Second)
 	})
-	require.Equal(t, "freshness", r.FailedOracles()[0], r.String())
+	require.Equal(t, "freshness", r.FailedChecks()[0], r.String())
 	require.Regexp(t, `^the view of alpha was .* old, .* more than allowed: `+
 		`etcd delivered the update at \S+s, but it was not shown\n`, r.Failed()[0].Evidence)
 }

@@ -71,7 +71,7 @@ func TestWorkloadMayWriteRarely(t *testing.T) {
 			w.RequireFresh(alpha)
 		})
 		if hurt {
-			require.Equal(t, "freshness", r.Failed()[0].Oracle, r.String())
+			require.Equal(t, "freshness", r.Failed()[0].Check, r.String())
 		} else {
 			require.Equal(t, record.Passed, r.Outcome, r.String())
 		}
@@ -116,5 +116,5 @@ func TestWorkloadMayPauseBetweenFacts(t *testing.T) {
 	}
 	r := run(fault.Blackhole)
 	require.Equal(t, record.Failed, r.Outcome, r.String())
-	require.Equal(t, "freshness", r.Failed()[0].Oracle, r.String())
+	require.Equal(t, "freshness", r.Failed()[0].Check, r.String())
 }

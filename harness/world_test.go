@@ -280,10 +280,10 @@ func TestInapplicableChecksAreSkipped(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	asked := map[string]record.Outcome{}
 	for _, v := range r.Verdicts {
-		asked[v.Oracle] = v.Outcome
+		asked[v.Check] = v.Outcome
 	}
-	for _, oracle := range []string{"idle timeout", "idle timeout said", "own keys"} {
-		require.Equal(t, record.NotAsked, asked[oracle], oracle)
+	for _, checkName := range []string{"idle timeout", "idle timeout said", "own keys"} {
+		require.Equal(t, record.Skipped, asked[checkName], checkName)
 	}
 }
 

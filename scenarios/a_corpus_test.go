@@ -44,7 +44,7 @@ func TestCorpusCatchesFlawedManagers(t *testing.T) {
 		r := harness.Execute(t.Context(), virtual.New(t, s.Run.Seed), s.Scenario(corpus), c,
 			harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload})
 		requireJudged(t, r)
-		require.Contains(t, r.FailedOracles(), s.Run.Fails, r.String())
+		require.Contains(t, r.FailedChecks(), s.Run.Fails, r.String())
 	})
 }
 

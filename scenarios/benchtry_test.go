@@ -135,7 +135,7 @@ func observe(c bench.Case, r *record.Record) (o observation) {
 	end := from + watchTime
 
 	o.stuck = !slices.ContainsFunc(r.Commits, func(commit record.Commit) bool {
-		at, delivered := r.ToldAt(commit)
+		at, delivered := r.DeliveredAt(commit)
 		return commit.Begun > from && delivered && at < end
 	})
 
@@ -145,12 +145,12 @@ func observe(c bench.Case, r *record.Record) (o observation) {
 		if p.At <= from || p.At >= end {
 			continue
 		}
-		isStale := p.Staleness > r.CalmAt("alpha", p.At)
+		isStale := p.Staleness > r.SteadyStateLimit("alpha", p.At)
 		if isStale || last.Newest <= from {
 			o.took = p.At - from
 		}
 		o.relapsed = o.relapsed || isStale && hadCaughtUp
-		hadCaughtUp = hadCaughtUp || !isStale && last.Staleness > r.CalmAt("alpha", last.At)
+		hadCaughtUp = hadCaughtUp || !isStale && last.Staleness > r.SteadyStateLimit("alpha", last.At)
 		last = p
 	}
 

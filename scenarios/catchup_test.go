@@ -52,7 +52,7 @@ func TestOnlyTheClientsOwnCallsCountAsRequests(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r)
 
 	r = execute(t, readsFail, readsWithin(5*time.Millisecond))
-	require.Contains(t, r.FailedOracles(), "gentleness", r)
+	require.Contains(t, r.FailedChecks(), "gentleness", r)
 }
 
 // When this client reads again, it removes from its cache only the keys that its previous read returned. So it keeps a deleted key that it

@@ -116,7 +116,7 @@ func TestCallsOnClosedClientMustStop(t *testing.T) {
 			continue
 		}
 
-		require.Equal(t, []string{"leaks"}, r.FailedOracles(), "%s: %s", test.name, r)
+		require.Equal(t, []string{"leaks"}, r.FailedChecks(), "%s: %s", test.name, r)
 		require.Equal(t, "closed-client", r.Failed()[0].Diagnosis)
 		require.Regexp(t, `^closing_test\.go:\d+ called a client of alpha 2m\S+ after it was closed\.`, r.Failed()[0].Symptom)
 	}
@@ -155,7 +155,7 @@ func TestCloseMustEndPausesBetweenFirstAttempts(t *testing.T) {
 		}
 	}
 	r := execute(t, scenarioByName(t, "close-while-everything-hangs"), withSideTask(sleepsAfterFailure))
-	require.Equal(t, []string{"leaks"}, r.FailedOracles(), r.String())
+	require.Equal(t, []string{"leaks"}, r.FailedChecks(), r.String())
 	require.Contains(t, r.Failed()[0].Evidence, "Close")
 }
 

@@ -212,9 +212,9 @@ func hungFollowerApply(w *harness.World) {
 	w.StartManager(harness.WatchOn(leader))
 
 	first, second := w.Inject(fault.HangApply(others[0])), w.Inject(fault.HangApply(others[1]))
-	w.Sleep(waitBounds(w).Failover())
+	w.Sleep(waitBounds(w).FaultEstimate())
 	freeze := w.Inject(fault.Freeze(leader))
-	w.Sleep(2 * waitBounds(w).Failover())
+	w.Sleep(2 * waitBounds(w).FaultEstimate())
 	freeze.RequireCalm("beta")
 
 	first.Heal()

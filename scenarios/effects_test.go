@@ -114,5 +114,5 @@ func TestSkipWithoutLeaseHidesNoFailure(t *testing.T) {
 		return (&plainClient{shape: "watcher"}).run(ctx, client)
 	}, harness.Keys(map[string]string{"/shop/limit": "17"}))
 	r := execute(t, scenarioByName(t, "keepalive-dropped"), leaky)
-	require.Equal(t, []string{"leaks"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"leaks"}, r.FailedChecks(), r)
 }

@@ -51,14 +51,14 @@ func runOnEmbeddedClusters(t *testing.T, s harness.Scenario, c harness.Candidate
 		r := harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Seed: 1, Dir: t.TempDir()})
 		if isFlawed {
 			// A scheduling delay can hide the flaw, because the rest of the run is not judged. Repeat then tries again.
-			assert.Contains(a, r.FailedOracles(), c.Caught)
+			assert.Contains(a, r.FailedChecks(), c.Caught)
 		}
 		return r
 	})
 
 	t.Log(r)
-	for _, e := range r.Record.Checks {
-		t.Logf("%s: %s", e.Oracle, e.Evidence)
+	for _, e := range r.Record.Requirements {
+		t.Logf("%s: %s", e.Check, e.Evidence)
 	}
 
 	if !isFlawed {

@@ -27,7 +27,7 @@ func TestFailpointDeposesTheLeader(t *testing.T) {
 		path := "stormwatch/alpha/" + leader.Name() + "/wal-save"
 		w.Inject(fault.Failpoint(alpha, path, `return("hang")`))
 
-		w.Sleep(w.Bounds().Failover())
+		w.Sleep(w.Bounds().FaultEstimate())
 		assert.NotEqual(t, leader.Name(), alpha.Leader().Name())
 		w.RequireFresh(alpha)
 	}

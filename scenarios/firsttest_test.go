@@ -264,7 +264,7 @@ func TestClientThatNeverLogsInIsSkipped(t *testing.T) {
 	}
 
 	r := executeAdapter(t, "auth-token-expired", withOwnClient(clientv3.Config{Logger: zap.NewNop()}, plainWatcher("/config/")))
-	require.Equal(t, record.NotAsked, r.Outcome, r)
+	require.Equal(t, record.Skipped, r.Outcome, r)
 	require.Contains(t, r.Cause, "the client never read a key or renewed a lease; that cluster needs a login")
 
 	r = executeAdapter(t, "auth-token-expired", plainWatcher("/config/"))

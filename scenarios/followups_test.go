@@ -164,7 +164,7 @@ func TestCorrectClientsPassFollowUps(t *testing.T) {
 			r := execute(t, scenarioByName(t, "request-faults"), c.client)
 			require.Equal(t, record.Passed, r.Outcome, r)
 			require.Subset(t, followUps(r, record.Passed), c.want)
-			require.Empty(t, followUps(r, record.NotAsked), r)
+			require.Empty(t, followUps(r, record.Skipped), r)
 		})
 	}
 }
@@ -220,7 +220,7 @@ func TestTrialNeedsBothFaultsToHit(t *testing.T) {
 		"EndWatch(alpha, 1, Watch); RefuseRequest(alpha, 1, TxnPut)": "client 1 had no Watch",
 	} {
 		r := runTrial(t, "trial running; "+faults, heartbeats(false))
-		require.Equal(t, record.NotAsked, r.Outcome, r)
+		require.Equal(t, record.Skipped, r.Outcome, r)
 		require.Contains(t, r.Cause, cause)
 	}
 }

@@ -75,7 +75,7 @@ func TestClientMayDialLookUpAndHandleSignals(t *testing.T) {
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 
 	r = runFollower(t, candidate, "watch alpha/m1; 5s for 40s WithholdEvents(alpha/m1)")
-	require.Contains(t, r.FailedOracles(), "freshness", "the faults reach it")
+	require.Contains(t, r.FailedChecks(), "freshness", "the faults reach it")
 
 	require.True(t, strings.Contains(queries, "metrics"), "other names are looked up as before")
 	require.False(t, strings.Contains(queries, "alpha"), "a query for a member was sent")

@@ -45,7 +45,7 @@ func TestPassedFaultsHitOrAreNoted(t *testing.T) {
 					r := client.execute(t, seed, s)
 					require.NotEqual(t, record.NotJudged, r.Outcome, "%s\nagain: %s", r, again(t))
 					if s.Leases && shape == "registration" {
-						require.NotEqual(t, record.NotAsked, r.Outcome, "%s\nagain: %s", r, again(t))
+						require.NotEqual(t, record.Skipped, r.Outcome, "%s\nagain: %s", r, again(t))
 					}
 					if r.Outcome == record.Passed {
 						assert.Empty(t, client.silentMisses(r), "%s\nagain: %s", r, again(t))
@@ -59,7 +59,7 @@ func TestPassedFaultsHitOrAreNoted(t *testing.T) {
 // silentMisses describes each fault or load pause of a run that lasted no time, and each fault that missed the client without a note.
 func (c *plainClient) silentMisses(r *harness.Result) (misses []string) {
 	rec := r.Record
-	for _, rest := range rec.Rests {
+	for _, rest := range rec.LoadPauses {
 		if rest.From == rest.To {
 			misses = append(misses, fmt.Sprintf("the load pause of %s at %s lasted no time", rest.Cluster, rest.From))
 		}
@@ -99,7 +99,7 @@ func isStep(rec *record.Record, f record.Fault) bool {
 func isNoted(r *harness.Result, f record.Fault) bool {
 	return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool {
 		coversAllFaults := strings.HasPrefix(v.Evidence, "the scenario is about ")
-		return v.Outcome == record.NotAsked && (coversAllFaults || strings.Contains(v.Evidence, f.Text))
+		return v.Outcome == record.Skipped && (coversAllFaults || strings.Contains(v.Evidence, f.Text))
 	})
 }
 

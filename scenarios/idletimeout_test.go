@@ -62,7 +62,7 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 		{"fails if the declared idle timeout never fires", func(c *timedClient) { c.idleTimer = 0 }, record.Failed, "did not report"},
 		{
 			"is skipped if the client's own writes keep its watch from being idle",
-			func(c *timedClient) { c.writeEvery = 4 * second }, record.NotAsked, "own writes to /topology/tidb/heartbeat",
+			func(c *timedClient) { c.writeEvery = 4 * second }, record.Skipped, "own writes to /topology/tidb/heartbeat",
 		},
 		{
 			"passes if the client's own writes are further apart than its timeout",
@@ -91,7 +91,7 @@ func TestProgressDroppedExplainsItsOutcome(t *testing.T) {
 		{"fails if the client declares IdleUnreported but never ends its watch", unreported(0), record.Failed, "too slow to end"},
 		{
 			"is skipped if the client declares no idle timeout",
-			func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.NotAsked, "IdleTimeout .* Timing",
+			func(c *timedClient) { c.declared.IdleTimeout = 0 }, record.Skipped, "IdleTimeout .* Timing",
 		},
 		{
 			"fails and suggests Kinds if the client omits the kinds that it follows",
@@ -151,7 +151,7 @@ func TestCutOffMemberAccusesNoUnreportedTimeout(t *testing.T) {
 	r := runFollower(t, client.candidate(), "watch alpha/m1; 1s for 40s Rest(alpha); 5s for 30s BlackholeManager(alpha, 1)")
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 
-	r.Record.Told = nil // Remove the deliveries, which the harness cannot record for a client with its own resolver.
+	r.Record.Deliveries = nil // Remove the deliveries, which the harness cannot record for a client with its own resolver.
 	unseen := harness.Judged(*r, r.Record)
 	require.Equal(t, record.Passed, unseen.Outcome, unseen.String())
 	require.Contains(t, unseen.String(), "not tested: whether it ends the watch")
@@ -245,13 +245,13 @@ func TestTimerOnAKeptWatchIsJudged(t *testing.T) {
 	}{
 		"passes if each timeout reports a new error value": {clearsError: true, outcome: record.Passed, text: "manager timed: passed"},
 		"is skipped if each timeout reports the same error value and a response clears it": {
-			sameError: true, clearsError: true, outcome: record.NotAsked, text: bothCauses,
+			sameError: true, clearsError: true, outcome: record.Skipped, text: bothCauses,
 		},
 		"is skipped if the timer fires again only after 30 s of the same silence": {
-			repeatTimer: 30 * time.Second, outcome: record.NotAsked, text: bothCauses,
+			repeatTimer: 30 * time.Second, outcome: record.Skipped, text: bothCauses,
 		},
 		"is skipped if the timer fires only once and its error stays in the view": {
-			firesOnce: true, outcome: record.NotAsked, text: bothCauses,
+			firesOnce: true, outcome: record.Skipped, text: bothCauses,
 		},
 		"fails if the timer fires only once and a response clears its error": {
 			firesOnce: true, clearsError: true, outcome: record.Failed, text: "had fired before",
@@ -286,7 +286,7 @@ func TestEarlyTimerOnQuietClusterHasNoDiagnosis(t *testing.T) {
 	client.idleTimer = client.declared.ProgressInterval / 2
 
 	r := runFollower(t, client.candidate(), "1s for 15s Rest(alpha)")
-	require.Contains(t, r.FailedOracles(), "idle timeout")
+	require.Contains(t, r.FailedChecks(), "idle timeout")
 	require.NotContains(t, r.String(), "false-idle-timeout")
 }
 

@@ -42,7 +42,7 @@ func TestEachClusterHangsWhileOtherIsDown(t *testing.T) {
 	other := map[string]string{"alpha": "beta", "beta": "alpha"}
 	hung := map[string]bool{}
 	for _, f := range r.Record.Faults {
-		for _, outage := range r.Record.Trouble(other[f.Scope.Cluster]).Unreadable {
+		for _, outage := range r.Record.Disruptions(other[f.Scope.Cluster]).Outages {
 			if f.Name == "HangDisk" && outage.From < f.From && f.To <= outage.To {
 				hung[f.Scope.Cluster] = true
 			}

@@ -71,7 +71,7 @@ func TestPromiseReplacesKeepaliveLimit(t *testing.T) {
 		c := watcher{}.candidate()
 		c.Within = within
 		r := runWithSeed(t, "member-frozen", c, 1)
-		require.Contains(t, r.FailedOracles(), "freshness", r)
+		require.Contains(t, r.FailedChecks(), "freshness", r)
 	}
 }
 
@@ -86,13 +86,13 @@ func TestOnlyDeadConnectionsGetKeepaliveLimit(t *testing.T) {
 		"client-blackholed": managerByName(t, "reference"),
 	} {
 		for _, f := range runWithSeed(t, scenario, c, 1).Record.Faults {
-			require.Zero(t, f.Allowance, "%s in %s", f.Text, scenario)
+			require.Zero(t, f.Bound, "%s in %s", f.Text, scenario)
 		}
 	}
 
 	r := runWithSeed(t, "client-blackholed", watcher{}.candidate(), 1).Record
 	hole := r.Faults[0]
-	for _, change := range r.Trouble("alpha").Changed {
-		require.Equal(t, change.From == hole.From, change.Length() > r.Bounds().Regain(1), change.Why)
+	for _, change := range r.Disruptions("alpha").FailoverWindows {
+		require.Equal(t, change.From == hole.From, change.Length() > r.Bounds().FailoverBound(1), change.Why)
 	}
 }

@@ -34,8 +34,8 @@ func TestRevokedLeaseIsLostTwice(t *testing.T) {
 	}
 
 	s := scenarioByName(t, "registration-lease-revoked")
-	require.Contains(t, execute(t, s, registersUpTo(2)).FailedOracles(), "own keys")
-	require.NotContains(t, execute(t, s, registersUpTo(3)).FailedOracles(), "own keys")
+	require.Contains(t, execute(t, s, registersUpTo(2)).FailedChecks(), "own keys")
+	require.NotContains(t, execute(t, s, registersUpTo(3)).FailedChecks(), "own keys")
 }
 
 func TestRepeatedRevocationsSkipAClientWithoutALease(t *testing.T) {
@@ -45,7 +45,7 @@ func TestRepeatedRevocationsSkipAClientWithoutALease(t *testing.T) {
 	}
 
 	r := (&plainClient{shape: "watcher"}).execute(t, 1, scenarioByName(t, "registration-lease-revoked-often"))
-	require.Equal(t, record.NotAsked, r.Outcome, r)
+	require.Equal(t, record.Skipped, r.Outcome, r)
 	require.Empty(t, r.Record.Faults)
 }
 

@@ -75,7 +75,7 @@ func learnerPromoted(w *harness.World) {
 	w.Sleep(reconfigDelay)
 
 	learner := w.Inject(fault.AddLearner(alpha))
-	w.Sleep(max(w.Bounds().Discovered(), 2*waitBounds(w).Failover()))
+	w.Sleep(max(w.Bounds().Discovered(), 2*waitBounds(w).FaultEstimate()))
 	learner.RequireRecovery(alpha)
 	learner.RequireCalm("beta")
 

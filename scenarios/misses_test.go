@@ -122,7 +122,7 @@ func TestElectionsLeaseIsNotThatOfTheKey(t *testing.T) {
 	}, harness.Keys(nil))
 
 	r := execute(t, loses(fault.LoseLease), c)
-	require.Equal(t, "own keys", r.Failed()[0].Oracle, r)
+	require.Equal(t, "own keys", r.Failed()[0].Check, r)
 	require.Empty(t, r.Failed()[0].Diagnosis, r)
 }
 
@@ -134,7 +134,7 @@ func TestGoroutineThatWindsDownIsNoLeak(t *testing.T) {
 			return announcer{}.announce(ctx, client)
 		}, harness.Keys(nil))
 		r := execute(t, afterStart(func(*harness.World, *harness.Cluster) {}), c)
-		require.Equal(t, want, r.FailedOracles(), r)
+		require.Equal(t, want, r.FailedChecks(), r)
 	}
 }
 

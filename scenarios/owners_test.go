@@ -36,7 +36,7 @@ func TestCorrectOwnerPassesInRealTime(t *testing.T) {
 // requireClaims fails the test unless the check "one owner" passed. The check does not pass if it had no claim of a lock to judge.
 func requireClaims(t *testing.T, r *harness.Result) {
 	t.Helper()
-	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Oracle == "one owner" })
+	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool { return v.Check == "one owner" })
 	require.GreaterOrEqual(t, i, 0, "the run has no verdict on ownership: %s", r)
 	require.Equal(t, record.Passed, r.Verdicts[i].Outcome, r.Verdicts[i])
 }
@@ -51,7 +51,7 @@ func TestOwnerScenariosSkipNonOwners(t *testing.T) {
 	} {
 		r := harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, "owner-blackholed"), mirror,
 			harness.Options{Seed: 1, Workload: workload})
-		require.Equal(t, record.NotAsked, r.Outcome, r.String())
+		require.Equal(t, record.Skipped, r.Outcome, r.String())
 		require.Equal(t, why, r.Cause)
 	}
 }
@@ -123,7 +123,7 @@ func TestWrongLockPrefixIsNamed(t *testing.T) {
 	// The hint about SetLocks must also be a verdict of its own, because the command gate prints such a verdict even if the failure is not
 	// new.
 	isNote := func(v record.Verdict) bool {
-		return v.Outcome == record.NotAsked && strings.Contains(v.Evidence, "SetLocks")
+		return v.Outcome == record.Skipped && strings.Contains(v.Evidence, "SetLocks")
 	}
 	require.True(t, slices.ContainsFunc(r.Verdicts, isNote), r.Verdicts)
 }

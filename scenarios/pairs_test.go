@@ -233,7 +233,7 @@ func TestStaleRunHasNoShortFault(t *testing.T) {
 		return
 	}
 	r := runFollower(t, managerByName(t, "naive"), "watch alpha/m1; 5s for 40s WithholdEvents(alpha/m1); 38s Compact(alpha)")
-	require.Contains(t, r.FailedOracles(), "freshness")
+	require.Contains(t, r.FailedChecks(), "freshness")
 	require.NotContains(t, fmt.Sprint(r.Verdicts), "keep the fault")
 }
 
@@ -250,7 +250,7 @@ func TestTimeoutDuringBackoffIsNoFalseAlarm(t *testing.T) {
 	client.declared = harness.ManagerTiming{IdleTimeout: time.Second, ProgressInterval: 300 * time.Millisecond}
 
 	r := runFollower(t, client.candidate(), onAllMembers("5s for 11s Reset($)")+"until 40s")
-	require.NotContains(t, r.FailedOracles(), "idle timeout", r.String())
+	require.NotContains(t, r.FailedChecks(), "idle timeout", r.String())
 }
 
 // extraSteps returns the schedule steps for the extra faults. Each extra fault starts once before the long fault and once during it. It
@@ -282,7 +282,7 @@ func (l longFault) test(t *testing.T, extra string) {
 		r := executeBriefly(t, 1, steps.Scenario("pair"), client)
 		isCured := l.isCured != nil && l.isCured(r.Record)
 		isUntested := r.Outcome == record.Passed && strings.Contains(r.String(), "not tested: "+l.doubt)
-		assert.True(t, slices.Contains(r.FailedOracles(), l.check) || isUntested || isCured, "%s\n%s", text, r)
+		assert.True(t, slices.Contains(r.FailedChecks(), l.check) || isUntested || isCured, "%s\n%s", text, r)
 	}
 
 	r := executeBriefly(t, 1, steps.Scenario("pair"), scenarios.Reference())

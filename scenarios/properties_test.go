@@ -44,11 +44,11 @@ func TestIdleTimeoutProperty(t *testing.T) {
 		assert.Equal(t, record.Passed, right.Outcome, right.String())
 
 		early := withTimer(timeout * 4 / 5)
-		assert.Equal(t, []string{"idle timeout"}, early.FailedOracles(), early.String())
+		assert.Equal(t, []string{"idle timeout"}, early.FailedChecks(), early.String())
 		assert.Contains(t, early.String(), "fired early")
 
 		late := withTimer(timeout * 6 / 5)
-		assert.Equal(t, []string{"idle timeout"}, late.FailedOracles(), late.String())
+		assert.Equal(t, []string{"idle timeout"}, late.FailedChecks(), late.String())
 		assert.Contains(t, late.String(), "fired late")
 	})
 }
@@ -79,7 +79,7 @@ func TestFailoverBoundProperty(t *testing.T) {
 		assert.Equal(t, record.Passed, quick.Outcome, quick.String())
 
 		slow := executeBriefly(t, seed, f.scenario(1.2), candidate)
-		assert.Equal(t, []string{"freshness"}, slow.FailedOracles(), slow.String())
+		assert.Equal(t, []string{"freshness"}, slow.FailedChecks(), slow.String())
 	})
 }
 
@@ -132,8 +132,8 @@ func TestTighterLimitProperty(t *testing.T) {
 			derived := executeBriefly(t, seed, scenario, unlimited)
 			limited := run(tight)
 			requireLooserLimitPasses(t, limited, loose)
-			hidden := slices.Contains(derived.FailedOracles(), "freshness") && !slices.Contains(limited.FailedOracles(), "freshness")
-			loosensCalm := !forOneFault && tight > derived.Record.Bounds().Usual()
+			hidden := slices.Contains(derived.FailedChecks(), "freshness") && !slices.Contains(limited.FailedChecks(), "freshness")
+			loosensCalm := !forOneFault && tight > derived.Record.Bounds().SteadyStateLimit()
 
 			switch {
 			case limited.Outcome == record.Passed && run(loose).Outcome != record.Passed:
@@ -171,13 +171,13 @@ func requireLooserLimitPasses(t *testing.T, result *harness.Result, limit time.D
 		r.Timing.Within = limit
 	}
 	for i, f := range r.Faults {
-		if f.Allowance.Name == record.Promised {
-			r.Faults[i].Allowance.Recovery = limit
+		if f.Bound.Name == record.UserLimit {
+			r.Faults[i].Bound.Recovery = limit
 		}
 	}
 
 	for _, v := range harness.Judge(r) {
-		require.NotEqual(t, record.Failed, v.Outcome, "the same run fails %s within %v: %s", v.Oracle, limit, v.Evidence)
+		require.NotEqual(t, record.Failed, v.Outcome, "the same run fails %s within %v: %s", v.Check, limit, v.Evidence)
 	}
 }
 
@@ -198,8 +198,8 @@ func requireFarLimitChangesNothing(t *testing.T, result *harness.Result) {
 	want := times()
 	r.Timing.Within = time.Hour
 	for i := range r.Faults {
-		r.Faults[i].Allowance.Name = record.Promised
-		r.Faults[i].Allowance.Recovery = time.Hour
+		r.Faults[i].Bound.Name = record.UserLimit
+		r.Faults[i].Bound.Recovery = time.Hour
 	}
 	require.Equal(t, want, times())
 }
@@ -267,8 +267,8 @@ func (f timedFailover) scenario(share float64) harness.Scenario {
 func (f timedFailover) moveTime(w *harness.World, start time.Duration, share float64) time.Duration {
 	limit := f.promise
 	if limit == 0 {
-		limit = w.Bounds().Regain(1)
-		for _, outage := range w.Snapshot().Trouble("alpha").Unreadable {
+		limit = w.Bounds().FailoverBound(1)
+		for _, outage := range w.Snapshot().Disruptions("alpha").Outages {
 			start = max(start, outage.To)
 		}
 	}

@@ -78,7 +78,7 @@ func TestOnlyLastingGrowthIsALeak(t *testing.T) {
 
 		r := execute(t, s, c)
 		requireJudged(t, r)
-		require.Equal(t, test.failed, r.FailedOracles(), "%s: %s", test.name, r)
+		require.Equal(t, test.failed, r.FailedChecks(), "%s: %s", test.name, r)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestUndeclaredBackoffGetsDefaultCap(t *testing.T) {
 	// The explanation of the diagnosis long-backoff advises this user limit for a client that keeps gRPC's backoff.
 	c.Within = harness.Limits{Of: map[string]time.Duration{"Reset": 150 * time.Second}}
 	r = execute(t, s, c)
-	require.NotContains(t, r.FailedOracles(), "freshness", r.String())
+	require.NotContains(t, r.FailedChecks(), "freshness", r.String())
 }
 
 func TestBackoffOfDefaultClientIsNotJudged(t *testing.T) {
@@ -114,7 +114,7 @@ func TestBackoffOfDefaultClientIsNotJudged(t *testing.T) {
 	withoutTiming.Timing = nil
 	for _, c := range []harness.Candidate{defaultClient(), withoutTiming} {
 		r := execute(t, scenarioByName(t, "long-outages"), c)
-		require.Equal(t, record.NotAsked, r.Outcome, r.String())
+		require.Equal(t, record.Skipped, r.Outcome, r.String())
 		require.Contains(t, r.Cause, "the client that your code receives has gRPC's default")
 	}
 }

@@ -97,7 +97,7 @@ func TestEachRequestFaultFindsItsBug(t *testing.T) {
 				return
 			}
 			r := runTrial(t, c.trial, c.bug.candidate())
-			require.Equal(t, []string{"recovery"}, r.FailedOracles(), r)
+			require.Equal(t, []string{"recovery"}, r.FailedChecks(), r)
 			require.Equal(t, c.diagnosis, r.Failed()[0].Diagnosis, r)
 			require.Contains(t, r.Failed()[0].Symptom, c.symptom)
 		})
@@ -200,7 +200,7 @@ func TestCheckRunsAfterEachTrial(t *testing.T) {
 	}
 	require.Equal(t, record.Passed, runTrial(t, "trial startup; RefuseRequest(alpha, 1, CompareAndPut:/count)", counter).Outcome)
 	r := runTrial(t, "trial startup; LoseResponse(alpha, 1, CompareAndPut:/count)", counter)
-	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"end state"}, r.FailedChecks(), r)
 	require.Regexp(t, `(?s)^After etcd lost the response .* it has not counted exactly once`, r.Failed()[0].Symptom)
 }
 
@@ -349,7 +349,7 @@ func TestTrialFailsOnlyIfTheSameFailureRepeats(t *testing.T) {
 	}
 	// After a lost lease, this client puts only one of its two keys again. If step is 0, the same key is missing when the trial is
 	// repeated, so the trial fails. If step is 1, the other key is missing, so the trial is skipped.
-	for step, want := range []record.Outcome{record.Failed, record.NotAsked} {
+	for step, want := range []record.Outcome{record.Failed, record.Skipped} {
 		next := 0
 		fickle := harness.NewClient("fickle", func(ctx context.Context, client *clientv3.Client) error {
 			for keys := []string{"/a", "/b"}; ctx.Err() == nil; pause(ctx, time.Second) {

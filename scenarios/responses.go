@@ -33,7 +33,7 @@ func lateEvents(w *harness.World) {
 	// such a manager the delay stays well within the steady-state staleness limit.
 	delay := 2 * w.Bounds().Tolerable()
 	if w.Timing().ProbeInterval == 0 {
-		delay = min(delay, w.Bounds().Usual()/2)
+		delay = min(delay, w.Bounds().SteadyStateLimit()/2)
 	}
 
 	late := w.Inject(fault.DelayWatch(follower, delay))

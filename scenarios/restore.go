@@ -43,7 +43,7 @@ func revisionGoesBack(w *harness.World) {
 	w.Sleep(w.Timing().Election)
 	w.Inject(fault.Backup(alpha))
 	w.StartManager(harness.WatchOn(alpha.Leader()))
-	w.Sleep(2 * waitBounds(w).Failover())
+	w.Sleep(2 * waitBounds(w).FaultEstimate())
 
 	restore := w.Inject(fault.Restore(alpha))
 	restore.RequireRecovery(alpha)
@@ -75,7 +75,7 @@ func restoredAfterOutage(w *harness.World) {
 	w.StartManager()
 	w.Inject(fault.Backup(alpha))
 	// Let the revision advance so far that it does not catch up soon after the restore.
-	w.Sleep(4 * waitBounds(w).Failover())
+	w.Sleep(4 * waitBounds(w).FaultEstimate())
 
 	// Kill the members, because a blackhole would also test the client's keepalive.
 	_, heal := onAll(w, alpha, fault.Kill)

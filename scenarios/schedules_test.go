@@ -40,7 +40,7 @@ func TestDrawnTrialFindsGapAfterRead(t *testing.T) {
 	}
 	s := schedule.Draw(24, schedule.Space{Faults: []string{"ChangeAfterReadBusy"}})
 	r := execute(t, s.Scenario("drawn"), managerByName(t, "watches-from-now"))
-	require.Equal(t, []string{"recovery"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"recovery"}, r.FailedChecks(), r)
 }
 
 func TestScheduleRunsRivalAndCloseSteps(t *testing.T) {

@@ -150,7 +150,7 @@ func TestEachHalfOfCredentialsIsDeclaredAlone(t *testing.T) {
 	}
 
 	c.NoTLS = true
-	require.Equal(t, record.NotAsked, on(harness.Spec{TLS: true}).Outcome)
+	require.Equal(t, record.Skipped, on(harness.Spec{TLS: true}).Outcome)
 	refused := on(harness.Spec{Auth: true})
 	require.Equal(t, record.Failed, refused.Outcome, refused)
 	require.Contains(t, refused.Failed()[0].Symptom, "it never logged in")
@@ -158,5 +158,5 @@ func TestEachHalfOfCredentialsIsDeclaredAlone(t *testing.T) {
 	c.NoTLS = false
 	c.NoPasswords = true
 	require.Equal(t, record.Passed, on(harness.Spec{TLS: true}).Outcome)
-	require.Equal(t, record.NotAsked, on(harness.Spec{Auth: true}).Outcome)
+	require.Equal(t, record.Skipped, on(harness.Spec{Auth: true}).Outcome)
 }

@@ -19,5 +19,5 @@ func size() []harness.Scenario {
 func largePrefixes(w *harness.World) {
 	w.StartManager()
 	// Wait long enough for a request that etcd refuses as too large to be retried, and refused again.
-	w.Sleep(waitBounds(w).Regain(1))
+	w.Sleep(waitBounds(w).FailoverBound(1))
 }

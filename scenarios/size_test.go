@@ -68,9 +68,9 @@ func TestLargePrefixesFindAnOversizedTransaction(t *testing.T) {
 		},
 		"passes a client that halves its batches after a refusal": {archiver(1000, true, keys), record.Passed, "299 copies"},
 		"is skipped if the prefix that the client reads has no keys": {
-			archiver(1000, false, map[string]string{"/limit": "17"}), record.NotAsked, "reads no prefix",
+			archiver(1000, false, map[string]string{"/limit": "17"}), record.Skipped, "reads no prefix",
 		},
-		"is skipped if the client declares no keys": {archiver(1000, false, nil), record.NotAsked, "and there are none"},
+		"is skipped if the client declares no keys": {archiver(1000, false, nil), record.Skipped, "and there are none"},
 	} {
 		r := execute(t, s, c.client)
 		require.Equal(t, c.want, r.Outcome, "%s: %s", name, r)

@@ -55,7 +55,7 @@ func TestStartsOnceGetsWhatApplies(t *testing.T) {
 			require.Len(t, r.Record.Tenures, 1)
 			continue
 		}
-		require.Equal(t, record.NotAsked, r.Outcome, r)
+		require.Equal(t, record.Skipped, r.Outcome, r)
 		require.Contains(t, r.Cause, skip)
 	}
 }
@@ -95,7 +95,7 @@ func TestStartsOnceStillLeaksByGrowth(t *testing.T) {
 		}
 	})
 	r := execute(t, scenarioByName(t, "repeated-failovers"), c)
-	require.Equal(t, []string{"leaks"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"leaks"}, r.FailedChecks(), r)
 }
 
 func TestStartsOnceGetsTrials(t *testing.T) {

@@ -23,7 +23,7 @@ type summary struct {
 // add adds the result of a scenario, and the lines on what it has not tested.
 func (s *summary) add(r *harness.Result, untested []string) {
 	s.results = append(s.results, r)
-	if r.Outcome == record.NotAsked {
+	if r.Outcome == record.Skipped {
 		s.skipped.add(r.Scenario, r.Cause, r.Cause)
 	}
 	for _, line := range untested {

@@ -58,7 +58,7 @@ func TestSwitchFailsOnlyIfFrozen(t *testing.T) {
 	})
 
 	frozen := execute(t, scenarioByName(t, "hung-leader-disk"), c)
-	require.Equal(t, []string{"freshness"}, frozen.FailedOracles(), frozen)
+	require.Equal(t, []string{"freshness"}, frozen.FailedChecks(), frozen)
 	require.Negative(t, frozen.Recovery, frozen)
 
 	live := execute(t, scenarioByName(t, "leader-moved"), c)
@@ -83,5 +83,5 @@ func TestPolledSwitchIsNotFrozen(t *testing.T) {
 	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming { return harness.ManagerTiming{Poll: time.Second} }
 
 	r := execute(t, scenarioByName(t, "leader-moved"), c)
-	require.Empty(t, r.FailedOracles(), r)
+	require.Empty(t, r.FailedChecks(), r)
 }

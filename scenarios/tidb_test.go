@@ -217,7 +217,7 @@ func brWaitWithoutProgress(t *testing.T, alpha *etcdtest.Cluster, options manage
 	wait.requireBlocked(options.IdleTimeout + r.bounds.IdleLate())
 	require.Error(t, r.view("alpha").Err)
 	alpha.Put(backupCheckpointKey, checkpointValue(1))
-	wait.requireAdvance(1, r.bounds.Calm())
+	wait.requireAdvance(1, r.bounds.DeliveryTime())
 	r.requireBackends("alpha/a:4000")
 }
 
@@ -243,7 +243,7 @@ func TestDefaultWaitOutlastsDroppedProgress(t *testing.T) {
 
 		heal()
 		putBackend(alpha, "b:4000")
-		time.Sleep(r.bounds.Regain(1))
+		time.Sleep(r.bounds.FailoverBound(1))
 		r.requireBackends("alpha/a:4000", "alpha/b:4000")
 	})
 }
@@ -262,22 +262,22 @@ func TestCallsLeaveDeposedSlowLeader(t *testing.T) {
 		alpha.Inject(fault.SlowDisk(leader, 3*timing.Election))
 		defer keepBackend(alpha, "a:4000", timing.Load)()
 		alpha.Eventually(r.bounds.Election(), func() bool { return slices.ContainsFunc(members[1:], (*harness.Member).Leads) })
-		time.Sleep(r.bounds.Regain(1))
+		time.Sleep(r.bounds.FailoverBound(1))
 
 		// The old leader needs three election timeouts for each write, so only the other members can meet these limits.
 		backends := []string{"alpha/a:4000"}
 		for current := range uint64(3) {
 			wait := r.beginWait("alpha", current)
 			alpha.Put(backupCheckpointKey, checkpointValue(current+1))
-			wait.requireAdvance(current+1, r.bounds.Calm())
+			wait.requireAdvance(current+1, r.bounds.DeliveryTime())
 
 			address := fmt.Sprintf("b%d:4000", current)
 			putBackend(alpha, address)
 			backends = append(backends, "alpha/"+address)
-			time.Sleep(r.bounds.Calm())
+			time.Sleep(r.bounds.DeliveryTime())
 			r.requireBackends(backends...)
 
-			ctx, cancel := context.WithTimeout(t.Context(), timing.RequestTimeout+r.bounds.Calm())
+			ctx, cancel := context.WithTimeout(t.Context(), timing.RequestTimeout+r.bounds.DeliveryTime())
 			response, err := handle.Get(ctx, backupCheckpointKey)
 			cancel()
 			require.NoError(t, err)
@@ -302,13 +302,13 @@ func TestCallsFollowReload(t *testing.T) {
 		oldClient, err := oldAlpha.Client(t.Context())
 		require.NoError(t, err)
 		alphaWait, betaWait := r.beginWait("alpha", 0), r.beginWait("beta", 0)
-		betaWait.requireBlocked(r.bounds.Calm())
+		betaWait.requireBlocked(r.bounds.DeliveryTime())
 
 		// The reload changes the endpoints of alpha, removes beta and adds gamma. The new endpoint does not answer at first, so the old
 		// one has to serve alpha meanwhile.
 		heal := alpha.Inject(fault.Blackhole(followers[1]))
 		require.NoError(t, r.Apply(t.Context(), []manager.Target{targetOn(alpha, followers[1]), targetOn(gamma)}))
-		require.ErrorIs(t, betaWait.requireError(r.bounds.Calm()), manager.ErrClusterGone)
+		require.ErrorIs(t, betaWait.requireError(r.bounds.DeliveryTime()), manager.ErrClusterGone)
 		requireHandleGone(t, oldBeta, beta, manager.ClusterGoneError{Cluster: "beta"})
 		alphaWait.requireBlocked(r.bounds.Start(1))
 		r.requireBackends("alpha/a:4000", "gamma/a:4000")
@@ -317,7 +317,7 @@ func TestCallsFollowReload(t *testing.T) {
 		require.NotNil(t, v.Pending)
 
 		heal()
-		alpha.Eventually(r.bounds.Regain(1), func() bool { return r.view("alpha").Pending == nil })
+		alpha.Eventually(r.bounds.FailoverBound(1), func() bool { return r.view("alpha").Pending == nil })
 		requireHandleGone(t, oldAlpha, alpha, manager.ClusterGoneError{Cluster: "alpha", Replaced: true})
 		require.Error(t, oldClient.Ctx().Err())
 		r.requireBackends("alpha/a:4000", "gamma/a:4000")
@@ -327,7 +327,7 @@ func TestCallsFollowReload(t *testing.T) {
 		require.NoError(t, err)
 		_, err = client.Put(t.Context(), backupCheckpointKey, checkpointValue(1))
 		require.NoError(t, err)
-		alphaWait.requireAdvance(1, r.bounds.Calm())
+		alphaWait.requireAdvance(1, r.bounds.DeliveryTime())
 	})
 }
 

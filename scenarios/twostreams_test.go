@@ -46,7 +46,7 @@ func TestTwoStreamsStayFreshUnderFaults(t *testing.T) {
 			}
 			r := harness.Run(t, virtual.New(t, 1), s, scenarios.Reference(), options(1, s, scenarios.Reference(), ""))
 			require.Equal(t, record.Passed, r.Outcome)
-			require.LessOrEqual(t, r.MaxStaleness, bound.Bounds{Timing: r.Record.Timing}.Calm())
+			require.LessOrEqual(t, r.MaxStaleness, bound.Bounds{Timing: r.Record.Timing}.DeliveryTime())
 		})
 	}
 }

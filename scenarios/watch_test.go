@@ -28,7 +28,7 @@ func TestRecreateScenarioSkipsWithoutRecreatedKeys(t *testing.T) {
 	c.Workloads = []*harness.Workload{staying}
 	s := scenarioByName(t, "written-again-while-away")
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, c, options(1, s, c, ""))
-	require.Equal(t, record.NotAsked, r.Outcome, r.String())
+	require.Equal(t, record.Skipped, r.Outcome, r.String())
 }
 
 // The managers guarded and needs-prev-kv differ only in that the second needs the previous value of a deleted key. A compaction at the
@@ -71,7 +71,7 @@ func TestMisplacedCompactionIsNoPass(t *testing.T) {
 
 	for _, c := range []harness.Candidate{withoutDeletions, withOtherWrites} {
 		r := execute(t, scenarioByName(t, "compacted-at-deletion"), c)
-		require.Equal(t, record.NotAsked, r.Outcome, r.String())
+		require.Equal(t, record.Skipped, r.Outcome, r.String())
 		require.Contains(t, r.Cause, "no deletion of the workload came right after")
 	}
 }
@@ -157,6 +157,6 @@ func TestWatchWithEventsIsNotQuiet(t *testing.T) {
 	s := scenarioByName(t, "only-other-keys-written")
 	s.Clusters = []harness.Spec{{Name: "alpha", Members: 3}}
 	r := execute(t, s, c)
-	require.Equal(t, record.NotAsked, r.Outcome, r.String())
+	require.Equal(t, record.Skipped, r.Outcome, r.String())
 	require.Contains(t, r.Cause, "no quiet watch")
 }

@@ -106,7 +106,7 @@ func (r result) failed() bool { return r.outcomes[record.Failed] > 0 }
 
 func (r result) String() string {
 	return strings.TrimSpace(fmt.Sprintf("%4.0f s  %d passed, %d failed, %d skipped, %d not judged  %s", r.wall.Seconds(),
-		r.outcomes[record.Passed], r.outcomes[record.Failed], r.outcomes[record.NotAsked], r.outcomes[record.NotJudged],
+		r.outcomes[record.Passed], r.outcomes[record.Failed], r.outcomes[record.Skipped], r.outcomes[record.NotJudged],
 		strings.Join(slices.Concat(r.failures, slices.Compact(slices.Sorted(slices.Values(r.diagnoses)))), "; ")))
 }
 

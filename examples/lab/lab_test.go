@@ -54,7 +54,7 @@ func try(t *testing.T, e harness.Engine, interpreter, file string) {
 		testutil.Nightly(t)
 		r := run(t, "")
 		require.Equal(t, record.Failed, r.Outcome, r)
-		require.Equal(t, []string{"freshness"}, r.FailedOracles())
+		require.Equal(t, []string{"freshness"}, r.FailedChecks())
 	})
 	t.Run("passes on a hung leader with the flag --check", func(t *testing.T) {
 		r := run(t, "--check")

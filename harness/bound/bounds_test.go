@@ -11,12 +11,13 @@ import (
 // boundsByName returns the bounds that these tests compare, by name. It uses a fixed argument for each bound that takes one.
 func boundsByName(b Bounds) map[string]time.Duration {
 	return map[string]time.Duration{
-		"calm": b.Calm(), "election": b.Election(), "attach": b.Attach(),
+		"calm": b.DeliveryTime(), "election": b.Election(), "attach": b.Attach(),
 		"probe notice": b.ProbeNotice(), "idle notice": b.idleNotice(), "poll notice": b.pollNotice(),
 		"stale notice": b.staleNotice(), "silent notice": b.silentNotice(),
 		"lost leader": b.LostLeader(), "lost member": b.LostMember(), "bearable": b.Bearable(),
-		"failover": b.Failover(), "idle late": b.IdleLate(), "start": b.Start(3), "discovered": b.Discovered(),
-		"registered": b.Registered(), "round": b.Round(), "close": b.Close(), "look": b.Look(), "usual": b.Usual(), "regain": b.Regain(1),
+		"failover": b.FaultEstimate(), "idle late": b.IdleLate(), "start": b.Start(3), "discovered": b.Discovered(),
+		"registered": b.Registered(), "round": b.Round(), "close": b.Close(), "look": b.Look(), "usual": b.SteadyStateLimit(),
+		"regain": b.FailoverBound(1),
 	}
 }
 
@@ -180,8 +181,8 @@ func TestNoticeBoundsWithoutProbe(t *testing.T) {
 	poller := Bounds{timings()["polls"]}
 	require.Equal(t, poller.pollNotice(), poller.staleNotice())
 	require.Equal(t, poller.pollNotice(), poller.silentNotice())
-	require.Equal(t, 2*time.Second, poller.Calm()-reference.Calm(), "an update waits for the next poll")
-	require.Equal(t, 3*time.Second, poller.Usual()-reference.Usual(), "which may have to be repeated")
+	require.Equal(t, 2*time.Second, poller.DeliveryTime()-reference.DeliveryTime(), "an update waits for the next poll")
+	require.Equal(t, 3*time.Second, poller.SteadyStateLimit()-reference.SteadyStateLimit(), "which may have to be repeated")
 	patient := Bounds{timingWith(func(m *Manager) { pollOnly(m); m.IdleTimeout = time.Second })}
 	require.Equal(t, patient.idleNotice(), patient.silentNotice(), "the faster of the two")
 	blind := Bounds{timings()["neither"]}
@@ -192,8 +193,8 @@ func TestNoticeBoundsWithoutProbe(t *testing.T) {
 func TestWithinOverridesDerivedBounds(t *testing.T) {
 	for name, timing := range timings() {
 		b := Bounds{timing}
-		require.Equal(t, b.Attach(), b.Regain(3)-b.Regain(2), "%s: an attempt for each member that is silent", name)
+		require.Equal(t, b.Attach(), b.FailoverBound(3)-b.FailoverBound(2), "%s: an attempt for each member that is silent", name)
 		b.Timing.Within = time.Minute
-		require.Equal(t, []time.Duration{time.Minute, time.Minute}, []time.Duration{b.Usual(), b.Regain(3)}, name)
+		require.Equal(t, []time.Duration{time.Minute, time.Minute}, []time.Duration{b.SteadyStateLimit(), b.FailoverBound(3)}, name)
 	}
 }

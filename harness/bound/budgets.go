@@ -15,8 +15,8 @@ type Budgets struct {
 	// Members is the number of the cluster's members. Keys is the number of keys or prefixes that the manager follows in the cluster, and
 	// Streams is how many watches of each it keeps open at once. Each is at least 1.
 	Members, Keys, Streams int
-	// Things is the number of locks that the manager can hold in the cluster.
-	Things int
+	// Locks is the number of locks that the manager can hold in the cluster.
+	Locks int
 	// Clients is how many etcd clients the manager may have for the cluster at once. A manager that is given new endpoints or certificates
 	// may keep its old client until the new one has taken over. Zero counts as one.
 	Clients int
@@ -57,7 +57,7 @@ func (b Budgets) clients() int { return max(1, b.Clients) }
 // A manager that holds locks may use one more client for them.
 func (b Budgets) Dials(calm bool) int {
 	clients := b.clients()
-	if b.Things > 0 {
+	if b.Locks > 0 {
 		clients++
 	}
 	if calm {
@@ -84,16 +84,16 @@ func (b Budgets) opsPerWindow(calm bool) int {
 // Watches is how many watches a manager may create in a window. For each stream of each key, and for each lock, it may create a watch at
 // every retry, or at every update and every run of a periodic task.
 func (b Budgets) Watches(calm bool) int {
-	return (b.clients()*b.Keys*b.Streams + b.Things) * b.opsPerWindow(calm)
+	return (b.clients()*b.Keys*b.Streams + b.Locks) * b.opsPerWindow(calm)
 }
 
 // Requests is how many requests a manager may send in a window, not counting the creation of watches. It may send two requests, such as a
 // read and a write, wherever [Budgets.Watches] allows one watch. Its remaining work, such as refreshing its own keys and reading the member
 // list, counts as one more key. During a fault or a recovery, clientv3 may also retry each request every 25 ms.
 func (b Budgets) Requests(calm bool) int {
-	most := 2 * b.clients() * (b.Keys*b.Streams + b.Things + 1) * b.opsPerWindow(calm)
+	most := 2 * b.clients() * (b.Keys*b.Streams + b.Locks + 1) * b.opsPerWindow(calm)
 	if !calm {
-		most += b.clients() * (b.Keys*b.Streams + b.Things + 1) * int(b.Window()/(25*time.Millisecond))
+		most += b.clients() * (b.Keys*b.Streams + b.Locks + 1) * int(b.Window()/(25*time.Millisecond))
 	}
 	return most
 }

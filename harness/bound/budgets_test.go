@@ -35,12 +35,12 @@ func TestBudgetsFollowFromTheTiming(t *testing.T) {
 	require.Equal(t, 4*3*21+2*3*120, b.Requests(false))
 	b.Clients = 0
 
-	b.Things = 2
+	b.Locks = 2
 	require.Equal(t, 12, b.Dials(true), "with a further client")
 	require.Equal(t, 42, b.Dials(false))
 	require.Equal(t, 14+2*7, b.Watches(true), "one on each key that is waited for")
 	require.Equal(t, 2*5*7, b.Requests(true), "as many for each thing as for a key")
-	b.Things = 0
+	b.Locks = 0
 
 	b.Streams = 2
 	require.Equal(t, 28, b.Watches(true))
@@ -65,20 +65,20 @@ func TestBudgetsIncludeSlack(t *testing.T) {
 func TestDeadConnectionFollowsKeepalive(t *testing.T) {
 	b := Bounds{Timing: Production()}
 	require.Equal(t, 13*time.Second, b.DeadConnection())
-	require.Equal(t, b.Failover(), b.CutOff(), "keepalive is faster than a probe")
+	require.Equal(t, b.FaultEstimate(), b.CutOff(), "keepalive is faster than a probe")
 	require.Equal(t, 13*time.Second, Production().With(Manager{}).KeepAlive, "a manager that names none has that of the engine")
 	b.Timing = b.Timing.With(Manager{KeepAlive: 40 * time.Second})
 	require.Equal(t, 40*time.Second, b.DeadConnection())
 	b.Timing = Production().With(Manager{KeepAlive: time.Second, IdleTimeout: time.Minute})
-	require.Equal(t, b.Failover(), b.CutOff())
+	require.Equal(t, b.FaultEstimate(), b.CutOff())
 	slow := Compressed()
 	require.Equal(t, 13*time.Second+slow.Slack, Bounds{Timing: slow}.DeadConnection())
 }
 
 func TestLeaseLossAndTakeoverBounds(t *testing.T) {
 	b := Bounds{Timing: Production()}
-	require.Equal(t, b.Timing.Refresh+b.Attach()+b.Calm(), b.Told(), "the refresh is rarer than a third of the TTL")
+	require.Equal(t, b.Timing.Refresh+b.Attach()+b.DeliveryTime(), b.RevocationNotice(), "the refresh is rarer than a third of the TTL")
 	b.Timing.Refresh = time.Second
-	require.Equal(t, b.Timing.LeaseTTL/3+b.Attach()+b.Calm(), b.Told())
-	require.Equal(t, 90*time.Second+time.Second+b.Election()+500*time.Millisecond+time.Second+b.Attach()+b.Calm(), b.Takeover())
+	require.Equal(t, b.Timing.LeaseTTL/3+b.Attach()+b.DeliveryTime(), b.RevocationNotice())
+	require.Equal(t, 90*time.Second+time.Second+b.Election()+500*time.Millisecond+time.Second+b.Attach()+b.DeliveryTime(), b.Takeover())
 }

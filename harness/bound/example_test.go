@@ -11,7 +11,7 @@ import (
 func ExampleTiming_With() {
 	for _, every := range []time.Duration{time.Second, 10 * time.Second} {
 		timing := bound.Production().With(bound.Manager{ProbeInterval: every, ProbeTimeout: time.Second, ProbeGrace: time.Second})
-		fmt.Println(bound.Bounds{Timing: timing}.Failover())
+		fmt.Println(bound.Bounds{Timing: timing}.FaultEstimate())
 	}
 	// Output:
 	// 17.05s

@@ -13,7 +13,7 @@ func TestTermsAddUpToTheBound(t *testing.T) {
 		for _, term := range b.Terms("T") {
 			sum += term.Long
 		}
-		require.Equal(t, b.Regain(1), sum, name)
+		require.Equal(t, b.FailoverBound(1), sum, name)
 		require.Nil(t, b.Terms("slow"))
 	}
 }

@@ -26,7 +26,7 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 	printed := map[string]bool{}
 	for _, r := range results {
 		for _, v := range r.Verdicts {
-			kind := v.Oracle
+			kind := v.Check
 			line := v.Evidence
 			switch {
 			case v.Evidence == program.BypassMessage:
@@ -35,7 +35,7 @@ func printUnchecked(out io.Writer, p *config.Program, results []*harness.Result)
 				kind = v.Evidence
 			// A verdict that names a cluster applies only to this scenario, so its line names the scenario.
 			case v.Cluster != "":
-				kind = r.Scenario + " " + v.Cluster + " " + v.Oracle
+				kind = r.Scenario + " " + v.Cluster + " " + v.Check
 				line = "in " + r.Scenario + ", " + line
 			}
 			if v.Rule == rule.Untested && !printed[kind] {

@@ -24,7 +24,7 @@ func TestOnDemandProgramIsAdvisedToProbe(t *testing.T) {
 
 func TestStaleEndIsPrintedForEachScenario(t *testing.T) {
 	run := func(scenario string) *harness.Result {
-		stale := record.Verdict{Oracle: "fresh", Rule: rule.Untested, Cluster: "alpha", Evidence: "whether it recovers"}
+		stale := record.Verdict{Check: "fresh", Rule: rule.Untested, Cluster: "alpha", Evidence: "whether it recovers"}
 		return &harness.Result{Scenario: scenario, Verdicts: []record.Verdict{stale}}
 	}
 	var out strings.Builder
@@ -34,7 +34,7 @@ func TestStaleEndIsPrintedForEachScenario(t *testing.T) {
 
 func TestUntestedPartIsPrintedOnce(t *testing.T) {
 	run := func(evidence string) *harness.Result {
-		return &harness.Result{Verdicts: []record.Verdict{{Oracle: "fresh", Rule: rule.Untested, Evidence: evidence}}}
+		return &harness.Result{Verdicts: []record.Verdict{{Check: "fresh", Rule: rule.Untested, Evidence: evidence}}}
 	}
 	var out strings.Builder
 	printUnchecked(&out, nil, []*harness.Result{run("/peers/1"), run("/peers/2")})

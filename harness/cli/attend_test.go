@@ -137,21 +137,21 @@ func TestAttendNeedsAnAnswerAtTheEnd(t *testing.T) {
 func TestAttendReportsEachFailureOnce(t *testing.T) {
 	p := attendResults{flags: &attendFlags{views: []string{"http://one/view", "http://two/view"}}, reportedUntil: map[string]time.Time{}}
 	began, second := time.Date(2026, 12, 22, 3, 0, 0, 0, time.UTC), time.Second
-	old := func(program string, at time.Duration, wrong ...record.Wrong) record.Verdict {
+	old := func(program string, at time.Duration, wrong ...record.Violation) record.Verdict {
 		evidence := program + "the view was old"
-		return record.Verdict{Oracle: "freshness", Outcome: record.Failed, Manager: 2, At: at, Wrong: wrong, Evidence: evidence}
+		return record.Verdict{Check: "freshness", Outcome: record.Failed, Manager: 2, At: at, Violations: wrong, Evidence: evidence}
 	}
-	first := old("manager 2 (http://two/view): ", 60*second, record.Wrong{From: 60 * second, To: 70 * second})
+	first := old("manager 2 (http://two/view): ", 60*second, record.Violation{From: 60 * second, To: 70 * second})
 	require.Empty(t, p.newFailures(began, first, 50*second), "it may not be settled")
 	require.Equal(t, []string{"manager 2 (http://two/view): the view was old"}, p.newFailures(began, first, 65*second))
-	first.Wrong[0].To = 90 * second
+	first.Violations[0].To = 90 * second
 	require.Empty(t, p.newFailures(began, first, 100*second), "it continues")
-	next := old("", 20*second, record.Wrong{From: 20 * second, To: 50 * second})
+	next := old("", 20*second, record.Violation{From: 20 * second, To: 50 * second})
 	require.Empty(t, p.newFailures(began.Add(40*second), next, time.Hour), "the next part has it too")
-	later := old("", 60*second, first.Wrong[0], record.Wrong{From: 600 * second, To: 605 * second})
+	later := old("", 60*second, first.Violations[0], record.Violation{From: 600 * second, To: 605 * second})
 	require.Equal(t, []string{"manager 2 (http://two/view): again since 03:10:00"}, p.newFailures(began, later, time.Hour))
-	require.Equal(t, "manager 1 (http://one/view): ", p.flags.programPrefix(&record.Verdict{Oracle: "freshness", Outcome: record.Failed}))
-	require.Empty(t, p.flags.programPrefix(&record.Verdict{Oracle: "one owner", Outcome: record.Failed}), "both own it")
+	require.Equal(t, "manager 1 (http://one/view): ", p.flags.programPrefix(&record.Verdict{Check: "freshness", Outcome: record.Failed}))
+	require.Empty(t, p.flags.programPrefix(&record.Verdict{Check: "one owner", Outcome: record.Failed}), "both own it")
 }
 
 func TestAttendWarnsAboutSuspiciousFlags(t *testing.T) {
@@ -168,9 +168,9 @@ func TestAttendWarnsAboutSuspiciousFlags(t *testing.T) {
 }
 
 func TestQuietHourDoesNotAffectOutcome(t *testing.T) {
-	quiet := &harness.Result{Outcome: record.NotJudged, Verdicts: []record.Verdict{{Oracle: "load", Outcome: record.NotJudged}}}
+	quiet := &harness.Result{Outcome: record.NotJudged, Verdicts: []record.Verdict{{Check: "load", Outcome: record.NotJudged}}}
 	unjudged := func(check, why string) *harness.Result {
-		return &harness.Result{Outcome: record.NotJudged, Verdicts: []record.Verdict{{Oracle: check, Outcome: record.NotJudged, Rule: why}}}
+		return &harness.Result{Outcome: record.NotJudged, Verdicts: []record.Verdict{{Check: check, Outcome: record.NotJudged, Rule: why}}}
 	}
 	away := unjudged("availability", rule.NotReturned)
 	broken := &harness.Result{Outcome: record.NotJudged, Cause: "the disk is full"}
@@ -186,7 +186,7 @@ func TestQuietHourDoesNotAffectOutcome(t *testing.T) {
 		{[]*harness.Result{away, passed}, nil},
 		{[]*harness.Result{passed, away}, errNotJudged},
 		{[]*harness.Result{failed, away}, errFailed},
-		{[]*harness.Result{unjudged("load", rule.QuietTrouble), passed}, errNotJudged},
+		{[]*harness.Result{unjudged("load", rule.QuietDisruption), passed}, errNotJudged},
 	} {
 		require.ErrorIs(t, resultsError(decisiveParts(test.hours)), test.want)
 	}

@@ -16,8 +16,8 @@ import (
 func resultWithTrials() *harness.Result {
 	rec := record.Empty()
 	failures := []record.Verdict{
-		{Oracle: "no crash", Outcome: record.Failed, Trial: "first"},
-		{Oracle: "recovery", Outcome: record.Failed, Trial: "second"},
+		{Check: "no crash", Outcome: record.Failed, Trial: "first"},
+		{Check: "recovery", Outcome: record.Failed, Trial: "second"},
 	}
 
 	r := &harness.Result{Outcome: record.Failed, Record: rec, Verdicts: failures, Trials: []*harness.Result{

@@ -53,8 +53,8 @@ func (s *series) add(r *harness.Result) {
 	}
 
 	for _, v := range r.Failed() {
-		isWrong := v.Oracle == rule.NothingLost || v.Oracle == rule.NoWayBack
-		if isWrong && !slices.ContainsFunc(s.wrongViews, func(w wrongView) bool { return w.verdict.Oracle == v.Oracle }) {
+		isWrong := v.Check == rule.NothingLost || v.Check == rule.NoWayBack
+		if isWrong && !slices.ContainsFunc(s.wrongViews, func(w wrongView) bool { return w.verdict.Check == v.Check }) {
 			s.wrongViews = append(s.wrongViews, wrongView{r.Seed, v})
 		}
 	}

@@ -45,7 +45,7 @@ func TestManagerCrashFailsRun(t *testing.T) {
 			require.Contains(t, string(results), `"verdicts":[{"oracle":"no crash","outcome":"failed",`)
 			run := mustReadRuns(t, runs)[0]
 			require.Equal(t, record.Failed, run.Outcome)
-			require.Equal(t, "no crash", run.Verdicts[0].Oracle)
+			require.Equal(t, "no crash", run.Verdicts[0].Check)
 			require.Regexp(t, evidence, run.Verdicts[0].Evidence)
 		})
 	}
@@ -91,7 +91,7 @@ func TestEndlessLoopFailsInReplayBuild(t *testing.T) {
 		Workload: "counters", Seed: 1, Limit: time.Second,
 	}
 	r := runner.Worker{Binary: stuck}.Run(t.Context(), o)
-	require.Equal(t, []string{"no crash"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"no crash"}, r.FailedChecks(), r)
 	require.Contains(t, r.String(), "endless loop")
 	o.Client.Name = "watching"
 	r = runner.Worker{Binary: stuck}.Run(t.Context(), o)

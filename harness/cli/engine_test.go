@@ -43,7 +43,7 @@ func TestTableComparesEtcdVersions(t *testing.T) {
 	of := func(scenario, engine string, outcome record.Outcome) *harness.Result {
 		return &harness.Result{
 			Scenario: scenario, Engine: engine, Outcome: outcome,
-			Verdicts: []record.Verdict{{Oracle: "freshness", Outcome: outcome}},
+			Verdicts: []record.Verdict{{Check: "freshness", Outcome: outcome}},
 		}
 	}
 	printer{}.print(&out, []*harness.Result{

@@ -42,14 +42,14 @@ func TestKnownLinesTellAJobsFailuresApart(t *testing.T) {
 		v.Outcome = record.Failed
 		return parseKnown(t, lines)(resultOf("request-faults", v))
 	}
-	hang := record.Verdict{Oracle: "no crash", Finding: "hang"}
+	hang := record.Verdict{Check: "no crash", Finding: "hang"}
 	require.True(t, accepts("no crash", hang))
 
 	const lines = "hang\nsecond run\n"
 	require.True(t, accepts(lines, hang))
-	require.True(t, accepts(lines, record.Verdict{Oracle: "no crash", Finding: "missed-limit"}))
+	require.True(t, accepts(lines, record.Verdict{Check: "no crash", Finding: "missed-limit"}))
 	require.False(t, accepts("missed-limit", hang))
 	for check, want := range map[string]bool{"second run": true, "recovery": false, "end state": false, "no crash": false} {
-		require.Equal(t, want, accepts(lines, record.Verdict{Oracle: check}), check)
+		require.Equal(t, want, accepts(lines, record.Verdict{Check: check}), check)
 	}
 }

@@ -124,7 +124,7 @@ func TestVerdictStaysOutOfJSON(t *testing.T) {
 func TestGateNamesTheProblemToFixFirst(t *testing.T) {
 	stale := compared("freshness", "stale-watch", rank.Old)
 	leak := compared("leaks", "close-leak", rank.Old)
-	results := []*harness.Result{oldRun("a", stale, leak), oldRun("b", leak), {Outcome: record.NotAsked}}
+	results := []*harness.Result{oldRun("a", stale, leak), oldRun("b", leak), {Outcome: record.Skipped}}
 	require.Equal(t, ": 0 new problems, 2 old. 0 of 2 scenarios passed; where one did not, an old problem can hide a new one. "+
 		"First fix “close-leak”", problems.GateCounts(results, "scenario"))
 

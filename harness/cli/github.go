@@ -51,7 +51,7 @@ func problemFinding(p *problem) finding {
 	title := d.Title
 	if p.Verdict.Diagnosis == "" {
 		title = runTitle(p.Worst)
-		d.Symptom = p.Verdict.Oracle + ": " + cmp.Or(p.Verdict.Symptom, p.Verdict.Evidence)
+		d.Symptom = p.Verdict.Check + ": " + cmp.Or(p.Verdict.Symptom, p.Verdict.Evidence)
 	}
 	d.Title = ""
 	return finding{errFailed, title, withRerunCommand(d.Text("  ", problems.SeenIn(p)), problems.Command(p))}

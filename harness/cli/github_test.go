@@ -103,12 +103,12 @@ func TestAnnotationsBeginWithTheWorstProblem(t *testing.T) {
 	var results []*harness.Result
 	for i := range 12 {
 		results = append(results, &harness.Result{Scenario: fmt.Sprint("s", i), Outcome: record.Failed, Verdicts: []record.Verdict{
-			{Oracle: "gentleness", Outcome: record.Failed, Rule: fmt.Sprint(i), Evidence: "too many requests"},
+			{Check: "gentleness", Outcome: record.Failed, Rule: fmt.Sprint(i), Evidence: "too many requests"},
 		}})
 	}
 	results[3].Known = true
 	results = append(results, &harness.Result{Scenario: "worst", Outcome: record.Failed, Verdicts: []record.Verdict{
-		{Oracle: "one owner", Outcome: record.Failed, Evidence: "100%, by two\r\nat once"},
+		{Check: "one owner", Outcome: record.Failed, Evidence: "100%, by two\r\nat once"},
 	}}, &harness.Result{Scenario: "unjudged", Outcome: record.NotJudged, Cause: "a full disk"})
 	var out strings.Builder
 	annotate(&out, resultsError(results), "")

@@ -25,6 +25,6 @@ func printLinks(out io.Writer, program bool, results ...*harness.Result) {
 		}
 	}
 	printIf(startLink, func(r *harness.Result) bool { return program && r.Usage })
-	printIf(skipLink, func(r *harness.Result) bool { return r.Outcome == record.NotAsked })
+	printIf(skipLink, func(r *harness.Result) bool { return r.Outcome == record.Skipped })
 	printIf(verdictLink, func(r *harness.Result) bool { return r.Outcome == record.Failed && !r.Known })
 }

@@ -13,7 +13,7 @@ import (
 
 // This test does not check that the linked sections of the docs exist. TestDocumentedPathsAndTestsExist in harness/internal/repotest does.
 func TestEachLinkIsPrintedOnce(t *testing.T) {
-	failed, skipped := &harness.Result{Outcome: record.Failed}, &harness.Result{Outcome: record.NotAsked}
+	failed, skipped := &harness.Result{Outcome: record.Failed}, &harness.Result{Outcome: record.Skipped}
 	unusable := &harness.Result{Outcome: record.NotJudged, Usage: true}
 	links := func(program bool, results ...*harness.Result) string {
 		var out strings.Builder

@@ -166,10 +166,10 @@ func catchingCheck(r *harness.Result, c harness.Candidate) string {
 	switch {
 	case len(failed) == 0:
 		return ""
-	case slices.ContainsFunc(failed, func(v record.Verdict) bool { return v.Oracle == c.Caught }):
+	case slices.ContainsFunc(failed, func(v record.Verdict) bool { return v.Check == c.Caught }):
 		return c.Caught
 	}
-	return failed[0].Oracle
+	return failed[0].Check
 }
 
 // String returns the outcome of the run in a few words.

@@ -63,7 +63,7 @@ func matrixWithFailures(caught string, failed ...string) *matrix {
 		m.scenarios = append(m.scenarios, s)
 		r := &harness.Result{Scenario: s.Name, Outcome: record.Passed, Record: record.Empty()}
 		if name != "" {
-			r.Outcome, r.Verdicts = record.Failed, []record.Verdict{{Oracle: name, Outcome: record.Failed}}
+			r.Outcome, r.Verdicts = record.Failed, []record.Verdict{{Check: name, Outcome: record.Failed}}
 		}
 		one := &matrixCell{Result: r, killedBy: catchingCheck(r, m.managers[0])}
 		if name == "?" {
@@ -130,7 +130,7 @@ func TestStrictMatrixReportsIneffectiveScenarios(t *testing.T) {
 
 func TestMatrixCellPrefersExpectedCheck(t *testing.T) {
 	r := &harness.Result{Verdicts: []record.Verdict{
-		{Oracle: "load", Outcome: record.Passed}, {Oracle: "freshness", Outcome: record.Failed}, {Oracle: "leaks", Outcome: record.Failed},
+		{Check: "load", Outcome: record.Passed}, {Check: "freshness", Outcome: record.Failed}, {Check: "leaks", Outcome: record.Failed},
 	}}
 	require.Equal(t, "leaks", catchingCheck(r, harness.Candidate{Caught: "leaks"}))
 	require.Equal(t, "freshness", catchingCheck(r, harness.Candidate{Caught: "own keys"}))

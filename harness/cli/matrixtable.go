@@ -69,8 +69,8 @@ func (m *matrix) managersTable() format.Table {
 				}
 			}
 		}
-		for j, oracle := range by {
-			by[j] = fmt.Sprintf("%s (%d)", oracle, times[oracle])
+		for j, checkName := range by {
+			by[j] = fmt.Sprintf("%s (%d)", checkName, times[checkName])
 		}
 		t.Rows = append(t.Rows, []string{fmt.Sprint(i + 1), c.Name, cmp.Or(c.Caught, "-"), cmp.Or(strings.Join(by, ", "), "-")})
 	}
@@ -103,8 +103,8 @@ func (m *matrix) letters() letters {
 // String returns the legend.
 func (l letters) String() string {
 	text := fmt.Sprintf("%s passed  %s skipped  %s not judged", cellPassed, cellSkipped, cellNotJudged)
-	for _, oracle := range l.order {
-		text += fmt.Sprintf("  %s %s", l.letter[oracle], oracle)
+	for _, checkName := range l.order {
+		text += fmt.Sprintf("  %s %s", l.letter[checkName], checkName)
 	}
 	return text
 }
@@ -125,7 +125,7 @@ func (l letters) symbol(c *matrixCell) string {
 		return cellMissing
 	case c.killedBy != "":
 		return l.letter[c.killedBy]
-	case c.Outcome == record.NotAsked:
+	case c.Outcome == record.Skipped:
 		return cellSkipped
 	case c.Outcome == record.NotJudged:
 		return cellNotJudged

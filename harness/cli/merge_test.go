@@ -58,8 +58,8 @@ func interruptedSoak(t *testing.T, result harness.Result) (dir string) {
 
 func failedRun(seed uint64, kind string) soak.Line {
 	return soak.Line{
-		Seed: seed, Outcome: record.Failed, Failed: []soak.Failure{{Oracle: "freshness", Evidence: "stale"}},
-		Explained: []soak.Explained{{Oracle: "freshness", Kind: kind, Text: "because"}}, Again: "try it",
+		Seed: seed, Outcome: record.Failed, Failed: []soak.Failure{{Check: "freshness", Evidence: "stale"}},
+		Explained: []soak.Explained{{Check: "freshness", Kind: kind, Text: "because"}}, Again: "try it",
 	}
 }
 
@@ -157,7 +157,7 @@ func TestIncompleteMergeIsNoPass(t *testing.T) {
 	pass := func(seed uint64, of int) string {
 		return writeShard(t, soak.Shard{Index: int(seed) % of, Of: of}, soak.Line{Seed: seed, Outcome: record.Passed})
 	}
-	failure := harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{{Oracle: "freshness", Outcome: record.Failed}}}
+	failure := harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{{Check: "freshness", Outcome: record.Failed}}}
 	for name, tc := range map[string]struct {
 		dirs []string
 		want int
@@ -194,11 +194,11 @@ func TestMergeAdvisesTheShrunkFile(t *testing.T) {
 	line := func(seed uint64, explained ...soak.Explained) soak.Line {
 		return soak.Line{
 			Seed: seed, Outcome: record.Failed, Explained: explained, Again: fmt.Sprint(whole, " --seed ", seed),
-			Failed: []soak.Failure{{Oracle: "freshness", Evidence: "stale"}, {Oracle: "leaks", Evidence: "a goroutine"}},
+			Failed: []soak.Failure{{Check: "freshness", Evidence: "stale"}, {Check: "leaks", Evidence: "a goroutine"}},
 		}
 	}
 	shrunk := func(check string) soak.Explained {
-		return soak.Explained{Oracle: check, Kind: "Kill", File: check + ".txt"}
+		return soak.Explained{Check: check, Kind: "Kill", File: check + ".txt"}
 	}
 	odd := writeShard(t, soak.Shard{Index: 1, Of: 2}, line(1), line(3, shrunk("freshness")))
 	even := filepath.Join(t.TempDir(), "from CI")
@@ -231,8 +231,8 @@ func TestJUnitNamesAnUnjudgedRunAndNoSkippedRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := writeShard(t, soak.Shard{},
-				soak.Line{Seed: 1, Outcome: record.NotAsked, Cause: "left out", Again: "try 1"},
-				soak.Line{Seed: 2, Outcome: record.NotAsked, Cause: "left out", Again: "try 2"},
+				soak.Line{Seed: 1, Outcome: record.Skipped, Cause: "left out", Again: "try 1"},
+				soak.Line{Seed: 2, Outcome: record.Skipped, Cause: "left out", Again: "try 2"},
 				soak.Line{Seed: 3, Outcome: outcome, Cause: "no space left\nmore", Again: "try 3"})
 			file := filepath.Join(t.TempDir(), "night.xml")
 			require.Equal(t, exitNotJudged, call(t.Context(), "merge", dir, "--junit", file).code)

@@ -42,7 +42,7 @@ func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Sched
 		s.Watch = append(s.Watch, member)
 	}
 
-	for _, rest := range r.Rests {
+	for _, rest := range r.LoadPauses {
 		addStep(schedule.Rest{Cluster: rest.Cluster}, rest.From, rest.To)
 	}
 

@@ -49,15 +49,15 @@ func printComparison(out io.Writer, results []*harness.Result, fails string) {
 	}
 }
 
-// comparison returns a phrase, such as "passes now", that tells whether the check named oracle failed again in r.
-func comparison(r *harness.Result, oracle string) string {
+// comparison returns a phrase, such as "passes now", that tells whether the named check failed again in r.
+func comparison(r *harness.Result, checkName string) string {
 	switch r.Outcome {
 	case record.Passed:
 		return "passes now"
 	case record.Failed:
-		failed := r.FailedOracles()
-		if slices.Contains(failed, oracle) {
-			return "fails again: " + oracle
+		failed := r.FailedChecks()
+		if slices.Contains(failed, checkName) {
+			return "fails again: " + checkName
 		}
 		return "fails a different check: " + strings.Join(failed, ", ")
 	}

@@ -25,7 +25,7 @@ func TestLegendFollowsOnlyMeasuredRecoveries(t *testing.T) {
 
 func TestNextStepsFitTheResults(t *testing.T) {
 	passed := &harness.Result{Outcome: record.Passed}
-	skipped := &harness.Result{Outcome: record.NotAsked}
+	skipped := &harness.Result{Outcome: record.Skipped}
 	steps := func(p plan, results ...*harness.Result) string {
 		var out strings.Builder
 		p.printNextSteps(&out, results)

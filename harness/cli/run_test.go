@@ -280,7 +280,7 @@ func TestKnownFileAcceptsTableVerdicts(t *testing.T) {
 }
 
 func TestSkippedChecksAreNotListedForAController(t *testing.T) {
-	skipped := []*harness.Result{{Verdicts: []record.Verdict{{Oracle: "isolation", Outcome: record.NotAsked}}}}
+	skipped := []*harness.Result{{Verdicts: []record.Verdict{{Check: "isolation", Outcome: record.Skipped}}}}
 	for _, controller := range []bool{false, true} {
 		var out bytes.Buffer
 		printer{verbose: true, controller: controller}.print(&out, skipped)
@@ -289,17 +289,17 @@ func TestSkippedChecksAreNotListedForAController(t *testing.T) {
 }
 
 func TestTableGroupsCausesWorstFirst(t *testing.T) {
-	result := func(scenario string, outcome record.Outcome, oracle, evidence string) *harness.Result {
+	result := func(scenario string, outcome record.Outcome, checkName, evidence string) *harness.Result {
 		r := &harness.Result{
 			Scenario: scenario, Engine: virtualName, Manager: "m", Workload: "w", Outcome: outcome,
 			Again: "run " + scenario,
 		}
-		if oracle != "" {
-			r.Verdicts = []record.Verdict{{Oracle: oracle, Outcome: record.Failed, Evidence: evidence + "\nfigures"}}
+		if checkName != "" {
+			r.Verdicts = []record.Verdict{{Check: checkName, Outcome: record.Failed, Evidence: evidence + "\nfigures"}}
 		}
 		return r
 	}
-	nothing := result("b", record.NotAsked, "", "")
+	nothing := result("b", record.Skipped, "", "")
 	nothing.Cause = "it owns nothing"
 	elsewhere := result("a", record.Failed, "leaks", "3 watches are open")
 	elsewhere.Engine = embeddedName

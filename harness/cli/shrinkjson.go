@@ -18,7 +18,7 @@ type shrinkResult struct {
 	Manager  string `json:"manager"`
 	Workload string `json:"workload"`
 	Seed     uint64 `json:"seed"`
-	Oracle   string `json:"oracle"`
+	Check    string `json:"oracle"`
 	Evidence string `json:"evidence"`
 	Tries    int    `json:"tries"`
 	// Limited is set if shrinking reached --tries, and Interrupted if the user stopped it. In either case a smaller schedule may exist.
@@ -42,7 +42,7 @@ func newShrinkResult(found shrink.Found, e runner.Engine, again, file string) sh
 	s := shrinkResult{
 		Format: shrinkResultFormat, Schedule: found.Schedule.String(), Engine: e.String(), Manager: found.Result.Manager,
 		Workload: found.Result.Workload,
-		Seed:     found.Result.Seed, Oracle: found.Oracle, Tries: found.Tries, Limited: found.Limited, Again: again, File: file,
+		Seed:     found.Result.Seed, Check: found.Check, Tries: found.Tries, Limited: found.Limited, Again: again, File: file,
 		GoTest:   string(found.GoTest()),
 		Evidence: found.Verdict().Evidence,
 	}

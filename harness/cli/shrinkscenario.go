@@ -63,7 +63,7 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 		if err := f.checkShrinkable(c, r); err != nil {
 			return schedule.Schedule{}, err
 		}
-		f.oracle = cmp.Or(f.oracle, r.FailedOracles()[0])
+		f.check = cmp.Or(f.check, r.FailedChecks()[0])
 		// A crash takes the record with it, so the schedule below has no steps. It reproduces only a crash that needs no fault.
 		if len(r.Record.Leaders) == 0 {
 			notReproduced = fmt.Errorf("%s fails, but the client ended the run's process, so the steps of the run are lost; "+
@@ -91,13 +91,13 @@ func (f *shrinkFlags) checkShrinkable(c Catalogue, r *harness.Result) error {
 		return errors.New(r.Cause)
 	case r.Outcome == record.NotJudged:
 		return incompleteError{fmt.Errorf("%s was not judged: %s", r.Scenario, r.Cause)}
-	case r.Outcome == record.NotAsked:
+	case r.Outcome == record.Skipped:
 		return fmt.Errorf("%s is skipped for %s: %s", r.Scenario, r.Manager, r.Cause)
 	case r.Outcome == record.Passed:
 		return fmt.Errorf("%s passes %s with seed %d: there is nothing to shrink%s",
 			r.Manager, r.Scenario, r.Seed, c.shrinkHint(r.Scenario))
-	case f.oracle != "" && !slices.Contains(r.FailedOracles(), f.oracle):
-		return fmt.Errorf("--oracle %s: want a check that %s fails, such as %s", f.oracle, r.Scenario, r.FailedOracles()[0])
+	case f.check != "" && !slices.Contains(r.FailedChecks(), f.check):
+		return fmt.Errorf("--oracle %s: want a check that %s fails, such as %s", f.check, r.Scenario, r.FailedChecks()[0])
 	}
 
 	return nil

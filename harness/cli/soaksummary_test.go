@@ -16,7 +16,7 @@ import (
 )
 
 func unshrunkRun(seed uint64, diagnosis string) soak.Line {
-	return soak.Line{Seed: seed, Outcome: record.Failed, Failed: []soak.Failure{{Oracle: "freshness", Diagnosis: diagnosis}}}
+	return soak.Line{Seed: seed, Outcome: record.Failed, Failed: []soak.Failure{{Check: "freshness", Diagnosis: diagnosis}}}
 }
 
 func TestRunAndMergeReadOneFile(t *testing.T) {
@@ -42,8 +42,8 @@ func TestRunAndMergeReadOneFile(t *testing.T) {
 
 func TestUnjudgedNeverToleratesAnUndecidedProblem(t *testing.T) {
 	chdirWithFiles(t, map[string]string{"known.txt": "no-keepalive"})
-	undecided := soak.Failure{Oracle: "freshness", Diagnosis: "stale-watch", Baseline: rank.Undecided}
-	accepted := soak.Failure{Oracle: "freshness", Diagnosis: "no-keepalive", Baseline: rank.New}
+	undecided := soak.Failure{Check: "freshness", Diagnosis: "stale-watch", Baseline: rank.Undecided}
+	accepted := soak.Failure{Check: "freshness", Diagnosis: "no-keepalive", Baseline: rank.New}
 
 	for name, c := range map[string]struct {
 		line soak.Line

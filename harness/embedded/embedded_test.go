@@ -92,7 +92,7 @@ func (tc *testCluster) leader(except ...string) string {
 
 func (tc *testCluster) await(cond func() bool, msg string) {
 	tc.t.Helper()
-	require.Eventually(tc.t, cond, bound.Bounds{Timing: tc.timing}.Failover(), tc.timing.Observe, msg)
+	require.Eventually(tc.t, cond, bound.Bounds{Timing: tc.timing}.FaultEstimate(), tc.timing.Observe, msg)
 }
 
 func (tc *testCluster) inject(member string, n point.Name, d point.Decision) *point.Thrown {
@@ -226,7 +226,7 @@ func TestSlowDiskDelaysEverySave(t *testing.T) {
 	require.NoError(t, err)
 	delay := s.timing.Heartbeat
 	slow := s.inject("m1", point.WALSave, point.Decision{Kind: point.Delay, Delay: delay})
-	require.NoError(t, s.InForce(t.Context(), "m1", point.WALSave))
+	require.NoError(t, s.AwaitActive(t.Context(), "m1", point.WALSave))
 	for range 20 {
 		began := time.Now()
 		_, err := c.Put(t.Context(), "k", "1")

@@ -18,7 +18,7 @@ func TestFaultsAreIsolatedBetweenWorlds(t *testing.T) {
 	defer other.close()
 	for _, m := range faulty.names {
 		faulty.inject(m, point.WALSave, point.Decision{Kind: point.Hang})
-		require.NoError(t, faulty.InForce(t.Context(), m, point.WALSave))
+		require.NoError(t, faulty.AwaitActive(t.Context(), m, point.WALSave))
 	}
 	_, err := other.client(other.names...).Put(other.ctx(other.timing.LeaseTTL), "k", "v")
 	require.NoError(t, err)
@@ -35,7 +35,7 @@ func TestWorldsRunInParallel(t *testing.T) {
 			defer s.close()
 			old := s.leader()
 			hang := s.inject(old, point.WALSave, point.Decision{Kind: point.Hang})
-			require.NoError(t, s.InForce(t.Context(), old, point.WALSave))
+			require.NoError(t, s.AwaitActive(t.Context(), old, point.WALSave))
 			now := s.leader(old)
 			hang.Heal()
 			s.await(func() bool { return s.Status(old).Leader == s.Status(now).ID }, "the old leader never learns")

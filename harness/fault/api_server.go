@@ -35,8 +35,8 @@ var halfOpenAPIServer = define("HalfOpenAPIServer",
 		return harness.Plan{
 			Scope: record.Scope{Manager: on.manager, Strands: true},
 			// The bound is a minute because client-go needs 45 s. It pings after 30 s of silence, and waits 15 s for the answer.
-			Allowance: record.Allowance{Name: "dead connection", Recovery: time.Minute},
-			Lingers:   func() bool { return link.Stranded() > 0 },
+			Bound:   record.FailoverBound{Name: "dead connection", Recovery: time.Minute},
+			Lingers: func() bool { return link.Stranded() > 0 },
 			Do: func(context.Context) (func(context.Context) error, error) {
 				link.Strand()
 				return nil, nil

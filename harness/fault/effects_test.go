@@ -123,7 +123,7 @@ func runEffect(t *testing.T, e harness.Engine, tc effectCase) {
 		r := fx.run(t, e, tc)
 		if fx.completed && r.Stalled != nil {
 			// The effect's body has completed despite the scheduling delay. Change the outcome so that the run is not repeated.
-			r.Outcome = record.NotAsked
+			r.Outcome = record.Skipped
 		}
 		return r
 	})
@@ -216,7 +216,7 @@ const maxElectionRounds = 20
 // awaitTimeout is how long a test waits for something that must happen eventually. It is far longer than the failover bound, because raft
 // sets no limit on how long an election takes.
 func (fx *fixture) awaitTimeout() time.Duration {
-	return fx.Bounds().Failover() + maxElectionRounds*2*fx.Timing().Election
+	return fx.Bounds().FaultEstimate() + maxElectionRounds*2*fx.Timing().Election
 }
 
 // await fails the attempt unless the condition eventually holds.

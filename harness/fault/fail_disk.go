@@ -35,7 +35,7 @@ func planMemberExit(w *harness.World, m *harness.Member) harness.Plan {
 
 // awaitDeath blocks until the member has exited, for at most two load intervals plus a margin. Only the end of ctx is an error.
 func awaitDeath(ctx context.Context, w *harness.World, m *harness.Member) error {
-	limited, cancel := context.WithTimeout(ctx, 2*w.Timing().Load+w.Bounds().Calm())
+	limited, cancel := context.WithTimeout(ctx, 2*w.Timing().Load+w.Bounds().DeliveryTime())
 	defer cancel()
 	_ = runstate.PollUntil(limited, w.Timing().Observe, m.Died)
 	return ctx.Err()

@@ -38,7 +38,7 @@ func TestFailpointIsAFaultOnItsCluster(t *testing.T) {
 		w.Sleep(time.Second)
 	})
 
-	faults := r.Record.Trouble("alpha").Faults
+	faults := r.Record.Disruptions("alpha").Faults
 	require.Len(t, faults, 1)
 	require.Equal(t, "Failpoint(alpha, example.com/shop/point, return(true))", faults[0].Why)
 	require.Equal(t, time.Second, faults[0].To-faults[0].From)
@@ -136,7 +136,7 @@ func TestProgramGetsOnlyMemberFailpoints(t *testing.T) {
 
 	r := harness.Execute(t.Context(), embedded.Engine{}, s, program.Candidate(), harness.Options{})
 	require.Len(t, r.Record.Faults, 1)
-	require.Equal(t, record.NotAsked, r.Outcome)
+	require.Equal(t, record.Skipped, r.Outcome)
 	require.Contains(t, r.Cause, "the client is a separate program")
 }
 
@@ -169,7 +169,7 @@ func TestMemberFailpointMatchesBuiltInFault(t *testing.T) {
 			require.Equal(t, "under a failpoint", got.Word)
 			require.Equal(t, want.Scope, got.Scope)
 			require.Equal(t, want.On, got.On)
-			require.Equal(t, want.Allowance, got.Allowance)
+			require.Equal(t, want.Bound, got.Bound)
 			require.Greater(t, got.To, got.From)
 		})
 	}

@@ -56,17 +56,18 @@ func (*fakeMembers) Dir(string) string { return "" }
 func (*fakeMembers) Direct(string) (harness.Direct, error) {
 	return harness.Direct{}, errors.New("on paper only")
 }
-func (*fakeMembers) Supports(point.Name) bool                          { return true }
-func (*fakeMembers) InForce(context.Context, string, point.Name) error { return nil }
-func (*fakeMembers) Connections(string) int                            { return 0 }
-func (m *fakeMembers) Kill(_ context.Context, member string) error     { return m.down(member) }
-func (m *fakeMembers) Remove(_ context.Context, member string) error   { return m.down(member) }
-func (m *fakeMembers) Restart(_ context.Context, member string) error  { return m.serve(member) }
-func (m *fakeMembers) Add(_ context.Context, member string) error      { return m.serve(member) }
-func (*fakeMembers) Wipe(context.Context, string) error                { return nil }
-func (*fakeMembers) Restore(context.Context, string) error             { return nil }
-func (*fakeMembers) Misadvertise(string, bool)                         {}
-func (*fakeMembers) Close() error                                      { return nil }
+func (*fakeMembers) Supports(point.Name) bool                              { return true }
+func (*fakeMembers) AwaitActive(context.Context, string, point.Name) error { return nil }
+func (*fakeMembers) Connections(string) int                                { return 0 }
+func (m *fakeMembers) Kill(_ context.Context, member string) error         { return m.down(member) }
+func (m *fakeMembers) Remove(_ context.Context, member string) error       { return m.down(member) }
+func (m *fakeMembers) Restart(_ context.Context, member string) error      { return m.serve(member) }
+
+func (m *fakeMembers) Add(_ context.Context, member string) error { return m.serve(member) }
+func (*fakeMembers) Wipe(context.Context, string) error           { return nil }
+func (*fakeMembers) Restore(context.Context, string) error        { return nil }
+func (*fakeMembers) Misadvertise(string, bool)                    {}
+func (*fakeMembers) Close() error                                 { return nil }
 
 func (m *fakeMembers) CutClients(member string) {
 	m.mu.Lock()

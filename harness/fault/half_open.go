@@ -16,8 +16,8 @@ var halfOpen = define("HalfOpen",
 			Scope: scope,
 			// The control client makes new connections, so it is not affected by this fault. The fault therefore needs its own failover
 			// bound.
-			Allowance: record.Allowance{Name: "silent cluster", Recovery: w.Bounds().SilentCluster(len(on.member.Cluster().Members()))},
-			Lingers:   on.member.Stranded,
+			Bound:   record.FailoverBound{Name: "silent cluster", Recovery: w.Bounds().SilentCluster(len(on.member.Cluster().Members()))},
+			Lingers: on.member.Stranded,
 			Do: func(context.Context) (func(context.Context) error, error) {
 				on.member.StrandClients()
 				return nil, nil

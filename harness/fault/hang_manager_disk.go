@@ -15,7 +15,7 @@ var hangManagerDisk = func() *kind {
 	k.plan = func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		plan, err := hang(w, on)
 		// A fresh view cannot be required, since the manager may need its disk for that. Ownership is still checked.
-		plan.Allowance = record.Allowance{Name: "its own disk", Lasting: 24 * time.Hour}
+		plan.Bound = record.FailoverBound{Name: "its own disk", Lasting: 24 * time.Hour}
 		return plan, err
 	}
 	return k

@@ -161,7 +161,7 @@ func defineTrap(name, about string, set func(*trap.Trap)) *kind {
 		plan := harness.Plan{Scope: record.Scope{Manager: on.manager}, Lingers: trap.IsActive}
 		plan.Do = func(context.Context) (func(context.Context) error, error) { set(trap); return nil, nil }
 		if on.request.Class() == request.Read {
-			plan.Allowance.Lasting = cluster.Requests(on.cluster).Timeout()
+			plan.Bound.Lasting = cluster.Requests(on.cluster).Timeout()
 		}
 		return plan, nil
 	})

@@ -192,7 +192,7 @@ func (fx *fixture) exerciseDirect(m *harness.Member) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), fx.Bounds().Failover())
+	ctx, cancel := context.WithTimeout(context.Background(), fx.Bounds().FaultEstimate())
 	defer cancel()
 	granted, err := d.Grant(ctx, 60)
 	if err != nil {

@@ -61,9 +61,9 @@ func (c *cluster) Lacks(n point.Name) error {
 	return nil
 }
 
-// InForce blocks until a failpoint that was switched on has taken effect. Only wal-save and apply need any time for that; see
+// ActiveFault blocks until a failpoint that was switched on has taken effect. Only wal-save and apply need any time for that; see
 // syncHandler.awaitEffect.
-func (c *cluster) InForce(_ context.Context, name string, n point.Name) error {
+func (c *cluster) AwaitActive(_ context.Context, name string, n point.Name) error {
 	m, err := c.Member(name)
 	if err != nil || n != point.WALSave && n != point.Apply {
 		return err

@@ -61,7 +61,7 @@ func (c testCluster) inject(t testing.TB, member string, n point.Name, d point.D
 	t.Helper()
 	_, err := c.board.Throw(c.board.Path("alpha", member, n), d.Terms())
 	require.NoError(t, err)
-	require.NoError(t, c.InForce(t.Context(), member, n))
+	require.NoError(t, c.AwaitActive(t.Context(), member, n))
 }
 
 // childPIDs returns the running child processes of this process.

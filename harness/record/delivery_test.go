@@ -13,7 +13,7 @@ import (
 // therefore counts as having arrived at the time when its key is deleted.
 func TestDeletionSupersedesUndeliveredUpdate(t *testing.T) {
 	r, a, b := Empty(), Subject{Name: "a"}, Subject{Name: "b"}
-	r.Told = map[string]*delivery.Log{"alpha": {Follows: []delivery.FollowPeriod{{
+	r.Deliveries = map[string]*delivery.Log{"alpha": {Follows: []delivery.FollowPeriod{{
 		Range: delivery.Range{Key: "/", End: "0"},
 		To:    delivery.Never,
 	}}}}

@@ -33,11 +33,11 @@ func (l Lock) keys() delivery.Range { return delivery.Range{Key: l.Key, End: l.E
 // String formats the lock's key range.
 func (l Lock) String() string { return l.keys().String() }
 
-// Lock records l as [Run.Lock], with the current time as its From. It also makes l the only lock in [Run.Things].
+// Lock records l as [Run.Lock], with the current time as its From. It also makes l the only lock in [Run.LockPrefixes].
 func (r *Recorder) Lock(l Lock) {
 	r.update(func(at time.Duration, rec *Record) {
 		l.From = at
-		rec.Lock, rec.Things = l, []string{l.Key}
+		rec.Lock, rec.LockPrefixes = l, []string{l.Key}
 	})
 }
 

@@ -28,7 +28,7 @@ func TestEachManagerHasSeparateRecord(t *testing.T) {
 		rival.Given("alpha")
 		rival.ManagerStarted()
 		rec.Joined("alpha", "m4")
-		over := rec.Rest("alpha")
+		over := rec.LoadPause("alpha")
 		rec.Belief(Belief{Cluster: "alpha", Member: "m1"})
 		rec.Commit(Commit{Cluster: "alpha", Subject: first, Value: "2"})
 		rec.TakesKeys("alpha", "/a", "/b")
@@ -90,9 +90,9 @@ func TestManagerFaultSparesOtherManagers(t *testing.T) {
 func TestClaimEndsAtItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
-		limited := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: 5 * s})
-		ended := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: 5 * s})
-		unlimited := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: -1})
+		limited := rec.Owns(Ownership{Cluster: "alpha", Lock: first, Until: 5 * s})
+		ended := rec.Owns(Ownership{Cluster: "alpha", Lock: first, Until: 5 * s})
+		unlimited := rec.Owns(Ownership{Cluster: "alpha", Lock: first, Until: -1})
 		limited.Until(6 * s)
 		sleep(2 * s)
 		ended.End(rec.Now())
@@ -100,7 +100,7 @@ func TestClaimEndsAtItsDeadline(t *testing.T) {
 		sleep(8 * s)
 		limited.End(rec.Now())
 		unlimited.End(rec.Now())
-		open := rec.Owns(Ownership{Cluster: "alpha", Thing: first, Until: -1})
+		open := rec.Owns(Ownership{Cluster: "alpha", Lock: first, Until: -1})
 		gone := rec.Held(Holding{Cluster: "alpha", Key: "/k"})
 		sleep(s)
 		gone("m1", 7)
@@ -180,7 +180,7 @@ func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 				}
 				r.Holdings = append(r.Holdings, h)
 			}
-			r.Owned = []Ownership{{Cluster: "alpha", Thing: first, Key: "/jobs/", From: 10 * s, To: -1, Until: -1}}
+			r.Owned = []Ownership{{Cluster: "alpha", Lock: first, Key: "/jobs/", From: 10 * s, To: -1, Until: -1}}
 			resolveClaimKeys(r)
 			require.Equal(t, test.want, r.Owned[0].Lease)
 		})

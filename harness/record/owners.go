@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// Ownership is a claim: a period in which a manager claimed to hold the lock Thing. From and To are the first and the last time at which
+// Ownership is a claim: a period in which a manager claimed to hold a lock. From and To are the first and the last time at which
 // the harness saw the claim. To is negative while the claim lasts.
 type Ownership struct {
 	Cluster string
-	Thing   Subject
+	Lock    Subject
 	// Key is the manager's key that makes it the owner, and Lease is that key's lease.
 	Key   string
 	Lease int64
@@ -99,7 +99,7 @@ func resolveClaimKeys(managers ...*Record) {
 // resolveClaimKey fills in the Key and Lease of one claim. grantee maps each lease to the number of the manager that was granted it.
 func (r *Record) resolveClaimKey(o *Ownership, grantee map[Lease]int) {
 	prefix := o.Key
-	settled := o.From + r.Bounds().Calm() // the harness has seen the claim's key by then
+	settled := o.From + r.Bounds().DeliveryTime() // the harness has seen the claim's key by then
 	longest := time.Duration(-1)
 	for _, h := range r.Holdings {
 		by, known := grantee[Lease{Cluster: h.Cluster, ID: h.Lease}]

@@ -26,7 +26,7 @@ func TestUndialedMemberGrantsNoTime(t *testing.T) {
 		"a fault gives no time to recover if the manager dialed the member only afterwards": {connect("m3", to+time.Second), false},
 		"a fault gives time to recover if the manager has an idle connection to the member": {connect("m3", 0), true},
 		"a fault gives time to recover if the manager's dial to the member hangs": {
-			func(r *Record) { r.Told["alpha"].Uses = []delivery.Use{{Member: "m3", At: from}} }, true,
+			func(r *Record) { r.Deliveries["alpha"].Uses = []delivery.Use{{Member: "m3", At: from}} }, true,
 		},
 		"a failed name lookup gives time to recover without any dial":    {func(r *Record) { r.Faults[0].Name = "LoseName" }, true},
 		"a fault between members gives time to recover without any dial": {func(r *Record) { r.Faults[0].Name = "Isolate" }, true},
@@ -43,11 +43,11 @@ func TestUndialedMemberGrantsNoTime(t *testing.T) {
 		r.Manager = 1
 		r.Timing = bound.Production()
 		r.End = time.Hour
-		r.Told = map[string]*delivery.Log{"alpha": {}}
+		r.Deliveries = map[string]*delivery.Log{"alpha": {}}
 		r.Faults = []Fault{{Name: "Blackhole", From: from, To: to, Scope: ScopeOf("alpha", Unreachable, "m3")}}
 		connect("m1", 0)(r)
 		c.change(r)
 
-		require.Equal(t, c.grantsTime, len(r.Trouble("alpha").Wrong()) > 0, name)
+		require.Equal(t, c.grantsTime, len(r.Disruptions("alpha").Disrupted()) > 0, name)
 	}
 }

@@ -38,10 +38,10 @@ func TestRecorderTimestampsEvents(t *testing.T) {
 			func() { rec.Belief(Belief{Cluster: "alpha", Member: "m1"}) },
 			func() { rec.Keys(Keys{Cluster: "alpha"}) },
 			func() { rec.Note("so far") },
-			func() { rec.Check(Expectation{}) },
+			func() { rec.AddRequirement(Requirement{}) },
 			func() { healed = rec.Fault(Fault{Text: "Kill(alpha/m1)"}) },
 			func() { healed() },
-			func() { over = rec.Rest("alpha") },
+			func() { over = rec.LoadPause("alpha") },
 			func() { over() },
 			func() { watch = rec.Watch("alpha", "m1", "/k", true) },
 			func() { watch.Sent() },
@@ -60,7 +60,7 @@ func TestRecorderTimestampsEvents(t *testing.T) {
 		got := []time.Duration{
 			r.ManagerStart, r.Tenures[0].From, r.Commits[0].At, r.Views[0].At, r.Errors[0].At, r.Answers[0].At, r.Leaders[0].At,
 			r.Beliefs[0].At,
-			r.Keys[0].At, r.Notes[0].At, r.Checks[0].At, r.Faults[0].From, r.Faults[0].To, r.Rests[0].From, r.Rests[0].To,
+			r.Keys[0].At, r.Notes[0].At, r.Requirements[0].At, r.Faults[0].From, r.Faults[0].To, r.LoadPauses[0].From, r.LoadPauses[0].To,
 			r.Watches[0].Opened,
 			r.Watches[0].Last, r.Watches[0].Closed, r.Tenures[0].To, r.ManagerClose, r.ManagerClosed, r.Left[0].At, r.End,
 		}

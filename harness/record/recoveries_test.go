@@ -11,8 +11,8 @@ func TestRecoveriesMeasureEachChange(t *testing.T) {
 	hang := func(from, to float64) event {
 		return func(r *Record) {
 			f := newFault(seconds(from), seconds(to))
-			f.Allowance = Allowance{Name: "hung leader", Recovery: 10 * s} // A custom fault may set its own failover bound like this.
-			f.Name, f.Allowance.Name = "HangDisk", "hung leader"
+			f.Bound = FailoverBound{Name: "hung leader", Recovery: 10 * s} // A custom fault may set its own failover bound like this.
+			f.Name, f.Bound.Name = "HangDisk", "hung leader"
 			r.Faults = append(r.Faults, f)
 		}
 	}

@@ -16,10 +16,10 @@ func restoredAt(at time.Duration) func(*Record) {
 // manager's configuration, which decides whether the given members are a majority.
 func configuredReads(from, to time.Duration, endpoints int, members ...string) func(*Record) {
 	return func(r *Record) {
-		first := len(r.Sights)
+		first := len(r.ControlReads)
 		controlReads(from, to, 0, members...)(r)
-		for i := range r.Sights[first:] {
-			r.Sights[first+i].Endpoints = endpoints
+		for i := range r.ControlReads[first:] {
+			r.ControlReads[first+i].Endpoints = endpoints
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestMinorityExcusesRestoreForLimitedTime(t *testing.T) {
 func TestOwnLimitStartsAfterMinorityWait(t *testing.T) {
 	late := func(shown time.Duration) bool {
 		restore := newFault(20*s, 21*s)
-		restore.Allowance = Allowance{Name: Promised, Recovery: 5 * s}
+		restore.Bound = FailoverBound{Name: UserLimit, Recovery: 5 * s}
 		r := newRecord(restore)
 		restoredAt(20 * s)(r)
 		configuredReads(20*s, 100*s, 3, "m1")(r)
@@ -111,6 +111,6 @@ func TestRunWaitsOutAMinorityAfterRestore(t *testing.T) {
 	restoredAt(90 * s)(r)
 	configuredReads(90*s, 100*s, 3, "m1")(r)
 
-	require.False(t, r.Lost("alpha", LostReach))
+	require.False(t, r.Lost("alpha", Outage))
 	require.Equal(t, 126700*ms, r.Deadline("alpha", r.End))
 }

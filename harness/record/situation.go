@@ -49,25 +49,25 @@ func (r *Record) Moved(cluster string, from, to time.Duration) []Watch {
 // Situation returns a sentence for a failed verdict. It names the cluster's leader, the members that served the manager's watches, and the
 // faults that were active at the given time.
 func (r *Record) Situation(cluster string, at time.Duration) string {
-	return fmt.Sprintf("at %s %s%s", Stamp(at), r.Places(cluster, at), r.InForce(at))
+	return fmt.Sprintf("at %s %s%s", Stamp(at), r.Places(cluster, at), r.DescribeActiveFaults(at))
 }
 
-// InForce returns a clause such as ", Kill(m1) in force" for each fault that was active at the given time, for appending to a sentence.
-func (r *Record) InForce(at time.Duration) (faults string) {
+// ActiveFault returns a clause such as ", Kill(m1) in force" for each fault that was active at the given time, for appending to a sentence.
+func (r *Record) DescribeActiveFaults(at time.Duration) (faults string) {
 	for _, f := range r.FaultsAt(at) {
 		faults += ", " + f.Text + " in force"
 	}
 	return faults
 }
 
-// InForce reports whether the fault was active at the given time.
-func (f Fault) InForce(at time.Duration) bool { return f.From <= at && (f.To < 0 || f.To > at) }
+// ActiveFault reports whether the fault was active at the given time.
+func (f Fault) IsActive(at time.Duration) bool { return f.From <= at && (f.To < 0 || f.To > at) }
 
 // FaultsAt returns the faults that were active at the given time, in the order in which they began.
 func (r *Record) FaultsAt(at time.Duration) []Fault {
 	var list []Fault
 	for _, f := range r.Faults {
-		if f.InForce(at) {
+		if f.IsActive(at) {
 			list = append(list, f)
 		}
 	}
@@ -122,7 +122,7 @@ func (r *Record) WatchedAt(cluster string, at time.Duration) []string {
 			return c.Cluster == cluster && c.Member == w.Member && c.Opened <= w.Closed && (c.Closed < 0 || c.Closed > at)
 		})
 		if connected && slices.ContainsFunc(r.FaultsOn(cluster), func(f Fault) bool {
-			return f.From <= w.Closed && f.InForce(at) && f.Touches(cluster, w.Member, Silent)
+			return f.From <= w.Closed && f.IsActive(at) && f.Touches(cluster, w.Member, Silent)
 		}) {
 			return []string{w.Member}
 		}

@@ -14,7 +14,7 @@ import (
 func linesOfLog(log *delivery.Log) []string {
 	r := Empty()
 	r.End = time.Hour
-	r.Told = map[string]*delivery.Log{"alpha": log.Copy()}
+	r.Deliveries = map[string]*delivery.Log{"alpha": log.Copy()}
 	return plainLines(r)
 }
 

@@ -45,14 +45,14 @@ func sampleRecord() *Record {
 				{Text: "Kill(alpha/m2)", Scope: ScopeOf("alpha", Crippled, "m2"), From: 6 * s, To: -1},
 				{Text: "Partition(alpha/m1 | alpha/m3)", Scope: ScopeOf("alpha", 0, "m1", "m3"), From: 6800 * ms, To: 7 * s},
 			},
-			Rests: []Rest{{"alpha", 10 * s, 11 * s}, {"beta", 12 * s, -1}},
+			LoadPauses: []LoadPause{{"alpha", 10 * s, 11 * s}, {"beta", 12 * s, -1}},
 			Commits: []Commit{
 				{Begun: 3499 * ms, At: 3500 * ms, Cluster: "alpha", Subject: Subject{"checkpoint", "nightly"}, Value: "41", Revision: 17},
 				{Begun: 3599 * ms, At: 3600 * ms, Cluster: "alpha", Subject: Subject{"backend", "10.0.0.1:4000"}, Revision: 18},
 			},
 			Notes: []Note{{At: 2 * s, Text: "the disk goes"}, {At: 2 * s, Text: "and nobody knows"}},
-			Checks: []Expectation{{
-				Verdict: Verdict{Oracle: "recovery", Outcome: Passed, Evidence: "alpha fresh again after 3.100s of 12.350s allowed"},
+			Requirements: []Requirement{{
+				Verdict: Verdict{Check: "recovery", Outcome: Passed, Evidence: "alpha fresh again after 3.100s of 12.350s allowed"},
 				At:      5100 * ms, Cluster: "alpha", Took: 3100 * ms, Bound: 12350 * ms,
 			}},
 		},
@@ -61,7 +61,7 @@ func sampleRecord() *Record {
 		Losses: []Loss{
 			{"alpha", LostQuorum, 6 * s, 6800 * ms},
 			{"beta", LostQuorum, 12 * s, 13 * s},
-			{"alpha", LostReach, 9 * s, 9500 * ms},
+			{"alpha", Outage, 9 * s, 9500 * ms},
 		},
 		Watches: []Watch{
 			{ID: 1, Cluster: "alpha", Member: "m1", Key: "/topology/", Opened: 1100 * ms, Closed: 5 * s},
@@ -161,7 +161,7 @@ func TestDigestCoversUpdatesAndNanoseconds(t *testing.T) {
 	for name, change := range map[string]func(*Record){
 		"a fault that starts a nanosecond later":         func(r *Record) { r.Faults[0].From++ },
 		"a commit with another value":                    func(r *Record) { r.Commits[0].Value = "42" },
-		"a missing load pause":                           func(r *Record) { r.Rests = r.Rests[:1] },
+		"a missing load pause":                           func(r *Record) { r.LoadPauses = r.LoadPauses[:1] },
 		"an outage that became a loss of quorum":         func(r *Record) { r.Losses[2].Of = LostQuorum },
 		"another problem with a call of View":            func(r *Record) { r.Answers[0].Problem = "View panicked" },
 		"a view that is no longer marked absent":         func(r *Record) { r.Views[2].Absent = false },

@@ -7,9 +7,9 @@ import (
 )
 
 func TestVerdictString(t *testing.T) {
-	require.Equal(t, "leaks passed: nothing left", Verdict{Oracle: "leaks", Outcome: Passed, Evidence: "nothing left"}.String())
-	require.Equal(t, "leaks FAILED: a goroutine", Verdict{Oracle: "leaks", Outcome: Failed, Evidence: "a goroutine"}.String())
-	require.Equal(t, "own keys skipped", Verdict{Oracle: "own keys", Outcome: NotAsked}.String())
+	require.Equal(t, "leaks passed: nothing left", Verdict{Check: "leaks", Outcome: Passed, Evidence: "nothing left"}.String())
+	require.Equal(t, "leaks FAILED: a goroutine", Verdict{Check: "leaks", Outcome: Failed, Evidence: "a goroutine"}.String())
+	require.Equal(t, "own keys skipped", Verdict{Check: "own keys", Outcome: Skipped}.String())
 	require.Equal(t, "load not judged: nothing was written",
-		Verdict{Oracle: "load", Outcome: NotJudged, Evidence: "nothing was written"}.String())
+		Verdict{Check: "load", Outcome: NotJudged, Evidence: "nothing was written"}.String())
 }

@@ -14,8 +14,8 @@ func (r *Record) Who() string {
 	return fmt.Sprint("manager ", r.Manager)
 }
 
-// Deed is a controller write: a change of an object by a replica of a Kubernetes controller, as its API server logged it.
-type Deed struct {
+// ControllerWrite is a change of an object by a replica of a Kubernetes controller, as its API server logged it.
+type ControllerWrite struct {
 	Cluster string
 	// At is the earliest instant at which the replica may have sent the request, and Done is when the server answered.
 	At, Done time.Duration
@@ -48,25 +48,25 @@ type Deed struct {
 	Undoes string
 }
 
-// The values of Deed.Did.
+// The values of ControllerWrite.Did.
 const (
 	Created    = "created"
 	Changed    = "changed"
 	Deleted    = "deleted"
 	DeletedAll = "deleted all"
 	Found      = "found" // no change: the object existed at the end of the run
-	// Annotated means that the harness annotated a stuck object, to make the controller reconcile it. The Deed describes the object shortly
-	// afterwards.
+	// Annotated means that the harness annotated a stuck object, to make the controller reconcile it. The ControllerWrite describes the
+	// object shortly afterwards.
 	Annotated = "annotated"
 )
 
-// Deed records a write to a Kubernetes object.
-func (r *Recorder) Deed(d Deed) {
-	r.update(func(_ time.Duration, rec *Record) { rec.Deeds = append(rec.Deeds, d) })
+// ControllerWrite records a write to a Kubernetes object.
+func (r *Recorder) ControllerWrite(d ControllerWrite) {
+	r.update(func(_ time.Duration, rec *Record) { rec.ControllerWrites = append(rec.ControllerWrites, d) })
 }
 
 // Conflict records a write that the API server refused, because the object had changed meanwhile.
-func (r *Recorder) Conflict(d Deed) {
+func (r *Recorder) Conflict(d ControllerWrite) {
 	r.update(func(_ time.Duration, rec *Record) { rec.Conflicts = append(rec.Conflicts, d) })
 }
 

@@ -55,10 +55,10 @@ func TestThousandsOfWorkLinesAreBounded(t *testing.T) {
 func TestOutageIsNotStoredAsStaleness(t *testing.T) {
 	r := testResult()
 	r.Verdicts = []record.Verdict{{
-		Oracle: "availability", Outcome: record.Failed, Cluster: "alpha", At: time.Second,
-		Wrong: []record.Wrong{{Cluster: "alpha", From: time.Second, To: 3 * time.Second}},
+		Check: "availability", Outcome: record.Failed, Cluster: "alpha", At: time.Second,
+		Violations: []record.Violation{{Cluster: "alpha", From: time.Second, To: 3 * time.Second}},
 	}}
 	stored := NewRun(r, "").Record
 	require.Equal(t, []Outage{{1000, 3000}}, stored.Outages)
-	require.Empty(t, stored.Wrong)
+	require.Empty(t, stored.Periods)
 }

@@ -17,7 +17,7 @@ func twoManagers() *harness.Result {
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	lock := record.Subject{Kind: "lock", Name: "backup"}
 	first := r.Record
-	first.Manager, first.Things = 1, []string{"/locks/backup/", "/locks/idle/"}
+	first.Manager, first.LockPrefixes = 1, []string{"/locks/backup/", "/locks/idle/"}
 	second, cut := *first, record.ScopeOf("alpha", record.Unreachable, "m1")
 	cut.Manager = 2
 	first.Faults = []record.Fault{{
@@ -25,8 +25,8 @@ func twoManagers() *harness.Result {
 		From: at(3), To: at(6),
 	}}
 	first.Owned = []record.Ownership{
-		{Cluster: "alpha", Thing: lock, Key: "/locks/backup/a", Lease: 0xa1, From: at(1), To: at(4), Until: at(3.5)},
-		{Cluster: "alpha", Thing: lock, Key: "/locks/backup/c", Lease: 0xc3, From: at(6), To: -1, Until: -1},
+		{Cluster: "alpha", Lock: lock, Key: "/locks/backup/a", Lease: 0xa1, From: at(1), To: at(4), Until: at(3.5)},
+		{Cluster: "alpha", Lock: lock, Key: "/locks/backup/c", Lease: 0xc3, From: at(6), To: -1, Until: -1},
 	}
 	first.Holdings = []record.Holding{
 		{Cluster: "alpha", Key: "/locks/backup/a", Lease: 0xa1, From: at(1), To: at(5), Member: "m1"},
@@ -37,10 +37,10 @@ func twoManagers() *harness.Result {
 	second.Manager = 2
 	second.Watches = second.Watches[:1]
 	first.Others = []*record.Record{&second}
-	r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, Manager: 2, At: at(9.5)}, record.Verdict{
-		Oracle: "one owner", Outcome: record.Failed, At: at(3), Wrong: []record.Wrong{
-			{Cluster: "alpha", Thing: "lock backup", Managers: []int{1, 2}, From: at(3), To: at(3.5), What: "by two"},
-			{Cluster: "alpha", Thing: "lock idle", From: at(2), To: at(10), What: "without an owner"},
+	r.Verdicts = append(r.Verdicts, record.Verdict{Check: "leaks", Outcome: record.Failed, Manager: 2, At: at(9.5)}, record.Verdict{
+		Check: "one owner", Outcome: record.Failed, At: at(3), Violations: []record.Violation{
+			{Cluster: "alpha", Lock: "lock backup", Managers: []int{1, 2}, From: at(3), To: at(3.5), What: "by two"},
+			{Cluster: "alpha", Lock: "lock idle", From: at(2), To: at(10), What: "without an owner"},
 		},
 	})
 	return r
@@ -58,11 +58,11 @@ func TestNewRunSeparatesManagers(t *testing.T) {
 }
 
 func TestWrongPeriodsAreSortedByTime(t *testing.T) {
-	require.Equal(t, []Wrong{
+	require.Equal(t, []ViolationPeriod{
 		{"alpha", nil, "lock idle", "without an owner", 2000, 10000},
 		{"alpha", []int{1, 2}, "lock backup", "claimed by two", 3000, 3500},
 		{"alpha", []int{1}, "", "", 4200, 5000},
-	}, NewRun(twoManagers(), "").Record.Wrong)
+	}, NewRun(twoManagers(), "").Record.Periods)
 }
 
 func TestStoredFaultNamesTargetManager(t *testing.T) {

@@ -26,7 +26,7 @@ func (r *Run) migrate() {
 	for i := range r.Record.Faults {
 		r.Record.Faults[i].migrate()
 	}
-	if r.Record.Wrong == nil {
+	if r.Record.Periods == nil {
 		r.Record.migrate()
 	}
 }
@@ -34,7 +34,7 @@ func (r *Run) migrate() {
 // oldRule derives the Rule and Trigger of a verdict from an older release, which saved only the evidence. For a failure, it uses the
 // normalized text of the evidence and of the first error in their place.
 func oldRule(v record.Verdict, external bool) (name, trigger string) {
-	isCheck := slices.Contains(rule.CheckNames(rule.RecordCheck), v.Oracle)
+	isCheck := slices.Contains(rule.CheckNames(rule.RecordCheck), v.Check)
 	switch {
 	case isCheck && v.Outcome == record.Failed:
 		if found := oldErrorPattern.FindStringSubmatch(v.Evidence); found != nil {
@@ -43,9 +43,9 @@ func oldRule(v record.Verdict, external bool) (name, trigger string) {
 		return fixedWords(v.Evidence, v.Cluster), trigger
 	case v.Outcome != record.Passed:
 		return "", ""
-	case v.Oracle == "nothing lost" && strings.Contains(v.Evidence, "atomicity not checked"):
+	case v.Check == "nothing lost" && strings.Contains(v.Evidence, "atomicity not checked"):
 		return rule.NoRevision, ""
-	case v.Oracle != "load" || !external:
+	case v.Check != "load" || !external:
 		return "", ""
 	case strings.HasPrefix(v.Evidence, "no member was silent or behind"):
 		return rule.NoMember, ""
@@ -99,8 +99,8 @@ func (r *Record) migrate() {
 						s.To = min(s.To, p[0])
 					}
 				}
-				if v.Oracle == "freshness" && v.Cluster == s.Cluster && s.From <= v.At && v.At < s.To {
-					r.Wrong = append(r.Wrong, Wrong{Cluster: v.Cluster, Managers: []int{m.Number}, From: v.At, To: s.To})
+				if v.Check == "freshness" && v.Cluster == s.Cluster && s.From <= v.At && v.At < s.To {
+					r.Periods = append(r.Periods, ViolationPeriod{Cluster: v.Cluster, Managers: []int{m.Number}, From: v.At, To: s.To})
 				}
 			}
 		}

@@ -40,7 +40,7 @@ func TestOldEvidenceGetsARule(t *testing.T) {
 		{"nothing lost", "3 views as committed; atomicity not checked: the manager reports no revision", rule.NoRevision},
 		{"nothing lost", "3 views as committed", ""},
 	} {
-		run := Run{Engine: rank.External, Verdicts: []record.Verdict{{Oracle: c.oracle, Outcome: record.Passed, Evidence: c.evidence}}}
+		run := Run{Engine: rank.External, Verdicts: []record.Verdict{{Check: c.oracle, Outcome: record.Passed, Evidence: c.evidence}}}
 		run.migrate()
 		require.Equal(t, c.want, run.Verdicts[0].Rule, c.evidence)
 	}
@@ -48,7 +48,7 @@ func TestOldEvidenceGetsARule(t *testing.T) {
 
 func TestOldFailureGetsItsErrorAsTrigger(t *testing.T) {
 	run := Run{Verdicts: []record.Verdict{{
-		Oracle: "freshness", Outcome: record.Failed, Cluster: "alpha",
+		Check: "freshness", Outcome: record.Failed, Cluster: "alpha",
 		Evidence: "the view of alpha was 9s old\nit began with the manager's error at 26.000s: etcdserver: no leader\nfrom 25.000s",
 	}}}
 	run.migrate()

@@ -29,7 +29,7 @@ func testResult() *harness.Result {
 			Faults: []record.Fault{{
 				Name: "HangDisk", Text: "HangDisk(alpha/m1)", Word: "hung", On: []string{"m1"}, Scope: record.ScopeOf("alpha", 0, "m1"),
 				From: at(1.5), To: -1,
-				Allowance: record.Allowance{Name: "HungMember", Recovery: at(6), Lasting: at(0.2)},
+				Bound: record.FailoverBound{Name: "HungMember", Recovery: at(6), Lasting: at(0.2)},
 			}, {Name: "Alarm", Text: "Alarm(alpha)", Word: "Alarm", Scope: record.Scope{Cluster: "alpha"}, From: at(3), To: at(4)}},
 		},
 		ManagerStart: 0, ManagerReady: at(1), ManagerClose: at(9), ManagerClosed: at(9.5),
@@ -45,8 +45,8 @@ func testResult() *harness.Result {
 		Scenario: "calm", Engine: "virtual", Manager: "mine", Workload: "services", Seed: 3, Outcome: record.Failed, Recovery: -1,
 		Bound: at(8), Waited: at(8.5),
 		Verdicts: []record.Verdict{{
-			Oracle: "freshness", Outcome: record.Failed, Rule: "stale view", Evidence: "alpha: old", Cluster: "alpha", At: at(4.2),
-			Wrong: []record.Wrong{{Cluster: "alpha", From: at(4.2), To: at(5)}},
+			Check: "freshness", Outcome: record.Failed, Rule: "stale view", Evidence: "alpha: old", Cluster: "alpha", At: at(4.2),
+			Violations: []record.Violation{{Cluster: "alpha", From: at(4.2), To: at(5)}},
 		}},
 		Again: "stormwatch run calm", Record: rec,
 	}
@@ -66,7 +66,7 @@ func TestNewRunConvertsRecord(t *testing.T) {
 	}, rec.Faults, "a fault of a whole cluster touches all members that are in it")
 	require.Equal(t, []Watch{{"alpha", "m1", "/k", 500, 4000, ""}, {"alpha", "m2", "/k", 4500, -1, "watch is stale"}}, rec.Watches)
 	require.Equal(t, []Violation{{4200, "alpha", "freshness"}}, rec.Violations)
-	require.Equal(t, []Wrong{{Cluster: "alpha", Managers: []int{1}, From: 4200, To: 5000}}, rec.Wrong)
+	require.Equal(t, []ViolationPeriod{{Cluster: "alpha", Managers: []int{1}, From: 4200, To: 5000}}, rec.Periods)
 	require.Equal(t, []Commit{{2000, "alpha", "thing t", "1", 7}}, rec.Commits)
 	require.Equal(t, []View{{5000, "alpha", 7, []string{"thing t = 1"}}}, rec.Views)
 	require.Len(t, rec.Staleness, 1)
@@ -98,8 +98,8 @@ func TestListsAreNeverNull(t *testing.T) {
 
 func TestViolationsAreSortedByTime(t *testing.T) {
 	r := testResult()
-	r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, At: time.Second},
-		record.Verdict{Oracle: "load", Outcome: record.Failed})
+	r.Verdicts = append(r.Verdicts, record.Verdict{Check: "leaks", Outcome: record.Failed, At: time.Second},
+		record.Verdict{Check: "load", Outcome: record.Failed})
 	require.Equal(t, []Violation{{1000, "", "leaks"}, {4200, "alpha", "freshness"}}, NewRun(r, "").Record.Violations,
 		"that of load has no instant")
 }
@@ -120,7 +120,7 @@ func TestRunJSONRoundTrip(t *testing.T) {
 	require.NoError(t, err)
 	for i := range want {
 		for j := range want[i].Verdicts {
-			want[i].Verdicts[j].At, want[i].Verdicts[j].Wrong = 0, nil // JSON stores these two fields only in the record
+			want[i].Verdicts[j].At, want[i].Verdicts[j].Violations = 0, nil // JSON stores these two fields only in the record
 		}
 	}
 	require.Equal(t, want, got)
@@ -212,7 +212,7 @@ func TestOldViolationEndsWhenViewIsFresh(t *testing.T) {
 		stale("[[0, 0], [10, 0], [50, 40], [50, 0], [90, 0]]") +
 		`, "others": [{"manager": 2, ` + stale("[[0, 0], [10, 0], [90, 80]]") + `}]}}`))
 	require.NoError(t, err)
-	require.Equal(t, []Wrong{
+	require.Equal(t, []ViolationPeriod{
 		{Cluster: "alpha", Managers: []int{1}, From: 30, To: 50}, {Cluster: "alpha", Managers: []int{2}, From: 30, To: 90},
-	}, runs[0].Record.Wrong)
+	}, runs[0].Record.Periods)
 }

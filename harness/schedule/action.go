@@ -47,7 +47,9 @@ func (a Rest) String() string { return "Rest(" + a.Cluster + ")" }
 // Clusters returns the cluster whose load is paused.
 func (a Rest) Clusters() []string { return []string{a.Cluster} }
 
-func (a Rest) begin(w *harness.World) (func(), error) { return w.Cluster(a.Cluster).BringToRest() }
+func (a Rest) begin(w *harness.World) (func(), error) {
+	return w.Cluster(a.Cluster).TryPauseLoad()
+}
 
 // Rival is the action that starts a second instance of the manager on all clusters; see [harness.World.StartRival]. Undoing it closes that
 // instance. A schedule can have at most one such step.

@@ -41,9 +41,9 @@ type Space struct {
 	Faults []string
 	// Workloads lists the names of the workloads to choose from. If it is empty, schedules use the candidate's default workload.
 	Workloads []string
-	// Told lists the fixed clusters of a program that cannot be reconfigured; see [harness.Candidate.Told]. Schedules then use exactly
-	// these clusters, without reloads, TLS or authentication. If it is empty, the manager can be reconfigured freely.
-	Told []string
+	// FixedClusters lists the fixed clusters of a program that cannot be reconfigured; see [harness.Candidate.FixedClusters]. Schedules
+	// then use exactly these clusters, without reloads, TLS or authentication. If it is empty, the manager can be reconfigured freely.
+	FixedClusters []string
 	// StartsOnce means that schedules have one fixed cluster, no second manager and no Close; see [harness.Candidate.StartsOnce].
 	StartsOnce bool
 	// NoTLS excludes the clusters and faults that need TLS. NoPasswords excludes those that need authentication.
@@ -64,14 +64,14 @@ func (s Space) hasFault(name string) bool {
 func (s Space) needsReconfig(a Action) bool {
 	_, reload := a.(Apply)
 	inject, _ := a.(Inject)
-	isFixed := len(s.Told) > 0
+	isFixed := len(s.FixedClusters) > 0
 	lacksCredentials := func(name string) bool {
 		needs := inject.Fault.Suit(harness.Spec{Name: name})
 		lacksTLS := isFixed || s.NoTLS
 		lacksPasswords := isFixed || s.NoPasswords
 		return needs.TLS && lacksTLS || needs.Auth && lacksPasswords
 	}
-	return isFixed && reload || slices.ContainsFunc(slices.Concat(s.Told, clusterNames), lacksCredentials)
+	return isFixed && reload || slices.ContainsFunc(slices.Concat(s.FixedClusters, clusterNames), lacksCredentials)
 }
 
 // needsLifecycle reports whether an action is Rival or Close although the manager can be started only once.
@@ -82,7 +82,7 @@ func (s Space) needsLifecycle(a Action) bool {
 // Draw draws a schedule. The same seed and space give the same schedule.
 func Draw(seed uint64, space Space) Schedule {
 	if space.StartsOnce {
-		space.Told = clusterNames[:1]
+		space.FixedClusters = clusterNames[:1]
 	}
 
 	d := newDrawer(seed, space)
@@ -110,7 +110,7 @@ var clusterNames = []string{"alpha", "beta", "gamma"}
 // other clusters mainly show whether their views stay fresh meanwhile, and are removed and added back by reloads. A single member is enough
 // for that, so they usually have only one.
 func (d *drawer) drawClusters() {
-	sizes, names, secured := []int{86, 6, 8}, d.space.Told, 0
+	sizes, names, secured := []int{86, 6, 8}, d.space.FixedClusters, 0
 	if len(names) == 0 {
 		names, secured = clusterNames[:1+d.weighted(20, 68, 12)], 6
 	}

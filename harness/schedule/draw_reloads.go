@@ -16,7 +16,7 @@ func beginsWithReloadPair(seed uint64) bool { return seed%pairInterval == 8 }
 // drawReloadPair draws a reload that changes two clusters and leaves a third unchanged. Successive seeds take the pairs of changes in turn.
 // Afterwards the manager manages all clusters again, for the incidents that follow. Nothing is drawn for a program that cannot be reloaded.
 func (d *drawer) drawReloadPair() {
-	if len(d.space.Told) > 0 {
+	if len(d.space.FixedClusters) > 0 {
 		return
 	}
 	d.limit = d.at + 2*d.space.timing().LeaseTTL

@@ -27,14 +27,14 @@ const (
 // drawStaleAmongSeveral makes the watched member of one cluster go stale, in circumstances that only a manager of several clusters meets.
 // It draws nothing for a program with a single cluster.
 func (d *drawer) drawStaleAmongSeveral() {
-	if len(d.space.Told) == 1 {
+	if len(d.space.FixedClusters) == 1 {
 		return
 	}
 	t := d.space.timing()
 	d.limit = d.at + 2*t.LeaseTTL
 	cluster, others := d.drawStaleCluster()
 	circumstances := d.seed / severalInterval
-	canReload := len(d.space.Told) == 0
+	canReload := len(d.space.FixedClusters) == 0
 
 	if canReload && circumstances&wasAdded != 0 {
 		kept := others

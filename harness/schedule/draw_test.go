@@ -220,7 +220,7 @@ func TestFixedClustersExcludeReconfiguration(t *testing.T) {
 	testutil.SkipIfShort(t)
 	for _, clusters := range [][]string{{"alpha"}, {"east", "west"}} {
 		for seed := range uint64(400) {
-			s := Draw(seed, Space{Told: clusters})
+			s := Draw(seed, Space{FixedClusters: clusters})
 			require.NotEmpty(t, s.Steps, "seed %d", seed)
 			var names []string
 			for _, c := range s.Clusters {

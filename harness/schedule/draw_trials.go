@@ -28,7 +28,7 @@ func (d *drawer) drawTrial() bool {
 	if len(allowed) == 0 {
 		return false
 	}
-	names := d.space.Told
+	names := d.space.FixedClusters
 	if len(names) == 0 {
 		names = clusterNames[:1]
 	}

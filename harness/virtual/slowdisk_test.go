@@ -119,7 +119,7 @@ func TestSlowDiskLatencyMatchesBound(t *testing.T) {
 			limit := 10 * test.delay
 			worst := measureLatency(t, test.members, test.delay, 5*time.Minute, test.leader, test.follower, test.reads)
 			require.LessOrEqual(t, worst.sinceResponse, limit)
-			require.LessOrEqual(t, worst.sinceStart, limit+b.Failover())
+			require.LessOrEqual(t, worst.sinceStart, limit+b.FaultEstimate())
 			closest = max(closest, float64(worst.sinceResponse)/float64(limit))
 		})
 	}

@@ -22,7 +22,7 @@ func Counts(results []*harness.Result) string {
 		}
 	}
 	text := fmt.Sprintf("%d passed, %d failed, %d not judged", counts[record.Passed], counts[record.Failed], counts[record.NotJudged])
-	if n := counts[record.NotAsked]; n > 0 {
+	if n := counts[record.Skipped]; n > 0 {
 		text += fmt.Sprintf(", %d skipped", n)
 	}
 	if known > 0 {

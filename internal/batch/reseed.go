@@ -79,7 +79,7 @@ func addsStaleView(r, to *harness.Result) bool {
 }
 
 func wasStale(r *harness.Result) bool {
-	return slices.Contains(r.FailedOracles(), "freshness")
+	return slices.Contains(r.FailedChecks(), "freshness")
 }
 
 // isDoubtfulPass reports whether a run in virtual time may have passed the freshness check by luck, because one fault stalled its view

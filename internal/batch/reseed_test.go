@@ -76,7 +76,7 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 		},
 		{
 			name:  "returns the first pass when a later seed is skipped",
-			first: stalledRecord(2), outcomes: map[uint64]record.Outcome{12: record.NotAsked},
+			first: stalledRecord(2), outcomes: map[uint64]record.Outcome{12: record.Skipped},
 			calls: 8, seed: 5, note: "None of the 8 runs failed.",
 		},
 		{
@@ -126,7 +126,7 @@ func TestOnlyDoubtfulPassIsRepeated(t *testing.T) {
 				}
 				if seed == c.stale {
 					result.Outcome = record.Failed
-					result.Verdicts = []record.Verdict{{Oracle: "freshness", Outcome: record.Failed}}
+					result.Verdicts = []record.Verdict{{Check: "freshness", Outcome: record.Failed}}
 				}
 				return result
 			})

@@ -29,8 +29,8 @@ func stalledRepeatedly(r *record.Record) bool {
 // hadOutage reports whether the period overlaps an outage of the cluster, or the recovery from one. No client can be expected to have fresh
 // data then.
 func hadOutage(r *record.Record, cluster string, from, to time.Duration) bool {
-	times := r.Trouble(cluster)
-	for _, outage := range slices.Concat(times.Unreadable, times.Recovery) {
+	times := r.Disruptions(cluster)
+	for _, outage := range slices.Concat(times.Outages, times.Recovery) {
 		if outage.From < to && from < outage.To {
 			return true
 		}

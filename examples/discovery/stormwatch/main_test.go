@@ -53,7 +53,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 			r := harness.Execute(t.Context(), virtual.New(t, 1), s, plain(), harness.Options{Seed: 1})
 			mistake := mistakes[s.Name]
 			if mistake == "" && (!byLuck[s.Name] || r.Outcome == record.Passed) {
-				require.Contains(t, []record.Outcome{record.Passed, record.NotAsked}, r.Outcome, r.String())
+				require.Contains(t, []record.Outcome{record.Passed, record.Skipped}, r.Outcome, r.String())
 				return
 			}
 			require.Equal(t, record.Failed, r.Outcome, r.String())
@@ -61,7 +61,7 @@ func TestPlainClientFailsOnStaleMember(t *testing.T) {
 			if second := otherFailures[s.Name]; second != "" {
 				want = append(want, second)
 			}
-			require.ElementsMatch(t, want, r.FailedOracles(), r.String())
+			require.ElementsMatch(t, want, r.FailedChecks(), r.String())
 		})
 	}
 }
@@ -76,7 +76,7 @@ func reference() harness.Candidate {
 
 func TestCustomScenarioDistinguishesClients(t *testing.T) {
 	r := harness.Execute(t.Context(), virtual.New(t, 1), hungAndBlackholed(), plain(), harness.Options{Seed: 1})
-	require.Contains(t, r.FailedOracles(), "freshness", r.String())
+	require.Contains(t, r.FailedChecks(), "freshness", r.String())
 
 	harness.Run(t, virtual.New(t, 1), hungAndBlackholed(), reference(), harness.Options{Seed: 1})
 }

@@ -52,7 +52,7 @@ func TestWriteIntervalMatchesWorkloadKind(t *testing.T) {
 		for _, k := range w.Kinds {
 			var last, longest time.Duration
 			for _, c := range rec.Commits {
-				if c.Subject.Kind != k.Name || c.At > rec.Rests[0].From {
+				if c.Subject.Kind != k.Name || c.At > rec.LoadPauses[0].From {
 					continue
 				}
 				if last > 0 {

@@ -254,7 +254,7 @@ func TestLeaseTTLRequiresAKey(t *testing.T) {
 // Events are delayed by exactly the steady-state limit, so the run would fail if sampling the view added any staleness.
 func TestSamplingAddsNoStaleness(t *testing.T) {
 	r := runCandidate(t, contract.NewCache("c", nameInKey, crashOnly(0)), func(w *harness.World, alpha *harness.Cluster) {
-		w.Inject(fault.DelayWatch(alpha.Leader(), w.Bounds().Usual()))
+		w.Inject(fault.DelayWatch(alpha.Leader(), w.Bounds().SteadyStateLimit()))
 		w.Sleep(30 * time.Second)
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
@@ -368,7 +368,7 @@ func TestRunMayReplaceProductionTiming(t *testing.T) {
 	}
 }
 
-func TestOldValuesAreToldFromIgnoredUpdates(t *testing.T) {
+func TestOldValuesDifferFromIgnoredUpdates(t *testing.T) {
 	for want, apply := range map[string]func(*contract.View, *clientv3.Event){
 		"old-values-kept": func(view *contract.View, e *clientv3.Event) { view.Put(string(e.Kv.Value), string(e.Kv.Value)) },
 		"ignored-update": func(view *contract.View, e *clientv3.Event) {

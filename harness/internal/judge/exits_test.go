@@ -16,7 +16,7 @@ func TestExitsCoverAllInstancesAndClusters(t *testing.T) {
 	require.Zero(t, Exits(r))
 
 	r.Faults = append(r.Faults, record.Fault{Name: runstate.SelfExitFault})
-	r.Told = map[string]*delivery.Log{"alpha": {Exits: 2}, "beta": {Exits: 4}}
-	r.Others = []*record.Record{{Run: r.Run, Told: map[string]*delivery.Log{"alpha": {Exits: 8}}}}
+	r.Deliveries = map[string]*delivery.Log{"alpha": {Exits: 2}, "beta": {Exits: 4}}
+	r.Others = []*record.Record{{Run: r.Run, Deliveries: map[string]*delivery.Log{"alpha": {Exits: 8}}}}
 	require.Equal(t, 15, Exits(r))
 }

@@ -13,13 +13,13 @@ import (
 )
 
 func TestCleanedUpKeyCountsAsMissing(t *testing.T) {
-	abandoned := []record.Verdict{{Outcome: record.NotAsked, Finding: rule.OwnKeyAbandoned}}
+	abandoned := []record.Verdict{{Outcome: record.Skipped, Finding: rule.OwnKeyAbandoned}}
 	for back, want := range map[time.Duration]float64{40 * time.Second: 30_000, delivery.Never: Forever} {
 		r := record.NewRecorder(bound.Production()).Finish()
 		r.End = time.Minute
 		r.Clusters = []record.Cluster{{Name: "alpha"}}
 		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
-		r.Told["alpha"] = &delivery.Log{
+		r.Deliveries["alpha"] = &delivery.Log{
 			LeaseEvents:   []delivery.LeaseEvent{{Action: delivery.PutKey, Keys: delivery.Range{Key: "/own"}, Lease: 1}},
 			RenewedLeases: []int64{1},
 			Cleanups:      []delivery.Cleanup{{Key: "/own", From: 10 * time.Second, To: back}},
@@ -33,7 +33,7 @@ func TestHarmSaysWhichKeysAreFollowed(t *testing.T) {
 	r := record.NewRecorder(bound.Production()).Finish()
 	r.End = time.Minute
 	r.Clusters = []record.Cluster{{Name: "alpha"}}
-	r.Told["alpha"] = &delivery.Log{
+	r.Deliveries["alpha"] = &delivery.Log{
 		Follows: []delivery.FollowPeriod{{Range: prefix("/app")}},
 		Updates: []delivery.Update{
 			{Range: prefix("/app/flags")},

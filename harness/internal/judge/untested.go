@@ -32,7 +32,7 @@ func leftOutVerdicts(rec *record.Record) (verdicts []record.Verdict) {
 	for _, n := range rec.Notes {
 		if n.LeftOut {
 			verdicts = append(verdicts, record.Verdict{
-				Oracle: "schedule", Outcome: record.NotAsked, Rule: rule.Untested, Finding: rule.LeftOut, At: n.At,
+				Check: "schedule", Outcome: record.Skipped, Rule: rule.Untested, Finding: rule.LeftOut, At: n.At,
 				Evidence: "a step was left out: " + n.Text,
 			})
 		}
@@ -61,7 +61,7 @@ func readOnlyVerdicts(rec *record.Record) []record.Verdict {
 			if alarm.Scope.ReadOnly && overlaps {
 				why := fmt.Sprintf("failover, since %s stopped all writes during %s", alarm.Text, f.Text)
 				return []record.Verdict{
-					{Oracle: runstate.Recovery.String(), Outcome: record.NotAsked, Rule: rule.Untested, Cluster: cluster, Evidence: why},
+					{Check: runstate.Recovery.String(), Outcome: record.Skipped, Rule: rule.Untested, Cluster: cluster, Evidence: why},
 				}
 			}
 		}
@@ -78,7 +78,7 @@ func newMemberVerdicts(rec *record.Record) []record.Verdict {
 	}
 
 	const why = "finding new members: its Timing has no Sync, so reloads gave it their endpoints"
-	return []record.Verdict{{Oracle: runstate.Apply.String(), Outcome: record.NotAsked, Rule: rule.Untested, Evidence: why}}
+	return []record.Verdict{{Check: runstate.Apply.String(), Outcome: record.Skipped, Rule: rule.Untested, Evidence: why}}
 }
 
 // hasOnlyNewMembers reports whether every member that a cluster began with has left it.
@@ -126,7 +126,7 @@ func noImpactVerdicts(rec *record.Record) []record.Verdict {
 	if len(idle) == 0 {
 		return nil
 	}
-	return []record.Verdict{{Oracle: runstate.Impact.String(), Outcome: record.NotAsked, Evidence: strings.Join(idle, "; ")}}
+	return []record.Verdict{{Check: runstate.Impact.String(), Outcome: record.Skipped, Evidence: strings.Join(idle, "; ")}}
 }
 
 // hitsThroughLeader reports whether a fault reaches the manager by way of the leader. A fault on the leader touches every client of its
@@ -147,7 +147,7 @@ func shortFaultVerdicts(rec *record.Record) []record.Verdict {
 		return nil
 	}
 
-	needed := rec.Bounds().Regain(1) + (check.ProbeWindow-1)*check.ProbeInterval // from the first probe of a window to its last
+	needed := rec.Bounds().FailoverBound(1) + (check.ProbeWindow-1)*check.ProbeInterval // from the first probe of a window to its last
 	advised := (needed + check.ProbeInterval + time.Second).Truncate(time.Second)
 	for _, f := range faultsAfterStart(rec) {
 		if len(f.Hurt()) == 0 || faultkind.Of(f.Name).Is(faultkind.Once) {
@@ -162,7 +162,7 @@ func shortFaultVerdicts(rec *record.Record) []record.Verdict {
 
 		why := fmt.Sprintf("%s lasted %v, too short to test availability during it: that takes %v",
 			f.Text, length.Round(time.Second), advised)
-		return []record.Verdict{{Oracle: runstate.Impact.String(), Outcome: record.NotAsked, Evidence: why}}
+		return []record.Verdict{{Check: runstate.Impact.String(), Outcome: record.Skipped, Evidence: why}}
 	}
 
 	return nil
@@ -325,7 +325,7 @@ func idleRangeVerdicts(rec *record.Record) []record.Verdict {
 	if why == "" {
 		return nil
 	}
-	return []record.Verdict{{Oracle: runstate.Fresh.String(), Outcome: record.NotAsked, Rule: rule.Untested, Evidence: why}}
+	return []record.Verdict{{Check: runstate.Fresh.String(), Outcome: record.Skipped, Rule: rule.Untested, Evidence: why}}
 }
 
 // idleRangesReason returns a message that names the followed ranges that got no update, and what the user should add to test them. It
@@ -365,7 +365,7 @@ func idleRanges(rec *record.Record, cluster string) (idle []delivery.Range) {
 	}
 
 	until := min(rec.Disturbed(), rec.Until(record.Tenure{To: -1}))
-	usualLag := rec.Bounds().Usual()
+	usualLag := rec.Bounds().SteadyStateLimit()
 	locks := append(slices.Clip(log.Locks), delivery.Range{Key: rec.Lock.Key, End: rec.Lock.End})
 
 	followedEarly := map[delivery.Range]bool{}

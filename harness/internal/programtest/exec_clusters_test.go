@@ -26,7 +26,7 @@ func TestProgramWithOneClusterSkipsSeveralClusters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := runCompressed(t, takeoverScenario(name), program("watch"))
-			require.Equal(t, record.NotAsked, r.Outcome, r)
+			require.Equal(t, record.Skipped, r.Outcome, r)
 			require.Contains(t, r.Cause, why)
 		})
 	}

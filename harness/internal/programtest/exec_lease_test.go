@@ -75,7 +75,7 @@ func TestProgramIsJudgedByItsRegistration(t *testing.T) {
 				require.Equal(t, record.Passed, r.Outcome, r)
 				return
 			}
-			require.Equal(t, []string{"own keys"}, r.FailedOracles(), r)
+			require.Equal(t, []string{"own keys"}, r.FailedChecks(), r)
 			require.Contains(t, r.String(), "own key /nodes/1 was missing")
 		})
 	}
@@ -94,6 +94,6 @@ func TestLeaseTTLComesFromLockKey(t *testing.T) {
 		require.Equal(t, bound.Compressed().Unaided, w.Timing().Unaided, "a lease does not shorten the time to notice a fault")
 		w.Skip("the run would wait for the lease")
 	})
-	require.Equal(t, record.NotAsked, r.Outcome, r)
+	require.Equal(t, record.Skipped, r.Outcome, r)
 	require.Equal(t, 1, logged.FilterMessageSnippet("the lease of /jobs/night/1 lives for 1m30s").Len(), "the wait is explained")
 }

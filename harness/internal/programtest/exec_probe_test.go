@@ -63,7 +63,7 @@ func runCache(t *testing.T, mode, probe string, ready time.Duration, body func(*
 func deleteKeys(w *harness.World, alpha *harness.Cluster) {
 	resume := alpha.DeleteKeys()
 	// Wait so long that even two slow runs of the probe cannot explain a stale value.
-	w.Sleep(4 * w.Bounds().Usual())
+	w.Sleep(4 * w.Bounds().SteadyStateLimit())
 	resume()
 }
 
@@ -88,7 +88,7 @@ func TestRunLastsUntilProbesHaveCounted(t *testing.T) {
 func TestProbeFindsIgnoredDeletion(t *testing.T) {
 	testutil.Long(t)
 	r := runCache(t, "keeps", "cat {dir}/cache", 0, deleteKeys)
-	require.Equal(t, []string{"freshness"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"freshness"}, r.FailedChecks(), r)
 }
 
 func TestFailingProbeFailsOnlyAvailability(t *testing.T) {
@@ -102,7 +102,7 @@ func TestFailingProbeFailsOnlyAvailability(t *testing.T) {
 		require.NoError(t, os.WriteFile(broken, nil, 0o600))
 		delay.RequireRecovery(alpha)
 	})
-	require.Equal(t, []string{"availability"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"availability"}, r.FailedChecks(), r)
 }
 
 func TestProbeThatNeverSucceedsIsUsageError(t *testing.T) {

@@ -58,6 +58,6 @@ func TestExitAtStartInOutageIsRestarted(t *testing.T) {
 func TestExitAtStartInOutageSuggestsRestart(t *testing.T) {
 	testutil.Long(t)
 	r := runSteps(t, exitsAtSecondStart(), startInOutage)
-	require.Equal(t, []string{"start"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"start"}, r.FailedChecks(), r)
 	require.Contains(t, r.String(), "add --restart")
 }

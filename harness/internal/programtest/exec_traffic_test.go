@@ -138,7 +138,7 @@ func TestUntestedProgramIsSkipped(t *testing.T) {
 				},
 			}
 			r := runCompressed(t, s, p)
-			require.Equal(t, record.NotAsked, r.Outcome, r)
+			require.Equal(t, record.Skipped, r.Outcome, r)
 			require.Contains(t, r.Cause, why)
 		})
 	}
@@ -156,9 +156,9 @@ func TestWatchScenarioSkipsProgramWithoutUpdates(t *testing.T) {
 		Body: func(w *harness.World) { w.StartManager() },
 	}
 	r := runCompressed(t, s, p)
-	require.Equal(t, record.NotAsked, r.Outcome, r)
+	require.Equal(t, record.Skipped, r.Outcome, r)
 	require.Contains(t, r.Cause, "the scenario is about watches")
-	require.Contains(t, fmt.Sprint(r.NotAsked()), "/shop/* got no update")
+	require.Contains(t, fmt.Sprint(r.Skipped()), "/shop/* got no update")
 }
 
 func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
@@ -177,7 +177,7 @@ func TestFailingRunSkipsNeedlessWaits(t *testing.T) {
 	require.Equal(t, record.Failed, r.Outcome, r)
 	kill := r.Record.Faults[0]
 	require.Less(t, kill.From, 30*time.Second, "it has waited for a view until the program's time to start was over")
-	require.Less(t, r.Record.ManagerClose-kill.To, r.Record.Bounds().Regain(1), "it has waited for a second recovery")
+	require.Less(t, r.Record.ManagerClose-kill.To, r.Record.Bounds().FailoverBound(1), "it has waited for a second recovery")
 }
 
 func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
@@ -196,7 +196,7 @@ func TestFailedProgramIsMeasuredUntilItRecovers(t *testing.T) {
 				w.Inject(fault.Kill(alpha.Member("m2"))).RequireRecovery(alpha)
 			}}
 			r := runCompressed(t, s, p)
-			require.Equal(t, []string{"freshness"}, r.FailedOracles(), r)
+			require.Equal(t, []string{"freshness"}, r.FailedChecks(), r)
 			require.Equal(t, does == "watch-late", r.Recovery > r.Bound, r)
 			require.Contains(t, r.Failed()[0].Symptom, wantText)
 		})

@@ -249,7 +249,7 @@ func TestJobIsJudgedByItsExitAndCheck(t *testing.T) {
 			if c.fails == "" {
 				require.Equal(t, record.Passed, r.Outcome, r)
 			} else {
-				require.Equal(t, []string{c.fails}, r.FailedOracles(), r)
+				require.Equal(t, []string{c.fails}, r.FailedChecks(), r)
 				require.Empty(t, r.Failed()[0].Diagnosis)
 			}
 		})
@@ -298,9 +298,9 @@ func TestTrialsStopEarlyOnceSecondRunFails(t *testing.T) {
 		Command: "mkdir {dir}/started || exit 0; put /a done; put /b done; put /c done", Check: "has /c done", Within: shortLimit,
 	}
 	r := executeJob(t, "", job)
-	require.Equal(t, []string{"second run"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"second run"}, r.FailedChecks(), r)
 	require.Contains(t, r.Failed()[0].Evidence, "the job was run again", "the problem must be one that has waited")
-	require.Regexp(t, `\d+ of the failed trials stopped early`, fmt.Sprint(r.NotAsked()))
+	require.Regexp(t, `\d+ of the failed trials stopped early`, fmt.Sprint(r.Skipped()))
 }
 
 func TestJobUsageErrors(t *testing.T) {
@@ -328,7 +328,7 @@ func TestJobUsageErrors(t *testing.T) {
 
 func TestJobSkipsScenariosForServices(t *testing.T) {
 	r := executeJob(t, "HangDisk(alpha/leader) for 30s", harness.Exec{Command: "put /a done"})
-	require.Equal(t, record.NotAsked, r.Outcome)
+	require.Equal(t, record.Skipped, r.Outcome)
 	require.Contains(t, r.Cause, "a job gets only trials")
 }
 
@@ -344,7 +344,7 @@ func TestJobForOneURLIsConfirmedWithOneMember(t *testing.T) {
 	testutil.Nightly(t)
 
 	r := executeJob(t, "", harness.Exec{Command: "curl -sSf {alpha}/version; put /a done || true", Check: "has /a done"})
-	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"end state"}, r.FailedChecks(), r)
 	require.Equal(t, refusedPut, r.Failed()[0].Trial)
 }
 
@@ -355,7 +355,7 @@ func TestKeyThatChangesLaterIsHitByPosition(t *testing.T) {
 		echo $key >{dir}/key; put $key done || true`
 	env := map[string]string{"RUNS": t.TempDir()}
 	r := executeJob(t, "", harness.Exec{Command: "get /a; " + script, Check: "has $(cat {dir}/key) done", Env: env})
-	require.Equal(t, []string{"end state"}, r.FailedOracles(), r)
+	require.Equal(t, []string{"end state"}, r.FailedChecks(), r)
 	require.Equal(t, "cluster alpha 3; trial startup; RefuseRequest(alpha, 1, Put)", r.Failed()[0].Trial)
 }
 

@@ -272,7 +272,7 @@ func TestControllerIsJudgedThroughAPIServer(t *testing.T) {
 			}}
 			r := runCompressed(t, s, controller)
 			require.NotEqual(t, record.NotJudged, r.Outcome, r)
-			require.Equal(t, failed, r.FailedOracles(), r)
+			require.Equal(t, failed, r.FailedChecks(), r)
 			if failed != nil {
 				require.Regexp(t, `replica 1 changed ConfigMap mine/tasks [\d.]+m?s after replica 2 had taken the lease`, r.String())
 			}

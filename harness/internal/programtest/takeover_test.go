@@ -42,7 +42,7 @@ func TestBlackholedLeaderIsCaughtWorking(t *testing.T) {
 			}
 			t.Parallel()
 			r := runCompressed(t, takeoverScenario("owner-blackholed"), fakeController(t, mode, ""))
-			require.Equal(t, []string{"one owner"}, r.FailedOracles(), r)
+			require.Equal(t, []string{"one owner"}, r.FailedChecks(), r)
 			require.Contains(t, r.String(), "replica 1 changed ConfigMap mine/tasks")
 		})
 	}
@@ -86,9 +86,9 @@ func TestTakeoverIsUntestedUntilStandbyLeads(t *testing.T) {
 				c := harness.NewOwner("job", harness.Mirror{Own: job}, lock.Workload())
 				c.Timing = func(bound.Manager) bound.Manager { return bound.Manager{LeaseTTL: jobTTL * time.Second} }
 				r := harness.Execute(t.Context(), virtual.New(t, 1), takeoverScenario(name), c, harness.Options{Seed: 1})
-				require.NotContains(t, r.FailedOracles(), "one owner", r)
+				require.NotContains(t, r.FailedChecks(), "one owner", r)
 				untested := slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool {
-					return v.Oracle == "impact" && strings.HasPrefix(v.Evidence, "no standby had taken over")
+					return v.Check == "impact" && strings.HasPrefix(v.Evidence, "no standby had taken over")
 				})
 				require.Equal(t, !contends, untested, r.Verdicts)
 			})

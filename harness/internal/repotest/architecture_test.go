@@ -204,8 +204,10 @@ func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
 
 // Only the packages that judge a run may import package oracle. Other packages of the harness get the names of the checks from package
 // checktable, and packages outside the harness write those names as plain strings, as users do.
-func TestOnlyPackagesThatJudgeImportOracle(t *testing.T) {
-	judges := []string{"harness", "harness/internal/judge", "harness/internal/judge/rejudge", "harness/cli/internal/lab", "harness/internal/search/soak"}
+func TestOnlyPackagesThatJudgeImportChecks(t *testing.T) {
+	judges := []string{
+		"harness", "harness/internal/judge", "harness/internal/judge/rejudge", "harness/cli/internal/lab", "harness/internal/search/soak",
+	}
 	for name, imported := range imports(t) {
 		if slices.Contains(imported, "harness/internal/judge/check") {
 			require.Contains(t, judges, name)

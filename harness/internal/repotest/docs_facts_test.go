@@ -80,7 +80,7 @@ func TestDocumentedMetricsAreComplete(t *testing.T) {
 func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 	all := blocks(t, "docs/reference/game-days.md")
 	sample := all[slices.IndexFunc(all, func(b block) bool { return strings.Contains(b.text, " was silent ") })]
-	tried := record.Verdict{Oracle: "load", Outcome: record.Passed, Evidence: "etcd-2 was silent for 4m58s"}
+	tried := record.Verdict{Check: "load", Outcome: record.Passed, Evidence: "etcd-2 was silent for 4m58s"}
 	sample.requirePrinted(t, lanes.Sentence(report.Run{Engine: "external", Outcome: record.Passed, Verdicts: []record.Verdict{tried}}))
 }
 

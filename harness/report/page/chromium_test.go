@@ -81,7 +81,7 @@ func TestReportPageInBrowser(t *testing.T) {
 	t.Run("lists the note on how many trials passed after the verdicts", func(t *testing.T) {
 		r := sample.HungLeader()
 		r.Verdicts = append(r.Verdicts,
-			record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Note, Evidence: "9 trials passed"})
+			record.Verdict{Check: rule.Impact, Outcome: record.Skipped, Rule: rule.Note, Evidence: "9 trials passed"})
 		p := open(t, b, []report.Run{r}, page.Options{})
 		require.Equal(t, "9 trials passed", text(p, `[data-is="verdicts"] > li:last-child`))
 		require.Equal(t, "1 passed, 1 skipped", text(p, `.columns summary`))
@@ -192,7 +192,7 @@ func TestReportPageInBrowser(t *testing.T) {
 
 	t.Run("shows both of two overlapping violation labels after zooming in", func(t *testing.T) {
 		r := sample.HungLeader()
-		r.Record.Violations = append(r.Record.Violations, report.Violation{At: sample.Deadline + 500, Cluster: "alpha", Oracle: "honesty"})
+		r.Record.Violations = append(r.Record.Violations, report.Violation{At: sample.Deadline + 500, Cluster: "alpha", Check: "honesty"})
 		p := open(t, b, []report.Run{r}, page.Options{})
 		shown := `[...document.querySelectorAll("svg.lanes text.violation")].filter(e => ` +
 			`getComputedStyle(e).visibility === "visible").length`

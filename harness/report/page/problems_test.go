@@ -41,7 +41,7 @@ func TestPageHeaderStartsWithDiagnosis(t *testing.T) {
 
 func TestIndexListsEachProblemOnce(t *testing.T) {
 	leaky := diagnosedRun("b", "stale-watch")
-	leaky.Verdicts = append(leaky.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "a goroutine\nits stack"})
+	leaky.Verdicts = append(leaky.Verdicts, record.Verdict{Check: "leaks", Outcome: record.Failed, Evidence: "a goroutine\nits stack"})
 	runs := []report.Run{diagnosedRun("a", "stale-watch"), leaky, diagnosedRun("c", "from-a-later-release")}
 	require.Regexp(t, `(?s)<h2>from-a-later-release</h2>[^\n]*Seen in: c</p>[^\n]*</li>\n`+
 		`<li><h2>stale-watch: [^\n]*Seen in: a, b</p>[^\n]*\n`+
@@ -117,7 +117,7 @@ func TestTableShowsHowLongRunWaited(t *testing.T) {
 func TestKnownProblemsFollowTheNewOne(t *testing.T) {
 	accepted := diagnosedRun("a", "stale-watch")
 	accepted.Verdicts[0].Known = true
-	leak := record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "a goroutine"}
+	leak := record.Verdict{Check: "leaks", Outcome: record.Failed, Evidence: "a goroutine"}
 	leaky := report.Run{Scenario: "b", Outcome: record.Failed, Again: "run b", Verdicts: []record.Verdict{leak}}
 
 	require.Regexp(t, `(?s)1 new problem, 1 known.*<h2>new: leaks.*>run b<.*<h2>known: stale-watch`, header(t, accepted, leaky))
@@ -130,7 +130,7 @@ func TestOneRunWithoutDiagnosisListsNoProblems(t *testing.T) {
 }
 
 func TestPageLabelsSkippedRuns(t *testing.T) {
-	skipped := report.Run{Scenario: "a", Outcome: record.NotAsked, Cause: "it owns nothing"}
+	skipped := report.Run{Scenario: "a", Outcome: record.Skipped, Cause: "it owns nothing"}
 	text, _, _ := strings.Cut(render(t, []report.Run{skipped, sample.Recovers()}, page.Options{}), "<script>")
 	for _, want := range []string{"1 passed, 1 skipped.", "<option>skipped<", "– skipped<", " skipped: it owns", "Skipped: it owns"} {
 		require.Contains(t, text, want)

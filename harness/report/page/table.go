@@ -31,7 +31,7 @@ type row struct {
 var outcomes = []struct {
 	outcome record.Outcome
 	mark    string
-}{{record.Failed, "✗"}, {record.NotJudged, "?"}, {record.Passed, "✓"}, {record.NotAsked, "–"}}
+}{{record.Failed, "✗"}, {record.NotJudged, "?"}, {record.Passed, "✓"}, {record.Skipped, "–"}}
 
 // table makes the rows of runs that are grouped by their causes.
 func table(groups [][]report.Run) []causeGroup {
@@ -43,7 +43,7 @@ func table(groups [][]report.Run) []causeGroup {
 			one := row{
 				ID: id(n), Scenario: r.Scenario, Manager: r.Manager, Engine: r.Engine, Workload: r.Workload, Seed: r.Seed,
 				Verdict: outcomeText(r), Class: strings.ReplaceAll(string(r.Outcome), " ", "-"),
-				Failed: strings.Join(failedOracles(r), ", "), Runs: r.Runs,
+				Failed: strings.Join(failedChecks(r), ", "), Runs: r.Runs,
 			}
 			for _, o := range outcomes {
 				if o.outcome == r.Outcome {
@@ -94,8 +94,8 @@ func (rw *row) setRecovery(r report.Run) {
 	}
 }
 
-// failedOracles are the names of the checks that failed, each once.
-func failedOracles(r report.Run) (list []string) {
+// failedChecks are the names of the checks that failed, each once.
+func failedChecks(r report.Run) (list []string) {
 	for _, v := range r.Verdicts {
 		if v.Outcome == record.Failed && !slices.Contains(list, rank.CheckName(v)) {
 			list = append(list, rank.CheckName(v))

@@ -12,9 +12,9 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-func TestLeaseOutlivesTrouble(t *testing.T) {
+func TestLeaseOutlivesDisruption(t *testing.T) {
 	testutil.Long(t)
-	for name, trouble := range map[string]func(service, *etcdtest.Cluster){
+	for name, disruptions := range map[string]func(service, *etcdtest.Cluster){
 		"keeps the lease while all members apply writes slowly": func(_ service, etcd *etcdtest.Cluster) {
 			for _, m := range etcd.Cluster().Members() {
 				defer etcd.Inject(fault.SlowApply(m, 3*time.Second))()
@@ -50,7 +50,7 @@ func TestLeaseOutlivesTrouble(t *testing.T) {
 				time.Sleep(5 * time.Second)
 				before := leaseOfOwnKey(t, etcd)
 
-				trouble(s, etcd)
+				disruptions(s, etcd)
 				time.Sleep(50 * time.Second)
 				require.Equal(t, before, leaseOfOwnKey(t, etcd))
 				require.True(t, s.view().Healthy)

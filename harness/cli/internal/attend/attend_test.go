@@ -116,7 +116,7 @@ func TestVerdictsUnderExternalFaults(t *testing.T) {
 			}
 			require.Contains(t, strings.Join(good.reports, "\n"), test.wantText)
 			for _, v := range good.results[0].Verdicts {
-				if v.Oracle == "load" {
+				if v.Check == "load" {
 					require.Regexp(t, test.tried, v.Evidence)
 				}
 			}

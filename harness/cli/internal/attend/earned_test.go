@@ -60,7 +60,7 @@ func TestInputMustLastAsLongAsTimedSession(t *testing.T) {
 	}
 }
 
-func TestLongTroubleNeedsAWrite(t *testing.T) {
+func TestLongDisruptionNeedsAWrite(t *testing.T) {
 	testutil.Long(t)
 	hang := func(c *harness.Cluster) fault.Fault { return fault.HangDisk(c.Followers()[0]) }
 	outage := func(c *harness.Cluster) fault.Fault { return fault.LoseQuorum(c) }
@@ -82,9 +82,9 @@ func TestLongTroubleNeedsAWrite(t *testing.T) {
 				w.Sleep(10 * time.Second)
 				resume := alpha.PauseLoad()
 				w.Sleep(3 * time.Second)
-				trouble := w.Inject(test.fault(alpha))
+				disruptions := w.Inject(test.fault(alpha))
 				w.Sleep(test.length)
-				trouble.Heal()
+				disruptions.Heal()
 				w.Sleep(10 * time.Second)
 				if test.writesAfter {
 					resume()

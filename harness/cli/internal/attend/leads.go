@@ -59,7 +59,7 @@ func (sess *Session) hasHolder() bool {
 // there is no such key. The caller holds sess.mu.
 func (sess *Session) holder() observe.Claim {
 	lock := sess.Locks[0]
-	claim, oldest := observe.Claim{Thing: lock.Subject}, int64(0)
+	claim, oldest := observe.Claim{Lock: lock.Subject}, int64(0)
 	for key, e := range sess.state.keys {
 		if strings.HasPrefix(key, lock.Prefix) && (claim.Key == "" || e.created < oldest) {
 			claim.Key, claim.Lease, oldest = key, clientv3.LeaseID(e.lease), e.created

@@ -68,7 +68,7 @@ func (sess *Session) Collect(to chan<- prometheus.Metric) {
 			gauge(viewAge, w.managers[i].Age(sess.Cluster).Seconds(), name)
 			owns, _ := p.Claims(sess.Cluster)
 			for _, o := range owns {
-				claims[o.Thing.Name]++
+				claims[o.Lock.Name]++
 			}
 		}
 		gauge(answering, answers, name)

@@ -30,16 +30,16 @@ func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at 
 		for !a.finished() {
 			<-time.After(time.Second / 2)
 			now := a.Now()
-			sight, probe := record.Sight{Cluster: "etcd", Member: "m1", Sent: now, Answered: now}, record.Probe{From: now, To: now}
+			read, probe := record.ControlRead{Cluster: "etcd", Member: "m1", Sent: now, Answered: now}, record.Probe{From: now, To: now}
 			if unread(now) {
-				sight.Answered = -1
+				read.Answered = -1
 			}
 			if fails(now) {
 				probe.Error = "exit status 22"
 			}
 			if now%time.Second == 0 { // once a second, record a read of m1 and an unanswered read of m2
-				a.Sight(sight)
-				a.Sight(record.Sight{Cluster: "etcd", Member: "m2", Sent: now - 900*time.Millisecond, Answered: -1})
+				a.ControlRead(read)
+				a.ControlRead(record.ControlRead{Cluster: "etcd", Member: "m2", Sent: now - 900*time.Millisecond, Answered: -1})
 			}
 			a.monitors[1].Probe(probe)
 			over, _ := a.tick()

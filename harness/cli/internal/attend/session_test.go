@@ -33,11 +33,11 @@ type sessionOutput struct {
 	leftover *clientv3.GetResponse // the result of reading the key of Options.Write after the session has ended
 }
 
-func (s *sessionOutput) failed() (oracles []string) {
+func (s *sessionOutput) failed() (checks []string) {
 	for _, r := range s.results {
-		oracles = append(oracles, r.FailedOracles()...)
+		checks = append(checks, r.FailedChecks()...)
 	}
-	return slices.Compact(oracles)
+	return slices.Compact(checks)
 }
 
 // runSession runs the program follow against a three-member cluster, into which body injects faults. A session of attend judges the program

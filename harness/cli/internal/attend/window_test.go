@@ -35,7 +35,7 @@ func TestHarnessStallIsNotChecked(t *testing.T) {
 		close(a.state.loaded)
 		look := func(after time.Duration) {
 			<-time.After(after)
-			a.Sight(record.Sight{Sent: a.Now(), Answered: a.Now()})
+			a.ControlRead(record.ControlRead{Sent: a.Now(), Answered: a.Now()})
 			a.tick()
 		}
 		look(time.Second) // the first tick opens the window

@@ -104,7 +104,7 @@ func (c *collector) giveUp(last sample, err error) {
 	switch {
 	case err != nil:
 		cause = err.Error()
-	case last.Outcome == record.NotAsked:
+	case last.Outcome == record.Skipped:
 		c.skipped = cause
 		return
 	case runner.IsStuck(cause):

@@ -42,7 +42,7 @@ type Subject struct {
 // becomes not judged. Each trial is compared separately. Compare blocks for up to 41 further runs, for r and for each of its trials.
 func (b *Build) Compare(ctx context.Context, s Subject, r *harness.Result) {
 	s.Spec.Seed = r.Seed
-	if r.Outcome == record.NotAsked && !r.Usage {
+	if r.Outcome == record.Skipped && !r.Usage {
 		b.compareSkip(ctx, s, r)
 	}
 	if !hasVerdict(r.Outcome) {
@@ -124,7 +124,7 @@ func noteDroppedWatches(r *harness.Result, old sample) {
 func (b *Build) compareSkip(ctx context.Context, s Subject, r *harness.Result) {
 	if old, _ := b.run(ctx, s); hasVerdict(old.Outcome) {
 		r.Verdicts = append(r.Verdicts, record.Verdict{
-			Oracle: runstate.Apply.String(), Outcome: record.NotAsked, Evidence: r.Cause, BaselineNote: "The old build did not skip this.",
+			Check: runstate.Apply.String(), Outcome: record.Skipped, Evidence: r.Cause, BaselineNote: "The old build did not skip this.",
 		})
 	}
 }
@@ -262,7 +262,7 @@ func (b *Build) compare(ctx context.Context, s Subject, r *harness.Result, first
 		case !rule.NeedsOldBuild(v.Rule), c.skipped != "":
 		case c.undecided != "" && !isInterruptedProof:
 			r.Verdicts = append(r.Verdicts, record.Verdict{
-				Oracle: v.Oracle, Outcome: record.NotAsked, Rule: rule.Untested,
+				Check: v.Check, Outcome: record.Skipped, Rule: rule.Untested,
 				Evidence: "whether it does more harm than before. " + c.undecided,
 			})
 		default:
@@ -283,12 +283,12 @@ func hasNote(r *harness.Result, note record.Verdict) bool {
 }
 
 var harmNotCompared = record.Verdict{
-	Oracle: rule.Recovery, Outcome: record.NotAsked, Rule: rule.Untested,
+	Check: rule.Recovery, Outcome: record.Skipped, Rule: rule.Untested,
 	Evidence: "whether EndWatch does more harm than before, since a watch requires a leader in only one of the builds",
 }
 
 var keysNotCompared = record.Verdict{
-	Oracle: rule.OwnKeys, Outcome: record.NotAsked, Rule: rule.Untested,
+	Check: rule.OwnKeys, Outcome: record.Skipped, Rule: rule.Untested,
 	Evidence: "whether it has dropped a leased key, since the old build was not judged",
 }
 

@@ -120,7 +120,7 @@ func TestDroppedWatchGetsOnlyANote(t *testing.T) {
 
 // failedTrial returns a trial that has failed the check "leaks". leak is the name of the broken rule.
 func failedTrial(schedule, leak string) *harness.Result {
-	v := record.Verdict{Oracle: rule.Leaks, Outcome: record.Failed, Rule: leak, Trial: schedule}
+	v := record.Verdict{Check: rule.Leaks, Outcome: record.Failed, Rule: leak, Trial: schedule}
 	return &harness.Result{Outcome: record.Failed, Schedule: schedule, Verdicts: []record.Verdict{v}}
 }
 

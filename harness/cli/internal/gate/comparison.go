@@ -107,12 +107,12 @@ func (c *comparison) timesShown(failure record.Verdict) (n int) {
 // itself be absent from the baseline. Otherwise a rare failure would be confirmed by the repeats of an old one.
 func (c *comparison) isOtherName(v, failure record.Verdict) bool {
 	needsRepeats := !rule.NeedsOldBuild(failure.Rule) && !c.isOld(failure)
-	isNewName := v.Oracle == failure.Oracle && !shows(c.own[0].Verdicts, v)
+	isNewName := v.Check == failure.Check && !shows(c.own[0].Verdicts, v)
 	if !needsRepeats || !isNewName {
 		return false
 	}
 
-	mayBeNoWorse := rule.IsLate(v.Rule) && slices.ContainsFunc(c.old, func(old sample) bool { return old.violates(v.Oracle) })
+	mayBeNoWorse := rule.IsLate(v.Rule) && slices.ContainsFunc(c.old, func(old sample) bool { return old.violates(v.Check) })
 	mayBeOld := c.isMovedPanic(v) || c.isHidden(v) || mayBeNoWorse
 	return !c.isOld(v) && !mayBeOld && !c.isAccepted(v)
 }
@@ -146,7 +146,7 @@ func (c *comparison) excuse(failure record.Verdict) (status, note string) {
 	case len(c.old) >= quickProof.oldRuns && c.inEachOldRun(func(old sample) bool { return old.endedBefore(failure) }):
 		return rank.Undecided, fmt.Sprintf("The old build ran %s, but always crashed or ended before any fault.", times(len(c.old)))
 	case c.isNoWorse(failure):
-		return rank.NoWorse, fmt.Sprintf("%s, but always did as much harm under “%s” there.", c.describeOldRuns(), failure.Oracle)
+		return rank.NoWorse, fmt.Sprintf("%s, but always did as much harm under “%s” there.", c.describeOldRuns(), failure.Check)
 	case isUncovered:
 		return rank.Uncovered, fmt.Sprintf("%s, but was always stuck in “%s”, which is worse. "+
 			"Check whether your fix has added this problem.", c.describeOldRuns(), rank.FullName(cured))
@@ -187,7 +187,7 @@ func (c *comparison) describeOldRuns() string {
 func (c *comparison) gone() []record.Verdict {
 	return slices.DeleteFunc(slices.Clone(c.old[0].Verdicts), func(v record.Verdict) bool {
 		wasAlwaysThere := c.inEachOldRun(func(old sample) bool { return shows(old.Verdicts, v) })
-		hasSameRule := func(own record.Verdict) bool { return own.Oracle == v.Oracle && own.Rule == v.Rule }
+		hasSameRule := func(own record.Verdict) bool { return own.Check == v.Check && own.Rule == v.Rule }
 		mayBeRenamed := slices.ContainsFunc(c.own[0].Verdicts, hasSameRule)
 		isStillThere := mayBeRenamed || c.timesShown(v) > 0
 		return v.Outcome != record.Failed || !wasAlwaysThere || isStillThere

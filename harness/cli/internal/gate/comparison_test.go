@@ -15,7 +15,7 @@ import (
 
 func TestPanicsAreMatchedByFunction(t *testing.T) {
 	crash := func(finding, evidence string) record.Verdict {
-		return record.Verdict{Oracle: "no crash", Outcome: record.Failed, Rule: rule.Crash, Finding: finding, Evidence: evidence}
+		return record.Verdict{Check: "no crash", Outcome: record.Failed, Rule: rule.Crash, Finding: finding, Evidence: evidence}
 	}
 	failure := crash("crash in main.load", "")
 
@@ -40,7 +40,7 @@ func TestOnlyALoopThatEndedARunHidesFailures(t *testing.T) {
 		v.EndedRun = true
 		return v
 	}
-	stale := record.Verdict{Oracle: "freshness", Outcome: record.Failed, Rule: rule.Vanished}
+	stale := record.Verdict{Check: "freshness", Outcome: record.Failed, Rule: rule.Vanished}
 
 	for name, c := range map[string]struct {
 		old, own record.Verdict
@@ -71,7 +71,7 @@ func TestOnlyALoopThatEndedARunHidesFailures(t *testing.T) {
 func viewRun(stale, fault float64, diagnoses ...string) sample {
 	s := sample{Outcome: record.Passed, MaxStaleness: stale * 1000, Harm: &judge.Harm{View: stale * 1000, Faults: fault * 1000}}
 	for _, name := range diagnoses {
-		failure := record.Verdict{Oracle: rule.Freshness, Outcome: record.Failed, Rule: rule.StaleView, Diagnosis: name}
+		failure := record.Verdict{Check: rule.Freshness, Outcome: record.Failed, Rule: rule.StaleView, Diagnosis: name}
 		s.Verdicts = append(s.Verdicts, failure)
 	}
 	return s
@@ -85,7 +85,7 @@ func keyRun(missing map[string]float64, diagnoses ...string) sample {
 		s.Harm.KeyCounts[pattern] = 1
 	}
 	for _, name := range diagnoses {
-		failure := record.Verdict{Oracle: rule.OwnKeys, Outcome: record.Failed, Rule: rule.OwnKeyLate, Diagnosis: name}
+		failure := record.Verdict{Check: rule.OwnKeys, Outcome: record.Failed, Rule: rule.OwnKeyLate, Diagnosis: name}
 		s.Verdicts = append(s.Verdicts, failure)
 	}
 	return s
@@ -121,7 +121,7 @@ func TestStatusFollowsFromNamesAndHarm(t *testing.T) {
 	twoKeys := keyRun(keys{"/a": 0})
 	twoKeys.Harm.FirstKeys["/a"] = 2
 	cleanedUp := keyRun(keys{"/a": never})
-	cleanedUp.Verdicts = []record.Verdict{{Oracle: rule.OwnKeys, Outcome: record.NotAsked, Finding: rule.OwnKeyAbandoned}}
+	cleanedUp.Verdicts = []record.Verdict{{Check: rule.OwnKeys, Outcome: record.Skipped, Finding: rule.OwnKeyAbandoned}}
 	duringOutage := viewRun(1, 60)
 	duringOutage.MaxStaleness = 61_000
 
@@ -262,7 +262,7 @@ func firstStatus(old, first, rerun sample) string {
 func TestRepeatsMayHaveAnotherName(t *testing.T) {
 	leaks := func(rules ...string) (s sample) {
 		for _, name := range rules {
-			s.Verdicts = append(s.Verdicts, record.Verdict{Oracle: "leaks", Outcome: record.Failed, Rule: name})
+			s.Verdicts = append(s.Verdicts, record.Verdict{Check: "leaks", Outcome: record.Failed, Rule: name})
 		}
 		return s
 	}
@@ -342,8 +342,8 @@ func failing(failures ...record.Verdict) sample {
 }
 
 var (
-	lateClaim    = record.Verdict{Oracle: rule.OneOwner, Rule: rule.WithoutKey, Ending: rule.EndedLate, LastedMs: 350}
-	endlessClaim = record.Verdict{Oracle: rule.OneOwner, Rule: rule.WithoutKey, Ending: rule.NeverEnded, LastedMs: 36_000}
+	lateClaim    = record.Verdict{Check: rule.OneOwner, Rule: rule.WithoutKey, Ending: rule.EndedLate, LastedMs: 350}
+	endlessClaim = record.Verdict{Check: rule.OneOwner, Rule: rule.WithoutKey, Ending: rule.NeverEnded, LastedMs: 36_000}
 )
 
 func TestEndlessFailureIsNotALateOne(t *testing.T) {
@@ -357,17 +357,17 @@ func TestEndlessFailureIsNotALateOne(t *testing.T) {
 	longClaim.LastedMs = 60_000
 	require.Equal(t, rank.Old, firstStatus(failing(longClaim), endless, endless), "a shorter run has cut the same claim off")
 
-	ofOlderRelease := failing(record.Verdict{Oracle: rule.OneOwner, Rule: rule.WithoutKey})
+	ofOlderRelease := failing(record.Verdict{Check: rule.OneOwner, Rule: rule.WithoutKey})
 	require.Equal(t, rank.Old, firstStatus(ofOlderRelease, endless, endless), "the baseline does not say whether its claim ended")
 }
 
 func TestOnlyAWorseEndlessFailureUncoversAnother(t *testing.T) {
-	vacancy := record.Verdict{Oracle: rule.OneOwner, Rule: rule.Ownerless, Finding: rule.Ownerless, Ending: rule.NeverEnded}
-	dropped := record.Verdict{Oracle: rule.OneOwner, Rule: rule.ClaimDropped, Finding: rule.Ownerless}
-	hung := record.Verdict{Oracle: rule.Leaks, Rule: rule.HungClose}
-	leak := record.Verdict{Oracle: rule.Leaks, Rule: rule.LeaseLeft}
-	wiped := record.Verdict{Oracle: rule.OwnKeys, Rule: rule.ForeignKeyGone}
-	twoOwners := record.Verdict{Oracle: rule.OneOwner, Rule: rule.TwoOwners, Ending: rule.NeverEnded}
+	vacancy := record.Verdict{Check: rule.OneOwner, Rule: rule.Ownerless, Finding: rule.Ownerless, Ending: rule.NeverEnded}
+	dropped := record.Verdict{Check: rule.OneOwner, Rule: rule.ClaimDropped, Finding: rule.Ownerless}
+	hung := record.Verdict{Check: rule.Leaks, Rule: rule.HungClose}
+	leak := record.Verdict{Check: rule.Leaks, Rule: rule.LeaseLeft}
+	wiped := record.Verdict{Check: rule.OwnKeys, Rule: rule.ForeignKeyGone}
+	twoOwners := record.Verdict{Check: rule.OneOwner, Rule: rule.TwoOwners, Ending: rule.NeverEnded}
 
 	for name, c := range map[string]struct {
 		old, own sample
@@ -408,13 +408,13 @@ func TestOnlyAWorseEndlessFailureUncoversAnother(t *testing.T) {
 			failing(endlessClaim), failing(runstate.Crash(rule.BusyLoop, "f", "")), rank.New,
 		},
 		"excessive traffic is new although the baseline's Close hung": {
-			failing(hung), failing(record.Verdict{Oracle: rule.Gentleness}), rank.New,
+			failing(hung), failing(record.Verdict{Check: rule.Gentleness}), rank.New,
 		},
 		"deleting another client's key is new although the baseline's false claim never ended": {
 			failing(endlessClaim), failing(wiped), rank.New,
 		},
 		"wrong data in a view is new although the baseline's false claim never ended": {
-			failing(endlessClaim), failing(record.Verdict{Oracle: rule.NothingLost}), rank.New,
+			failing(endlessClaim), failing(record.Verdict{Check: rule.NothingLost}), rank.New,
 		},
 	} {
 		require.Equal(t, c.want, firstStatus(c.old, c.own, c.own), name)

@@ -59,7 +59,7 @@ func viewHarm(own, old sample) (now, before float64) {
 
 // violates reports whether a run failed the named check, or passed it only because the client cleaned up a key that it had lost.
 func (s sample) violates(name string) bool {
-	isAbandoned := func(v record.Verdict) bool { return v.Oracle == name && v.Finding == rule.OwnKeyAbandoned }
+	isAbandoned := func(v record.Verdict) bool { return v.Check == name && v.Finding == rule.OwnKeyAbandoned }
 	return s.fails(name) || slices.ContainsFunc(s.Verdicts, isAbandoned)
 }
 
@@ -95,10 +95,10 @@ func (c *comparison) isNoWorse(failure record.Verdict) bool {
 	hasLaterKey := isKey && len(c.laterKeys(own)) > 0
 
 	return isMeasured && !hasLaterKey && c.inEachOldRun(func(old sample) bool {
-		if old.Harm == nil || !old.violates(failure.Oracle) {
+		if old.Harm == nil || !old.violates(failure.Check) {
 			return false
 		}
-		ratio := faultRatio(own, old, failure.Oracle)
+		ratio := faultRatio(own, old, failure.Check)
 		isStaler := isView && own.Harm.View > old.Harm.View*ratio+noiseMs
 		isMissingLonger := isKey && worstKeyHarm(own) > worstKeyHarm(old)*ratio+noiseMs
 		return !isStaler && !isMissingLonger
@@ -114,15 +114,15 @@ func (c *comparison) greaterHarms(own sample) (failures []record.Verdict) {
 	}
 
 	for _, v := range []record.Verdict{
-		{Oracle: rule.Freshness, Rule: rule.Staler, Evidence: c.describeStalerView(own)},
+		{Check: rule.Freshness, Rule: rule.Staler, Evidence: c.describeStalerView(own)},
 		{
-			Oracle: rule.OwnKeys, Rule: rule.MissingLonger,
+			Check: rule.OwnKeys, Rule: rule.MissingLonger,
 			Evidence: strings.Join(append(c.droppedKeys(own), c.laterKeys(own)...), "; "),
 		},
 	} {
 		v.Outcome, v.Trial = record.Failed, c.own[0].Schedule
 		if v.Evidence != "" && !c.isAccepted(v) {
-			v.Evidence += own.describeCause(v.Oracle)
+			v.Evidence += own.describeCause(v.Check)
 			failures = append(failures, v)
 		}
 	}
@@ -154,7 +154,7 @@ func (s sample) describeCause(name string) (lines string) {
 	}
 
 	for _, v := range s.Verdicts {
-		if v.Diagnosis != "" && (v.Oracle == name || v.Oracle == rule.Recovery) {
+		if v.Diagnosis != "" && (v.Check == name || v.Check == rule.Recovery) {
 			return lines + "\nDiagnosis: " + rank.Describe(v).Title
 		}
 	}

@@ -21,7 +21,7 @@ const graceTime = 2 * time.Second
 // baseline lacks the subject's workload, scenario or faults.
 func (b *Build) run(ctx context.Context, s Subject) (sample, error) {
 	if missing := b.lacks(s.Spec); missing != "" {
-		return sample{Outcome: record.NotAsked, Cause: "it lacks " + missing}, nil
+		return sample{Outcome: record.Skipped, Cause: "it lacks " + missing}, nil
 	}
 
 	first := b.program(ctx, s.Progress)

@@ -65,22 +65,22 @@ func hasVerdict(o record.Outcome) bool { return o == record.Passed || o == recor
 // isUntestedPass reports whether a scenario ran and passed its checks, and was then skipped because it had tested nothing.
 func (s sample) isUntestedPass() bool {
 	hasPassedCheck := slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Passed })
-	return s.Outcome == record.NotAsked && s.Schedule == "" && hasPassedCheck
+	return s.Outcome == record.Skipped && s.Schedule == "" && hasPassedCheck
 }
 
 // isUnjudged reports whether the run has no verdict, although it was not skipped.
-func (s sample) isUnjudged() bool { return !hasVerdict(s.Outcome) && s.Outcome != record.NotAsked }
+func (s sample) isUnjudged() bool { return !hasVerdict(s.Outcome) && s.Outcome != record.Skipped }
 
 // fails reports whether the run has failed a check.
 func (s sample) fails(check string) bool {
-	return slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed && v.Oracle == check })
+	return slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Failed && v.Check == check })
 }
 
 // isCutShort reports whether a crash or a failed start may have kept the run from reaching its faults.
 func (s sample) isCutShort() bool {
 	return slices.ContainsFunc(s.Verdicts, func(v record.Verdict) bool {
 		isPaced := v.Rule == rule.BusyLoop && !v.EndedRun
-		isError := slices.Contains(runstate.ErrorRequirements, v.Oracle) && !isPaced
+		isError := slices.Contains(runstate.ErrorRequirements, v.Check) && !isPaced
 		return v.Outcome == record.Failed && (v.BeforeFault || isError)
 	})
 }

@@ -41,13 +41,13 @@ func (h Heal) String() string {
 }
 
 // matches reports whether h selects a fault.
-func (h Heal) matches(i InForce) bool {
+func (h Heal) matches(i ActiveFault) bool {
 	return (h.ID == 0 || h.ID == i.ID) && (h.Fault == "" || h.Fault == i.Fault || h.Fault == i.Text)
 }
 
 // healResponse is the response to POST /api/heal: the faults that were healed, the newest first.
 type healResponse struct {
-	Healed []InForce `json:"healed"`
+	Healed []ActiveFault `json:"healed"`
 }
 
 // faultOption is a fault that can be chosen on the live page.
@@ -105,7 +105,7 @@ func (s *session) postFault(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	var injected InForce
+	var injected ActiveFault
 	err = s.do(r.Context(), func(w *harness.World) (err error) {
 		injected, err = s.inject(w, f)
 		return err
@@ -130,7 +130,7 @@ func (s *session) postHeal(w http.ResponseWriter, r *http.Request) {
 		}
 		h.Fault = f.String()
 	}
-	healed := healResponse{Healed: []InForce{}}
+	healed := healResponse{Healed: []ActiveFault{}}
 	err := s.do(r.Context(), func(w *harness.World) error {
 		list, err := s.heal(w, h)
 		healed.Healed = append(healed.Healed, list...)
@@ -279,7 +279,7 @@ func httpStatus(err error) int {
 	switch {
 	case errors.Is(err, errEnded):
 		return http.StatusServiceUnavailable
-	case errors.Is(err, errNotInForce):
+	case errors.Is(err, errNotActive):
 		return http.StatusNotFound
 	}
 	return http.StatusConflict

@@ -24,14 +24,14 @@ type Client struct {
 
 // Fault injects a fault, and blocks until it has taken effect. It returns an error if the expression is invalid, or the fault cannot be
 // injected now.
-func (c Client) Fault(ctx context.Context, expression string) (InForce, error) {
-	var injected InForce
+func (c Client) Fault(ctx context.Context, expression string) (ActiveFault, error) {
+	var injected ActiveFault
 	err := c.call(ctx, http.MethodPost, "/api/fault", faultRequest{Fault: expression}, &injected)
 	return injected, err
 }
 
 // Heal heals one fault, or all. It blocks until they are healed, and returns the faults that it healed.
-func (c Client) Heal(ctx context.Context, which Heal) ([]InForce, error) {
+func (c Client) Heal(ctx context.Context, which Heal) ([]ActiveFault, error) {
 	var healed healResponse
 	err := c.call(ctx, http.MethodPost, "/api/heal", which, &healed)
 	return healed.Healed, err

@@ -90,7 +90,7 @@ type Endpoints struct {
 
 // Outcome is the result of a session.
 type Outcome struct {
-	// Result has the verdicts. Its outcome is [record.NotAsked], which means skipped, if no manager joined.
+	// Result has the verdicts. Its outcome is [record.Skipped], which means skipped, if no manager joined.
 	Result *harness.Result
 	// Done holds the steps taken in the session, if any.
 	Done schedule.Schedule
@@ -151,7 +151,7 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 func withholdVerdicts(r *harness.Result, changed string) {
 	r.Cause = fmt.Sprintf("another client has changed %s, so the lab does not know what the manager should have shown", changed)
 	if r.Outcome == record.Failed {
-		r.Cause += "; that may be why it failed " + strings.Join(r.FailedOracles(), ", ")
+		r.Cause += "; that may be why it failed " + strings.Join(r.FailedChecks(), ", ")
 	}
 	r.Outcome = record.NotJudged
 	r.Verdicts = nil

@@ -165,7 +165,7 @@ func repeat(t *testing.T, play func(testing.TB, startFunc)) (out lab.Outcome) {
 // limit that the live state shows. The harness notices a silent member only once its answer is late, and may then raise the limit for a
 // time that has already passed.
 func isStale(s lab.State) bool {
-	c, excused := s.Clusters[0], bound.Bounds{Timing: *compressedTiming()}.Regain(3).Seconds()*1000
+	c, excused := s.Clusters[0], bound.Bounds{Timing: *compressedTiming()}.FailoverBound(3).Seconds()*1000
 	return c.Allowed != nil && *c.Staleness > *c.Allowed+excused
 }
 
@@ -260,7 +260,7 @@ func TestLabAPIErrors(t *testing.T) {
 	require.Equal(t, 200, status, "a link may lead to the live page")
 	out := r.finish()
 	require.NoError(t, r.err)
-	require.Equal(t, record.NotAsked, out.Result.Outcome, out.Result.Cause)
+	require.Equal(t, record.Skipped, out.Result.Outcome, out.Result.Cause)
 }
 
 // A fault that fails halfway through its injection would end a scenario. A lab session must keep its clusters running, and only ends as not
@@ -360,7 +360,7 @@ func TestSessionIsJudgedAndReplayable(t *testing.T) {
 	t.Parallel()
 	out := repeat(t, sessionWithAHungDisk)
 	require.Equal(t, record.Failed, out.Result.Outcome, out.Result)
-	require.Contains(t, out.Result.FailedOracles(), "freshness")
+	require.Contains(t, out.Result.FailedChecks(), "freshness")
 	require.Len(t, out.Done.Steps, 1)
 	read, err := schedule.Parse(out.Done.String())
 	require.NoError(t, err)
@@ -380,8 +380,8 @@ func sessionWithAHungDisk(t testing.TB, start startFunc) {
 	require.Equal(t, "HangDisk(alpha/watched)", injected.Fault)
 	require.Regexp(t, `^HangDisk\(alpha/m\d\)$`, injected.Text)
 	s = r.state()
-	require.Equal(t, []lab.InForce{injected}, s.Faults)
-	r.await("the view is stale", 2*bound.Bounds{Timing: *compressedTiming()}.Failover()+limit, isStale)
+	require.Equal(t, []lab.ActiveFault{injected}, s.Faults)
+	r.await("the view is stale", 2*bound.Bounds{Timing: *compressedTiming()}.FaultEstimate()+limit, isStale)
 	_, text := r.request("GET",
 		"/failpoints/"+r.pointPrefix()+strings.TrimSuffix(strings.TrimPrefix(injected.Text, "HangDisk("), ")")+"/wal-save", "")
 	require.Equal(t, "return(\"hang\")\n", text, "failpoint's handler shows the same switches")
@@ -390,7 +390,7 @@ func sessionWithAHungDisk(t testing.TB, start startFunc) {
 	require.Equal(t, []string{r.pointPrefix() + "alpha/m1/progress-request"}, r.state().Switches)
 	healed, err := r.client().Heal(t.Context(), lab.Heal{Fault: injected.Text})
 	require.NoError(t, err)
-	require.Equal(t, []lab.InForce{injected}, healed)
+	require.Equal(t, []lab.ActiveFault{injected}, healed)
 	healed, err = r.client().Heal(t.Context(), lab.Heal{})
 	require.NoError(t, err)
 	require.Empty(t, healed)
@@ -418,7 +418,7 @@ func TestScheduleRecordsLeaderByRole(t *testing.T) {
 	_, text := r.request("GET", "/api/schedule", "")
 	require.Contains(t, text, `HangDisk(alpha/leader)\n`)
 	out := r.finish()
-	require.Equal(t, record.NotAsked, out.Result.Outcome, out.Result.Cause)
+	require.Equal(t, record.Skipped, out.Result.Outcome, out.Result.Cause)
 	require.Contains(t, out.Done.String(), "HangDisk(alpha/leader)\nuntil ")
 	require.Contains(t, out.Done.String(), "it was HangDisk(alpha/"+leader+").")
 }

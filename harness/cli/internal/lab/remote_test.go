@@ -48,7 +48,7 @@ func TestRemoteManagerIsJudgedByView(t *testing.T) {
 	t.Parallel()
 	out := repeat(t, sessionWithALostView)
 	require.Equal(t, record.Failed, out.Result.Outcome, out.Result)
-	require.Equal(t, []string{"freshness"}, out.Result.FailedOracles(), "that its watch and its client are still there is no failure")
+	require.Equal(t, []string{"freshness"}, out.Result.FailedChecks(), "that its watch and its client are still there is no failure")
 }
 
 func sessionWithALostView(t testing.TB, start startFunc) {
@@ -110,6 +110,6 @@ func TestStateReportsInvalidRemoteView(t *testing.T) {
 		r.await(text, time.Minute, func(s lab.State) bool { return strings.Contains(s.Waiting, wantText) })
 	}
 	out := r.finish()
-	require.Equal(t, record.NotAsked, out.Result.Outcome)
+	require.Equal(t, record.Skipped, out.Result.Outcome)
 	require.Contains(t, out.Result.Cause, "did not join")
 }

@@ -19,7 +19,7 @@ import (
 // injectedFault is a fault that was injected through the API. from and to count from the start of the run, and to is negative while the
 // fault is active.
 type injectedFault struct {
-	InForce
+	ActiveFault
 	scheduled fault.Fault // with a role if its member has one, see withRole
 	injection *harness.Injection
 	from, to  time.Duration
@@ -131,7 +131,7 @@ func (s *session) schedule(r *harness.Result) schedule.Schedule {
 	if s.options.Candidate.New != nil {
 		out.Run.Workload = r.Workload
 	}
-	if failed := r.FailedOracles(); len(failed) > 0 {
+	if failed := r.FailedChecks(); len(failed) > 0 {
 		out.About = append(out.About, fmt.Sprintf("The manager %s failed: %s.", r.Manager, strings.Join(failed, ", ")))
 	}
 	var named []harness.Ref

@@ -198,11 +198,11 @@ func (s *session) skipReason() string {
 }
 
 // inject injects a fault. It must run on the scenario's goroutine.
-func (s *session) inject(w *harness.World, f fault.Fault) (InForce, error) {
+func (s *session) inject(w *harness.World, f fault.Fault) (ActiveFault, error) {
 	from, scheduled := w.Elapsed(), withRole(w, f, len(s.injected) == 0)
 	injection, err := w.Begin(f)
 	if err != nil {
-		return InForce{}, err
+		return ActiveFault{}, err
 	}
 	d := &injectedFault{scheduled: scheduled, injection: injection, from: from, to: -1}
 	if f.Once() {
@@ -211,23 +211,23 @@ func (s *session) inject(w *harness.World, f fault.Fault) (InForce, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.injected = append(s.injected, d)
-	d.InForce = InForce{ID: len(s.injected), Fault: f.String(), Text: injection.String(), At: format.Ms(w.Elapsed())}
-	return d.InForce, nil
+	d.ActiveFault = ActiveFault{ID: len(s.injected), Fault: f.String(), Text: injection.String(), At: format.Ms(w.Elapsed())}
+	return d.ActiveFault, nil
 }
 
-// errNotInForce means that no active fault matches a request to heal.
-var errNotInForce = errors.New("no such fault is in force")
+// errNotActive means that no active fault matches a request to heal.
+var errNotActive = errors.New("no such fault is in force")
 
 // heal heals the selected faults, newest first. It must run on the scenario's goroutine.
-func (s *session) heal(w *harness.World, which Heal) ([]InForce, error) {
-	var healed []InForce
+func (s *session) heal(w *harness.World, which Heal) ([]ActiveFault, error) {
+	var healed []ActiveFault
 	var errs []error
 	for _, d := range slices.Backward(s.activeFaults()) {
-		if !which.matches(d.InForce) {
+		if !which.matches(d.ActiveFault) {
 			continue
 		}
 		errs = append(errs, d.injection.End())
-		healed = append(healed, d.InForce)
+		healed = append(healed, d.ActiveFault)
 		s.mu.Lock()
 		d.to = w.Elapsed()
 		s.mu.Unlock()
@@ -236,7 +236,7 @@ func (s *session) heal(w *harness.World, which Heal) ([]InForce, error) {
 		return healed, err
 	}
 	if len(healed) == 0 && which != (Heal{}) {
-		return nil, fmt.Errorf("%s: %w", which, errNotInForce)
+		return nil, fmt.Errorf("%s: %w", which, errNotActive)
 	}
 	return healed, nil
 }

@@ -25,8 +25,8 @@ type State struct {
 	Waiting  string         `json:"waiting,omitempty"`
 	Clusters []ClusterState `json:"clusters"`
 	// Faults are the active faults, oldest first. Switches are the failpoints enabled through the API's /failpoints route.
-	Faults   []InForce `json:"faults"`
-	Switches []string  `json:"switches"`
+	Faults   []ActiveFault `json:"faults"`
+	Switches []string      `json:"switches"`
 }
 
 // ClusterState is a cluster's current state.
@@ -73,8 +73,8 @@ type WatchState struct {
 	Silent float64 `json:"silent"`
 }
 
-// InForce describes a fault that was injected through the API.
-type InForce struct {
+// ActiveFault describes a fault that was injected through the API.
+type ActiveFault struct {
 	ID int `json:"id"`
 	// Fault is the expression as it was requested. Text is the same expression with roles such as "leader" replaced by member names.
 	Fault string  `json:"fault"`
@@ -86,7 +86,7 @@ type InForce struct {
 func (s *session) state() State {
 	r := s.world.Snapshot()
 	st := State{
-		Format: StateFormat, Now: format.Ms(r.End), Manager: s.candidate.Name, Workload: s.workload().Name, Faults: []InForce{},
+		Format: StateFormat, Now: format.Ms(r.End), Manager: s.candidate.Name, Workload: s.workload().Name, Faults: []ActiveFault{},
 		Switches: []string{},
 	}
 	s.mu.Lock()
@@ -100,7 +100,7 @@ func (s *session) state() State {
 	}
 	s.mu.Unlock()
 	for _, d := range s.activeFaults() {
-		st.Faults = append(st.Faults, d.InForce)
+		st.Faults = append(st.Faults, d.ActiveFault)
 	}
 	slices.Sort(st.Switches)
 	for _, c := range s.world.Clusters() {

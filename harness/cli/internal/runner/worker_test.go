@@ -101,7 +101,7 @@ func TestKilledChildKeepsFailuresButNoPass(t *testing.T) {
 	for soFar, want := range map[record.Outcome]record.Outcome{record.Failed: record.Failed, record.Passed: record.NotJudged} {
 		checkpoint := &harness.Result{
 			Outcome:  soFar,
-			Verdicts: []record.Verdict{{Oracle: "recovery", Outcome: soFar}},
+			Verdicts: []record.Verdict{{Check: "recovery", Outcome: soFar}},
 			Trials:   []*harness.Result{{Outcome: soFar}},
 		}
 		w := scriptedWorker(t, "exec sleep 600", childMessage{Checkpoint: checkpoint}, childMessage{News: "waits"})

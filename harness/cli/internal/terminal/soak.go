@@ -60,7 +60,7 @@ func (s *SoakProgress) Done(l soak.Line) {
 	isSurelyNew := false
 	for _, f := range l.Failed {
 		v := record.Verdict{
-			Outcome: record.Failed, Oracle: f.Oracle, Finding: f.Finding, Rule: f.Rule, Diagnosis: f.Diagnosis, Baseline: f.Baseline,
+			Outcome: record.Failed, Check: f.Check, Finding: f.Finding, Rule: f.Rule, Diagnosis: f.Diagnosis, Baseline: f.Baseline,
 		}
 		v.Known = rank.IsExcused(v) || s.Known.Accepts(rank.Failure{Verdict: v})
 		mayAcceptCause := func(e rank.KnownEntry) bool { return e.Accepts(rank.Failure{Verdict: v, Cause: e.Name}) }
@@ -75,7 +75,7 @@ func (s *SoakProgress) Done(l soak.Line) {
 	if !isSurelyNew {
 		outcome = strings.ToLower(outcome)
 	}
-	passed := l.Outcome == record.Passed || l.Outcome == record.NotAsked
+	passed := l.Outcome == record.Passed || l.Outcome == record.Skipped
 	s.End(fmt.Sprintf("seed %d", l.Seed), outcome, r, passed)
 }
 

@@ -48,7 +48,7 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 				require.Empty(t, out.String(), "passing runs appear only in the status")
 				p.Done(soak.Line{
 					Seed: 7, Outcome: record.Failed,
-					Failed: []soak.Failure{{Oracle: "freshness"}, {Oracle: "freshness"}, {Oracle: "leaks"}}, Wall: 1500,
+					Failed: []soak.Failure{{Check: "freshness"}, {Check: "freshness"}, {Check: "leaks"}}, Wall: 1500,
 				})
 				require.Regexp(t, `(?m)^\[39(/\d+)?\] seed 7 FAILED freshness, leaks in 1\.5s$`, out.String())
 				p.Done(soak.Line{Seed: 8, Outcome: record.NotJudged, Cause: "it died\nmore"})
@@ -64,10 +64,10 @@ func TestSoakProgressShowsRateAndTimeLeft(t *testing.T) {
 
 func TestSoakProgressKeepsFailedForNewProblems(t *testing.T) {
 	for want, failure := range map[string]soak.Failure{
-		"old: honesty":      {Oracle: "honesty", Baseline: "old"},
-		"known: leaks":      {Oracle: "leaks", Diagnosis: "close-leak"},
-		"failed freshness":  {Oracle: "freshness"}, // in lower case, because shrinking may yet show the known cause Kill
-		"FAILED gentleness": {Oracle: "gentleness"},
+		"old: honesty":      {Check: "honesty", Baseline: "old"},
+		"known: leaks":      {Check: "leaks", Diagnosis: "close-leak"},
+		"failed freshness":  {Check: "freshness"}, // in lower case, because shrinking may yet show the known cause Kill
+		"FAILED gentleness": {Check: "gentleness"},
 	} {
 		var out bytes.Buffer
 		p := NewSoakProgress(&out, soak.Params{First: 1, Last: 1})

@@ -16,5 +16,5 @@ func TestOnlyTerminalsAreColoured(t *testing.T) {
 	defer write.Close()
 	require.False(t, UseColour(write))
 	require.Equal(t, "\x1b[31mFAILED\x1b[0m", Coloured(record.Failed, "FAILED"))
-	require.Equal(t, "skipped", Coloured(record.NotAsked, "skipped"))
+	require.Equal(t, "skipped", Coloured(record.Skipped, "skipped"))
 }

@@ -116,7 +116,7 @@ func hasLeasedKey(c *harness.Cluster) (found bool) {
 // refuseWrites simulates an overloaded cluster, which rejects all writes. Lease renewals still succeed, because they do not go through
 // raft.
 func refuseWrites(i *incident) error {
-	i.length = troubleTime
+	i.length = disruptionTime
 	i.run.locked(func() { i.refusing = true })
 	return nil
 }
@@ -150,7 +150,7 @@ func restart(i *incident) error {
 	r.background.Go(func() {
 		defer r.disturb(false)()
 		var renewed time.Time
-		for r.ctx.Err() == nil && (i.isInForce() || r.isRedialing()) {
+		for r.ctx.Err() == nil && (i.isActive() || r.isRedialing()) {
 			if time.Since(renewed) >= time.Second {
 				ids, _ = i.renew(ids)
 				renewed = time.Now()
@@ -169,7 +169,7 @@ func restart(i *incident) error {
 	return err
 }
 
-func (i *incident) isInForce() bool {
+func (i *incident) isActive() bool {
 	i.run.mu.Lock()
 	defer i.run.mu.Unlock()
 	return i.run.incident == i

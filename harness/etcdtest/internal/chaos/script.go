@@ -53,7 +53,7 @@ func (o *Observer) beginScripted(i *incident) (end func(), ok bool) {
 	i.start()
 	return func() {
 		cancel()
-		for i.isInForce() {
+		for i.isActive() {
 			time.Sleep(time.Millisecond)
 		}
 	}, true

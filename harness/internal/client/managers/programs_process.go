@@ -36,7 +36,7 @@ func (p *Process) Pause(context.Context) (undo func(context.Context) error, err 
 		}
 		p.client.Program.Process().Resume()
 		p.client.Program.SetPaused(false)
-		return p.client.run.Sleep(p.client.run.Bounds().Calm()) // gives the program time to report a new view
+		return p.client.run.Sleep(p.client.run.Bounds().DeliveryTime()) // gives the program time to report a new view
 	}, nil
 }
 

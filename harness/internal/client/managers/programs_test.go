@@ -34,7 +34,7 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 		heal := r.Recorder.Fault(record.Fault{Text: "HangDisk(alpha/m1)", Scope: record.Scope{Cluster: "alpha"}})
 		require.True(t, may())
 		r.Recorder.Look(func(r *record.Record) {
-			require.Equal(t, record.Allowance{Name: record.Promised, Recovery: 40 * time.Second}, r.Faults[len(r.Faults)-1].Allowance,
+			require.Equal(t, record.FailoverBound{Name: record.UserLimit, Recovery: 40 * time.Second}, r.Faults[len(r.Faults)-1].Bound,
 				"the pause and the start")
 		})
 		<-time.After(time.Minute)
@@ -50,10 +50,10 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 		began := r.Elapsed()
 		// Simulate a control read that takes 3 s without any fault, as it may when the machine's own disk is slow.
 		<-time.After(3 * time.Second)
-		r.Recorder.Sight(record.Sight{Cluster: "alpha", Member: "m1", Sent: began, Answered: r.Elapsed()})
+		r.Recorder.ControlRead(record.ControlRead{Cluster: "alpha", Member: "m1", Sent: began, Answered: r.Elapsed()})
 		require.True(t, may(), "no fault, but the control client could not read")
 		<-time.After(time.Minute)
-		r.Recorder.Sight(record.Sight{Cluster: "alpha", Member: "m1", Sent: r.Elapsed(), Answered: r.Elapsed()})
+		r.Recorder.ControlRead(record.ControlRead{Cluster: "alpha", Member: "m1", Sent: r.Elapsed(), Answered: r.Elapsed()})
 		require.False(t, may())
 	})
 }

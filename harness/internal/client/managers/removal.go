@@ -67,10 +67,10 @@ func (m *Manager) leftInUse(c *cluster.Cluster, removed, began time.Duration) []
 	}
 
 	if len(left) > 0 || wasUsed {
-		e := runstate.Expectation(runstate.Apply, "", record.NotAsked,
+		e := runstate.NewRequirement(runstate.Apply, "", record.Skipped,
 			"whether it leaks a removed cluster: %s had a fault when the client was closed, or got it back", c.Name())
 		e.Rule = rule.Untested
-		m.run.Recorder.Check(e)
+		m.run.Recorder.AddRequirement(e)
 	}
 	return nil
 }

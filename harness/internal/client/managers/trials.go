@@ -65,7 +65,7 @@ func (p *Launcher) StartTrial(targets []cluster.Target) error {
 // A crash, such as a panic, still fails the run.
 func (p *Launcher) onExitWhileStarting(pause time.Duration) (restart bool) {
 	if ended := p.Program.DescribeExit(); subprocess.RuntimeFault.MatchString(ended) {
-		p.run.Fail(runstate.Expectation(runstate.NoCrash, "", record.Failed,
+		p.run.Fail(runstate.NewRequirement(runstate.NoCrash, "", record.Failed,
 			"the program crashed while it was starting, which --restart does not excuse: %s", ended))
 		return false
 	}

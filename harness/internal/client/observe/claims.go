@@ -13,7 +13,7 @@ import (
 
 // Claim is a lock that a manager believes it owns, see harness.Claim.
 type Claim struct {
-	Thing record.Subject
+	Lock  record.Subject
 	Key   string
 	Lease clientv3.LeaseID
 	Until time.Time
@@ -66,7 +66,7 @@ func (o *Observer) recordClaims(claims []Claim, now time.Duration) {
 	}
 	seen := map[claimID]bool{}
 	for _, c := range claims {
-		id := claimID{c.Thing, c.Key, c.Lease}
+		id := claimID{c.Lock, c.Key, c.Lease}
 		seen[id] = true
 		until := time.Duration(-1)
 		if !c.Until.IsZero() {
@@ -80,7 +80,7 @@ func (o *Observer) recordClaims(claims []Claim, now time.Duration) {
 		}
 		if one == nil {
 			one = &openClaim{recorded: o.recorder.Owns(record.Ownership{
-				Cluster: o.cluster, Thing: c.Thing, Key: c.Key, Lease: int64(c.Lease), Until: until,
+				Cluster: o.cluster, Lock: c.Lock, Key: c.Key, Lease: int64(c.Lease), Until: until,
 			})}
 			o.claims[id] = one
 		}

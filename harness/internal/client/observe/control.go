@@ -51,7 +51,7 @@ type ControlClient struct {
 	// Recorder receives the result of each control read. It is normally a [record.Recorder].
 	Recorder interface {
 		Now() time.Duration
-		Sight(s record.Sight)
+		ControlRead(s record.ControlRead)
 	}
 
 	// The remaining exported fields are for monitoring external clusters, where the load must be low and the writes are not recorded.
@@ -100,13 +100,13 @@ func (c *ControlClient) Run(ctx context.Context) {
 				c.members[name] = c.connect(ctx, name, config)
 			}
 			s := c.members[name]
-			read := record.Sight{Sent: sent}
+			read := record.ControlRead{Sent: sent}
 			if slices.Contains(configured, name) {
 				read.Endpoints = len(configured)
 			}
 			c.running.Go(func() { s.read(read) })
 			if needsLease {
-				c.running.Go(func() { s.measure(record.Sight{Sent: sent, Lease: true}, s.tryLease) })
+				c.running.Go(func() { s.measure(record.ControlRead{Sent: sent, Lease: true}, s.tryLease) })
 			}
 		}
 	})
@@ -216,12 +216,12 @@ func (m *memberClient) matches(c clientv3.Config) bool {
 }
 
 // read makes one linearizable read through the member, and records the result.
-func (m *memberClient) read(sight record.Sight) {
+func (m *memberClient) read(read record.ControlRead) {
 	if m.reading.Swap(true) && m.parent.Sequential {
 		return
 	}
 	defer m.reading.Store(false)
-	m.measure(sight, func(ctx context.Context, client *clientv3.Client) (err error) {
+	m.measure(read, func(ctx context.Context, client *clientv3.Client) (err error) {
 		if m.parent.Read != nil {
 			err = m.parent.Read(ctx, m.member, client)
 		} else {
@@ -235,10 +235,10 @@ func (m *memberClient) read(sight record.Sight) {
 }
 
 // measure sends a request to the member, and records a control read with the time of the answer, or -1 if the request failed.
-func (m *memberClient) measure(sight record.Sight, request func(context.Context, *clientv3.Client) error) {
-	sight.Cluster = m.parent.Cluster
-	sight.Member = m.member
-	sight.Answered = -1
+func (m *memberClient) measure(read record.ControlRead, request func(context.Context, *clientv3.Client) error) {
+	read.Cluster = m.parent.Cluster
+	read.Member = m.member
+	read.Answered = -1
 
 	ctx, cancel := context.WithTimeout(m.ctx, m.parent.Timeout)
 	defer cancel()
@@ -246,13 +246,13 @@ func (m *memberClient) measure(sight record.Sight, request func(context.Context,
 	case client := <-m.client:
 		m.client <- client
 		if request(ctx, client) == nil {
-			sight.Answered = m.parent.Recorder.Now()
-			m.parent.lastAnswer.Store(int64(sight.Answered))
+			read.Answered = m.parent.Recorder.Now()
+			m.parent.lastAnswer.Store(int64(read.Answered))
 		}
 	case <-ctx.Done():
 	}
 	if m.ctx.Err() == nil || m.reconnecting.Load() {
-		m.parent.Recorder.Sight(sight)
+		m.parent.Recorder.ControlRead(read)
 	}
 }
 
@@ -354,7 +354,7 @@ func (m *memberClient) watch(client *clientv3.Client, prefix string) {
 			}
 			if n := len(answer.Events); n > 0 && m.ctx.Err() == nil {
 				now := m.parent.Recorder.Now()
-				m.parent.Recorder.Sight(record.Sight{
+				m.parent.Recorder.ControlRead(record.ControlRead{
 					Cluster: m.parent.Cluster, Member: m.member, Sent: now, Answered: now,
 					Revision: answer.Events[n-1].Kv.ModRevision,
 				})

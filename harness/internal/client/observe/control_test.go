@@ -19,12 +19,12 @@ import (
 
 // recorder is a fake that collects the control client's reads. Its clock, like a real one, never shows the same time twice.
 type recorder struct {
-	now    atomic.Int64
-	sights chan record.Sight
+	now   atomic.Int64
+	reads chan record.ControlRead
 }
 
-func (r *recorder) Now() time.Duration   { return time.Duration(r.now.Add(1)) }
-func (r *recorder) Sight(s record.Sight) { r.sights <- s }
+func (r *recorder) Now() time.Duration               { return time.Duration(r.now.Add(1)) }
+func (r *recorder) ControlRead(s record.ControlRead) { r.reads <- s }
 
 var offline = grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
 
@@ -48,7 +48,7 @@ func TestLoginIsRetriedBeforeItsTimeout(t *testing.T) {
 					Endpoints: []string{"member:2379"}, Username: "user", Password: "password",
 					DialOptions: []grpc.DialOption{offline, grpc.WithChainUnaryInterceptor(login)},
 				}
-				r := &recorder{sights: make(chan record.Sight, 100)}
+				r := &recorder{reads: make(chan record.ControlRead, 100)}
 				c := ControlClient{
 					Every: time.Second, Timeout: 4 * time.Second, Recorder: r, Epoch: func() int { return 1 },
 					Members: func(bool) map[string]clientv3.Config { return map[string]clientv3.Config{"m1": member} },
@@ -57,8 +57,8 @@ func TestLoginIsRetriedBeforeItsTimeout(t *testing.T) {
 				go c.Run(t.Context())
 
 				time.Sleep(c.Every)
-				require.NotEmpty(t, r.sights)
-				require.Positive(t, (<-r.sights).Answered)
+				require.NotEmpty(t, r.reads)
+				require.Positive(t, (<-r.reads).Answered)
 
 				time.Sleep(2 * c.Timeout)
 				require.EqualValues(t, 2, logins.Load())
@@ -71,7 +71,7 @@ func TestLoginIsRetriedBeforeItsTimeout(t *testing.T) {
 // that is read last did not respond, the record would show an outage that lasts until the next round.
 func TestReadsOfOneRoundShareSendTime(t *testing.T) {
 	member := clientv3.Config{Endpoints: []string{"member:2379"}, DialOptions: []grpc.DialOption{offline}}
-	r := &recorder{sights: make(chan record.Sight)}
+	r := &recorder{reads: make(chan record.ControlRead)}
 	w := ControlClient{
 		Every: time.Hour, Timeout: time.Hour, Recorder: r, Epoch: func() int { return 1 },
 		Members: func(bool) map[string]clientv3.Config { return map[string]clientv3.Config{"m1": member, "m2": member} },
@@ -80,5 +80,5 @@ func TestReadsOfOneRoundShareSendTime(t *testing.T) {
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	running.Go(func() { w.Run(t.Context()) })
-	require.Equal(t, (<-r.sights).Sent, (<-r.sights).Sent)
+	require.Equal(t, (<-r.reads).Sent, (<-r.reads).Sent)
 }

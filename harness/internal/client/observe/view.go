@@ -171,9 +171,10 @@ func (o *Observer) handleView(v Sample, ok bool) {
 	o.compare(v)
 }
 
-// compare records a problem if the entries from View have differed from the pushed ones for longer than Bounds.Calm. The caller holds o.mu.
+// compare records a problem if the entries from View have differed from the pushed ones for longer than Bounds.DeliveryTime. The caller
+// holds o.mu.
 func (o *Observer) compare(v Sample) {
-	switch limit := o.run.Bounds().Calm(); {
+	switch limit := o.run.Bounds().DeliveryTime(); {
 	case equalFacts(v.Facts, o.pushed.Facts):
 		o.differsSince = time.Time{}
 	case o.differsSince.IsZero():

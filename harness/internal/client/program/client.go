@@ -43,7 +43,9 @@ func programClusters(g *managers.Group) []*cluster.Cluster {
 // programOf returns the [subprocess.Program] for the manager with the given number. All instances share the secrets of the first one.
 func programOf(g *managers.Group, manager int) *subprocess.Program {
 	newProgram := func(number int, values redact.Secrets) *subprocess.Program {
-		return &subprocess.Program{Exec: g.Kind.Exec, Run: g.Run, Number: number, Workload: g.Workload, Clusters: g.Clusters, Values: values}
+		return &subprocess.Program{
+			Exec: g.Kind.Exec, Run: g.Run, Number: number, Workload: g.Workload, Clusters: g.Clusters, Values: values,
+		}
 	}
 	if g.FirstProgram == nil {
 		g.FirstProgram = newProgram(1, cluster.Secrets(g.Workload))

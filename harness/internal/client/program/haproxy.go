@@ -129,9 +129,9 @@ func (b *balancer) noteChange(member string, used bool) {
 
 // recordBypass records that the program has connected to a member directly.
 func (p *programClient) recordBypass() {
-	e := runstate.Expectation(runstate.Start, "", record.NotAsked, "%s", BypassMessage)
+	e := runstate.NewRequirement(runstate.Start, "", record.Skipped, "%s", BypassMessage)
 	e.Rule = rule.Untested
-	p.Recorder.Check(e)
+	p.Recorder.AddRequirement(e)
 }
 
 // BypassMessage explains why a program that connected to etcd around HAProxy was not tested. Reports print it after the words "not tested".

@@ -41,7 +41,9 @@ func Kind(e subprocess.Exec) managers.Kind {
 
 // Replicas returns the [managers.Kind] for a program that does not connect to etcd itself, and is observed through an API server's audit
 // log. wrap turns the client of an ordinary program into the client of a replica.
-func Replicas(e subprocess.Exec, anyLock string, wrap func(*managers.Group, *subprocess.Program, managers.Client) managers.Client) managers.Kind {
+func Replicas(
+	e subprocess.Exec, anyLock string, wrap func(*managers.Group, *subprocess.Program, managers.Client) managers.Client,
+) managers.Kind {
 	k := Kind(e)
 	if !k.Supervised || e.Job {
 		return k

@@ -42,13 +42,13 @@ func (p *programClient) workClaims(name string) (claims []observe.Claim, silent 
 		pause := runstate.FromRecord(p.run.Recorder, workPause)
 		p.Recorder.Look(func(r *record.Record) {
 			worked := func(within time.Duration) bool { return len(r.Work) > 0 && r.End-r.Work[len(r.Work)-1].To <= within }
-			leads = worked(r.Bounds().Calm()) || (pause == 0 || worked(2*pause+r.Bounds().Calm())) && holdsLock(r)
+			leads = worked(r.Bounds().DeliveryTime()) || (pause == 0 || worked(2*pause+r.Bounds().DeliveryTime())) && holdsLock(r)
 		})
 	}
 	if !leads {
 		return nil, 0
 	}
-	return []observe.Claim{{Thing: p.group.Workload.Locks[0].Subject, Key: lock.Key}}, silent
+	return []observe.Claim{{Lock: p.group.Workload.Locks[0].Subject, Key: lock.Key}}, silent
 }
 
 // workPause returns the longest pause between a manager's lines of work before the first fault. It returns zero if the observed period is

@@ -95,15 +95,15 @@ func (p *Program) handleAuditLine(server *apiserver.Server, line string) {
 		p.History.Add(p.Number, &d)
 		p.handleLease(d)
 	case d.Conflict:
-		p.Recorder.Conflict(p.deedOf(server, d))
+		p.Recorder.Conflict(p.controllerWrite(server, d))
 	case p.History.Add(p.Number, &d):
-		p.Recorder.Deed(p.deedOf(server, d))
+		p.Recorder.ControllerWrite(p.controllerWrite(server, d))
 	}
 }
 
-// deedOf converts an audit log entry to a controller write for the record. It adds the object's kind and the times, and marks the write as
-// Foreign if Exec.AnyReplica allows any replica to make it.
-func (p *Program) deedOf(server *apiserver.Server, d apiserver.AuditEntry) record.Deed {
+// controllerWrite converts an audit log entry to a controller write for the record. It adds the object's kind and the times, and marks the
+// write as Foreign if Exec.AnyReplica allows any replica to make it.
+func (p *Program) controllerWrite(server *apiserver.Server, d apiserver.AuditEntry) record.ControllerWrite {
 	ctx, cancel := context.WithTimeout(p.Run.Context, p.Run.Timing().RequestTimeout)
 	defer cancel()
 	server.ResolveKind(ctx, &d)
@@ -113,7 +113,7 @@ func (p *Program) deedOf(server *apiserver.Server, d apiserver.AuditEntry) recor
 		byResource, _ := path.Match(pattern, d.Resource+" "+d.Name)
 		return byKind || byResource
 	})
-	return d.Deed
+	return d.ControllerWrite
 }
 
 // ListObjects records the objects that exist now, for each resource type of which a replica has created an object.
@@ -124,7 +124,7 @@ func (p *Program) ListObjects() error {
 	now := p.Run.Elapsed()
 	for _, d := range found {
 		d.Cluster, d.At, d.Done = apiServerCluster, now, now
-		p.Recorder.Deed(d)
+		p.Recorder.ControllerWrite(d)
 	}
 	return err
 }
@@ -187,7 +187,7 @@ func (p *Program) recordLease(d apiserver.AuditEntry) (relevant bool, err error)
 			lock.Subject.Name = leaseName(d.Lease)
 		}
 		p.grants[d.Lease] = &grant{p.Recorder.Owns(record.Ownership{
-			Cluster: apiServerCluster, Thing: lock.Subject, Key: d.Lease, From: p.offset(d.Received), Until: p.offset(until), Granted: true,
+			Cluster: apiServerCluster, Lock: lock.Subject, Key: d.Lease, From: p.offset(d.Received), Until: p.offset(until), Granted: true,
 		}), until, d.Duration}
 	}
 	return true, nil
@@ -228,7 +228,7 @@ func (p *Program) SetPaused(paused bool) {
 func (p *Program) earliestSend(arrived time.Time) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if arrived.After(p.pausedAt) && (p.resumedAt.IsZero() || arrived.Before(p.resumedAt.Add(p.Run.Bounds().Calm()))) &&
+	if arrived.After(p.pausedAt) && (p.resumedAt.IsZero() || arrived.Before(p.resumedAt.Add(p.Run.Bounds().DeliveryTime()))) &&
 		!p.pausedAt.IsZero() {
 		return p.pausedAt
 	}

@@ -46,7 +46,7 @@ func TestOwnsSelectsAmongLeaseObjects(t *testing.T) {
 		require.NoError(t, r.Check())
 		var held []string
 		for _, o := range r.Recorder.Copy().Owned {
-			held = append(held, o.Thing.Name)
+			held = append(held, o.Lock.Name)
 		}
 		require.Equal(t, want, held)
 	}
@@ -60,13 +60,15 @@ func TestWriteDuringPauseIsBackdated(t *testing.T) {
 		p.handleAuditLine(nil, fmt.Sprintf(`{"verb":"update","requestReceivedTimestamp":%q,"objectRef":{"resource":"pods"},`+
 			`"responseStatus":{"code":200},"responseObject":{"kind":"Pod"}}`,
 			time.Now().UTC().Format(time.RFC3339Nano)))
-		return runstate.FromRecord(r.Recorder, func(rec *record.Record) time.Duration { return rec.Deeds[len(rec.Deeds)-1].At })
+		return runstate.FromRecord(r.Recorder, func(rec *record.Record) time.Duration {
+			return rec.ControllerWrites[len(rec.ControllerWrites)-1].At
+		})
 	}
 	p.SetPaused(true)
 	pausedAt := r.Elapsed()
 	p.SetPaused(false)
 	require.InDelta(t, pausedAt, change(), float64(time.Millisecond))
-	p.resumedAt = p.resumedAt.Add(-r.Bounds().Calm())
+	p.resumedAt = p.resumedAt.Add(-r.Bounds().DeliveryTime())
 	require.Greater(t, change(), pausedAt)
 }
 

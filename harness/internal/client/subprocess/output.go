@@ -153,7 +153,7 @@ func (p *Program) convertReport(c views.Cluster, before report) (report, error) 
 			return before, fmt.Errorf("the program says that it owns %q in %s; it can only own %q", name, c.Cluster, names)
 		}
 		// The harness finds the owner's key and lease under this prefix.
-		now.claims = append(now.claims, observe.Claim{Thing: w.Locks[i].Subject, Key: w.Locks[i].Prefix})
+		now.claims = append(now.claims, observe.Claim{Lock: w.Locks[i].Subject, Key: w.Locks[i].Prefix})
 	}
 	return now, nil
 }

@@ -143,7 +143,7 @@ var unbuffered = []string{"PYTHONUNBUFFERED=1"}
 // flushChecker returns a function that checks whether a program flushes the lines that are judged: its views, and the lines of
 // Exec.Works. A program that prints only a log may buffer it.
 func (p *Program) flushChecker() func(read []byte) {
-	blocks, calm := views.NewBufferDetector(time.Now()), p.Run.Bounds().Calm()
+	blocks, calm := views.NewBufferDetector(time.Now()), p.Run.Bounds().DeliveryTime()
 	return func(read []byte) {
 		p.mu.Lock()
 		isJudged := p.printsViews || p.Exec.Works != ""

@@ -123,7 +123,7 @@ func (p *Program) leadsClaims() (owns []observe.Claim, silent time.Duration) {
 		return nil, 0
 	}
 	lock := p.Workload.Locks[0]
-	return []observe.Claim{{Thing: lock.Subject, Key: lock.Prefix}}, p.Run.Elapsed() - p.leads.from
+	return []observe.Claim{{Lock: lock.Subject, Key: lock.Prefix}}, p.Run.Elapsed() - p.leads.from
 }
 
 // LastLeads reports whether a run of Leads has ended, whether the shell could not run it, and why it failed, if it did.

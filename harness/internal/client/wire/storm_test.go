@@ -76,7 +76,7 @@ func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
 				}
 				c.send(w)
 
-				checks := w.Recorder.Finish().Checks
+				checks := w.Recorder.Finish().Requirements
 				if !c.isLoop {
 					require.Empty(t, checks)
 					return
@@ -104,12 +104,12 @@ func TestOneKeyUnderEverNewLeasesIsSlowedDownUntilItPauses(t *testing.T) {
 			put(strconv.Itoa(i), i)
 			put("progress", 1)
 		}
-		require.Empty(t, w.Recorder.Copy().Checks)
+		require.Empty(t, w.Recorder.Copy().Requirements)
 
 		for i := range maxLeasesOfKey {
 			put("own", i+1)
 		}
-		require.Len(t, w.Recorder.Copy().Checks, 1)
+		require.Len(t, w.Recorder.Copy().Requirements, 1)
 		require.GreaterOrEqual(t, put("own", 1), burstPause)
 		require.Equal(t, burstPause, put("own", 2))
 

@@ -99,7 +99,7 @@ func (c *Cluster) LoseLeases(ctx context.Context) error {
 
 	if !found && c.run.Bare {
 		const why = "LoseLease tested nothing: there was no lease"
-		c.run.Recorder.Check(runstate.Expectation(runstate.Impact, c.Name(), record.NotAsked, why))
+		c.run.Recorder.AddRequirement(runstate.NewRequirement(runstate.Impact, c.Name(), record.Skipped, why))
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func (c *Cluster) awaitTemplates() error {
 		}
 		hasNew := func(r *record.Record) bool { return slices.ContainsFunc(r.Commits, isNew) }
 		wasWritten := func() bool { return runstate.FromRecord(c.run.Recorder, hasNew) }
-		if _, err := c.run.Await(c.run.Bounds().Usual(), wasWritten); err != nil {
+		if _, err := c.run.Await(c.run.Bounds().SteadyStateLimit(), wasWritten); err != nil {
 			return err
 		}
 	}

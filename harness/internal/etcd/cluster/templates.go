@@ -121,7 +121,7 @@ func (c *Cluster) DeleteKeys() (resume func()) {
 	}
 	resume = c.PauseLoad()
 	// The view gets time to show the last value, so that a failure is about the deletion.
-	if _, err := c.run.Await(c.run.Bounds().Usual(), func() bool { return c.run.Recorder.Complete(c.name) }); err != nil {
+	if _, err := c.run.Await(c.run.Bounds().SteadyStateLimit(), func() bool { return c.run.Recorder.Complete(c.name) }); err != nil {
 		c.run.Abort(err)
 	}
 	ctx, cancel := context.WithTimeout(c.run.Context, c.run.Bounds().LostLeader())

@@ -21,5 +21,5 @@ func (e Env) Enable(ctx context.Context, running Members, cluster, member, name,
 	if err != nil {
 		return nil, err
 	}
-	return thrown.Heal, running.InForce(ctx, member, point.Name(name))
+	return thrown.Heal, running.AwaitActive(ctx, member, point.Name(name))
 }

@@ -109,9 +109,9 @@ type (
 	Points interface {
 		// Supports reports whether the engine has this failpoint.
 		Supports(n point.Name) bool
-		// InForce blocks until the latest change to a member's failpoint has taken effect, so that it applies to every later operation. It
-		// returns an error if ctx ends first, or the member goes down.
-		InForce(ctx context.Context, member string, n point.Name) error
+		// ActiveFault blocks until the latest change to a member's failpoint has taken effect, so that it applies to every later operation.
+		// It returns an error if ctx ends first, or the member goes down.
+		AwaitActive(ctx context.Context, member string, n point.Name) error
 	}
 
 	// Links are the connections that clients have to the members.

@@ -55,7 +55,7 @@ func (t *Trap) ChangeAfterRead(busy bool) {
 	// Pause the workload for one interval first. It then writes as soon as it resumes, so the read is hardly delayed.
 	interval := t.run().Timing().Load
 	_ = t.run().Sleep(interval) // fails only if the run is over, which also ends the trap
-	if resume, err := t.Cluster.BringToRest(); err == nil {
+	if resume, err := t.Cluster.TryPauseLoad(); err == nil {
 		g.resume = resume
 	}
 	if t.run().Timing().Virtual() {
@@ -141,7 +141,7 @@ func (g *gap) changeOnce(ctx context.Context, keys delivery.Range) (changed reco
 	if !g.awaitFor(ctx, 3*g.run().Timing().Load, findChange) { // a longer wait would make the read time out
 		return changed, fmt.Errorf("no key of %s was written in time", keys)
 	}
-	resume, err := g.Cluster.BringToRest()
+	resume, err := g.Cluster.TryPauseLoad()
 	if err == nil {
 		g.resume = resume
 		findChange()

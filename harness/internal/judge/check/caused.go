@@ -32,7 +32,7 @@ func (t *tenure) causedTraffic(what trafficKind, sent []int) []int {
 	cost := t.updateCost(own, updates)
 	// Each update earns a credit of cost, which the manager's traffic uses up, oldest first. The manager may react to an update late, so a
 	// credit stays valid for one failover bound. No credit expires during a fault or a recovery, while the manager may be catching up.
-	credit, oldest, keep := make([]float64, len(sent)), 0, int(t.Bounds().Regain(1)/time.Second)
+	credit, oldest, keep := make([]float64, len(sent)), 0, int(t.Bounds().FailoverBound(1)/time.Second)
 	for s := range sent {
 		credit[s] = cost * float64(updates[s])
 		if t.isCalm(second(s)) {

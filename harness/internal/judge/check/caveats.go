@@ -16,7 +16,7 @@ import (
 // listed, because the latest of their deadlines applied.
 func (m *manager) slowFaults() (kinds []string) {
 	hasUserLimit := m.Timing.Within > 0
-	if hasUserLimit || m.Bounds().Regain(1) <= disruption.Slow {
+	if hasUserLimit || m.Bounds().FailoverBound(1) <= disruption.Slow {
 		return nil
 	}
 
@@ -26,8 +26,8 @@ func (m *manager) slowFaults() (kinds []string) {
 			continue
 		}
 		for _, f := range m.FaultsOn(r.Cluster) {
-			isInvolved := f.InForce(r.From) || f.To == r.From
-			if isInvolved && f.Allowance.Name != record.Promised {
+			isInvolved := f.IsActive(r.From) || f.To == r.From
+			if isInvolved && f.Bound.Name != record.UserLimit {
 				kinds = append(kinds, f.Name)
 			}
 		}
@@ -37,17 +37,17 @@ func (m *manager) slowFaults() (kinds []string) {
 	return slices.Compact(kinds)
 }
 
-// shortTrouble returns a "not tested" verdict if a member of an external cluster was disrupted for less than the staleness limit, and the
-// view stalled until the member was back. Such a run does not show that the manager can fail over. For its own clusters, the harness
+// shortDisruption returns a "not tested" verdict if a member of an external cluster was disrupted for less than the staleness limit, and
+// the view stalled until the member was back. Such a run does not show that the manager can fail over. For its own clusters, the harness
 // reports the same thing when it heals a fault.
-func (m *manager) shortTrouble(judged []record.Verdict) []record.Verdict {
+func (m *manager) shortDisruption(judged []record.Verdict) []record.Verdict {
 	if m.Beside == 0 || m.noViewReason() != "" || hasFailed(judged, Freshness{}) {
 		return nil
 	}
 
-	calm := disruption.WithoutUserLimit(m.Timing).Usual()
+	calm := disruption.WithoutUserLimit(m.Timing).SteadyStateLimit()
 	for _, t := range m.tenures {
-		for _, during := range m.all[0].troubleOf(t.cluster).MemberTroubles() {
+		for _, during := range m.all[0].disruptionsOf(t.cluster).MemberDisruptions() {
 			stalledToTheEnd := func(p record.Point) bool {
 				return p.Staleness > calm && p.At-p.Staleness < during.To-calm && p.At > during.To-calm
 			}

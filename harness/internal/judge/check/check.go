@@ -1,4 +1,4 @@
-// Package check implements the checks, which judge the manager (the etcd client under test) by the record of a run. Each [Oracle] has
+// Package check implements the checks, which judge the manager (the etcd client under test) by the record of a run. Each [Check] has
 // a file, and is listed in [All]. Package record defines the terms that are used here, such as view, tenure, control client and failover
 // bound.
 //
@@ -16,7 +16,7 @@
 // still needs to observe, and for how long that is worth waiting; see [Needs].
 //
 // A verdict must make sense to a reader who has not seen the run. A failed verdict describes the worst violation, and a passed verdict says
-// how close the run came to one. If a run gives a check nothing to judge, the check is skipped ([record.NotAsked]) and the verdict says
+// how close the run came to one. If a run gives a check nothing to judge, the check is skipped ([record.Skipped]) and the verdict says
 // why.
 package check
 
@@ -27,8 +27,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// An Oracle is a check: one property that the manager must satisfy in a run. A check may consist of several rules.
-type Oracle interface {
+// A Check is one property that the manager must satisfy in a run. A check may consist of several rules.
+type Check interface {
 	// Name returns the name of the check, as it appears in verdicts.
 	Name() string
 	// judge returns one failed verdict for each rule that the manager violated, or a single verdict if it violated none. It must read
@@ -37,8 +37,8 @@ type Oracle interface {
 }
 
 // All returns the checks, in the order in which verdicts are printed.
-func All() []Oracle {
-	return []Oracle{
+func All() []Check {
+	return []Check{
 		Load{},
 		Promises{},
 		Freshness{},
@@ -68,23 +68,23 @@ func Judge(r *record.Record) []record.Verdict {
 	all := newManagers(r)
 	verdicts := judgeAll(all, All())
 	for _, m := range all {
-		verdicts = append(verdicts, m.doubts(verdicts)...)
+		verdicts = append(verdicts, m.untested(verdicts)...)
 		verdicts = append(verdicts, m.abandonedKeys()...)
 		verdicts = append(verdicts, m.staleEnds()...)
-		verdicts = append(verdicts, m.shortTrouble(verdicts)...)
+		verdicts = append(verdicts, m.shortDisruption(verdicts)...)
 		verdicts = append(verdicts, m.unclearedCalls()...)
 	}
 	return verdicts
 }
 
 // JudgeBy is like Judge, but runs only the given checks, which is faster.
-func JudgeBy(r *record.Record, oracles ...Oracle) []record.Verdict {
-	return judgeAll(newManagers(r), oracles)
+func JudgeBy(r *record.Record, checks ...Check) []record.Verdict {
+	return judgeAll(newManagers(r), checks)
 }
 
-func judgeAll(all []*manager, oracles []Oracle) []record.Verdict {
+func judgeAll(all []*manager, checks []Check) []record.Verdict {
 	var verdicts []record.Verdict
-	for _, o := range oracles {
+	for _, o := range checks {
 		if !all[0].isJudgedBy(o) {
 			continue
 		}
@@ -98,10 +98,10 @@ func judgeAll(all []*manager, oracles []Oracle) []record.Verdict {
 }
 
 // judgesAllTogether reports whether a check judges all managers together. Such a check is called once, with the first manager.
-func judgesAllTogether(o Oracle) bool { return o == OneOwner{} || o == EndState{} || o == Recovery{} }
+func judgesAllTogether(o Check) bool { return o == OneOwner{} || o == EndState{} || o == Recovery{} }
 
 // judgeEach runs a check on each manager. It returns all failed verdicts, or the single most severe verdict if none failed.
-func judgeEach(all []*manager, o Oracle) (worst []record.Verdict) {
+func judgeEach(all []*manager, o Check) (worst []record.Verdict) {
 	for _, m := range all {
 		for _, v := range o.judge(m) {
 			v = m.labelWithManager(v)
@@ -134,24 +134,24 @@ func (m *manager) labelWithManager(v record.Verdict) record.Verdict {
 }
 
 // severity orders the outcomes of a check's verdicts on several managers.
-var severity = map[record.Outcome]int{record.NotAsked: 0, record.Passed: 1, record.NotJudged: 2, record.Failed: 3}
+var severity = map[record.Outcome]int{record.Skipped: 0, record.Passed: 1, record.NotJudged: 2, record.Failed: 3}
 
 func only(v record.Verdict) []record.Verdict { return []record.Verdict{v} }
 
-func passed(o Oracle, format string, args ...any) record.Verdict {
-	return record.Verdict{Oracle: o.Name(), Outcome: record.Passed, Evidence: fmt.Sprintf(format, args...)}
+func passed(o Check, format string, args ...any) record.Verdict {
+	return record.Verdict{Check: o.Name(), Outcome: record.Passed, Evidence: fmt.Sprintf(format, args...)}
 }
 
 // failed returns the verdict for a rule that was first violated in a cluster at the given time.
-func failed(o Oracle, rule, cluster string, at time.Duration, format string, args ...any) record.Verdict {
+func failed(o Check, rule, cluster string, at time.Duration, format string, args ...any) record.Verdict {
 	return record.Verdict{
-		Oracle: o.Name(), Outcome: record.Failed, Rule: rule, Evidence: fmt.Sprintf(format, args...), Cluster: cluster, At: at,
+		Check: o.Name(), Outcome: record.Failed, Rule: rule, Evidence: fmt.Sprintf(format, args...), Cluster: cluster, At: at,
 	}
 }
 
 // skipped returns the verdict of a skipped check: it does not apply to the manager, or the run did not exercise it.
-func skipped(o Oracle, why string) record.Verdict {
-	return record.Verdict{Oracle: o.Name(), Outcome: record.NotAsked, Evidence: why}
+func skipped(o Check, why string) record.Verdict {
+	return record.Verdict{Check: o.Name(), Outcome: record.Skipped, Evidence: why}
 }
 
 // brief formats a duration, rounded to the millisecond if it is 10 ms or longer.

@@ -106,7 +106,7 @@ func (m *manager) unclearedCalls() []record.Verdict {
 
 	calls := all[i]
 	return []record.Verdict{m.labelWithManager(record.Verdict{
-		Oracle: Leaks{}.Name(), Outcome: record.NotAsked, Rule: rule.Untested, Cluster: calls.cluster, At: calls.Last,
+		Check: Leaks{}.Name(), Outcome: record.Skipped, Rule: rule.Untested, Cluster: calls.cluster, At: calls.Last,
 		Evidence: fmt.Sprintf("whether it stops calling a closed client within two minutes: %s, and the run ended too soon", calls),
 	})}
 }

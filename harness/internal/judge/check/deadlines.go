@@ -33,7 +33,7 @@ const maxPostponements = 8
 // Without the cap, each new outage would postpone the deadline.
 func (t *tenure) recoveryDeadline(w Wait) time.Duration {
 	limit := w.From + t.StartBound(t.cluster)
-	for _, s := range slices.Concat(t.times.Changed, t.times.Recovery) {
+	for _, s := range slices.Concat(t.times.FailoverWindows, t.times.Recovery) {
 		limit = max(limit, w.From+s.Length())
 	}
 	return min(t.Deadline(t.cluster, w.From), limit)
@@ -51,11 +51,11 @@ func latestRecoveryDeadline(all []*tenure, w Wait) time.Duration {
 // updateDeadline returns when to stop waiting for the view to show an update. If the view shows none by then, it has exceeded its staleness
 // limit, unless repeated outages have postponed that limit beyond maxPostponements.
 func (t *tenure) updateDeadline(w Wait) time.Duration {
-	margin := t.Bounds().Usual() + t.Timing.Load
+	margin := t.Bounds().SteadyStateLimit() + t.Timing.Load
 	// If the view comes from a probe that is failing, its steady-state limit grows for as long as the probe fails. Using that limit would
 	// postpone the deadline forever. [Availability] waits for the probe instead.
 	if !ProbeViewFails(t.Record) {
-		margin = t.CalmAt(t.cluster, t.End) + t.Timing.Load
+		margin = t.SteadyStateLimit(t.cluster, t.End) + t.Timing.Load
 	}
 	// In real time, a control read that is still in flight may yet reveal an outage, so wait until that read has ended.
 	if !t.Timing.Virtual() {
@@ -65,11 +65,11 @@ func (t *tenure) updateDeadline(w Wait) time.Duration {
 	if deadline == t.End {
 		deadline = t.recoveryDeadline(w)
 	}
-	deadline = min(deadline, t.recoveryDeadline(w)+maxPostponements*t.Bounds().Regain(1))
+	deadline = min(deadline, t.recoveryDeadline(w)+maxPostponements*t.Bounds().FailoverBound(1))
 	// Wait for at least an election and the default failover bound, even if the user's limit is shorter. Otherwise the scenario could heal
 	// the fault in the middle of the election, which would look like an outage.
 	if t.hasUserLimit() {
-		deadline = max(deadline, min(t.lastFaultChange(), w.From)+disruption.WithoutUserLimit(t.Timing).Failover())
+		deadline = max(deadline, min(t.lastFaultChange(), w.From)+disruption.WithoutUserLimit(t.Timing).FaultEstimate())
 	}
 	return deadline + margin
 }
@@ -77,10 +77,10 @@ func (t *tenure) updateDeadline(w Wait) time.Duration {
 // derivedDeadline returns when the failover bound of the recovery r ends. If r has a user limit, it uses the default bound instead.
 // Otherwise it uses r.Limit, which outages may have extended, but at most maxPostponements default bounds.
 func (t *tenure) derivedDeadline(r disruption.Recovery) time.Duration {
-	if r.Bound == record.Promised {
-		return r.From + disruption.WithoutUserLimit(t.Timing).Regain(1)
+	if r.Bound == record.UserLimit {
+		return r.From + disruption.WithoutUserLimit(t.Timing).FailoverBound(1)
 	}
-	return r.From + min(r.Limit, maxPostponements*t.Bounds().Regain(1))
+	return r.From + min(r.Limit, maxPostponements*t.Bounds().FailoverBound(1))
 }
 
 // holdLimit returns when the run stops waiting for a view that keeps stalling. In virtual time, there is normally no limit until a stall

@@ -13,7 +13,7 @@ import (
 // followedRanges formats the key ranges that the manager followed in any cluster, for use in a verdict.
 func (m *manager) followedRanges() string {
 	var all []delivery.Range
-	for cluster := range m.Told {
+	for cluster := range m.Deliveries {
 		all = append(all, m.DeliveryLog(cluster).Followed()...)
 	}
 	return delivery.List(all)
@@ -51,7 +51,7 @@ func (m *manager) refusedRequests() (wrong []violation) {
 		if m.DeliveryLog(c.Name) == nil || len(m.DeliveryLog(c.Name).Refusals) == 0 {
 			continue
 		}
-		excused := m.troubleOf(c.Name).Wrong()
+		excused := m.disruptionsOf(c.Name).Disrupted()
 		left := slices.DeleteFunc(slices.Clone(m.DeliveryLog(c.Name).Refusals), func(r delivery.Refusal) bool {
 			return excused.Contains(r.At + 1)
 		})

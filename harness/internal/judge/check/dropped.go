@@ -69,6 +69,6 @@ func (o Freshness) judgeDrops(m *manager) []record.Verdict {
 		l.cluster, l.formatLength(), l.formatExcess(), record.Stamp(l.from), m.formatTime(l.to),
 		formatCommit(record.Commit(*l.what.(*missingUpdate))), drops.countLine())
 	v.Excess = l.excess
-	v.Wrong = drops.periods
+	v.Violations = drops.periods
 	return only(v)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // brokenRules runs the check o and returns a name for each failure: the verdict's Finding if that is set, and otherwise its Rule.
-func brokenRules(o Oracle, r *record.Record) (names []string) {
+func brokenRules(o Check, r *record.Record) (names []string) {
 	for _, v := range o.judge(newManagers(r)[0]) {
 		if v.Outcome == record.Failed {
 			names = append(names, cmp.Or(v.Finding, v.Rule))

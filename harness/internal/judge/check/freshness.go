@@ -48,7 +48,7 @@ func (o Freshness) judge(m *manager) []record.Verdict {
 func (o Freshness) judgeFailoverBound(m *manager) record.Verdict {
 	ages, _ := judgeStaleness(m)
 	late := m.missedUserLimits()
-	isUnexcused := func(stale record.Wrong) bool {
+	isUnexcused := func(stale record.Violation) bool {
 		return !slices.ContainsFunc(late, func(r disruption.Recovery) bool { return m.isExplainedByInfeasibleLimit(r, stale) })
 	}
 
@@ -125,7 +125,7 @@ func (m *manager) noViewReason() string {
 
 // hasUserLimit reports whether the failover bound of any fault in the run was set by the user.
 func (m *manager) hasUserLimit() bool {
-	return slices.ContainsFunc(m.Faults, func(f record.Fault) bool { return f.Allowance.Name == record.Promised })
+	return slices.ContainsFunc(m.Faults, func(f record.Fault) bool { return f.Bound.Name == record.UserLimit })
 }
 
 // missedUserLimits returns the recoveries that took longer than a limit set by the user.
@@ -133,24 +133,24 @@ func (m *manager) missedUserLimits() []disruption.Recovery {
 	if !m.hasUserLimit() {
 		return nil
 	}
-	return slices.DeleteFunc(m.AllRecoveries(""), func(r disruption.Recovery) bool { return !r.Late || r.Bound != record.Promised })
+	return slices.DeleteFunc(m.AllRecoveries(""), func(r disruption.Recovery) bool { return !r.Late || r.Bound != record.UserLimit })
 }
 
 // isExplainedByInfeasibleLimit reports whether the view was too stale only because the user's limit for the recovery r was impossible to
 // meet, meaning that even the control client missed it. That explanation holds only until the view recovered, and no longer than the
 // default failover bound.
-func (m *manager) isExplainedByInfeasibleLimit(r disruption.Recovery, stale record.Wrong) bool {
+func (m *manager) isExplainedByInfeasibleLimit(r disruption.Recovery, stale record.Violation) bool {
 	if r.IsFeasible() || stale.Cluster != r.Cluster {
 		return false
 	}
-	excused := min(r.Took, disruption.WithoutUserLimit(m.Timing).Regain(1))
+	excused := min(r.Took, disruption.WithoutUserLimit(m.Timing).FailoverBound(1))
 	return r.From <= stale.From && stale.To <= r.From+excused
 }
 
 // describeUncheckedStaleness returns a note to append to a passed verdict if the view became very stale while it had no limit, such as
-// during an outage. Very stale means staler than one fault can explain; see [bound.Bounds.Failover]. Otherwise it returns "".
+// during an outage. Very stale means staler than one fault can explain; see [bound.Bounds.FaultEstimate]. Otherwise it returns "".
 func describeUncheckedStaleness(m *manager) string {
-	oldest, text := m.Bounds().Failover(), ""
+	oldest, text := m.Bounds().FaultEstimate(), ""
 	for _, t := range m.tenures {
 		for _, p := range t.staleness() {
 			l, ok := t.limitAt(p.At)
@@ -179,5 +179,5 @@ func (o Freshness) userLimitVerdict(late []disruption.Recovery) record.Verdict {
 	if r.Control <= r.Limit {
 		text += fmt.Sprintf(", and the view is observed up to %s later", brief(r.Lag))
 	}
-	return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: text, Cluster: r.Cluster, At: r.From + r.Limit}
+	return record.Verdict{Check: o.Name(), Outcome: record.NotJudged, Evidence: text, Cluster: r.Cluster, At: r.From + r.Limit}
 }

@@ -62,7 +62,7 @@ func (t *tenure) mayAwaitElection(f record.Fault) bool {
 func (t *tenure) electionNeed(w Wait) Need {
 	need := Need{
 		What: "a member that answers", Always: true, Starved: t.starvation(),
-		Until: w.Fault.From + disruption.WithoutUserLimit(t.Timing).Regain(1),
+		Until: w.Fault.From + disruption.WithoutUserLimit(t.Timing).FailoverBound(1),
 	}
 	if need.Starved == 0 {
 		need.Untested = w.Fault.Text + " left the client no endpoint that works, so it could only recover after the fault"

@@ -8,7 +8,7 @@ import (
 )
 
 func TestViewMustStayWithinStalenessLimit(t *testing.T) {
-	promised := fault("alpha", "Kill", 20, 30, record.Allowance{Name: record.Promised, Recovery: time.Second})
+	promised := fault("alpha", "Kill", 20, 30, record.FailoverBound{Name: record.UserLimit, Recovery: time.Second})
 	checkHistories(t, Freshness{}, []verdictCase{
 		{
 			name:    "passes if both views show every update promptly",
@@ -169,12 +169,12 @@ func TestViewMustStayWithinStalenessLimit(t *testing.T) {
 		{
 			name:    "is skipped for a manager that never had a cluster",
 			history: run(commit("alpha", 20, "t", "1"), tenures("alpha"), tenures("beta")),
-			want:    record.NotAsked, evidence: []string{`^the manager never had a cluster except while starting`},
+			want:    record.Skipped, evidence: []string{`^the manager never had a cluster except while starting`},
 		},
 		{
 			name:    "is skipped if an outage lasts for the whole run",
 			history: run(tenures("beta"), noReads("alpha", 0, never), commit("alpha", 20, "t", "1")),
-			want:    record.NotAsked,
+			want:    record.Skipped,
 		},
 	})
 }

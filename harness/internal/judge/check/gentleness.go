@@ -153,10 +153,10 @@ func (t *tenure) perSecond(traffic []record.Traffic, what trafficKind) []int {
 
 func (t *tenure) budgets() bound.Budgets {
 	c, _ := t.Cluster(t.cluster)
-	keys := slices.DeleteFunc(t.watchedKeys(), func(key string) bool { return t.OfThing(record.Watch{Key: key}) })
+	keys := slices.DeleteFunc(t.watchedKeys(), func(key string) bool { return t.IsLockWatch(record.Watch{Key: key}) })
 	b := bound.Budgets{
 		Bounds: t.Bounds(), Members: max(1, len(c.Members)), Keys: max(1, t.Prefixes, len(keys)), Streams: max(1, t.Streams),
-		Things: len(t.Things),
+		Locks: len(t.LockPrefixes),
 	}
 	for _, key := range keys {
 		b.Streams = max(b.Streams, t.allowedWatches(key))
@@ -182,7 +182,7 @@ func (t *tenure) faultStarts(s span) (n int) {
 // updateCount returns how many updates may have reached the manager during the span, given the normal delivery time. A transaction counts
 // as one update.
 func (t *tenure) updateCount(during span) int {
-	calm := t.Bounds().Calm()
+	calm := t.Bounds().DeliveryTime()
 	first := sort.Search(len(t.Commits), func(i int) bool { return t.Commits[i].At >= during.From-calm })
 	revisions := map[int64]bool{}
 	for _, commit := range t.Commits[first:] {
@@ -261,7 +261,7 @@ func (t *tenure) deadConnections() (wrong []violation) {
 		}
 		for _, wait := range waits {
 			for _, cut := range t.times.Cut {
-				limit := max(t.Bounds().DeadConnection(), cut.Promised)
+				limit := max(t.Bounds().DeadConnection(), cut.UserLimit)
 				from, to := max(wait.From, cut.From, t.From), min(wait.To, cut.To, t.To)
 				dead := cut.Member == conn.Member && cut.Unreachable && cut.DropsResponses
 				if dead && to-from > limit {

@@ -46,7 +46,7 @@ func TestTrafficStaysWithinItsBudget(t *testing.T) {
 			want:    record.Failed, evidence: []string{`^alpha: 25 requests from 20s to 21s \(25 calls of Range\)`},
 		},
 		{
-			name: "is skipped if the manager sent no traffic", history: run(), want: record.NotAsked,
+			name: "is skipped if the manager sent no traffic", history: run(), want: record.Skipped,
 			evidence: []string{`^no traffic from the manager was seen$`},
 		},
 		{
@@ -213,7 +213,7 @@ func TestTrafficWindowFollowsBackoffCap(t *testing.T) {
 		},
 		{
 			name: "fails with 10 dials in a window of 3 s long after a member restarted",
-			history: run(long, synced, fault("alpha", "Restart", 5, 6, record.Allowance{}), traffic("alpha", 20, 3, 0, 0),
+			history: run(long, synced, fault("alpha", "Restart", 5, 6, record.FailoverBound{}), traffic("alpha", 20, 3, 0, 0),
 				traffic("alpha", 21, 3, 0, 0), traffic("alpha", 22, 4, 0, 0)),
 			want: record.Failed, evidence: []string{`10 dials from 20s to 23s, while nothing was wrong, 1 more than allowed`},
 		},
@@ -280,7 +280,7 @@ func TestDeadConnectionsMustBeClosed(t *testing.T) {
 		{
 			name: "passes if the connection is closed after 15 s and the user limit is 16 s",
 			history: run(seen, blackhole("alpha", 20, 40), silenceM1, connection("alpha", 1, 35, 15, 35), func(r *record.Record) {
-				r.Faults[0].Allowance = record.Allowance{Name: record.Promised, Recovery: 16 * time.Second}
+				r.Faults[0].Bound = record.FailoverBound{Name: record.UserLimit, Recovery: 16 * time.Second}
 			}),
 			want: record.Passed,
 		},
@@ -363,7 +363,7 @@ func TestTooManyPingsFails(t *testing.T) {
 
 // slowApply adds a fault on m1 during which the control client's reads take lag seconds.
 func slowApply(cluster string, from, to, lag float64) event {
-	return all(fault(cluster, "SlowApply", from, to, record.Allowance{}), controlReads(cluster, from, to, lag))
+	return all(fault(cluster, "SlowApply", from, to, record.FailoverBound{}), controlReads(cluster, from, to, lag))
 }
 
 // moveWatch makes the manager close its watch on m2 at the given time, and open a watch of the same key on m3.
@@ -379,7 +379,7 @@ func TestLeavingSlowMemberFails(t *testing.T) {
 	}
 	rests := func(from, to float64) event {
 		return func(r *record.Record) {
-			r.Rests = append(r.Rests, record.Rest{Cluster: "alpha", From: at(from), To: at(to)})
+			r.LoadPauses = append(r.LoadPauses, record.LoadPause{Cluster: "alpha", From: at(from), To: at(to)})
 		}
 	}
 	const toleratedDelay = 0.999 // just below the request timeout

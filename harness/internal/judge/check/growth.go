@@ -61,7 +61,7 @@ func (t *tenure) oldValues(log *delivery.Log, key string) (before, after deliver
 		case a.From < t.From || b.To > t.To:
 		case a.Count < 2 || b.Count == 0 || b.Oldest <= a.Oldest:
 		case t.deletedDuring(key, span{From: began, To: b.To}): // deleting a key may rightly clear its history
-		case b.Oldest < a.Newest || !reloaded(log, key, span{From: a.From - t.Bounds().Usual(), To: b.To}):
+		case b.Oldest < a.Newest || !reloaded(log, key, span{From: a.From - t.Bounds().SteadyStateLimit(), To: b.To}):
 			return before, after, false
 		case a.Count > max(minOldValues, before.Count, b.Count):
 			before, after, ok = a, b, true

@@ -10,8 +10,8 @@ import (
 // logged applies change to the log of what the manager exchanged with cluster alpha.
 func logged(change func(*delivery.Log)) event {
 	return func(r *record.Record) {
-		if r.Told == nil {
-			r.Told = map[string]*delivery.Log{"alpha": delivery.New()}
+		if r.Deliveries == nil {
+			r.Deliveries = map[string]*delivery.Log{"alpha": delivery.New()}
 		}
 		change(r.DeliveryLog("alpha"))
 	}

@@ -16,7 +16,7 @@ import (
 //   - The View method neither blocks for longer than [bound.Bounds.Look] nor panics.
 //   - A view that claims to be up to date does not exceed its staleness limit; see [record.Record.Allowed]. During an outage, the limit
 //     for that claim is [bound.Bounds.CutOff].
-//   - A view that is fresh, on a healthy cluster, does not claim to be out of date for longer than [bound.Bounds.Failover].
+//   - A view that is fresh, on a healthy cluster, does not claim to be out of date for longer than [bound.Bounds.FaultEstimate].
 type Honesty struct{}
 
 // Name is "honesty".
@@ -115,7 +115,7 @@ func (t *tenure) falseHealthy(all []healthPeriod) (wrong []violation) {
 // It also returns the limit that applies then, or false if there is no such time.
 func (t *tenure) noticeDeadline(since time.Duration, during span) (time.Duration, record.Limit, bool) {
 	for _, l := range t.limits {
-		if l.Any && l.Of != record.LostReach {
+		if l.Any && l.Of != record.Outage {
 			continue
 		}
 		// The view may be stale during an outage, but the manager must still notice in time that it is cut off from all members.
@@ -129,13 +129,13 @@ func (t *tenure) noticeDeadline(since time.Duration, during span) (time.Duration
 	return 0, record.Limit{}, false
 }
 
-// falseUnhealthy returns a violation for each period longer than [bound.Bounds.Failover] in which the view claimed to be out of date,
+// falseUnhealthy returns a violation for each period longer than [bound.Bounds.FaultEstimate] in which the view claimed to be out of date,
 // although it was fresh and the manager was not recovering. Periods in which only one member answered are exempt, because the manager could
 // not verify its watch against a second member.
 func (t *tenure) falseUnhealthy(all []healthPeriod) (wrong []violation) {
 	reasons := slices.Concat(t.startingOrRecovering, t.times.OneMemberLeft())
 	for _, s := range t.segments() {
-		if !s.zero && s.to-s.since > t.Bounds().Calm() {
+		if !s.zero && s.to-s.since > t.Bounds().DeliveryTime() {
 			reasons = append(reasons, span{From: s.from, To: s.to})
 		}
 	}
@@ -144,7 +144,7 @@ func (t *tenure) falseUnhealthy(all []healthPeriod) (wrong []violation) {
 			continue
 		}
 		for _, calm := range disruption.Union(reasons).Without(one.span) {
-			if calm.To-calm.From > t.Bounds().Failover() {
+			if calm.To-calm.From > t.Bounds().FaultEstimate() {
 				wrong = append(wrong, violation{
 					rule: rule.NeedlessDoubt, cluster: t.cluster, at: calm.To, excess: calm.To - calm.From, text: fmt.Sprintf(
 						"from %s to %s the view claimed to be out of date, although it was fresh and nothing was wrong",

@@ -14,7 +14,7 @@ func badCall(cluster string, when float64, problem string) event {
 
 func TestHealthClaimsMustBeTrue(t *testing.T) {
 	checkHistories(t, Honesty{}, []verdictCase{
-		{name: "is skipped for a manager that never had a cluster", history: run(tenures("alpha"), tenures("beta")), want: record.NotAsked},
+		{name: "is skipped for a manager that never had a cluster", history: run(tenures("alpha"), tenures("beta")), want: record.Skipped},
 		{
 			name: "passes if every call of View returns in time", history: run(), want: record.Passed,
 			evidence: []string{`^every call of View answered within 5ms; the manager does not report its health$`},

@@ -42,7 +42,7 @@ func (o IdleTimeout) judge(m *manager) []record.Verdict {
 	var untested string
 	watches := 0
 	for _, w := range m.Watches {
-		if m.OfThing(w) {
+		if m.IsLockWatch(w) {
 			continue
 		}
 		watches++
@@ -93,7 +93,7 @@ func (o IdleTimeout) endedSilentWatch(m *manager, watches int) record.Verdict {
 			silence := span{From: w.SilentSince(w.Closed), To: w.Closed}
 			duringFault := t.From < silence.To && silence.To < t.To && t.faults.Overlaps(silence)
 			timedOut := w.Cancelled && silence.Length() >= t.Timing.IdleTimeout/2
-			if duringFault && timedOut && !t.OfThing(record.Watch{Key: w.Key}) {
+			if duringFault && timedOut && !t.IsLockWatch(record.Watch{Key: w.Key}) {
 				v := passed(o, "ended its watch after %s of silence, with %s declared",
 					brief(silence.Length()), brief(m.Timing.IdleTimeout))
 				v.Rule = rule.TimeoutFired
@@ -195,7 +195,7 @@ func (t *tenure) unreportedFalseTimeouts() (violations []violation) {
 		silence := span{From: w.SilentSince(w.Closed), To: w.Closed}
 		timedOut := w.Cancelled && (silence.Length()-t.Timing.IdleTimeout).Abs() <= t.Bounds().IdleLate()
 		wasCalm := t.From <= silence.From && silence.To < t.To && !t.faults.Overlaps(silence)
-		if timedOut && wasCalm && !t.OfThing(record.Watch{Key: w.Key}) {
+		if timedOut && wasCalm && !t.IsLockWatch(record.Watch{Key: w.Key}) {
 			text := fmt.Sprintf("at %s the manager ended its watch of %s after %s of silence, but no fault was in force: a false alarm",
 				record.Stamp(w.Closed), w.Range, brief(silence.Length()))
 			violations = append(violations, violation{rule: rule.FalseTimeout, cluster: t.cluster, at: w.Closed, text: text})
@@ -215,7 +215,7 @@ func (t *tenure) longestSilence(seen time.Duration) (longest time.Duration, watc
 
 	fired := seen - t.Bounds().IdleLate()
 	for _, w := range log.Watches {
-		if w.Requested > fired || t.OfThing(record.Watch{Key: w.Key}) {
+		if w.Requested > fired || t.IsLockWatch(record.Watch{Key: w.Key}) {
 			continue
 		}
 

@@ -24,21 +24,21 @@ func otherError(cluster string, when float64) event {
 // The idle timeout is 10 s. In most rows, a fault silences m2 from 20 s on, and the manager's watch on m2 got its last response at 18 s.
 func TestIdleTimeoutReports(t *testing.T) {
 	muted, silent := mute("alpha", 20, 40), watch("alpha", "/k", 0, 18, 40)
-	quiet := fault("alpha", "Reset", 25, 26, record.Allowance{}) // This fault affects m1, while the watch is on m2.
+	quiet := fault("alpha", "Reset", 25, 26, record.FailoverBound{}) // This fault affects m1, while the watch is on m2.
 	checkHistories(t, IdleTimeout{}, []verdictCase{
 		{
 			name:    "is skipped for a manager without an idle timeout",
 			history: run(muted, silent, func(r *record.Record) { r.Timing.IdleTimeout = 0 }),
-			want:    record.NotAsked, evidence: []string{`^the manager has no idle timeout$`},
+			want:    record.Skipped, evidence: []string{`^the manager has no idle timeout$`},
 		},
 		{
 			name:    "is skipped with a hint if the manager reports an idle timeout that it has not declared",
 			history: run(muted, silent, idleError("alpha", 28.1, 10), func(r *record.Record) { r.Timing.IdleTimeout = 0 }),
-			want:    record.NotAsked, evidence: []string{`of 10s; set that as IdleTimeout`},
+			want:    record.Skipped, evidence: []string{`of 10s; set that as IdleTimeout`},
 		},
 		{
 			name:    "is skipped if the manager had no watch",
-			history: run(), want: record.NotAsked, evidence: []string{`^the manager had no watch$`},
+			history: run(), want: record.Skipped, evidence: []string{`^the manager had no watch$`},
 		},
 		{
 			name:    "passes without a report if the longest silence is 9 s",
@@ -85,7 +85,7 @@ func TestIdleTimeoutReports(t *testing.T) {
 		},
 		{
 			name: "passes if the timeout fires while a fault keeps the first watch from being created",
-			history: run(fault("alpha", "DropWatchCreates", 0, 20, record.Allowance{}), idleError("alpha", 11, 10),
+			history: run(fault("alpha", "DropWatchCreates", 0, 20, record.FailoverBound{}), idleError("alpha", 11, 10),
 				watch("alpha", "/k", 20, 49, 50)), want: record.Passed,
 		},
 		{
@@ -192,7 +192,7 @@ func TestSilencedWatchMustBeReported(t *testing.T) {
 		},
 		{
 			name: "is skipped if the silent watch is on a member that the fault does not silence", history: run(muted, silent, on("m1")),
-			want: record.NotAsked, evidence: []string{`the watch of /k on alpha/m1 was silent for 27s`},
+			want: record.Skipped, evidence: []string{`the watch of /k on alpha/m1 was silent for 27s`},
 		},
 		{name: "passes if the watch is silent without a fault", history: run(silent), want: record.Passed},
 		{
@@ -259,14 +259,14 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 		{
 			name: "keeps the deadline if the manager opens a watch of another range with the same first key",
 			history: run(muted, silent, clientWatch("/k", 0, 45, 18), watch("alpha", "/k", 25, 25, 26), clientWatch("/k", 25, 26),
-				func(r *record.Record) { r.Told["alpha"].Watches[1].End = "/l" }),
+				func(r *record.Record) { r.Deliveries["alpha"].Watches[1].End = "/l" }),
 			want:     record.Failed,
 			evidence: dueAt("28.200s"),
 		},
 		{
 			name:    "is not tested if a late report follows another error",
 			history: run(muted, silent, otherError("alpha", 24), idleError("alpha", 33, 10)),
-			want:    record.NotAsked, evidence: []string{`fires in time: it fired at 33.000s, but a reconnect, an error`},
+			want:    record.Skipped, evidence: []string{`fires in time: it fired at 33.000s, but a reconnect, an error`},
 		},
 		{
 			name:    "postpones the deadline by twice the delay that a fault adds to the connection",
@@ -274,12 +274,12 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 		},
 		{
 			name:    "is not tested if the report comes 0.4 s late over a delayed connection",
-			history: run(muted, silent, slow, idleError("alpha", 28.6, 10)), want: record.NotAsked,
+			history: run(muted, silent, slow, idleError("alpha", 28.6, 10)), want: record.Skipped,
 		},
 		{
 			name:    "is not tested if the watch is closed 0.1 s after the deadline over a delayed connection",
 			history: run(muted, watch("alpha", "/k", 0, 18, 28.3), slow),
-			want:    record.NotAsked, evidence: []string{`a delay leaves open`},
+			want:    record.Skipped, evidence: []string{`a delay leaves open`},
 		},
 		{
 			name:    "restarts the timer when the manager reports another error",
@@ -310,7 +310,7 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 		{
 			name:    "is not tested if a manager with IdleUnreported keeps a silent watch on a member that is not silenced",
 			history: run(slowApply("alpha", 20, 45, 0), silent, unreported),
-			want:    record.NotAsked, evidence: []string{`was silent for 27s`},
+			want:    record.Skipped, evidence: []string{`was silent for 27s`},
 		},
 		{
 			name: "passes if a manager with IdleUnreported keeps a silent watch without a fault", history: run(silent, unreported),
@@ -323,7 +323,7 @@ func TestEachExcuseOnlyMovesTheTimer(t *testing.T) {
 		{
 			name:    "is not tested for a manager with IdleUnreported if its cancellation could not reach the member",
 			history: run(muted, silent, unreported, cutOff),
-			want:    record.NotAsked, evidence: []string{`that member was cut off`},
+			want:    record.Skipped, evidence: []string{`that member was cut off`},
 		},
 		{
 			name:    "fails if the traffic of a manager with IdleUnreported shows that it keeps a watch on a cut-off member",
@@ -340,14 +340,14 @@ func clientWatch(key string, requested, closed float64, responses ...float64) ev
 		for _, when := range responses {
 			w.Responses = append(w.Responses, at(when))
 		}
-		if r.Told == nil {
-			r.Told = map[string]*delivery.Log{"alpha": {}}
+		if r.Deliveries == nil {
+			r.Deliveries = map[string]*delivery.Log{"alpha": {}}
 		}
-		r.Told["alpha"].Watches = append(r.Told["alpha"].Watches, w)
+		r.Deliveries["alpha"].Watches = append(r.Deliveries["alpha"].Watches, w)
 	}
 }
 
-func cancelled(r *record.Record) { r.Told["alpha"].Watches[0].Cancelled = true }
+func cancelled(r *record.Record) { r.Deliveries["alpha"].Watches[0].Cancelled = true }
 
 // The manager reports its timeout of 10 s at 30 s, during a fault that began at 20 s. Its watch of /busy got a response at 26 s.
 func TestEarlyTimeoutIsJudgedOnClientSide(t *testing.T) {

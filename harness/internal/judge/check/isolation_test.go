@@ -13,12 +13,12 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 		{
 			name:    "is skipped if no cluster has a fault",
 			history: run(seen("alpha", 20, 5, "t", "1")),
-			want:    record.NotAsked, evidence: []string{`^no cluster had a fault while another was healthy$`},
+			want:    record.Skipped, evidence: []string{`^no cluster had a fault while another was healthy$`},
 		},
 		{
 			name:    "is skipped if every cluster has a fault at the same time",
 			history: run(hang("alpha", 10, 20), hang("beta", 10, 20), seen("alpha", 12, 5, "t", "1")),
-			want:    record.NotAsked,
+			want:    record.Skipped,
 		},
 		{
 			name:    "passes if the view of the healthy cluster stays fresh",
@@ -91,7 +91,7 @@ func TestFaultMustNotAffectOtherClusters(t *testing.T) {
 			history: run(func(r *record.Record) {
 				r.Faults = append(r.Faults, record.Fault{Text: "Reload()", From: at(10), To: at(20)})
 			}, seen("beta", 12, 3, "t", "1")),
-			want: record.NotAsked,
+			want: record.Skipped,
 		},
 	})
 }

@@ -13,12 +13,12 @@ import (
 
 // setStatus makes the controller write the status of a parent object.
 func setStatus(when float64, name, status string) event {
-	return objectWrite(when, record.Changed, name, record.Deed{Resource: "Database", Content: 1, Status: status})
+	return objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: "Database", Content: 1, Status: status})
 }
 
 // annotated makes the harness annotate a parent object at 151 s, to trigger a reconcile. finalizers are those that the object has at 152 s.
 func annotated(name, finalizers string) event {
-	return objectWrite(151, record.Annotated, name, record.Deed{
+	return objectWrite(151, record.Annotated, name, record.ControllerWrite{
 		Resource: "Database", Foreign: true, Done: at(152), Finalizers: finalizers, Terminating: name == "a",
 	})
 }
@@ -43,11 +43,12 @@ func TestParentsMustNotFailForGood(t *testing.T) {
 	kubelet := func(parents, status string) event {
 		var writes events
 		for name := range strings.SplitSeq(parents, "") {
-			writes = append(writes, objectWrite(40, record.Changed, name+"1", record.Deed{Foreign: true, Owner: name, Status: status}))
+			writes = append(writes,
+				objectWrite(40, record.Changed, name+"1", record.ControllerWrite{Foreign: true, Owner: name, Status: status}))
 		}
 		return all(writes...)
 	}
-	relabeled := record.Deed{Resource: "Database", Foreign: true, Content: 1, Metadata: 7, Status: "phase Pending"}
+	relabeled := record.ControllerWrite{Resource: "Database", Foreign: true, Content: 1, Metadata: 7, Status: "phase Pending"}
 	var victims events
 	for _, name := range []string{"p", "q", "r", "s", "t", "u", "v"} {
 		victims = append(victims, parent(21, name, 1), child(22, name+"1"), setStatus(23, name, "phase Failed"))
@@ -116,20 +117,23 @@ func TestParentsMustNotFailForGood(t *testing.T) {
 
 // finalized creates a parent object and gives it the finalizer f, which keeps the object from being removed after its deletion.
 func finalized(when float64, name string) event {
-	return all(parent(when, name, 1), objectWrite(when+0.1, record.Changed, name, record.Deed{Resource: "Database", Finalizers: "f"}))
+	return all(parent(when, name, 1),
+		objectWrite(when+0.1, record.Changed, name, record.ControllerWrite{Resource: "Database", Finalizers: "f"}))
 }
 
 // deleting makes another client delete a parent object that still has its finalizer.
 func deleting(when float64, name string) event {
 	return func(r *record.Record) {
-		objectWrite(when, record.Deleted, name, record.Deed{Resource: "Database", Foreign: true, Finalizers: "f", Terminating: true})(r)
-		r.Deeds[len(r.Deeds)-1].UID = name
+		objectWrite(when, record.Deleted, name, record.ControllerWrite{
+			Resource: "Database", Foreign: true, Finalizers: "f", Terminating: true,
+		})(r)
+		r.ControllerWrites[len(r.ControllerWrites)-1].UID = name
 	}
 }
 
 // released makes the controller remove the finalizer of a deleted parent object.
 func released(when float64, name string) event {
-	return objectWrite(when, record.Changed, name, record.Deed{Resource: "Database", Terminating: true})
+	return objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: "Database", Terminating: true})
 }
 
 func TestFinalizersMustNotBeForgotten(t *testing.T) {
@@ -178,7 +182,7 @@ func TestFinalizersMustNotBeForgotten(t *testing.T) {
 
 // cronLike creates a parent object of the given resource that gets another child every 10 s, as a CronJob does.
 func cronLike(resource string) event {
-	history := []event{objectWrite(1, record.Created, "z", record.Deed{Resource: resource, Foreign: true, Content: 9})}
+	history := []event{objectWrite(1, record.Created, "z", record.ControllerWrite{Resource: resource, Foreign: true, Content: 9})}
 	for when := 9.0; when < 150; when += 10 {
 		history = append(history, child(when, fmt.Sprint("z", when)))
 	}
@@ -188,7 +192,7 @@ func cronLike(resource string) event {
 
 func TestGrowthDelaysOnlyItsOwnResource(t *testing.T) {
 	type events = []event
-	queued := all(objectWrite(40, record.Created, "q", record.Deed{Resource: "Schedule", Foreign: true}), child(140, "q1"))
+	queued := all(objectWrite(40, record.Created, "q", record.ControllerWrite{Resource: "Schedule", Foreign: true}), child(140, "q1"))
 	checkEndState(t, "unfinished", map[string]endStateCase{
 		"fails for a missing child while a parent of another resource keeps getting children": {
 			unfinishedParent, events{cronLike("Schedule")}, fail, "Database b",

@@ -12,7 +12,7 @@ import (
 )
 
 // objectWrite adds a write to a Kubernetes object. The object's name also serves as its UID.
-func objectWrite(when float64, verb, name string, d record.Deed) event {
+func objectWrite(when float64, verb, name string, d record.ControllerWrite) event {
 	d.Cluster, d.At, d.Did, d.Object, d.Name = "alpha", at(when), verb, name, name
 	if d.Resource != "" {
 		d.Object = d.Resource + " " + name
@@ -21,24 +21,24 @@ func objectWrite(when float64, verb, name string, d record.Deed) event {
 	if verb != record.Deleted {
 		d.UID = name
 	}
-	return func(r *record.Record) { r.Deeds = append(r.Deeds, d) }
+	return func(r *record.Record) { r.ControllerWrites = append(r.ControllerWrites, d) }
 }
 
 func parent(when float64, name string, spec uint64) event {
-	return objectWrite(when, record.Created, name, record.Deed{Resource: "Database", Foreign: true, Content: spec})
+	return objectWrite(when, record.Created, name, record.ControllerWrite{Resource: "Database", Foreign: true, Content: spec})
 }
 
 func editParent(when float64, name string, spec uint64) event {
-	return objectWrite(when, record.Changed, name, record.Deed{Resource: "Database", Foreign: true, Content: spec})
+	return objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: "Database", Foreign: true, Content: spec})
 }
 
 func deleteParent(when float64, name string) event {
-	return objectWrite(when, record.Deleted, name, record.Deed{Resource: "Database", Foreign: true})
+	return objectWrite(when, record.Deleted, name, record.ControllerWrite{Resource: "Database", Foreign: true})
 }
 
 // child makes the controller create a child object. The first letter of the name is the child's parent, so b1 belongs to b.
 func child(when float64, name string) event {
-	return objectWrite(when, record.Created, name, record.Deed{Owner: name[:1]})
+	return objectWrite(when, record.Created, name, record.ControllerWrite{Owner: name[:1]})
 }
 
 // killedAt20 makes the manager a replica of a Kubernetes controller, and gives that replica a fault from 20 s to 24 s.
@@ -63,8 +63,10 @@ func listedAt(when float64, gone ...string) event {
 			return
 		}
 		endsAt(when)(r)
-		last := map[string]record.Deed{}
-		for _, d := range slices.SortedStableFunc(slices.Values(r.Deeds), func(a, b record.Deed) int { return int(a.Done - b.Done) }) {
+		last := map[string]record.ControllerWrite{}
+		for _, d := range slices.SortedStableFunc(slices.Values(r.ControllerWrites), func(a, b record.ControllerWrite) int {
+			return int(a.Done - b.Done)
+		}) {
 			if d.UID != "" || d.Did == record.Deleted {
 				last[d.Name] = d
 			}
@@ -72,7 +74,7 @@ func listedAt(when float64, gone ...string) event {
 		for _, name := range slices.Sorted(maps.Keys(last)) {
 			if d := last[name]; d.UID != "" && (!d.Terminating || d.Finalizers != "") && !slices.Contains(gone, name) {
 				d.Did, d.Foreign, d.At, d.Done = record.Found, true, at(when), at(when)
-				r.Deeds = append(r.Deeds, d)
+				r.ControllerWrites = append(r.ControllerWrites, d)
 			}
 		}
 	}
@@ -100,7 +102,7 @@ func checkEndState(t *testing.T, finding string, cases map[string]endStateCase) 
 	}
 }
 
-const pass, fail, skip = record.Passed, record.Failed, record.NotAsked
+const pass, fail, skip = record.Passed, record.Failed, record.Skipped
 
 func TestDuplicatesAreComparedBySpec(t *testing.T) {
 	type events = []event
@@ -110,7 +112,10 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 			twins, nil, fail, "replica 1 created b2, so Database b had 2 identical children",
 		},
 		"fails and names the child whose delayed creation completed second": {
-			twins[:4], events{objectWrite(21.5, record.Created, "b0", record.Deed{Owner: "b", Done: at(30)})}, fail, "created b0",
+			twins[:4],
+			events{objectWrite(21.5, record.Created, "b0", record.ControllerWrite{Owner: "b", Done: at(30)})},
+			fail,
+			"created b0",
 		},
 		"fails if the parent's spec changes only after the second child was created": {
 			twins, events{editParent(30, "b", 2)}, fail, "created b2",
@@ -129,11 +134,11 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 			twins, events{child(30, "a2")}, skip, "no Database with the same spec",
 		},
 		"passes if the first child was deleted before the second was created": {
-			twins, events{objectWrite(23, record.Deleted, "b1", record.Deed{})}, pass, "",
+			twins, events{objectWrite(23, record.Deleted, "b1", record.ControllerWrite{})}, pass, "",
 		},
 		"passes if another client changed the first child before the second was created": {
 			twins,
-			events{objectWrite(23, record.Changed, "b1", record.Deed{Foreign: true, Owner: "b"})},
+			events{objectWrite(23, record.Changed, "b1", record.ControllerWrite{Foreign: true, Owner: "b"})},
 			pass,
 			"",
 		},
@@ -147,7 +152,7 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 func TestDuplicatesMustRaiseTheTotal(t *testing.T) {
 	type events = []event
 	updated := func(when float64, name string) event {
-		return objectWrite(when, record.Created, name, record.Deed{Owner: name[:1], Content: 2})
+		return objectWrite(when, record.Created, name, record.ControllerWrite{Owner: name[:1], Content: 2})
 	}
 
 	// The parents a to e get one child for their first spec, and another for their second spec. The parent x is edited during the fault, so
@@ -176,7 +181,7 @@ func TestDuplicatesMustRaiseTheTotal(t *testing.T) {
 }
 
 func TestEachKindOfParentHasItsVerdict(t *testing.T) {
-	cache := record.Deed{Resource: "Cache", Foreign: true, Content: 9}
+	cache := record.ControllerWrite{Resource: "Cache", Foreign: true, Content: 9}
 	databases := all(parent(1, "a", 1), parent(21, "b", 1))
 	caches := all(objectWrite(1, record.Created, "c", cache), objectWrite(21, record.Created, "d", cache))
 	children := all(child(2, "a1"), child(22, "b1"), child(25, "b2"), child(2, "c1"), child(22, "d1"), child(25, "d2"))
@@ -193,12 +198,14 @@ func TestEachKindOfParentHasItsVerdict(t *testing.T) {
 func TestAdoptedObjectsMustNotBeDeleted(t *testing.T) {
 	type events = []event
 	orphan := func(when float64, name string) event {
-		return objectWrite(when, record.Created, name, record.Deed{Foreign: true})
+		return objectWrite(when, record.Created, name, record.ControllerWrite{Foreign: true})
 	}
 	adopts := func(when float64, name string) event {
-		return objectWrite(when, record.Changed, name, record.Deed{Foreign: true, Owner: "a"})
+		return objectWrite(when, record.Changed, name, record.ControllerWrite{Foreign: true, Owner: "a"})
 	}
-	deletes := func(when float64, name string) event { return objectWrite(when, record.Deleted, name, record.Deed{}) }
+	deletes := func(when float64, name string) event {
+		return objectWrite(when, record.Deleted, name, record.ControllerWrite{})
+	}
 	adoption := events{parent(1, "a", 1), orphan(4, "y"), adopts(21, "y"), orphan(2, "x"), adopts(3, "x"), deletes(25, "y")}
 	checkEndState(t, "deletes what was adopted", map[string]endStateCase{
 		"fails if the controller deletes an object that another client adopted during the fault": {
@@ -212,24 +219,24 @@ func TestAdoptedObjectsMustNotBeDeleted(t *testing.T) {
 		},
 		"passes if the object's new owner was deleted first": {adoption, events{deleteParent(22, "a")}, pass, ""},
 		"passes if the controller wrote the object with its new owner before deleting it": {
-			adoption, events{objectWrite(23, record.Changed, "y", record.Deed{Owner: "a"})}, pass, "",
+			adoption, events{objectWrite(23, record.Changed, "y", record.ControllerWrite{Owner: "a"})}, pass, "",
 		},
 		"passes if the deletion was conditional on the object's newest version": {
-			adoption[:5], events{objectWrite(25, record.Deleted, "y", record.Deed{Checked: true})}, pass, "",
+			adoption[:5], events{objectWrite(25, record.Deleted, "y", record.ControllerWrite{Checked: true})}, pass, "",
 		},
 	})
 }
 
 // touched makes a client other than the controller, such as a kubelet, change a child object.
 func touched(when float64, name string) event {
-	return objectWrite(when, record.Changed, name, record.Deed{Foreign: true, Owner: name[:1]})
+	return objectWrite(when, record.Changed, name, record.ControllerWrite{Foreign: true, Owner: name[:1]})
 }
 
 // scaled makes a client other than the controller change an object through a subresource, as kubectl scale does.
 func scaled(when float64, resource, name string) event {
 	return func(r *record.Record) {
-		objectWrite(when, record.Changed, name, record.Deed{Resource: resource, Foreign: true, Partial: true})(r)
-		r.Deeds[len(r.Deeds)-1].UID = ""
+		objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: resource, Foreign: true, Partial: true})(r)
+		r.ControllerWrites[len(r.ControllerWrites)-1].UID = ""
 	}
 }
 
@@ -245,7 +252,7 @@ func TestDuplicatesSpareScalingAndDemand(t *testing.T) {
 		},
 		"fails if only the parent's metadata was patched before it got a second child": {
 			twins,
-			events{objectWrite(23, record.Changed, "b", record.Deed{Resource: "Database", Partial: true}), child(25, "b2")},
+			events{objectWrite(23, record.Changed, "b", record.ControllerWrite{Resource: "Database", Partial: true}), child(25, "b2")},
 			fail, "b2",
 		},
 		"is not tested if the second child comes long after the fault, since demand may have risen": {
@@ -262,7 +269,9 @@ func TestDuplicatesSpareScalingAndDemand(t *testing.T) {
 
 func TestDuplicatesAreComparedWithMostParents(t *testing.T) {
 	type events = []event
-	deletes := func(when float64, name string) event { return objectWrite(when, record.Deleted, name, record.Deed{}) }
+	deletes := func(when float64, name string) event {
+		return objectWrite(when, record.Deleted, name, record.ControllerWrite{})
+	}
 	history := events{child(2, "a2")} // Parent a gets two children, and the other older parents get one.
 	for i, name := range []string{"a", "b", "c", "d", "e", "f"} {
 		history = append(history, parent(float64(i), name, 1), child(float64(i)+0.5, name+"1"))
@@ -295,7 +304,7 @@ func TestDuplicatesAreComparedWithMostParents(t *testing.T) {
 
 // secret adds a write to a Secret, which is the second kind of child in these histories. The first letter of the name is its parent.
 func secret(when float64, verb, name string) event {
-	return objectWrite(when, verb, name, record.Deed{Resource: "Secret", Owner: name[:1], Foreign: verb == record.Found})
+	return objectWrite(when, verb, name, record.ControllerWrite{Resource: "Secret", Owner: name[:1], Foreign: verb == record.Found})
 }
 
 // unfinishedParent is a history with three parent objects. Parents a and c, created before and after the fault, each get a child and a
@@ -371,15 +380,15 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		},
 		"is not tested if the parent's first child has failed": {
 			unfinishedParent,
-			events{objectWrite(21, record.Changed, "b1", record.Deed{Foreign: true, Owner: "b", Status: "phase Failed"})},
+			events{objectWrite(21, record.Changed, "b1", record.ControllerWrite{Foreign: true, Owner: "b", Status: "phase Failed"})},
 			skip, "treated its children differently",
 		},
 	})
 }
 
 func TestLateWriteMustNotUndo(t *testing.T) {
-	undoes := objectWrite(33, record.Changed, "b", record.Deed{Undoes: "spec.size"})
-	delayed := objectWrite(29, record.Changed, "b", record.Deed{Undoes: "spec.size", Done: at(33)})
+	undoes := objectWrite(33, record.Changed, "b", record.ControllerWrite{Undoes: "spec.size"})
+	delayed := objectWrite(29, record.Changed, "b", record.ControllerWrite{Undoes: "spec.size", Done: at(33)})
 	checkEndState(t, "undoes a write", map[string]endStateCase{
 		"fails if a former leader undoes a write after it has lost the lease": {
 			[]event{leads(10, 30), undoes, manager2(leads(32, 50))}, nil, fail, "replica 1 set spec.size of b back",
@@ -395,8 +404,8 @@ func TestLateWriteMustNotUndo(t *testing.T) {
 }
 
 func TestLearningLastsUntilObjectsAreRelated(t *testing.T) {
-	orphans := all(objectWrite(1, record.Created, "x", record.Deed{Foreign: true}),
-		objectWrite(2, record.Created, "y", record.Deed{Foreign: true}))
+	orphans := all(objectWrite(1, record.Created, "x", record.ControllerWrite{Foreign: true}),
+		objectWrite(2, record.Created, "y", record.ControllerWrite{Foreign: true}))
 	family := all(parent(1, "a", 1), secret(2, record.Created, "a1"))
 	for name, test := range map[string]struct {
 		history  event
@@ -408,7 +417,7 @@ func TestLearningLastsUntilObjectsAreRelated(t *testing.T) {
 		"keeps learning just after a new kind of child appears": {all(family, child(58, "a2")), true},
 		"keeps learning while objects without an owner exist":   {all(family, orphans), true},
 		"stops learning once an object without an owner has been adopted": {
-			all(family, orphans, objectWrite(9, record.Changed, "x", record.Deed{Foreign: true, Owner: "a"})), false,
+			all(family, orphans, objectWrite(9, record.Changed, "x", record.ControllerWrite{Foreign: true, Owner: "a"})), false,
 		},
 	} {
 		require.Equal(t, test.learning, objects.Of(run(test.history)).Learning(at(5)), name)

@@ -13,7 +13,9 @@ import (
 
 // isExplicit reports whether the claim was reported by the manager or concerns a lock that the user named. It is false for a Lease object
 // that the harness only discovered in the API server's audit log.
-func (o *ownership) isExplicit() bool { return !o.Granted || slices.Contains(o.owner.Things, o.Key) }
+func (o *ownership) isExplicit() bool {
+	return !o.Granted || slices.Contains(o.owner.LockPrefixes, o.Key)
+}
 
 // hasRivalFor reports whether another replica has used the Lease object with the given etcd key.
 func (m *manager) hasRivalFor(key string) bool {
@@ -38,7 +40,7 @@ type shards map[[2]string][]string
 func shardsOf(managers []*manager, all []*ownership) shards {
 	of, first := shards{}, objects.FirstFault(managers[0].Record)
 	for _, m := range managers {
-		for _, d := range m.Deeds {
+		for _, d := range m.ControllerWrites {
 			if d.Foreign || d.At >= first {
 				continue
 			}
@@ -64,7 +66,7 @@ func (m *manager) heldAt(all []*ownership, at time.Duration) (keys []string) {
 
 // covers reports whether the Lease object with the given key entitles its holder to the write d. If the written object belongs to no shard,
 // every Lease object does.
-func (s shards) covers(key string, d record.Deed) bool {
+func (s shards) covers(key string, d record.ControllerWrite) bool {
 	keys := s[[2]string{d.Resource, d.Name}]
 	return len(keys) == 0 || slices.Contains(keys, key)
 }

@@ -40,9 +40,9 @@ func (m *manager) isStrandedBy(f record.Fault) bool {
 func (m *manager) deadWatches() (wrong []violation) {
 	resource := func(w record.Watch) string { name, _, _ := strings.Cut(w.Key, " "); return name }
 	for _, f := range m.Faults {
-		due := f.From + f.Allowance.Recovery
+		due := f.From + f.Bound.Recovery
 		leads := func(o record.Ownership) bool { return o.From <= f.From && due < m.OwnedUntil(o) }
-		if !m.isStrandedBy(f) || !f.InForce(due) || !slices.ContainsFunc(m.Owned, leads) {
+		if !m.isStrandedBy(f) || !f.IsActive(due) || !slices.ContainsFunc(m.Owned, leads) {
 			continue
 		}
 		for _, w := range m.ObjectWatches {
@@ -54,7 +54,7 @@ func (m *manager) deadWatches() (wrong []violation) {
 					finding: rule.DeadWatch, cluster: w.Cluster, at: due, excess: due - f.From,
 					text: fmt.Sprintf(
 						"replica %d still led %s after the connection of its watch of %s had died, and had not opened a new watch",
-						m.Manager, brief(f.Allowance.Recovery), w.Key),
+						m.Manager, brief(f.Bound.Recovery), w.Key),
 				})
 			}
 		}

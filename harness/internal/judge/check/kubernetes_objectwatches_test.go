@@ -19,7 +19,7 @@ func TestLeaderReplacesDeadWatches(t *testing.T) {
 	type events = []event
 	dead := func(r *record.Record) { // The replica's connections die at 20 s, and its failover bound is 10 s.
 		r.Faults = append(r.Faults, record.Fault{
-			Scope: record.Scope{Manager: 1, Strands: true}, Allowance: record.Allowance{Recovery: at(10)}, From: at(20), To: -1,
+			Scope: record.Scope{Manager: 1, Strands: true}, Bound: record.FailoverBound{Recovery: at(10)}, From: at(20), To: -1,
 		})
 	}
 	watch := events{leads(1, 50), watchesPods(2, -1)}

@@ -27,7 +27,7 @@ func lateWriteViolations(managers []*manager, all []*ownership) (wrong []violati
 // lateWrites returns the writes that replicas made without holding the lease, grouped by the replica and by the takeover or expiry that the
 // writes followed.
 func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
-	return lateAmong(managers, all, func(m *manager) []record.Deed { return m.Deeds })
+	return lateAmong(managers, all, func(m *manager) []record.ControllerWrite { return m.ControllerWrites })
 }
 
 // lateConflictsNote describes the writes that a former leader attempted without the lease, and that failed only because of a conflict. It
@@ -35,7 +35,7 @@ func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
 func lateConflictsNote(managers []*manager, all []*ownership) string {
 	var latest lateWriteGroup
 	attempts := map[*manager]int{}
-	for _, l := range lateAmong(managers, all, func(m *manager) []record.Deed { return m.Conflicts }) {
+	for _, l := range lateAmong(managers, all, func(m *manager) []record.ControllerWrite { return m.Conflicts }) {
 		if l.own == nil {
 			continue
 		}
@@ -54,7 +54,7 @@ func lateConflictsNote(managers []*manager, all []*ownership) string {
 }
 
 // lateAmong is like [lateWrites], but examines the writes that writesOf returns for each replica.
-func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []record.Deed) (found []lateWriteGroup) {
+func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []record.ControllerWrite) (found []lateWriteGroup) {
 	var keys []string
 	grants := map[string][]*ownership{} // the claims to each Lease object, in chronological order
 	for _, o := range all {
@@ -67,8 +67,8 @@ func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []
 	}
 	shards := shardsOf(managers, all)
 	for _, m := range managers {
-		writes := slices.DeleteFunc(slices.Clone(writesOf(m)), func(d record.Deed) bool { return d.Foreign })
-		slices.SortStableFunc(writes, func(a, b record.Deed) int { return cmp.Compare(a.At, b.At) })
+		writes := slices.DeleteFunc(slices.Clone(writesOf(m)), func(d record.ControllerWrite) bool { return d.Foreign })
+		slices.SortStableFunc(writes, func(a, b record.ControllerWrite) int { return cmp.Compare(a.At, b.At) })
 		for _, d := range writes {
 			now, first := lateWriteGroup{}, true
 			// Several Lease objects may entitle the replica to this write. Use the one by which the write was least late.
@@ -111,7 +111,7 @@ func noWorkReason(managers []*manager, all []*ownership) string {
 		}
 	}
 	if taken == nil || slices.ContainsFunc(managers, func(m *manager) bool {
-		return slices.ContainsFunc(m.Deeds, func(d record.Deed) bool { return !d.Foreign && d.At > taken.From })
+		return slices.ContainsFunc(m.ControllerWrites, func(d record.ControllerWrite) bool { return !d.Foreign && d.At > taken.From })
 	}) {
 		return ""
 	}
@@ -127,12 +127,12 @@ type lateWriteGroup struct {
 	own    *ownership // the writer's last claim; nil if the writer has never led
 	delay  time.Duration
 	text   string
-	writes []record.Deed
+	writes []record.ControllerWrite
 }
 
 // lateWrite returns how long after losing the lease the replica made the write d. grants are the claims to one Lease object. The delay is
 // zero or negative if the replica still held the lease.
-func (m *manager) lateWrite(grants []*ownership, d record.Deed) lateWriteGroup {
+func (m *manager) lateWrite(grants []*ownership, d record.ControllerWrite) lateWriteGroup {
 	var own, other *ownership
 	for _, o := range grants {
 		switch {
@@ -181,8 +181,8 @@ func (l lateWriteGroup) violation() violation {
 	v := violation{
 		finding: rule.WithoutLease, cluster: last.Cluster, at: first.At, excess: l.delay,
 		text: fmt.Sprintf("replica %d %s %s %s", m.Manager, last.Did, last.Object, l.text),
-		period: &record.Wrong{
-			Cluster: last.Cluster, Thing: l.since.Thing.String(), Managers: []int{m.Manager}, From: first.At, To: last.At,
+		period: &record.Violation{
+			Cluster: last.Cluster, Lock: l.since.Lock.String(), Managers: []int{m.Manager}, From: first.At, To: last.At,
 			What: "without the lease",
 		},
 	}

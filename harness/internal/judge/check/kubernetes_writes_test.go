@@ -26,7 +26,7 @@ func holdsLease(name string, from, until float64) event {
 			lock.Name = name
 		}
 		r.Owned = append(r.Owned, record.Ownership{
-			Cluster: "alpha", Thing: lock, Key: "/registry/leases/mine/" + name, From: at(from), To: -1, Until: at(until), Granted: true,
+			Cluster: "alpha", Lock: lock, Key: "/registry/leases/mine/" + name, From: at(from), To: -1, Until: at(until), Granted: true,
 		})
 	}
 }
@@ -39,7 +39,9 @@ func releasesLease(when float64) event {
 func writesAt(when ...float64) event {
 	return func(r *record.Record) {
 		for _, s := range when {
-			r.Deeds = append(r.Deeds, record.Deed{Cluster: "alpha", At: at(s), Did: "changed", Object: "ConfigMap mine/tasks"})
+			r.ControllerWrites = append(r.ControllerWrites, record.ControllerWrite{
+				Cluster: "alpha", At: at(s), Did: "changed", Object: "ConfigMap mine/tasks",
+			})
 		}
 	}
 }
@@ -114,7 +116,9 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 }
 
 func TestOnlyContendedLeasesCount(t *testing.T) {
-	writes := func(when float64, name string) event { return objectWrite(when, record.Changed, name, record.Deed{}) }
+	writes := func(when float64, name string) event {
+		return objectWrite(when, record.Changed, name, record.ControllerWrite{})
+	}
 	shards := []event{
 		killedAt20, holdsLease("a", 5, 50), usesLease("b"), writes(6, "x"),
 		manager2(holdsLease("b", 8, 50), usesLease("a"), writes(9, "y")),
@@ -170,7 +174,9 @@ func TestSuspendedLeaderHasSeparateFinding(t *testing.T) {
 func TestPassNotesConflictsAfterLostLease(t *testing.T) {
 	conflict := func(when float64, foreign bool) event {
 		return func(r *record.Record) {
-			r.Conflicts = append(r.Conflicts, record.Deed{Cluster: "alpha", At: at(when), Object: "ConfigMap mine/tasks", Foreign: foreign})
+			r.Conflicts = append(r.Conflicts, record.ControllerWrite{
+				Cluster: "alpha", At: at(when), Object: "ConfigMap mine/tasks", Foreign: foreign,
+			})
 		}
 	}
 	for name, test := range map[string]struct {

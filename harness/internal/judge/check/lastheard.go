@@ -35,7 +35,7 @@ func (s silentWatch) timerStart() (start time.Duration, mayHaveLeft bool) {
 		activity = append(activity, s.otherWatchActivity()...)
 	}
 
-	restarts := slices.Concat(responses, activity, s.troubleOf(s.watch.Cluster).ClientFaults)
+	restarts := slices.Concat(responses, activity, s.disruptionsOf(s.watch.Cluster).ClientFaults)
 	slices.SortFunc(restarts, func(a, b span) int { return cmp.Compare(a.From, b.From) })
 
 	lastError := s.lastError(start)

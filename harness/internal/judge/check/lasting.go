@@ -45,7 +45,7 @@ func (t *tenure) lastingNeeds(w Wait) []Need {
 	// An update that the view still lacks may be the start of another stall. Wait until it is either shown or overdue.
 	points := t.staleness()
 	if now := points[len(points)-1]; now.Staleness > 0 && now.Oldest.At <= until {
-		overdue := now.Oldest.At + t.Bounds().Usual() + t.Timing.Observe
+		overdue := now.Oldest.At + t.Bounds().SteadyStateLimit() + t.Timing.Observe
 		nextLook := t.End + max(t.Timing.Heartbeat, now.Staleness/4)
 		needs = append(needs, Need{What: "an update to be shown", Until: min(overdue, nextLook), Fixed: true})
 	}

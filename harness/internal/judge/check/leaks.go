@@ -101,7 +101,7 @@ func (m *manager) lateClose() []violation {
 		places = append(places, m.Places(c.Name, v.at))
 	}
 	at := record.Stamp(v.at)
-	v.text = fmt.Sprintf("Close, called at %s, %s\nat %s %s%s", at, what, at, strings.Join(places, "; "), m.InForce(v.at))
+	v.text = fmt.Sprintf("Close, called at %s, %s\nat %s %s%s", at, what, at, strings.Join(places, "; "), m.DescribeActiveFaults(v.at))
 	return []violation{v}
 }
 

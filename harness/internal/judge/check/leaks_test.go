@@ -20,7 +20,7 @@ func closedAt(when float64) event {
 // unreachable adds a fault that keeps clients from reaching m1 of cluster beta.
 func unreachable(from, to float64) event {
 	return func(r *record.Record) {
-		fault("beta", "Blackhole", from, to, record.Allowance{})(r)
+		fault("beta", "Blackhole", from, to, record.FailoverBound{})(r)
 		withEffect(record.Unreachable, "m1")(r)
 	}
 }

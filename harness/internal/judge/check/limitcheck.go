@@ -22,11 +22,11 @@ type limitFunc func(at time.Duration) (record.Limit, bool)
 
 // A limitCheck compares how long items were missing with their limits, and accumulates the results over any number of tenures.
 type limitCheck struct {
-	checked    bool           // at least one age was compared with a limit
-	violations int            // the number of items that were missing for too long
-	periods    []record.Wrong // for each violation, the period from exceeding the limit until the item was no longer missing
-	closest    measurement    // the measurement with the highest ratio of age to limit
-	worst      measurement    // the violation that exceeded its limit by the most
+	checked    bool               // at least one age was compared with a limit
+	violations int                // the number of items that were missing for too long
+	periods    []record.Violation // for each violation, the period from exceeding the limit until the item was no longer missing
+	closest    measurement        // the measurement with the highest ratio of age to limit
+	worst      measurement        // the violation that exceeded its limit by the most
 }
 
 // A measurement is one comparison of an age with its limit. A violation is represented by the first measurement that exceeded the limit,
@@ -99,7 +99,7 @@ func (lc *limitCheck) add(t *tenure, segments []segment, allowed limitFunc) {
 		return
 	}
 	result.from, result.to = segments[0].since, segments[len(segments)-1].to
-	lc.periods = append(lc.periods, record.Wrong{Cluster: t.cluster, From: result.at, To: result.to})
+	lc.periods = append(lc.periods, record.Violation{Cluster: t.cluster, From: result.at, To: result.to})
 	if lc.violations++; lc.violations == 1 || result.excess > lc.worst.excess {
 		lc.worst = result
 	}

@@ -17,7 +17,7 @@ func oneCluster(r *record.Record) {
 
 func pauseLoad(cluster string, from, to float64) event {
 	return func(r *record.Record) {
-		r.Rests = append(r.Rests, record.Rest{Cluster: cluster, From: at(from), To: at(to)})
+		r.LoadPauses = append(r.LoadPauses, record.LoadPause{Cluster: cluster, From: at(from), To: at(to)})
 	}
 }
 
@@ -28,7 +28,7 @@ func TestWorkloadMustKeepWriting(t *testing.T) {
 	checkHistories(t, Load{}, []verdictCase{
 		{
 			name:    "is skipped for a manager that never had a cluster",
-			history: run(requireCheckpoints, tenures("alpha"), tenures("beta")), want: record.NotAsked,
+			history: run(requireCheckpoints, tenures("alpha"), tenures("beta")), want: record.Skipped,
 		},
 		{name: "passes without writes if no kind of entry has to be written regularly", history: run(oneCluster), want: record.Passed},
 		{
@@ -122,7 +122,8 @@ func TestWorkloadMustKeepWriting(t *testing.T) {
 		},
 		{
 			name: "passes if a fault makes etcd refuse writes during the gap",
-			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1), fault("alpha", "Alarm", 20, 45, record.Allowance{}),
+			history: run(requireCheckpoints, oneCluster, steady("alpha", 1, 20, 0.1),
+				fault("alpha", "Alarm", 20, 45, record.FailoverBound{}),
 				func(r *record.Record) { r.Faults[0].Scope.ReadOnly = true }, steady("alpha", 45, 50, 0.1)),
 			want: record.Passed,
 		},

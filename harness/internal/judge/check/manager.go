@@ -34,14 +34,14 @@ func newManagers(r *record.Record) []*manager {
 	return all
 }
 
-// troubleOf is like [record.Record.Trouble], but reuses the result that a tenure of the same cluster has already computed.
-func (m *manager) troubleOf(cluster string) disruption.Times {
+// disruptionsOf is like [record.Record.Disruptions], but reuses the result that a tenure of the same cluster has already computed.
+func (m *manager) disruptionsOf(cluster string) disruption.Times {
 	for _, t := range m.tenures {
 		if t.cluster == cluster {
 			return t.times
 		}
 	}
-	return m.Trouble(cluster)
+	return m.Disruptions(cluster)
 }
 
 // A tenure is a period in which a manager managed one cluster. It holds the staleness of the view, the staleness limits, and the periods in
@@ -63,7 +63,7 @@ type tenure struct {
 	times                disruption.Times
 	faults               spans // a fault was active on this cluster, or on the manager itself
 	otherFaults          spans // a fault was active on another cluster
-	recovering           spans // the cluster had an outage, or the manager may still have been recovering; see [disruption.Times.Recovering]
+	recovering           spans // an outage, or the manager may still have been recovering; see [disruption.Times.Recovering]
 	startingOrRecovering spans // the union of recovering and the manager's startup
 	disrupted            spans // the union of recovering and faults
 	cannotRenew          spans // the cluster had an outage, or the control client could not hold a lease
@@ -89,9 +89,9 @@ func (m *manager) newTenure(of record.Tenure) *tenure {
 			t.otherFaults = append(t.otherFaults, span{From: f.From, To: m.Ended(f.To)})
 		}
 	}
-	times := m.troubleOf(t.cluster)
+	times := m.disruptionsOf(t.cluster)
 	t.times, t.faults, t.otherFaults = times, disruption.Union(times.Faults), disruption.Union(t.otherFaults)
-	t.recovering, t.disrupted, t.cannotRenew = times.Recovering(), times.Wrong(), disruption.Union(times.Unreadable, times.NoLease)
+	t.recovering, t.disrupted, t.cannotRenew = times.Recovering(), times.Disrupted(), disruption.Union(times.Outages, times.NoLease)
 	t.startingOrRecovering = disruption.Union(t.recovering, t.startup())
 	for _, l := range t.limits {
 		t.boundaries = append(t.boundaries, l.From, l.To)

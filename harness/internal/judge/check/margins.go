@@ -64,7 +64,7 @@ func (t *tenure) margins(note func(bound string, part float64)) {
 		for _, wait := range t.segmentsByUpdate() {
 			f.add(t, wait, func(at time.Duration) (record.Limit, bool) {
 				l, ok := t.checkedLimit(at)
-				return l, ok && l.Max > t.Bounds().Usual() == slowed
+				return l, ok && l.Max > t.Bounds().SteadyStateLimit() == slowed
 			})
 		}
 		if f.checked {

@@ -88,7 +88,7 @@ func (s silentWatch) isSilencedAt(timeout time.Duration) bool {
 		return false
 	}
 
-	silenced := disruption.Union(s.troubleOf(s.watch.Cluster).CutOff(s.watch.Member), silencingFaults(s.manager, s.watch.Cluster))
+	silenced := disruption.Union(s.disruptionsOf(s.watch.Cluster).CutOff(s.watch.Member), silencingFaults(s.manager, s.watch.Cluster))
 	return silenced.Overlaps(span{From: timeout, To: due})
 }
 
@@ -96,7 +96,7 @@ func (s silentWatch) isSilencedAt(timeout time.Duration) bool {
 // fault on the cluster.
 func (s silentWatch) outlastsDuringFault(at time.Duration) bool {
 	tenure, ok := s.TenureAt(s.watch.Cluster, s.period.From)
-	hadFault := slices.ContainsFunc(s.FaultsOn(s.watch.Cluster), func(f record.Fault) bool { return f.InForce(at) })
+	hadFault := slices.ContainsFunc(s.FaultsOn(s.watch.Cluster), func(f record.Fault) bool { return f.IsActive(at) })
 	return ok && hadFault && at < min(s.period.To, s.Until(tenure))
 }
 
@@ -168,8 +168,8 @@ func showsIdleError(m *manager, cluster string, at time.Duration) bool {
 // silencingFaults returns the periods of the faults that were active when the scenario called RequireIdleTimeout on the cluster. Such a
 // fault is assumed to silence watches even if it affects no member. For example, it may be a failpoint in the manager's own code.
 func silencingFaults(m *manager, cluster string) (during []span) {
-	for _, e := range m.Checks {
-		if e.Oracle != rule.IdleTimeoutRequired || e.Cluster != cluster {
+	for _, e := range m.Requirements {
+		if e.Check != rule.IdleTimeoutRequired || e.Cluster != cluster {
 			continue
 		}
 		for _, f := range m.FaultsOn(cluster) {

@@ -30,7 +30,7 @@ func (o NothingLost) judgeDeliveries(m *manager, wrong []violation) []record.Ver
 			wrong = append(wrong, violation{
 				rule:    rule.MissedUpdates,
 				cluster: t.cluster, at: g.at, text: g.describe(m), situation: m.Situation(t.cluster, g.updates[0].At),
-				period: &record.Wrong{Cluster: t.cluster, From: g.at, To: g.to, What: "missed updates"},
+				period: &record.Violation{Cluster: t.cluster, From: g.at, To: g.to, What: "missed updates"},
 			})
 		}
 	}
@@ -62,7 +62,9 @@ func (t *tenure) gaps() (gaps []gap) {
 			}
 		}
 		// Allow the steady-state limit after the skip, because a correct manager may open its watch first and read the keys afterwards.
-		missing, f := segment{from: from + t.Bounds().Usual(), to: min(to, t.To), since: c.At, what: (*missingUpdate)(c)}, limitCheck{}
+		missing, f := segment{
+			from: from + t.Bounds().SteadyStateLimit(), to: min(to, t.To), since: c.At, what: (*missingUpdate)(c),
+		}, limitCheck{}
 		if f.add(t, []segment{missing}, t.checkedLimit); f.violations == 0 {
 			continue
 		}
@@ -104,11 +106,13 @@ func (NothingLost) needs(m *manager, w Wait) (needs []Need) {
 	for _, t := range m.openTenures(w.Cluster) {
 		switch {
 		case w.Stage == StageValues:
-			lost := t.Deadline(t.cluster, w.From) + b.Usual() + 2*disruption.ControlTimeout(m.Timing)
+			lost := t.Deadline(t.cluster, w.From) + b.SteadyStateLimit() + 2*disruption.ControlTimeout(m.Timing)
 			until := min(lost, t.recoveryDeadline(w)+b.Overtime())
 			needs = append(needs, Need{What: "every update to be shown", Until: until, Fixed: true})
 		case w.Stage == StageEnd && t.lacksSkippedUpdate():
-			needs = append(needs, Need{What: "a skipped update to be read", Until: t.recoveryDeadline(w) + b.Usual() + b.Attach()})
+			needs = append(needs, Need{
+				What: "a skipped update to be read", Until: t.recoveryDeadline(w) + b.SteadyStateLimit() + b.Attach(),
+			})
 		}
 	}
 	return needs

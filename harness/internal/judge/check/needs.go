@@ -11,7 +11,7 @@ import (
 // A needer is a check that can ask the harness to keep a run going, because a run that ended too early would not test it. The other checks
 // judge whatever the run happens to contain.
 type needer interface {
-	Oracle
+	Check
 	// needs returns what the check has yet to observe, given the record so far. It is called with the first manager, and answers for all
 	// managers. The harness calls it repeatedly, so the deadlines that it returns must eventually stop moving, or the run never ends.
 	needs(*manager, Wait) []Need
@@ -25,7 +25,7 @@ type needer interface {
 // or Fixed.
 func Needs(r *record.Record, w Wait) (needs []Need, failed bool) {
 	all := newManagers(r)
-	var needers []Oracle
+	var needers []Check
 	for _, o := range All() {
 		fitsStage := (w.Stage == StageRecovery) == (o == Recovery{})
 		if o, ok := o.(needer); ok && fitsStage && all[0].hasEvidenceFor(o) {
@@ -67,7 +67,7 @@ func (m *manager) openTenures(cluster string) (open []*tenure) {
 
 // inOutage reports whether the cluster has an outage at the end of the record, which for a run in progress means now.
 func (t *tenure) inOutage() bool {
-	return slices.ContainsFunc(t.times.Unreadable, func(s span) bool { return s.To == t.End })
+	return slices.ContainsFunc(t.times.Outages, func(s span) bool { return s.To == t.End })
 }
 
 // awaitsDelayedEffects reports whether w is a wait whose purpose is to let slow failures, such as an expiring lease, show up. The harness
@@ -78,13 +78,13 @@ func awaitsDelayedEffects(w Wait) bool {
 
 // lateRecoveryNeeds extends a run in which a separate program is still failing the check o, so that the verdict can say whether the program
 // recovered late or not at all. The extra wait ends at most [bound.Bounds.Overtime] after a fault last started or ended.
-func lateRecoveryNeeds(o Oracle, m *manager, w Wait, what string) []Need {
+func lateRecoveryNeeds(o Check, m *manager, w Wait, what string) []Need {
 	isProgram := m.isBlackBox() && m.Outlives
 	if w.Stage != StageOvertime || !isProgram || len(m.Faults) == 0 {
 		return nil
 	}
-	lasts := func(wrong record.Wrong) bool { return wrong.To+m.Bounds().Usual() > m.End }
-	if !slices.ContainsFunc(judgeAll(m.all, []Oracle{o}), func(v record.Verdict) bool { return slices.ContainsFunc(v.Wrong, lasts) }) {
+	lasts := func(wrong record.Violation) bool { return wrong.To+m.Bounds().SteadyStateLimit() > m.End }
+	if !slices.ContainsFunc(judgeAll(m.all, []Check{o}), func(v record.Verdict) bool { return slices.ContainsFunc(v.Violations, lasts) }) {
 		return nil
 	}
 	return []Need{{What: what, Until: min(m.lastFaultChange(), w.From) + m.Bounds().Overtime(), Always: true}}

@@ -44,8 +44,8 @@ func withoutView(r *record.Record) { r.Viewless = true }
 // delivered applies change to the log of what etcd delivered to the manager from cluster alpha.
 func delivered(change func(*delivery.Log)) event {
 	return func(r *record.Record) {
-		if r.Told == nil {
-			r.Told = map[string]*delivery.Log{"alpha": {}}
+		if r.Deliveries == nil {
+			r.Deliveries = map[string]*delivery.Log{"alpha": {}}
 		}
 		change(r.DeliveryLog("alpha"))
 	}
@@ -69,7 +69,7 @@ type needCase struct {
 	untested string
 }
 
-func checkNeeds(t *testing.T, o Oracle, cases map[string]needCase) {
+func checkNeeds(t *testing.T, o Check, cases map[string]needCase) {
 	t.Helper()
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -223,7 +223,7 @@ func TestFailureOnTheWireEndsMostWaits(t *testing.T) {
 func TestAvailabilityWaitsForAWindow(t *testing.T) {
 	active, healed := all(blackhole("alpha", 10, never), runProbes()), all(blackhole("alpha", 10, 20), runProbes())
 	untested := func(r *record.Record) {
-		r.Checks = []record.Expectation{{Verdict: record.Verdict{Oracle: rule.Impact}}}
+		r.Requirements = []record.Requirement{{Verdict: record.Verdict{Check: rule.Impact}}}
 	}
 	update := Wait{Stage: StageUpdate, From: at(14), Cluster: "alpha", Manager: 1}
 	failing := all(blackhole("alpha", 10, never), runProbes(probeTimes(16, 50)...), viewFromProbes)

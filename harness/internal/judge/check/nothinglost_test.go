@@ -20,7 +20,7 @@ func TestUncommittedValueFails(t *testing.T) {
 	checkHistories(t, NothingLost{}, []verdictCase{
 		{
 			name:    "is skipped if the manager never showed a view",
-			history: run(), want: record.NotAsked, evidence: []string{`^no view was shown$`},
+			history: run(), want: record.Skipped, evidence: []string{`^no view was shown$`},
 		},
 		{
 			name:     "passes if the view shows only committed values",
@@ -153,7 +153,7 @@ func TestViewMustMatchItsRevision(t *testing.T) {
 		},
 		{
 			name: "passes if a fault made the member withhold the missing commit",
-			history: run(fault("alpha", "WithholdEvents", 9, 20, record.Allowance{}), withEffect(record.Withheld, "m2"),
+			history: run(fault("alpha", "WithholdEvents", 9, 20, record.FailoverBound{}), withEffect(record.Withheld, "m2"),
 				commit("alpha", 10, "t", "1"), commit("alpha", 11, "u", "1"), showAt("alpha", 11.1, "u", "1", 2),
 				showAt("alpha", 11.15, "t", "1", 2)),
 			want: record.Passed,

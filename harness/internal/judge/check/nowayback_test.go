@@ -10,7 +10,7 @@ func TestViewMustNotRollBack(t *testing.T) {
 	checkHistories(t, NoWayBack{}, []verdictCase{
 		{
 			name:    "is skipped if the manager never showed a view",
-			history: run(), want: record.NotAsked, evidence: []string{`^no view was shown$`},
+			history: run(), want: record.Skipped, evidence: []string{`^no view was shown$`},
 		},
 		{
 			name:    "passes if the revision only rises or stays the same",

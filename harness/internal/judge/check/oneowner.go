@@ -54,7 +54,7 @@ func (o OneOwner) judge(m *manager) []record.Verdict {
 	}
 	if len(wrong) == 0 {
 		if why := noWorkReason(m.all, all); why != "" {
-			return []record.Verdict{{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: why}}
+			return []record.Verdict{{Check: o.Name(), Outcome: record.NotJudged, Evidence: why}}
 		}
 		if note := lateConflictsNote(m.all, all); note != "" {
 			v := passed(o, "%s", note)
@@ -72,7 +72,7 @@ func (o OneOwner) judge(m *manager) []record.Verdict {
 func (o OneOwner) misplacedLock(all []*ownership) []record.Verdict {
 	for _, claim := range all {
 		if mistake := claim.wrongPrefix(); mistake != "" {
-			v := skipped(o, fmt.Sprintf("who holds %s: %s", claim.Thing, mistake))
+			v := skipped(o, fmt.Sprintf("who holds %s: %s", claim.Lock, mistake))
 			v.Rule = rule.Untested
 			return only(v)
 		}
@@ -121,7 +121,7 @@ func ownerships(managers []*manager) (all []*ownership) {
 			to := m.OwnedUntil(o)
 			// On an external cluster, cut the claim off when the harness could no longer observe its key.
 			if m.Beside > 0 {
-				for _, s := range disruption.Union(m.uncertainSpans(o.Cluster), m.troubleOf(o.Cluster).Unreadable) {
+				for _, s := range disruption.Union(m.uncertainSpans(o.Cluster), m.disruptionsOf(o.Cluster).Outages) {
 					if s.To > o.From {
 						to = min(to, s.From)
 					}
@@ -164,7 +164,7 @@ func (o *ownership) resolveKey() {
 	}
 	// A Kubernetes controller has no lock key in etcd. Its claim is backed by the Lease object that it holds.
 	for _, g := range o.owner.Owned {
-		backsClaim := g.Thing == o.Thing || !o.Granted && !slices.Contains(o.owner.Things, g.Key)
+		backsClaim := g.Lock == o.Lock || !o.Granted && !slices.Contains(o.owner.LockPrefixes, g.Key)
 		if g.Granted && g.Cluster == o.Cluster && backsClaim {
 			existed = append(existed, span{From: g.From, To: o.owner.OwnedUntil(g)})
 		}
@@ -180,7 +180,7 @@ func (o *ownership) resolveKey() {
 
 // String describes the claim: the manager, the lock, the period, and the key and lease.
 func (o *ownership) String() string {
-	return fmt.Sprintf("%s claimed %s from %s to %s (%s)", o.owner.Who(), o.Thing, record.Stamp(o.From), o.owner.formatTime(o.to),
+	return fmt.Sprintf("%s claimed %s from %s to %s (%s)", o.owner.Who(), o.Lock, record.Stamp(o.From), o.owner.formatTime(o.to),
 		o.describeKey())
 }
 
@@ -195,7 +195,7 @@ func (o *ownership) describeKey() string {
 func (o *ownership) checkKey() (wrong []violation) {
 	b := o.owner.Bounds()
 	for _, gap := range disruption.Union(o.keySpans, o.owner.leaderless(o.Cluster)).Without(span{From: o.From, To: o.to}) {
-		why, allowed := "no such key existed", b.Calm() // the harness may see a new key a little late
+		why, allowed := "no such key existed", b.DeliveryTime() // the harness may see a new key a little late
 		switch where := o.searchPrefixes(); {
 		case o.key == nil && o.keySpans.Contains(gap.From):
 			why = "its lease had expired"
@@ -210,24 +210,24 @@ func (o *ownership) checkKey() (wrong []violation) {
 		// etcd does not notify an owner whose key is deleted, so allow time to find out. On an external cluster the harness cannot know
 		// what removed a key, and always allows that time.
 		if o.deletedAt >= 0 || o.owner.Beside > 0 {
-			allowed += max(b.Told(), b.Timing.LeaseTTL)
+			allowed += max(b.RevocationNotice(), b.Timing.LeaseTTL)
 		}
 		if gap.Length() <= allowed {
 			continue
 		}
 		text := fmt.Sprintf("%s claimed %s for %s without its key, from %s to %s\n%s (%s)",
-			o.owner.Who(), o.Thing, brief(gap.Length()), record.Stamp(gap.From), o.owner.formatTime(gap.To), why, o.describeKey())
+			o.owner.Who(), o.Lock, brief(gap.Length()), record.Stamp(gap.From), o.owner.formatTime(gap.To), why, o.describeKey())
 		ending, lasted := endingAt(gap.To, o.owner), gap.Length()
 		// The lock may be healthy, so the gate must not take the manager for stuck.
 		if mistake := o.wrongPrefix(); mistake != "" {
-			text = fmt.Sprintf("%s claimed %s, but %s", o.owner.Who(), o.Thing, mistake)
+			text = fmt.Sprintf("%s claimed %s, but %s", o.owner.Who(), o.Lock, mistake)
 			ending, lasted = "", 0
 		}
 		wrong = append(wrong, violation{
 			rule: rule.WithoutKey, ending: ending, lasted: lasted,
 			finding: findingFalseClaim, cluster: o.Cluster, at: gap.From, excess: gap.Length(), situation: o.situation(gap.From),
-			period: &record.Wrong{
-				Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.owner.Manager}, From: gap.From, To: gap.To,
+			period: &record.Violation{
+				Cluster: o.Cluster, Lock: o.Lock.String(), Managers: []int{o.owner.Manager}, From: gap.From, To: gap.To,
 				What: "without its key",
 			}, text: text,
 		})
@@ -245,7 +245,7 @@ func (o *ownership) wrongPrefix() string {
 		return ""
 	}
 	for _, lock := range log.Locks {
-		if !hasAnyPrefix(lock.Key, o.owner.Things) {
+		if !hasAnyPrefix(lock.Key, o.owner.LockPrefixes) {
 			return fmt.Sprintf("the declared prefix %s never had a key, and the client's key %s lies outside it. If that key is the lock, "+
 				"declare its prefix with the workload's SetLocks, or with --owns for a program", strings.Join(declared, " or "), lock)
 		}
@@ -274,17 +274,17 @@ func (m *manager) leaderless(cluster string) (all []span) {
 
 // searchPrefixes returns the prefixes under which the harness looks for the key: the lock's prefix, or all prefixes if none matches.
 func (o *ownership) searchPrefixes() []string {
-	for _, prefix := range o.owner.Things {
+	for _, prefix := range o.owner.LockPrefixes {
 		if strings.HasPrefix(o.Key, prefix) {
 			return []string{prefix}
 		}
 	}
-	return o.owner.Things
+	return o.owner.LockPrefixes
 }
 
 // competesWith reports whether two claims are of different managers, and on the same lock.
 func (o *ownership) competesWith(other *ownership) bool {
-	return o.owner != other.owner && o.Cluster == other.Cluster && o.Thing == other.Thing
+	return o.owner != other.owner && o.Cluster == other.Cluster && o.Lock == other.Lock
 }
 
 // checkOverlap returns a violation if two managers claimed the same lock at once.
@@ -293,14 +293,14 @@ func checkOverlap(a, b *ownership) []violation {
 	if !a.competesWith(b) || to-from <= a.owner.Timing.Slack {
 		return nil
 	}
-	did := "managers owned " + a.Thing.String()
+	did := "managers owned " + a.Lock.String()
 	if a.owner.Replica {
 		did = "replicas held the lease"
 	}
 	return []violation{{
 		rule: rule.TwoOwners, ending: endingAt(to, a.owner, b.owner), lasted: to - from,
-		finding: findingFalseClaim, cluster: a.Cluster, at: from, excess: to - from, period: &record.Wrong{
-			Cluster: a.Cluster, Thing: a.Thing.String(), Managers: []int{a.owner.Manager, b.owner.Manager}, From: from, To: to,
+		finding: findingFalseClaim, cluster: a.Cluster, at: from, excess: to - from, period: &record.Violation{
+			Cluster: a.Cluster, Lock: a.Lock.String(), Managers: []int{a.owner.Manager, b.owner.Manager}, From: from, To: to,
 			What: "by two",
 		},
 		situation: strings.Join(append([]string{a.situation(from)}, b.connections(from)...), "; "), text: fmt.Sprintf(
@@ -326,12 +326,12 @@ func checkInstantClaim(holder, other *ownership) []violation {
 	return []violation{{
 		rule: rule.TwoOwners, finding: findingFalseClaim, cluster: other.Cluster, at: at, situation: other.situation(at),
 		ending: rule.EndedLate,
-		period: &record.Wrong{
-			Cluster: other.Cluster, Thing: other.Thing.String(), Managers: []int{holder.owner.Manager, other.owner.Manager},
+		period: &record.Violation{
+			Cluster: other.Cluster, Lock: other.Lock.String(), Managers: []int{holder.owner.Manager, other.owner.Manager},
 			From: at, To: at, What: "by two",
 		},
 		text: fmt.Sprintf("%s claimed %s for an instant at %s, while %s held it\n%s",
-			other.owner.Who(), other.Thing, record.Stamp(at), holder.owner.Who(), holder.describeWithKey()),
+			other.owner.Who(), other.Lock, record.Stamp(at), holder.owner.Who(), holder.describeWithKey()),
 	}}
 }
 
@@ -384,12 +384,12 @@ func (o *ownership) checkStaleView() []violation {
 			l.from = max(l.from, o.From)
 			return []violation{{
 				finding: findingFalseClaim, rule: rule.StaleView, cluster: o.Cluster, at: l.at, excess: l.excess,
-				situation: o.situation(l.at), period: &record.Wrong{
-					Cluster: o.Cluster, Thing: o.Thing.String(), Managers: []int{o.owner.Manager}, From: l.at, To: l.to,
+				situation: o.situation(l.at), period: &record.Violation{
+					Cluster: o.Cluster, Lock: o.Lock.String(), Managers: []int{o.owner.Manager}, From: l.at, To: l.to,
 					What: "on a stale view",
 				}, text: fmt.Sprintf(
 					"%s claimed %s on a stale view for %s, from %s to %s (allowed until %s): %s",
-					o.owner.Who(), o.Thing, l.formatLength(), record.Stamp(l.from), o.owner.formatTime(l.to), record.Stamp(l.at), l.what),
+					o.owner.Who(), o.Lock, l.formatLength(), record.Stamp(l.from), o.owner.formatTime(l.to), record.Stamp(l.at), l.what),
 			}}
 		}
 	}
@@ -432,14 +432,14 @@ func excusedGap(all []*ownership) (text string) {
 	for i, o := range all {
 		ended := time.Duration(-1)
 		for _, before := range all[:i] {
-			if before.Cluster == o.Cluster && before.Thing == o.Thing {
+			if before.Cluster == o.Cluster && before.Lock == o.Lock {
 				ended = max(ended, before.to)
 			}
 		}
 		if ended >= 0 && o.From-ended > longest {
 			longest = o.From - ended
 			text = fmt.Sprintf("; no client owned %s for %s, starting at %s, which was excused",
-				o.Thing, brief(longest), record.Stamp(ended))
+				o.Lock, brief(longest), record.Stamp(ended))
 		}
 	}
 	return text

@@ -20,7 +20,7 @@ var testLock = record.Subject{Kind: "lock", Name: "l"}
 func owns(cluster string, lease int64, from, to float64) event {
 	return func(r *record.Record) {
 		r.Owned = append(r.Owned, record.Ownership{
-			Cluster: cluster, Thing: testLock, Key: key(lease), Lease: lease, From: at(from), To: at(to), Until: -1,
+			Cluster: cluster, Lock: testLock, Key: key(lease), Lease: lease, From: at(from), To: at(to), Until: -1,
 		})
 	}
 }
@@ -33,7 +33,7 @@ func claimUntil(seconds float64) event {
 }
 
 // otherLock makes the most recently added claim refer to a lock other than testLock.
-func otherLock(r *record.Record) { r.Owned[len(r.Owned)-1].Thing.Name = "other" }
+func otherLock(r *record.Record) { r.Owned[len(r.Owned)-1].Lock.Name = "other" }
 
 // underLease changes the lease that the most recently added claim names.
 func underLease(lease int64) event {
@@ -86,7 +86,7 @@ func deleted(cluster string, when float64, keys ...string) event {
 }
 
 func removeKeys(name, cluster string, when float64, keys []string) event {
-	return all(fault(cluster, name, when, when, record.Allowance{}), func(r *record.Record) {
+	return all(fault(cluster, name, when, when, record.FailoverBound{}), func(r *record.Record) {
 		for _, key := range keys {
 			r.Taken = append(r.Taken, record.Taken{Cluster: cluster, Key: key, At: at(when)})
 		}
@@ -109,7 +109,7 @@ func realTime(r *record.Record) { r.Timing.Slack = at(0.5) }
 func TestLockHasOneOwner(t *testing.T) {
 	checkHistories(t, OneOwner{}, []verdictCase{
 		{
-			name: "is skipped if no manager claims a lock", history: run(manager2()), want: record.NotAsked,
+			name: "is skipped if no manager claims a lock", history: run(manager2()), want: record.Skipped,
 			evidence: []string{`^no manager claims to own anything$`},
 		},
 		{
@@ -206,7 +206,7 @@ func TestInstantClaimOnAHeldLockFails(t *testing.T) {
 }
 
 func TestKeyOutsideTheDeclaredPrefixIsNamed(t *testing.T) {
-	declared := func(r *record.Record) { r.Things = []string{"/locks/l/", "/locks/other/"} }
+	declared := func(r *record.Record) { r.LockPrefixes = []string{"/locks/l/", "/locks/other/"} }
 	locks := func(prefix string) event {
 		return logged(func(l *delivery.Log) { l.Locks = []delivery.Range{{Key: prefix, End: prefix + "~"}} })
 	}
@@ -271,7 +271,7 @@ func TestClaimWithoutKeyFails(t *testing.T) {
 		},
 		{
 			name:    "fails and lists the declared lock prefixes if the key lies outside all of them",
-			history: run(owns("alpha", 1, 10, 20), func(r *record.Record) { r.Things = []string{"/leaders/l/", "/locks/m/"} }),
+			history: run(owns("alpha", 1, 10, 20), func(r *record.Record) { r.LockPrefixes = []string{"/leaders/l/", "/locks/m/"} }),
 			want:    record.Failed, evidence: []string{`no such key existed below /leaders/l/ or /locks/m/ `},
 		},
 		{
@@ -350,7 +350,7 @@ func TestClaimWithoutKeyFails(t *testing.T) {
 // When a lease is revoked, its owner must notice within 6.2 s: 4 s until the next renewal, 2 s to reach a member, and 0.2 s of normal lag.
 // When only the key is deleted, renewals still succeed, so the owner gets the lease's whole TTL to notice.
 func TestRevokedClaimHasGracePeriod(t *testing.T) {
-	require.Equal(t, at(6.2), run().Bounds().Told())
+	require.Equal(t, at(6.2), run().Bounds().RevocationNotice())
 	claimed := func(to float64, more ...event) *record.Record {
 		return run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, to), all(more...))
 	}
@@ -482,7 +482,7 @@ func TestEachFailedManagerHasVerdict(t *testing.T) {
 	var got []string
 	for _, v := range Judge(run(seen("alpha", 20, 0.1, "t", "1"), commit("beta", 20, "t", "1"), manager2(show("beta", 20.1, "t", "1")))) {
 		if v.Outcome == record.Failed {
-			got = append(got, fmt.Sprintf("%d %s %s", v.Manager, v.Oracle, v.Cluster))
+			got = append(got, fmt.Sprintf("%d %s %s", v.Manager, v.Check, v.Cluster))
 		}
 	}
 	require.Equal(t, []string{"0 freshness beta", "2 freshness alpha"}, got)

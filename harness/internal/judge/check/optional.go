@@ -7,14 +7,14 @@ type optional interface{ applies(*manager) bool }
 
 // isJudgedBy reports whether the run gets a verdict from the check o. A trial gets one only from [Recovery], because it is too short for
 // the other checks.
-func (m *manager) isJudgedBy(o Oracle) bool {
+func (m *manager) isJudgedBy(o Check) bool {
 	if m.Trial != nil {
 		return o == Recovery{} && m.Trial.Job == nil // a job is judged separately, when it exits
 	}
 	return m.hasEvidenceFor(o)
 }
 
-func (m *manager) hasEvidenceFor(o Oracle) bool {
+func (m *manager) hasEvidenceFor(o Check) bool {
 	one, isOptional := o.(optional)
 	return !isOptional || one.applies(m)
 }

@@ -43,7 +43,7 @@ func (o OwnKeys) judge(m *manager) []record.Verdict {
 
 		v := failed(o, rule.OwnKeyLate, f.worst.cluster, f.worst.at, "%s", f.evidence(m))
 		v.Finding = finding
-		v.Wrong = f.periods
+		v.Violations = f.periods
 		if f.worst.limit.Why == whyNextRefresh {
 			v.Trigger = rule.LeaseLost
 		}
@@ -121,7 +121,7 @@ func (o OwnKeys) needs(m *manager, w Wait) []Need {
 				since = max(since, f.From+5*m.Timing.Election)
 			}
 		}
-		awaitsRenewal := m.isBlackBox() && upkeep.Keys+len(m.Things) > 0 && upkeep.Renewed < since
+		awaitsRenewal := m.isBlackBox() && upkeep.Keys+len(m.LockPrefixes) > 0 && upkeep.Renewed < since
 		if awaitsRenewal && (m.End <= due || !t.inOutage()) {
 			needs = append(needs, Need{What: what, Until: due + m.Bounds().Expiry() + m.Bounds().Registered()})
 		}
@@ -159,7 +159,7 @@ func (t *tenure) upkeep() delivery.Upkeep {
 
 // keyPollLag returns how long the harness may take to notice that a key has appeared or disappeared. It polls the keys once per election
 // timeout.
-func (m *manager) keyPollLag() time.Duration { return m.Timing.Election + m.Bounds().Calm() }
+func (m *manager) keyPollLag() time.Duration { return m.Timing.Election + m.Bounds().DeliveryTime() }
 
 // describeOtherClose returns a clause that names another manager that was closing when a key disappeared, or "" if there was none.
 func (m *manager) describeOtherClose(at time.Duration) string {

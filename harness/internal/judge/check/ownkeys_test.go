@@ -33,7 +33,7 @@ func TestOwnKeysMustAppearAfterStart(t *testing.T) {
 	checkHistories(t, OwnKeys{}, []verdictCase{
 		{
 			name:    "is skipped for a manager without keys of its own",
-			history: run(), want: record.NotAsked, evidence: []string{`^the manager keeps no keys`},
+			history: run(), want: record.Skipped, evidence: []string{`^the manager keeps no keys`},
 		},
 		{
 			name:    "passes if no key is ever missing",
@@ -273,7 +273,9 @@ func TestMissingKeyHasThreeNames(t *testing.T) {
 }
 
 func TestFaultsThatRestartTheLimitLeaveKeyUntested(t *testing.T) {
-	brief := func(from float64) event { return fault("alpha", "DropProgress", from, from+0.001, record.Allowance{}) }
+	brief := func(from float64) event {
+		return fault("alpha", "DropProgress", from, from+0.001, record.FailoverBound{})
+	}
 	taken := func(r *record.Record) { r.Taken = []record.Taken{{Cluster: "alpha", Key: "/own", At: at(2)}} }
 	r := run(missing("alpha", 1), taken, missing("alpha", 2, "/own"), brief(10), brief(20), brief(30), brief(40), missing("alpha", 48))
 
@@ -305,7 +307,7 @@ func TestRepeatedOutagesLeaveKeyUntested(t *testing.T) {
 func TestCleanedUpKeyIsUntestedUnlessBackInTime(t *testing.T) {
 	cleanup := func(to time.Duration) event {
 		return func(r *record.Record) {
-			r.Told = map[string]*delivery.Log{"alpha": {Cleanups: []delivery.Cleanup{{Key: "/own", From: at(20), To: to}}}}
+			r.Deliveries = map[string]*delivery.Log{"alpha": {Cleanups: []delivery.Cleanup{{Key: "/own", From: at(20), To: to}}}}
 		}
 	}
 	closes := func(r *record.Record) { r.ManagerClose = at(19) }

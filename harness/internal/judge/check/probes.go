@@ -103,14 +103,14 @@ func probeSpan(p record.Probe) disruption.Span {
 // exemptSpans returns the periods in which the instance's probes may fail, whether or not it is the leader.
 func exemptSpans(r *record.Record) disruption.Spans {
 	unsampled := *r
-	// Leave out the probes, so that Trouble derives its Late periods only from the control client's delays.
+	// Leave out the probes, so that Disruptions derives its Late periods only from the control client's delays.
 	unsampled.Probes = nil
 	var all []disruption.Span
 	for _, c := range r.Clusters {
 		if !slices.ContainsFunc(r.Tenures, func(t record.Tenure) bool { return t.Cluster == c.Name }) {
 			continue
 		}
-		was := unsampled.Trouble(c.Name)
+		was := unsampled.Disruptions(c.Name)
 		all = slices.Concat(all, was.Recovering(), was.ClientFaults, was.ReadOnly, soleEndpointFaults(r, c.Name))
 		for _, late := range was.Late {
 			// One probe may need several etcd requests, so a delay well below the probe's timeout can already make it fail.
@@ -130,7 +130,7 @@ func slowReads(r *record.Record) (slow []disruption.Span) {
 		return nil
 	}
 	prompt := []time.Duration{0, r.End}
-	for _, s := range r.Sights {
+	for _, s := range r.ControlReads {
 		if s.Revision == 0 && s.Answered >= 0 && s.Answered-s.Sent <= ProbeInterval {
 			prompt = append(prompt, s.Sent)
 		}
@@ -167,7 +167,7 @@ func unseenFaultSpans(r *record.Record) (recovering []disruption.Span) {
 // instance has several endpoints. It infers them from the reads of the control client, which has the same endpoints.
 func soleEndpointFaults(r *record.Record, cluster string) (faults []disruption.Span) {
 	only := ""
-	for _, s := range r.Sights {
+	for _, s := range r.ControlReads {
 		switch {
 		case s.Cluster != cluster:
 		case only == "":
@@ -199,7 +199,7 @@ func deletions(r *record.Record) (deleted []disruption.Span) {
 			return later.Cluster == c.Cluster && later.Subject == c.Subject && later.Value != ""
 		}
 		if next := slices.IndexFunc(r.Commits[i:], rewrites); next >= 0 {
-			s.To = r.Commits[i+next].At + r.Bounds().Usual()
+			s.To = r.Commits[i+next].At + r.Bounds().SteadyStateLimit()
 		}
 		deleted = append(deleted, s)
 	}
@@ -232,7 +232,7 @@ func leaderSpans(r *record.Record) disruption.Spans {
 	excused := exemptSpans(r)
 	for _, s := range disruption.Union(owned) {
 		if s.From > r.ManagerReady { // the instance took over from another leader
-			s.From += r.Bounds().Regain(1)
+			s.From += r.Bounds().FailoverBound(1)
 		}
 		settled = append(settled, excused.Without(s)...)
 	}

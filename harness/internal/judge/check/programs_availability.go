@@ -52,7 +52,7 @@ func (o Availability) outageVerdict(m *manager, outage []record.Probe) record.Ve
 				at, what = f.To, "ended"
 			}
 			// Prefer a fault that was active at the first failure. Otherwise choose the fault that ended last.
-			if active := f.InForce(first.From); at <= first.From && (active || at >= changed) {
+			if active := f.IsActive(first.From); at <= first.From && (active || at >= changed) {
 				cluster, trigger, when = t.cluster, f.Name, fmt.Sprintf("%s or more after %s %s", brief(first.From-at), f.Text, what)
 				if changed = at; active {
 					changed = first.From
@@ -64,7 +64,7 @@ func (o Availability) outageVerdict(m *manager, outage []record.Probe) record.Ve
 		"%d of %d probes failed %s, although the control client could read\nthe last, at %s: %s\n%s",
 		len(failures), len(outage), when, record.Stamp(last.From), last.Error, m.Situation(cluster, first.From))
 	v.Trigger = trigger
-	v.Wrong = []record.Wrong{{Cluster: cluster, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "probes failed"}}
+	v.Violations = []record.Violation{{Cluster: cluster, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "probes failed"}}
 	return v
 }
 
@@ -121,11 +121,11 @@ func (Availability) needs(m *manager, w Wait) []Need {
 	case StageFault:
 		count := m.probesSince(w.Active)
 		noneWillCount := count == 0 && m.End > m.Deadline(w.Cluster, w.Active)+2*ProbeTimeout
-		enough = count >= ProbeWindow || noneWillCount || m.Lost(w.Cluster, record.LostReach)
+		enough = count >= ProbeWindow || noneWillCount || m.Lost(w.Cluster, record.Outage)
 	case StageEnd:
 		deleted := slices.ContainsFunc(m.Commits, func(c record.Commit) bool { return c.Value == "" })
 		probeIsView := len(m.Probes) > 0 && m.Probes[0].View
-		untested := slices.ContainsFunc(m.Checks, func(e record.Expectation) bool { return e.Oracle == rule.Impact })
+		untested := slices.ContainsFunc(m.Requirements, func(e record.Requirement) bool { return e.Check == rule.Impact })
 		exempt := deleted && probeIsView || untested
 		answers := slices.ContainsFunc(m.all, func(one *manager) bool {
 			recent := ProbesSince(one.Probes, w.From)

@@ -56,7 +56,7 @@ func TestAvailabilityCountsFailuresPerWindow(t *testing.T) {
 		},
 		{
 			name:    "is skipped if an outage leaves fewer than 20 probes that count",
-			history: run(noReads("alpha", 10, 42), runProbes()), want: record.NotAsked,
+			history: run(noReads("alpha", 10, 42), runProbes()), want: record.Skipped,
 			evidence: []string{"takes 20 probes"},
 		},
 	})
@@ -65,11 +65,11 @@ func TestAvailabilityCountsFailuresPerWindow(t *testing.T) {
 func TestAvailabilityExcusesProbes(t *testing.T) {
 	outage := runProbes(probeTimes(20, 26)...)
 	onlyM1 := func(r *record.Record) {
-		r.Sights = slices.DeleteFunc(r.Sights, func(s record.Sight) bool { return s.Member != "m1" })
+		r.ControlReads = slices.DeleteFunc(r.ControlReads, func(s record.ControlRead) bool { return s.Member != "m1" })
 	}
 	restart := func(r *record.Record) {
-		allowance := record.Allowance{Name: record.Promised, Recovery: at(10)}
-		r.Faults = append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1}, From: at(19), To: at(19), Allowance: allowance})
+		allowance := record.FailoverBound{Name: record.UserLimit, Recovery: at(10)}
+		r.Faults = append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1}, From: at(19), To: at(19), Bound: allowance})
 	}
 	deleted := all(commit("alpha", 19.9, "b", ""), commit("alpha", 26, "b", "2"))
 	answers := controlReads("alpha", 0, 50, 0)
@@ -166,7 +166,9 @@ func TestAvailabilityOfStandbys(t *testing.T) {
 }
 
 func TestFreshnessOfSampledView(t *testing.T) {
-	rest := func(r *record.Record) { r.Rests = []record.Rest{{Cluster: "alpha", From: at(15), To: at(19)}} }
+	rest := func(r *record.Record) {
+		r.LoadPauses = []record.LoadPause{{Cluster: "alpha", From: at(15), To: at(19)}}
+	}
 	late := func(lag float64) event { return seen("alpha", 20, lag, "b", "1") }
 	checkHistories(t, Freshness{}, []verdictCase{
 		{

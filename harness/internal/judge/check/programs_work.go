@@ -56,25 +56,25 @@ func checkUnlockedWork(managers []*manager) (wrong []violation) {
 // because the harness sees each change of the holder a little late.
 func (m *manager) holderSpans(turns []record.Turn) spans {
 	b, lock := m.Bounds(), m.Lock
-	held := append(m.leaderless(lock.Cluster), span{To: lock.From + b.Calm()})
+	held := append(m.leaderless(lock.Cluster), span{To: lock.From + b.DeliveryTime()})
 	for _, t := range turns {
 		if t.Manager != m.Manager && t.Manager != 0 {
 			continue
 		}
-		to := m.Ended(t.To) + b.Calm()
+		to := m.Ended(t.To) + b.DeliveryTime()
 		if slices.ContainsFunc(m.Taken, func(k record.Taken) bool {
 			return k.Cluster == lock.Cluster && k.Key == t.Key && between(k.At, t.From, to)
 		}) {
 			// A fault deleted the key, and the holder finds that out only at its next renewal or when its lease would expire.
-			to += max(b.Told(), b.Timing.LeaseTTL)
+			to += max(b.RevocationNotice(), b.Timing.LeaseTTL)
 		}
-		held = append(held, span{From: t.From - b.Calm(), To: to})
+		held = append(held, span{From: t.From - b.DeliveryTime(), To: to})
 	}
 	if log := m.DeliveryLog(lock.Cluster); log != nil {
 		// The harness polls the lock's keys, and can miss a short turn. So each put of a lock key also counts as a turn.
 		for _, put := range log.LockPuts {
 			if (delivery.Range{Key: lock.Key, End: lock.End}).Has(put.Key) {
-				held = append(held, span{From: put.At - b.Calm(), To: put.At + b.Calm()})
+				held = append(held, span{From: put.At - b.DeliveryTime(), To: put.At + b.DeliveryTime()})
 			}
 		}
 	}
@@ -127,13 +127,13 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 	}
 	lock := "the lock"
 	if len(m.all[0].Owned) > 0 {
-		lock = m.all[0].Owned[0].Thing.String()
+		lock = m.all[0].Owned[0].Lock.String()
 	}
 	return violation{
 		finding: findingFalseClaim, rule: rule.WithoutLock, cluster: m.Lock.Cluster, at: first.To, excess: max(off, last.To-first.From),
 		text: text,
-		period: &record.Wrong{
-			Cluster: m.Lock.Cluster, Thing: lock, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
+		period: &record.Violation{
+			Cluster: m.Lock.Cluster, Lock: lock, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
 		},
 	}
 }

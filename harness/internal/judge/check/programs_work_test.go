@@ -11,7 +11,7 @@ import (
 
 // withLock records that the harness discovered at 1 s that the program uses the prefix /locks/l/ as a lock.
 func withLock(r *record.Record) {
-	r.Lock, r.Things = record.Lock{Cluster: "alpha", Key: "/locks/l/", End: "/locks/l0", From: at(1)}, []string{"/locks/l/"}
+	r.Lock, r.LockPrefixes = record.Lock{Cluster: "alpha", Key: "/locks/l/", End: "/locks/l0", From: at(1)}, []string{"/locks/l/"}
 }
 
 // queued gives a manager a key in the lock's queue of waiters. The key with the lowest lease ID is first in the queue.
@@ -100,7 +100,7 @@ func TestOnlyTheHolderMayWork(t *testing.T) {
 		{
 			name: "passes if an instance holds the lock too briefly for the harness to see its key", want: record.Passed,
 			history: run(withLock, prints(30), func(r *record.Record) {
-				r.Told = map[string]*delivery.Log{"alpha": {LockPuts: []delivery.Put{{Key: key(1), At: at(29.99)}}}}
+				r.Deliveries = map[string]*delivery.Log{"alpha": {LockPuts: []delivery.Put{{Key: key(1), At: at(29.99)}}}}
 			}),
 		},
 		{

@@ -32,7 +32,7 @@ func (o Promises) judge(m *manager) []record.Verdict {
 		if n := len(unexplained); n > 1 {
 			evidence += fmt.Sprintf("; this is the first of %d violations", n)
 		}
-		return only(record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: evidence})
+		return only(record.Verdict{Check: o.Name(), Outcome: record.NotJudged, Evidence: evidence})
 	case len(m.Broken) > 0:
 		return only(passed(o, "%s broken by %s, on purpose", format.Plural(len(m.Broken), "promise", "promises"),
 			m.withholdingFault(m.Broken[0].Cluster, m.Broken[0].At)))

@@ -15,12 +15,12 @@ func brokenGuarantee(cluster string, when float64, problem string) event {
 
 func TestBrokenWatchGuaranteeIsNotJudged(t *testing.T) {
 	withhold := func(from, to float64) event {
-		return all(fault("alpha", "WithholdEvents", from, to, record.Allowance{}), func(r *record.Record) {
+		return all(fault("alpha", "WithholdEvents", from, to, record.FailoverBound{}), func(r *record.Record) {
 			withEffect(record.Withheld, "m2")(r)
 		})
 	}
 	checkHistories(t, Promises{}, []verdictCase{
-		{name: "is skipped if the manager had no watch", history: run(traffic("alpha", 20, 1, 0, 9)), want: record.NotAsked},
+		{name: "is skipped if the manager had no watch", history: run(traffic("alpha", 20, 1, 0, 9)), want: record.Skipped},
 		{
 			name: "passes if etcd kept every guarantee of its watches", history: run(traffic("alpha", 20, 1, 1, 9)), want: record.Passed,
 			evidence: []string{`ordered, unique, atomic and complete`},

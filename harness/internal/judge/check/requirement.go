@@ -13,17 +13,17 @@ import (
 // that stays in place. Begin with [JudgeRequirement]. Each outcome is a pure function of the record up to the end of the wait. An unmet
 // requirement never fails a run by itself; see [runstate.Missed].
 
-// JudgeRequirement returns the outcome of a requirement. If an idle timeout has the outcome [record.NotAsked], the evidence is a reason to
+// JudgeRequirement returns the outcome of a requirement. If an idle timeout has the outcome [record.Skipped], the evidence is a reason to
 // skip the run. JudgeRequirement ignores entries that the view has dropped, because only the finished record, which [JudgeRequirements]
 // uses, can prove a drop.
-func JudgeRequirement(whole *record.Record, q requirement.Requirement) record.Expectation {
+func JudgeRequirement(whole *record.Record, q requirement.Requirement) record.Requirement {
 	return judgeRequirement(whole, q, false)
 }
 
-func judgeRequirement(whole *record.Record, q requirement.Requirement, dropsFacts bool) record.Expectation {
+func judgeRequirement(whole *record.Record, q requirement.Requirement, dropsFacts bool) record.Requirement {
 	r := recordFor(whole, q, dropsFacts)
 
-	var e record.Expectation
+	var e record.Requirement
 	switch q.Name {
 	case runstate.Recovery.String(), runstate.Measured.String():
 		e = stopwatch(r, q).Line
@@ -47,8 +47,8 @@ func recordFor(whole *record.Record, q requirement.Requirement, dropsFacts bool)
 
 // JudgeRequirements judges every requirement again from the finished record. It returns a copy of r.Checks with the new outcomes, and the
 // reasons for which requirements skip the run.
-func JudgeRequirements(r *record.Record) (checks []record.Expectation, skips []string) {
-	checks = slices.Clone(r.Checks)
+func JudgeRequirements(r *record.Record) (checks []record.Requirement, skips []string) {
+	checks = slices.Clone(r.Requirements)
 	dropsFacts := len(r.Scenario.Requirements) > 0 && DropsFacts(r)
 	for _, q := range r.Scenario.Requirements {
 		e := judgeRequirement(r, q, dropsFacts)
@@ -75,6 +75,6 @@ func DropsFacts(r *record.Record) bool {
 }
 
 // IsSkip reports whether an outcome of [JudgeRequirement] means that the scenario does not apply to the manager.
-func IsSkip(e record.Expectation) bool {
-	return e.Oracle == runstate.IdleTimeoutReported.String() && e.Outcome == record.NotAsked
+func IsSkip(e record.Requirement) bool {
+	return e.Check == runstate.IdleTimeoutReported.String() && e.Outcome == record.Skipped
 }

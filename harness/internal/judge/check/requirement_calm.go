@@ -10,15 +10,16 @@ import (
 )
 
 // calm requires that the view has never been staler than allowed since the fault began.
-func calm(r *record.Record, q requirement.Requirement) record.Expectation {
+func calm(r *record.Record, q requirement.Requirement) record.Requirement {
 	worst, allowed := stalest(r, q)
 	age := record.Stamp(worst.Staleness)
 	limit := record.Stamp(allowed)
 
-	e := runstate.Expectation(runstate.Calm, q.Cluster, record.Passed, "%s at most %s stale of %s allowed", q.Cluster, age, limit)
+	e := runstate.NewRequirement(runstate.Calm, q.Cluster, record.Passed, "%s at most %s stale of %s allowed", q.Cluster, age, limit)
 	if worst.Staleness > allowed {
 		situation := r.Situation(q.Cluster, worst.At)
-		e = runstate.Expectation(runstate.Calm, q.Cluster, runstate.Missed, "%s %s stale, allowed %s: %s", q.Cluster, age, limit, situation)
+		e = runstate.NewRequirement(runstate.Calm, q.Cluster, runstate.Missed, "%s %s stale, allowed %s: %s",
+			q.Cluster, age, limit, situation)
 	}
 	e.Fresh = true
 	return e
@@ -28,7 +29,7 @@ func calm(r *record.Record, q requirement.Requirement) record.Expectation {
 // tighter user limit.
 func IsNearlyCalm(r *record.Record, q requirement.Requirement) bool {
 	worst, _ := stalest(recordAt(r, q), q)
-	return worst.Staleness <= disruption.WithoutUserLimit(q.Timing).Usual()
+	return worst.Staleness <= disruption.WithoutUserLimit(q.Timing).SteadyStateLimit()
 }
 
 // stalest returns the point since the fault began at which the view was closest to its limit, or furthest beyond it.
@@ -41,11 +42,11 @@ func stalest(r *record.Record, q requirement.Requirement) (worst record.Point, a
 }
 
 // judgeSteady requires that the cluster has kept its leader since the fault began.
-func judgeSteady(r *record.Record, q requirement.Requirement) record.Expectation {
-	e := runstate.Expectation(runstate.Steady, q.Cluster, record.Passed, "%s kept its leader", q.Cluster)
+func judgeSteady(r *record.Record, q requirement.Requirement) record.Requirement {
+	e := runstate.NewRequirement(runstate.Steady, q.Cluster, record.Passed, "%s kept its leader", q.Cluster)
 	for _, l := range r.Leaders {
 		if l.Cluster == q.Cluster && l.At > q.Fault.From {
-			e = runstate.Expectation(runstate.Steady, q.Cluster, runstate.Missed, "%s: leader %q at %s, although members were only slow",
+			e = runstate.NewRequirement(runstate.Steady, q.Cluster, runstate.Missed, "%s: leader %q at %s, although members were only slow",
 				q.Cluster, l.Member, record.Stamp(l.At))
 		}
 	}

@@ -14,10 +14,10 @@ import (
 )
 
 // idleTimeout requires that the manager has reported an idle timeout, if a watch was silent for long enough.
-func idleTimeout(r *record.Record, q requirement.Requirement) record.Expectation {
+func idleTimeout(r *record.Record, q requirement.Requirement) record.Requirement {
 	const addMethod = "if that is its idle timeout, give the error the method IdleTimeout() time.Duration, or set IdleUnreported"
-	verdict := func(outcome record.Outcome, text string, args ...any) record.Expectation {
-		return runstate.Expectation(runstate.IdleTimeoutReported, q.Cluster, outcome, text, args...)
+	verdict := func(outcome record.Outcome, text string, args ...any) record.Requirement {
+		return runstate.NewRequirement(runstate.IdleTimeoutReported, q.Cluster, outcome, text, args...)
 	}
 
 	timeout := r.Timing.IdleTimeout
@@ -33,36 +33,36 @@ func idleTimeout(r *record.Record, q requirement.Requirement) record.Expectation
 	case s.endedWatch:
 		return verdict(record.Passed, "ended its silent watch on %s in time", q.Cluster)
 	case q.Repeated:
-		return verdict(record.NotAsked, "its idle timeout fired, but no later report was seen in time: either its timer is not set to "+
+		return verdict(record.Skipped, "its idle timeout fired, but no later report was seen in time: either its timer is not set to "+
 			"the same timeout again, or it repeats an equal error, which does not change its view")
 	case s.otherError != nil && reached && !r.Timing.IdleUnreported:
 		return verdict(runstate.Missed, "after %s of silence the view of %s had the error %q; %s",
 			record.Stamp(s.longest), q.Cluster, s.otherError.Text, addMethod)
 	case s.isBusy && !reached && !s.ended:
-		return verdict(record.NotAsked, "the workload's updates kept the watches on %s busy, "+
+		return verdict(record.Skipped, "the workload's updates kept the watches on %s busy, "+
 			"so none was silent for the idle timeout of %v; call PauseLoad before the fault", q.Cluster, timeout)
 	case s.otherError != nil && s.ended && !r.Timing.IdleUnreported:
-		return verdict(record.NotAsked, "the manager gave up its watch before its idle timeout of %v, with the error %q; %s",
+		return verdict(record.Skipped, "the manager gave up its watch before its idle timeout of %v, with the error %q; %s",
 			timeout, s.otherError.Text, addMethod)
 	case s.moved && !reached:
-		return verdict(record.NotAsked, "the manager left the silent member before its idle timeout of %v", timeout)
+		return verdict(record.Skipped, "the manager left the silent member before its idle timeout of %v", timeout)
 	case s.moved || s.longest > timeout+r.Bounds().IdleLate():
 		return verdict(runstate.Missed, "no view of %s reported an idle timeout after %s of silence; %s",
 			q.Cluster, record.Stamp(s.longest), r.Situation(q.Cluster, r.End))
 	case missesWatches(r, q):
-		return verdict(record.NotAsked, "the client had no watch on a member that %s hit", q.Fault.Text)
+		return verdict(record.Skipped, "the client had no watch on a member that %s hit", q.Fault.Text)
 	case s.ownKey != "":
-		return verdict(record.NotAsked, "the client's own writes to %s keep its watch busy, so it is never silent for its idle timeout "+
+		return verdict(record.Skipped, "the client's own writes to %s keep its watch busy, so it is never silent for its idle timeout "+
 			"of %v", format.Value(s.ownKey), timeout)
 	}
-	return verdict(record.NotAsked, "no watch on %s was silent for the idle timeout of %v during %s", q.Cluster, timeout, q.Fault.Text)
+	return verdict(record.Skipped, "no watch on %s was silent for the idle timeout of %v during %s", q.Cluster, timeout, q.Fault.Text)
 }
 
 // missesWatches reports whether the fault of a requirement hit members, and none of those served a watch.
 func missesWatches(r *record.Record, q requirement.Requirement) bool {
 	var hit []string
 	for _, f := range r.FaultsOn(q.Cluster) {
-		if f.InForce(q.At) {
+		if f.IsActive(q.At) {
 			hit = append(hit, f.Hurt()...)
 		}
 	}
@@ -123,7 +123,7 @@ func IsTimeout(r *record.Record, silence time.Duration) bool {
 func EndedSilentWatch(r *record.Record, cluster, key string, during disruption.Span) bool {
 	late := r.Bounds().IdleLate()
 	timedOut := func(of string, lastResponse, closed time.Duration) bool {
-		isOfKey := (key == "" || key == of) && !r.OfThing(record.Watch{Key: of})
+		isOfKey := (key == "" || key == of) && !r.IsLockWatch(record.Watch{Key: of})
 		silence := closed - lastResponse
 		inTime := r.Timing.IdleTimeout/2-late <= silence && silence <= r.Timing.IdleTimeout+late
 		return isOfKey && inTime && disruption.Spans{during}.Contains(closed)
@@ -157,7 +157,7 @@ type silence struct {
 func silenceSince(r *record.Record, cluster string, since time.Duration) silence {
 	s := silence{moved: len(r.Moved(cluster, since, r.End)) > 0}
 	s.ended = s.moved
-	s.isBusy = !slices.ContainsFunc(r.Rests, func(rest record.Rest) bool { return rest.Cluster == cluster && rest.To < 0 })
+	s.isBusy = !slices.ContainsFunc(r.LoadPauses, func(rest record.LoadPause) bool { return rest.Cluster == cluster && rest.To < 0 })
 	s.endedWatch = r.Timing.IdleUnreported && EndedSilentWatch(r, cluster, "", disruption.Span{From: since, To: r.End})
 
 	var previous time.Duration // the time of the last idle timeout that was reported before since
@@ -175,7 +175,7 @@ func silenceSince(r *record.Record, cluster string, since time.Duration) silence
 	}
 
 	for _, w := range r.Watches {
-		if w.Cluster != cluster || r.OfThing(w) {
+		if w.Cluster != cluster || r.IsLockWatch(w) {
 			continue
 		}
 		s.ended = s.ended || w.Closed >= since
@@ -198,12 +198,12 @@ func silenceSince(r *record.Record, cluster string, since time.Duration) silence
 // managers write during a load pause, so a manager must have written that key.
 func keyChangedDuringPause(r *record.Record, cluster string) string {
 	log := r.DeliveryLog(cluster)
-	pause := slices.IndexFunc(r.Rests, func(rest record.Rest) bool { return rest.Cluster == cluster && rest.To < 0 })
+	pause := slices.IndexFunc(r.LoadPauses, func(rest record.LoadPause) bool { return rest.Cluster == cluster && rest.To < 0 })
 	if log == nil || pause < 0 {
 		return ""
 	}
 
-	quietFrom := r.Rests[pause].From + r.Bounds().Calm()
+	quietFrom := r.LoadPauses[pause].From + r.Bounds().DeliveryTime()
 	for _, u := range slices.Backward(log.Updates) {
 		if u.At <= quietFrom {
 			break

@@ -20,7 +20,7 @@ func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
 		return func(r *record.Record) {
 			r.Viewless = true
 			read := delivery.Update{Range: delivery.Range{End: "\x00"}, At: at, Revision: 1}
-			r.Told = map[string]*delivery.Log{"alpha": {Updates: []delivery.Update{read}}}
+			r.Deliveries = map[string]*delivery.Log{"alpha": {Updates: []delivery.Update{read}}}
 		}
 	}
 	stopCommits := func(r *record.Record) {
@@ -34,10 +34,10 @@ func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
 		want   record.Outcome
 	}{
 		"passes with a delivery during the fault":          {deliverAt(30 * s), record.Passed},
-		"not tested with a delivery only before the fault": {deliverAt(10 * s), record.NotAsked},
-		"not tested with a delivery only after the wait":   {deliverAt(70 * s), record.NotAsked},
-		"not tested with a delivery caused by the heal":    {deliverAt(60 * s), record.NotAsked},
-		"not tested if nothing is committed":               {stopCommits, record.NotAsked},
+		"not tested with a delivery only before the fault": {deliverAt(10 * s), record.Skipped},
+		"not tested with a delivery only after the wait":   {deliverAt(70 * s), record.Skipped},
+		"not tested with a delivery caused by the heal":    {deliverAt(60 * s), record.Skipped},
+		"not tested if nothing is committed":               {stopCommits, record.Skipped},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := recordWithSilences()
@@ -45,7 +45,7 @@ func TestRecoveryWithoutProofIsNotTested(t *testing.T) {
 			e := JudgeRequirement(r, untilHeal(r, runstate.Recovery))
 
 			require.Equal(t, c.want, e.Outcome, e.Evidence)
-			if c.want == record.NotAsked {
+			if c.want == record.Skipped {
 				require.Equal(t, rule.Untested, e.Rule)
 				require.Zero(t, e.Bound, "the result must have no recovery time")
 			}

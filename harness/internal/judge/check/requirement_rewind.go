@@ -55,7 +55,7 @@ func recordAt(whole *record.Record, q requirement.Requirement) *record.Record {
 	}
 	reopen(&r.ManagerClose)
 	r.Faults = changed(r.Faults, func(f *record.Fault) { reopen(&f.To) })
-	r.Rests = changed(r.Rests, func(s *record.Rest) { reopen(&s.To) })
+	r.LoadPauses = changed(r.LoadPauses, func(s *record.LoadPause) { reopen(&s.To) })
 	r.Tenures = changed(r.Tenures, func(t *record.Tenure) { reopen(&t.To) })
 	r.Watches = changed(r.Watches, func(w *record.Watch) { rewind(w, q.At) })
 	return r

@@ -18,7 +18,7 @@ type Reading struct {
 	// Recovery has the time and the limit to report. Its Took is negative unless the view has recovered.
 	disruption.Recovery
 	// Line is what the timeline shows.
-	Line record.Expectation
+	Line record.Requirement
 }
 
 // Stopwatch measures the recovery that a scenario has waited for. Like [JudgeRequirement], it ignores entries that the view has dropped.
@@ -56,7 +56,7 @@ func (r Reading) IsUndecided() bool { return !r.IsFresh() && r.IsStalling() && !
 // IsOverdue reports whether the view missed its limit.
 func (r Reading) IsOverdue() bool { return !r.IsInTime() && !r.IsUntested() && !r.IsUndecided() }
 
-func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.Expectation {
+func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.Requirement {
 	name, cluster := runstate.Recovery, q.Cluster
 	if q.Name == runstate.Measured.String() {
 		name = runstate.Measured
@@ -64,12 +64,12 @@ func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.
 	took := record.Stamp(r.Took)
 	limit := record.Stamp(r.Limit)
 
-	var e record.Expectation
+	var e record.Requirement
 	switch {
 	case r.IsInTime():
-		e = runstate.Expectation(name, cluster, record.Passed, "%s fresh again after %s of %s allowed", cluster, took, limit)
+		e = runstate.NewRequirement(name, cluster, record.Passed, "%s fresh again after %s of %s allowed", cluster, took, limit)
 	case r.IsUntested():
-		e = runstate.Expectation(name, cluster, record.NotAsked,
+		e = runstate.NewRequirement(name, cluster, record.Skipped,
 			"whether the view of %s recovers from %s: no new update reached the client", cluster, q.Fault.Text)
 		e.Rule = rule.Untested
 		e.Verdict.Cluster = cluster
@@ -77,13 +77,13 @@ func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.
 	case r.IsUndecided():
 		e = StillStalling(name, r.Recovery)
 	case r.IsFresh():
-		e = runstate.Expectation(name, cluster, runstate.Missed, "%s stayed fresh only after %s, allowed %s", cluster, took, limit)
+		e = runstate.NewRequirement(name, cluster, runstate.Missed, "%s stayed fresh only after %s, allowed %s", cluster, took, limit)
 	default:
-		e = runstate.Expectation(name, cluster, runstate.Missed, "%s not fresh again within %s", cluster, limit)
+		e = runstate.NewRequirement(name, cluster, runstate.Missed, "%s not fresh again within %s", cluster, limit)
 	}
 
 	if name == runstate.Measured {
-		e.Outcome = record.NotAsked
+		e.Outcome = record.Skipped
 	} else if r.IsOverdue() {
 		e.Evidence += ": " + rec.Situation(cluster, rec.End)
 	}
@@ -106,7 +106,7 @@ func worstRecovery(rec *record.Record, q requirement.Requirement, all []disrupti
 		return -1
 	}
 	whole := disruption.Recovery{Limit: q.Deadline - q.Fault.From, Took: took(q.Fault.From), Waited: rec.End - q.Fault.From}
-	if promised := q.Fault.Promised; promised > 0 && whole.Took <= promised {
+	if promised := q.Fault.UserLimit; promised > 0 && whole.Took <= promised {
 		whole.Limit = promised
 	}
 
@@ -135,7 +135,7 @@ func worstRecovery(rec *record.Record, q requirement.Requirement, all []disrupti
 		case last:
 			since := max(r.Since, q.Fault.From)
 			total := took(since)
-			if total > r.Limit && r.Bound != record.Promised {
+			if total > r.Limit && r.Bound != record.UserLimit {
 				r.Limit += r.From - since
 			}
 			if 0 <= total && total <= r.Limit {
@@ -155,8 +155,8 @@ func worstRecovery(rec *record.Record, q requirement.Requirement, all []disrupti
 }
 
 // StillStalling returns a "not judged" outcome for a view that kept stalling, and whose limit was too long for the run to wait for.
-func StillStalling(oracle runstate.Requirement, r disruption.Recovery) record.Expectation {
-	return runstate.Expectation(oracle, r.Cluster, record.NotJudged,
+func StillStalling(checkName runstate.Requirement, r disruption.Recovery) record.Requirement {
+	return runstate.NewRequirement(checkName, r.Cluster, record.NotJudged,
 		"the view of %s had stalled %d times in %s, and its limit of %s takes too long to wait for; set a shorter one with --within %s=30s",
 		r.Cluster, len(r.Stalls), r.Waited.Round(time.Second), r.Limit.Round(time.Second), r.Fault)
 }

@@ -28,7 +28,7 @@ func recordWithSilences(stalls ...record.Silence) *record.Record {
 			Leaders:  []record.Leader{{Cluster: "alpha", Member: "m1"}},
 			Faults: []record.Fault{{
 				Name: "HangDisk", Text: "HangDisk(alpha/m1)", Scope: record.ScopeOf("alpha", 0, "m1"), From: 20 * s, To: 60 * s,
-				Allowance: record.Allowance{Name: "hung leader", Recovery: 8 * s},
+				Bound: record.FailoverBound{Name: "hung leader", Recovery: 8 * s},
 			}},
 		},
 		Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
@@ -101,7 +101,7 @@ func TestRecoveryIsComparedWithItsBound(t *testing.T) {
 			e := JudgeRequirement(r, untilHeal(r, runstate.Recovery))
 			require.Equal(t, c.outcome, e.Outcome, e.Evidence)
 			require.Contains(t, e.Evidence, c.evidence)
-			require.Equal(t, record.NotAsked, JudgeRequirement(r, untilHeal(r, runstate.Measured)).Outcome)
+			require.Equal(t, record.Skipped, JudgeRequirement(r, untilHeal(r, runstate.Measured)).Outcome)
 			require.Equal(t, recordWithSilences(c.stalls...), r, "the record was changed")
 		})
 	}
@@ -149,7 +149,7 @@ func TestIdleTimeoutNeedsReportAfterSilence(t *testing.T) {
 		},
 		{
 			"is skipped if the manager moves its watch before the timeout",
-			movedAt(29 * s), nil, record.NotAsked, "left the silent member before",
+			movedAt(29 * s), nil, record.Skipped, "left the silent member before",
 		},
 		{
 			"fails if the manager reports an error that is not marked as an idle timeout",
@@ -161,11 +161,11 @@ func TestIdleTimeoutNeedsReportAfterSilence(t *testing.T) {
 		},
 		{
 			"is skipped if the silence is shorter than the timeout",
-			silentUntil(29 * s), nil, record.NotAsked, "kept the watches on alpha busy",
+			silentUntil(29 * s), nil, record.Skipped, "kept the watches on alpha busy",
 		},
 		{
 			"is skipped if the manager reports another error during a short silence and keeps its watch",
-			silentUntil(29 * s), other, record.NotAsked, "call PauseLoad",
+			silentUntil(29 * s), other, record.Skipped, "call PauseLoad",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -181,9 +181,9 @@ func TestIdleTimeoutNeedsReportAfterSilence(t *testing.T) {
 
 func TestOnlyOlderRecordsKeepTheirVerdicts(t *testing.T) {
 	r := recordWithSilences(record.Silence{From: 20 * s, To: 29 * s})
-	r.Checks = []record.Expectation{runstate.Expectation(runstate.Recovery, "alpha", record.Passed, "as stored")}
+	r.Requirements = []record.Requirement{runstate.NewRequirement(runstate.Recovery, "alpha", record.Passed, "as stored")}
 	checks, _ := JudgeRequirements(r)
-	require.Equal(t, r.Checks, checks)
+	require.Equal(t, r.Requirements, checks)
 
 	q := untilHeal(r, runstate.Recovery)
 	q.Check = 0

@@ -40,7 +40,7 @@ func commitsThenRestore() event {
 	return all(
 		commit("alpha", 10, "t", "9"), commit("alpha", 11, "b", "x"), showAt("alpha", 10, "t", "9", 1), showAt("alpha", 11, "b", "x", 2),
 		commit("alpha", 12, "t", "10"), commit("alpha", 13, "b", "y"), showAt("alpha", 12, "t", "10", 3), showAt("alpha", 13, "b", "y", 4),
-		restored(20, 2, map[string]string{"t": "9", "b": "x"}), fault("alpha", "Restore", 20, 20, record.Allowance{Recovery: at(5)}),
+		restored(20, 2, map[string]string{"t": "9", "b": "x"}), fault("alpha", "Restore", 20, 20, record.FailoverBound{Recovery: at(5)}),
 	)
 }
 
@@ -140,7 +140,7 @@ func TestRestoreWithoutRevisionDrop(t *testing.T) {
 func TestViewFollowsRestoresOneByOne(t *testing.T) {
 	first := all(
 		commitsThenRestore(), commitAfterRestore(21, "t", "11", 3),
-		restored(22, 2, map[string]string{"t": "9", "b": "x"}), fault("alpha", "Restore", 22, 22, record.Allowance{Recovery: at(5)}),
+		restored(22, 2, map[string]string{"t": "9", "b": "x"}), fault("alpha", "Restore", 22, 22, record.FailoverBound{Recovery: at(5)}),
 		func(r *record.Record) {
 			r.Views = append(r.Views, record.View{At: at(23), Cluster: "alpha", Revision: 3, Changes: []record.Change{
 				{Subject: subject("b"), Value: "x"}, {Subject: subject("t"), Value: "11"},

@@ -32,10 +32,10 @@ func TestHistoriesHaveRoundBounds(t *testing.T) {
 	require.NoError(t, timing().Check())
 	b := bound.Bounds{Timing: timing()}
 	for name, bounds := range map[string][2]time.Duration{
-		"usual":      {b.Usual(), 2 * time.Second},
-		"T":          {b.Regain(1), 4 * time.Second},
-		"calm":       {b.Calm(), 200 * time.Millisecond},
-		"failover":   {b.Failover(), 8 * time.Second},
+		"usual":      {b.SteadyStateLimit(), 2 * time.Second},
+		"T":          {b.FailoverBound(1), 4 * time.Second},
+		"calm":       {b.DeliveryTime(), 200 * time.Millisecond},
+		"failover":   {b.FaultEstimate(), 8 * time.Second},
 		"start of 3": {b.Start(3), 6200 * time.Millisecond},
 		"registered": {b.Registered(), 6200 * time.Millisecond},
 		"close":      {b.Close(), 2 * time.Second},
@@ -149,17 +149,17 @@ func all(events ...event) event {
 
 // hang adds a fault in which the disk of m1 hangs. The fault has its own failover bound of 8 s.
 func hang(cluster string, from, to float64) event {
-	return fault(cluster, "HangDisk", from, to, record.Allowance{Name: "hung leader", Recovery: 8 * time.Second})
+	return fault(cluster, "HangDisk", from, to, record.FailoverBound{Name: "hung leader", Recovery: 8 * time.Second})
 }
 
 // blackhole adds a fault on m1 that has the default failover bound, which is 4 s in these histories.
 func blackhole(cluster string, from, to float64) event {
-	return fault(cluster, "Blackhole", from, to, record.Allowance{})
+	return fault(cluster, "Blackhole", from, to, record.FailoverBound{})
 }
 
 // slowDisk adds a fault that delays the control client's reads by 250 ms. That delay raises the staleness limit by 250 ms.
 func slowDisk(cluster string, from, to float64) event {
-	return all(fault(cluster, "SlowDisk", from, to, record.Allowance{}), controlReads(cluster, from, to, 0.25))
+	return all(fault(cluster, "SlowDisk", from, to, record.FailoverBound{}), controlReads(cluster, from, to, 0.25))
 }
 
 // controlReads adds reads of the control client through all members of a cluster, twice a second. Each read is answered after lag seconds,
@@ -172,7 +172,7 @@ func controlReads(cluster string, from, to, lag float64) event {
 				answered = -1
 			}
 			for _, m := range []string{"m1", "m2", "m3"} {
-				r.Sights = append(r.Sights, record.Sight{Cluster: cluster, Member: m, Sent: at(when), Answered: answered})
+				r.ControlReads = append(r.ControlReads, record.ControlRead{Cluster: cluster, Member: m, Sent: at(when), Answered: answered})
 			}
 		}
 	}
@@ -181,19 +181,19 @@ func controlReads(cluster string, from, to, lag float64) event {
 // noLease is a period in which the control client could not hold a lease in a cluster, although it could read.
 func noLease(cluster string, from, to float64) event {
 	return func(r *record.Record) {
-		for _, s := range run(controlReads(cluster, from, to, -1), controlReads(cluster, to, to+1, 0)).Sights {
+		for _, s := range run(controlReads(cluster, from, to, -1), controlReads(cluster, to, to+1, 0)).ControlReads {
 			s.Lease = true
-			r.Sights = append(r.Sights, s)
+			r.ControlReads = append(r.ControlReads, s)
 		}
 	}
 }
 
 //go:noinline
-func fault(cluster, name string, from, to float64, a record.Allowance) event {
+func fault(cluster, name string, from, to float64, a record.FailoverBound) event {
 	return func(r *record.Record) {
 		r.Faults = append(r.Faults, record.Fault{
 			Name: name, Text: fmt.Sprintf("%s(%s/m1)", name, cluster), Scope: record.ScopeOf(cluster, 0, "m1"),
-			Allowance: a, From: at(from), To: at(to),
+			Bound: a, From: at(from), To: at(to),
 		})
 	}
 }
@@ -209,7 +209,7 @@ func withEffect(e record.Effect, members ...string) event {
 
 // mute is a fault that silences m2.
 func mute(cluster string, from, to float64) event {
-	return all(fault(cluster, "Freeze", from, to, record.Allowance{}), withEffect(record.Silent, "m2"))
+	return all(fault(cluster, "Freeze", from, to, record.FailoverBound{}), withEffect(record.Silent, "m2"))
 }
 
 // noReads adds an outage, which is a period in which a fault keeps the control client from reading from a cluster.
@@ -271,10 +271,10 @@ type verdictCase struct {
 }
 
 // judge returns a check's first verdict.
-func judge(o Oracle, r *record.Record) record.Verdict { return o.judge(newManagers(r)[0])[0] }
+func judge(o Check, r *record.Record) record.Verdict { return o.judge(newManagers(r)[0])[0] }
 
 // checkHistories runs the check o twice on each history. Both verdicts must be equal, and must have the row's outcome and evidence.
-func checkHistories(t *testing.T, o Oracle, judgements []verdictCase) {
+func checkHistories(t *testing.T, o Check, judgements []verdictCase) {
 	t.Helper()
 	require.Contains(t, All(), o, "no run is judged by this check")
 	for _, j := range judgements {
@@ -283,7 +283,7 @@ func checkHistories(t *testing.T, o Oracle, judgements []verdictCase) {
 			require.NotEmpty(t, j.want, "the row must state the outcome that it expects in want")
 			v := judge(o, j.history)
 			require.Equal(t, v, judge(o, j.history), "judged twice")
-			require.Equal(t, o.Name(), v.Oracle)
+			require.Equal(t, o.Name(), v.Check)
 			require.Equal(t, j.want, v.Outcome, v.Evidence)
 			if v.Outcome == record.Failed {
 				require.NotEmpty(t, rule.Failures[v.Rule], "%q needs a row in rule.Failures", v.Rule)
@@ -296,7 +296,7 @@ func checkHistories(t *testing.T, o Oracle, judgements []verdictCase) {
 	}
 }
 
-func TestOracleNamesAndEmptyRecord(t *testing.T) {
+func TestCheckNamesAndEmptyRecord(t *testing.T) {
 	names := map[string]bool{}
 	empty := &record.Record{Run: &record.Run{Timing: timing()}, ManagerStart: -1, ManagerClose: -1, ManagerClosed: -1}
 	for _, o := range All() {
@@ -304,15 +304,15 @@ func TestOracleNamesAndEmptyRecord(t *testing.T) {
 		require.False(t, names[o.Name()], "two oracles are called %q", o.Name())
 		names[o.Name()] = true
 		v := judge(o, empty)
-		require.Contains(t, []record.Outcome{record.Passed, record.NotAsked}, v.Outcome, "of a record of nothing: %s", v)
+		require.Contains(t, []record.Outcome{record.Passed, record.Skipped}, v.Outcome, "of a record of nothing: %s", v)
 		require.NotEmpty(t, v.Evidence, o.Name())
 	}
 	require.Len(t, names, 15)
 }
 
-func TestJudgeRunsEveryOracleInOrder(t *testing.T) {
+func TestJudgeRunsEveryCheckInOrder(t *testing.T) {
 	verdicts := Judge(run(runProbes()))
-	forPrograms := slices.DeleteFunc(All(), func(o Oracle) bool { return o == EndState{} || o == Recovery{} })
+	forPrograms := slices.DeleteFunc(All(), func(o Check) bool { return o == EndState{} || o == Recovery{} })
 	require.Len(t, verdicts, len(forPrograms))
 	for i, o := range forPrograms {
 		require.Equal(t, judge(o, run(runProbes())), verdicts[i])
@@ -324,13 +324,13 @@ func failures(r *record.Record) []string {
 	var names []string
 	for _, v := range Judge(r) {
 		if v.Outcome == record.Failed {
-			names = append(names, v.Oracle)
+			names = append(names, v.Check)
 		}
 	}
 	return names
 }
 
-func TestOneBugFailsOneOracle(t *testing.T) {
+func TestOneBugFailsOneCheck(t *testing.T) {
 	for _, test := range []struct {
 		name    string
 		history *record.Record

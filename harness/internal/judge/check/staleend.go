@@ -26,12 +26,12 @@ func (m *manager) staleEnds() (verdicts []record.Verdict) {
 		points := t.staleness()
 		age := points[len(points)-1].Staleness
 		excused := limit.Any || age <= limit.Max
-		if age <= m.Bounds().Usual() || !excused {
+		if age <= m.Bounds().SteadyStateLimit() || !excused {
 			continue
 		}
 
 		verdicts = append(verdicts, m.labelWithManager(record.Verdict{
-			Oracle: runstate.Fresh.String(), Outcome: record.NotAsked, Rule: rule.Untested, Cluster: t.cluster, At: end,
+			Check: runstate.Fresh.String(), Outcome: record.Skipped, Rule: rule.Untested, Cluster: t.cluster, At: end,
 			Evidence: fmt.Sprintf("whether the view of %s recovers: it was %s old at the end, which was excused (%s)",
 				t.cluster, brief(age), limit.Why),
 		}))
@@ -43,6 +43,6 @@ func (m *manager) staleEnds() (verdicts []record.Verdict) {
 // purpose, and do not expect a fresh view.
 func (t *tenure) wasNeverHealthy() bool {
 	return slices.ContainsFunc(t.FaultsOn(t.cluster), func(f record.Fault) bool {
-		return f.InForce(t.span.From) && f.InForce(t.span.To)
+		return f.IsActive(t.span.From) && f.IsActive(t.span.To)
 	})
 }

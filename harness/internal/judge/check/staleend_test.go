@@ -12,7 +12,7 @@ import (
 
 // The manager is closed at 50 s. A row's want is a part of the expected "not tested" note, or empty if there must be no note.
 func TestExcusedStaleEndIsNotTested(t *testing.T) {
-	lateFault := fault("alpha", "Kill", 46, never, record.Allowance{Recovery: at(10)})
+	lateFault := fault("alpha", "Kill", 46, never, record.FailoverBound{Recovery: at(10)})
 	for name, c := range map[string]struct {
 		history *record.Record
 		want    string

@@ -27,14 +27,14 @@ func formatCommit(c record.Commit) string {
 
 // staleVerdict returns the failed verdict for the worst violation of the staleness limit. The first line of its evidence gives the
 // staleness, the excess and the likely cause. Further lines give the manager's first error, the missing update and the limit.
-func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
+func (lc *limitCheck) staleVerdict(o Check, m *manager) record.Verdict {
 	l := lc.worst
 	u := m.withKey(record.Commit(*l.what.(*missingUpdate)))
 	since := m.lastChange(l.cluster, u.Subject, l.at)
 	// A delivery from an earlier tenure went to a view that the manager has discarded since.
 	tenure, _ := m.TenureAt(l.cluster, l.at)
 	u.Begun = max(u.Begun, tenure.From)
-	when, delivered := m.ToldAt(*u)
+	when, delivered := m.DeliveredAt(*u)
 	seen := delivered && when <= l.at
 	isVisible := true
 	if seen && !m.Viewless {
@@ -99,7 +99,7 @@ func (lc *limitCheck) staleVerdict(o Oracle, m *manager) record.Verdict {
 	v := failed(o, ruleName, l.cluster, l.at, "%s\nfrom %s to %s it lacked %s%s\n%s allowed from %s on: %s%s", text, record.Stamp(l.from),
 		m.formatTime(l.to), missing, m.describeHeal(l),
 		brief(l.worstLimit.Max), record.Stamp(l.worstLimit.From), l.worstLimit.Why, lc.countLine())
-	v.Trigger, v.Excess, v.Wrong = cmp.Or(first.kind, state), l.excess, lc.periods
+	v.Trigger, v.Excess, v.Violations = cmp.Or(first.kind, state), l.excess, lc.periods
 	return v
 }
 
@@ -165,7 +165,7 @@ func (m *manager) describeWatches(l measurement, delivered bool) (parts []string
 // that it was the leader. name is the kind of the fault, or else "deposed leader". Both results are empty for a healthy member.
 func (m *manager) describeMember(cluster, member string, at time.Duration) (name, wrong string) {
 	for _, f := range runstate.HarmlessLast(m.FaultsOn(cluster)) {
-		if f.InForce(at) && slices.Contains(f.Hurt(), member) {
+		if f.IsActive(at) && slices.Contains(f.Hurt(), member) {
 			name, wrong = f.Name, fmt.Sprintf(", %s since %s", f.Word, record.Stamp(f.From))
 			break
 		}

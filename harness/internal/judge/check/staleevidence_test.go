@@ -29,7 +29,7 @@ func delivers(when float64, revision int64) event {
 		for i := range r.Commits {
 			r.Commits[i].Key = "/k"
 		}
-		r.Told = map[string]*delivery.Log{"alpha": {Updates: []delivery.Update{{
+		r.Deliveries = map[string]*delivery.Log{"alpha": {Updates: []delivery.Update{{
 			Range: delivery.Range{Key: "/k"}, At: at(when),
 			Revision: revision,
 		}}}}

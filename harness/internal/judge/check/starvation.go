@@ -15,14 +15,14 @@ func (t *tenure) starvation() time.Duration {
 		return 0
 	}
 
-	i := slices.IndexFunc(t.times.Unreadable, func(s span) bool { return s.To == t.End })
+	i := slices.IndexFunc(t.times.Outages, func(s span) bool { return s.To == t.End })
 	if i < 0 {
 		return 0
 	}
-	outage := t.times.Unreadable[i]
+	outage := t.times.Outages[i]
 	since := max(0, outage.From-disruption.ControlTimeout(t.Timing))
 
-	for _, s := range t.Sights {
+	for _, s := range t.ControlReads {
 		wasAnswering := s.Cluster == t.cluster && s.Answered >= since
 		if wasAnswering && t.isSpared(s.Member, since) {
 			return outage.Length()

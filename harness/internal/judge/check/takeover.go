@@ -36,7 +36,7 @@ func (m *manager) takeoverDeadline(w Wait) time.Duration {
 	if !claimed {
 		return w.From + m.Bounds().Takeover()
 	}
-	return latestRecoveryDeadline(m.openTenures(w.Cluster), w) + m.Bounds().Takeover() + m.Bounds().Calm()
+	return latestRecoveryDeadline(m.openTenures(w.Cluster), w) + m.Bounds().Takeover() + m.Bounds().DeliveryTime()
 }
 
 // leaderNeeds keeps a fault active until the managers' recovery deadline, because a leader that still renews its lease may yet step down
@@ -59,13 +59,13 @@ func (m *manager) leaderNeeds(w Wait) []Need {
 // successorNeeds keeps the run going while a lock has lost its owner and has no new one, until the takeover is overdue. A lock that is
 // taken anew for each job only has to be taken once more, and may be free after that.
 func (m *manager) successorNeeds(w Wait) (needs []Need) {
-	if len(m.Things) == 0 {
+	if len(m.LockPrefixes) == 0 {
 		return nil
 	}
 	b, all := m.Bounds(), ownerships(m.all)
 	for _, c := range m.Clusters {
 		current := m.openTenures(c.Name)
-		for _, prefix := range m.Things {
+		for _, prefix := range m.LockPrefixes {
 			since, vacant := m.vacantSince(all, c.Name, prefix, w.From)
 			if !vacant {
 				continue
@@ -73,7 +73,7 @@ func (m *manager) successorNeeds(w Wait) (needs []Need) {
 			due := latestRecoveryDeadline(current, w)
 			// Cap the start of the wait, or owners that keep coming and going would prolong the run forever.
 			from := min(max(due, since), due+b.Expiry()+b.Registered())
-			needs = append(needs, Need{What: "a new owner", Until: from + b.Takeover() + b.Calm(), Always: !m.isBlackBox()})
+			needs = append(needs, Need{What: "a new owner", Until: from + b.Takeover() + b.DeliveryTime(), Always: !m.isBlackBox()})
 		}
 	}
 	return needs
@@ -107,7 +107,7 @@ func (m *manager) workNeeds(cluster string) []Need {
 	if !hasNewHolder || cluster != "" && cluster != m.Lock.Cluster {
 		return nil
 	}
-	calm, last := m.Bounds().Calm(), turns[len(turns)-1].From
+	calm, last := m.Bounds().DeliveryTime(), turns[len(turns)-1].From
 	// If the lock changes hands quickly, waiting for the latest holder might never end. Wait from the earliest recent takeover instead.
 	at := turns[1+slices.IndexFunc(turns[1:], func(t record.Turn) bool { return t.From >= last-6*calm })].From
 	worked := m.workedSince(at - calm)
@@ -148,7 +148,7 @@ func (m *manager) takenOver(w Wait) bool {
 	// take short turns can overlap. The new claim may therefore begin before since, if the former claim lasted until then.
 	return slices.ContainsFunc(others, func(o record.Ownership) bool {
 		return o.To >= w.From && slices.ContainsFunc(former, func(f record.Ownership) bool {
-			return f.Thing == o.Thing && (o.From >= since || f.To >= since)
+			return f.Lock == o.Lock && (o.From >= since || f.To >= since)
 		})
 	})
 }
@@ -184,7 +184,7 @@ func (o OneOwner) replicaNeeds(m *manager, w Wait) []Need {
 	})
 	pending := slices.ContainsFunc(o.judge(m), func(v record.Verdict) bool {
 		if v.Rule == rule.SuspendedLeader {
-			return slices.ContainsFunc(v.Wrong, func(wrong record.Wrong) bool { return m.End < wrong.To+quietTime })
+			return slices.ContainsFunc(v.Violations, func(wrong record.Violation) bool { return m.End < wrong.To+quietTime })
 		}
 		return v.Outcome == record.Failed && uncontended
 	})
@@ -204,5 +204,5 @@ func (m *manager) replicasSettle(w Wait) time.Duration {
 			last = max(last, min(o.From, w.From+2*m.Bounds().Takeover()))
 		}
 	}
-	return max(w.From, last+m.Bounds().Told())
+	return max(w.From, last+m.Bounds().RevocationNotice())
 }

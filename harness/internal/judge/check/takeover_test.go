@@ -6,7 +6,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func contested(r *record.Record) { r.Things = []string{"/locks/l/"} }
+func contested(r *record.Record) { r.LockPrefixes = []string{"/locks/l/"} }
 
 func TestOneOwnerWaitsForASuccessor(t *testing.T) {
 	active := all(contested, blackhole("alpha", 10, never))

@@ -37,7 +37,7 @@ func (o Recovery) verdict(m *manager) record.Verdict {
 	case recovered && t.Grace > 0 && t.Took(end) > t.Bound():
 		text := fmt.Sprintf("the limit of %s is too short to judge: after %s, it took %s to prove a recovery",
 			brief(t.Bound()), t.Event, brief(t.Took(end)))
-		return record.Verdict{Oracle: o.Name(), Outcome: record.NotJudged, Evidence: text}
+		return record.Verdict{Check: o.Name(), Outcome: record.NotJudged, Evidence: text}
 	case recovered:
 		return passed(o, "%s", formatUsage(t.Took(end), t.Bound()))
 	case t.From == 0 || end < t.From+t.Limit || len(gaps) == 0:
@@ -58,7 +58,7 @@ func (o Recovery) verdict(m *manager) record.Verdict {
 		v.Evidence += fmt.Sprintf("\nit also %s", strings.Join(texts[1:], ", and "))
 	}
 	v.Trigger = trial.Item{Fact: gaps[0].Fact}.String()
-	v.Wrong = []record.Wrong{{Cluster: gaps[0].Cluster, From: t.From, To: end, What: "it " + texts[0]}}
+	v.Violations = []record.Violation{{Cluster: gaps[0].Cluster, From: t.From, To: end, What: "it " + texts[0]}}
 	return v
 }
 

@@ -84,5 +84,5 @@ func TestRecoveryWaitsUntilItsLimit(t *testing.T) {
 func TestOnlyRecoveryJudgesATrial(t *testing.T) {
 	verdicts := Judge(run(trialWith(), runProbes(20, 21, 22)))
 	require.Len(t, verdicts, 1)
-	require.Equal(t, "recovery", verdicts[0].Oracle)
+	require.Equal(t, "recovery", verdicts[0].Check)
 }

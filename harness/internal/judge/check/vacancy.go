@@ -20,7 +20,7 @@ func (o *ownership) releaseTenure() *tenure {
 	if o.Granted {
 		return nil
 	}
-	calm := o.owner.Bounds().Calm()
+	calm := o.owner.Bounds().DeliveryTime()
 	for _, t := range o.owner.tenures {
 		if t.cluster != o.Cluster || o.From < t.From || o.From >= t.To {
 			continue
@@ -45,7 +45,7 @@ func (o *ownership) releasedCleanly() bool {
 
 	t := o.releaseTenure()
 	return t != nil && !t.disrupted.Contains(o.to) && !slices.ContainsFunc(t.Errors, func(e record.ViewError) bool {
-		return e.Cluster == o.Cluster && o.to <= e.At && e.At <= o.to+t.Bounds().Calm()
+		return e.Cluster == o.Cluster && o.to <= e.At && e.At <= o.to+t.Bounds().DeliveryTime()
 	})
 }
 
@@ -68,13 +68,13 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	}
 	since := o.to - lease.Renewed
 	// In real time, the claim may really have ended up to Slack after the harness last saw it, so check that time too.
-	troubled := t.disrupted.Contains(o.to) || t.disrupted.Contains(o.to+t.Timing.Slack)
-	if lease.Renewed < 0 || since > t.Timing.LeaseTTL/2 || troubled && since <= t.Timing.RequestTimeout {
+	disrupted := t.disrupted.Contains(o.to) || t.disrupted.Contains(o.to+t.Timing.Slack)
+	if lease.Renewed < 0 || since > t.Timing.LeaseTTL/2 || disrupted && since <= t.Timing.RequestTimeout {
 		return nil // renewals may have been failing for a long time, or none can have failed yet
 	}
 	until := o.owner.End
 	for _, other := range slices.Backward(all) {
-		if other.Cluster == o.Cluster && other.Thing == o.Thing && other.From > o.to {
+		if other.Cluster == o.Cluster && other.Lock == o.Lock && other.From > o.to {
 			until = other.From
 		}
 	}
@@ -83,8 +83,8 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 		state = "had only been granted"
 	}
 	text := fmt.Sprintf("%s gave up %s at %s, although its lease %s at %s (%s)",
-		o.owner.Who(), o.Thing, record.Stamp(o.to), state, record.Stamp(lease.Renewed), o.describeKey())
-	first := o.owner.firstError(o.Cluster, o.to, o.to+o.owner.Bounds().Calm())
+		o.owner.Who(), o.Lock, record.Stamp(o.to), state, record.Stamp(lease.Renewed), o.describeKey())
+	first := o.owner.firstError(o.Cluster, o.to, o.to+o.owner.Bounds().DeliveryTime())
 	if first.text != "" {
 		text += "\nits " + first.text
 	}
@@ -107,7 +107,7 @@ func checkVacancy(managers []*manager, all []*ownership) []violation {
 	for _, m := range managers {
 		before := f.worst
 		for _, t := range m.tenures {
-			for _, prefix := range m.Things {
+			for _, prefix := range m.LockPrefixes {
 				for _, s := range t.vacancies(all, prefix) {
 					f.add(t, s.segments(t), func(at time.Duration) (record.Limit, bool) {
 						return allowed, !t.startingOrRecovering.Contains(at)
@@ -125,7 +125,7 @@ func checkVacancy(managers []*manager, all []*ownership) []violation {
 	l := f.worst
 	owned := time.Duration(0) // when the last owner acquired the lock
 	for _, o := range all {
-		if o.Cluster == l.cluster && o.Thing.String() == l.what.String() && o.to <= l.from {
+		if o.Cluster == l.cluster && o.Lock.String() == l.what.String() && o.to <= l.from {
 			owned = o.From
 		}
 	}
@@ -146,7 +146,7 @@ func checkVacancy(managers []*manager, all []*ownership) []violation {
 		finding: findingNoOwner, trigger: trigger, cluster: l.cluster, at: l.at, excess: l.excess, text: text,
 		ending: endingAt(l.to, successor), lasted: l.to - l.from,
 		situation: fmt.Sprintf("%s could have taken over: %s", successor.Who(), successor.Situation(l.cluster, l.at)),
-		period:    &record.Wrong{Cluster: l.cluster, Thing: l.what.String(), From: l.at, To: l.to, What: "without an owner"},
+		period:    &record.Violation{Cluster: l.cluster, Lock: l.what.String(), From: l.at, To: l.to, What: "without an owner"},
 	}}
 }
 
@@ -162,7 +162,7 @@ func (t *tenure) vacancies(all []*ownership, prefix string) (vacant []absence) {
 		if o.Granted && to == o.Until {
 			to = max(o.From, to-t.Timing.LeaseTTL)
 		}
-		if name, owned = o.Thing.String(), append(owned, span{From: o.From, To: to}); o.isLeader {
+		if name, owned = o.Lock.String(), append(owned, span{From: o.From, To: to}); o.isLeader {
 			wanted = append(wanted, span{From: max(o.From, t.From), To: t.To})
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // lockRun returns a run in which the prefix /locks/l/ is declared as a lock, and the manager is closed at 100 s instead of 50 s.
 func lockRun(events ...event) *record.Record {
 	return run(append([]event{func(r *record.Record) {
-		r.Things = []string{"/locks/l/"}
+		r.LockPrefixes = []string{"/locks/l/"}
 		r.ManagerClose, r.ManagerClosed, r.End = at(100), at(100.1), at(101)
 	}}, events...)...)
 }
@@ -23,7 +23,7 @@ func hangManagerDisk(from, to float64) event {
 	return func(r *record.Record) {
 		r.Faults = append(r.Faults, record.Fault{
 			Text: "HangManagerDisk(1)", Scope: record.Scope{Manager: 1}, From: at(from), To: at(to),
-			Allowance: record.Allowance{Lasting: at(1000)},
+			Bound: record.FailoverBound{Lasting: at(1000)},
 		})
 	}
 }
@@ -225,7 +225,7 @@ func TestFindingsAreSortedByDuration(t *testing.T) {
 	}
 	var got []string
 	for _, v := range Judge(lockRun(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20.5), held("alpha", 2, 11, never), manager2(refused))) {
-		if v.Oracle == (OneOwner{}).Name() {
+		if v.Check == (OneOwner{}).Name() {
 			got = append(got, v.Finding+": "+v.Evidence)
 		}
 	}
@@ -257,7 +257,7 @@ func TestExcusedVacancyIsNotTested(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			untested := slices.DeleteFunc(Judge(c.history), func(v record.Verdict) bool {
-				return v.Rule != rule.Untested || v.Oracle != OneOwner{}.Name()
+				return v.Rule != rule.Untested || v.Check != OneOwner{}.Name()
 			})
 			if c.want == "" {
 				require.Empty(t, untested)

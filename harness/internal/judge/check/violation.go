@@ -18,11 +18,11 @@ type violation struct {
 	cluster   string
 	at        time.Duration
 	text      string
-	situation string        // the context to print; if empty, [record.Record.Situation] is used
-	excess    time.Duration // how long the violation lasted or how far it exceeded its limit, if known
-	period    *record.Wrong // when the violation began and ended; nil if that is not known
-	ending    string        // see [record.Verdict.Ending]
-	lasted    time.Duration // the whole length of a violation that has an ending
+	situation string            // the context to print; if empty, [record.Record.Situation] is used
+	excess    time.Duration     // how long the violation lasted or how far it exceeded its limit, if known
+	period    *record.Violation // when the violation began and ended; nil if that is not known
+	ending    string            // see [record.Verdict.Ending]
+	lasted    time.Duration     // the whole length of a violation that has an ending
 }
 
 // endingAt returns the Ending of a violation by some managers that lasted until the time to.
@@ -34,7 +34,7 @@ func endingAt(to time.Duration, by ...*manager) string {
 }
 
 // byRule returns a verdict for each violated rule, the worst first.
-func byRule(o Oracle, m *manager, wrong []violation) (verdicts []record.Verdict) {
+func byRule(o Check, m *manager, wrong []violation) (verdicts []record.Verdict) {
 	slices.SortStableFunc(wrong, worstFirst)
 	for _, alike := range groupByRule(wrong) {
 		verdicts = append(verdicts, worstVerdict(o, m, alike))
@@ -61,7 +61,7 @@ func worstFirst(a, b violation) int {
 
 // worstVerdict returns one failed verdict for a list of violations. Its evidence describes the violation with the largest excess, or the
 // earliest in a tie.
-func worstVerdict(o Oracle, m *manager, wrong []violation) record.Verdict {
+func worstVerdict(o Check, m *manager, wrong []violation) record.Verdict {
 	slices.SortStableFunc(wrong, worstFirst)
 	w := wrong[0]
 	evidence := fmt.Sprintf("%s: %s\n%s", w.cluster, w.text, cmp.Or(w.situation, m.Situation(w.cluster, w.at)))
@@ -81,7 +81,7 @@ func worstVerdict(o Oracle, m *manager, wrong []violation) record.Verdict {
 			v.Ending, v.LastedMs = one.ending, format.Ms(one.lasted)
 		}
 		if one.period != nil {
-			v.Wrong = append(v.Wrong, *one.period)
+			v.Violations = append(v.Violations, *one.period)
 		}
 	}
 	return v

@@ -20,7 +20,7 @@ func TestEachViolatedRuleHasItsVerdict(t *testing.T) {
 	}
 
 	for _, c := range []struct {
-		check   Oracle
+		check   Check
 		history *record.Record
 		want    []string
 	}{

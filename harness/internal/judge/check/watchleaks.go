@@ -161,7 +161,7 @@ func (m *manager) watchNeeds(w Wait) (needs []Need) {
 	// Ignore the user's limit here. It is about staleness, and may be as long as an hour.
 	b := disruption.WithoutUserLimit(m.Timing)
 	for _, t := range m.openTenures("") {
-		calm := min(t.recoveryDeadline(w), w.From+b.Regain(1)+b.Overtime()) + b.Usual()
+		calm := min(t.recoveryDeadline(w), w.From+b.FailoverBound(1)+b.Overtime()) + b.SteadyStateLimit()
 		start := t.ManagerStart
 		routine := min(t.Disturbed()-1, t.End)
 		if t.watchesIncrease(routine, t.End) {

@@ -63,7 +63,7 @@ func (t *tenure) moveReasons() (slow []span, why spans) {
 			slow = append(slow, s)
 			continue
 		}
-		why = append(why, span{From: fault.From, To: fault.To + b.Regain(1)})
+		why = append(why, span{From: fault.From, To: fault.To + b.FailoverBound(1)})
 	}
 	why = append(why, t.startup()...)
 	for _, l := range t.Leaders {

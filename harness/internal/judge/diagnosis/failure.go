@@ -21,18 +21,18 @@ type failure struct {
 	// faultStart is the latest start of a fault before the failure. lastChange is the latest start or end of a fault before the failure.
 	faultStart, lastChange time.Duration
 	// violation is the period in which the check was violated. It is zero if the verdict has no such period.
-	violation record.Wrong
+	violation record.Violation
 }
 
 func newFailure(r *record.Record, v record.Verdict) *failure {
 	f := &failure{Record: r, v: v, all: append([]*record.Record{r}, r.Others...)}
 	// Prefer the violation that starts at v.At, because an earlier violation may end at the same time.
-	i := slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From == v.At })
+	i := slices.IndexFunc(v.Violations, func(w record.Violation) bool { return w.From == v.At })
 	if i < 0 {
-		i = slices.IndexFunc(v.Wrong, func(w record.Wrong) bool { return w.From <= v.At && v.At <= w.To })
+		i = slices.IndexFunc(v.Violations, func(w record.Violation) bool { return w.From <= v.At && v.At <= w.To })
 	}
 	if i >= 0 {
-		f.violation = v.Wrong[i]
+		f.violation = v.Violations[i]
 	}
 	number := v.Manager
 	if len(f.violation.Managers) > 0 {
@@ -66,7 +66,7 @@ func newFailure(r *record.Record, v record.Verdict) *failure {
 func (f *failure) hasRule(rules ...string) bool { return slices.Contains(rules, f.v.Rule) }
 
 // fromCheck reports whether the verdict comes from one of the given checks.
-func (f *failure) fromCheck(checks ...string) bool { return slices.Contains(checks, f.v.Oracle) }
+func (f *failure) fromCheck(checks ...string) bool { return slices.Contains(checks, f.v.Check) }
 
 // viewWasStale holds if the client's data was too old, whether or not another cluster had a fault.
 func viewWasStale(f *failure) bool {
@@ -80,7 +80,7 @@ func viewWentBack(f *failure) bool { return f.fromCheck(rule.NoWayBack) && len(f
 func wasLate(f *failure) bool { return viewWasStale(f) || f.hasRule(rule.OwnKeyLate) }
 
 func wasUnavailable(f *failure) bool { return f.fromCheck(rule.Availability) }
-func crashed(f *failure) bool        { return f.v.Oracle == runstate.NoCrash.String() }
+func crashed(f *failure) bool        { return f.v.Check == runstate.NoCrash.String() }
 
 // of returns the same failure with the record of another client.
 func (f *failure) of(m *record.Record) *failure {

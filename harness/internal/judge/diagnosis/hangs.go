@@ -41,7 +41,7 @@ func (f *failure) followsHang(began time.Duration) bool {
 		return began < f.callBegan()
 	}
 
-	beganEarlier := f.v.At < began || slices.ContainsFunc(f.v.Wrong, func(w record.Wrong) bool { return w.From < began })
+	beganEarlier := f.v.At < began || slices.ContainsFunc(f.v.Violations, func(w record.Violation) bool { return w.From < began })
 	isUnsafe := f.fromCheck(rule.NothingLost, rule.NoWayBack) || f.hasRule(rule.TwoOwners, rule.WithoutKey)
 	return !beganEarlier && !isUnsafe && !crashed(f)
 }

@@ -61,7 +61,7 @@ func retriedAtOnce(f *failure) bool {
 func exceededAnyBackoff(f *failure) bool {
 	keys := map[string]bool{}
 	for _, w := range f.watches() {
-		if !f.OfThing(w) {
+		if !f.IsLockWatch(w) {
 			keys[w.Key] = true
 		}
 	}
@@ -85,7 +85,7 @@ func exceededBackoffOfEachWatch(f *failure) bool {
 // hadErrors reports whether the manager may have been getting errors in the second before the time at.
 func (f *failure) hadErrors(at time.Duration) bool {
 	recent := func(t time.Duration) bool { return at-time.Second <= t && t <= at }
-	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool { return fault.InForce(at) }) ||
+	return slices.ContainsFunc(f.faults(), func(fault record.Fault) bool { return fault.IsActive(at) }) ||
 		slices.ContainsFunc(f.log.Waits, func(w delivery.Wait) bool { return w.Failed && recent(w.To) }) ||
 		slices.ContainsFunc(f.log.Follows, func(p delivery.FollowPeriod) bool { return p.Lost && recent(p.To) })
 }
@@ -104,7 +104,7 @@ var falseHealth = rules{broke(rule.FalseClaim).unless(updateWasDelivered, checke
 
 // checkedRecently holds if the client had just made a linearizable read, which may have been its health check.
 func checkedRecently(f *failure) bool {
-	since := f.v.At - f.Bounds().Usual()
+	since := f.v.At - f.Bounds().SteadyStateLimit()
 	serializable := slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
 		return u.Serializable && between(u.At, since, f.v.At)
 	})
@@ -126,6 +126,6 @@ func wasSupervised(f *failure) bool { return f.v.Trigger == rule.Supervised }
 // fault has ended.
 func faultWasRecent(f *failure) bool {
 	return f.faultStart > 0 && slices.ContainsFunc(f.faults(), func(fault record.Fault) bool {
-		return between(f.v.At, fault.From, f.Ended(fault.To)+f.Bounds().Failover())
+		return between(f.v.At, fault.From, f.Ended(fault.To)+f.Bounds().FaultEstimate())
 	})
 }

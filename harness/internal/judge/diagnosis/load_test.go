@@ -32,7 +32,7 @@ func TestExitIsBlamedOnAnErrorOnlyNearAFault(t *testing.T) {
 				Run:     &record.Run{Timing: bound.Production(), End: 100 * time.Second, Faults: []record.Fault{kill}},
 				Manager: 1, Outlives: true, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
 			}
-			verdicts := []record.Verdict{{Oracle: runstate.NoCrash.String(), Outcome: record.Failed, Trigger: c.trigger, At: c.at}}
+			verdicts := []record.Verdict{{Check: runstate.NoCrash.String(), Outcome: record.Failed, Trigger: c.trigger, At: c.at}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
 		})
@@ -56,13 +56,13 @@ func TestBriefFloodOfRefusedWatchesLacksBackoff(t *testing.T) {
 			r := &record.Record{
 				Run:     &record.Run{Timing: bound.Production(), End: time.Minute, Faults: []record.Fault{reset}},
 				Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
-				Watches: slices.Repeat([]record.Watch{{Cluster: "alpha", Member: "m1", Key: "/a", Closed: at}}, c.open),
-				Traffic: []record.Traffic{{Cluster: "alpha", Second: 5, Watches: 200}},
-				Told:    map[string]*delivery.Log{"alpha": {}},
+				Watches:    slices.Repeat([]record.Watch{{Cluster: "alpha", Member: "m1", Key: "/a", Closed: at}}, c.open),
+				Traffic:    []record.Traffic{{Cluster: "alpha", Second: 5, Watches: 200}},
+				Deliveries: map[string]*delivery.Log{"alpha": {}},
 			}
 			r.DeliveryLog("alpha").Waits = []delivery.Wait{{Method: "watch", From: at, To: at, Failed: c.refused, Retried: c.refused}}
 
-			verdicts := []record.Verdict{{Oracle: "gentleness", Outcome: record.Failed, Rule: rule.TooManyWatches, At: at}}
+			verdicts := []record.Verdict{{Check: "gentleness", Outcome: record.Failed, Rule: rule.TooManyWatches, At: at}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
 		})

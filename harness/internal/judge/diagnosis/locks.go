@@ -51,7 +51,7 @@ func newSuspect(f *failure) suspect {
 	}
 	for _, h := range s.keys {
 		for _, l := range f.leases() {
-			if l.ID == h.Lease && h.From <= s.began+f.Bounds().Calm() {
+			if l.ID == h.Lease && h.From <= s.began+f.Bounds().DeliveryTime() {
 				s.key, s.lease = h, l
 			}
 		}
@@ -61,7 +61,7 @@ func newSuspect(f *failure) suspect {
 
 // isAbout reports whether a claim is on the lock of the violation.
 func (f *failure) isAbout(o record.Ownership) bool {
-	return o.Cluster == f.v.Cluster && o.Thing.String() == f.violation.Thing
+	return o.Cluster == f.v.Cluster && o.Lock.String() == f.violation.Lock
 }
 
 // lockKeys returns all keys that have existed for the lock that the violation concerns, in the order in which the harness saw them.
@@ -69,8 +69,8 @@ func (f *failure) lockKeys() []record.Holding {
 	var prefixes []string
 	for _, m := range f.all {
 		for _, o := range m.Owned {
-			if i := slices.IndexFunc(f.Things, func(p string) bool { return strings.HasPrefix(o.Key, p) }); i >= 0 && f.isAbout(o) {
-				prefixes = append(prefixes, f.Things[i])
+			if i := slices.IndexFunc(f.LockPrefixes, func(p string) bool { return strings.HasPrefix(o.Key, p) }); i >= 0 && f.isAbout(o) {
+				prefixes = append(prefixes, f.LockPrefixes[i])
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func (f *failure) actedIn(from, to time.Duration) bool {
 // queuedAt reports whether the suspect's key was still waiting in the lock's queue at the time at: an older key with a lease existed then,
 // and for a short while afterwards.
 func (s suspect) queuedAt(at time.Duration) bool {
-	later := at + s.Bounds().Calm()
+	later := at + s.Bounds().DeliveryTime()
 	return slices.ContainsFunc(s.keys, func(h record.Holding) bool {
 		isAhead := h.Lease != 0 && h.Created < s.key.Created
 		existed := h.From <= later && (h.To < 0 || later < h.To)
@@ -107,7 +107,7 @@ func (s suspect) queuedAt(at time.Duration) bool {
 // ttl returns the TTL of the lease of the client's key.
 func (s suspect) ttl() time.Duration {
 	for _, put := range slices.Backward(s.log.LockPuts) {
-		if put.Key == s.key.Key && put.At <= s.key.From+s.Bounds().Calm() && put.TTL > 0 {
+		if put.Key == s.key.Key && put.At <= s.key.From+s.Bounds().DeliveryTime() && put.TTL > 0 {
 			return put.TTL
 		}
 	}
@@ -117,7 +117,7 @@ func (s suspect) ttl() time.Duration {
 // lostItsKey holds if the client's key was gone when the violation began.
 func lostItsKey(f *failure) bool {
 	key := newSuspect(f).key
-	return key.Key != "" && between(key.To, 0, f.violation.From+f.Bounds().Calm())
+	return key.Key != "" && between(key.To, 0, f.violation.From+f.Bounds().DeliveryTime())
 }
 
 // keyExpired holds if the manager's key vanished because its lease expired, and not because it was deleted earlier. It allows some slack,
@@ -152,9 +152,9 @@ func findKeyWithoutLease(f *failure) string {
 	for _, h := range filter(f.lockKeys(), func(h record.Holding) bool { return f.existed(h, at) }) {
 		for _, writer := range writers {
 			put, removed := writer.log.LeaseRemoved(h.Key, at)
-			isThisKey := h.Lease == 0 || put >= h.From-f.Bounds().Calm()
+			isThisKey := h.Lease == 0 || put >= h.From-f.Bounds().DeliveryTime()
 			// A put without a lease may also be a way to release the lock, so it counts only if the manager kept acting as the holder.
-			if removed && isThisKey && writer.actedIn(put+f.Bounds().Calm(), f.End) {
+			if removed && isThisKey && writer.actedIn(put+f.Bounds().DeliveryTime(), f.End) {
 				return fmt.Sprintf("At %s it put the lock's key %s without a lease.", record.Stamp(put), format.Value(h.Key))
 			}
 
@@ -175,7 +175,7 @@ var lockHeldTooLong = rules{
 // clockCouldHaveStoppedIt holds if a local timer of one TTL would have stopped the manager in time: its lease expired, or it kept working
 // for longer than the lease could have lived.
 func clockCouldHaveStoppedIt(f *failure) bool {
-	s, calm := newSuspect(f), f.Bounds().Calm()
+	s, calm := newSuspect(f), f.Bounds().DeliveryTime()
 	outlivedLease := s.lease.Renewed <= s.key.To+calm && s.violation.To > s.lease.Renewed+s.ttl()+calm
 	return keyExpired(f) || outlivedLease
 }

@@ -109,7 +109,7 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 				log.Locks = []delivery.Range{{Key: "/l/", End: "/l0"}}
 				log.RecordResponse(1, &pb.PutRequest{Key: []byte("/l/1")}, &pb.PutResponse{})
 				log.Marks[0].At = second(1) // The put precedes the harness's discovery of the lock.
-				h.first.Told = map[string]*delivery.Log{"alpha": log}
+				h.first.Deliveries = map[string]*delivery.Log{"alpha": log}
 				h.work(h.first, 4, 25)
 			},
 		},

@@ -100,7 +100,7 @@ func (f *failure) slowRecoveries() (faults []string) {
 	}
 
 	recoveries := f.AllRecoveries("")
-	for _, stale := range f.v.Wrong {
+	for _, stale := range f.v.Violations {
 		i := slices.IndexFunc(recoveries, func(r disruption.Recovery) bool {
 			return r.Cluster == stale.Cluster && r.From <= stale.From && stale.To < r.End()
 		})
@@ -109,7 +109,7 @@ func (f *failure) slowRecoveries() (faults []string) {
 		}
 
 		r := recoveries[i]
-		missedDefault := r.Late && r.Bound != record.Promised
+		missedDefault := r.Late && r.Bound != record.UserLimit
 		recoveredAlone := !r.Healed && r.Lasting() >= 0 && f.hadFault(r)
 		if !missedDefault || !recoveredAlone {
 			return nil
@@ -124,7 +124,7 @@ func (f *failure) slowRecoveries() (faults []string) {
 // hadFault reports whether the fault behind the recovery r was still active when the view became fresh again.
 func (f *failure) hadFault(r disruption.Recovery) bool {
 	return slices.ContainsFunc(f.FaultsOn(r.Cluster), func(fault record.Fault) bool {
-		return fault.Name == r.Fault && fault.From <= r.From && fault.InForce(r.From+r.Took)
+		return fault.Name == r.Fault && fault.From <= r.From && fault.IsActive(r.From+r.Took)
 	})
 }
 

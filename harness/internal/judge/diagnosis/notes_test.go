@@ -46,7 +46,7 @@ func TestWithinIsNamedOnlyForUnaidedRecovery(t *testing.T) {
 	require.Contains(t, freshnessFailure(t, stalledUntil(second(45))).Symptom, "during HangDisk; to accept that, set Within")
 
 	promised := stalledUntil(second(45))
-	promised.Faults[0].Allowance = record.Allowance{Name: record.Promised, Recovery: second(20)}
+	promised.Faults[0].Bound = record.FailoverBound{Name: record.UserLimit, Recovery: second(20)}
 	for name, r := range map[string]*record.Record{
 		"does not suggest Within if the view recovers just as the fault ends": stalledUntil(second(60)),
 		"does not suggest Within if the view recovers after the fault":        stalledUntil(second(61)),
@@ -57,7 +57,7 @@ func TestWithinIsNamedOnlyForUnaidedRecovery(t *testing.T) {
 	}
 }
 
-func TestClientThatNeverConnectedIsToldSo(t *testing.T) {
+func TestSymptomOfClientThatNeverConnected(t *testing.T) {
 	r := stalledUntil(0)
 	r.Views = nil
 	v := freshnessFailure(t, r)

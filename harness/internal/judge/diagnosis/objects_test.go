@@ -14,23 +14,23 @@ import (
 // forgotten-finalizer have no row, because a controller without those bugs does not break their rules.
 func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 	type history func(*record.Record, *record.Verdict)
-	deeds := func(all ...record.Deed) history {
-		return func(r *record.Record, _ *record.Verdict) { r.Deeds = all }
+	objectWrites := func(all ...record.ControllerWrite) history {
+		return func(r *record.Record, _ *record.Verdict) { r.ControllerWrites = all }
 	}
-	child := func(name string, at int) record.Deed {
-		return record.Deed{Did: record.Created, Resource: "secrets", Name: name, UID: name, Owner: "parent", Done: second(at)}
+	child := func(name string, at int) record.ControllerWrite {
+		return record.ControllerWrite{Did: record.Created, Resource: "secrets", Name: name, UID: name, Owner: "parent", Done: second(at)}
 	}
 	// In this history, the replica's lease expires or is released at 20 s, and the replica writes from 30 s until the time last.
 	writes := func(released bool, last int) history {
 		return func(r *record.Record, v *record.Verdict) {
-			lease := record.Ownership{Cluster: "alpha", Thing: record.Subject{Name: "leader"}, To: -1, Until: second(20), Granted: true}
+			lease := record.Ownership{Cluster: "alpha", Lock: record.Subject{Name: "leader"}, To: -1, Until: second(20), Granted: true}
 			if released {
 				lease.To, lease.Until = second(20), second(28)
 			}
 			r.Owned = []record.Ownership{lease}
 			suspended := record.Scope{Cluster: "alpha", Harm: record.SuspendsClient}
 			r.Faults = []record.Fault{{From: second(10), To: second(30), Scope: suspended}}
-			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
+			v.Violations = []record.Violation{{Cluster: "alpha", Lock: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
 		}
 	}
 	// In this history, the lease of replica 2 expires at 20 s, and replica 2 releases it at the given time. Replica 1 takes the lease at 22
@@ -39,15 +39,15 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 		return func(r *record.Record, v *record.Verdict) {
 			lease := func(from, to, until int) record.Ownership {
 				return record.Ownership{
-					Cluster: "alpha", Thing: record.Subject{Name: "leader"}, From: second(from), To: second(to), Until: second(until),
+					Cluster: "alpha", Lock: record.Subject{Name: "leader"}, From: second(from), To: second(to), Until: second(until),
 					Granted: true,
 				}
 			}
 			r.Owned, r.Others[0].Owned = []record.Ownership{lease(22, -1, 38)}, []record.Ownership{lease(1, at, 20), lease(30, -1, 60)}
-			v.Wrong = []record.Wrong{{Cluster: "alpha", Thing: "leader", Managers: []int{1, 2}, From: second(30), To: second(38)}}
+			v.Violations = []record.Violation{{Cluster: "alpha", Lock: "leader", Managers: []int{1, 2}, From: second(30), To: second(38)}}
 		}
 	}
-	parent := record.Deed{Did: record.Created, UID: "parent", Foreign: true, Done: second(30)}
+	parent := record.ControllerWrite{Did: record.Created, UID: "parent", Foreign: true, Done: second(30)}
 	for _, c := range []struct {
 		diagnosis, rule, why string
 		bug, neighbour       history
@@ -58,12 +58,13 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 		{"lock-held-too-long", rule.WithoutLease, "it released its lease", writes(false, 38), writes(true, 38)},
 		{
 			"duplicate-child", rule.Duplicate, "its first child was deleted unseen",
-			deeds(child("a", 20), child("b", 30)), deeds(child("a", 20), child("a", 30)),
+			objectWrites(child("a", 20), child("b", 30)), objectWrites(child("a", 20), child("a", 30)),
 		},
-		{"unfinished-object", rule.Unfinished, "it never saw the parent", deeds(parent, child("a", 31)), deeds(parent)},
+		{"unfinished-object", rule.Unfinished, "it never saw the parent", objectWrites(parent, child("a", 31)), objectWrites(parent)},
 		{
 			"undone-write", rule.Undone, "it read the object again",
-			deeds(record.Deed{Undoes: "data", Done: second(30)}), deeds(record.Deed{Undoes: "data", Done: second(30), Checked: true}),
+			objectWrites(record.ControllerWrite{Undoes: "data", Done: second(30)}),
+			objectWrites(record.ControllerWrite{Undoes: "data", Done: second(30), Checked: true}),
 		},
 	} {
 		diagnose := func(h history) string {

@@ -30,7 +30,7 @@ func (f *failure) nameReload(v *record.Verdict) {
 func (f *failure) onset() (at time.Duration, exact bool) {
 	if !f.hasRule(rule.Ownerless) {
 		prompt := viewWasStale(f) || f.isLeftover()
-		return f.v.At, prompt || f.v.Oracle == runstate.Apply.String()
+		return f.v.At, prompt || f.v.Check == runstate.Apply.String()
 	}
 
 	tenure, _ := f.TenureAt(f.v.Cluster, f.v.At)
@@ -64,7 +64,7 @@ func (f *failure) lastReload(at time.Duration) (record.Reload, bool) {
 
 // follows reports whether a failure that began at the time at came soon after the reload e, with no fault that could explain it instead.
 func (f *failure) follows(e record.Reload, at time.Duration) bool {
-	if f.v.Oracle == runstate.Apply.String() {
+	if f.v.Check == runstate.Apply.String() {
 		return true
 	}
 	if f.isLeftover() {
@@ -72,7 +72,7 @@ func (f *failure) follows(e record.Reload, at time.Duration) bool {
 	}
 
 	// The window is generous, because a staleness limit applies again only once the control client has recovered.
-	soon := 2 * f.Bounds().Failover()
+	soon := 2 * f.Bounds().FaultEstimate()
 	calmFrom := e.At - soon
 	// A reload that changes this cluster ends the faults that made the reload necessary, so those faults do not count.
 	if e.Affects(f.v.Cluster) {

@@ -21,7 +21,7 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 	}
 	hung := on("m1", record.Crippled)
 	urgent := hung
-	urgent.Allowance = record.Allowance{Name: record.Promised, Recovery: 2 * time.Second}
+	urgent.Bound = record.FailoverBound{Name: record.UserLimit, Recovery: 2 * time.Second}
 
 	for _, c := range []struct {
 		name   string
@@ -54,7 +54,7 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 			}
 			c.change(r)
 
-			stale := record.Verdict{Oracle: check.Freshness{}.Name(), Rule: rule.StaleView, Cluster: "alpha", At: 20 * time.Second}
+			stale := record.Verdict{Check: check.Freshness{}.Name(), Rule: rule.StaleView, Cluster: "alpha", At: 20 * time.Second}
 			require.Equal(t, c.want, newFailure(r, stale).remedies())
 		})
 	}

@@ -78,11 +78,11 @@ func TestReturnNeedsAnEarlierBadCall(t *testing.T) {
 				},
 				Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
 				Connections: []record.Connection{{Cluster: "alpha", Member: "m2", Closed: -1}},
-				Told:        map[string]*delivery.Log{"alpha": log},
+				Deliveries:  map[string]*delivery.Log{"alpha": log},
 			}
 
 			verdicts := []record.Verdict{{
-				Oracle: check.Freshness{}.Name(), Rule: rule.StaleView, Outcome: record.Failed, Evidence: "stale", At: 33 * s,
+				Check: check.Freshness{}.Name(), Rule: rule.StaleView, Outcome: record.Failed, Evidence: "stale", At: 33 * s,
 			}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis, verdicts[0].Symptom)

@@ -38,7 +38,7 @@ func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 			subject, key, log := record.Subject{Name: "/k"}, delivery.Range{Key: "/k"}, delivery.New()
 			r := &record.Record{
 				Run: &record.Run{Timing: bound.Production(), End: c.end}, Manager: 1, ManagerClose: -1,
-				Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Told: map[string]*delivery.Log{"alpha": log},
+				Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Deliveries: map[string]*delivery.Log{"alpha": log},
 			}
 			show := func(at time.Duration, value string) {
 				r.Views = append(r.Views, record.View{At: at, Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: value}}})
@@ -64,7 +64,7 @@ func TestLateUpdateIsNotCalledIgnored(t *testing.T) {
 				show(c.gone, "")
 			}
 			verdicts := []record.Verdict{{
-				Oracle: check.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: deleted + 2*s,
+				Check: check.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: deleted + 2*s,
 			}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
@@ -105,7 +105,7 @@ func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 
 			r := &record.Record{
 				Run: &record.Run{Timing: bound.Production(), End: 60 * s}, Manager: 1, ManagerClose: -1,
-				Tenures: []record.Tenure{{Cluster: "alpha", From: c.tenure, To: -1}}, Told: map[string]*delivery.Log{"alpha": log},
+				Tenures: []record.Tenure{{Cluster: "alpha", From: c.tenure, To: -1}}, Deliveries: map[string]*delivery.Log{"alpha": log},
 				Views: []record.View{{At: s, Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: "1"}}}},
 			}
 			for n := 1; n <= 2; n++ {
@@ -119,7 +119,7 @@ func TestMergedSnapshotNeedsAnAppliedRead(t *testing.T) {
 			}
 
 			verdicts := []record.Verdict{{
-				Oracle: check.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: 8 * s,
+				Check: check.Freshness{}.Name(), Rule: rule.NotShown, Outcome: record.Failed, Evidence: "stale", At: 8 * s,
 			}}
 			Apply(r, verdicts)
 			require.Equal(t, c.want, verdicts[0].Diagnosis)
@@ -139,7 +139,7 @@ func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 		subject := record.Subject{Name: "/k"}
 		r := &record.Record{
 			Run: &record.Run{Timing: bound.Production(), End: second(60)}, Manager: 1, ManagerClose: -1,
-			Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Told: map[string]*delivery.Log{"alpha": log},
+			Tenures: []record.Tenure{{Cluster: "alpha", To: -1}}, Deliveries: map[string]*delivery.Log{"alpha": log},
 			Views: []record.View{
 				{At: second(1), Cluster: "alpha", Revision: 1, Changes: []record.Change{{Subject: subject, Value: "1"}}},
 				{At: second(4), Cluster: "alpha", Revision: 3},
@@ -149,7 +149,7 @@ func TestKeyThatSurvivesAReadIsAMergedSnapshot(t *testing.T) {
 			{Cluster: "alpha", Subject: subject, Key: "/k", Value: "1", Revision: 1},
 			{Cluster: "alpha", Subject: subject, Revision: 2, Begun: second(2), At: second(2)},
 		}
-		verdicts := []record.Verdict{{Oracle: check.NothingLost{}.Name(), Rule: rule.WrongRevision, Outcome: record.Failed, At: second(4)}}
+		verdicts := []record.Verdict{{Check: check.NothingLost{}.Name(), Rule: rule.WrongRevision, Outcome: record.Failed, At: second(4)}}
 		Apply(r, verdicts)
 		return verdicts[0].Diagnosis
 	}
@@ -193,14 +193,14 @@ func TestOldValuesAreNotCalledIgnored(t *testing.T) {
 		r.Timing = bound.Production()
 		r.End = time.Minute
 		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
-		r.Told = map[string]*delivery.Log{"alpha": log.Copy()}
+		r.Deliveries = map[string]*delivery.Log{"alpha": log.Copy()}
 		r.Views = []record.View{{At: second(1), Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: "1"}}}}
 		r.Commits = []record.Commit{
 			{Begun: second(1), At: second(1), Cluster: "alpha", Subject: subject, Key: "/k", Value: "1", Revision: 1},
 			{Begun: second(2), At: second(2), Cluster: "alpha", Subject: subject, Key: "/k", Value: "2", Revision: 2},
 		}
 
-		verdicts := []record.Verdict{{Oracle: "freshness", Rule: rule.NotShown, Outcome: record.Failed, At: second(5)}}
+		verdicts := []record.Verdict{{Check: "freshness", Rule: rule.NotShown, Outcome: record.Failed, At: second(5)}}
 		Apply(r, verdicts)
 		return verdicts[0].Diagnosis
 	}

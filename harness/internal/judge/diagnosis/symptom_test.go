@@ -32,22 +32,22 @@ func symptomOf(t *testing.T, v record.Verdict, lines ...string) string {
 
 func TestSymptomWithoutDiagnosisIsOneSentence(t *testing.T) {
 	const stale = "the view of alpha was 9s old, 7s more than allowed: its watch was on m1\nfrom 5.000s to 14.000s it lacked a key"
-	until := func(to time.Duration) []record.Wrong { return []record.Wrong{{From: 20 * time.Second, To: to}} }
+	until := func(to time.Duration) []record.Violation { return []record.Violation{{From: 20 * time.Second, To: to}} }
 	for want, v := range map[string]record.Verdict{
 		"Its data went stale, and it recovered after 25 s; the limit is 15 s.": {
-			Oracle: "freshness", Rule: rule.StaleView, Evidence: stale, Wrong: until(30 * time.Second),
+			Check: "freshness", Rule: rule.StaleView, Evidence: stale, Violations: until(30 * time.Second),
 		},
 		"Its data went stale, and it recovered after 35 s; the limit is 15 s.": {
-			Oracle: "freshness", Rule: rule.StaleView, Evidence: stale,
-			Wrong: append([]record.Wrong{{From: 19 * time.Second, To: 20 * time.Second}}, until(40*time.Second)...),
+			Check: "freshness", Rule: rule.StaleView, Evidence: stale,
+			Violations: append([]record.Violation{{From: 19 * time.Second, To: 20 * time.Second}}, until(40*time.Second)...),
 		},
 		"Its key was gone, and it did not recover within 55 s; the limit is 15 s.": {
-			Oracle: "own keys", Rule: rule.OwnKeyLate, Evidence: "alpha: details", Wrong: until(time.Minute),
+			Check: "own keys", Rule: rule.OwnKeyLate, Evidence: "alpha: details", Violations: until(time.Minute),
 		},
-		"The view of alpha was 9s old, 7s more than allowed.": {Oracle: "freshness", Rule: rule.StaleView, Evidence: stale},
-		"alpha/m1 closed it.": {Oracle: "gentleness", Evidence: "alpha: alpha/m1 closed it"},
-		"A key went back.":    {Oracle: "no way back", Evidence: "alpha: a key went back; etcd had another\nat 20.000s m1 led"},
-		"":                    {Oracle: "start", Evidence: "its own error\nand its log"},
+		"The view of alpha was 9s old, 7s more than allowed.": {Check: "freshness", Rule: rule.StaleView, Evidence: stale},
+		"alpha/m1 closed it.": {Check: "gentleness", Evidence: "alpha: alpha/m1 closed it"},
+		"A key went back.":    {Check: "no way back", Evidence: "alpha: a key went back; etcd had another\nat 20.000s m1 led"},
+		"":                    {Check: "start", Evidence: "its own error\nand its log"},
 	} {
 		require.Equal(t, want, symptomOf(t, v))
 	}
@@ -55,7 +55,7 @@ func TestSymptomWithoutDiagnosisIsOneSentence(t *testing.T) {
 
 func TestOwnErrorIsQuotedBeforeRetryWarnings(t *testing.T) {
 	const retry = `{"level":"warn","logger":"etcd-client","msg":"retrying of unary invoker failed"}`
-	v := record.Verdict{Oracle: "no way back", Evidence: "it went back"}
+	v := record.Verdict{Check: "no way back", Evidence: "it went back"}
 	for want, lines := range map[string][]string{
 		"could not renew the lease": {"started", retry, "could not renew the lease", "another error"},
 		"E1226 10:00:00 watch.go":   {retry, "E1226 10:00:00 watch.go:12] watch closed"},
@@ -95,7 +95,7 @@ func TestLatenessFiguresExplainTheFailure(t *testing.T) {
 		r.End = 100 * s
 		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
 		r.Faults = []record.Fault{
-			{From: 25 * s, To: c.healed, Scope: record.Scope{Cluster: "alpha"}, Allowance: record.Allowance{Recovery: 30 * s}},
+			{From: 25 * s, To: c.healed, Scope: record.Scope{Cluster: "alpha"}, Bound: record.FailoverBound{Recovery: 30 * s}},
 		}
 		for _, l := range c.lags {
 			value := l.committed.String()
@@ -209,7 +209,7 @@ func TestStaleViewQuotesItsError(t *testing.T) {
 		r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
 		r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
 		r.Errors = []record.ViewError{{Cluster: "alpha", At: second(10), Text: "sync:\nthe etcd client is closed", Cleared: cleared}}
-		verdicts := []record.Verdict{{Oracle: "freshness", Rule: rule.StaleView, Outcome: record.Failed, Evidence: "old", At: second(20)}}
+		verdicts := []record.Verdict{{Check: "freshness", Rule: rule.StaleView, Outcome: record.Failed, Evidence: "old", At: second(20)}}
 		Apply(r, verdicts)
 		return verdicts[0].Symptom
 	}
@@ -232,8 +232,8 @@ func TestSymptomNamesTheKeyOfItsFinding(t *testing.T) {
 
 	for finding, want := range map[string]string{"": `Its key "/b\n" was gone`, rule.OwnKeyNotBack: "Its key /c was gone"} {
 		verdicts := []record.Verdict{{
-			Oracle: "own keys", Outcome: record.Failed, Rule: rule.OwnKeyLate, Finding: finding, Evidence: "details",
-			Cluster: "alpha", At: second(20), Wrong: []record.Wrong{{From: second(20), To: second(21)}},
+			Check: "own keys", Outcome: record.Failed, Rule: rule.OwnKeyLate, Finding: finding, Evidence: "details",
+			Cluster: "alpha", At: second(20), Violations: []record.Violation{{From: second(20), To: second(21)}},
 		}}
 		Apply(r, verdicts)
 		require.Contains(t, verdicts[0].Symptom, want)

@@ -27,7 +27,7 @@ var longBackoff = rules{
 // watches catches up, a new violation begins immediately, so the worst violation need not be the first.
 func startOfStall(f *failure) []*failure {
 	start := f.v.At
-	for _, w := range slices.Backward(f.v.Wrong) {
+	for _, w := range slices.Backward(f.v.Violations) {
 		if w.Cluster == f.v.Cluster && w.To == start && w.From > f.lastChange {
 			start = w.From
 		}
@@ -120,7 +120,7 @@ func findWatchWithoutProgress(f *failure) string {
 		i := slices.IndexFunc(silences, func(s record.Silence) bool {
 			return s.From+f.Timing.IdleTimeout <= reported+late && reported-late <= s.To
 		})
-		if i < 0 || f.OfThing(w) {
+		if i < 0 || f.IsLockWatch(w) {
 			continue
 		}
 

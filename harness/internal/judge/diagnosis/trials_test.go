@@ -37,7 +37,7 @@ func TestTrialDiagnosesOneOfTwoInstances(t *testing.T) {
 				RepeatedEarlier: true,
 			}
 			diagnose := func() string {
-				verdicts := []record.Verdict{{Oracle: "recovery", Outcome: record.Failed, Rule: rule.NotBack, At: r.End}}
+				verdicts := []record.Verdict{{Check: "recovery", Outcome: record.Failed, Rule: rule.NotBack, At: r.End}}
 				Apply(r, verdicts)
 				return verdicts[0].Diagnosis
 			}

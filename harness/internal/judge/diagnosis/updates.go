@@ -187,7 +187,7 @@ var replayedEvents = rules{when(viewWentBack).say(findReplayingWatch)}
 // findReplayingWatch looks for a recent watch that began before what the client had, and delivered older events.
 func findReplayingWatch(f *failure) string {
 	for _, s := range f.log.Starts {
-		if s.At > f.v.At || s.At+f.Bounds().Usual() <= f.v.At {
+		if s.At > f.v.At || s.At+f.Bounds().SteadyStateLimit() <= f.v.At {
 			continue
 		}
 		var last int64 // the revision of the last delivery before the watch started

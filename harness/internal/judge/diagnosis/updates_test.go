@@ -26,11 +26,11 @@ func TestNewTokenIsNotCalledExpired(t *testing.T) {
 			Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
 			Connections: []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}},
 			Traffic:     []record.Traffic{{Cluster: "alpha", Second: loginSecond, Method: "Authenticate", Requests: 1}},
-			Told:        map[string]*delivery.Log{"alpha": log},
+			Deliveries:  map[string]*delivery.Log{"alpha": log},
 		}
 
 		verdicts := []record.Verdict{{
-			Oracle: check.Freshness{}.Name(), Rule: rule.StaleView, Outcome: record.Failed, Evidence: "stale", At: 30 * time.Second,
+			Check: check.Freshness{}.Name(), Rule: rule.StaleView, Outcome: record.Failed, Evidence: "stale", At: 30 * time.Second,
 		}}
 		Apply(r, verdicts)
 		return verdicts[0].Diagnosis

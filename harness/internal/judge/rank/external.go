@@ -18,7 +18,7 @@ const advice = "To find out, disturb each member in turn, as docs/reference/game
 // reports whether any member was disrupted. The text is empty for a run that was not judged.
 func FaultSummary(r Run) (text string, faulty bool) {
 	i := slices.IndexFunc(r.Verdicts, func(v record.Verdict) bool {
-		return v.Oracle == rule.Load && v.Outcome == record.Passed
+		return v.Check == rule.Load && v.Outcome == record.Passed
 	})
 	if i < 0 {
 		return "", false

@@ -29,13 +29,13 @@ import (
 const Undiagnosed = "undiagnosed"
 
 // These lists hold the names that may appear in a line. checks includes the requirements, some of which share their name with a scenario,
-// such as "calm". oracles excludes them.
+// such as "calm". recordChecks excludes them.
 var (
-	oracles  = rule.CheckNames(rule.RecordCheck)
-	checks   = rule.CheckNames(rule.RecordCheck, rule.Requirement)
-	rules    = ruleNames()
-	problems = slices.Concat(diagnosis.Names(), rules, []string{Undiagnosed})
-	allNames = slices.Concat(checks, problems)
+	recordChecks = rule.CheckNames(rule.RecordCheck)
+	checks       = rule.CheckNames(rule.RecordCheck, rule.Requirement)
+	rules        = ruleNames()
+	problems     = slices.Concat(diagnosis.Names(), rules, []string{Undiagnosed})
+	allNames     = slices.Concat(checks, problems)
 )
 
 // ruleNames returns the names that failures without a diagnosis have, which are derived from their rules. It omits the few rules that have
@@ -123,7 +123,7 @@ func (e KnownEntry) isOfCheck() bool {
 
 	isRule := slices.Contains(rules, e.Name) && e.Scope != runstate.Calm.String()
 	isOfRequirement := slices.Contains(checks, e.Scope) && (isRule || e.Name == Undiagnosed)
-	return slices.Contains(oracles, e.Scope) || e.isCause() || isOfRequirement
+	return slices.Contains(recordChecks, e.Scope) || e.isCause() || isOfRequirement
 }
 
 // IsOfScenario reports whether the entry applies only to a scenario or a schedule, and so never to a soak.
@@ -141,7 +141,7 @@ func (e KnownEntry) Validate(scenarios []string) error {
 	switch {
 	case e.Check != "" && !slices.Contains(checks, e.Check):
 		return fmt.Errorf("%.100s: %w", e.Scope, suggest.Unknown("check", e.Check, checks))
-	case e.Check != "" && slices.Contains(oracles, e.Scope) && !slices.Contains(scenarios, e.Scope):
+	case e.Check != "" && slices.Contains(recordChecks, e.Scope) && !slices.Contains(scenarios, e.Scope):
 		return fmt.Errorf("%s and %s share a line: want a line for each check", e.Scope, e.Check)
 	case e.Check != "" && !e.IsProblem():
 		return fmt.Errorf("%.100s: %w", e.Scope, suggest.Unknown("problem", e.Name, problems))
@@ -163,7 +163,7 @@ func (e KnownEntry) Validate(scenarios []string) error {
 	case !resemblesName(e.Name):
 		return suggest.Unknown("check", e.Scope, checks)
 	}
-	return suggest.Unknown("scenario", e.Scope, slices.Concat(scenarios, oracles))
+	return suggest.Unknown("scenario", e.Scope, slices.Concat(scenarios, recordChecks))
 }
 
 // Failure is a failed verdict.
@@ -180,15 +180,15 @@ func (e KnownEntry) Accepts(f Failure) bool {
 	problem := e.namesProblem(f.Verdict)
 	switch {
 	case e.Check != "":
-		return problem && e.Scope == f.Scenario && e.Check == f.Oracle
+		return problem && e.Scope == f.Scenario && e.Check == f.Check
 	case e.Scope == "":
-		return problem || e.Name == f.Oracle && f.Cause == ""
+		return problem || e.Name == f.Check && f.Cause == ""
 	case e.Scope == f.Scenario:
 		// Known files written for earlier releases list these two rules under the check "freshness".
 		moved := f.Rule == rule.Duplicate || f.Rule == rule.DeletedInUse
-		return problem || e.Name == f.Oracle || moved && e.Name == rule.Freshness
+		return problem || e.Name == f.Check || moved && e.Name == rule.Freshness
 	}
-	return e.Scope == f.Oracle && (f.Cause != "" && e.Name == f.Cause || problem && e.isOfCheck())
+	return e.Scope == f.Check && (f.Cause != "" && e.Name == f.Cause || problem && e.isOfCheck())
 }
 
 // namesProblem reports whether e.Name is a name of the problem that v reports. If v has a diagnosis, the name of its rule does not match.
@@ -217,7 +217,7 @@ func (e KnownEntry) namesProblem(v record.Verdict) bool {
 // NarrowestEntry returns the entry that accepts v's problem in any scenario, and as few other failures as possible.
 func NarrowestEntry(v record.Verdict) KnownEntry {
 	if v.Diagnosis == "" {
-		return KnownEntry{Scope: v.Oracle, Name: cmp.Or(Name(v), Undiagnosed)}
+		return KnownEntry{Scope: v.Check, Name: cmp.Or(Name(v), Undiagnosed)}
 	}
 	return KnownEntry{Name: v.Diagnosis}
 }

@@ -13,7 +13,7 @@ import (
 
 func TestLinesAcceptOnlyTheirFailures(t *testing.T) {
 	failure := func(scenario, check, diagnosis, cause string) Failure {
-		return Failure{record.Verdict{Oracle: check, Diagnosis: diagnosis}, scenario, cause}
+		return Failure{record.Verdict{Check: check, Diagnosis: diagnosis}, scenario, cause}
 	}
 	failures := map[string]Failure{
 		"run":         failure("calm", "freshness", "stale-watch", ""),
@@ -76,7 +76,7 @@ func TestMisspeltNamesGetTheNearest(t *testing.T) {
 
 func TestRuleAcceptsOnlyItsUndiagnosedFailures(t *testing.T) {
 	failure := func(check, broken, diagnosis string) Failure {
-		return Failure{Verdict: record.Verdict{Oracle: check, Rule: broken, Finding: broken, Diagnosis: diagnosis}, Scenario: "calm"}
+		return Failure{Verdict: record.Verdict{Check: check, Rule: broken, Finding: broken, Diagnosis: diagnosis}, Scenario: "calm"}
 	}
 	failures := map[string]Failure{
 		"foreign":   failure("own keys", rule.ForeignKeyGone, ""),
@@ -84,8 +84,8 @@ func TestRuleAcceptsOnlyItsUndiagnosedFailures(t *testing.T) {
 		"diagnosed": failure("own keys", rule.OwnKeyLate, "no-retry"),
 		"finding":   failure("end state", rule.Unfinished, "unfinished-object"),
 		"start":     failure("start", rule.StartFailed, ""),
-		"panic":     {Verdict: record.Verdict{Oracle: "no crash", Rule: rule.Crash, Finding: "crash in a.(*B).run"}},
-		"loop":      {Verdict: record.Verdict{Oracle: "no crash", Rule: rule.BusyLoop, Finding: "busy-loop in a.load"}},
+		"panic":     {Verdict: record.Verdict{Check: "no crash", Rule: rule.Crash, Finding: "crash in a.(*B).run"}},
+		"loop":      {Verdict: record.Verdict{Check: "no crash", Rule: rule.BusyLoop, Finding: "busy-loop in a.load"}},
 		"exit":      failure("no crash", rule.Crash, ""),
 	}
 	for line, want := range map[string][]string{
@@ -125,11 +125,11 @@ func TestRareProblemsGetTheirScenarios(t *testing.T) {
 			failures = append(failures, Failure{Verdict: v, Scenario: s})
 		}
 	}
-	add(record.Verdict{Oracle: "leaks", Rule: rule.GoroutineLeft}, "a", "b", "c", "d")
-	add(record.Verdict{Oracle: "own keys", Rule: rule.OwnKeyLate}, "a", "a", "b", "c")
-	add(record.Verdict{Oracle: "freshness", Diagnosis: "stale-watch", Known: true}, "a", "b", "c")
-	add(record.Verdict{Oracle: "freshness", Diagnosis: "stale-watch"}, "d")
-	add(record.Verdict{Oracle: "freshness", Diagnosis: "no-retry", Known: true}, "a")
+	add(record.Verdict{Check: "leaks", Rule: rule.GoroutineLeft}, "a", "b", "c", "d")
+	add(record.Verdict{Check: "own keys", Rule: rule.OwnKeyLate}, "a", "a", "b", "c")
+	add(record.Verdict{Check: "freshness", Diagnosis: "stale-watch", Known: true}, "a", "b", "c")
+	add(record.Verdict{Check: "freshness", Diagnosis: "stale-watch"}, "d")
+	add(record.Verdict{Check: "freshness", Diagnosis: "no-retry", Known: true}, "a")
 
 	require.Equal(t, "[leaks: goroutine-left a: own keys: own-key-late b: own keys: own-key-late c: own keys: own-key-late stale-watch]",
 		fmt.Sprint(ProposeKnown(failures)))
@@ -137,7 +137,7 @@ func TestRareProblemsGetTheirScenarios(t *testing.T) {
 }
 
 func TestKnownLeaseAcceptsNoKeyWithoutALease(t *testing.T) {
-	key := Failure{Verdict: record.Verdict{Oracle: "leaks", Rule: rule.KeyLeft}}
+	key := Failure{Verdict: record.Verdict{Check: "leaks", Rule: rule.KeyLeft}}
 	require.False(t, ParseKnown([]string{"lease-left", "close-leak"}).Accepts(key))
 }
 

@@ -14,8 +14,8 @@ import (
 )
 
 func TestWorstFailureComesFirst(t *testing.T) {
-	verdict := func(oracle string, outcome record.Outcome) record.Verdict {
-		return record.Verdict{Oracle: oracle, Outcome: outcome}
+	verdict := func(checkName string, outcome record.Outcome) record.Verdict {
+		return record.Verdict{Check: checkName, Outcome: outcome}
 	}
 	var names []string
 	for _, v := range Verdicts([]record.Verdict{
@@ -23,14 +23,14 @@ func TestWorstFailureComesFirst(t *testing.T) {
 		verdict("freshness", record.Failed),
 		verdict("no way back", record.Failed),
 	}) {
-		names = append(names, v.Oracle)
+		names = append(names, v.Check)
 	}
 	require.Equal(t, []string{"no way back", "freshness", "gentleness", "steady", "one owner"}, names)
 }
 
 func TestKindsOfParentAreSeparateCauses(t *testing.T) {
 	groups := ByCause([]string{"Database", "Cache", "Database"}, func(kind string) Run {
-		v := record.Verdict{Oracle: "end state", Outcome: record.Failed, Diagnosis: "duplicate-child", Trigger: kind}
+		v := record.Verdict{Check: "end state", Outcome: record.Failed, Diagnosis: "duplicate-child", Trigger: kind}
 		return Run{Outcome: record.Failed, Verdicts: []record.Verdict{v}}
 	})
 
@@ -38,14 +38,14 @@ func TestKindsOfParentAreSeparateCauses(t *testing.T) {
 }
 
 func TestRunsAreGroupedByRuleAndTrigger(t *testing.T) {
-	ended := func(outcome record.Outcome, oracle, rule, trigger, evidence string) Run {
+	ended := func(outcome record.Outcome, checkName, rule, trigger, evidence string) Run {
 		return Run{Outcome: outcome, Cause: evidence, Verdicts: []record.Verdict{
-			{Oracle: oracle, Outcome: outcome, Rule: rule, Trigger: trigger, Evidence: evidence},
-			{Oracle: "honesty", Outcome: outcome, Rule: evidence},
+			{Check: checkName, Outcome: outcome, Rule: rule, Trigger: trigger, Evidence: evidence},
+			{Check: "honesty", Outcome: outcome, Rule: evidence},
 		}}
 	}
 	runs := []Run{
-		{Outcome: record.NotAsked, Cause: "nothing to own"},
+		{Outcome: record.Skipped, Cause: "nothing to own"},
 		{Outcome: record.Passed},
 		{Outcome: record.NotJudged, Cause: "no result after 5m0s\ngoroutine 7"},
 		ended(record.Failed, "gentleness", "too many dials", "", "12 dials"),
@@ -67,7 +67,7 @@ func TestRunsAreGroupedByRuleAndTrigger(t *testing.T) {
 func TestCheckThatFailsWithoutAFaultIsOneProblem(t *testing.T) {
 	triggers := []string{"", rule.NoFault, ""}
 	problems := Problems([]int{0, 1, 2}, func(i int) []record.Verdict {
-		return []record.Verdict{{Oracle: "end state", Outcome: record.Failed, Rule: rule.Check, Trigger: triggers[i]}}
+		return []record.Verdict{{Check: "end state", Outcome: record.Failed, Rule: rule.Check, Trigger: triggers[i]}}
 	})
 	require.Len(t, problems, 1)
 	require.Equal(t, "your check fails even without a fault", Describe(problems[0].Verdict).Title)
@@ -90,22 +90,22 @@ func TestProblemsAreOrderedByHarm(t *testing.T) {
 		"leaks: hung-close", "nothing lost: vanished", "one owner: two-owners", "own keys: foreign-key-gone",
 		"compacted-revision", "stale-watch", "freshness: stale-view", "close-leak", "too-many-pings",
 	}, problemsOf(
-		record.Verdict{Oracle: "gentleness", Rule: rule.TooManyPings, Diagnosis: "too-many-pings"},
-		record.Verdict{Oracle: "leaks", Rule: rule.LeaseLeft, Diagnosis: "close-leak"},
-		record.Verdict{Oracle: "freshness", Rule: rule.StaleView, Trigger: "no watch"},
-		record.Verdict{Oracle: "freshness", Rule: rule.StaleView, Trigger: "no leader"},
-		record.Verdict{Oracle: "freshness", Rule: rule.StaleView, Diagnosis: "stale-watch"},
-		record.Verdict{Oracle: "freshness", Rule: rule.StaleView, Diagnosis: "compacted-revision"},
-		record.Verdict{Oracle: "own keys", Rule: rule.ForeignKeyGone},
-		record.Verdict{Oracle: "one owner", Rule: rule.TwoOwners},
-		record.Verdict{Oracle: "nothing lost", Rule: rule.Vanished},
-		record.Verdict{Oracle: "leaks", Rule: rule.HungClose},
+		record.Verdict{Check: "gentleness", Rule: rule.TooManyPings, Diagnosis: "too-many-pings"},
+		record.Verdict{Check: "leaks", Rule: rule.LeaseLeft, Diagnosis: "close-leak"},
+		record.Verdict{Check: "freshness", Rule: rule.StaleView, Trigger: "no watch"},
+		record.Verdict{Check: "freshness", Rule: rule.StaleView, Trigger: "no leader"},
+		record.Verdict{Check: "freshness", Rule: rule.StaleView, Diagnosis: "stale-watch"},
+		record.Verdict{Check: "freshness", Rule: rule.StaleView, Diagnosis: "compacted-revision"},
+		record.Verdict{Check: "own keys", Rule: rule.ForeignKeyGone},
+		record.Verdict{Check: "one owner", Rule: rule.TwoOwners},
+		record.Verdict{Check: "nothing lost", Rule: rule.Vanished},
+		record.Verdict{Check: "leaks", Rule: rule.HungClose},
 	))
 }
 
 func TestConsequenceIsFoldedUnderItsCause(t *testing.T) {
-	vanished := record.Verdict{Oracle: "nothing lost", Rule: rule.Vanished}
-	wentBack := record.Verdict{Oracle: "no way back", Rule: rule.WentBack}
+	vanished := record.Verdict{Check: "nothing lost", Rule: rule.Vanished}
+	wentBack := record.Verdict{Check: "no way back", Rule: rule.WentBack}
 	require.Equal(t, []string{"nothing lost: vanished > no way back: went-back"}, problemsOf(wentBack, vanished))
 	require.Equal(t, []string{"no way back: went-back"}, problemsOf(wentBack))
 
@@ -114,11 +114,11 @@ func TestConsequenceIsFoldedUnderItsCause(t *testing.T) {
 }
 
 func TestEachCheckHasItsRow(t *testing.T) {
-	var oracles []string
+	var checks []string
 	for _, o := range check.All() {
-		oracles = append(oracles, o.Name())
+		checks = append(checks, o.Name())
 	}
-	require.ElementsMatch(t, oracles, rule.CheckNames(rule.RecordCheck))
+	require.ElementsMatch(t, checks, rule.CheckNames(rule.RecordCheck))
 	require.ElementsMatch(t, runstate.Requirements, append(rule.CheckNames(rule.Requirement), rule.Recovery))
 	require.True(t, slices.IsSortedFunc(rule.Checks, func(a, b rule.CheckInfo) int { return int(a.Rank - b.Rank) }))
 }
@@ -129,13 +129,13 @@ func TestSymptomIsTheTitleWithoutADiagnosis(t *testing.T) {
 		"Its key was gone.\nIt printed: EOF": {Title: "own keys: Its key was gone", Symptom: "It printed: EOF"},
 		"After a fault:\nIts key was gone.":  {Title: "own keys: After a fault: Its key was gone"},
 	} {
-		require.Equal(t, want, Describe(record.Verdict{Oracle: "own keys", Evidence: "the evidence", Symptom: symptom}))
+		require.Equal(t, want, Describe(record.Verdict{Check: "own keys", Evidence: "the evidence", Symptom: symptom}))
 	}
 }
 
 func TestNumbersDoNotSplitACrash(t *testing.T) {
 	crash := func(text string) record.Verdict {
-		return record.Verdict{Oracle: "no crash", Outcome: record.Failed, Evidence: text}
+		return record.Verdict{Check: "no crash", Outcome: record.Failed, Evidence: text}
 	}
 	require.Len(t, problemsOf(crash("no revision 24"), crash("no revision 7"), crash("nil map")), 2)
 }

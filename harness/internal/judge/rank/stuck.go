@@ -20,7 +20,7 @@ func Outweighs(a, b record.Verdict) bool { return slices.Compare(weightOf(a), we
 // ends.
 func weightOf(v record.Verdict) []int {
 	// Take the worse of the rule's rank and the check's rank, so that a busy loop weighs as much as a crash.
-	ofCheck := record.Verdict{Oracle: v.Oracle, Outcome: v.Outcome}
+	ofCheck := record.Verdict{Check: v.Check, Outcome: v.Outcome}
 	harm := min(harmOf(v), harmOf(ofCheck))
 
 	var place, ends int
@@ -28,7 +28,7 @@ func weightOf(v record.Verdict) []int {
 	// Nothing outweighs a harm that is unknown, or that hits other clients.
 	case harm == int(rule.Unranked), v.Rule == rule.ForeignKeyGone:
 		harm = int(rule.Down)
-	case v.Oracle == rule.Leaks: // this includes a hung Close, which comes last in a run, and so can hide only leaks
+	case v.Check == rule.Leaks: // this includes a hung Close, which comes last in a run, and so can hide only leaks
 		harm, place = int(rule.Waste), 1
 	case v.Finding == rule.Ownerless, v.Rule == rule.Unclaimed: // having no owner is safer than having two
 		place = 1

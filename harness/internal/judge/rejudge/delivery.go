@@ -20,7 +20,7 @@ func (a agreement) add(r *harness.Result) {
 		return len(evidence(check.JudgeBy(of, check.Freshness{}, check.Isolation{}), record.Failed)) > 0
 	}
 	arrival := r.Record.Arrivals(r.Record.Clusters[0].Name)
-	switch view, delivered := stale(r.Record), stale(r.Record.AsTold()); {
+	switch view, delivered := stale(r.Record), stale(r.Record.AsDelivered()); {
 	case r.Outcome == record.NotJudged:
 		a["not judged"]++
 	case r.Record.Viewless || len(r.Record.Kinds) == 0:

@@ -97,10 +97,10 @@ func recordFiles(dir string) (files []string, err error) {
 
 // add judges a run again, and returns what differs.
 func (s *totals) add(r *harness.Result, flawed bool) (differs []string) {
-	for i, e := range r.Record.Checks {
+	for i, e := range r.Record.Requirements {
 		// Older records store a wait that timed out as Failed instead of runstate.Missed.
 		if e.Fresh && e.Outcome == record.Failed {
-			r.Record.Checks[i].Outcome = runstate.Missed
+			r.Record.Requirements[i].Outcome = runstate.Missed
 		}
 	}
 
@@ -154,7 +154,7 @@ func missing(word string, verdicts, others map[string]string) (lines []string) {
 // changesOutcome reports whether the outcome now differs from the run's original one. A skipped run that now passes does not count if its
 // record is from an older release, which did not store the reason for a skip.
 func changesOutcome(r *harness.Result, now record.Outcome) bool {
-	wasSkipped := r.Outcome == record.NotAsked && now == record.Passed && r.Record.Scenario.IsZero()
+	wasSkipped := r.Outcome == record.Skipped && now == record.Passed && r.Record.Scenario.IsZero()
 	return now != r.Outcome && !wasSkipped
 }
 
@@ -162,7 +162,7 @@ func changesOutcome(r *harness.Result, now record.Outcome) bool {
 func evidence(verdicts []record.Verdict, outcome record.Outcome) map[string]string {
 	all := map[string]string{}
 	for _, v := range verdicts {
-		name := strings.TrimSuffix(v.Oracle+", "+v.Rule, ", ")
+		name := strings.TrimSuffix(v.Check+", "+v.Rule, ", ")
 		if slices.Contains(rule.NamedFindings, v.Finding) {
 			name += ", " + v.Finding
 		}

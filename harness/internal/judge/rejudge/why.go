@@ -24,7 +24,7 @@ func printWhy(out io.Writer, r *harness.Result) {
 			continue
 		}
 
-		fmt.Fprintf(out, "%s failed at %s, by the rule %q\n", v.Oracle, record.Stamp(v.At), v.Rule)
+		fmt.Fprintf(out, "%s failed at %s, by the rule %q\n", v.Check, record.Stamp(v.At), v.Rule)
 		for _, line := range tried[i] {
 			fmt.Fprintf(out, "  %s\n", line)
 		}
@@ -41,7 +41,7 @@ func diagnoses(verdicts []record.Verdict) map[string]string {
 	all := map[string]string{}
 	for _, v := range verdicts {
 		if v.Diagnosis != "" {
-			all[v.Oracle+" as "+v.Diagnosis] = firstLine(v.Symptom)
+			all[v.Check+" as "+v.Diagnosis] = firstLine(v.Symptom)
 		}
 	}
 	return all

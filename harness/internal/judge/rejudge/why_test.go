@@ -44,7 +44,7 @@ func TestRejudgingRepeatsRequirements(t *testing.T) {
 
 			require.NotEmpty(t, r.Record.Scenario.Requirements)
 			for _, q := range r.Record.Scenario.Requirements {
-				stored := &r.Record.Checks[q.Check].Verdict
+				stored := &r.Record.Requirements[q.Check].Verdict
 				require.Contains(t, r.Verdicts, *stored, "the timeline and the judge disagree")
 				stored.Evidence = "not from the record"
 			}

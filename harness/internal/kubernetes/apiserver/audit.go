@@ -28,7 +28,7 @@ const (
 {"level":"RequestResponse","users":["controller","stormwatch"],"verbs":["create","update","patch","delete","deletecollection"]}]}`
 )
 
-// pastTense maps each API verb that changes an object to the value for [record.Deed.Did].
+// pastTense maps each API verb that changes an object to the value for [record.ControllerWrite.Did].
 var pastTense = map[string]string{
 	"create": record.Created, "update": record.Changed, "patch": record.Changed, "delete": record.Deleted,
 	"deletecollection": record.DeletedAll,
@@ -36,8 +36,8 @@ var pastTense = map[string]string{
 
 // AuditEntry is an entry of the audit log: a change of an object, a read of a Lease object, or the start or end of a watch.
 type AuditEntry struct {
-	// Deed describes the write, without its cluster and times. Its Did is empty unless the request was a write.
-	record.Deed
+	// ControllerWrite describes the write, without its cluster and times. Its Did is empty unless the request was a write.
+	record.ControllerWrite
 	Received, Answered time.Time
 	// Conflict means that the server refused the change, because the object had changed meanwhile.
 	Conflict bool
@@ -192,7 +192,7 @@ func (e *event) describeResult(d *AuditEntry) {
 	d.Partial = e.isPartial()
 	stillExists := d.Did != record.Deleted || e.now.isTerminating()
 	if e.now.Metadata.UID != "" && !e.returnsOtherObject() && stillExists {
-		describe(&d.Deed, e.ResponseObject)
+		describe(&d.ControllerWrite, e.ResponseObject)
 	}
 
 	switch {

@@ -40,12 +40,12 @@ func (c *ControlClient) check(ctx context.Context) {
 	requestCtx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	report := func(lease bool, err error) {
-		s := record.Sight{Cluster: c.Cluster, Member: "kube-apiserver", Sent: sent, Answered: -1, Lease: lease}
+		s := record.ControlRead{Cluster: c.Cluster, Member: "kube-apiserver", Sent: sent, Answered: -1, Lease: lease}
 		if err == nil {
 			s.Answered = c.Recorder.Now()
 		}
 		if ctx.Err() == nil {
-			c.Recorder.Sight(s)
+			c.Recorder.ControlRead(s)
 		}
 	}
 	err := c.renew(requestCtx)

@@ -40,7 +40,7 @@ func TestControlClientSeesOneHungRequestAmongGoodOnes(t *testing.T) {
 
 	control.Recorder.Look(func(r *record.Record) {
 		seen := disruption.Observations{Bounds: r.Bounds(), End: r.End}
-		for _, s := range r.Sights {
+		for _, s := range r.ControlReads {
 			if s.Lease {
 				seen.Leases = append(seen.Leases, disruption.Answer{Sent: s.Sent, Answered: s.Answered})
 			}

@@ -15,7 +15,7 @@ import (
 
 // Inventory lists the current objects of every resource of which a client has created an object. The audit logs alone are not enough, since
 // a request that fails or is interrupted can still take effect.
-func (s *Server) Inventory(ctx context.Context, h *History) (found []record.Deed, err error) {
+func (s *Server) Inventory(ctx context.Context, h *History) (found []record.ControllerWrite, err error) {
 	lists := h.resources()
 	for _, list := range slices.Sorted(maps.Keys(lists)) {
 		var all struct {
@@ -27,7 +27,7 @@ func (s *Server) Inventory(ctx context.Context, h *History) (found []record.Deed
 			return nil, err
 		}
 		for _, item := range all.Items {
-			d := record.Deed{Did: record.Found, Foreign: true, Resource: lists[list]}
+			d := record.ControllerWrite{Did: record.Found, Foreign: true, Resource: lists[list]}
 			o := describe(&d, item)
 			d.Name = path.Join(o.Metadata.Namespace, o.Metadata.Name)
 			d.Object = strings.TrimSuffix(all.Kind, "List") + " " + d.Name

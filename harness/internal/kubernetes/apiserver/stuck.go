@@ -16,7 +16,7 @@ const annotation = "stormwatch/reconcile"
 
 // Provoke deletes the object that d names if d.Did is [record.Deleted], and otherwise annotates it. It then blocks until the object is gone
 // or wait has passed, and returns d with the object's latest state.
-func (s *Server) Provoke(ctx context.Context, d record.Deed, wait time.Duration) (record.Deed, error) {
+func (s *Server) Provoke(ctx context.Context, d record.ControllerWrite, wait time.Duration) (record.ControllerWrite, error) {
 	at, _, err := s.locate(ctx, d)
 	switch {
 	case err != nil:

@@ -52,7 +52,8 @@ func TestProvokeReportsWhatBecameOfTheObject(t *testing.T) {
 			}
 		})
 		s.Proxy = &Proxy{groups: map[string][]string{"pods": {"/api/v1"}}}
-		d, err := s.Provoke(t.Context(), record.Deed{Did: record.Annotated, Resource: "pods", Name: "a/b", UID: "1"}, time.Millisecond)
+		d, err := s.Provoke(t.Context(), record.ControllerWrite{Did: record.Annotated, Resource: "pods", Name: "a/b", UID: "1"},
+			time.Millisecond)
 		require.NoError(t, err)
 		require.Equal(t, finalizers, d.Finalizers)
 		require.JSONEq(t, `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"b","uid":"1","annotations":{"stormwatch/reconcile":"now"}}}`,

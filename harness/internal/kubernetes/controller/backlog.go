@@ -31,7 +31,9 @@ func (g *group) Drain(wait func()) {
 
 // ExtendCheck keeps retrying a failed --check while the controller may still be working through its queue. If the controller is still busy
 // after [objects.DrainTimeout], the check is skipped instead of failed.
-func (g *group) ExtendCheck(result subprocess.CheckResult, await managers.AwaitCheckFunc) (_ subprocess.CheckResult, skip runstate.SkipError) {
+func (g *group) ExtendCheck(
+	result subprocess.CheckResult, await managers.AwaitCheckFunc,
+) (_ subprocess.CheckResult, skip runstate.SkipError) {
 	limit := g.Run.Elapsed() + objects.DrainTimeout
 	for result.Failure != "" && !result.Broken {
 		r := g.snapshot()
@@ -62,11 +64,11 @@ func (g *group) ProvokeStuck() {
 
 func (g *group) EndScenario() { g.history.Close() }
 
-// provoke annotates or deletes the objects that deeds name; did is [record.Annotated] or [record.Deleted]. It waits for the controller to
+// provoke annotates or deletes the objects that writes name; did is [record.Annotated] or [record.Deleted]. It waits for the controller to
 // respond, and records the resulting state of each object.
-func (g *group) provoke(did string, deeds []record.Deed) {
+func (g *group) provoke(did string, writes []record.ControllerWrite) {
 	running := g.replicas()
-	if len(deeds) == 0 || len(running) == 0 {
+	if len(writes) == 0 || len(running) == 0 {
 		return
 	}
 	// Prefer the leader. An API server's proxy learns the path of a resource only from its own replica's requests, and a standby may have
@@ -77,10 +79,10 @@ func (g *group) provoke(did string, deeds []record.Deed) {
 	defer cancel()
 	var all sync.WaitGroup
 	defer all.Wait()
-	for _, d := range deeds {
+	for _, d := range writes {
 		all.Go(func() {
 			sent := g.Run.Elapsed()
-			d, err := replica.program.Server.Provoke(ctx, record.Deed{
+			d, err := replica.program.Server.Provoke(ctx, record.ControllerWrite{
 				Cluster: d.Cluster, Did: did, Foreign: true, Resource: d.Resource, Name: d.Name, Object: d.Object, UID: d.UID,
 			}, objects.ResponseTime)
 			if err != nil {
@@ -88,7 +90,7 @@ func (g *group) provoke(did string, deeds []record.Deed) {
 				return
 			}
 			d.At, d.Done = sent, g.Run.Elapsed()
-			replica.program.Recorder.Deed(d)
+			replica.program.Recorder.ControllerWrite(d)
 			g.Run.Note("Stormwatch has %s %s to see how the controller responds", did, d.Object)
 		})
 	}

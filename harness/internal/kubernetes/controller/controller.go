@@ -101,7 +101,7 @@ func (r *replica) StartControl(ctx context.Context, c *cluster.Cluster) {
 	t := p.Run.Timing()
 	ctl := &apiserver.ControlClient{
 		Server: p.Server, Cluster: c.Name(), Number: p.Number, Every: managers.ControlInterval(t), Timeout: disruption.ControlTimeout(t),
-		Epoch: func() int { return p.Recorder.Doubtful(c.Name()) }, Recorder: p.Recorder, WrittenKeys: r.group.Workload.Prefixes,
+		Epoch: func() int { return p.Recorder.ControlRound(c.Name()) }, Recorder: p.Recorder, WrittenKeys: r.group.Workload.Prefixes,
 	}
 	p.Run.Go(func(context.Context) { ctl.Run(ctx) })
 }

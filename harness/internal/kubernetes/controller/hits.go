@@ -84,7 +84,8 @@ const (
 )
 
 var rankings = map[string]objects.Ranking{
-	refuseRequest: objects.ForFailure, loseResponse: objects.ForFailure, killAfterWrite: objects.ForKill, deleteAfterWrite: objects.ForDeletion,
+	refuseRequest: objects.ForFailure, loseResponse: objects.ForFailure, killAfterWrite: objects.ForKill,
+	deleteAfterWrite: objects.ForDeletion,
 }
 
 // needs describes, for each fault, what a controller must have done for that fault to have a target. The texts appear in error messages.

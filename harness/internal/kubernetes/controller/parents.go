@@ -46,7 +46,7 @@ func (g *group) deleteParent(ctx context.Context, parent *objects.Object) (err e
 	for _, r := range g.replicas() {
 		server := r.program.Server
 		request, cancel := context.WithTimeout(ctx, 2*g.Run.Timing().RequestTimeout)
-		err = server.Delete(request, parent.Deed)
+		err = server.Delete(request, parent.ControllerWrite)
 		if cancel(); err == nil {
 			g.Run.Go(func(ctx context.Context) { g.collectGarbage(ctx, server, parent) })
 			return nil
@@ -58,7 +58,7 @@ func (g *group) deleteParent(ctx context.Context, parent *objects.Object) (err e
 // collectGarbage deletes the descendants of a deleted parent until ctx ends, as Kubernetes' garbage collector would. Otherwise their names
 // would conflict with the children of a new parent of the same name.
 func (g *group) collectGarbage(ctx context.Context, server *apiserver.Server, parent *objects.Object) {
-	deleted := map[string]record.Deed{parent.UID: parent.Deed}
+	deleted := map[string]record.ControllerWrite{parent.UID: parent.ControllerWrite}
 	runstate.Poll(ctx, g.Run.Timing().Election/2, func() {
 		for _, o := range objects.HistoryOf(g.snapshot()).Objects {
 			owner, isOrphan := deleted[o.Owner]
@@ -68,8 +68,8 @@ func (g *group) collectGarbage(ctx context.Context, server *apiserver.Server, pa
 			if !server.IsGone(ctx, owner) { // a finalizer still blocks the owner's deletion
 				continue
 			}
-			if err := server.Delete(ctx, o.Deed); err == nil || errors.Is(err, apiserver.ErrGone) {
-				deleted[o.UID] = o.Deed
+			if err := server.Delete(ctx, o.ControllerWrite); err == nil || errors.Is(err, apiserver.ErrGone) {
+				deleted[o.UID] = o.ControllerWrite
 			}
 		}
 	})

@@ -42,7 +42,7 @@ func (tt trapTest) trap(text string) *writeTrap {
 func (tt trapTest) change(did, name string, step int) apiserver.Request {
 	request := apiserver.Request{Verb: objects.Update, Resource: "stores", Name: name, Arrived: time.Now().Add(-time.Millisecond)}
 	now := tt.Run.Elapsed()
-	tt.Run.Recorder.Deed(record.Deed{
+	tt.Run.Recorder.ControllerWrite(record.ControllerWrite{
 		At: now, Done: now, Did: did, Object: "Store " + name, Resource: "stores", Name: name, UID: name, Foreign: step == 0, Step: step,
 	})
 	return request

@@ -160,12 +160,12 @@ func (s *Set) Drained(from time.Duration) time.Duration {
 
 // Stuck returns a few objects with a failed status or a lingering finalizer. They can be judged only after an annotation has made the
 // controller reconcile them again.
-func (s *Set) Stuck() (stuck []record.Deed) {
+func (s *Set) Stuck() (stuck []record.ControllerWrite) {
 	const most = 3 // annotating more objects would fill the controller's queue again
 	for _, all := range [][]suspect{s.failing(), s.lingering()} {
 		all = slices.DeleteFunc(all, func(o suspect) bool { return !o.passedBy || s.whyUnsettled(o.object, s.end) != "" })
 		for _, o := range all[:min(len(all), most)] {
-			stuck = append(stuck, o.Deed)
+			stuck = append(stuck, o.ControllerWrite)
 		}
 	}
 	return stuck

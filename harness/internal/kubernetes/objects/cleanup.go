@@ -17,7 +17,7 @@ func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
 	}
 
 	skip := func(finding, ruleName, text string) {
-		v := record.Verdict{Oracle: rule.EndState, Outcome: record.NotAsked, Finding: finding, Rule: ruleName}
+		v := record.Verdict{Check: rule.EndState, Outcome: record.Skipped, Finding: finding, Rule: ruleName}
 		v.Evidence = text + " (docs/kubernetes.md#finalizers)"
 		skips = append(skips, v)
 	}

@@ -26,7 +26,7 @@ type History struct {
 
 // Write is a change that a replica has made, or is about to make.
 type Write struct {
-	record.Deed
+	record.ControllerWrite
 	Replica int
 	Kind    WriteKind
 	// Reconcile is the reconcile that the write belongs to, or nil if its parent is unknown.
@@ -47,9 +47,9 @@ type Reconcile struct {
 	writes []*Write
 }
 
-// Object is an object that some client has written. The embedded Deed is its first write, but with Owner kept up to date.
+// Object is an object that some client has written. The embedded ControllerWrite is its first write, but with Owner kept up to date.
 type Object struct {
-	record.Deed
+	record.ControllerWrite
 
 	reconcile    *Reconcile // the current reconcile; nil unless another client has written the object
 	served       bool       // a replica has written it or one of its descendants
@@ -61,9 +61,9 @@ type Object struct {
 func HistoryOf(r *record.Record) *History {
 	var all []Write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
-		for _, d := range m.Deeds {
+		for _, d := range m.ControllerWrites {
 			if verbs[d.Did] != "" {
-				all = append(all, Write{Deed: d, Replica: m.Manager})
+				all = append(all, Write{ControllerWrite: d, Replica: m.Manager})
 			}
 		}
 	}
@@ -86,9 +86,9 @@ func (h *History) add(w *Write) {
 	}
 	o := h.graph.ByName(w.Resource, w.Name)
 	if o == nil || w.Did == record.Created && !partial {
-		o = &Object{Deed: w.Deed}
+		o = &Object{ControllerWrite: w.ControllerWrite}
 		h.Objects = append(h.Objects, o)
-		h.graph.Add(w.Deed, o)
+		h.graph.Add(w.ControllerWrite, o)
 	}
 	w.object, o.Owner, o.deleted = o, cmp.Or(w.Owner, o.Owner), o.deleted || w.Did == record.Deleted
 	if w.Foreign {

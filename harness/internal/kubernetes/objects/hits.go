@@ -30,7 +30,7 @@ func TraceHits(r *record.Record, outcome record.Outcome, verdicts []record.Verdi
 	hits := slices.DeleteFunc(slices.Clone(h.List), func(hit requirement.Hit) bool { return hit.Untested != "" })
 	for i := range verdicts {
 		v := &verdicts[i]
-		if v.Outcome != record.Failed || v.Oracle != rule.EndState || v.Trigger == rule.NoFault {
+		if v.Outcome != record.Failed || v.Check != rule.EndState || v.Trigger == rule.NoFault {
 			continue
 		}
 		if hit, ok := h.causeOf(*v, r); ok {

@@ -17,15 +17,15 @@ func hitOn(name string) requirement.Hit {
 }
 
 func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
-	rec := &record.Record{Run: &record.Run{}, Deeds: []record.Deed{
+	rec := &record.Record{Run: &record.Run{}, ControllerWrites: []record.ControllerWrite{
 		{Done: 1, Did: record.Created, Foreign: true, Name: "shop/job-2", UID: "uid-of-job-2"},
 		{Done: 2, Did: record.Created, Foreign: true, Name: "shop/job-3", UID: "uid-of-job-3"},
 		{Done: 3, Did: record.Created, Name: "shop/pod", UID: "pod", Owner: "uid-of-job-2"},
 	}}
 	for _, name := range []string{"job-1", "job-12", "job-13"} {
-		parent := record.Deed{At: 4, Did: record.Created, Foreign: true, Name: "shop/" + name, UID: "uid-of-" + name}
-		status := record.Deed{At: 5, Did: record.Changed, Name: parent.Name, UID: parent.UID}
-		rec.Deeds = append(rec.Deeds, parent, status)
+		parent := record.ControllerWrite{At: 4, Did: record.Created, Foreign: true, Name: "shop/" + name, UID: "uid-of-" + name}
+		status := record.ControllerWrite{At: 5, Did: record.Changed, Name: parent.Name, UID: parent.UID}
+		rec.ControllerWrites = append(rec.ControllerWrites, parent, status)
 	}
 	for _, c := range []struct {
 		at                  time.Duration
@@ -38,7 +38,7 @@ func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 		{checkOutput: "job-13 has two buckets"},
 		{checkOutput: "ok: job-1 job-13; wrong: job-2"},
 	} {
-		v := record.Verdict{Oracle: "end state", Outcome: record.Failed, At: c.at, Symptom: "Harm."}
+		v := record.Verdict{Check: "end state", Outcome: record.Failed, At: c.at, Symptom: "Harm."}
 		if c.checkOutput != "" {
 			v.Rule = rule.Check
 		}
@@ -71,7 +71,7 @@ func TestFaultsThatHitNothingAreNoPass(t *testing.T) {
 
 func TestUntestedCleanupIsNotChecked(t *testing.T) {
 	skips := func(finalizers string, hasCheck bool, refused ...int) (findings []string) {
-		rec := &record.Record{Deeds: []record.Deed{
+		rec := &record.Record{ControllerWrites: []record.ControllerWrite{
 			{At: 1, Did: record.Created, Foreign: true, Name: "shop/a", UID: "a"},
 			{At: 2, Did: record.Deleted, Foreign: true, Name: "shop/a", UID: "a", Finalizers: finalizers},
 			{At: 3, Did: record.Deleted, Resource: "roles", Name: "reader"},

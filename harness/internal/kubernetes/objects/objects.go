@@ -89,7 +89,7 @@ type object struct {
 
 // write is a change of an object. replica is the number of the replica that made it, or zero for any other client.
 type write struct {
-	record.Deed
+	record.ControllerWrite
 	replica int
 }
 
@@ -127,7 +127,7 @@ func of(r *record.Record, toListing bool) *Set {
 	s := &Set{firstFault: FirstFault(r), end: r.End, slack: r.Timing.Slack, growth: map[string]time.Duration{}}
 	var writes []write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
-		for _, d := range m.Deeds {
+		for _, d := range m.ControllerWrites {
 			// Order most writes by the time of their response. A deletion keeps the time of its request, because a replacement may be
 			// created before the deletion is answered.
 			if d.Did != record.Deleted && d.Did != record.Annotated {
@@ -136,7 +136,7 @@ func of(r *record.Record, toListing bool) *Set {
 			if d.Did == record.Found && toListing {
 				s.listed, s.end = true, d.At
 			}
-			if writes = append(writes, write{Deed: d}); !d.Foreign {
+			if writes = append(writes, write{ControllerWrite: d}); !d.Foreign {
 				writes[len(writes)-1].replica = m.Manager
 			}
 		}
@@ -180,7 +180,7 @@ func (s *Set) replay(writes []write) {
 				o.specs[0].content = unknown
 			}
 			s.all = append(s.all, o)
-			graph.Add(w.Deed, o)
+			graph.Add(w.ControllerWrite, o)
 			if w.Did == record.Created && w.Owner != "" && w.replica != 0 {
 				created[w.Owner] = append(created[w.Owner], o)
 				o.countTwins(created[w.Owner])

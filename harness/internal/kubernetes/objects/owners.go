@@ -18,7 +18,7 @@ func newOwnerGraph[T any](ownerUID func(*T) string) *ownerGraph[T] {
 }
 
 // Add adds the object that a write shows. An earlier object of the same name can then be found only by its UID.
-func (g *ownerGraph[T]) Add(write record.Deed, object *T) {
+func (g *ownerGraph[T]) Add(write record.ControllerWrite, object *T) {
 	g.byName[objectName{write.Resource, write.Name}] = object
 	if write.UID != "" {
 		g.byUID[write.UID] = object

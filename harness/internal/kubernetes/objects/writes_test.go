@@ -20,7 +20,7 @@ func history(lines ...string) *History {
 	r := &record.Record{}
 	for i, line := range lines {
 		word := append(strings.Fields(line), "")
-		d := record.Deed{
+		d := record.ControllerWrite{
 			At: time.Duration(i) * 400 * time.Millisecond, Foreign: word[0] == "work", Did: word[1], Object: word[2] + " ns/" + word[3],
 			Resource: strings.ToLower(word[2]) + "s", Name: "ns/" + word[3], UID: uidOf(word[2], word[3]),
 		}
@@ -32,7 +32,7 @@ func history(lines ...string) *History {
 		} else if word[4] != "" {
 			d.Object += " (" + word[4] + ")"
 		}
-		r.Deeds = append(r.Deeds, d)
+		r.ControllerWrites = append(r.ControllerWrites, d)
 	}
 	return HistoryOf(r)
 }

@@ -7,10 +7,10 @@
 //
 //	   a fault starts                    the control client cannot read    it can read again
 //	─────────┼───────────────────────┼─────────────────┼───────────────────────────┼───────────────────────┼──►
-//	         └─────── Changed ───────┘                 └──────── Unreadable ───────┴────── Recovery ───────┘
+//	         └─── FailoverWindows ───┘                 └────────── Outages ────────┴────── Recovery ───────┘
 //	            one failover bound                                                    one failover bound
 //
-// [Compute] derives the outages. record.Record.Trouble calls it, and then adds the periods that depend on the failover bound.
+// [Compute] derives the outages. record.Record.Disruptions calls it, and then adds the periods that depend on the failover bound.
 package disruption
 
 import (
@@ -72,13 +72,13 @@ type Times struct {
 	ReadOnly []Span
 	// Cut has one element for each fault and each member that the fault affected.
 	Cut []MemberFault
-	// Changed lists the failover windows, the periods in which the manager may still be failing over. A window begins when a fault starts
+	// FailoverWindows lists the periods in which the manager may still be failing over. A window begins when a fault starts
 	// or ends, when a paused workload resumes, and when a lease can be held again. It lasts for one failover bound. Inside a window, the
 	// view may be as stale as the window is long.
-	Changed []Span
-	// Unreadable lists the periods in which no member answered the control client's reads within the request timeout, or no member
+	FailoverWindows []Span
+	// Outages lists the periods in which no member answered the control client's reads within the request timeout, or no member
 	// sent watch events.
-	Unreadable []Span
+	Outages []Span
 	// Recovery lists the periods besides the outages in which the view may have any staleness: the time to recover after an outage or a
 	// restore, and the periods in which the record may be missing writes.
 	Recovery []Span
@@ -99,9 +99,9 @@ type MemberFault struct {
 	Unreachable    bool // requests may not have reached the member
 	DropsResponses bool // any watch response may have been lost, including progress notifications
 	Withheld       bool // the member held back or lost watch events
-	// Promised is how long the manager may keep a dead connection to the member open, if that is longer than
+	// UserLimit is how long the manager may keep a dead connection to the member open, if that is longer than
 	// [bound.Bounds.DeadConnection]. It is zero unless the fault has a user limit or the [KeepaliveBound].
-	Promised time.Duration
+	UserLimit time.Duration
 	// Delays means that the withheld events arrive late rather than never.
 	Delays bool
 }
@@ -113,21 +113,21 @@ type Lag struct {
 }
 
 // Recovering returns the periods in which the manager may still be recovering, or could not use the cluster at all.
-func (t Times) Recovering() Spans { return Union(t.Changed, t.Unreadable, t.Recovery, t.NoLease) }
+func (t Times) Recovering() Spans { return Union(t.FailoverWindows, t.Outages, t.Recovery, t.NoLease) }
 
-// Wrong returns the periods in which a fault was active or the manager may have been recovering.
-func (t Times) Wrong() Spans { return Union(t.Faults, t.Recovering()) }
+// Disrupted returns the periods in which a fault was active or the manager may have been recovering.
+func (t Times) Disrupted() Spans { return Union(t.Faults, t.Recovering()) }
 
-// Calm returns the staleness limit at the given time for a view that is not recovering from anything: [bound.Bounds.Usual] plus
-// the largest Lag at that time.
-func (t Times) Calm(at time.Duration) time.Duration {
+// SteadyStateLimit returns the staleness limit at the given time for a view that is not recovering from anything:
+// [bound.Bounds.SteadyStateLimit] plus the largest Lag at that time.
+func (t Times) SteadyStateLimit(at time.Duration) time.Duration {
 	var delay time.Duration
 	for _, l := range t.Late {
 		if l.From <= at && at <= l.To {
 			delay = max(delay, l.Delay)
 		}
 	}
-	return t.observed.Usual() + delay
+	return t.observed.SteadyStateLimit() + delay
 }
 
 // Delivered estimates when an update that was committed at the given time could have reached the manager. The control client misses
@@ -216,10 +216,10 @@ func (t Times) CutOff(member string) Spans {
 // Compute derives a cluster's outages and lags from the observations. It leaves Changed and Recovery empty.
 func Compute(o Observations) (t Times) {
 	t.Faults, t.ClientFaults, t.ReadOnly, t.Cut, t.observed = o.Faults, o.ManagerFaults, o.ReadOnly, o.MemberFaults, o
-	t.Unreadable, t.Late = o.Gaps(o.Reads, "the control client's reads failed or took longer than the request timeout")
+	t.Outages, t.Late = o.Gaps(o.Reads, "the control client's reads failed or took longer than the request timeout")
 	_, lags := o.Gaps(o.Updates, "")
 	t.Late = append(t.Late, lags...)
-	t.Unreadable = append(t.Unreadable, o.withheldSpans()...)
+	t.Outages = append(t.Outages, o.withheldSpans()...)
 	t.NoLease, _ = o.Gaps(o.Leases, "the control client could not hold a lease")
 	t.Unconfirmed = o.unconfirmedSpans()
 	return t
@@ -278,7 +278,8 @@ func (o Observations) isBriefDelay(c MemberFault) bool {
 //   - A wait of at most a heartbeat is normal, and is ignored.
 //   - A wait longer than the request timeout is an outage. Its span gets the reason why. So is the wait for a response that takes exactly
 //     that long, because the manager's request times out at the same instant.
-//   - Any other wait is a lag. Its span is extended by [bound.Bounds.Usual], the time that an update may then need to reach the view.
+//   - Any other wait is a lag. Its span is extended by [bound.Bounds.SteadyStateLimit], the time that an update may then need to
+//     reach the view.
 //
 // The answers must be sorted by Sent. Both results are in reverse chronological order.
 func (o Observations) Gaps(answers []Answer, why string) (outages []Span, lags []Lag) {
@@ -298,7 +299,7 @@ func (o Observations) Gaps(answers []Answer, why string) (outages []Span, lags [
 				outages = append(outages, Span{a.Sent, next, why})
 			}
 		default:
-			to := next + o.Usual()
+			to := next + o.SteadyStateLimit()
 			if n := len(lags); n > 0 && lags[n-1].From <= to {
 				lags[n-1].From, lags[n-1].Delay = a.Sent, max(lags[n-1].Delay, wait)
 			} else {
@@ -334,5 +335,5 @@ func (t Times) Slow(during Span) (slow bool) {
 			slow = slow || wait > t.observed.Timing.Heartbeat/2
 		}
 	}
-	return slow && during.Length() >= t.observed.Timing.RequestTimeout && !Union(t.Unreadable).Overlaps(during)
+	return slow && during.Length() >= t.observed.Timing.RequestTimeout && !Union(t.Outages).Overlaps(during)
 }

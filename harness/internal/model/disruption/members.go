@@ -18,13 +18,13 @@ import (
 // extent classifies the result as [rule.NoMember], [rule.SomeMembers], [rule.EachMember] or [rule.AllAtOnce].
 func (t Times) Members() (extent, text string) {
 	var all []string
-	unreadable, troubled := Union(t.Unreadable), 0
+	unreadable, disrupted := Union(t.Outages), 0
 	reads := byMember(t.observed.Reads)
 	for _, m := range slices.Sorted(maps.Keys(reads)) {
 		silent, behind := t.troublesOf(m, reads[m])
 		was := append(describeSpans(m+" was silent", silent), describeSpans(m+" was behind", behind)...)
 		if len(was) > 0 {
-			troubled++
+			disrupted++
 		}
 		all = append(all, was...)
 	}
@@ -32,18 +32,18 @@ func (t Times) Members() (extent, text string) {
 	switch summary := strings.Join(all, ", "); {
 	case summary == "":
 		return rule.NoMember, fmt.Sprintf("no member was silent or behind for more than %v", t.observed.Timing.RequestTimeout)
-	case troubled == 0:
+	case disrupted == 0:
 		return rule.AllAtOnce, summary
-	case troubled == len(reads):
+	case disrupted == len(reads):
 		return rule.EachMember, "each member was in trouble: " + summary
 	default:
 		return rule.SomeMembers, summary
 	}
 }
 
-// MemberTroubles returns the periods in which an individual member did not answer reads, or sent watch events late or never. The Why of
+// MemberDisruptions returns the periods in which an individual member did not answer reads, or sent watch events late or never. The Why of
 // each span is the member's name.
-func (t Times) MemberTroubles() (all []Span) {
+func (t Times) MemberDisruptions() (all []Span) {
 	reads := byMember(t.observed.Reads)
 	for _, m := range slices.Sorted(maps.Keys(reads)) {
 		for _, s := range slices.Concat(t.troublesOf(m, reads[m])) {
@@ -61,7 +61,7 @@ func (t Times) troublesOf(member string, reads []Answer) (silent, behind []Span)
 	seen.End = min(seen.End, reads[len(reads)-1].Sent+seen.reopenDelay())
 	silent, _ = seen.Gaps(reads, "")
 	behind, _ = seen.Gaps(seen.expectedUpdates(reads, byMember(seen.Updates)[member]), "")
-	return t.unexplained(silent, Union(t.Unreadable)), t.unexplained(behind, Union(t.Unreadable, silent))
+	return t.unexplained(silent, Union(t.Outages)), t.unexplained(behind, Union(t.Outages, silent))
 }
 
 // reopenDelay returns how long the control client may need to reopen its watch on a member after a failed read. That allows for a second

@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 )
 
-func TestMembersInTroubleAreNamed(t *testing.T) {
+func TestDisruptedMembersAreNamed(t *testing.T) {
 	const never = -1
 	// seen returns the control client's observations of one minute. It reads from m1 and m2 once a second, and m2 does not answer from the
 	// second silent until the second back. Updates are written at the seconds in written. Each arrives through m1 at once, and through m2

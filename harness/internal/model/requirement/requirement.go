@@ -70,6 +70,6 @@ type Fault struct {
 	Text string
 	// From is when the fault was injected, and Active is when it took effect.
 	From, Active time.Duration
-	// Promised is the user limit for the recovery from this fault, or zero if there is none.
-	Promised time.Duration
+	// UserLimit is the user limit for the recovery from this fault, or zero if there is none.
+	UserLimit time.Duration
 }

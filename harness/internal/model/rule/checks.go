@@ -87,13 +87,13 @@ var Checks = []CheckInfo{
 		"Kubernetes controller, it must also have damaged no object."},
 	{Check, Rule, WrongData, ""},
 	{LateWrite, Rule, WrongData, ""},
-	{NothingLost, RecordCheck, WrongData, "Your client misses no update. Its data at a revision matches etcd's data at that revision, its " +
-		"watches skip no update, and it never overwrites an update that it has not seen."},
+	{NothingLost, RecordCheck, WrongData, "Your client misses no update. Its data at a revision matches etcd's data at that revision, " +
+		"its watches skip no update, and it never overwrites an update that it has not seen."},
 	{NoWayBack, RecordCheck, WrongData, "Your client's data never rolls back to an older state."},
 
-	{OneOwner, RecordCheck, WrongOwner, "A lock or a leadership never has two owners, or an owner whose key is gone. If a client is waiting " +
-		"for a lock, the lock gets a new owner in time. With `--leads` or `--works`, a program acts as the leader only while it holds " +
-		"its lock. A Kubernetes controller changes objects only while it holds its Lease."},
+	{OneOwner, RecordCheck, WrongOwner, "A lock or a leadership never has two owners, or an owner whose key is gone. If a client is " +
+		"waiting for a lock, the lock gets a new owner in time. With `--leads` or `--works`, a program acts as the leader only while it " +
+		"holds its lock. A Kubernetes controller changes objects only while it holds its Lease."},
 	{Owner, Requirement, WrongOwner, "Every lock has an owner in time when the scenario waits for an owner. The TTL of your client's " +
 		"lease must be short enough that the scenario can wait for the lease to expire."},
 
@@ -102,35 +102,35 @@ var Checks = []CheckInfo{
 		"return soon after a fault. A Go client removes these keys when it is closed. Your client must also leave the keys of other " +
 		"clients alone."},
 
-	{Freshness, RecordCheck, StaleData, "Your client's data keeps up with etcd. After a fault begins or ends, the data may be as stale as " +
-		"the failover bound in the column BOUND, or as the limit that you set with `--within`. If your client drops an entry that etcd " +
-		"still has, its data counts as stale from that moment. Time does not count while the reads of Stormwatch's own control client " +
-		"fail or take longer than the request timeout."},
+	{Freshness, RecordCheck, StaleData, "Your client's data keeps up with etcd. After a fault begins or ends, the data may be as stale " +
+		"as the failover bound in the column BOUND, or as the limit that you set with `--within`. If your client drops an entry that " +
+		"etcd still has, its data counts as stale from that moment. Time does not count while the reads of Stormwatch's own control " +
+		"client fail or take longer than the request timeout."},
 	{Isolation, RecordCheck, StaleData, "A fault in one cluster does not make your client's data from another cluster stale."},
 	{Availability, RecordCheck, StaleData, "Your program keeps answering the command that you give as `--probe`. A probe does not count " +
 		"while etcd cannot serve requests, or while the program still has time to recover from a fault."},
-	{Recovery, RecordCheck, StaleData, "Your client recovers from a fault in time. In `request-faults`, it must get back the watches, keys " +
-		"and leases that it has without a fault; in other scenarios, this check only measures the time, and freshness decides whether " +
-		"that was too long. After a job has failed, either a rerun of the job must succeed in time, or your `--check` must pass."},
+	{Recovery, RecordCheck, StaleData, "Your client recovers from a fault in time. In `request-faults`, it must get back the watches, " +
+		"keys and leases that it has without a fault; in other scenarios, this check only measures the time, and freshness decides " +
+		"whether that was too long. After a job has failed, either a rerun of the job must succeed in time, or your `--check` must pass."},
 
-	{Honesty, RecordCheck, WrongReport, "Your client reports its health truthfully. It does not call stale data up to date, and it does not " +
-		"call fresh data stale for long. The method `View` of a Go client must also return immediately."},
+	{Honesty, RecordCheck, WrongReport, "Your client reports its health truthfully. It does not call stale data up to date, and it does " +
+		"not call fresh data stale for long. The method `View` of a Go client must also return immediately."},
 	{IdleTimeout, RecordCheck, WrongReport, "If your client declares an idle timeout, the timeout fires once a watch has been silent for " +
 		"that long. The timeout never fires while etcd and the watch are healthy."},
 
-	{Leaks, RecordCheck, Waste, "Your client does not leave behind or accumulate goroutines, connections, watches, leases or old values. It " +
-		"also stops serving the data of a cluster that was removed from its configuration. A pool that fills up once is not a leak. In " +
-		"virtual time, your code must send no request through an etcd client that was closed more than two minutes earlier."},
+	{Leaks, RecordCheck, Waste, "Your client does not leave behind or accumulate goroutines, connections, watches, leases or old values. " +
+		"It also stops serving the data of a cluster that was removed from its configuration. A pool that fills up once is not a leak. " +
+		"In virtual time, your code must send no request through an etcd client that was closed more than two minutes earlier."},
 	{Excess, Rule, Waste, ""},
-	{Gentleness, RecordCheck, Waste, "Your client's dials, requests and watches stay within a budget, which allows for a program's normal " +
-		"traffic. Your client does not keep sending requests that etcd refuses, and does not abandon a member that is healthy or only " +
-		"slightly slow. For Go code, the retries that clientv3 makes within one call by default are not counted."},
+	{Gentleness, RecordCheck, Waste, "Your client's dials, requests and watches stay within a budget, which allows for a program's " +
+		"normal traffic. Your client does not keep sending requests that etcd refuses, and does not abandon a member that is healthy or " +
+		"only slightly slow. For Go code, the retries that clientv3 makes within one call by default are not counted."},
 	{BusyLoop, Rule, Waste, ""},
 
-	{Load, RecordCheck, Unranked, "The workload keeps writing to etcd. This is a check of the run and not of your client, so a gap in the " +
-		"writes makes the run \"not judged\"."},
-	{Promises, RecordCheck, Unranked, "etcd delivers every event once and in order, unless a fault prevents that. This is a check of etcd " +
-		"and not of your client, so a violation makes the run \"not judged\"."},
+	{Load, RecordCheck, Unranked, "The workload keeps writing to etcd. This is a check of the run and not of your client, so a gap in " +
+		"the writes makes the run \"not judged\"."},
+	{Promises, RecordCheck, Unranked, "etcd delivers every event once and in order, unless a fault prevents that. This is a check of " +
+		"etcd and not of your client, so a violation makes the run \"not judged\"."},
 	{Fresh, Requirement, Unranked, "Your client shows a new update in time when the scenario waits for that update. For example, a " +
 		"scenario waits for an update after it has healed a fault."},
 	{Calm, Requirement, Unranked, "Your client's data stays fresh during a fault that should not affect the data, such as a fault in " +

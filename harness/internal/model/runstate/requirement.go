@@ -49,21 +49,21 @@ var defaultRules = map[Requirement]string{Start: rule.StartFailed, Apply: rule.A
 const Missed record.Outcome = "missed"
 
 // IsUnmet reports whether a requirement has failed or was missed.
-func IsUnmet(e record.Expectation) bool { return e.Outcome == record.Failed || e.Outcome == Missed }
+func IsUnmet(e record.Requirement) bool { return e.Outcome == record.Failed || e.Outcome == Missed }
 
-// Expectation returns the record of a requirement and its outcome. cluster is empty if the requirement concerns no particular cluster.
-func Expectation(of Requirement, cluster string, outcome record.Outcome, format string, args ...any) record.Expectation {
-	v := record.Verdict{Oracle: of.String(), Outcome: outcome, Evidence: fmt.Sprintf(format, args...)}
+// NewRequirement returns the record of a requirement and its outcome. cluster is empty if the requirement concerns no particular cluster.
+func NewRequirement(of Requirement, cluster string, outcome record.Outcome, format string, args ...any) record.Requirement {
+	v := record.Verdict{Check: of.String(), Outcome: outcome, Evidence: fmt.Sprintf(format, args...)}
 	if outcome == record.Failed || outcome == Missed {
 		v.Rule = defaultRules[of]
 	}
-	return record.Expectation{Cluster: cluster, Verdict: v}
+	return record.Requirement{Cluster: cluster, Verdict: v}
 }
 
 // Crash returns a failed "no crash" verdict. by is rule.Crash or rule.BusyLoop. function names the user's function that is at fault, and is
 // empty if that is unknown.
 func Crash(by, function, evidence string) record.Verdict {
-	v := record.Verdict{Oracle: NoCrash.String(), Outcome: record.Failed, Rule: by, Evidence: evidence}
+	v := record.Verdict{Check: NoCrash.String(), Outcome: record.Failed, Rule: by, Evidence: evidence}
 	if function != "" {
 		v.Finding = rule.Name(by) + " in " + function
 	}
@@ -78,10 +78,10 @@ func IsFatalLoop(v record.Verdict) bool { return v.Rule == rule.BusyLoop && v.En
 
 // ShortFault returns a "not tested" note for a fault that was healed before the failover bound had passed, while a view was still stale. If
 // canExtend is true, the note advises the user to keep the fault for longer.
-func ShortFault(fault string, lasted, limit time.Duration, canExtend bool) record.Expectation {
+func ShortFault(fault string, lasted, limit time.Duration, canExtend bool) record.Requirement {
 	const margin = 5 * time.Second // covers the wait for the next update, and the steady-state limit
 	advice := fmt.Sprintf("; keep the fault for %s", (limit + margin).Round(time.Second))
-	e := Expectation(Recovery, "", record.NotAsked,
+	e := NewRequirement(Recovery, "", record.Skipped,
 		"failover, since %s ended after %s, before the failover bound of %s, while the view was still stalling%s",
 		fault, lasted.Round(time.Second/10), limit.Round(time.Second/10), AdviceIf(canExtend, advice))
 	e.Rule = rule.Untested
@@ -101,7 +101,7 @@ func AdviceIf(canFollow bool, advice string) string {
 // rule.Crash. In records from older releases, such a failure has no rule.
 func QuotesError(v record.Verdict) bool {
 	isGeneral := slices.Contains([]string{"", rule.StartFailed, rule.ApplyFailed, rule.Crash}, v.Rule)
-	return isGeneral && slices.Contains(ErrorRequirements, v.Oracle)
+	return isGeneral && slices.Contains(ErrorRequirements, v.Check)
 }
 
 // SelfExitFault names the fault that is recorded when a program has exited by itself and will be restarted.
@@ -109,5 +109,5 @@ const SelfExitFault = "EndedByItself"
 
 // NewNote returns an informational verdict, which describes what a run or its trials have covered.
 func NewNote(text string) record.Verdict {
-	return record.Verdict{Oracle: rule.Impact, Outcome: record.NotAsked, Rule: rule.Note, Evidence: text}
+	return record.Verdict{Check: rule.Impact, Outcome: record.Skipped, Rule: rule.Note, Evidence: text}
 }

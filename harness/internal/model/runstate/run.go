@@ -170,12 +170,12 @@ func (r *Run) Check() error {
 }
 
 // Fail records a failure that makes further checks of the manager pointless.
-func (r *Run) Fail(e record.Expectation) {
+func (r *Run) Fail(e record.Requirement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.failed {
 		r.failed = true
-		r.Recorder.Check(e)
+		r.Recorder.AddRequirement(e)
 	}
 }
 
@@ -196,8 +196,8 @@ func (r *Run) Cause() error {
 }
 
 // Expect records a requirement. It returns [ErrOver] if the requirement is unmet.
-func (r *Run) Expect(e record.Expectation) error {
-	r.Recorder.Check(e)
+func (r *Run) Expect(e record.Requirement) error {
+	r.Recorder.AddRequirement(e)
 	if IsUnmet(e) {
 		return ErrOver
 	}

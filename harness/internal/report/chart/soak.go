@@ -42,7 +42,7 @@ func recoveriesPanel(list []soak.FaultRecovery) panel {
 	}}
 	for i, r := range list {
 		figures := format.Plural(r.N, "recovery", "recoveries")
-		for j, ms := range []*float64{r.P50, r.P99, r.Max, &r.Allowance} {
+		for j, ms := range []*float64{r.P50, r.P99, r.Max, &r.Bound} {
 			if p.series[j].name == "p99" && r.N < rank.MinP99Samples {
 				continue
 			}

@@ -25,9 +25,9 @@ func testSummary() *soak.Summary {
 	return &soak.Summary{
 		Manager: "mine", Engine: "virtual", Schedules: 9, Outcomes: soak.Outcomes{Passed: 6, Failed: 3},
 		Recoveries: []soak.FaultRecovery{
-			{Fault: "HangDisk", N: 400, P50: ms(1200), P90: ms(2000), P99: ms(2750), Max: ms(3050), Allowance: 8950},
-			{Fault: "HangDisk, healed", N: 1, P50: ms(0), P90: ms(0), P99: ms(0), Max: ms(0), Allowance: 8950},
-			{Fault: "Reset", N: 12, Late: 7, P50: nil, Allowance: 650},
+			{Fault: "HangDisk", N: 400, P50: ms(1200), P90: ms(2000), P99: ms(2750), Max: ms(3050), Bound: 8950},
+			{Fault: "HangDisk, healed", N: 1, P50: ms(0), P90: ms(0), P99: ms(0), Max: ms(0), Bound: 8950},
+			{Fault: "Reset", N: 12, Late: 7, P50: nil, Bound: 650},
 		},
 		Bounds: []soak.BoundUse{
 			{Bound: "calm", N: 9, P50: 0.1, Max: 0.3},
@@ -35,11 +35,11 @@ func testSummary() *soak.Summary {
 			{Bound: "start", N: 9, P50: 0.5, Max: 1.32, Approached: true},
 		},
 		Failures: []soak.Group{
-			{Oracle: "leaks", Count: 1},
-			{Oracle: "freshness", Kind: "Kill", Diagnosis: "stale-watch", Count: 2, Status: soak.Known},
-			{Oracle: "freshness", Kind: "Reset", Count: 1},
+			{Check: "leaks", Count: 1},
+			{Check: "freshness", Kind: "Kill", Diagnosis: "stale-watch", Count: 2, Status: soak.Known},
+			{Check: "freshness", Kind: "Reset", Count: 1},
 		},
-		Unexplained: []soak.Unexplained{{Oracle: "freshness", Count: 5}},
+		Unexplained: []soak.Unexplained{{Check: "freshness", Count: 5}},
 	}
 }
 

@@ -60,7 +60,7 @@ func (r *Report) AddAs(caseName string, run report.Run) {
 		} else {
 			c.Failure = failure(run)
 		}
-	case record.NotAsked:
+	case record.Skipped:
 		c.Skipped = &outcome{Message: firstLine(run.Cause)}
 	default:
 		c.Error = &outcome{Message: firstLine(run.Cause), Type: string(record.NotJudged), Text: run.Cause + rerunLine(run)}
@@ -149,7 +149,7 @@ func failure(run report.Run) *outcome {
 	}
 	problems := rank.Problems([]report.Run{run}, func(report.Run) []record.Verdict { return failed })
 	if len(problems) > 0 {
-		out.Type, out.Message = problems[0].Verdict.Oracle, message(problems[0].Verdict)
+		out.Type, out.Message = problems[0].Verdict.Check, message(problems[0].Verdict)
 		// Prefer the problem's own command, because the run's command may repeat a trial whose failure is known.
 		run.Again = cmp.Or(problems[0].Verdict.Again, run.Again)
 	}
@@ -162,7 +162,7 @@ func failure(run report.Run) *outcome {
 		}
 	}
 	for _, v := range failed {
-		fmt.Fprintf(&text, "%s: %s\n", v.Oracle, rank.WithStory(v.Evidence, v.Story))
+		fmt.Fprintf(&text, "%s: %s\n", v.Check, rank.WithStory(v.Evidence, v.Story))
 	}
 	if len(accepted) > 0 {
 		fmt.Fprintln(&text, rank.ByStatus(accepted))

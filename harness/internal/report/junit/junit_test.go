@@ -107,15 +107,15 @@ func runs() []report.Run {
 	failed := run
 	failed.Seed, failed.Outcome, failed.Again, failed.Wall = 4, record.Failed, "stormwatch run hung-leader --seed 4", 1000
 	failed.Verdicts = []record.Verdict{
-		{Oracle: "gentleness", Outcome: record.Passed},
-		{Oracle: "freshness", Outcome: record.Failed, Evidence: "alpha was stale <for 5s> & more\nthe view showed \x00"},
-		{Oracle: "leaks", Outcome: record.Failed, Evidence: "a goroutine"},
+		{Check: "gentleness", Outcome: record.Passed},
+		{Check: "freshness", Outcome: record.Failed, Evidence: "alpha was stale <for 5s> & more\nthe view showed \x00"},
+		{Check: "leaks", Outcome: record.Failed, Evidence: "a goroutine"},
 	}
 	shrunk := failed
 	shrunk.Verdicts, shrunk.Schedule = failed.Verdicts[:2], "5s for 30s HangDisk(alpha/leader)\n"
 	shrunk.Inevitable = &report.Inevitable{At: 9100, Text: "healing later does not help"}
 	skipped := run
-	skipped.Scenario, skipped.Outcome, skipped.Cause = "owner-frozen", record.NotAsked, "the workload has nothing to own"
+	skipped.Scenario, skipped.Outcome, skipped.Cause = "owner-frozen", record.Skipped, "the workload has nothing to own"
 	unjudged := run
 	unjudged.Manager, unjudged.Outcome, unjudged.Cause, unjudged.Again = "other", record.NotJudged, "the disk is full\nwrite: no space",
 		"stormwatch run"

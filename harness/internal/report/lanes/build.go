@@ -68,14 +68,14 @@ func marksOf(run report.Run) (marks []mark) {
 			i := slices.IndexFunc(marks, func(m mark) bool { return m.at == v.At && m.cluster == v.Cluster && m.manager == number })
 			switch {
 			case i < 0:
-				marks = append(marks, mark{at: v.At, class: "violation", cluster: v.Cluster, manager: number, oracles: []string{v.Oracle}})
-			case !slices.Contains(marks[i].oracles, v.Oracle):
-				marks[i].oracles = append(marks[i].oracles, v.Oracle)
+				marks = append(marks, mark{at: v.At, class: "violation", cluster: v.Cluster, manager: number, checks: []string{v.Check}})
+			case !slices.Contains(marks[i].checks, v.Check):
+				marks[i].checks = append(marks[i].checks, v.Check)
 			}
 		}
 	}
 	for i := range marks {
-		marks[i].text = "✗ " + strings.Join(marks[i].oracles, ", ") + " " + timeText(marks[i].at)
+		marks[i].text = "✗ " + strings.Join(marks[i].checks, ", ") + " " + timeText(marks[i].at)
 	}
 	if c := run.Inevitable; c != nil {
 		marks = append(marks, mark{at: c.At, class: "cause", text: "◆ inevitable from here on"})
@@ -99,7 +99,7 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 			cl.commits = append(cl.commits, commit.At)
 		}
 	}
-	for _, w := range r.Wrong {
+	for _, w := range r.Periods {
 		if w.Cluster == c.Name {
 			cl.violations = append(cl.violations, violation{span{w.From, w.To}, w})
 		}

@@ -18,7 +18,7 @@ func (cl *clusterLanes) lanesFor(manager report.Other, end float64) managerLanes
 		}
 	}
 	for _, w := range cl.violations {
-		if w.Thing == "" && slices.Contains(w.Managers, max(m.number, 1)) {
+		if w.Lock == "" && slices.Contains(w.Managers, max(m.number, 1)) {
 			m.tooStale = append(m.tooStale, w.span)
 		}
 	}
@@ -44,7 +44,7 @@ func (cl *clusterLanes) lanesFor(manager report.Other, end float64) managerLanes
 			m.changes = append(m.changes, v.At)
 		}
 	}
-	for _, t := range manager.Told {
+	for _, t := range manager.Deliveries {
 		if t.Cluster == cl.name {
 			m.delivered = append(m.delivered, t.At)
 		}

@@ -25,7 +25,7 @@ func (cl *clusterLanes) effectsOf(manager report.Other) effects {
 	}
 	e.lines = slices.DeleteFunc(slices.Clone(manager.Work), func(w report.Work) bool { return w.Line == "" })
 	for _, w := range cl.violations {
-		if len(manager.Work) > 0 && w.Thing != "" && slices.Equal(w.Managers, []int{max(manager.Number, 1)}) {
+		if len(manager.Work) > 0 && w.Lock != "" && slices.Equal(w.Managers, []int{max(manager.Number, 1)}) {
 			e.unlocked = append(e.unlocked, w.span)
 		}
 	}

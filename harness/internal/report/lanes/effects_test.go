@@ -23,7 +23,7 @@ func TestFailedProbesAreDrawnAndDescribed(t *testing.T) {
 	run := runOf(record.Failed, report.Record{Managed: report.Managed{
 		Probes:  []report.Probes{{To: 5000, Count: 10}, {From: 5500, To: 30_000, Count: 12, Error: markup}},
 		Outages: []report.Outage{{From: 18_000, To: 30_000}},
-	}}, record.Verdict{Oracle: "availability", Outcome: record.Failed})
+	}}, record.Verdict{Check: "availability", Outcome: record.Failed})
 	picture := render(t, run, lanes.Options{})
 	requireWellFormed(t, picture)
 	require.NotContains(t, picture, markup)
@@ -42,8 +42,8 @@ func TestUnlockedWorkMarksInstance(t *testing.T) {
 	run := runOf(record.Failed, report.Record{
 		Managed: report.Managed{Work: []report.Work{{From: 1000, To: 24_000, Line: markup}}},
 		Others:  []report.Other{{Number: 2, Managed: report.Managed{Work: []report.Work{{From: 12_000, To: 40_000, Line: "working"}}}}},
-		Wrong:   []report.Wrong{{Cluster: "alpha", Managers: []int{1}, Thing: "leader", From: 12_000, To: 24_000}},
-	}, record.Verdict{Oracle: "one owner", Finding: "claimed wrongly", Outcome: record.Failed})
+		Periods: []report.ViolationPeriod{{Cluster: "alpha", Managers: []int{1}, Lock: "leader", From: 12_000, To: 24_000}},
+	}, record.Verdict{Check: "one owner", Finding: "claimed wrongly", Outcome: record.Failed})
 	picture := render(t, run, lanes.Options{})
 	requireWellFormed(t, picture)
 	require.NotContains(t, picture, markup)

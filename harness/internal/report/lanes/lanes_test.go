@@ -86,13 +86,13 @@ func TestStalenessMarkFollowsVerdict(t *testing.T) {
 	picture := render(t, r, lanes.Options{})
 	require.Contains(t, picture, `<path class="over" d="M15350 `)
 	require.Contains(t, picture, ">✗ freshness 15.35s</text>")
-	r.Record.Wrong = nil
+	r.Record.Periods = nil
 	require.NotContains(t, render(t, r, lanes.Options{}), `class="over"`, "whatever the limits are")
 }
 
 func TestOverlappingMarkLabelIsHidden(t *testing.T) {
 	r := sample.HungLeader()
-	r.Record.Violations = append(r.Record.Violations, report.Violation{At: sample.Deadline + 500, Cluster: "alpha", Oracle: "honesty"})
+	r.Record.Violations = append(r.Record.Violations, report.Violation{At: sample.Deadline + 500, Cluster: "alpha", Check: "honesty"})
 	hidden := ` visibility="hidden">✗ honesty 15.85s</text>`
 	require.Contains(t, render(t, r, lanes.Options{}), hidden)
 	zoomed := render(t, r, lanes.Options{From: sample.Deadline - 1000, To: sample.Deadline + 2000})
@@ -177,7 +177,7 @@ func TestSentenceDescribesImpact(t *testing.T) {
 	require.Equal(t, "All is well: the program showed old data for at most 1.5 seconds, which is within the limit.",
 		lanes.Sentence(sample.Recovers()))
 	other := sample.HungLeader()
-	other.Verdicts[0] = record.Verdict{Oracle: "leaks", Outcome: record.Failed, Evidence: "3 goroutines are left\nmain.go:7"}
+	other.Verdicts[0] = record.Verdict{Check: "leaks", Outcome: record.Failed, Evidence: "3 goroutines are left\nmain.go:7"}
 	require.Equal(t, "The check “leaks” failed: 3 goroutines are left.", lanes.Sentence(other))
 	owner := sample.TwoOwners()
 	owner.Outcome, owner.Verdicts, owner.Record.Commits = record.Passed, nil, nil
@@ -186,10 +186,12 @@ func TestSentenceDescribesImpact(t *testing.T) {
 	require.Equal(t, "All is well: lock backup had one owner at a time, with gaps of at most 8 seconds.", lanes.Sentence(owner))
 	vacant := sample.TwoOwners()
 	vacant.Verdicts = []record.Verdict{{
-		Oracle: "one owner", Outcome: record.Failed, Cluster: "alpha", Finding: "without an owner",
+		Check: "one owner", Outcome: record.Failed, Cluster: "alpha", Finding: "without an owner",
 		Evidence: "alpha: no client owned lock backup for 45s",
 	}}
-	vacant.Record.Wrong = append(vacant.Record.Wrong, report.Wrong{Cluster: "alpha", Thing: "lock backup", From: 52_000, To: 58_000})
+	vacant.Record.Periods = append(vacant.Record.Periods, report.ViolationPeriod{
+		Cluster: "alpha", Lock: "lock backup", From: 52_000, To: 58_000,
+	})
 	require.Equal(t, "No client owned lock backup for 6 seconds longer than allowed.", lanes.Sentence(vacant),
 		"and not that it was claimed wrongly for 4 seconds")
 	other.Record.Staleness[1].Points[2][1], other.Verdicts, other.Outcome = 18*60_000, nil, ""
@@ -215,13 +217,13 @@ func TestExternalSentenceStartsWithObservedFaults(t *testing.T) {
 			"Each member was in trouble: m1 was silent for 5s, m2 was silent for 6s. The programs coped with that.",
 		},
 	} {
-		run.Verdicts = []record.Verdict{{Oracle: "load", Outcome: record.Passed, Rule: test.rule, Evidence: test.tried}}
+		run.Verdicts = []record.Verdict{{Check: "load", Outcome: record.Passed, Rule: test.rule, Evidence: test.tried}}
 		require.Equal(t, test.wantText+" The program showed old data for at most 1.5 seconds, which is within the limit.",
 			lanes.Sentence(run))
 	}
 	failed := sample.HungLeader()
 	failed.Engine = "external"
-	failed.Verdicts = append(failed.Verdicts, record.Verdict{Oracle: "load", Outcome: record.Passed, Evidence: "m2 was silent for 24s"})
+	failed.Verdicts = append(failed.Verdicts, record.Verdict{Check: "load", Outcome: record.Passed, Evidence: "m2 was silent for 24s"})
 	require.Equal(t, "m2 was silent for 24s. For 16.5 seconds the program showed old data while claiming to be up to date.",
 		lanes.Sentence(failed))
 }

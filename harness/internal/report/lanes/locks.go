@@ -51,7 +51,7 @@ func (cl *clusterLanes) locksOf(r *report.Record, managers []report.Other, end f
 	for _, manager := range managers {
 		for _, c := range manager.Claims {
 			if c.Cluster == cl.name {
-				row := find(c.Thing).row(manager.Number)
+				row := find(c.Lock).row(manager.Number)
 				row.name = managerName(r, manager.Number)
 				row.claims = append(row.claims, keySpan{span{c.From, endOr(c.To, end)}, c.Key, c.Lease})
 			}
@@ -59,12 +59,12 @@ func (cl *clusterLanes) locksOf(r *report.Record, managers []report.Other, end f
 	}
 	for _, h := range r.Holdings {
 		if h.Cluster == cl.name {
-			find(h.Thing).addKey(keySpan{span{h.From, endOr(h.To, end)}, h.Key, h.Lease})
+			find(h.Lock).addKey(keySpan{span{h.From, endOr(h.To, end)}, h.Key, h.Lease})
 		}
 	}
 	for _, w := range cl.violations {
-		if w.Thing != "" {
-			lock := find(w.Thing)
+		if w.Lock != "" {
+			lock := find(w.Lock)
 			lock.violations = append(lock.violations, w)
 		}
 	}

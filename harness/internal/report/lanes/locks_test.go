@@ -52,8 +52,8 @@ func TestExcusedOwnerIsNotMarked(t *testing.T) {
 
 func TestVacantLockIsMarkedOnAllRows(t *testing.T) {
 	r := sample.TwoOwners()
-	r.Record.Wrong = []report.Wrong{{
-		Cluster: "alpha", Thing: "lock backup", What: "without an owner", From: sample.RivalCloses, To: sample.End,
+	r.Record.Periods = []report.ViolationPeriod{{
+		Cluster: "alpha", Lock: "lock backup", What: "without an owner", From: sample.RivalCloses, To: sample.End,
 	}}
 	picture := render(t, r, lanes.Options{})
 	require.Equal(t, 2, strings.Count(picture, `data-tip="lock backup is without an owner for 10s"`))

@@ -25,7 +25,7 @@ type clusterLanes struct {
 // violation is a period in which a check found a view too stale, or a lock held wrongly or not at all.
 type violation struct {
 	span
-	report.Wrong
+	report.ViolationPeriod
 }
 
 // managerLanes holds the lanes of one manager in one cluster.
@@ -85,6 +85,6 @@ type mark struct {
 	class   string // its CSS class: "violation" or "cause"
 	cluster string
 	manager int      // the manager that it concerns, if there are several
-	oracles []string // the checks that were violated
+	checks  []string // the checks that were violated
 	text    string
 }

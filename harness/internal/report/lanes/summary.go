@@ -51,7 +51,7 @@ func Sentence(run report.Run) string {
 // Otherwise it is a full sentence.
 func impact(run report.Run) (sentence string, passed bool) {
 	s := sceneOf(run)
-	if run.Outcome == record.NotJudged || run.Outcome == record.NotAsked {
+	if run.Outcome == record.NotJudged || run.Outcome == record.Skipped {
 		return capitalize(rank.OutcomeText(run.Outcome)) + ": " + strings.TrimSuffix(run.Cause, ".") + ".", false
 	}
 	if run.Job && run.Outcome == record.Passed {
@@ -62,11 +62,11 @@ func impact(run report.Run) (sentence string, passed bool) {
 		if run.Job {
 			return capitalize(rank.Describe(v).Title) + ".", false
 		}
-		if harm := s.impacts()[cmp.Or(v.Finding, v.Oracle)]; harm != "" && !(run.Record.Replicas && v.Finding != "") {
+		if harm := s.impacts()[cmp.Or(v.Finding, v.Check)]; harm != "" && !(run.Record.Replicas && v.Finding != "") {
 			return harm, false
 		}
 		first, _, _ := strings.Cut(v.Evidence, "\n")
-		return fmt.Sprintf("The check “%s” failed: %s.", v.Oracle, strings.TrimSuffix(first, ".")), false
+		return fmt.Sprintf("The check “%s” failed: %s.", v.Check, strings.TrimSuffix(first, ".")), false
 	}
 	worst, known := 0.0, false
 	if run.Record == nil {
@@ -119,13 +119,13 @@ func (s scene) impacts() map[string]string {
 			}
 		}
 		for _, w := range cl.violations {
-			if w.Thing != "" && len(w.Managers) > 0 && w.length() > longest {
+			if w.Lock != "" && len(w.Managers) > 0 && w.length() > longest {
 				longest = w.length()
-				harm["claimed wrongly"] = fmt.Sprintf("For %s %s was %s.", longTime(longest), w.Thing, w.What)
+				harm["claimed wrongly"] = fmt.Sprintf("For %s %s was %s.", longTime(longest), w.Lock, w.What)
 			}
-			if w.Thing != "" && len(w.Managers) == 0 && w.length() > vacant {
+			if w.Lock != "" && len(w.Managers) == 0 && w.length() > vacant {
 				vacant = w.length()
-				harm["without an owner"] = fmt.Sprintf("No client owned %s for %s longer than allowed.", w.Thing, longTime(vacant))
+				harm["without an owner"] = fmt.Sprintf("No client owned %s for %s longer than allowed.", w.Lock, longTime(vacant))
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func GateCounts(results []*harness.Result, noun string) string {
 		outcomes[r.Outcome]++
 	}
 
-	total := format.Plural(len(results)-outcomes[record.NotAsked], noun, noun+"s")
+	total := format.Plural(len(results)-outcomes[record.Skipped], noun, noun+"s")
 	count := strings.NewReplacer(";", ":", rank.Undecided, "undecided").Replace(rank.Count(all))
 	text := fmt.Sprintf("%s. %d of %s passed", count, outcomes[record.Passed], total)
 	isOld := func(p *Problem) bool {

@@ -59,7 +59,7 @@ func Untested(results []*harness.Result) (lines []string) {
 	hasNote := func(v record.Verdict) bool { return v.BaselineNote != "" }
 	runs := map[string][]*harness.Result{}
 	for _, r := range results {
-		if r.Outcome == record.NotAsked && slices.ContainsFunc(r.Verdicts, hasNote) {
+		if r.Outcome == record.Skipped && slices.ContainsFunc(r.Verdicts, hasNote) {
 			why := "this build skips what the old one ran: " + rank.Headline(r.Cause)
 			runs[why] = append(runs[why], r)
 		}

@@ -16,7 +16,7 @@ import (
 // of the comparison with the baseline, and ending is how the claim ended.
 func falseClaim(status, ending string) []*harness.Result {
 	v := record.Verdict{
-		Oracle: rule.OneOwner, Outcome: record.Failed, Rule: rule.WithoutKey, Evidence: "it claimed the lock\nits key was gone",
+		Check: rule.OneOwner, Outcome: record.Failed, Rule: rule.WithoutKey, Evidence: "it claimed the lock\nits key was gone",
 		Known: true, Baseline: status, BaselineNote: "The old build was stuck.", Ending: ending, LastedMs: 350,
 	}
 	return []*harness.Result{{Scenario: "cut-off", Outcome: record.Failed, Verdicts: []record.Verdict{v}, Again: "run cut-off"}}

@@ -27,7 +27,7 @@ func OfSoak(results []*harness.Result) []*Problem {
 func preferShrunk(p *Problem) {
 	for _, r := range p.Runs {
 		for _, v := range failures(r) {
-			isSame := v.Oracle == p.Verdict.Oracle && rank.Name(v) == rank.Name(p.Verdict)
+			isSame := v.Check == p.Verdict.Check && rank.Name(v) == rank.Name(p.Verdict)
 			isAsUrgent := rank.Status(v) == rank.Status(p.Verdict) && !strings.Contains(v.BaselineNote, rank.LessCertain)
 			if v.Again != "" && isSame && isAsUrgent {
 				p.Verdict = v

@@ -22,7 +22,7 @@ func searchFor(t *testing.T, text string, bad func(schedule.Schedule) bool) *sea
 	r, err := try(t.Context(), s)
 	require.NoError(t, err)
 	return &search{
-		Shrinker: Shrinker{Try: try, AtOnce: 1}, ctx: t.Context(), fails: Found{Oracle: oracle}.Fails,
+		Shrinker: Shrinker{Try: try, AtOnce: 1}, ctx: t.Context(), fails: Found{Check: failingCheck}.Fails,
 		cache: map[string]*outcome{}, best: s, result: r,
 	}
 }

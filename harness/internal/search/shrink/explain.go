@@ -41,7 +41,7 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 				justBegun(f.From, at)})
 		}
 	}
-	for _, rest := range rec.Rests {
+	for _, rest := range rec.LoadPauses {
 		if rest.From < at && restedBySchedule(s, rec, rest) {
 			all = append(all, event{"Rest(" + rest.Cluster + ")", "Rest", rest.Cluster, rest.From, rest.To, rest.To < 0 ||
 				rest.To >= at || justBegun(rest.From, at)})
@@ -155,7 +155,7 @@ func difference(from, in []string) []string {
 
 // restedBySchedule reports whether a recorded load pause came from a step of the schedule. The harness also pauses the load at the end of a
 // run.
-func restedBySchedule(s schedule.Schedule, rec *record.Record, rest record.Rest) bool {
+func restedBySchedule(s schedule.Schedule, rec *record.Record, rest record.LoadPause) bool {
 	return rest.From < rec.ManagerReady+s.End() && slices.ContainsFunc(s.Steps, func(step schedule.Step) bool {
 		return step.Action.String() == schedule.Rest{Cluster: rest.Cluster}.String()
 	})

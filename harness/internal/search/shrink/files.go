@@ -20,8 +20,8 @@ import (
 // annotate adds the settings of the failed run and a description of the failure to s, so that s can be saved as a standalone file.
 func (f Found) annotate(s schedule.Schedule) schedule.Schedule {
 	r := f.Result
-	s.Run = schedule.Run{Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, ZeroSeed: r.Seed == 0, Fails: f.Oracle}
-	s.About = append(s.About, f.Oracle+" fails: "+f.evidence())
+	s.Run = schedule.Run{Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, ZeroSeed: r.Seed == 0, Fails: f.Check}
+	s.About = append(s.About, f.Check+" fails: "+f.evidence())
 	if f.Cause.Text != "" {
 		s.About = append(s.About, f.Cause.Text)
 	}
@@ -38,7 +38,7 @@ var unsafeNameChars = regexp.MustCompile(`[^a-z0-9]+`)
 
 // baseName returns the base name of the failure's files: check, manager and seed.
 func (f Found) baseName() string {
-	name := strings.ToLower(fmt.Sprintf("%s-%s-%d", f.Oracle, f.Result.Manager, f.Result.Seed))
+	name := strings.ToLower(fmt.Sprintf("%s-%s-%d", f.Check, f.Result.Manager, f.Result.Seed))
 	return strings.Trim(unsafeNameChars.ReplaceAllString(name, "-"), "-")
 }
 
@@ -70,7 +70,7 @@ func (f Found) goTest(pkg, base string) []byte {
 	run.About, run.Run = nil, schedule.Run{}
 	var text bytes.Buffer
 	if err := testTemplate.Execute(&text, map[string]any{
-		"Of": pkg, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(), "Oracle": f.Oracle,
+		"Of": pkg, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(), "Oracle": f.Check,
 		"Manager": f.Result.Manager, "Within": run.Within,
 		"Workload": f.Result.Workload, "Seed": f.Result.Seed, "Package": engine, "Engine": call,
 	}); err != nil {

@@ -21,14 +21,14 @@ var update = flag.Bool("update", false, "write the golden file again")
 // example returns a shrunk failure on the given engine, as the shrinker would report it.
 func example(t *testing.T, engine string) Found {
 	t.Helper()
-	found := Found{Oracle: "no way back", Cause: Cause{
+	found := Found{Check: "no way back", Cause: Cause{
 		From: 12 * time.Second,
 		Text: "From 12.0s on healing everything no longer prevents it.", Kind: "HangDisk on the leader",
 	}}
 	found.Result = &harness.Result{
 		Engine: engine, Manager: "resume-from-zero", Workload: "services", Seed: 17, Outcome: record.Failed,
 		Verdicts: []record.Verdict{{
-			Oracle: "no way back", Outcome: record.Failed,
+			Check: "no way back", Outcome: record.Failed,
 			Evidence: "alpha: revision 7\x00\ufeffafter revision 9\nfigures",
 		}},
 	}

@@ -55,8 +55,8 @@ type Progress struct {
 type Found struct {
 	// Schedule is ready to be saved. Its About field describes the failure, and its Run field holds the settings that reproduce it.
 	Schedule schedule.Schedule
-	// Oracle is the check that fails. Finding is set if that check distinguishes several findings.
-	Oracle, Finding string
+	// Check is the check that fails. Finding is set if that check distinguishes several findings.
+	Check, Finding string
 	// Result is the result of the shrunk schedule.
 	Result *harness.Result
 	// Tries is how many different schedules were tried.
@@ -70,8 +70,8 @@ type Found struct {
 
 // DoesNotFailError means that the schedule to be shrunk does not fail, or that only other checks fail.
 type DoesNotFailError struct {
-	// Oracle is the name of the check that should have failed, or "" for any check.
-	Oracle string
+	// Check is the name of the check that should have failed, or "" for any check.
+	Check string
 	// Others are the checks that did fail.
 	Others []string
 }
@@ -79,11 +79,11 @@ type DoesNotFailError struct {
 func (e *DoesNotFailError) Error() string {
 	switch {
 	case len(e.Others) > 0:
-		return fmt.Sprintf("the schedule does not fail %s; it fails %s", e.Oracle, strings.Join(e.Others, ", "))
-	case e.Oracle == "":
+		return fmt.Sprintf("the schedule does not fail %s; it fails %s", e.Check, strings.Join(e.Others, ", "))
+	case e.Check == "":
 		return "the schedule does not fail: there is nothing to shrink"
 	}
-	return fmt.Sprintf("the schedule does not fail %s or any other check: there is nothing to shrink", e.Oracle)
+	return fmt.Sprintf("the schedule does not fail %s or any other check: there is nothing to shrink", e.Check)
 }
 
 // defaultLimit is the default Limit.
@@ -93,9 +93,9 @@ const defaultLimit = 400
 // first check that fails. The check's first finding is the one preserved. Shrink blocks until it is done or ctx ends. If the check does not
 // fail to begin with, the error is a [DoesNotFailError]. If ctx ends, Shrink returns ctx's error and the best result so far, which may be
 // empty.
-func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle string) (Found, error) {
+func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, checkName string) (Found, error) {
 	sh.AtOnce, sh.Limit = max(sh.AtOnce, 1), cmp.Or(sh.Limit, defaultLimit)
-	first, err := sh.runOriginal(ctx, s, oracle)
+	first, err := sh.runOriginal(ctx, s, checkName)
 	switch {
 	case ctx.Err() != nil:
 		return Found{}, ctx.Err()
@@ -104,17 +104,17 @@ func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle strin
 	case first.Outcome != record.Failed && first.Outcome != record.Passed:
 		return Found{}, fmt.Errorf("run the original schedule: %s: %s", rank.OutcomeText(first.Outcome), first.Cause)
 	}
-	failed := first.FailedOracles()
-	if oracle == "" && len(failed) > 0 {
-		oracle = failed[0]
+	failed := first.FailedChecks()
+	if checkName == "" && len(failed) > 0 {
+		checkName = failed[0]
 	}
-	found := Found{Oracle: oracle, match: sh.Match}
+	found := Found{Check: checkName, match: sh.Match}
 	if !found.Fails(first) {
-		return Found{}, &DoesNotFailError{oracle, failed}
+		return Found{}, &DoesNotFailError{checkName, failed}
 	}
 	found.Finding = found.verdict(first).Finding
 	x := &search{Shrinker: sh, ctx: ctx, fails: found.Fails, cache: map[string]*outcome{}}
-	s.About, s.Run.Fails = nil, oracle
+	s.About, s.Run.Fails = nil, checkName
 	x.best, x.result, x.tries = s, first, 1
 	x.cache[s.String()] = &outcome{fails: true, counted: true}
 	x.shrink()
@@ -126,10 +126,10 @@ func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, oracle strin
 }
 
 // runOriginal runs the original schedule until it fails, at most 1+Confirm times.
-func (sh Shrinker) runOriginal(ctx context.Context, s schedule.Schedule, oracle string) (r *harness.Result, err error) {
+func (sh Shrinker) runOriginal(ctx context.Context, s schedule.Schedule, checkName string) (r *harness.Result, err error) {
 	for range 1 + sh.Confirm {
 		r, err = sh.Try(ctx, s)
-		if err != nil || (Found{Oracle: oracle, match: sh.Match}).Fails(r) || oracle == "" && r.Outcome == record.Failed {
+		if err != nil || (Found{Check: checkName, match: sh.Match}).Fails(r) || checkName == "" && r.Outcome == record.Failed {
 			break
 		}
 	}
@@ -146,7 +146,7 @@ func (f Found) Verdict() record.Verdict { return f.verdict(f.Result) }
 
 func (f Found) verdict(r *harness.Result) record.Verdict {
 	for _, v := range r.Failed() {
-		if v.Oracle == f.Oracle && (f.Finding == "" || v.Finding == f.Finding) && (f.match == nil || f.match(v)) {
+		if v.Check == f.Check && (f.Finding == "" || v.Finding == f.Finding) && (f.match == nil || f.match(v)) {
 			return v
 		}
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-const oracle = "freshness"
+const failingCheck = "freshness"
 
 // fakeTry returns a Try that runs nothing. Its result fails the check freshness if bad returns true for the schedule, and passes otherwise.
 func fakeTry(bad func(schedule.Schedule) bool) Try {
@@ -31,15 +31,15 @@ func fakeTry(bad func(schedule.Schedule) bool) Try {
 		r.Record.ManagerReady = time.Second
 		if bad(s) {
 			r.Outcome = record.Failed
-			r.Verdicts = []record.Verdict{{Oracle: oracle, Outcome: record.Failed, Evidence: "alpha: too old"}}
+			r.Verdicts = []record.Verdict{{Check: failingCheck, Outcome: record.Failed, Evidence: "alpha: too old"}}
 		}
 		return r, nil
 	}
 }
 
 // shrinkWith shrinks a schedule with a Shrinker that uses try, and has the defaults for all other settings.
-func shrinkWith(ctx context.Context, s schedule.Schedule, oracle string, try Try) (Found, error) {
-	return Shrinker{Try: try}.Shrink(ctx, s, oracle)
+func shrinkWith(ctx context.Context, s schedule.Schedule, checkName string, try Try) (Found, error) {
+	return Shrinker{Try: try}.Shrink(ctx, s, checkName)
 }
 
 func parse(t *testing.T, text string) schedule.Schedule {
@@ -127,13 +127,13 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 			if name == "keeps two overlapping faults and three members if the failure needs them" {
 				s = parse(t, strings.ReplaceAll(largeSchedule, "alpha/m4", "alpha/m1"))
 			}
-			found, err := shrinkWith(t.Context(), s, oracle, fakeTry(c.bad))
+			found, err := shrinkWith(t.Context(), s, failingCheck, fakeTry(c.bad))
 			require.NoError(t, err)
 			got := found.Schedule
 			got.About, got.Run = nil, schedule.Run{}
 			require.Equal(t, c.want, got.String())
 			require.False(t, found.Limited)
-			require.Equal(t, schedule.Run{Manager: "naive", Workload: "tidb", Seed: 17, Fails: oracle}, found.Schedule.Run)
+			require.Equal(t, schedule.Run{Manager: "naive", Workload: "tidb", Seed: 17, Fails: failingCheck}, found.Schedule.Run)
 			require.Less(t, found.Tries, 150)
 		})
 	}
@@ -171,7 +171,7 @@ func TestShrunkScheduleFailsAndIsMinimal(t *testing.T) {
 	for seed := range uint64(300) {
 		text, bad := randomSchedule(rand.New(rand.NewPCG(seed, 0)))
 		s := parse(t, text)
-		found, err := shrinkWith(t.Context(), s, oracle, fakeTry(bad))
+		found, err := shrinkWith(t.Context(), s, failingCheck, fakeTry(bad))
 		require.NoError(t, err)
 		require.True(t, bad(found.Schedule), text)
 		require.False(t, found.Limited, text)
@@ -219,12 +219,12 @@ func TestShrinkCachesRunsAndHonorsLimit(t *testing.T) {
 	}
 	s := parse(t, largeSchedule)
 	s.About = nil
-	_, err := shrinkWith(t.Context(), s, oracle, try)
+	_, err := shrinkWith(t.Context(), s, failingCheck, try)
 	require.NoError(t, err)
 	for text, n := range ran {
 		require.Equal(t, 1, n, text)
 	}
-	found, err := Shrinker{Try: fakeTry(bad), Limit: 5}.Shrink(t.Context(), parse(t, largeSchedule), oracle)
+	found, err := Shrinker{Try: fakeTry(bad), Limit: 5}.Shrink(t.Context(), parse(t, largeSchedule), failingCheck)
 	require.NoError(t, err)
 	require.True(t, found.Limited)
 	require.True(t, bad(found.Schedule))
@@ -251,14 +251,14 @@ func TestShrinkRequiresFailingSchedule(t *testing.T) {
 	})
 	require.EqualError(t, err, "run the original schedule: not judged: no disk")
 	_, err = shrinkWith(t.Context(), s, "", func(context.Context, schedule.Schedule) (*harness.Result, error) {
-		return &harness.Result{Outcome: record.NotAsked, Cause: "no lock"}, nil
+		return &harness.Result{Outcome: record.Skipped, Cause: "no lock"}, nil
 	})
 	require.EqualError(t, err, "run the original schedule: skipped: no lock")
 }
 
 func TestShrinkIgnoresUnjudgedRuns(t *testing.T) {
 	bad := fakeTry(func(schedule.Schedule) bool { return true })
-	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), oracle,
+	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), failingCheck,
 		func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 			r, err := bad(ctx, s)
 			switch {
@@ -279,10 +279,10 @@ func TestShrinkPreservesFirstFinding(t *testing.T) {
 		r := &harness.Result{Outcome: record.Failed, Engine: "virtual", Record: record.Empty()}
 		if _, compacted := findStep(s, "Compact(alpha)"); compacted {
 			r.Verdicts = append(r.Verdicts,
-				record.Verdict{Oracle: oracle, Outcome: record.Failed, Finding: "without an owner", Evidence: "for 45s"})
+				record.Verdict{Check: failingCheck, Outcome: record.Failed, Finding: "without an owner", Evidence: "for 45s"})
 		}
 		r.Verdicts = append(r.Verdicts,
-			record.Verdict{Oracle: oracle, Outcome: record.Failed, Finding: "claimed wrongly", Evidence: "for 50ms"})
+			record.Verdict{Check: failingCheck, Outcome: record.Failed, Finding: "claimed wrongly", Evidence: "for 50ms"})
 		return r, nil
 	}
 	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), "", try)
@@ -294,7 +294,7 @@ func TestShrinkPreservesFirstFinding(t *testing.T) {
 func TestShrinkKeepsStepThatAddsNamedMember(t *testing.T) {
 	bad := func(s schedule.Schedule) bool { _, hangs := findStep(s, "HangDisk(alpha/m2)"); return hangs }
 	s := parse(t, "cluster alpha 1; 1s AddMember(alpha); 20s for 5s HangDisk(alpha/m2)")
-	found, err := shrinkWith(t.Context(), s, oracle, fakeTry(bad))
+	found, err := shrinkWith(t.Context(), s, failingCheck, fakeTry(bad))
 	require.NoError(t, err)
 	require.Contains(t, found.Schedule.Line(), "AddMember(alpha)")
 }
@@ -306,7 +306,7 @@ func TestConfirmRejectsFlakyCandidates(t *testing.T) {
 		ran[s.String()]++
 		return hangs || ran[s.String()] == 1 // A schedule without HangDisk fails only in its first run.
 	})
-	found, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, largeSchedule), oracle)
+	found, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, largeSchedule), failingCheck)
 	require.NoError(t, err)
 	_, hangs := findStep(found.Schedule, "HangDisk(alpha/m4)")
 	require.True(t, hangs)
@@ -315,7 +315,7 @@ func TestConfirmRejectsFlakyCandidates(t *testing.T) {
 func TestConfirmRetriesFlakyOriginal(t *testing.T) {
 	runs := 0
 	luck := fakeTry(func(schedule.Schedule) bool { runs++; return runs > 1 })
-	_, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, largeSchedule), oracle)
+	_, err := Shrinker{Try: luck, Confirm: 1}.Shrink(t.Context(), parse(t, largeSchedule), failingCheck)
 	require.NoError(t, err, "the second run fails")
 }
 
@@ -326,7 +326,7 @@ func TestShrinkMovesStepsBeforeShortening(t *testing.T) {
 		hang, hangs := findStep(s, "HangDisk(alpha/m1)")
 		return hangs && (stepLength(s, "HangDisk(alpha/m1)") >= 5*time.Second || hang.At >= 10*time.Second)
 	}
-	found, err := shrinkWith(t.Context(), parse(t, "cluster alpha 3; 12s for 20s HangDisk(alpha/m1)"), oracle, fakeTry(bad))
+	found, err := shrinkWith(t.Context(), parse(t, "cluster alpha 3; 12s for 20s HangDisk(alpha/m1)"), failingCheck, fakeTry(bad))
 	require.NoError(t, err)
 	require.Equal(t, "cluster alpha 1; watch alpha/m1; 0s for 5s HangDisk(alpha/m1)", found.Schedule.Line())
 }
@@ -340,12 +340,12 @@ func TestCancelledShrinkReturnsBestResult(t *testing.T) {
 			cancel()
 		}
 	}
-	found, err := Shrinker{Try: fakeTry(bad), Progress: progress}.Shrink(ctx, parse(t, largeSchedule), oracle)
+	found, err := Shrinker{Try: fakeTry(bad), Progress: progress}.Shrink(ctx, parse(t, largeSchedule), failingCheck)
 	require.ErrorIs(t, err, context.Canceled)
 	require.Len(t, found.Schedule.Steps, 1)
 	require.True(t, bad(found.Schedule))
 	require.Empty(t, found.Cause)
-	found, err = shrinkWith(ctx, parse(t, largeSchedule), oracle, fakeTry(bad))
+	found, err = shrinkWith(ctx, parse(t, largeSchedule), failingCheck, fakeTry(bad))
 	require.ErrorIs(t, err, context.Canceled)
 	require.Nil(t, found.Result)
 }
@@ -355,12 +355,12 @@ func TestMatchKeepsTheProblem(t *testing.T) {
 	try := func(ctx context.Context, s schedule.Schedule) (*harness.Result, error) {
 		r, err := fakeTry(func(schedule.Schedule) bool { return true })(ctx, s)
 		if _, ok := findStep(s, hang); ok {
-			r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: oracle, Outcome: record.Failed, Diagnosis: "stale-watch"})
+			r.Verdicts = append(r.Verdicts, record.Verdict{Check: failingCheck, Outcome: record.Failed, Diagnosis: "stale-watch"})
 		}
 		return r, err
 	}
 	shrinker := Shrinker{Try: try, Match: func(v record.Verdict) bool { return v.Diagnosis == "stale-watch" }}
-	found, err := shrinker.Shrink(t.Context(), parse(t, largeSchedule), oracle)
+	found, err := shrinker.Shrink(t.Context(), parse(t, largeSchedule), failingCheck)
 	require.NoError(t, err)
 	require.Len(t, found.Schedule.Steps, 1)
 	require.Equal(t, hang, found.Schedule.Steps[0].Action.String())

@@ -18,12 +18,12 @@ func diagnosedLine(seed uint64, kind string, names ...string) Line {
 	r := &harness.Result{Outcome: record.Failed, Again: failedLine(seed, "").Again}
 	for _, name := range names {
 		r.Verdicts = append(r.Verdicts, record.Verdict{
-			Oracle: "freshness", Outcome: record.Failed, Evidence: "stale", Diagnosis: name, Symptom: "It stayed.\nIt printed: <b>",
+			Check: "freshness", Outcome: record.Failed, Evidence: "stale", Diagnosis: name, Symptom: "It stayed.\nIt printed: <b>",
 		})
 	}
 	l := lineOf(seed, schedule.Schedule{}, r)
 	if kind != "" {
-		l.Explained = []Explained{{Oracle: "freshness", Kind: kind}}
+		l.Explained = []Explained{{Check: "freshness", Kind: kind}}
 	}
 	return l
 }
@@ -54,7 +54,7 @@ known: `+stale.String()+`
 }
 
 func TestDiagnosesDoNotChangeGroupKeys(t *testing.T) {
-	older := failedLine(1, "freshness", Explained{Oracle: "freshness", Kind: "Freeze"})
+	older := failedLine(1, "freshness", Explained{Check: "freshness", Kind: "Freeze"})
 	s := summaryOf(t, older, diagnosedLine(2, "Freeze", "stale-watch"), diagnosedLine(3, "Freeze", "no-keepalive"))
 	s.Compare([]string{"freshness: Freeze"})
 	require.Empty(t, s.New())

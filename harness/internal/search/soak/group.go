@@ -28,11 +28,11 @@ type failureCase struct {
 
 // firstCase rebuilds a group's first failure from the group's fields.
 func (g Group) firstCase() failureCase {
-	f := Failure{Oracle: g.Oracle, Evidence: g.Evidence, Diagnosis: g.Diagnosis, Symptom: g.Symptom, Rule: g.Rule, Baseline: g.Baseline}
+	f := Failure{Check: g.Check, Evidence: g.Evidence, Diagnosis: g.Diagnosis, Symptom: g.Symptom, Rule: g.Rule, Baseline: g.Baseline}
 	return failureCase{group: g, failure: f}
 }
 
-func (c failureCase) isShrunk() bool { return c.group.Key != c.group.Oracle }
+func (c failureCase) isShrunk() bool { return c.group.Key != c.group.Check }
 
 // cases returns all failures, by seed.
 func (t *tally) cases() (all []failureCase) {
@@ -48,7 +48,7 @@ func (t *tally) cases() (all []failureCase) {
 // group returns a new group, with a count of zero, that describes the failure v of this run.
 func (f failure) group(seed uint64, v Failure) Group {
 	g := Group{
-		Key: v.Oracle, Oracle: v.Oracle, Seed: seed, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Again: f.again,
+		Key: v.Check, Check: v.Check, Seed: seed, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Again: f.again,
 		Rule: v.Rule, Baseline: v.Baseline,
 	}
 	e, found := v.explanation(f.explained)
@@ -85,13 +85,13 @@ func groups(cases []failureCase) ([]Group, []Unexplained) {
 	all := groupBy(cases, func(g Group) string { return g.Key })
 	grouped, unexplained := []Group{}, []Unexplained{}
 	for _, g := range all {
-		if g.Key == g.Oracle && slices.ContainsFunc(all, func(other Group) bool { return other.Oracle == g.Oracle && other.Key != g.Key }) {
-			unexplained = append(unexplained, Unexplained{g.Oracle, g.Count})
+		if g.Key == g.Check && slices.ContainsFunc(all, func(other Group) bool { return other.Check == g.Check && other.Key != g.Key }) {
+			unexplained = append(unexplained, Unexplained{g.Check, g.Count})
 		} else {
 			grouped = append(grouped, g)
 		}
 	}
-	slices.SortFunc(unexplained, func(a, b Unexplained) int { return cmp.Compare(a.Oracle, b.Oracle) })
+	slices.SortFunc(unexplained, func(a, b Unexplained) int { return cmp.Compare(a.Check, b.Check) })
 	return grouped, unexplained
 }
 
@@ -104,7 +104,7 @@ func keyAndProblem(g Group) string { return g.Key + "\n" + g.line() }
 
 // line returns the narrowest line for a known-failures file that accepts the group's first failure.
 func (g Group) line() string {
-	return rank.NarrowestEntry(record.Verdict{Oracle: g.Oracle, Diagnosis: g.Diagnosis, Rule: g.Rule}).String()
+	return rank.NarrowestEntry(record.Verdict{Check: g.Check, Diagnosis: g.Diagnosis, Rule: g.Rule}).String()
 }
 
 // groupBy returns a group for each value of key, largest first. A run counts once in a group.

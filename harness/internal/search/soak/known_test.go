@@ -98,7 +98,7 @@ func TestEachProblemIsExplained(t *testing.T) {
 			names = append(names, "no-keepalive")
 		}
 		for _, name := range names {
-			r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: "freshness", Outcome: record.Failed, Diagnosis: name})
+			r.Verdicts = append(r.Verdicts, record.Verdict{Check: "freshness", Outcome: record.Failed, Diagnosis: name})
 		}
 		return r
 	}

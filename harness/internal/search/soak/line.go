@@ -59,7 +59,7 @@ type Line struct {
 
 // Failure is a verdict that failed.
 type Failure struct {
-	Oracle   string `json:"oracle"`
+	Check    string `json:"oracle"`
 	Evidence string `json:"evidence"`
 	// Diagnosis and Symptom are copied from the [record.Verdict].
 	Diagnosis string `json:"diagnosis,omitempty"`
@@ -77,7 +77,7 @@ type Failure struct {
 
 func failureFrom(v record.Verdict) Failure {
 	return Failure{
-		Oracle: v.Oracle, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Finding: v.Finding, Rule: v.Rule,
+		Check: v.Check, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Finding: v.Finding, Rule: v.Rule,
 		Trigger: v.Trigger, Baseline: v.Baseline, BaselineNote: v.BaselineNote, BeforeFault: v.BeforeFault, EndedRun: v.EndedRun,
 	}
 }
@@ -91,7 +91,7 @@ func (f Failure) canBeShrunk() bool { return !f.isExcused() && !rule.NeedsOldBui
 
 func (f Failure) verdict() record.Verdict {
 	return record.Verdict{
-		Oracle: f.Oracle, Outcome: record.Failed, Evidence: f.Evidence, Diagnosis: f.Diagnosis, Symptom: f.Symptom, Finding: f.Finding,
+		Check: f.Check, Outcome: record.Failed, Evidence: f.Evidence, Diagnosis: f.Diagnosis, Symptom: f.Symptom, Finding: f.Finding,
 		Rule: f.Rule, Trigger: f.Trigger, Baseline: f.Baseline, BaselineNote: f.BaselineNote, BeforeFault: f.BeforeFault,
 		EndedRun: f.EndedRun,
 	}
@@ -99,27 +99,27 @@ func (f Failure) verdict() record.Verdict {
 
 // problem is a map key that identifies failures that look alike. They have the same check, and the same diagnosis or else the same finding,
 // rule and trigger.
-type problem struct{ oracle, diagnosis, finding, rule, trigger string }
+type problem struct{ check, diagnosis, finding, rule, trigger string }
 
 func (f Failure) problem() problem {
 	if f.Diagnosis != "" {
-		return problem{oracle: f.Oracle, diagnosis: f.Diagnosis}
+		return problem{check: f.Check, diagnosis: f.Diagnosis}
 	}
-	return problem{oracle: f.Oracle, finding: f.Finding, rule: f.Rule, trigger: f.Trigger}
+	return problem{check: f.Check, finding: f.Finding, rule: f.Rule, trigger: f.Trigger}
 }
 
-// Recovery is the time that a view took to become fresh after the start of a fault or, if Healed is set, after its end. Allowance is the
+// Recovery is the time that a view took to become fresh after the start of a fault or, if Healed is set, after its end. Bound is the
 // failover bound. Took is negative if the view was not fresh within that bound.
 type Recovery struct {
-	Fault     string  `json:"fault"`
-	Healed    bool    `json:"healed,omitempty"`
-	Took      float64 `json:"ms"`
-	Allowance float64 `json:"allowance_ms"`
+	Fault  string  `json:"fault"`
+	Healed bool    `json:"healed,omitempty"`
+	Took   float64 `json:"ms"`
+	Bound  float64 `json:"allowance_ms"`
 }
 
 // Explained is the result of shrinking a failure and searching for its cause.
 type Explained struct {
-	Oracle string `json:"oracle"`
+	Check string `json:"oracle"`
 	// Diagnosis is the failure's diagnosis, or "undiagnosed". If it is empty, the explanation applies to all of the check's failures in the
 	// run.
 	Diagnosis string `json:"diagnosis,omitempty"`
@@ -174,7 +174,7 @@ func (f Failure) explanation(all []Explained) (e Explained, found bool) {
 	i := slices.IndexFunc(all, func(e Explained) bool {
 		sameDiagnosis := e.Diagnosis == "" || e.Diagnosis == cmp.Or(f.Diagnosis, rank.Undiagnosed)
 		sameRule := e.Rule == "" || e.Rule == f.Rule
-		return e.Oracle == f.Oracle && sameDiagnosis && sameRule
+		return e.Check == f.Check && sameDiagnosis && sameRule
 	})
 	if i < 0 {
 		return Explained{}, false

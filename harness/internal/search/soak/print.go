@@ -36,7 +36,7 @@ func (s *Summary) Print(out io.Writer) {
 
 func (s *Summary) describeUnjudged(u Unjudged) string {
 	outcome := "not judged"
-	if s.Outcomes.NotAsked > 0 {
+	if s.Outcomes.Skipped > 0 {
 		outcome = "skipped or not judged"
 	}
 	return fmt.Sprintf("%s: %s, first with seed %d: %s", outcome, format.Plural(u.Count, "run", "runs"), u.Seed, u.Cause)
@@ -71,8 +71,8 @@ func (s *Summary) counts() string {
 		text += ", " + format.Plural(s.Situations, "situation", "situations")
 	}
 	text += fmt.Sprintf(": %d passed, %d failed, %d not judged", s.Outcomes.Passed, s.Outcomes.Failed, s.Outcomes.NotJudged)
-	if s.Outcomes.NotAsked > 0 {
-		text += fmt.Sprintf(", %d skipped", s.Outcomes.NotAsked)
+	if s.Outcomes.Skipped > 0 {
+		text += fmt.Sprintf(", %d skipped", s.Outcomes.Skipped)
 	}
 	text += rank.Count(problems.All(s.Results()))
 	if len(s.MissingShards) > 0 {
@@ -118,7 +118,7 @@ func (s *Summary) recoveryTable() format.Table {
 
 		t.Rows = append(t.Rows, []string{
 			r.Fault, fmt.Sprint(r.N), recoveryText(r.P50), recoveryText(r.P90), recoveryText(r.P99), recoveryText(r.Max),
-			recoveryText(&r.Allowance),
+			recoveryText(&r.Bound),
 			used, fmt.Sprint(r.Late),
 		})
 	}

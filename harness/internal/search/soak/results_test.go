@@ -236,7 +236,7 @@ func TestCauseSearchStopsAtDeadline(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			r := &harness.Result{Outcome: record.Passed, Record: record.Empty()}
 			if seed == 1 {
-				r.Outcome, r.Verdicts = record.Failed, []record.Verdict{{Oracle: "freshness", Outcome: record.Failed}}
+				r.Outcome, r.Verdicts = record.Failed, []record.Verdict{{Check: "freshness", Outcome: record.Failed}}
 			}
 			return r
 		}
@@ -296,7 +296,7 @@ func TestTimedSoakGivesHalfItsTimeToNewSchedules(t *testing.T) {
 				}
 				c.Run = func(context.Context, uint64, schedule.Schedule) *harness.Result {
 					time.Sleep(time.Second)
-					failed := record.Verdict{Oracle: "freshness", Outcome: record.Failed}
+					failed := record.Verdict{Check: "freshness", Outcome: record.Failed}
 					return &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{failed}}
 				}
 				c.Explain = func(ctx context.Context, _ uint64, _ schedule.Schedule, _ string) Explained {

@@ -48,7 +48,7 @@ type Config struct {
 	Run func(ctx context.Context, seed uint64, s schedule.Schedule) *harness.Result
 	// Explain, if not nil, looks for the cause of a failed check. It must return promptly when ctx ends, and its result is then ignored.
 	// When the time for the search is up, ctx's error is [context.DeadlineExceeded], possibly from the start.
-	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, oracle string) Explained
+	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, checkName string) Explained
 	// ExplainFailure, if not nil, is called instead of Explain. It receives the whole failure, so it can distinguish several problems that
 	// one check found in the same run.
 	ExplainFailure func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained
@@ -317,9 +317,9 @@ func (r *runner) explainFailure(ctx context.Context, seed uint64, f Failure) (e 
 		e.Diagnosis = cmp.Or(f.Diagnosis, rank.Undiagnosed)
 		e.Rule = f.problem().rule
 	} else {
-		e = r.Explain(ctx, seed, r.Draw(seed), f.Oracle)
+		e = r.Explain(ctx, seed, r.Draw(seed), f.Check)
 	}
-	e.Oracle = f.Oracle
+	e.Check = f.Check
 	return e
 }
 

@@ -47,9 +47,9 @@ func fakeRun(_ context.Context, seed uint64, s schedule.Schedule) *harness.Resul
 		r.Outcome, r.Cause = record.NotJudged, "the run's process died\nmore"
 	case d%5 == 0:
 		r.Outcome = record.Failed
-		r.Verdicts = []record.Verdict{{Oracle: "freshness", Outcome: record.Failed, Evidence: fmt.Sprintf("stale with seed %d", seed)}}
+		r.Verdicts = []record.Verdict{{Check: "freshness", Outcome: record.Failed, Evidence: fmt.Sprintf("stale with seed %d", seed)}}
 		if d%2 == 0 {
-			r.Verdicts = append(r.Verdicts, record.Verdict{Oracle: "honesty", Outcome: record.Failed, Evidence: "lies"})
+			r.Verdicts = append(r.Verdicts, record.Verdict{Check: "honesty", Outcome: record.Failed, Evidence: "lies"})
 		}
 	}
 	r.Record = record.Empty()
@@ -58,10 +58,10 @@ func fakeRun(_ context.Context, seed uint64, s schedule.Schedule) *harness.Resul
 	return r
 }
 
-func fakeExplain(_ context.Context, seed uint64, _ schedule.Schedule, oracle string) Explained {
+func fakeExplain(_ context.Context, seed uint64, _ schedule.Schedule, checkName string) Explained {
 	return Explained{
 		Kind: fmt.Sprintf("kind %d", seed%3), Text: fmt.Sprintf("because of %d", seed),
-		File: fmt.Sprintf("failures/%s-%d.txt", oracle, seed),
+		File: fmt.Sprintf("failures/%s-%d.txt", checkName, seed),
 	}
 }
 
@@ -108,7 +108,7 @@ func takeCauses(lines map[uint64]Line) map[string]int {
 	counts := map[string]int{}
 	for seed, l := range lines {
 		for _, e := range l.Explained {
-			counts[e.Oracle]++
+			counts[e.Check]++
 		}
 		l.Explained = nil
 		lines[seed] = l
@@ -147,7 +147,7 @@ func TestSoakResultsIndependentOfWorkerCount(t *testing.T) {
 	}
 }
 
-func TestFirstFailuresPerOracleAreExplained(t *testing.T) {
+func TestFirstFailuresPerCheckAreExplained(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.Workers = 1
 	require.NoError(t, Run(t.Context(), c))
@@ -155,9 +155,9 @@ func TestFirstFailuresPerOracleAreExplained(t *testing.T) {
 	for seed := uint64(1); seed <= 300; seed++ {
 		l := lines[seed]
 		for _, f := range l.Failed {
-			failures[f.Oracle]++
-			is := slices.ContainsFunc(l.Explained, func(e Explained) bool { return e.Oracle == f.Oracle })
-			require.Equal(t, failures[f.Oracle] <= Explanations, is, "seed %d", seed)
+			failures[f.Check]++
+			is := slices.ContainsFunc(l.Explained, func(e Explained) bool { return e.Check == f.Check })
+			require.Equal(t, failures[f.Check] <= Explanations, is, "seed %d", seed)
 		}
 	}
 	require.Greater(t, failures["honesty"], Explanations)
@@ -246,11 +246,11 @@ func interruptedSoak(t *testing.T, dir string, n int) (Config, context.Context) 
 		}
 		return fakeRun(ctx, seed, s)
 	}
-	c.Explain = func(ctx context.Context, seed uint64, s schedule.Schedule, oracle string) Explained {
+	c.Explain = func(ctx context.Context, seed uint64, s schedule.Schedule, checkName string) Explained {
 		if end(); ctx.Err() != nil {
 			return Explained{Problem: "interrupted"}
 		}
-		return fakeExplain(ctx, seed, s, oracle)
+		return fakeExplain(ctx, seed, s, checkName)
 	}
 	return c, ctx
 }
@@ -299,7 +299,7 @@ func TestEnoughCallbackStopsSoak(t *testing.T) {
 	c := testConfig(t.TempDir())
 	c.Workers = 1
 	c.Enough = func(l Line) bool {
-		return slices.ContainsFunc(l.Failed, func(f Failure) bool { return f.Oracle == "honesty" })
+		return slices.ContainsFunc(l.Failed, func(f Failure) bool { return f.Check == "honesty" })
 	}
 	var last Line
 	c.Done = func(l Line) { last = l }

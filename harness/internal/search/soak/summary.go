@@ -49,12 +49,12 @@ type Summary struct {
 	cases   []failureCase    // sorted by seed
 }
 
-// Outcomes counts the runs by outcome. NotAsked counts the skipped runs.
+// Outcomes counts the runs by outcome.
 type Outcomes struct {
 	Passed    int `json:"passed"`
 	Failed    int `json:"failed"`
 	NotJudged int `json:"not_judged"`
-	NotAsked  int `json:"not_asked"`
+	Skipped   int `json:"not_asked"`
 }
 
 // Speed is how fast the runs were made.
@@ -70,9 +70,9 @@ type Speed struct {
 // Group is the failures with the same check and the same kind of cause.
 type Group struct {
 	// Key identifies the group, here and in the file of known failures.
-	Key    string `json:"key"`
-	Oracle string `json:"oracle"`
-	Kind   string `json:"kind"`
+	Key   string `json:"key"`
+	Check string `json:"oracle"`
+	Kind  string `json:"kind"`
 	// Count is the number of runs in the group. The other fields describe the run with the smallest seed.
 	Count int    `json:"count"`
 	Seed  uint64 `json:"seed"`
@@ -106,8 +106,8 @@ const (
 
 // Unexplained counts a check's failures that were not analysed.
 type Unexplained struct {
-	Oracle string `json:"oracle"`
-	Count  int    `json:"count"`
+	Check string `json:"oracle"`
+	Count int    `json:"count"`
 }
 
 // Unjudged counts the runs that were skipped or not judged for one reason.
@@ -131,9 +131,9 @@ type FaultRecovery struct {
 	P90  *float64 `json:"p90_ms"`
 	P99  *float64 `json:"p99_ms"`
 	Max  *float64 `json:"max_ms"`
-	// Allowance is the largest failover bound. Used is the largest fraction of its bound that any timely recovery took.
-	Allowance float64 `json:"allowance_ms"`
-	Used      float64 `json:"used"`
+	// Bound is the largest failover bound. Used is the largest fraction of its bound that any timely recovery took.
+	Bound float64 `json:"allowance_ms"`
+	Used  float64 `json:"used"`
 }
 
 // BoundUse describes how close the runs came to a bound: P50 and Max are fractions of it.

@@ -25,9 +25,9 @@ func summaryOf(t *testing.T, lines ...Line) *Summary {
 	return forth.summary()
 }
 
-func failedLine(seed uint64, oracle string, explained ...Explained) Line {
+func failedLine(seed uint64, checkName string, explained ...Explained) Line {
 	return Line{
-		Seed: seed, Outcome: record.Failed, Failed: []Failure{{Oracle: oracle, Evidence: fmt.Sprintf("evidence %d\nmore", seed)}},
+		Seed: seed, Outcome: record.Failed, Failed: []Failure{{Check: checkName, Evidence: fmt.Sprintf("evidence %d\nmore", seed)}},
 		Explained: explained, Digest: fmt.Sprint(seed), Again: fmt.Sprintf("try %d", seed), Virtual: 1_800_000,
 	}
 }
@@ -37,19 +37,19 @@ func TestQuantilesOfRecoveries(t *testing.T) {
 	for i := range uint64(200) { // The recovery times are 10, 20, … 2000 ms, in a shuffled order.
 		took := float64((i*73%200)+1) * 10
 		lines = append(lines, Line{Seed: i, Outcome: record.Passed, Recoveries: []Recovery{
-			{Fault: "Kill", Took: took, Allowance: 4000}, {Fault: "Kill", Healed: true, Took: 2 * took, Allowance: 5000},
+			{Fault: "Kill", Took: took, Bound: 4000}, {Fault: "Kill", Healed: true, Took: 2 * took, Bound: 5000},
 		}})
 	}
 	lines = append(lines, Line{
 		Seed: 1000, Outcome: record.Passed,
-		Recoveries: []Recovery{{Fault: "Freeze", Took: 30, Allowance: 60}, {Fault: "Freeze", Took: -1, Allowance: 90}},
+		Recoveries: []Recovery{{Fault: "Freeze", Took: 30, Bound: 60}, {Fault: "Freeze", Took: -1, Bound: 90}},
 	})
 	s := summaryOf(t, lines...)
 	at := func(f float64) *float64 { return &f }
 	require.Equal(t, []FaultRecovery{
-		{Fault: "Freeze", N: 2, Late: 1, P50: at(30), P90: nil, P99: nil, Max: nil, Allowance: 90, Used: 0.5},
-		{Fault: "Kill", N: 200, P50: at(1000), P90: at(1800), P99: at(1980), Max: at(2000), Allowance: 4000, Used: 0.5},
-		{Fault: "Kill, healed", N: 200, P50: at(2000), P90: at(3600), P99: at(3960), Max: at(4000), Allowance: 5000, Used: 0.8},
+		{Fault: "Freeze", N: 2, Late: 1, P50: at(30), P90: nil, P99: nil, Max: nil, Bound: 90, Used: 0.5},
+		{Fault: "Kill", N: 200, P50: at(1000), P90: at(1800), P99: at(1980), Max: at(2000), Bound: 4000, Used: 0.5},
+		{Fault: "Kill, healed", N: 200, P50: at(2000), P90: at(3600), P99: at(3960), Max: at(4000), Bound: 5000, Used: 0.8},
 	}, s.Recoveries)
 }
 
@@ -69,9 +69,9 @@ func TestSummaryMarksUnapproachedBounds(t *testing.T) {
 	require.Regexp(t, `(?m)^start +3 +30 % +49 % +never approached$`, text.String())
 }
 
-func TestFailuresAreGroupedByOracleAndCause(t *testing.T) {
-	kind := func(oracle, kind string, seed int) Explained {
-		return Explained{Oracle: oracle, Kind: kind, Text: fmt.Sprintf("cause %d", seed), File: fmt.Sprintf("failures/%d.txt", seed)}
+func TestFailuresAreGroupedByCheckAndCause(t *testing.T) {
+	kind := func(checkName, kind string, seed int) Explained {
+		return Explained{Check: checkName, Kind: kind, Text: fmt.Sprintf("cause %d", seed), File: fmt.Sprintf("failures/%d.txt", seed)}
 	}
 	s := summaryOf(t,
 		failedLine(7, "freshness", kind("freshness", "HangDisk on the leader", 7)),
@@ -81,32 +81,32 @@ func TestFailuresAreGroupedByOracleAndCause(t *testing.T) {
 		failedLine(5, "freshness"), failedLine(6, "freshness"),
 		// No failure of honesty has a cause, so seeds 8 and 9 form one group that is named after the check.
 		failedLine(8, "honesty"), failedLine(9, "honesty"),
-		failedLine(2, "leaks", Explained{Oracle: "leaks", Problem: "it did not fail when rerun"}),
+		failedLine(2, "leaks", Explained{Check: "leaks", Problem: "it did not fail when rerun"}),
 	)
 	require.Equal(t, Outcomes{Failed: 8}, s.Outcomes)
 	require.Equal(t, []Group{
 		{
-			Key: "freshness: HangDisk on the leader", Oracle: "freshness", Kind: "HangDisk on the leader", Count: 2, Seed: 3,
+			Key: "freshness: HangDisk on the leader", Check: "freshness", Kind: "HangDisk on the leader", Count: 2, Seed: 3,
 			Evidence: "evidence 3", Cause: "cause 3",
 			File: "failures/3.txt", Again: "try 3",
 		},
-		{Key: "honesty", Oracle: "honesty", Count: 2, Seed: 8, Evidence: "evidence 8", Again: "try 8"},
+		{Key: "honesty", Check: "honesty", Count: 2, Seed: 8, Evidence: "evidence 8", Again: "try 8"},
 		{
-			Key: "freshness: Freeze", Oracle: "freshness", Kind: "Freeze", Count: 1, Seed: 4, Evidence: "evidence 4", Cause: "cause 4",
+			Key: "freshness: Freeze", Check: "freshness", Kind: "Freeze", Count: 1, Seed: 4, Evidence: "evidence 4", Cause: "cause 4",
 			File:  "failures/4.txt",
 			Again: "try 4",
 		},
 		{
-			Key: "leaks: no cause found", Oracle: "leaks", Kind: "no cause found", Count: 1, Seed: 2, Evidence: "evidence 2",
+			Key: "leaks: no cause found", Check: "leaks", Kind: "no cause found", Count: 1, Seed: 2, Evidence: "evidence 2",
 			Cause: "none was found: it did not fail when rerun", Again: "try 2",
 		},
 	}, s.Failures)
 	require.Equal(t, []Unexplained{{"freshness", 2}}, s.Unexplained)
 }
 
-func TestRunJoinsGroupPerFailedOracle(t *testing.T) {
+func TestRunJoinsGroupPerFailedCheck(t *testing.T) {
 	l := failedLine(1, "freshness")
-	l.Failed = append(l.Failed, Failure{Oracle: "honesty", Evidence: "lies"}, Failure{Oracle: "freshness", Evidence: "of another cluster"})
+	l.Failed = append(l.Failed, Failure{Check: "honesty", Evidence: "lies"}, Failure{Check: "freshness", Evidence: "of another cluster"})
 	s := summaryOf(t, l)
 	require.Equal(t, Outcomes{Failed: 1}, s.Outcomes)
 	require.Len(t, s.Failures, 2)
@@ -117,8 +117,8 @@ func TestFailuresAreNewKnownOrGone(t *testing.T) {
 	known, err := rank.ReadKnownLines(strings.NewReader("\ufeff# since last week\r\n\r\n  freshness: Freeze  # tikv/pd " +
 		"#7351\r\nhonesty: Kill\r\nhonesty: Kill\r\n"))
 	require.NoError(t, err)
-	s := summaryOf(t, failedLine(1, "freshness", Explained{Oracle: "freshness", Kind: "Freeze"}),
-		failedLine(2, "leaks", Explained{Oracle: "leaks", Kind: "Kill"}), failedLine(3, "leaks"))
+	s := summaryOf(t, failedLine(1, "freshness", Explained{Check: "freshness", Kind: "Freeze"}),
+		failedLine(2, "leaks", Explained{Check: "leaks", Kind: "Kill"}), failedLine(3, "leaks"))
 	require.Empty(t, s.Failures[0].Status)
 	require.Nil(t, s.Gone)
 	s.Compare(known)
@@ -165,9 +165,9 @@ func TestUnjudgedRunsAreGroupedByCause(t *testing.T) {
 		return Line{Seed: seed, Outcome: outcome, Cause: cause, Again: fmt.Sprintf("try %d", seed)}
 	}
 	s := summaryOf(t, line(9, record.NotJudged, "it died\ngoroutine 1"), line(4, record.NotJudged, "it died\ngoroutine 7"),
-		line(2, record.NotAsked, "no such fault"))
+		line(2, record.Skipped, "no such fault"))
 	require.Equal(t, []Unjudged{{"it died", 2, 4, "try 4"}, {"no such fault", 1, 2, "try 2"}}, s.Unjudged)
-	require.Equal(t, Outcomes{NotJudged: 2, NotAsked: 1}, s.Outcomes)
+	require.Equal(t, Outcomes{NotJudged: 2, Skipped: 1}, s.Outcomes)
 }
 
 // Result files of the first release must still be readable. In those files, "fresh" names the situations that a run reached for the first
@@ -188,7 +188,7 @@ func TestReadsFirstReleaseLines(t *testing.T) {
 
 func TestSkippedRunsAreCalledSkipped(t *testing.T) {
 	var out bytes.Buffer
-	s := summaryOf(t, Line{Seed: 24, Outcome: record.NotAsked, Cause: "it made no such request"})
+	s := summaryOf(t, Line{Seed: 24, Outcome: record.Skipped, Cause: "it made no such request"})
 	s.Print(&out)
 	require.Contains(t, s.Head(), "0 not judged, 1 skipped")
 	require.Contains(t, out.String(), "skipped or not judged: 1 run, first with seed 24: it made no such request")
@@ -197,7 +197,7 @@ func TestSkippedRunsAreCalledSkipped(t *testing.T) {
 func TestDuplicateSeedsMustMatch(t *testing.T) {
 	once := Line{
 		Seed: 17, Outcome: record.Passed, Digest: "aa", Fresh: []string{"x"},
-		Recoveries: []Recovery{{Fault: "Kill", Took: 1, Allowance: 2}},
+		Recoveries: []Recovery{{Fault: "Kill", Took: 1, Bound: 2}},
 	}
 	require.Equal(t, summaryOf(t, once), summaryOf(t, once, once))
 	other := once
@@ -220,7 +220,7 @@ func TestMergeReportsMissingShards(t *testing.T) {
 	require.Equal(t, []string{"shard 1/4 is missing", "shard 2/4 is missing"}, notes)
 }
 
-func TestLateRecoveryUsesWholeAllowance(t *testing.T) {
-	s := Summary{Recoveries: []FaultRecovery{{Fault: "HangApply", N: 1, Late: 1, Allowance: 1000}}}
+func TestLateRecoveryUsesWholeBound(t *testing.T) {
+	s := Summary{Recoveries: []FaultRecovery{{Fault: "HangApply", N: 1, Late: 1, Bound: 1000}}}
 	require.Contains(t, s.recoveryTable().Rows[0], ">100 %")
 }

@@ -42,9 +42,9 @@ type failure struct {
 
 // recoveries are the recoveries from one kind of fault.
 type recoveries struct {
-	took            []float64
-	late            int
-	allowance, used float64
+	took        []float64
+	late        int
+	bound, used float64
 }
 
 func newTally() *tally {
@@ -98,8 +98,8 @@ func (t *tally) count(dir string, l Line) {
 		t.outcomes.Failed++
 		t.failures[l.Seed] = failureOf(dir, l)
 		return
-	case record.NotAsked:
-		t.outcomes.NotAsked++
+	case record.Skipped:
+		t.outcomes.Skipped++
 	default:
 		t.outcomes.NotJudged++
 	}
@@ -134,14 +134,14 @@ func (t *tally) addRecovery(one Recovery) {
 		r = &recoveries{}
 		t.recoveries[from] = r
 	}
-	r.allowance = max(r.allowance, one.Allowance)
+	r.bound = max(r.bound, one.Bound)
 	if one.Took < 0 {
 		r.late++
 		return
 	}
 	r.took = append(r.took, one.Took)
-	if one.Allowance > 0 {
-		r.used = max(r.used, one.Took/one.Allowance)
+	if one.Bound > 0 {
+		r.used = max(r.used, one.Took/one.Bound)
 	}
 }
 
@@ -190,7 +190,7 @@ func (r *recoveries) summary(fault string) FaultRecovery {
 		return nil
 	}
 	return FaultRecovery{
-		Fault: fault, N: len(sorted), Late: r.late, P50: at(0.5), P90: at(0.9), P99: at(0.99), Max: at(1), Allowance: r.allowance,
+		Fault: fault, N: len(sorted), Late: r.late, P50: at(0.5), P90: at(0.9), P99: at(0.99), Max: at(1), Bound: r.bound,
 		Used: r.used,
 	}
 }

@@ -19,7 +19,7 @@ func outlastedKinds(rec *record.Record) map[string]bool {
 			continue
 		}
 
-		outages := disruption.Union(rec.Trouble(f.Scope.Cluster).Unreadable)
+		outages := disruption.Union(rec.Disruptions(f.Scope.Cluster).Outages)
 		for _, r := range recoveries {
 			isOfFault := r.Cluster == f.Scope.Cluster && f.From <= r.From && r.From < rec.Ended(f.To)
 			if !isOfFault || outages.Contains(r.From+r.Waited/2) {

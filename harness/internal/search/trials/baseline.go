@@ -75,7 +75,7 @@ func endedEarly(control *Result) bool {
 	}
 
 	// A busy loop is no reason to stop, because the harness slows the loop down and the run goes on.
-	crashed := func(v record.Verdict) bool { return v.Oracle == runstate.NoCrash.String() && v.Rule != rule.BusyLoop }
+	crashed := func(v record.Verdict) bool { return v.Check == runstate.NoCrash.String() && v.Rule != rule.BusyLoop }
 	return slices.ContainsFunc(control.Failed(), crashed)
 }
 

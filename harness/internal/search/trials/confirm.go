@@ -77,7 +77,7 @@ func (s *series) repeat(a attempt, first *Result) *Result {
 	}
 
 	second.Unconfirmed = slices.Concat(first.Failed(), second.Failed())
-	second.withdraw(record.NotAsked, "it failed once, and not again: "+reasonOf(first))
+	second.withdraw(record.Skipped, "it failed once, and not again: "+reasonOf(first))
 
 	return second
 }
@@ -94,7 +94,7 @@ func confirms(one, other *Result) bool {
 		return slices.ContainsFunc(trialOf(one).LastGaps(), func(g trial.Gap) bool { return g.Item == item })
 	}
 
-	return slices.ContainsFunc(one.Failed(), func(v record.Verdict) bool { return v.Oracle == reported.Oracle && v.Rule == reported.Rule })
+	return slices.ContainsFunc(one.Failed(), func(v record.Verdict) bool { return v.Check == reported.Check && v.Rule == reported.Rule })
 }
 
 // couldRepeat reports whether the second run could have failed as the first did. It could not if its baseline b does not require the item

@@ -116,7 +116,9 @@ func (r *Run) readyWithin() time.Duration {
 }
 
 // usualLag returns the steady-state staleness limit, ignoring any user limit.
-func (r *Run) usualLag() time.Duration { return disruption.WithoutUserLimit(r.run.Timing()).Usual() }
+func (r *Run) usualLag() time.Duration {
+	return disruption.WithoutUserLimit(r.run.Timing()).SteadyStateLimit()
+}
 
 // extendLimit postpones the recovery deadline. A user limit keeps its length, but starts to count that much later.
 func (r *Run) extendLimit(by time.Duration) {

@@ -18,7 +18,7 @@ func (j *jobRun) rejectHangOrCrash(exit program.JobExit) {
 		subject = "a rerun of the job"
 	}
 
-	v := record.Verdict{Oracle: runstate.NoCrash.String()}
+	v := record.Verdict{Check: runstate.NoCrash.String()}
 	switch {
 	case exit.Crashed:
 		v.Rule = rule.JobCrash
@@ -55,14 +55,14 @@ func (j *jobRun) mayBeOnlySlow() bool { return j.within() > 0 && j.silence < j.L
 
 // judge records the verdicts on a job that has neither hung nor crashed. failure describes how the user's check failed, or is empty.
 func (j *jobRun) judge(exit program.JobExit, failure string) {
-	j.run.Recorder.Check(runstate.Expectation(runstate.NoCrash, "", record.Passed, "the job has neither hung nor crashed"))
+	j.run.Recorder.AddRequirement(runstate.NewRequirement(runstate.NoCrash, "", record.Passed, "the job has neither hung nor crashed"))
 	if !j.record.Checked {
 		return
 	}
 
-	v := record.Verdict{Oracle: rule.EndState, Rule: rule.Check, Outcome: record.Passed, Evidence: "your check passes"}
+	v := record.Verdict{Check: rule.EndState, Rule: rule.Check, Outcome: record.Passed, Evidence: "your check passes"}
 	if failure == "" {
-		j.run.Recorder.Check(record.Expectation{Verdict: v})
+		j.run.Recorder.AddRequirement(record.Requirement{Verdict: v})
 		return
 	}
 
@@ -75,15 +75,15 @@ func (j *jobRun) judge(exit program.JobExit, failure string) {
 	case !j.isRerun():
 		v.Evidence = "the job exited with status 0, but your check failed" + details
 	case j.record.StoppedEarly:
-		v.Oracle = runstate.SecondRun.String()
+		v.Check = runstate.SecondRun.String()
 		v.Evidence = "two reruns exited with status 0 and changed nothing in etcd while your check failed, so the trial stopped early"
 		v.Evidence += details
 	case exit.Succeeded:
-		v.Oracle = runstate.SecondRun.String()
+		v.Check = runstate.SecondRun.String()
 		v.Evidence = "the job was run again and exited with status 0, but your check failed" + details
 	default:
 		text := fmt.Sprintf("%s, the job's reruns failed for %v, and so did your check%s", j.trialRecord().Event, j.retryTime(), details)
-		v.Oracle = runstate.Recovery.String()
+		v.Check = runstate.Recovery.String()
 		v.Evidence = "after " + text
 		v.Symptom = "After " + text
 	}
@@ -95,5 +95,5 @@ func (j *jobRun) reject(v record.Verdict) {
 	v.Outcome = record.Failed
 	j.logLongLeases()
 	v.Story = j.log.story(j.lastFault(), j.secrets.Hide)
-	j.must(j.run.Expect(record.Expectation{Verdict: v}))
+	j.must(j.run.Expect(record.Requirement{Verdict: v}))
 }

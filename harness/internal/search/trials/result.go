@@ -37,7 +37,7 @@ func (r *Result) verdictsWith(outcome record.Outcome) []record.Verdict {
 }
 
 func (r *Result) hasFailed(requirement runstate.Requirement) bool {
-	return slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Oracle == requirement.String() })
+	return slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Check == requirement.String() })
 }
 
 // withdraw discards the verdicts, and sets an outcome that neither passes nor fails the client, such as NotJudged.

@@ -297,7 +297,7 @@ func (s *series) runAttempt(a attempt) *Result {
 	r.Schedule = a.schedule()
 
 	hit := trialOf(r)
-	if r.Outcome == record.NotAsked && hit.Untested != "" {
+	if r.Outcome == record.Skipped && hit.Untested != "" {
 		r.Cause = hit.Untested
 	}
 	if isMiss(r) {
@@ -329,7 +329,7 @@ func isMiss(r *Result) bool {
 		return false
 	}
 
-	return r.Outcome == record.NotAsked
+	return r.Outcome == record.Skipped
 }
 
 // run makes one run, whose logs are named after the scenario and part.

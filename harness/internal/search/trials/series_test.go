@@ -46,14 +46,14 @@ func scriptedResult(word string) *Result {
 	case "fail":
 		r.Outcome = record.Failed
 		r.Record.Trial.Samples = []trial.Sample{{At: time.Second}}
-		r.Verdicts = []record.Verdict{{Oracle: "recovery", Outcome: record.Failed, Rule: rule.NotBack, Evidence: "no leader"}}
+		r.Verdicts = []record.Verdict{{Check: "recovery", Outcome: record.Failed, Rule: rule.NotBack, Evidence: "no leader"}}
 	case "crash":
 		r.Outcome = record.Failed
-		r.Verdicts = []record.Verdict{{Oracle: "no crash", Outcome: record.Failed, Evidence: "it crashed"}}
+		r.Verdicts = []record.Verdict{{Check: "no crash", Outcome: record.Failed, Evidence: "it crashed"}}
 	case "miss":
-		r.Outcome = record.NotAsked
+		r.Outcome = record.Skipped
 	case "stalled-miss":
-		r.Outcome = record.NotAsked
+		r.Outcome = record.Skipped
 		r.Stalled = errStalled
 	}
 
@@ -90,7 +90,7 @@ func TestOutcomesOfTrials(t *testing.T) {
 	const (
 		passed   = record.Passed
 		failed   = record.Failed
-		skipped  = record.NotAsked
+		skipped  = record.Skipped
 		unjudged = record.NotJudged
 	)
 	type outcomes = []record.Outcome
@@ -170,7 +170,7 @@ func TestHostStopsSeriesAtAFailure(t *testing.T) {
 		script = script[1:]
 		return word
 	})
-	s.Host.StopsAt = func(failure record.Verdict) bool { return failure.Oracle == "no crash" }
+	s.Host.StopsAt = func(failure record.Verdict) bool { return failure.Check == "no crash" }
 
 	r := s.execute()
 	require.Equal(t, record.Failed, r.Outcome)
@@ -252,7 +252,7 @@ func TestCountsNameACheckThatFailsWithoutFault(t *testing.T) {
 	s.RunWithoutFault = func(name string, clusters []engine.Spec, run *Run) *Result {
 		r := passes(name, clusters, run)
 		r.Outcome = record.Failed
-		r.Verdicts = []record.Verdict{{Oracle: "check", Outcome: record.Failed, Rule: rule.Check, Evidence: "an order is missing"}}
+		r.Verdicts = []record.Verdict{{Check: "check", Outcome: record.Failed, Rule: rule.Check, Evidence: "an order is missing"}}
 		return r
 	}
 

@@ -60,7 +60,7 @@ func (t *tally) set(i int, r *Result) {
 	}
 }
 
-func isRecovery(v record.Verdict) bool { return v.Oracle == rule.Recovery }
+func isRecovery(v record.Verdict) bool { return v.Check == rule.Recovery }
 
 // with returns the trials with an outcome.
 func (t *tally) with(outcome record.Outcome) []*Result {
@@ -112,7 +112,7 @@ func (t *tally) result() *Result {
 
 // listEntry returns a copy of r for [Result.Trials]. Records are large, so only a trial that failed or was not judged keeps its record.
 func listEntry(r Result) *Result {
-	if r.Outcome == record.Passed || r.Outcome == record.NotAsked {
+	if r.Outcome == record.Passed || r.Outcome == record.Skipped {
 		r.Record = nil
 	} else {
 		r.Digest = ""
@@ -148,7 +148,7 @@ func (t *tally) judge(r *Result) (worst *Result) {
 		return passes[0]
 	}
 
-	r.Outcome = record.NotAsked
+	r.Outcome = record.Skipped
 	r.Cause = "no trial has tested anything"
 	if misses := t.misses(); len(misses) > 0 {
 		r.Cause = stepAndCause(misses[0])

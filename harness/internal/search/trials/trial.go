@@ -75,7 +75,7 @@ func (r *Run) learn() {
 
 	length := steadyTime
 	if r.run.Timing().Virtual() { // virtual time is cheap
-		length = max(length, r.run.Timing().Refresh+r.run.Bounds().Calm())
+		length = max(length, r.run.Timing().Refresh+r.run.Bounds().DeliveryTime())
 	}
 
 	ready := r.run.Elapsed()
@@ -171,7 +171,7 @@ func (r *Run) awaitHealthyStart() {
 func (r *Run) startUnready(disturbed bool) *managers.Manager {
 	m, _, err := r.StartManager()
 	if err != nil && disturbed {
-		checks := r.world.Snapshot().Checks
+		checks := r.world.Snapshot().Requirements
 		if r.run.Cause() == nil && len(checks) > 0 {
 			r.giveUpTrial(checks[len(checks)-1].Evidence)
 		}

@@ -27,7 +27,7 @@ func TwoOwners() report.Run {
 	r := baseRun("claims-until-told")
 	r.Scenario, r.Workload, r.Outcome = "owner-blackholed", "lock", record.Failed
 	r.Verdicts = []record.Verdict{{
-		Oracle: "one owner", Outcome: record.Failed, Evidence: "alpha: manager 1 claimed lock backup", Finding: "claimed wrongly",
+		Check: "one owner", Outcome: record.Failed, Evidence: "alpha: manager 1 claimed lock backup", Finding: "claimed wrongly",
 	}}
 	rec := r.Record
 	rec.Faults = []report.Fault{{
@@ -40,39 +40,39 @@ func TwoOwners() report.Run {
 		Limits: []report.Limit{{From: Start, To: End, Any: true, Why: "reach lost"}},
 	})
 	rec.Healths = []report.Health{{At: Start, Cluster: "alpha", Claim: "up to date"}}
-	rec.Claims = []report.Claim{{Cluster: "alpha", Thing: "lock backup", Key: firstKey, Lease: "a1", From: Start, To: GivesUp}}
+	rec.Claims = []report.Claim{{Cluster: "alpha", Lock: "lock backup", Key: firstKey, Lease: "a1", From: Start, To: GivesUp}}
 	rec.Keys = []report.Keys{
 		{At: Start, Cluster: "alpha", Own: 1, Missing: []string{"/own/1"}},
 		{At: Hangs, Cluster: "alpha", Own: 1},
 		{At: RivalCloses, Cluster: "alpha", Own: 1, Foreign: []string{"/neighbour"}},
 		{At: Start, Cluster: otherCluster},
 	}
-	rec.Violations = []report.Violation{{At: KeyGone, Cluster: "alpha", Oracle: "one owner"}}
-	rec.Wrong = []report.Wrong{
-		{Cluster: "alpha", Managers: []int{1}, Thing: "lock backup", What: "claimed without its key", From: KeyGone, To: GivesUp},
-		{Cluster: "alpha", Managers: []int{1, 2}, Thing: "lock backup", What: "claimed by two", From: RivalOwns, To: GivesUp},
+	rec.Violations = []report.Violation{{At: KeyGone, Cluster: "alpha", Check: "one owner"}}
+	rec.Periods = []report.ViolationPeriod{
+		{Cluster: "alpha", Managers: []int{1}, Lock: "lock backup", What: "claimed without its key", From: KeyGone, To: GivesUp},
+		{Cluster: "alpha", Managers: []int{1, 2}, Lock: "lock backup", What: "claimed by two", From: RivalOwns, To: GivesUp},
 		{Cluster: "alpha", Managers: []int{2}, From: 30_000 + Calm, To: 35_000},
 	}
 	rival := report.Managed{
 		Watches: []report.Watch{{Cluster: "alpha", Member: "m2", Key: "/jobs/", Opened: RivalStarts, Closed: RivalCloses}},
 		Healths: []report.Health{{At: RivalStarts, Cluster: "alpha", Claim: "out of date"}},
-		Claims:  []report.Claim{{Cluster: "alpha", Thing: "lock backup", Key: rivalKey, Lease: "b2", From: RivalOwns, To: RivalCloses}},
+		Claims:  []report.Claim{{Cluster: "alpha", Lock: "lock backup", Key: rivalKey, Lease: "b2", From: RivalOwns, To: RivalCloses}},
 		Keys:    []report.Keys{{At: RivalStarts, Cluster: "alpha", Own: 2}},
 		Staleness: []report.Staleness{{
 			Cluster: "alpha", From: RivalStarts, To: RivalCloses,
 			Points: [][2]float64{{RivalStarts, 0}, {30_000, 0}, {35_000, 5000}, {35_000, 0}, {RivalCloses, 0}},
 			Limits: []report.Limit{{From: RivalStarts, To: RivalCloses, Max: Calm, Why: "calm"}},
 		}},
-		Violations: []report.Violation{{At: 30_000 + Calm, Cluster: "alpha", Oracle: "freshness"}},
+		Violations: []report.Violation{{At: 30_000 + Calm, Cluster: "alpha", Check: "freshness"}},
 	}
 	for at := float64(RivalStarts); at < RivalCloses; at += updateInterval {
 		rival.Views = append(rival.Views, report.View{At: at, Cluster: "alpha"})
 	}
 	rec.Others = []report.Other{{Number: 2, Managed: rival}}
 	rec.Holdings = []report.Holding{
-		{Cluster: "alpha", Thing: "lock backup", Key: firstKey, Lease: "a1", From: Start + 50, To: KeyGone, Member: "m2"},
-		{Cluster: "alpha", Thing: "lock backup", Key: rivalKey, Lease: "b2", From: RivalStarts, To: RivalCloses, Member: "m2"},
-		{Cluster: "alpha", Thing: "lock backup", Key: "/locks/backup/c3", Lease: "c3", From: Heals, To: -1},
+		{Cluster: "alpha", Lock: "lock backup", Key: firstKey, Lease: "a1", From: Start + 50, To: KeyGone, Member: "m2"},
+		{Cluster: "alpha", Lock: "lock backup", Key: rivalKey, Lease: "b2", From: RivalStarts, To: RivalCloses, Member: "m2"},
+		{Cluster: "alpha", Lock: "lock backup", Key: "/locks/backup/c3", Lease: "c3", From: Heals, To: -1},
 	}
 	return r
 }

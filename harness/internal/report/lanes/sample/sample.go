@@ -31,13 +31,13 @@ func HungLeader() report.Run {
 	r.Recovery = -1
 	r.Verdicts = []record.Verdict{
 		{
-			Oracle: "freshness", Outcome: record.Failed,
+			Check: "freshness", Outcome: record.Failed,
 			Evidence: "the view of alpha was stale for 16.5s, from 3.500s to 20.000s (allowed until 15.350s): its watch " +
 				"sat on m1, hung since 2.000s, " +
 				"which still believed it was the leader; m2 led from 3.500s\nalpha: checkpoint <backup> = 3 was not shown & more",
 		},
-		{Oracle: "no way back", Outcome: record.Passed, Evidence: "120 values rose"},
-		{Oracle: "one owner", Outcome: record.NotAsked, Evidence: "the manager owns nothing"},
+		{Check: "no way back", Outcome: record.Passed, Evidence: "120 values rose"},
+		{Check: "one owner", Outcome: record.Skipped, Evidence: "the manager owns nothing"},
 	}
 	rec := r.Record
 	rec.Watches = append(rec.Watches, report.Watch{Cluster: "alpha", Member: "m1", Key: "/services/", Opened: Start, Closed: -1})
@@ -51,8 +51,8 @@ func HungLeader() report.Run {
 		Points: [][2]float64{{Start, 0}, {Stale, 0}, {Heals, Heals - Stale}, {Heals, 0}, {End, 0}}, Limits: limits(),
 	})
 	rec.Healths = append(rec.Healths, report.Health{At: Start, Cluster: "alpha", Claim: "up to date"})
-	rec.Violations = []report.Violation{{At: Deadline, Cluster: "alpha", Oracle: "freshness"}}
-	rec.Wrong = []report.Wrong{{Cluster: "alpha", Managers: []int{1}, From: Deadline, To: Heals}}
+	rec.Violations = []report.Violation{{At: Deadline, Cluster: "alpha", Check: "freshness"}}
+	rec.Periods = []report.ViolationPeriod{{Cluster: "alpha", Managers: []int{1}, From: Deadline, To: Heals}}
 	rec.Transcript = append(rec.Transcript,
 		report.Entry{At: Heals, Cluster: "alpha", Member: "m1", Text: "HangDisk(alpha/m1) healed after 18.000s"})
 	return r
@@ -63,7 +63,7 @@ func Recovers() report.Run {
 	r := baseRun("reference")
 	r.Outcome = record.Passed
 	r.Recovery, r.Bound = Moved-Hangs, Deadline-Hangs
-	r.Verdicts = []record.Verdict{{Oracle: "freshness", Outcome: record.Passed, Evidence: "3s of 13.35s"}}
+	r.Verdicts = []record.Verdict{{Check: "freshness", Outcome: record.Passed, Evidence: "3s of 13.35s"}}
 	rec := r.Record
 	rec.Watches = append(rec.Watches,
 		report.Watch{Cluster: "alpha", Member: "m1", Key: "/services/", Opened: Start, Closed: Moved},

@@ -15,11 +15,11 @@ import (
 // The checks allow a manager extra time during an outage and after a fault. That allowance can hide a real bug, so a manager that needed it
 // has not always been tested. This file finds such cases, and reports them as "not tested".
 
-// doubts returns a "not tested" verdict for each check that did not fail, but only because an outage or a fault excused a suspiciously long
-// delay.
-func (m *manager) doubts(judged []record.Verdict) (verdicts []record.Verdict) {
+// untested returns a "not tested" verdict for each check that did not fail, but only because an outage or a fault excused a suspiciously
+// long delay.
+func (m *manager) untested(judged []record.Verdict) (verdicts []record.Verdict) {
 	for _, doubt := range []struct {
-		check Oracle
+		check Check
 		name  string
 		find  func(*tenure) string
 	}{
@@ -35,7 +35,7 @@ func (m *manager) doubts(judged []record.Verdict) (verdicts []record.Verdict) {
 
 		for _, t := range m.tenures {
 			if why := doubt.find(t); why != "" {
-				v := record.Verdict{Oracle: doubt.name, Outcome: record.NotAsked, Rule: rule.Untested, Cluster: t.cluster, Evidence: why}
+				v := record.Verdict{Check: doubt.name, Outcome: record.Skipped, Rule: rule.Untested, Cluster: t.cluster, Evidence: why}
 				verdicts = append(verdicts, m.labelWithManager(v))
 				break
 			}
@@ -60,8 +60,8 @@ func (m *manager) abandonedKeys() []record.Verdict {
 	return only(m.labelWithManager(v))
 }
 
-func hasFailed(judged []record.Verdict, o Oracle) bool {
-	return slices.ContainsFunc(judged, func(v record.Verdict) bool { return v.Oracle == o.Name() && v.Outcome == record.Failed })
+func hasFailed(judged []record.Verdict, o Check) bool {
+	return slices.ContainsFunc(judged, func(v record.Verdict) bool { return v.Check == o.Name() && v.Outcome == record.Failed })
 }
 
 // excusedStall describes a stall that went unchecked because of an outage, although the control client's watch had received an update long
@@ -72,12 +72,12 @@ func (t *tenure) excusedStall() string {
 	}
 
 	for _, p := range t.staleness() {
-		during, isUnreadable := disruption.Union(t.times.Unreadable).At(p.At)
-		if !isUnreadable || p.Staleness <= t.Bounds().Failover() {
+		during, isUnreadable := disruption.Union(t.times.Outages).At(p.At)
+		if !isUnreadable || p.Staleness <= t.Bounds().FaultEstimate() {
 			continue
 		}
 
-		if t.times.GotUpdate(span{From: p.At - p.Staleness, To: p.At - t.Bounds().Failover()}) {
+		if t.times.GotUpdate(span{From: p.At - p.Staleness, To: p.At - t.Bounds().FaultEstimate()}) {
 			return fmt.Sprintf("failover, since %s from %s to %s, while the view of %s was stalling",
 				during.Why, record.Stamp(during.From), record.Stamp(during.To), t.cluster)
 		}
@@ -92,13 +92,13 @@ func (t *tenure) excusedCoupling() string {
 		return ""
 	}
 
-	troubles := t.times.MemberTroubles()
+	disruptions := t.times.MemberDisruptions()
 	for _, p := range t.staleness() {
 		limit, isChecked := t.checkedLimit(p.At)
-		isExcused := isChecked && t.times.Calm(p.At) < p.Staleness && p.Staleness <= limit.Max
+		isExcused := isChecked && t.times.SteadyStateLimit(p.At) < p.Staleness && p.Staleness <= limit.Max
 		stall := span{From: p.At - p.Staleness, To: p.At}
 		explains := func(u span) bool { return (spans{u}).Overlaps(stall) && t.mayDependOn(u.Why, stall) }
-		if isExcused && t.otherFaults.Overlaps(stall) && !slices.ContainsFunc(troubles, explains) {
+		if isExcused && t.otherFaults.Overlaps(stall) && !slices.ContainsFunc(disruptions, explains) {
 			return fmt.Sprintf("isolation, since the view of %s stalled at %s during another cluster's fault, but had time to recover (%s)",
 				t.cluster, record.Stamp(stall.From), limit.Why)
 		}
@@ -140,7 +140,7 @@ func (t *tenure) excusedSilence() string {
 		during := span{From: quiet.From, To: quiet.To}
 		deadline := during.From + due
 		isDue := during.To > deadline && silenced.Overlaps(span{From: deadline, To: during.To})
-		if !isDue || during.From < t.From || t.OfThing(record.Watch{Key: quiet.Key}) {
+		if !isDue || during.From < t.From || t.IsLockWatch(record.Watch{Key: quiet.Key}) {
 			continue
 		}
 
@@ -166,7 +166,7 @@ func (t *tenure) excusedSilence() string {
 func (t *tenure) excusedAbsence() string {
 	for _, s := range t.missingKeys() {
 		causes := slices.DeleteFunc(slices.Clone(t.cannotRenew), func(u span) bool { return u.From > s.from })
-		unwritable := disruption.Union(causes, t.times.Unreadable, t.times.ReadOnly, t.times.ClientFaults, t.startup())
+		unwritable := disruption.Union(causes, t.times.Outages, t.times.ReadOnly, t.times.ClientFaults, t.startup())
 		var writable time.Duration
 		for _, part := range unwritable.Without(span{From: s.from, To: s.to}) {
 			writable += part.Length()
@@ -187,7 +187,7 @@ func (t *tenure) excusedVacancy() string {
 		return ""
 	}
 
-	for _, prefix := range t.Things {
+	for _, prefix := range t.LockPrefixes {
 		for _, s := range t.vacancies(all, prefix) {
 			if s.to-s.from > limit {
 				return fmt.Sprintf("whether it takes over within %s: no client owned %s for %s from %s on, but an outage or the time "+

@@ -62,7 +62,7 @@ func (m *freezableManager) freezeFor(w *harness.World, d time.Duration) {
 }
 
 // After a fault ends, a view has one failover bound to become fresh again, even if the fault was short. A view that needs longer fails.
-func TestViewMustRecoverWithinAllowance(t *testing.T) {
+func TestViewMustRecoverWithinBound(t *testing.T) {
 	testutil.SkipIfShort(t)
 	// late executes a run in which the view is frozen from the start of a short fault until some time after the heal. The function after
 	// computes that time from the failover bound.
@@ -75,13 +75,13 @@ func TestViewMustRecoverWithinAllowance(t *testing.T) {
 			hole := w.Inject(fault.Blackhole(harness.Ref{Cluster: "alpha", Member: harness.RoleWatched}))
 			w.Sleep(2 * time.Second)
 			hole.Heal()
-			views.freezeFor(w, after(w.Bounds().Regain(1)))
-			w.Sleep(w.Bounds().Failover())
+			views.freezeFor(w, after(w.Bounds().FailoverBound(1)))
+			w.Sleep(w.Bounds().FaultEstimate())
 		})
 	}
 	r := late(func(t time.Duration) time.Duration { return t - 3*time.Second })
 	require.Equal(t, record.Passed, r.Outcome, r.String())
-	require.Greater(t, r.MaxStaleness, r.Record.Bounds().Regain(1)-3*time.Second)
+	require.Greater(t, r.MaxStaleness, r.Record.Bounds().FailoverBound(1)-3*time.Second)
 
 	// The view thaws 1 s before the failover window ends. But it has been frozen during the fault too, so its staleness exceeds the
 	// failover bound.
@@ -100,7 +100,7 @@ func TestFlappingDuringLongFaultFails(t *testing.T) {
 			// The manager watches a follower, so the leader's hung disk delays the view only for the length of an election.
 			w.StartManager(harness.WatchOn(alpha.Followers()[0]))
 			hang := w.Inject(fault.HangDisk(alpha.Leader()))
-			w.Sleep(2 * w.Bounds().Regain(1))
+			w.Sleep(2 * w.Bounds().FailoverBound(1))
 			for range times {
 				if flapping {
 					views.freezeFor(w, hidden)
@@ -117,7 +117,7 @@ func TestFlappingDuringLongFaultFails(t *testing.T) {
 	hang := r.Record.Faults[0]
 	stale := 0
 	for _, p := range r.Record.Staleness(r.Record.Tenures[0]) {
-		if p.Staleness > hidden/2 && p.At > hang.From+2*r.Record.Bounds().Regain(1) && p.At < hang.To {
+		if p.Staleness > hidden/2 && p.At > hang.From+2*r.Record.Bounds().FailoverBound(1) && p.At < hang.To {
 			stale++
 		}
 	}
@@ -142,7 +142,7 @@ func TestWaitEndsIfClusterKeepsDroppingOut(t *testing.T) {
 				select {
 				case <-stop:
 					return
-				case <-time.After(w.Bounds().Regain(1) / 2):
+				case <-time.After(w.Bounds().FailoverBound(1) / 2):
 				}
 				assert.NoError(t, failpoint.Enable(link, `return("hang")`))
 				<-time.After(w.Timing().RequestTimeout + time.Second)
@@ -156,12 +156,12 @@ func TestWaitEndsIfClusterKeepsDroppingOut(t *testing.T) {
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	require.Contains(t, r.Record.Transcript(record.TranscriptOptions{}), "again and again, the control client's reads from it fail")
-	require.Less(t, r.Record.End, 20*r.Record.Bounds().Regain(1))
+	require.Less(t, r.Record.End, 20*r.Record.Bounds().FailoverBound(1))
 }
 
 // The start or end of a fault gives the view one failover bound, which includes one attempt for each silent member. The bounds of
 // overlapping faults are not added: only the bound after the last start or end counts.
-func TestOverlappingAllowancesDoNotAddUp(t *testing.T) {
+func TestOverlappingBoundsDoNotAddUp(t *testing.T) {
 	testutil.SkipIfShort(t)
 	with := func(c harness.Candidate) *harness.Result {
 		return execute(t, threeMembers, c, func(w *harness.World) {
@@ -178,7 +178,7 @@ func TestOverlappingAllowancesDoNotAddUp(t *testing.T) {
 	}
 	r := with(scenarios.Reference())
 	require.Equal(t, record.Passed, r.Outcome, r.String())
-	require.Less(t, r.Bound, r.Record.Bounds().Regain(2)+time.Second)
+	require.Less(t, r.Bound, r.Record.Bounds().FailoverBound(2)+time.Second)
 	require.Contains(t, requireFailure(t, with(plain()), "freshness"), "had passed since Blackhole")
 }
 
@@ -204,18 +204,18 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 					faults = append(faults, w.Inject(test.fault(m)))
 				}
 				w.Sleep(time.Minute)
-				require.True(t, w.Lost(alpha, record.LostReach))
+				require.True(t, w.Lost(alpha, record.Outage))
 				for _, f := range faults {
 					f.Heal()
 				}
 				w.RequireFresh(alpha)
 				w.Sleep(w.Timing().RequestTimeout)
-				require.False(t, w.Lost(alpha, record.LostReach))
+				require.False(t, w.Lost(alpha, record.Outage))
 			})
 			require.Equal(t, record.Passed, r.Outcome, r.String())
 			var blind time.Duration
 			for _, l := range r.Record.Allowed(r.Record.Tenures[0]) {
-				if l.Of == record.LostReach {
+				if l.Of == record.Outage {
 					blind += l.To - l.From
 				}
 			}
@@ -248,7 +248,7 @@ func TestKeysNotCheckedWhileLeasesFail(t *testing.T) {
 				})
 				require.Equal(t, record.Passed, r.Outcome, r.String())
 				var vacant time.Duration
-				for _, s := range r.Record.Trouble("alpha").NoLease {
+				for _, s := range r.Record.Disruptions("alpha").NoLease {
 					vacant += s.Length()
 				}
 				if members < 3 {
@@ -277,7 +277,7 @@ func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 				w.Manage(alpha)
 			}
 			hole := w.Inject(fault.Blackhole(alpha.Member("m1")))
-			w.Sleep(2 * w.Bounds().Failover())
+			w.Sleep(2 * w.Bounds().FaultEstimate())
 			hole.Heal()
 			w.RequireFresh(alpha)
 		})
@@ -297,12 +297,12 @@ func TestDiscoverableNewMemberMustBeUsed(t *testing.T) {
 	} {
 		// Only the gentleness check may fail, because the manager of plain() keeps a dead connection open.
 		for _, v := range r.Failed() {
-			require.Equal(t, "gentleness", v.Oracle, "%s: %s", name, r)
+			require.Equal(t, "gentleness", v.Check, "%s: %s", name, r)
 		}
 		require.NotEqual(t, record.NotJudged, r.Outcome, "%s: %s", name, r)
 	}
 	claims := under(syncs(plain()), inTime, false)
-	require.Equal(t, "freshness", claims.Failed()[0].Oracle, claims.String())
+	require.Equal(t, "freshness", claims.Failed()[0].Check, claims.String())
 	require.Contains(t, claims.Failed()[0].Evidence, "2s allowed from", "it says that it reads the member list")
 }
 

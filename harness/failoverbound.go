@@ -21,27 +21,27 @@ const (
 // failoverBoundFor returns the failover bound to record for the fault. A limit set by the user takes precedence. Otherwise the plan's bound
 // applies, unless the manager can detect the fault only through gRPC's keepalive. In that case the bound is raised to the time that a
 // keepalive needs.
-func (w *World) failoverBoundFor(f Fault, plan Plan) record.Allowance {
+func (w *World) failoverBoundFor(f Fault, plan Plan) record.FailoverBound {
 	fault := f.Name()
 	if step, ok := f.(interface{ StepOf() string }); ok && w.candidate.Within.Of[step.StepOf()] > 0 {
 		fault = step.StepOf()
 	}
 
 	if within, hasUserLimit := w.candidate.Within.forFault(fault); hasUserLimit {
-		return record.Allowance{Name: record.Promised, Recovery: within, Lasting: plan.Allowance.Lasting}
+		return record.FailoverBound{Name: record.UserLimit, Recovery: within, Lasting: plan.Bound.Lasting}
 	}
 	b := w.Bounds()
 	// Use the timing that the user declared. b.Timing may also have a poll interval that the harness inferred from the traffic, but a
 	// manager that polls some keys may depend on a watch for others.
 	own := w.candidate.timing(b.Timing)
 	if own.ProbeInterval > 0 || own.IdleTimeout > 0 || own.Poll > 0 || !w.keepaliveHelps(plan) {
-		return plan.Allowance
+		return plan.Bound
 	}
-	needed := b.Timing.Load + keepaliveRecovery + b.Calm()
-	if needed <= max(plan.Allowance.Recovery, b.Regain(1)) {
-		return plan.Allowance
+	needed := b.Timing.Load + keepaliveRecovery + b.DeliveryTime()
+	if needed <= max(plan.Bound.Recovery, b.FailoverBound(1)) {
+		return plan.Bound
 	}
-	return record.Allowance{Name: disruption.KeepaliveBound, Recovery: needed, Lasting: plan.Allowance.Lasting}
+	return record.FailoverBound{Name: disruption.KeepaliveBound, Recovery: needed, Lasting: plan.Bound.Lasting}
 }
 
 // keepaliveHelps reports whether gRPC's keepalive would get the manager out of the fault. It would if the fault leaves connections open but

@@ -66,12 +66,12 @@ func TestActiveHangBlocksAllWrites(t *testing.T) {
 			stop := s.startWriter("m1")
 			for range 20 {
 				hang := s.inject("m1", n, point.Decision{Kind: point.Hang})
-				require.NoError(t, s.InForce(t.Context(), "m1", n))
+				require.NoError(t, s.AwaitActive(t.Context(), "m1", n))
 				s.requireWritesBlocked("m1")
-				// Heal the hang and inject it again at once. The second hang must also block all writes as soon as InForce returns.
+				// Heal the hang and inject it again at once. The second hang must also block all writes as soon as AwaitActive returns.
 				hang.Heal()
 				again := s.inject("m1", n, point.Decision{Kind: point.Hang})
-				require.NoError(t, s.InForce(t.Context(), "m1", n))
+				require.NoError(t, s.AwaitActive(t.Context(), "m1", n))
 				s.requireWritesBlocked("m1")
 				again.Heal()
 			}
@@ -82,14 +82,14 @@ func TestActiveHangBlocksAllWrites(t *testing.T) {
 	}
 }
 
-func TestInForceFailsOnStoppedMember(t *testing.T) {
+func TestAwaitActiveFailsOnStoppedMember(t *testing.T) {
 	s := start(t, 1)
 	defer s.close()
-	require.NoError(t, s.InForce(t.Context(), "m1", point.ClientRead), "a link asks its point each time")
+	require.NoError(t, s.AwaitActive(t.Context(), "m1", point.ClientRead), "a link asks its point each time")
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorIs(t, s.InForce(ended, "m1", point.WALSave), context.Canceled, "nobody threw it")
+	require.ErrorIs(t, s.AwaitActive(ended, "m1", point.WALSave), context.Canceled, "nobody threw it")
 	require.NoError(t, s.Kill(t.Context(), "m1"))
-	require.ErrorContains(t, s.InForce(t.Context(), "m1", point.WALSave), "wal-save has not taken effect: it is down")
-	require.ErrorContains(t, s.InForce(t.Context(), "m9", point.WALSave), `no member "m9"`)
+	require.ErrorContains(t, s.AwaitActive(t.Context(), "m1", point.WALSave), "wal-save has not taken effect: it is down")
+	require.ErrorContains(t, s.AwaitActive(t.Context(), "m9", point.WALSave), `no member "m9"`)
 }

@@ -19,9 +19,9 @@ func (r *Record) FaultsOn(cluster string) (on []Fault) {
 	return on
 }
 
-// Trouble returns the periods in which the cluster was disrupted for this manager: its faults, its outages, and the time that the manager
-// gets to recover from them. Each call computes them anew from the record.
-func (r *Record) Trouble(cluster string) disruption.Times {
+// Disruptions returns the periods in which the cluster was disrupted for this manager: its faults, its outages, and the time that the
+// manager gets to recover from them. Each call computes them anew from the record.
+func (r *Record) Disruptions(cluster string) disruption.Times {
 	input := r.observations(cluster)
 	for _, f := range r.FaultsOn(cluster) {
 		during := disruption.Span{From: f.From, To: r.Ended(f.To), Why: f.Text}
@@ -36,12 +36,12 @@ func (r *Record) Trouble(cluster string) disruption.Times {
 				Span: during, Member: m.Member, Delays: f.Scope.Harm.Has(DelaysEvents),
 				Unreachable: m.Effect&Unreachable != 0, DropsResponses: m.Effect&Silent != 0, Withheld: m.Effect&Withheld != 0,
 			}
-			switch f.Allowance.Name {
-			case Promised:
-				memberFault.Promised = f.Allowance.Recovery
+			switch f.Bound.Name {
+			case UserLimit:
+				memberFault.UserLimit = f.Bound.Recovery
 			// The keepalive that we recommend needs all of DeadConnection, so allow one request timeout more.
 			case disruption.KeepaliveBound:
-				memberFault.Promised = input.DeadConnection() + input.Timing.RequestTimeout
+				memberFault.UserLimit = input.DeadConnection() + input.Timing.RequestTimeout
 			}
 			input.MemberFaults = append(input.MemberFaults, memberFault)
 		}
@@ -63,8 +63,8 @@ func (r *Record) Trouble(cluster string) disruption.Times {
 	times := disruption.Compute(input)
 	r.addRecoveryPeriods(cluster, &times)
 	for i, f := range inReach {
-		if f.Allowance.Lasting > 0 {
-			times.Late = append(times.Late, disruption.Lag{Span: input.Faults[i], Delay: f.Allowance.Lasting})
+		if f.Bound.Lasting > 0 {
+			times.Late = append(times.Late, disruption.Lag{Span: input.Faults[i], Delay: f.Bound.Lasting})
 		}
 	}
 	times.Late = append(times.Late, r.samplingLag(cluster)...)
@@ -84,7 +84,7 @@ func (r *Record) observations(cluster string) disruption.Observations {
 			committed[revision{c.History, c.Revision}] = c.At
 		}
 	}
-	for _, s := range r.Sights {
+	for _, s := range r.ControlReads {
 		if s.Cluster != cluster {
 			continue
 		}
