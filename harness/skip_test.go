@@ -29,7 +29,7 @@ func TestRequirementsAfterOutageAreTried(t *testing.T) {
 		"recovery": func(w *harness.World, i *harness.Injection) { i.RequireRecovery(w.Cluster("alpha")) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var last record.Requirement
+			var last record.RequirementResult
 			r := execute(t, oneMember, scenarios.Reference(), func(w *harness.World) {
 				w.StartManager()
 				outage := blackholeMembers(w, w.Cluster("alpha"))

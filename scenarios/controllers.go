@@ -82,7 +82,7 @@ func parentDeleted(w *harness.World) {
 	alpha := w.Cluster("alpha")
 	w.StartManager()
 	w.RequireOwner(alpha)
-	if !w.Snapshot().Replica {
+	if !w.Snapshot().Kubernetes.IsReplica {
 		w.Skip("only a Kubernetes controller has parents: use --kubernetes if this is one")
 	}
 

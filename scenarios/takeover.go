@@ -33,8 +33,8 @@ func leaseLeft(w *harness.World, manager int) (left time.Duration, held bool) {
 func currentClaims(snapshot *record.Record, manager int) (claims []record.Ownership) {
 	var contended []string
 	for _, other := range snapshot.Others {
-		for _, key := range other.LeaseObjects {
-			if slices.Contains(snapshot.LeaseObjects, key) {
+		for _, key := range other.Kubernetes.LeaseObjects {
+			if slices.Contains(snapshot.Kubernetes.LeaseObjects, key) {
 				contended = append(contended, key)
 			}
 		}

@@ -38,7 +38,7 @@ func TestRecorderTimestampsEvents(t *testing.T) {
 			func() { rec.Belief(Belief{Cluster: "alpha", Member: "m1"}) },
 			func() { rec.Keys(Keys{Cluster: "alpha"}) },
 			func() { rec.Note("so far") },
-			func() { rec.AddRequirement(Requirement{}) },
+			func() { rec.AddRequirement(RequirementResult{}) },
 			func() { healed = rec.Fault(Fault{Text: "Kill(alpha/m1)"}) },
 			func() { healed() },
 			func() { over = rec.LoadPause("alpha") },

@@ -84,7 +84,7 @@ func (r *Record) Places(cluster string, at time.Duration) string {
 		leader = cluster + "/" + leader
 	}
 	// A Kubernetes controller has a leader of its own, so make clear that this is the leader of etcd.
-	if r.Replica {
+	if r.Kubernetes.IsReplica {
 		return leader + " led etcd"
 	}
 	watched := ""

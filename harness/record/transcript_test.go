@@ -51,7 +51,7 @@ func sampleRecord() *Record {
 				{Begun: 3599 * ms, At: 3600 * ms, Cluster: "alpha", Subject: Subject{"backend", "10.0.0.1:4000"}, Revision: 18},
 			},
 			Notes: []Note{{At: 2 * s, Text: "the disk goes"}, {At: 2 * s, Text: "and nobody knows"}},
-			Requirements: []Requirement{{
+			Requirements: []RequirementResult{{
 				Verdict: Verdict{Check: "recovery", Outcome: Passed, Evidence: "alpha fresh again after 3.100s of 12.350s allowed"},
 				At:      5100 * ms, Cluster: "alpha", Took: 3100 * ms, Bound: 12350 * ms,
 			}},

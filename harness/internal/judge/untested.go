@@ -212,7 +212,7 @@ func noImpactReason(rec *record.Record, f record.Fault) string {
 
 	switch {
 	// A fault without a cluster hits the manager itself. A controller is affected through its API server.
-	case f.Scope.Cluster == "" || rec.Replica:
+	case f.Scope.Cluster == "" || rec.Kubernetes.IsReplica:
 		return ""
 	case !managedDuring(rec, f):
 		return "the client was not using " + f.Scope.Cluster

@@ -61,7 +61,7 @@ func TestWriteDuringPauseIsBackdated(t *testing.T) {
 			`"responseStatus":{"code":200},"responseObject":{"kind":"Pod"}}`,
 			time.Now().UTC().Format(time.RFC3339Nano)))
 		return runstate.FromRecord(r.Recorder, func(rec *record.Record) time.Duration {
-			return rec.ControllerWrites[len(rec.ControllerWrites)-1].At
+			return rec.Kubernetes.Writes[len(rec.Kubernetes.Writes)-1].At
 		})
 	}
 	p.SetPaused(true)

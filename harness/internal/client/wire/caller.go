@@ -37,7 +37,7 @@ func (w *Wire) Relays(accepted, onward net.Conn) {
 // exited.
 func (w *Wire) processNumber(accepted net.Conn) int {
 	needed := false
-	w.Recorder.Look(func(r *record.Record) { needed = r.Viewless || !r.Replica && r.ManagerStart < 0 })
+	w.Recorder.Look(func(r *record.Record) { needed = r.Viewless || !r.Kubernetes.IsReplica && r.ManagerStart < 0 })
 	if !needed {
 		return 0
 	}

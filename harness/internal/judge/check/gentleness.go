@@ -36,7 +36,7 @@ func (Gentleness) Name() string { return rule.Gentleness }
 // judge compares the traffic with the budgets, and looks for dead connections, for connections that were pinged too often, and for members
 // that were left without a reason.
 func (o Gentleness) judge(m *manager) []record.Verdict {
-	if len(m.ObjectWatches) > 0 {
+	if len(m.Kubernetes.ObjectWatches) > 0 {
 		return only(o.watchRate(m))
 	}
 	if len(m.Traffic) == 0 {

@@ -76,7 +76,7 @@ func (o EndState) judge(m *manager) []record.Verdict {
 // leader may have sent it while it still held the lease.
 func revertingWrites(managers []*manager) (harm []objects.Violation) {
 	for _, l := range lateWrites(managers, ownerships(managers)) {
-		for _, d := range l.writer.ControllerWrites {
+		for _, d := range l.writer.Kubernetes.Writes {
 			what := fmt.Sprintf("set %s of %s back to an earlier value", d.Undoes, d.Object)
 			if d.Did != record.Changed {
 				what = d.Did + " " + d.Object

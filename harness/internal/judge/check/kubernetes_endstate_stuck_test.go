@@ -127,7 +127,7 @@ func deleting(when float64, name string) event {
 		objectWrite(when, record.Deleted, name, record.ControllerWrite{
 			Resource: "Database", Foreign: true, Finalizers: "f", Terminating: true,
 		})(r)
-		r.ControllerWrites[len(r.ControllerWrites)-1].UID = name
+		r.Kubernetes.Writes[len(r.Kubernetes.Writes)-1].UID = name
 	}
 }
 

@@ -21,7 +21,7 @@ func objectWrite(when float64, verb, name string, d record.ControllerWrite) even
 	if verb != record.Deleted {
 		d.UID = name
 	}
-	return func(r *record.Record) { r.ControllerWrites = append(r.ControllerWrites, d) }
+	return func(r *record.Record) { r.Kubernetes.Writes = append(r.Kubernetes.Writes, d) }
 }
 
 func parent(when float64, name string, spec uint64) event {
@@ -43,7 +43,7 @@ func child(when float64, name string) event {
 
 // killedAt20 makes the manager a replica of a Kubernetes controller, and gives that replica a fault from 20 s to 24 s.
 func killedAt20(r *record.Record) {
-	r.Replica, r.Faults = true, append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1}, From: at(20), To: at(24)})
+	r.Kubernetes.IsReplica, r.Faults = true, append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1}, From: at(20), To: at(24)})
 }
 
 // endsAt makes the run end 10 s after when. It does nothing if an earlier event has already moved the end of the run.
@@ -64,7 +64,7 @@ func listedAt(when float64, gone ...string) event {
 		}
 		endsAt(when)(r)
 		last := map[string]record.ControllerWrite{}
-		for _, d := range slices.SortedStableFunc(slices.Values(r.ControllerWrites), func(a, b record.ControllerWrite) int {
+		for _, d := range slices.SortedStableFunc(slices.Values(r.Kubernetes.Writes), func(a, b record.ControllerWrite) int {
 			return int(a.Done - b.Done)
 		}) {
 			if d.UID != "" || d.Did == record.Deleted {
@@ -74,7 +74,7 @@ func listedAt(when float64, gone ...string) event {
 		for _, name := range slices.Sorted(maps.Keys(last)) {
 			if d := last[name]; d.UID != "" && (!d.Terminating || d.Finalizers != "") && !slices.Contains(gone, name) {
 				d.Did, d.Foreign, d.At, d.Done = record.Found, true, at(when), at(when)
-				r.ControllerWrites = append(r.ControllerWrites, d)
+				r.Kubernetes.Writes = append(r.Kubernetes.Writes, d)
 			}
 		}
 	}
@@ -236,7 +236,7 @@ func touched(when float64, name string) event {
 func scaled(when float64, resource, name string) event {
 	return func(r *record.Record) {
 		objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: resource, Foreign: true, Partial: true})(r)
-		r.ControllerWrites[len(r.ControllerWrites)-1].UID = ""
+		r.Kubernetes.Writes[len(r.Kubernetes.Writes)-1].UID = ""
 	}
 }
 

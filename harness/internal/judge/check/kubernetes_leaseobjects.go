@@ -19,7 +19,9 @@ func (o *ownership) isExplicit() bool {
 
 // hasRivalFor reports whether another replica has used the Lease object with the given etcd key.
 func (m *manager) hasRivalFor(key string) bool {
-	return slices.ContainsFunc(m.all, func(other *manager) bool { return other != m && slices.Contains(other.LeaseObjects, key) })
+	return slices.ContainsFunc(m.all, func(other *manager) bool {
+		return other != m && slices.Contains(other.Kubernetes.LeaseObjects, key)
+	})
 }
 
 // dropUncontended removes the claims to Lease objects that only one replica uses, such as heartbeats, unless the user named them. It
@@ -40,7 +42,7 @@ type shards map[[2]string][]string
 func shardsOf(managers []*manager, all []*ownership) shards {
 	of, first := shards{}, objects.FirstFault(managers[0].Record)
 	for _, m := range managers {
-		for _, d := range m.ControllerWrites {
+		for _, d := range m.Kubernetes.Writes {
 			if d.Foreign || d.At >= first {
 				continue
 			}

@@ -14,7 +14,7 @@ import (
 // judgeObjectWatches judges whether a Kubernetes controller replaced its dead watches on the API server. ok is false if it has no verdict,
 // in which case the caller judges the view as usual.
 func (o Freshness) judgeObjectWatches(m *manager) (v record.Verdict, ok bool) {
-	if len(m.ObjectWatches) == 0 {
+	if len(m.Kubernetes.ObjectWatches) == 0 {
 		return v, false
 	}
 
@@ -45,11 +45,11 @@ func (m *manager) deadWatches() (wrong []violation) {
 		if !m.isStrandedBy(f) || !f.IsActive(due) || !slices.ContainsFunc(m.Owned, leads) {
 			continue
 		}
-		for _, w := range m.ObjectWatches {
+		for _, w := range m.Kubernetes.ObjectWatches {
 			replaces := func(next record.Watch) bool {
 				return resource(next) == resource(w) && f.From < next.Opened && next.Opened <= due
 			}
-			if w.Opened <= f.From && f.From < m.Ended(w.Closed) && !slices.ContainsFunc(m.ObjectWatches, replaces) {
+			if w.Opened <= f.From && f.From < m.Ended(w.Closed) && !slices.ContainsFunc(m.Kubernetes.ObjectWatches, replaces) {
 				wrong = append(wrong, violation{
 					finding: rule.DeadWatch, cluster: w.Cluster, at: due, excess: due - f.From,
 					text: fmt.Sprintf(
@@ -73,7 +73,7 @@ const (
 func (o Gentleness) watchRate(m *manager) record.Verdict {
 	var most []record.Watch
 	recent := map[string][]record.Watch{}
-	for _, w := range m.ObjectWatches {
+	for _, w := range m.Kubernetes.ObjectWatches {
 		same := append(recent[w.Key], w)
 		for w.Opened-same[0].Opened > watchWindow {
 			same = same[1:]

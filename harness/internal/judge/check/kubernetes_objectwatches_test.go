@@ -11,7 +11,9 @@ import (
 
 func watchesPods(from, to float64) event {
 	return func(r *record.Record) {
-		r.ObjectWatches = append(r.ObjectWatches, record.Watch{Cluster: "alpha", Key: "pods", Opened: at(from), Closed: at(to)})
+		r.Kubernetes.ObjectWatches = append(r.Kubernetes.ObjectWatches, record.Watch{
+			Cluster: "alpha", Key: "pods", Opened: at(from), Closed: at(to),
+		})
 	}
 }
 

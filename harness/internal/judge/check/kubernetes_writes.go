@@ -27,7 +27,7 @@ func lateWriteViolations(managers []*manager, all []*ownership) (wrong []violati
 // lateWrites returns the writes that replicas made without holding the lease, grouped by the replica and by the takeover or expiry that the
 // writes followed.
 func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
-	return lateAmong(managers, all, func(m *manager) []record.ControllerWrite { return m.ControllerWrites })
+	return lateAmong(managers, all, func(m *manager) []record.ControllerWrite { return m.Kubernetes.Writes })
 }
 
 // lateConflictsNote describes the writes that a former leader attempted without the lease, and that failed only because of a conflict. It
@@ -35,7 +35,7 @@ func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
 func lateConflictsNote(managers []*manager, all []*ownership) string {
 	var latest lateWriteGroup
 	attempts := map[*manager]int{}
-	for _, l := range lateAmong(managers, all, func(m *manager) []record.ControllerWrite { return m.Conflicts }) {
+	for _, l := range lateAmong(managers, all, func(m *manager) []record.ControllerWrite { return m.Kubernetes.Conflicts }) {
 		if l.own == nil {
 			continue
 		}
@@ -111,7 +111,7 @@ func noWorkReason(managers []*manager, all []*ownership) string {
 		}
 	}
 	if taken == nil || slices.ContainsFunc(managers, func(m *manager) bool {
-		return slices.ContainsFunc(m.ControllerWrites, func(d record.ControllerWrite) bool { return !d.Foreign && d.At > taken.From })
+		return slices.ContainsFunc(m.Kubernetes.Writes, func(d record.ControllerWrite) bool { return !d.Foreign && d.At > taken.From })
 	}) {
 		return ""
 	}

@@ -14,7 +14,9 @@ func leads(from, until float64) event { return holdsLease("operator", from, unti
 
 // usesLease records that the replica has sent a request for the Kubernetes Lease object with the given name.
 func usesLease(name string) event {
-	return func(r *record.Record) { r.LeaseObjects = append(r.LeaseObjects, "/registry/leases/mine/"+name) }
+	return func(r *record.Record) {
+		r.Kubernetes.LeaseObjects = append(r.Kubernetes.LeaseObjects, "/registry/leases/mine/"+name)
+	}
 }
 
 //go:noinline
@@ -39,7 +41,7 @@ func releasesLease(when float64) event {
 func writesAt(when ...float64) event {
 	return func(r *record.Record) {
 		for _, s := range when {
-			r.ControllerWrites = append(r.ControllerWrites, record.ControllerWrite{
+			r.Kubernetes.Writes = append(r.Kubernetes.Writes, record.ControllerWrite{
 				Cluster: "alpha", At: at(s), Did: "changed", Object: "ConfigMap mine/tasks",
 			})
 		}
@@ -85,7 +87,7 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 			[]event{leads(10, 50), writesAt(11), manager2(writesAt(20))}, record.Failed, "--any-replica 'ConfigMap mine/tasks'",
 		},
 		"fails if a replica takes a lease that has not expired": {
-			[]event{leads(10, 30), manager2(leads(20, 50)), func(r *record.Record) { r.Replica = true }},
+			[]event{leads(10, 30), manager2(leads(20, 50)), func(r *record.Record) { r.Kubernetes.IsReplica = true }},
 			record.Failed,
 			"two replicas held the lease for 10s",
 		},
@@ -174,7 +176,7 @@ func TestSuspendedLeaderHasSeparateFinding(t *testing.T) {
 func TestPassNotesConflictsAfterLostLease(t *testing.T) {
 	conflict := func(when float64, foreign bool) event {
 		return func(r *record.Record) {
-			r.Conflicts = append(r.Conflicts, record.ControllerWrite{
+			r.Kubernetes.Conflicts = append(r.Kubernetes.Conflicts, record.ControllerWrite{
 				Cluster: "alpha", At: at(when), Object: "ConfigMap mine/tasks", Foreign: foreign,
 			})
 		}

@@ -50,7 +50,7 @@ func Needs(r *record.Record, w Wait) (needs []Need, failed bool) {
 
 // isBlackBox reports whether the harness can learn what the manager does in the background, and how often, only from its etcd traffic. That
 // is the case for a manager without a view, and for a separate program other than a Kubernetes controller.
-func (m *manager) isBlackBox() bool { return m.Viewless || m.Outlives && !m.Replica }
+func (m *manager) isBlackBox() bool { return m.Viewless || m.Outlives && !m.Kubernetes.IsReplica }
 
 // openTenures returns the tenures that have not ended, for all managers. If cluster is not empty, it returns only that cluster's tenures.
 func (m *manager) openTenures(cluster string) (open []*tenure) {

@@ -223,7 +223,7 @@ func TestFailureOnTheWireEndsMostWaits(t *testing.T) {
 func TestAvailabilityWaitsForAWindow(t *testing.T) {
 	active, healed := all(blackhole("alpha", 10, never), runProbes()), all(blackhole("alpha", 10, 20), runProbes())
 	untested := func(r *record.Record) {
-		r.Requirements = []record.Requirement{{Verdict: record.Verdict{Check: rule.Impact}}}
+		r.Requirements = []record.RequirementResult{{Verdict: record.Verdict{Check: rule.Impact}}}
 	}
 	update := Wait{Stage: StageUpdate, From: at(14), Cluster: "alpha", Manager: 1}
 	failing := all(blackhole("alpha", 10, never), runProbes(probeTimes(16, 50)...), viewFromProbes)
@@ -295,7 +295,7 @@ func TestLeaksWaitsWhileWatchesPileUp(t *testing.T) {
 }
 
 func TestEndStateWaitsForTheController(t *testing.T) {
-	replica, start := func(r *record.Record) { r.Replica = true }, Wait{Stage: StageStart, From: at(1)}
+	replica, start := func(r *record.Record) { r.Kubernetes.IsReplica = true }, Wait{Stage: StageStart, From: at(1)}
 	routine := all(replica, parent(1, "a", 1), child(4, "a1"))
 	backlog, healed := all(killedAt20, all(unfinishedParent[:5]...)), Wait{Stage: StageEnd, From: at(24)}
 	drain := Wait{Stage: StageDrain, From: at(35)}

@@ -294,7 +294,7 @@ func checkOverlap(a, b *ownership) []violation {
 		return nil
 	}
 	did := "managers owned " + a.Lock.String()
-	if a.owner.Replica {
+	if a.owner.Kubernetes.IsReplica {
 		did = "replicas held the lease"
 	}
 	return []violation{{

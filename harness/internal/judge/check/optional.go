@@ -25,7 +25,7 @@ func (m *manager) hasEvidenceFor(o Check) bool {
 // Name is "end state".
 func (EndState) Name() string { return rule.EndState }
 
-func (EndState) applies(m *manager) bool { return m.Replica }
+func (EndState) applies(m *manager) bool { return m.Kubernetes.IsReplica }
 
 // Name is "recovery".
 func (Recovery) Name() string { return rule.Recovery }

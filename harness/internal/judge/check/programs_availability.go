@@ -125,7 +125,7 @@ func (Availability) needs(m *manager, w Wait) []Need {
 	case StageEnd:
 		deleted := slices.ContainsFunc(m.Commits, func(c record.Commit) bool { return c.Value == "" })
 		probeIsView := len(m.Probes) > 0 && m.Probes[0].View
-		untested := slices.ContainsFunc(m.Requirements, func(e record.Requirement) bool { return e.Check == rule.Impact })
+		untested := slices.ContainsFunc(m.Requirements, func(e record.RequirementResult) bool { return e.Check == rule.Impact })
 		exempt := deleted && probeIsView || untested
 		answers := slices.ContainsFunc(m.all, func(one *manager) bool {
 			recent := ProbesSince(one.Probes, w.From)

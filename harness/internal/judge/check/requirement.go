@@ -16,14 +16,14 @@ import (
 // JudgeRequirement returns the outcome of a requirement. If an idle timeout has the outcome [record.Skipped], the evidence is a reason to
 // skip the run. JudgeRequirement ignores entries that the view has dropped, because only the finished record, which [JudgeRequirements]
 // uses, can prove a drop.
-func JudgeRequirement(whole *record.Record, q requirement.Requirement) record.Requirement {
+func JudgeRequirement(whole *record.Record, q requirement.Requirement) record.RequirementResult {
 	return judgeRequirement(whole, q, false)
 }
 
-func judgeRequirement(whole *record.Record, q requirement.Requirement, dropsFacts bool) record.Requirement {
+func judgeRequirement(whole *record.Record, q requirement.Requirement, dropsFacts bool) record.RequirementResult {
 	r := recordFor(whole, q, dropsFacts)
 
-	var e record.Requirement
+	var e record.RequirementResult
 	switch q.Name {
 	case runstate.Recovery.String(), runstate.Measured.String():
 		e = stopwatch(r, q).Line
@@ -47,7 +47,7 @@ func recordFor(whole *record.Record, q requirement.Requirement, dropsFacts bool)
 
 // JudgeRequirements judges every requirement again from the finished record. It returns a copy of r.Checks with the new outcomes, and the
 // reasons for which requirements skip the run.
-func JudgeRequirements(r *record.Record) (checks []record.Requirement, skips []string) {
+func JudgeRequirements(r *record.Record) (checks []record.RequirementResult, skips []string) {
 	checks = slices.Clone(r.Requirements)
 	dropsFacts := len(r.Scenario.Requirements) > 0 && DropsFacts(r)
 	for _, q := range r.Scenario.Requirements {
@@ -75,6 +75,6 @@ func DropsFacts(r *record.Record) bool {
 }
 
 // IsSkip reports whether an outcome of [JudgeRequirement] means that the scenario does not apply to the manager.
-func IsSkip(e record.Requirement) bool {
+func IsSkip(e record.RequirementResult) bool {
 	return e.Check == runstate.IdleTimeoutReported.String() && e.Outcome == record.Skipped
 }

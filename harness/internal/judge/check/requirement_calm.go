@@ -10,7 +10,7 @@ import (
 )
 
 // calm requires that the view has never been staler than allowed since the fault began.
-func calm(r *record.Record, q requirement.Requirement) record.Requirement {
+func calm(r *record.Record, q requirement.Requirement) record.RequirementResult {
 	worst, allowed := stalest(r, q)
 	age := record.Stamp(worst.Staleness)
 	limit := record.Stamp(allowed)
@@ -42,7 +42,7 @@ func stalest(r *record.Record, q requirement.Requirement) (worst record.Point, a
 }
 
 // judgeSteady requires that the cluster has kept its leader since the fault began.
-func judgeSteady(r *record.Record, q requirement.Requirement) record.Requirement {
+func judgeSteady(r *record.Record, q requirement.Requirement) record.RequirementResult {
 	e := runstate.NewRequirement(runstate.Steady, q.Cluster, record.Passed, "%s kept its leader", q.Cluster)
 	for _, l := range r.Leaders {
 		if l.Cluster == q.Cluster && l.At > q.Fault.From {

@@ -14,9 +14,9 @@ import (
 )
 
 // idleTimeout requires that the manager has reported an idle timeout, if a watch was silent for long enough.
-func idleTimeout(r *record.Record, q requirement.Requirement) record.Requirement {
+func idleTimeout(r *record.Record, q requirement.Requirement) record.RequirementResult {
 	const addMethod = "if that is its idle timeout, give the error the method IdleTimeout() time.Duration, or set IdleUnreported"
-	verdict := func(outcome record.Outcome, text string, args ...any) record.Requirement {
+	verdict := func(outcome record.Outcome, text string, args ...any) record.RequirementResult {
 		return runstate.NewRequirement(runstate.IdleTimeoutReported, q.Cluster, outcome, text, args...)
 	}
 

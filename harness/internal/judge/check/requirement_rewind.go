@@ -26,7 +26,7 @@ func EndWait(q *requirement.Requirement, r *record.Record) {
 // recordLists yields the slices of a record, with their names.
 func recordLists(r *record.Record) iter.Seq2[string, reflect.Value] {
 	return func(yield func(string, reflect.Value) bool) {
-		for _, part := range []any{r, r.Run} {
+		for _, part := range []any{r, r.Run, &r.Kubernetes} {
 			for field, value := range reflect.ValueOf(part).Elem().Fields() {
 				if value.Kind() == reflect.Slice && !yield(field.Name, value) {
 					return

@@ -18,7 +18,7 @@ type Reading struct {
 	// Recovery has the time and the limit to report. Its Took is negative unless the view has recovered.
 	disruption.Recovery
 	// Line is what the timeline shows.
-	Line record.Requirement
+	Line record.RequirementResult
 }
 
 // Stopwatch measures the recovery that a scenario has waited for. Like [JudgeRequirement], it ignores entries that the view has dropped.
@@ -56,7 +56,7 @@ func (r Reading) IsUndecided() bool { return !r.IsFresh() && r.IsStalling() && !
 // IsOverdue reports whether the view missed its limit.
 func (r Reading) IsOverdue() bool { return !r.IsInTime() && !r.IsUntested() && !r.IsUndecided() }
 
-func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.Requirement {
+func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.RequirementResult {
 	name, cluster := runstate.Recovery, q.Cluster
 	if q.Name == runstate.Measured.String() {
 		name = runstate.Measured
@@ -64,7 +64,7 @@ func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.
 	took := record.Stamp(r.Took)
 	limit := record.Stamp(r.Limit)
 
-	var e record.Requirement
+	var e record.RequirementResult
 	switch {
 	case r.IsInTime():
 		e = runstate.NewRequirement(name, cluster, record.Passed, "%s fresh again after %s of %s allowed", cluster, took, limit)
@@ -155,7 +155,7 @@ func worstRecovery(rec *record.Record, q requirement.Requirement, all []disrupti
 }
 
 // StillStalling returns a "not judged" outcome for a view that kept stalling, and whose limit was too long for the run to wait for.
-func StillStalling(checkName runstate.Requirement, r disruption.Recovery) record.Requirement {
+func StillStalling(checkName runstate.Requirement, r disruption.Recovery) record.RequirementResult {
 	return runstate.NewRequirement(checkName, r.Cluster, record.NotJudged,
 		"the view of %s had stalled %d times in %s, and its limit of %s takes too long to wait for; set a shorter one with --within %s=30s",
 		r.Cluster, len(r.Stalls), r.Waited.Round(time.Second), r.Limit.Round(time.Second), r.Fault)

@@ -181,7 +181,7 @@ func TestIdleTimeoutNeedsReportAfterSilence(t *testing.T) {
 
 func TestOnlyOlderRecordsKeepTheirVerdicts(t *testing.T) {
 	r := recordWithSilences(record.Silence{From: 20 * s, To: 29 * s})
-	r.Requirements = []record.Requirement{runstate.NewRequirement(runstate.Recovery, "alpha", record.Passed, "as stored")}
+	r.Requirements = []record.RequirementResult{runstate.NewRequirement(runstate.Recovery, "alpha", record.Passed, "as stored")}
 	checks, _ := JudgeRequirements(r)
 	require.Equal(t, r.Requirements, checks)
 

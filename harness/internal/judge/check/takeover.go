@@ -172,7 +172,7 @@ const leaseVerdictTimeout = 45 * time.Second
 // while a verdict about writes without the lease may still change. That is the case if a former leader that was suspended may keep writing
 // for longer than client-go would, or if another replica may yet compete for a Lease object that only one has used so far.
 func (o OneOwner) replicaNeeds(m *manager, w Wait) []Need {
-	if w.Stage != StageEnd || !m.Replica {
+	if w.Stage != StageEnd || !m.Kubernetes.IsReplica {
 		return nil
 	}
 	settled := m.replicasSettle(w)

@@ -130,7 +130,7 @@ func checkVacancy(managers []*manager, all []*ownership) []violation {
 		}
 	}
 	none := "no client owned " + l.what.String()
-	if first.Replica {
+	if first.Kubernetes.IsReplica {
 		none = "no replica led"
 	}
 	text := fmt.Sprintf("%s for %s, from %s to %s (allowed until %s: %s)",

@@ -41,7 +41,7 @@ func describePeakRate(f *failure) string {
 		f.peakRate(), budgets[f.v.Rule].noun, record.Stamp(f.v.At))
 }
 
-func isController(f *failure) bool { return f.Replica }
+func isController(f *failure) bool { return f.Kubernetes.IsReplica }
 
 // peakRate returns the most attempts in one second of the window that exceeded its budget.
 func (f *failure) peakRate() (most int) {

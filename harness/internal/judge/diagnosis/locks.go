@@ -37,7 +37,7 @@ type suspect struct {
 var withoutLock = broke(rule.WithoutLock, rule.WithoutKey, rule.TwoOwners).among(suspects)
 
 func suspects(f *failure) []*failure {
-	return filter(allClients(f), func(client *failure) bool { return !f.Replica && tookPartInViolation(client) })
+	return filter(allClients(f), func(client *failure) bool { return !f.Kubernetes.IsReplica && tookPartInViolation(client) })
 }
 
 func tookPartInViolation(f *failure) bool { return slices.Contains(f.violation.Managers, f.Manager) }

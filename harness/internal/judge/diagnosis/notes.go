@@ -20,7 +20,7 @@ func (f *failure) neverConnected() string {
 	hadData := slices.ContainsFunc(f.Views, func(v record.View) bool { return v.Cluster == f.v.Cluster && len(v.Changes) > 0 })
 	contacts := len(f.connections()) + len(f.watches()) + len(f.leases()) + len(f.log.Updates)
 	hadContact := hadData || contacts > 0
-	if hadContact || f.Replica || !wasLate(f) {
+	if hadContact || f.Kubernetes.IsReplica || !wasLate(f) {
 		return ""
 	}
 

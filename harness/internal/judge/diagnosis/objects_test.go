@@ -15,7 +15,7 @@ import (
 func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 	type history func(*record.Record, *record.Verdict)
 	objectWrites := func(all ...record.ControllerWrite) history {
-		return func(r *record.Record, _ *record.Verdict) { r.ControllerWrites = all }
+		return func(r *record.Record, _ *record.Verdict) { r.Kubernetes.Writes = all }
 	}
 	child := func(name string, at int) record.ControllerWrite {
 		return record.ControllerWrite{Did: record.Created, Resource: "secrets", Name: name, UID: name, Owner: "parent", Done: second(at)}
@@ -69,7 +69,7 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 	} {
 		diagnose := func(h history) string {
 			r := newTwoInstances().first
-			r.Replica = true
+			r.Kubernetes.IsReplica = true
 			verdicts := []record.Verdict{{Outcome: record.Failed, Rule: c.rule, Cluster: "alpha", At: second(30), Evidence: "wrong"}}
 			h(r, &verdicts[0])
 			Apply(r, verdicts)

@@ -30,7 +30,7 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 	}{
 		{"suggests HAProxy for a client in the test's process", faults(hung), []string{HAProxy}},
 		{"suggests HAProxy for a separate program", func(r *record.Record) { r.Outlives = true }, []string{HAProxy}},
-		{"suggests nothing for a Kubernetes controller", func(r *record.Record) { r.Replica = true }, nil},
+		{"suggests nothing for a Kubernetes controller", func(r *record.Record) { r.Kubernetes.IsReplica = true }, nil},
 		{"suggests nothing if the user limit is too short for HAProxy", faults(urgent), nil},
 		{
 			"suggests nothing if the watched member only withholds events while another hangs",

@@ -12,9 +12,23 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// Drain stops the user's workload, calls wait so that the controller can empty its queue, and then records the final objects. It lists them
+// Settle lets the controller work off its backlog before the user's check, and afterwards provokes the objects that look stuck. That may
+// repair them, so it must not come earlier.
+func (r *replica) Settle(steps func(managers.DrainFunc)) {
+	g := r.group
+	defer g.history.Close() // the writes during the replicas' shutdown are not part of the scenario
+
+	hits := g.summarizeHits()
+	r.program.Recorder.Hits(hits)
+	steps(g.drain)
+
+	hits.CheckOutput = g.CheckFailure
+	g.provokeStuck()
+}
+
+// drain stops the user's workload, calls wait so that the controller can empty its queue, and then records the final objects. It lists them
 // through the first API server that answers.
-func (g *group) Drain(wait func()) {
+func (g *group) drain(wait func()) {
 	for _, r := range g.replicas() {
 		r.program.Server.EndWork()
 	}
@@ -31,18 +45,19 @@ func (g *group) Drain(wait func()) {
 
 // ExtendCheck keeps retrying a failed --check while the controller may still be working through its queue. If the controller is still busy
 // after [objects.DrainTimeout], the check is skipped instead of failed.
-func (g *group) ExtendCheck(
+func (r *replica) ExtendCheck(
 	result subprocess.CheckResult, await managers.AwaitCheckFunc,
 ) (_ subprocess.CheckResult, skip runstate.SkipError) {
+	g := r.group
 	limit := g.Run.Elapsed() + objects.DrainTimeout
 	for result.Failure != "" && !result.Broken {
-		r := g.snapshot()
-		healed, _ := managers.CatchUpPeriod(r)
-		until := max(objects.LastProgress(r)+objects.IdleTime, healed+objects.RetryTime)
-		if until <= r.End {
+		rec := g.snapshot()
+		healed, _ := managers.CatchUpPeriod(rec)
+		until := max(objects.LastProgress(rec)+objects.IdleTime, healed+objects.RetryTime)
+		if until <= rec.End {
 			break
 		}
-		if limit <= r.End {
+		if limit <= rec.End {
 			return result, runstate.SkipError("the controller had not worked off its backlog; the check still failed: " + result.Failure)
 		}
 
@@ -55,14 +70,12 @@ func (g *group) ExtendCheck(
 	return result, skip
 }
 
-// ProvokeStuck annotates the objects that look stuck, to make the controller reconcile them again. It then deletes a few comparable
+// provokeStuck annotates the objects that look stuck, to make the controller reconcile them again. It then deletes a few comparable
 // objects, to see whether their finalizers are removed without an annotation.
-func (g *group) ProvokeStuck() {
+func (g *group) provokeStuck() {
 	g.provoke(record.Annotated, objects.Of(g.snapshot()).Stuck())
 	g.provoke(record.Deleted, objects.Of(g.snapshot()).Controls())
 }
-
-func (g *group) EndScenario() { g.history.Close() }
 
 // provoke annotates or deletes the objects that writes name; did is [record.Annotated] or [record.Deleted]. It waits for the controller to
 // respond, and records the resulting state of each object.

@@ -24,7 +24,7 @@ func Kind(e subprocess.Exec) managers.Kind {
 	return program.Replicas(e, apiserver.LeaseKey(""), newReplica)
 }
 
-// group is the state that all replicas in a run share. It implements [managers.Reconciler].
+// group is the state that all replicas in a run share.
 type group struct {
 	*managers.Group
 	history apiserver.History
@@ -47,9 +47,9 @@ type replica struct {
 }
 
 func newReplica(all *managers.Group, p *subprocess.Program, client managers.Client) managers.Client {
-	g, ok := all.Reconciler().(*group)
-	if !ok {
-		g = &group{Group: all}
+	g := &group{Group: all}
+	if all.Started() > 0 {
+		g = all.FirstClient().(*replica).group
 	}
 
 	p.History = &g.history
@@ -74,8 +74,6 @@ func APILink(p *managers.Process) (*link.Link, error) {
 	}
 	return r.program.Server.Link, nil
 }
-
-func (r *replica) Reconciler() managers.Reconciler { return r.group }
 
 // ExplainStart adds advice to the error with which controller-runtime refuses to run a leader election outside a Kubernetes cluster.
 func (*replica) ExplainStart(err error) error {

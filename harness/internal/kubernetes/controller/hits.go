@@ -8,14 +8,13 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
-	"github.com/stormwatch/stormwatch/harness/internal/model/requirement"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Hit records one injection of a fault into a controller, together with the details that later faults need to choose a different target.
 type Hit struct {
-	requirement.Hit
+	record.Hit
 	// parent is the parent object whose reconcile the fault affected, and reconcile is the number of that reconcile. Both are zero unless
 	// the fault affected exactly one reconcile.
 	parent    *objects.Object
@@ -39,12 +38,13 @@ func (g *group) Hits() []Hit {
 	return slices.Clone(g.hits.list)
 }
 
-func (g *group) EndFaults(inScenario, hasCheck bool) *requirement.Hits {
-	hits := &requirement.Hits{InScenario: inScenario, HasCheck: hasCheck}
+// summarizeHits returns what the faults have hit, for the record.
+func (g *group) summarizeHits() *record.Hits {
+	hits := &record.Hits{HasCheck: g.HasCheck}
 	counted := map[string]bool{}
 	for _, h := range g.Hits() {
 		hits.List = append(hits.List, h.Hit)
-		if inScenario && !counted[h.Fault] {
+		if !counted[h.Fault] {
 			counted[h.Fault] = true
 			hits.Omitted += len(g.UntriedTargets(h.Fault))
 		}
@@ -64,7 +64,7 @@ func (g *group) addHit(h Hit) {
 // addMiss records that a fault found no target, and returns a [runstate.SkipError] with the reason.
 func (g *group) addMiss(fault, target, format string, args ...any) error {
 	why := fmt.Sprintf(format, args...)
-	g.addHit(Hit{Hit: requirement.Hit{Fault: fault, Target: target, Untested: why}})
+	g.addHit(Hit{Hit: record.Hit{Fault: fault, Target: target, Untested: why}})
 	return runstate.SkipError(why)
 }
 
@@ -110,9 +110,9 @@ func (g *group) UntriedTargets(fault string) (targets []string) {
 			targets = append(targets, k.String())
 		}
 	} else if fault == delayCache {
-		watches := r.ObjectWatches
+		watches := r.Kubernetes.ObjectWatches
 		for _, other := range r.Others {
-			watches = slices.Concat(watches, other.ObjectWatches)
+			watches = slices.Concat(watches, other.Kubernetes.ObjectWatches)
 		}
 		targets = history.Resources(since, watches)
 	}

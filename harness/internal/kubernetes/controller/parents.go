@@ -10,7 +10,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
-	"github.com/stormwatch/stormwatch/harness/internal/model/requirement"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -31,7 +30,7 @@ func DeleteParent(ctx context.Context, p *managers.Process) error {
 	if err := g.deleteParent(ctx, parent); err != nil {
 		return g.addMiss(fault, "", "%v", err)
 	}
-	hit := requirement.Hit{Fault: fault, At: r.End, Parents: []string{parent.UID}}
+	hit := record.Hit{Fault: fault, At: r.End, Parents: []string{parent.UID}}
 	hit.Event, hit.Steps = parent.Object+" was deleted", "0s DeleteParent(alpha)"
 	if slices.ContainsFunc(r.FaultsAt(r.End), func(f record.Fault) bool { return f.Name == "KillManager" }) && g.Started() == 1 {
 		hit.Event, hit.Steps = hit.Event+" while no replica ran", "0s for 3s KillManager(1); 2s DeleteParent(alpha)"
@@ -102,7 +101,7 @@ func DelayCache(
 		// Wait until the last delayed events have arrived. Sleep only fails if the run is over, and then they do not matter.
 		_ = g.Run.Sleep(delay)
 		history := objects.HistoryOf(g.snapshot())
-		hit := requirement.Hit{
+		hit := record.Hit{
 			Fault: delayCache, Target: resource, At: from,
 			Event: fmt.Sprintf("the watch events of %s came %v late", history.KindName(resource), delay),
 			Steps: fmt.Sprintf("0s for %v DelayCache(1, %s, %v)", length, resource, delay),

@@ -25,7 +25,7 @@ func (h hitReport) cleanupSkips(r *record.Record) (skips []record.Verdict) {
 	others := slices.DeleteFunc(history.CleanupKinds(), func(k WriteKind) bool { return slices.Contains(refused, k.String()) })
 	if len(refused) == 0 {
 		skip("cleanup", "", "failed cleanups, since parents have finalizers, but no fault has refused a write known to be a cleanup")
-	} else if len(others) > 0 && h.InScenario {
+	} else if len(others) > 0 && h.inScenario {
 		skip("part of a cleanup", rule.Doubt, "a cleanup that fails at "+others[0].String()+", since no fault has refused that write")
 	}
 	if !h.HasCheck {

@@ -61,7 +61,7 @@ type Object struct {
 func HistoryOf(r *record.Record) *History {
 	var all []Write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
-		for _, d := range m.ControllerWrites {
+		for _, d := range m.Kubernetes.Writes {
 			if verbs[d.Did] != "" {
 				all = append(all, Write{ControllerWrite: d, Replica: m.Manager})
 			}

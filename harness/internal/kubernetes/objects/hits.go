@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/requirement"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -17,17 +16,21 @@ import (
 // share one run, and each affects a different parent object. The parent then identifies the fault that caused a failure.
 
 // hitReport lists the faults that a run has injected into a controller's writes, parents and cache.
-type hitReport struct{ *requirement.Hits }
+type hitReport struct {
+	*record.Hits
+	// inScenario is true if the run is a built-in scenario, and false if it is a user's schedule.
+	inScenario bool
+}
 
 // TraceHits returns verdicts with the causing fault added to each failure of the end-state check, and with notes on how many faults the
 // scenario injected. If the run passed although no fault found a target, untested gives the reason.
 func TraceHits(r *record.Record, outcome record.Outcome, verdicts []record.Verdict) (traced []record.Verdict, untested string) {
-	h := hitReport{r.Scenario.Hits}
+	h := hitReport{r.Kubernetes.Hits, r.Scenario.SkipUntested}
 	verdicts = slices.Concat(verdicts, h.cleanupSkips(r))
 	if len(h.List) == 0 {
 		return verdicts, ""
 	}
-	hits := slices.DeleteFunc(slices.Clone(h.List), func(hit requirement.Hit) bool { return hit.Untested != "" })
+	hits := slices.DeleteFunc(slices.Clone(h.List), func(hit record.Hit) bool { return hit.Untested != "" })
 	for i := range verdicts {
 		v := &verdicts[i]
 		if v.Outcome != record.Failed || v.Check != rule.EndState || v.Trigger == rule.NoFault {
@@ -37,12 +40,12 @@ func TraceHits(r *record.Record, outcome record.Outcome, verdicts []record.Verdi
 			if v.Evidence = fmt.Sprintf("after %s, %s", hit.Event, v.Evidence); v.Symptom != "" {
 				v.Symptom = "After " + hit.Event + ":\n" + v.Symptom
 			}
-			if h.InScenario {
+			if h.inScenario {
 				v.Trial = "cluster alpha 1; " + hit.Steps
 			}
 		}
 	}
-	if !h.InScenario {
+	if !h.inScenario {
 		return verdicts, ""
 	}
 	if len(hits) == 0 && outcome == record.Passed {
@@ -69,7 +72,7 @@ func (h hitReport) notes(hits int) []string {
 
 // causeOf returns the fault that affected the parent object which failure v is about. If several did, it returns the last one before the
 // failure, or else the first.
-func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause requirement.Hit, ok bool) {
+func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause record.Hit, ok bool) {
 	history := HistoryOf(r)
 	parent := history.RootAt(v.At) // a violation has the time of a write to the damaged object
 	if v.Rule == rule.Check {
@@ -84,9 +87,9 @@ func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause requiremen
 }
 
 // hitsOn returns the faults that affected a parent. It returns none if parent is nil.
-func (h hitReport) hitsOn(parent *Object) []requirement.Hit {
+func (h hitReport) hitsOn(parent *Object) []record.Hit {
 	isParent := func(uid string) bool { return parent != nil && uid == parent.UID }
-	return slices.DeleteFunc(slices.Clone(h.List), func(hit requirement.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
+	return slices.DeleteFunc(slices.Clone(h.List), func(hit record.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
 }
 
 // firstNamedParent returns the parent whose name or UID appears first in the output of the user's check. It returns nil if the output also

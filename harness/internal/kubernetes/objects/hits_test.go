@@ -6,26 +6,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/requirement"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func hitOn(name string) requirement.Hit {
-	return requirement.Hit{Event: "a fault hit " + name, Steps: "0s Fault(" + name + ")", Parents: []string{"uid-of-" + name}}
+func hitOn(name string) record.Hit {
+	return record.Hit{Event: "a fault hit " + name, Steps: "0s Fault(" + name + ")", Parents: []string{"uid-of-" + name}}
 }
 
 func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
-	rec := &record.Record{Run: &record.Run{}, ControllerWrites: []record.ControllerWrite{
+	rec := &record.Record{Run: &record.Run{}}
+	rec.Kubernetes.Writes = []record.ControllerWrite{
 		{Done: 1, Did: record.Created, Foreign: true, Name: "shop/job-2", UID: "uid-of-job-2"},
 		{Done: 2, Did: record.Created, Foreign: true, Name: "shop/job-3", UID: "uid-of-job-3"},
 		{Done: 3, Did: record.Created, Name: "shop/pod", UID: "pod", Owner: "uid-of-job-2"},
-	}}
+	}
 	for _, name := range []string{"job-1", "job-12", "job-13"} {
 		parent := record.ControllerWrite{At: 4, Did: record.Created, Foreign: true, Name: "shop/" + name, UID: "uid-of-" + name}
 		status := record.ControllerWrite{At: 5, Did: record.Changed, Name: parent.Name, UID: parent.UID}
-		rec.ControllerWrites = append(rec.ControllerWrites, parent, status)
+		rec.Kubernetes.Writes = append(rec.Kubernetes.Writes, parent, status)
 	}
 	for _, c := range []struct {
 		at                  time.Duration
@@ -42,8 +42,9 @@ func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 		if c.checkOutput != "" {
 			v.Rule = rule.Check
 		}
-		hits := []requirement.Hit{hitOn("job-1"), hitOn("job-12"), hitOn("job-2")}
-		rec.Scenario.Hits = &requirement.Hits{List: hits, InScenario: true, CheckOutput: c.checkOutput}
+		hits := []record.Hit{hitOn("job-1"), hitOn("job-12"), hitOn("job-2")}
+		rec.Scenario.SkipUntested = true
+		rec.Kubernetes.Hits = &record.Hits{List: hits, CheckOutput: c.checkOutput}
 		traced, _ := TraceHits(rec, record.Failed, []record.Verdict{v})
 		if c.parent != "" {
 			v.Evidence, v.Symptom = "after a fault hit "+c.parent+", ", "After a fault hit "+c.parent+":\nHarm."
@@ -54,12 +55,13 @@ func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 }
 
 func TestFaultsThatHitNothingAreNoPass(t *testing.T) {
-	passed := func(hits ...requirement.Hit) ([]record.Verdict, string) {
+	passed := func(hits ...record.Hit) ([]record.Verdict, string) {
 		r := record.Empty()
-		r.Scenario.Hits = &requirement.Hits{List: hits, InScenario: true}
+		r.Scenario.SkipUntested = true
+		r.Kubernetes.Hits = &record.Hits{List: hits}
 		return TraceHits(r, record.Passed, nil)
 	}
-	miss := requirement.Hit{Fault: "DelayCache", Untested: "no event came"}
+	miss := record.Hit{Fault: "DelayCache", Untested: "no event came"}
 	_, untested := passed(miss)
 	require.Equal(t, miss.Untested, untested)
 
@@ -71,17 +73,18 @@ func TestFaultsThatHitNothingAreNoPass(t *testing.T) {
 
 func TestUntestedCleanupIsNotChecked(t *testing.T) {
 	skips := func(finalizers string, hasCheck bool, refused ...int) (findings []string) {
-		rec := &record.Record{ControllerWrites: []record.ControllerWrite{
+		rec := &record.Record{}
+		rec.Kubernetes.Writes = []record.ControllerWrite{
 			{At: 1, Did: record.Created, Foreign: true, Name: "shop/a", UID: "a"},
 			{At: 2, Did: record.Deleted, Foreign: true, Name: "shop/a", UID: "a", Finalizers: finalizers},
 			{At: 3, Did: record.Deleted, Resource: "roles", Name: "reader"},
 			{At: 4, Did: record.Deleted, Resource: "roles", Name: "writer"},
-		}}
+		}
 
-		h := hitReport{&requirement.Hits{List: []requirement.Hit{hitOn("a")}, InScenario: true, HasCheck: hasCheck}}
+		h := hitReport{&record.Hits{List: []record.Hit{hitOn("a")}, HasCheck: hasCheck}, true}
 		for _, nth := range refused {
 			kind := WriteKind{Verb: Delete, Resource: "roles", After: Deleted, Nth: nth}
-			h.List = append(h.List, requirement.Hit{RefusedCleanup: kind.String()})
+			h.List = append(h.List, record.Hit{RefusedCleanup: kind.String()})
 		}
 		for _, v := range h.cleanupSkips(rec) {
 			findings = append(findings, v.Finding)

@@ -127,7 +127,7 @@ func of(r *record.Record, toListing bool) *Set {
 	s := &Set{firstFault: FirstFault(r), end: r.End, slack: r.Timing.Slack, growth: map[string]time.Duration{}}
 	var writes []write
 	for _, m := range append([]*record.Record{r}, r.Others...) {
-		for _, d := range m.ControllerWrites {
+		for _, d := range m.Kubernetes.Writes {
 			// Order most writes by the time of their response. A deletion keeps the time of its request, because a replacement may be
 			// created before the deletion is answered.
 			if d.Did != record.Deleted && d.Did != record.Annotated {

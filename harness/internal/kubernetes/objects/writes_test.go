@@ -32,7 +32,7 @@ func history(lines ...string) *History {
 		} else if word[4] != "" {
 			d.Object += " (" + word[4] + ")"
 		}
-		r.ControllerWrites = append(r.ControllerWrites, d)
+		r.Kubernetes.Writes = append(r.Kubernetes.Writes, d)
 	}
 	return HistoryOf(r)
 }

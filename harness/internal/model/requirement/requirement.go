@@ -22,8 +22,6 @@ type Set struct {
 	IgnoresDroppedFacts bool
 	// MessageFaults lists the faults that act on only one kind of request, or on progress responses.
 	MessageFaults []MessageFault
-	// Hits is nil unless the manager is a Kubernetes controller.
-	Hits *Hits
 }
 
 // IsZero reports whether r has no requirements and no reason to skip the run.

@@ -49,15 +49,17 @@ var defaultRules = map[Requirement]string{Start: rule.StartFailed, Apply: rule.A
 const Missed record.Outcome = "missed"
 
 // IsUnmet reports whether a requirement has failed or was missed.
-func IsUnmet(e record.Requirement) bool { return e.Outcome == record.Failed || e.Outcome == Missed }
+func IsUnmet(e record.RequirementResult) bool {
+	return e.Outcome == record.Failed || e.Outcome == Missed
+}
 
 // NewRequirement returns the record of a requirement and its outcome. cluster is empty if the requirement concerns no particular cluster.
-func NewRequirement(of Requirement, cluster string, outcome record.Outcome, format string, args ...any) record.Requirement {
+func NewRequirement(of Requirement, cluster string, outcome record.Outcome, format string, args ...any) record.RequirementResult {
 	v := record.Verdict{Check: of.String(), Outcome: outcome, Evidence: fmt.Sprintf(format, args...)}
 	if outcome == record.Failed || outcome == Missed {
 		v.Rule = defaultRules[of]
 	}
-	return record.Requirement{Cluster: cluster, Verdict: v}
+	return record.RequirementResult{Cluster: cluster, Verdict: v}
 }
 
 // Crash returns a failed "no crash" verdict. by is rule.Crash or rule.BusyLoop. function names the user's function that is at fault, and is
@@ -78,7 +80,7 @@ func IsFatalLoop(v record.Verdict) bool { return v.Rule == rule.BusyLoop && v.En
 
 // ShortFault returns a "not tested" note for a fault that was healed before the failover bound had passed, while a view was still stale. If
 // canExtend is true, the note advises the user to keep the fault for longer.
-func ShortFault(fault string, lasted, limit time.Duration, canExtend bool) record.Requirement {
+func ShortFault(fault string, lasted, limit time.Duration, canExtend bool) record.RequirementResult {
 	const margin = 5 * time.Second // covers the wait for the next update, and the steady-state limit
 	advice := fmt.Sprintf("; keep the fault for %s", (limit + margin).Round(time.Second))
 	e := NewRequirement(Recovery, "", record.Skipped,

@@ -170,7 +170,7 @@ func (r *Run) Check() error {
 }
 
 // Fail records a failure that makes further checks of the manager pointless.
-func (r *Run) Fail(e record.Requirement) {
+func (r *Run) Fail(e record.RequirementResult) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.failed {
@@ -196,7 +196,7 @@ func (r *Run) Cause() error {
 }
 
 // Expect records a requirement. It returns [ErrOver] if the requirement is unmet.
-func (r *Run) Expect(e record.Requirement) error {
+func (r *Run) Expect(e record.RequirementResult) error {
 	r.Recorder.AddRequirement(e)
 	if IsUnmet(e) {
 		return ErrOver

@@ -62,7 +62,7 @@ func (j *jobRun) judge(exit program.JobExit, failure string) {
 
 	v := record.Verdict{Check: rule.EndState, Rule: rule.Check, Outcome: record.Passed, Evidence: "your check passes"}
 	if failure == "" {
-		j.run.Recorder.AddRequirement(record.Requirement{Verdict: v})
+		j.run.Recorder.AddRequirement(record.RequirementResult{Verdict: v})
 		return
 	}
 
@@ -95,5 +95,5 @@ func (j *jobRun) reject(v record.Verdict) {
 	v.Outcome = record.Failed
 	j.logLongLeases()
 	v.Story = j.log.story(j.lastFault(), j.secrets.Hide)
-	j.must(j.run.Expect(record.Requirement{Verdict: v}))
+	j.must(j.run.Expect(record.RequirementResult{Verdict: v}))
 }

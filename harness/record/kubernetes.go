@@ -6,9 +6,23 @@ import (
 	"time"
 )
 
+// Kubernetes is what a record holds about one replica of a Kubernetes controller.
+type Kubernetes struct {
+	// IsReplica is false for all other managers.
+	IsReplica bool
+
+	Writes        []ControllerWrite // each change that the replica made to an object
+	Conflicts     []ControllerWrite // each of its writes that was rejected with a conflict
+	ObjectWatches []Watch           // each of its watches on its API server
+	LeaseObjects  []string          // the etcd keys of the Lease objects that it used
+
+	// Hits concerns all replicas. It is set only in the first replica's record, once the run is over.
+	Hits *Hits
+}
+
 // Who returns the manager's name for use in verdicts, such as "manager 1" or "replica 2".
 func (r *Record) Who() string {
-	if r.Replica {
+	if r.Kubernetes.IsReplica {
 		return fmt.Sprint("replica ", r.Manager)
 	}
 	return fmt.Sprint("manager ", r.Manager)
@@ -62,29 +76,61 @@ const (
 
 // ControllerWrite records a write to a Kubernetes object.
 func (r *Recorder) ControllerWrite(d ControllerWrite) {
-	r.update(func(_ time.Duration, rec *Record) { rec.ControllerWrites = append(rec.ControllerWrites, d) })
+	r.update(func(_ time.Duration, rec *Record) { rec.Kubernetes.Writes = append(rec.Kubernetes.Writes, d) })
 }
 
 // Conflict records a write that the API server refused, because the object had changed meanwhile.
 func (r *Recorder) Conflict(d ControllerWrite) {
-	r.update(func(_ time.Duration, rec *Record) { rec.Conflicts = append(rec.Conflicts, d) })
+	r.update(func(_ time.Duration, rec *Record) { rec.Kubernetes.Conflicts = append(rec.Kubernetes.Conflicts, d) })
 }
 
 // ObjectWatch records that a replica has started to watch objects, such as "pods default". Call ended when the watch ends.
 func (r *Recorder) ObjectWatch(cluster, objects string) (ended func()) {
 	var i int
 	r.update(func(at time.Duration, rec *Record) {
-		i = len(rec.ObjectWatches)
-		rec.ObjectWatches = append(rec.ObjectWatches, Watch{Cluster: cluster, Key: objects, Opened: at, Closed: -1})
+		i = len(rec.Kubernetes.ObjectWatches)
+		rec.Kubernetes.ObjectWatches = append(rec.Kubernetes.ObjectWatches, Watch{Cluster: cluster, Key: objects, Opened: at, Closed: -1})
 	})
-	return func() { r.update(func(at time.Duration, rec *Record) { rec.ObjectWatches[i].Closed = at }) }
+	return func() { r.update(func(at time.Duration, rec *Record) { rec.Kubernetes.ObjectWatches[i].Closed = at }) }
 }
 
 // LeaseObject records that a replica has read or tried to write the Lease object at an etcd key.
 func (r *Recorder) LeaseObject(key string) {
 	r.update(func(_ time.Duration, rec *Record) {
-		if !slices.Contains(rec.LeaseObjects, key) {
-			rec.LeaseObjects = append(rec.LeaseObjects, key)
+		if !slices.Contains(rec.Kubernetes.LeaseObjects, key) {
+			rec.Kubernetes.LeaseObjects = append(rec.Kubernetes.LeaseObjects, key)
 		}
 	})
+}
+
+// Hits lists what the faults that target a Kubernetes controller's writes, parent objects and cache have done in a run.
+type Hits struct {
+	List []Hit
+	// Omitted counts the targets that were left out because the run had no time for them.
+	Omitted int
+	// CheckOutput is the output of the most recent failure of the user's --check command.
+	CheckOutput string
+	HasCheck    bool
+}
+
+// Hit describes what one fault did to a Kubernetes controller. A run has many such faults, so a failure is attributed to a Hit by the
+// parent object that was damaged.
+type Hit struct {
+	// Fault is the fault's name. Target is the kind of write, or the resource, that the fault was aimed at.
+	Fault, Target string
+	// Untested is the reason why the fault hit nothing. If it is set, the fields below are zero.
+	Untested string
+
+	At time.Duration
+	// Event describes the hit in a phrase that can follow the word "after". Steps is a schedule that injects only this fault.
+	Event, Steps string
+	// Parents holds the UIDs of the parent objects that the fault may have damaged.
+	Parents []string
+	// RefusedCleanup is the kind of write that the fault refused, if a finalizer was waiting for that write. Otherwise it is empty.
+	RefusedCleanup string
+}
+
+// Hits records what the faults have done to the controller.
+func (r *Recorder) Hits(hits *Hits) {
+	r.update(func(_ time.Duration, rec *Record) { rec.Kubernetes.Hits = hits })
 }
