@@ -23,6 +23,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -157,7 +158,7 @@ func TestHTTPCallsAreDecodedOrReported(t *testing.T) {
 	testutil.SkipIfShort(t)
 	t.Parallel()
 	e := embedded.Engine{}
-	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), record.NewRecorder(e.Timing())
+	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), recorder.New(e.Timing())
 	defer board.Close()
 	env := harness.Env{Timing: e.Timing(), Board: board, Recorder: recorder, Dir: t.TempDir(), Log: zap.NewNop()}
 	cluster, err := e.Start(t.Context(), harness.Spec{Name: "alpha", Members: 1}, env)

@@ -23,8 +23,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -85,7 +85,7 @@ func fillTheDisk(t *testing.T, e harness.Engine, limit uint64, value int, want s
 		own := filepath.Join(dir, spec.Name)
 		require.NoError(t, os.Mkdir(own, 0o700))
 		members, err := e.Start(ctx, spec, harness.Env{
-			Timing: e.Timing(), Board: board, Recorder: record.NewRecorder(e.Timing()), Dir: own, Log: zap.NewNop(),
+			Timing: e.Timing(), Board: board, Recorder: recorder.New(e.Timing()), Dir: own, Log: zap.NewNop(),
 			Died: func(member string, cause error) {
 				mu.Lock()
 				defer mu.Unlock()
@@ -146,7 +146,7 @@ func TestCorruptWALFailsRestartNotProcess(t *testing.T) {
 				board := point.NewBoard(e.Timing().Heartbeat, nil)
 				defer board.Close()
 				members, err := e.Start(ctx, harness.Spec{Name: "alpha", Members: 1}, harness.Env{
-					Timing: e.Timing(), Board: board, Recorder: record.NewRecorder(e.Timing()), Dir: dir, Log: zap.NewNop(),
+					Timing: e.Timing(), Board: board, Recorder: recorder.New(e.Timing()), Dir: dir, Log: zap.NewNop(),
 					Died: func(_ string, cause error) {
 						mu.Lock()
 						defer mu.Unlock()

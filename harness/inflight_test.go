@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
@@ -48,7 +49,7 @@ func TestInFlightUpdateDoesNotProveRecovery(t *testing.T) {
 type slowWriter struct {
 	*virtual.Engine
 	members  harness.Members
-	recorder *record.Recorder
+	recorder *recorder.Recorder
 	commits  atomic.Int64
 }
 

@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 )
 
 // testCluster is a cluster of three members, and what a test has observed of it.
@@ -53,7 +53,7 @@ func observe(t testing.TB, e harness.Engine, look func(*testCluster)) string {
 		own := t.TempDir()
 		var err error
 		l.members, err = e.Start(l.ctx, spec, harness.Env{
-			Timing: l.timing, Board: l.board, Recorder: record.NewRecorder(l.timing), Dir: own, Log: zap.NewNop(),
+			Timing: l.timing, Board: l.board, Recorder: recorder.New(l.timing), Dir: own, Log: zap.NewNop(),
 		})
 		require.NoError(t, err)
 		l.names = []string{"m1", "m2", "m3"}

@@ -22,7 +22,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -48,7 +48,7 @@ func startIntercepted(t testing.TB, members int, interceptor grpc.UnaryServerInt
 	s := &testCluster{t: t, board: point.NewBoard(timing.Heartbeat, nil), timing: timing}
 	var err error
 	s.Members, err = embedded.Engine{}.Start(t.Context(), harness.Spec{Name: cluster, Members: members}, harness.Env{
-		Timing: timing, Board: s.board, Recorder: record.NewRecorder(timing), Dir: t.TempDir(), Log: zap.NewNop(), Interceptor: interceptor,
+		Timing: timing, Board: s.board, Recorder: recorder.New(timing), Dir: t.TempDir(), Log: zap.NewNop(), Interceptor: interceptor,
 	})
 	require.NoError(t, err)
 	for i := range members {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 )
 
 // Another process may take a port after the harness has found it free and before etcd listens on it.
@@ -29,7 +29,7 @@ func TestMemberRetriesWhenPortIsTaken(t *testing.T) {
 	board := point.NewBoard(e.Timing().Heartbeat, nil)
 	defer board.Close()
 	m, err := e.Start(t.Context(), harness.Spec{Name: "alpha", Members: 1}, harness.Env{
-		Timing: e.Timing(), Board: board, Recorder: record.NewRecorder(e.Timing()), Dir: t.TempDir(), Log: zap.NewNop(),
+		Timing: e.Timing(), Board: board, Recorder: recorder.New(e.Timing()), Dir: t.TempDir(), Log: zap.NewNop(),
 	})
 	require.NoError(t, err)
 	require.Equal(t, 2, looks)

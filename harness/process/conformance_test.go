@@ -34,8 +34,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/process"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -85,7 +85,7 @@ func TestProxiedMemberMatchesEtcd(t *testing.T) {
 func startProxiedAndDirect(t *testing.T, version string, secured bool) (proxied, direct server) {
 	e, dir := process.New(t, version), t.TempDir()
 	board := point.NewBoard(e.Timing().Heartbeat, nil)
-	env := harness.Env{Timing: e.Timing(), Board: board, Recorder: record.NewRecorder(e.Timing()), Dir: dir, Log: zap.NewNop()}
+	env := harness.Env{Timing: e.Timing(), Board: board, Recorder: recorder.New(e.Timing()), Dir: dir, Log: zap.NewNop()}
 	direct = server{network: "unix", address: filepath.Join(dir, "m1.run", "etcd-client:0")}
 	if secured {
 		var err error

@@ -27,8 +27,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/binaries"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/process"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -39,7 +39,7 @@ func startOn(t testing.TB, e process.Engine, spec harness.Spec, died func(member
 	t.Helper()
 	board := point.NewBoard(e.Timing().Heartbeat, nil)
 	m, err := e.Start(t.Context(), spec, harness.Env{
-		Timing: e.Timing(), Board: board, Recorder: record.NewRecorder(e.Timing()), Dir: t.TempDir(), Log: zap.NewNop(), Died: died,
+		Timing: e.Timing(), Board: board, Recorder: recorder.New(e.Timing()), Dir: t.TempDir(), Log: zap.NewNop(), Died: died,
 	})
 	return testCluster{m, board}, err
 }

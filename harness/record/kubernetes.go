@@ -2,7 +2,6 @@ package record
 
 import (
 	"fmt"
-	"slices"
 	"time"
 )
 
@@ -74,35 +73,6 @@ const (
 	Annotated = "annotated"
 )
 
-// ControllerWrite records a write to a Kubernetes object.
-func (r *Recorder) ControllerWrite(d ControllerWrite) {
-	r.update(func(_ time.Duration, rec *Record) { rec.Kubernetes.Writes = append(rec.Kubernetes.Writes, d) })
-}
-
-// Conflict records a write that the API server refused, because the object had changed meanwhile.
-func (r *Recorder) Conflict(d ControllerWrite) {
-	r.update(func(_ time.Duration, rec *Record) { rec.Kubernetes.Conflicts = append(rec.Kubernetes.Conflicts, d) })
-}
-
-// ObjectWatch records that a replica has started to watch objects, such as "pods default". Call ended when the watch ends.
-func (r *Recorder) ObjectWatch(cluster, objects string) (ended func()) {
-	var i int
-	r.update(func(at time.Duration, rec *Record) {
-		i = len(rec.Kubernetes.ObjectWatches)
-		rec.Kubernetes.ObjectWatches = append(rec.Kubernetes.ObjectWatches, Watch{Cluster: cluster, Key: objects, Opened: at, Closed: -1})
-	})
-	return func() { r.update(func(at time.Duration, rec *Record) { rec.Kubernetes.ObjectWatches[i].Closed = at }) }
-}
-
-// LeaseObject records that a replica has read or tried to write the Lease object at an etcd key.
-func (r *Recorder) LeaseObject(key string) {
-	r.update(func(_ time.Duration, rec *Record) {
-		if !slices.Contains(rec.Kubernetes.LeaseObjects, key) {
-			rec.Kubernetes.LeaseObjects = append(rec.Kubernetes.LeaseObjects, key)
-		}
-	})
-}
-
 // Hits lists what the faults that target a Kubernetes controller's writes, parent objects and cache have done in a run.
 type Hits struct {
 	List []Hit
@@ -128,9 +98,4 @@ type Hit struct {
 	Parents []string
 	// RefusedCleanup is the kind of write that the fault refused, if a finalizer was waiting for that write. Otherwise it is empty.
 	RefusedCleanup string
-}
-
-// Hits records what the faults have done to the controller.
-func (r *Recorder) Hits(hits *Hits) {
-	r.update(func(_ time.Duration, rec *Record) { rec.Kubernetes.Hits = hits })
 }

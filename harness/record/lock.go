@@ -15,11 +15,6 @@ type Work struct {
 	Line string
 }
 
-// Work records a sign that the program acts as the holder of its lock.
-func (r *Recorder) Work(w Work) {
-	r.update(func(_ time.Duration, rec *Record) { rec.Work = append(rec.Work, w) })
-}
-
 // Lock is the key range of the lock that the programs under test compete for; see [Work]. The range is from Key up to End, or only Key if
 // End is empty. The lock belongs to whoever has the oldest leased key in the range.
 type Lock struct {
@@ -32,14 +27,6 @@ func (l Lock) keys() delivery.Range { return delivery.Range{Key: l.Key, End: l.E
 
 // String formats the lock's key range.
 func (l Lock) String() string { return l.keys().String() }
-
-// Lock records l as [Run.Lock], with the current time as its From. It also makes l the only lock in [Run.LockPrefixes].
-func (r *Recorder) Lock(l Lock) {
-	r.update(func(at time.Duration, rec *Record) {
-		l.From = at
-		rec.Lock, rec.LockPrefixes = l, []string{l.Key}
-	})
-}
 
 // Turn is a period in which one key held [Run.Lock]. To is negative while the key still holds it. Manager is the number of the manager that
 // was granted the key's lease, or zero if that is unknown.

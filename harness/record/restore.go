@@ -1,8 +1,6 @@
 package record
 
 import (
-	"maps"
-	"slices"
 	"time"
 )
 
@@ -14,21 +12,4 @@ func (r *Record) History(cluster string, at time.Duration) (n int) {
 		}
 	}
 	return n
-}
-
-// subjects returns, in sorted order, the subjects that a restore of the cluster affects: those with a commit so far, and those in facts,
-// the contents of the backup. It omits the kinds that the manager does not show.
-func (r *Record) subjects(cluster string, facts map[Subject]string) []Subject {
-	all := map[Subject]bool{}
-	for _, c := range r.Commits {
-		if c.Cluster == cluster {
-			all[c.Subject] = true
-		}
-	}
-	for s := range facts {
-		if _, known := r.Kind(s.Kind); known {
-			all[s] = true
-		}
-	}
-	return slices.SortedFunc(maps.Keys(all), Subject.Compare)
 }

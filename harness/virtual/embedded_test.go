@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -20,7 +20,7 @@ import (
 func embeddedCluster(t *testing.T) (harness.Members, error) {
 	timing := embedded.Engine{}.Timing()
 	return embedded.Engine{}.Start(context.Background(), harness.Spec{Name: "alpha", Members: 1}, harness.Env{
-		Timing: timing, Board: point.NewBoard(timing.Heartbeat, nil), Recorder: record.NewRecorder(timing), Dir: t.TempDir(),
+		Timing: timing, Board: point.NewBoard(timing.Heartbeat, nil), Recorder: recorder.New(timing), Dir: t.TempDir(),
 		Log: zap.NewNop(),
 	})
 }

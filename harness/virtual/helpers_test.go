@@ -14,7 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
 
@@ -47,7 +47,7 @@ func runLab(t *testing.T, f func(*lab)) error {
 		defer cancel()
 		l := &lab{t: t, ctx: ctx, engine: e, dir: dir, start: time.Now()}
 		l.env = harness.Env{
-			Timing: e.Timing(), Log: zap.NewNop(), Recorder: record.NewRecorder(e.Timing()),
+			Timing: e.Timing(), Log: zap.NewNop(), Recorder: recorder.New(e.Timing()),
 			Board: point.NewBoard(e.Timing().Heartbeat, nil),
 		}
 		defer l.close()

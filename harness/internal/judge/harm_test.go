@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -15,7 +16,7 @@ import (
 func TestCleanedUpKeyCountsAsMissing(t *testing.T) {
 	abandoned := []record.Verdict{{Outcome: record.Skipped, Finding: rule.OwnKeyAbandoned}}
 	for back, want := range map[time.Duration]float64{40 * time.Second: 30_000, delivery.Never: Forever} {
-		r := record.NewRecorder(bound.Production()).Finish()
+		r := recorder.New(bound.Production()).Finish()
 		r.End = time.Minute
 		r.Clusters = []record.Cluster{{Name: "alpha"}}
 		r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
@@ -30,7 +31,7 @@ func TestCleanedUpKeyCountsAsMissing(t *testing.T) {
 
 func TestHarmSaysWhichKeysAreFollowed(t *testing.T) {
 	prefix := func(key string) delivery.Range { return delivery.Range{Key: key + "/", End: key + "0"} }
-	r := record.NewRecorder(bound.Production()).Finish()
+	r := recorder.New(bound.Production()).Finish()
 	r.End = time.Minute
 	r.Clusters = []record.Cluster{{Name: "alpha"}}
 	r.Deliveries["alpha"] = &delivery.Log{

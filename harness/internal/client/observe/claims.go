@@ -6,6 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -27,7 +28,7 @@ type claimID struct {
 }
 
 type openClaim struct {
-	recorded *record.OpenOwnership
+	recorded *recorder.OpenOwnership
 	lastSeen time.Duration
 	until    time.Duration // when the claim expires; negative if it has no expiry
 }

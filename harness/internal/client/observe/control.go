@@ -48,7 +48,7 @@ type ControlClient struct {
 	// If NeedsLease is nil, the control client requests no lease, and writes nothing.
 	NeedsLease func() bool
 	Lease      int64
-	// Recorder receives the result of each control read. It is normally a [record.Recorder].
+	// Recorder receives the result of each control read. It is normally a [recorder.Recorder].
 	Recorder interface {
 		Now() time.Duration
 		ControlRead(s record.ControlRead)

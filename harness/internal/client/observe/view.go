@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -55,7 +56,7 @@ type Sample struct {
 // Observer records every change of a manager's view of one cluster. It polls View at the interval Timing.Observe.
 type Observer struct {
 	run       *runstate.Run
-	recorder  *record.Recorder // the recorder of this manager
+	recorder  *recorder.Recorder // the recorder of this manager
 	cluster   string
 	manager   Manager
 	stop      context.CancelFunc
@@ -76,7 +77,7 @@ type Observer struct {
 }
 
 // Begin starts observing a manager's view of a cluster. It is called just before the manager is given that cluster.
-func Begin(r *runstate.Run, to *record.Recorder, cluster string, m Manager) *Observer {
+func Begin(r *runstate.Run, to *recorder.Recorder, cluster string, m Manager) *Observer {
 	o := &Observer{
 		run: r, recorder: to, cluster: cluster, manager: m, facts: map[record.Subject]string{}, claims: map[claimID]*openClaim{},
 		absent: true,

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/proc"
@@ -79,7 +80,7 @@ func (p *Program) namespace() string {
 
 // grant is a Lease object that the replica holds, or has held.
 type grant struct {
-	recorded *record.OpenOwnership
+	recorded *recorder.OpenOwnership
 	until    time.Time
 	duration time.Duration
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -46,7 +47,7 @@ type Program struct {
 	// Server is the API server of a launched controller, and Recorder receives its audit events. Server is nil if the program connects to
 	// etcd itself.
 	Server   *apiserver.Server
-	Recorder *record.Recorder
+	Recorder *recorder.Recorder
 	// History is shared by all replicas of a controller.
 	History *apiserver.History
 	// Clusters are the run's clusters. There are none if the harness does not run etcd.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/inject/link"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -47,7 +48,7 @@ func (w *Wire) Connect(address string, done <-chan struct{}, dial func() (net.Co
 type conn struct {
 	net.Conn
 	member  string
-	record  *record.OpenConnection
+	record  *recorder.OpenConnection
 	logUse  func() // logs that the client uses the member
 	once    sync.Once
 	in, out frameScanner // each used by one goroutine at a time, as Read and Write are

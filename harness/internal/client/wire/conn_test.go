@@ -12,7 +12,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/inject/link"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 )
 
 // With one response a second and a delay of 5 s, five responses are in flight at once. Each must be logged as delivered only when it
@@ -29,7 +29,7 @@ func TestDelayedResponseIsLoggedWhenItArrives(t *testing.T) {
 				defer board.Close()
 				_, err := board.Throw(board.Path("alpha", "m1", at), point.Decision{Kind: point.Delay, Delay: delay}.Terms())
 				require.NoError(t, err)
-				w := &Wire{Manager: 1, Cluster: "alpha", Board: board, Recorder: record.NewRecorder(bound.Production())}
+				w := &Wire{Manager: 1, Cluster: "alpha", Board: board, Recorder: recorder.New(bound.Production())}
 				w.At = func(string) string { return "m1" }
 				near, member := net.Pipe()
 				program, err := w.Connect("m1", nil, func() (net.Conn, error) { return link.ToClients(board, "alpha", "m1").Wrap(near) })

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -70,7 +71,7 @@ func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &Wire{Manager: 1, Cluster: "alpha", Recorder: record.NewRecorder(bound.Timing{})}
+				w := &Wire{Manager: 1, Cluster: "alpha", Recorder: recorder.New(bound.Timing{})}
 				if !c.noManager {
 					w.Recorder.ManagerStarted()
 				}
@@ -91,7 +92,7 @@ func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
 
 func TestOneKeyUnderEverNewLeasesIsSlowedDownUntilItPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &Wire{Manager: 1, Cluster: "alpha", Recorder: record.NewRecorder(bound.Timing{})}
+		w := &Wire{Manager: 1, Cluster: "alpha", Recorder: recorder.New(bound.Timing{})}
 		w.Recorder.ManagerStarted()
 		put := func(key string, lease int) time.Duration {
 			began := time.Now()

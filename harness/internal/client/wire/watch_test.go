@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 )
 
 // confirmingStream is a fake watch stream whose responses report that a watch was created.
@@ -27,7 +27,7 @@ func (confirmingStream) RecvMsg(m any) error {
 
 func TestWatchEndsWithoutAnotherReceive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &Wire{Manager: 1, Cluster: "alpha", Recorder: record.NewRecorder(bound.Production())}
+		w := &Wire{Manager: 1, Cluster: "alpha", Recorder: recorder.New(bound.Production())}
 		open := func(context.Context, *grpc.StreamDesc, *grpc.ClientConn, string, ...grpc.CallOption) (grpc.ClientStream, error) {
 			return confirmingStream{}, nil
 		}

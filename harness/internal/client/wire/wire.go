@@ -31,6 +31,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/inject/link"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
@@ -40,7 +41,7 @@ import (
 type Wire struct {
 	// Manager is the manager's number, starting at 1. Recorder records its traffic, and Board holds its failpoints.
 	Manager  int
-	Recorder *record.Recorder
+	Recorder *recorder.Recorder
 	Board    *point.Board
 	Cluster  string
 	// Dial connects to the address of a member. It blocks until it is connected, refused, or ctx ends.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -16,7 +17,7 @@ import (
 // A member that has fallen behind still shows deleted keys and lacks new ones. A read from such a member must not change which lock keys
 // are recorded as existing.
 func TestLaggingMemberDoesNotEndHolding(t *testing.T) {
-	rec := record.NewRecorder(bound.Production())
+	rec := recorder.New(bound.Production())
 	o := holdingObserver{
 		cluster: &Cluster{name: "alpha", run: &runstate.Run{Recorder: rec}}, live: map[string]*holding{}, gone: map[string]int64{},
 	}

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 )
 
 // NewEnv returns the Env for a cluster that a test starts without a scenario. The caller must close its Board.
 func NewEnv(t bound.Timing, dir string) Env {
-	return Env{Timing: t, Board: point.NewBoard(t.Heartbeat, nil), Recorder: record.NewRecorder(t), Dir: dir, Log: zap.NewNop()}
+	return Env{Timing: t, Board: point.NewBoard(t.Heartbeat, nil), Recorder: recorder.New(t), Dir: dir, Log: zap.NewNop()}
 }
 
 // Enable gives terms to the failpoint of a member, and blocks until they have taken effect.

@@ -21,8 +21,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 type (
@@ -55,11 +55,11 @@ type (
 
 	// Env is what the harness provides to an engine for one cluster.
 	Env struct {
-		Timing   bound.Timing     // the run's timing
-		Board    *point.Board     // the run's failpoints, which the engine evaluates
-		Recorder *record.Recorder // receives the watches that members serve
-		Dir      string           // an existing directory for the cluster, which the harness removes
-		Log      *zap.Logger      // receives etcd's log
+		Timing   bound.Timing       // the run's timing
+		Board    *point.Board       // the run's failpoints, which the engine evaluates
+		Recorder *recorder.Recorder // receives the watches that members serve
+		Dir      string             // an existing directory for the cluster, which the harness removes
+		Log      *zap.Logger        // receives etcd's log
 		// Certificates are the certificates with which the members serve clients over TLS. Nil: they serve without TLS.
 		Certificates *Certificates
 		// Died, if not nil, is called once for a member that exits by itself, for example because its disk is full or its data is damaged.

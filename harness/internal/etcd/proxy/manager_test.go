@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/process"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -49,7 +50,7 @@ func TestProxyRecordsClientWithoutDialOptions(t *testing.T) {
 }
 
 func testManagerProxy(t *testing.T, e harness.Engine, secured bool) {
-	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), record.NewRecorder(e.Timing())
+	board, recorder := point.NewBoard(e.Timing().Heartbeat, nil), recorder.New(e.Timing())
 	defer board.Close()
 	dir := t.TempDir()
 	env := harness.Env{Timing: e.Timing(), Board: board, Recorder: recorder, Dir: dir, Log: zap.NewNop()}

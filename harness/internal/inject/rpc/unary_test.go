@@ -14,6 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -28,7 +29,7 @@ func callWithDecision(t *testing.T, d point.Decision, healed, timeout time.Durat
 	synctest.Test(t, func(t *testing.T) {
 		board := point.NewBoard(time.Second, nil)
 		defer board.Close()
-		m := Member{Board: board, Recorder: record.NewRecorder(bound.Production()), Cluster: "alpha", Name: "m1"}
+		m := Member{Board: board, Recorder: recorder.New(bound.Production()), Cluster: "alpha", Name: "m1"}
 		enabled, err := board.Throw(m.path(point.Unary("Put")), d.Terms())
 		require.NoError(t, err)
 		time.AfterFunc(healed, enabled.Heal)
@@ -92,7 +93,7 @@ func TestUnaryPointControlsEffectAndResponse(t *testing.T) {
 func TestUnaryPointIgnoresOtherMethods(t *testing.T) {
 	board := point.NewBoard(time.Second, nil)
 	defer board.Close()
-	m := Member{Board: board, Recorder: record.NewRecorder(bound.Production()), Cluster: "alpha", Name: "m1"}
+	m := Member{Board: board, Recorder: recorder.New(bound.Production()), Cluster: "alpha", Name: "m1"}
 	enabled, err := board.Throw(m.path(point.Unary("Txn")), point.Decision{Kind: point.Fail}.Terms())
 	require.NoError(t, err)
 	defer enabled.Heal()
@@ -110,7 +111,7 @@ func TestHeldCallIsRecordedForALaterFault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		board := point.NewBoard(time.Second, nil)
 		defer board.Close()
-		m := Member{Board: board, Recorder: record.NewRecorder(bound.Production()), Cluster: "alpha", Name: "m1"}
+		m := Member{Board: board, Recorder: recorder.New(bound.Production()), Cluster: "alpha", Name: "m1"}
 		hang, err := board.Throw(m.path(point.Unary("Put")), point.Decision{Kind: point.Hang}.Terms())
 		require.NoError(t, err)
 		time.AfterFunc(time.Second, func() { m.Recorder.Fault(record.Fault{Scope: record.Scope{Cluster: "alpha"}}) })

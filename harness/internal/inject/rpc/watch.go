@@ -14,13 +14,13 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/wire"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 )
 
 // Member is the member whose traffic is intercepted.
 type Member struct {
 	Board    *point.Board
-	Recorder *record.Recorder
+	Recorder *recorder.Recorder
 	Cluster  string
 	Name     string
 }
@@ -93,7 +93,7 @@ type watchStream struct {
 
 // servedWatch is a watch that the member serves.
 type servedWatch struct {
-	*record.OpenWatch
+	*recorder.OpenWatch
 	key string
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -20,7 +21,7 @@ type ControlClient struct {
 	Number         int // the controller's number
 	// WrittenKeys are the etcd keys of the ConfigMaps that the workload writes. There may be none.
 	WrittenKeys []string
-	Recorder    *record.Recorder
+	Recorder    *recorder.Recorder
 }
 
 // Run runs the control client until ctx ends. It sends one request at a time, as a leader election does. The API server balances requests

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -34,7 +35,7 @@ func TestControlClientSeesOneHungRequestAmongGoodOnes(t *testing.T) {
 	timing := bound.Compressed()
 	control := ControlClient{
 		Server: server, Every: time.Millisecond, Timeout: disruption.ControlTimeout(timing), Epoch: func() int { return 1 },
-		Recorder: record.NewRecorder(timing),
+		Recorder: recorder.New(timing),
 	}
 	control.Run(ctx)
 

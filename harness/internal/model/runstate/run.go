@@ -14,6 +14,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -24,7 +25,7 @@ const ProgressLogger = "progress"
 // goroutine.
 type Run struct {
 	Engine   string // the name of the engine
-	Recorder *record.Recorder
+	Recorder *recorder.Recorder
 	Board    *point.Board
 	Log      *zap.Logger
 	Logs     *LogFolder      // nil if the complete logs are not kept
@@ -58,7 +59,7 @@ type Run struct {
 
 // New begins a run, on the engine's clock. It is interrupted when ctx ends.
 func New(ctx context.Context, engine string, t bound.Timing, seed uint64) *Run {
-	r := &Run{Engine: engine, Recorder: record.NewRecorder(t), Log: zap.NewNop()}
+	r := &Run{Engine: engine, Recorder: recorder.New(t), Log: zap.NewNop()}
 	r.timing.Store(&t)
 	r.outer.Store(&ctx)
 	r.Context, r.cancel = context.WithCancel(context.Background())
@@ -215,7 +216,7 @@ func (r *Run) End() {
 }
 
 // FromRecord returns what f finds in the record of the run up to now.
-func FromRecord[T any](r *record.Recorder, f func(*record.Record) T) (found T) {
+func FromRecord[T any](r *recorder.Recorder, f func(*record.Record) T) (found T) {
 	r.Look(func(r *record.Record) { found = f(r) })
 	return found
 }

@@ -1,4 +1,4 @@
-package service_test
+package manager_test
 
 import (
 	"fmt"
@@ -24,7 +24,7 @@ func TestUnrelatedWritesQueueNoCallbacks(t *testing.T) {
 		}})
 		require.NoError(t, err)
 		defer m.Close()
-		service{m.Manager, t}.reload(targetOf(etcd))
+		service{m.Manager, t}.reload(serviceTarget(etcd))
 
 		for range 120 {
 			etcd.Put("/elsewhere", "")
@@ -65,7 +65,7 @@ func TestReloadsFromCallbackKeepViewAndLease(t *testing.T) {
 		s.Manager, err = manager.New(manager.Config{Prefixes: []string{prefix}, Registration: registration(ownKey), OnChange: onChange})
 		require.NoError(t, err)
 		defer s.Close()
-		s.reload(targetOf(etcd))
+		s.reload(serviceTarget(etcd))
 		time.Sleep(time.Second)
 		before := leaseOfOwnKey(t, etcd)
 

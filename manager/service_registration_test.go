@@ -1,4 +1,4 @@
-package service_test
+package manager_test
 
 import (
 	"testing"
@@ -39,14 +39,14 @@ func TestLeaseOutlivesDisruption(t *testing.T) {
 			for _, f := range []harness.Fault{fault.ChangePassword(c), fault.RotateCertificates(c), fault.ExpireTokens(c)} {
 				etcd.Inject(f)
 				time.Sleep(20 * time.Second)
-				s.reload(targetOf(etcd))
+				s.reload(serviceTarget(etcd))
 				time.Sleep(10 * time.Second)
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-				s := start(t, targetOf(etcd))
+				s := start(t, serviceTarget(etcd))
 				time.Sleep(5 * time.Second)
 				before := leaseOfOwnKey(t, etcd)
 
@@ -69,7 +69,7 @@ func leaseOfOwnKey(t *testing.T, etcd *etcdtest.Cluster) int64 {
 
 func TestLoginsAreRare(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		target := targetOf(etcd)
+		target := serviceTarget(etcd)
 		logins := countCalls(&target, "Authenticate")
 		s := start(t, target)
 		time.Sleep(time.Minute)
@@ -87,7 +87,7 @@ func TestLoginsAreRare(t *testing.T) {
 
 func TestFullEtcdDeletesDroppedKeyUnlessReplaced(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		s := start(t, targetOf(etcd))
+		s := start(t, serviceTarget(etcd))
 		require.NoError(t, s.SetRegistration(registration(ownKey, "/ready/1")))
 		time.Sleep(time.Second)
 		etcd.Inject(fault.Alarm(etcd.Cluster()))

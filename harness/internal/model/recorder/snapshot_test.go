@@ -1,4 +1,4 @@
-package record_test
+package recorder_test
 
 import (
 	"reflect"
@@ -7,11 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 func TestCopySharesNoSlices(t *testing.T) {
-	r := record.NewRecorder(bound.Production())
+	r := recorder.New(bound.Production())
 	parts := func(of *record.Record) []reflect.Value {
 		return []reflect.Value{reflect.ValueOf(of).Elem(), reflect.ValueOf(of.Run).Elem()}
 	}

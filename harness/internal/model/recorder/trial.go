@@ -1,4 +1,4 @@
-package record
+package recorder
 
 import (
 	"slices"
@@ -14,8 +14,8 @@ func (r *Recorder) StartTrial(t trial.Record) {
 	r.run.Trial = &t
 }
 
-// UpdateTrial calls change to modify [Run.Trial]. It does nothing if the run is not a trial, or if the record is finished. Earlier copies
-// of the record are not affected.
+// UpdateTrial calls change to modify [record.Run.Trial]. It does nothing if the run is not a trial, or if the record is finished. Earlier
+// copies of the record are not affected.
 func (r *Recorder) UpdateTrial(change func(*trial.Record)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -1,4 +1,4 @@
-package service_test
+package manager_test
 
 import (
 	"context"
@@ -18,23 +18,23 @@ import (
 	"github.com/stormwatch/stormwatch/manager/internal/testcluster"
 )
 
-// site is a network with the addresses m0, m1 and m2. A test can route each address to any fake cluster, or to no server. At first, all
+// location is a network with the addresses m0, m1 and m2. A test can route each address to any fake cluster, or to no server. At first, all
 // three lead to the cluster old.
-type site struct {
+type location struct {
 	t      *testing.T
 	old    *testcluster.Fake
 	routes sync.Map
 }
 
-func newSite(t *testing.T) *site {
-	s := &site{t: t}
+func newSite(t *testing.T) *location {
+	s := &location{t: t}
 	s.old = s.cluster("old", 1)
 	s.route(s.old, "m0", "m1", "m2")
 	return s
 }
 
 // cluster starts a fake cluster with the given cluster id, in which the value of key is name.
-func (s *site) cluster(name string, id uint64) *testcluster.Fake {
+func (s *location) cluster(name string, id uint64) *testcluster.Fake {
 	c := testcluster.StartFake(s.t, 3)
 	c.ClusterID = id
 	c.Put(key, name)
@@ -43,7 +43,7 @@ func (s *site) cluster(name string, id uint64) *testcluster.Fake {
 
 // route makes addresses lead to the cluster to, or to no server if to is nil. It cuts all connections to the clusters that the addresses
 // led to before.
-func (s *site) route(to *testcluster.Fake, addresses ...string) {
+func (s *location) route(to *testcluster.Fake, addresses ...string) {
 	for _, address := range addresses {
 		before, _ := s.routes.Swap(address, to)
 		if c, _ := before.(*testcluster.Fake); c != nil {
@@ -52,7 +52,7 @@ func (s *site) route(to *testcluster.Fake, addresses ...string) {
 	}
 }
 
-func (s *site) target(addresses ...string) manager.Target {
+func (s *location) target(addresses ...string) manager.Target {
 	return dialedTarget(func(ctx context.Context, address string) (net.Conn, error) {
 		to, _ := s.routes.Load(address)
 		if c, _ := to.(*testcluster.Fake); c != nil {
@@ -62,8 +62,8 @@ func (s *site) target(addresses ...string) manager.Target {
 	}, addresses...)
 }
 
-// runSite runs body with a manager whose three endpoints all lead to the site's cluster old.
-func runSite(t *testing.T, body func(t *testing.T, at *site, s service)) {
+// runSite runs body with a manager whose three endpoints all lead to the location's cluster old.
+func runSite(t *testing.T, body func(t *testing.T, at *location, s service)) {
 	synctest.Test(t, func(t *testing.T) {
 		at := newSite(t)
 		s := start(t, at.target("m0", "m1", "m2"))
@@ -88,7 +88,7 @@ func TestMinorityIsFollowedAfterThirtySeconds(t *testing.T) {
 		"switches after 30 s to a lone restored member with the same cluster id": 1,
 	} {
 		t.Run(name, func(t *testing.T) {
-			runSite(t, func(t *testing.T, at *site, s service) {
+			runSite(t, func(t *testing.T, at *location, s service) {
 				restored := at.cluster("restored", id)
 				at.route(nil, "m1", "m2")
 				at.route(restored, "m0")
@@ -112,11 +112,11 @@ func TestMinorityIsFollowedAfterThirtySeconds(t *testing.T) {
 // The manager switches to a minority of its endpoints once the old cluster has been unreachable for 30 s. Here the endpoints are reloaded
 // after 20 s, and only the new endpoints lead to the restored member. The switch must still happen 30 s after the outage began.
 func TestReloadDoesNotRestartTheThirtySeconds(t *testing.T) {
-	runSite(t, func(t *testing.T, at *site, s service) {
+	runSite(t, func(t *testing.T, at *location, s service) {
 		at.route(nil, "m0", "m1", "m2")
 		time.Sleep(20 * time.Second)
 
-		moved := &site{t: t}
+		moved := &location{t: t}
 		moved.route(moved.cluster("restored", 2), "m0")
 		s.reload(moved.target("m0", "m1"))
 		time.Sleep(8 * time.Second)
@@ -130,16 +130,16 @@ func TestReloadDoesNotRestartTheThirtySeconds(t *testing.T) {
 }
 
 func TestStrangerBesideLiveClusterHasNoSay(t *testing.T) {
-	for name, lift := range map[string]func(*site, service){
-		"ignores a foreign cluster that answered beside the live one until its cluster id changes": func(at *site, _ service) {
+	for name, lift := range map[string]func(*location, service){
+		"ignores a foreign cluster that answered beside the live one until its cluster id changes": func(at *location, _ service) {
 			at.route(at.cluster("next", 3), "m0")
 		},
-		"ignores a foreign cluster that answered beside the live one until the endpoints are reloaded": func(at *site, s service) {
+		"ignores a foreign cluster that answered beside the live one until the endpoints are reloaded": func(at *location, s service) {
 			s.reload(at.target("m0", "m1"))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runSite(t, func(t *testing.T, at *site, s service) {
+			runSite(t, func(t *testing.T, at *location, s service) {
 				at.route(at.cluster("next", 2), "m0")
 				time.Sleep(10 * time.Second)
 				at.route(nil, "m1", "m2")
@@ -155,7 +155,7 @@ func TestStrangerBesideLiveClusterHasNoSay(t *testing.T) {
 }
 
 func TestStrangerDoesNotBlockRestoredMember(t *testing.T) {
-	runSite(t, func(t *testing.T, at *site, s service) {
+	runSite(t, func(t *testing.T, at *location, s service) {
 		at.route(at.cluster("stranger", 2), "m0")
 		time.Sleep(10 * time.Second)
 		at.route(nil, "m1", "m2")
@@ -166,7 +166,7 @@ func TestStrangerDoesNotBlockRestoredMember(t *testing.T) {
 }
 
 func TestMinoritiesThatDisagreeAreRefused(t *testing.T) {
-	runSite(t, func(t *testing.T, at *site, s service) {
+	runSite(t, func(t *testing.T, at *location, s service) {
 		at.route(nil, "m0", "m1", "m2")
 		at.route(at.cluster("one", 2), "m0")
 		at.route(at.cluster("another", 3), "m1")
@@ -180,7 +180,7 @@ func TestMinoritiesThatDisagreeAreRefused(t *testing.T) {
 }
 
 func TestOldClusterReturnsJustAfterStranger(t *testing.T) {
-	runSite(t, func(t *testing.T, at *site, s service) {
+	runSite(t, func(t *testing.T, at *location, s service) {
 		at.route(nil, "m0", "m1", "m2")
 		time.Sleep(5 * time.Minute)
 

@@ -1,4 +1,4 @@
-package service_test
+package manager_test
 
 import (
 	"strings"
@@ -21,7 +21,7 @@ import (
 func TestClientOutlivesConfiguredMember(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		configured := etcd.Leader()
-		client := start(t, targetOf(etcd, configured)).client()
+		client := start(t, serviceTarget(etcd, configured)).client()
 		time.Sleep(5 * time.Second)
 
 		etcd.Inject(fault.Kill(configured))
@@ -40,7 +40,7 @@ func TestClientUsesDiscoveredMembersOnlyWhileConfiguredOneFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				configured := etcd.Cluster().Followers()[0]
-				target := targetOf(etcd, configured)
+				target := serviceTarget(etcd, configured)
 				client := start(t, target).client()
 				time.Sleep(10 * time.Second)
 				require.Equal(t, target.Endpoints, client.Endpoints())
@@ -66,7 +66,7 @@ func TestClientLogsInAfterRestore(t *testing.T) {
 			// These writes raise the raft index, which is part of the client's auth token. The restored cluster will not reach that index.
 			etcd.Put("/elsewhere", "")
 		}
-		client := start(t, targetOf(etcd)).client()
+		client := start(t, serviceTarget(etcd)).client()
 		time.Sleep(5 * time.Second)
 
 		etcd.Inject(fault.Backup(etcd.Cluster()))
@@ -96,7 +96,7 @@ func TestClientOpensWatchesAfterTokenLifetime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-				client := start(t, targetOf(etcd)).client()
+				client := start(t, serviceTarget(etcd)).client()
 				time.Sleep(100 * time.Millisecond)
 				first := <-client.Watch(t.Context(), key, clientv3.WithCreatedNotify())
 				require.NoError(t, first.Err())
@@ -134,7 +134,7 @@ func otherMember(t *testing.T, etcd *etcdtest.Cluster, id uint64) *harness.Membe
 func TestFirstCallersShareOneAttempt(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
-		c := start(t, targetOf(etcd)).handle()
+		c := start(t, serviceTarget(etcd)).handle()
 
 		begun := time.Now()
 		var callers sync.WaitGroup
@@ -151,7 +151,7 @@ func TestFirstCallersShareOneAttempt(t *testing.T) {
 
 func TestSessionSurvivesRollingRestart(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		session, err := concurrency.NewSession(start(t, targetOf(etcd)).client())
+		session, err := concurrency.NewSession(start(t, serviceTarget(etcd)).client())
 		require.NoError(t, err)
 
 		etcd.Inject(fault.RollingRestart(etcd.Cluster()))
@@ -177,13 +177,13 @@ func TestSessionEndsWhenItsClusterIsOutvoted(t *testing.T) {
 
 func TestCloseEndsEverythingInFlight(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		s := start(t, targetOf(etcd, etcd.Leader()))
+		s := start(t, serviceTarget(etcd, etcd.Leader()))
 		handle, client := s.handle(), s.client()
 		events := client.Watch(t.Context(), key)
 		time.Sleep(5 * time.Second)
 
 		etcd.Inject(fault.BlackholeManager(etcd.Cluster(), 1))
-		s.reload(targetOf(etcd))
+		s.reload(serviceTarget(etcd))
 		var calls sync.WaitGroup
 		calls.Go(func() { _, _ = client.Put(t.Context(), key, "") })
 		calls.Go(func() { _, _ = handle.Get(t.Context(), key) })

@@ -1,4 +1,4 @@
-package service_test
+package manager_test
 
 import (
 	"context"
@@ -48,7 +48,7 @@ func TestFirstAnswerHoldsUntilOutvoted(t *testing.T) {
 
 func TestReloadKeepsIdentity(t *testing.T) {
 	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
-		s := start(t, targetOf(alpha))
+		s := start(t, serviceTarget(alpha))
 		time.Sleep(3 * time.Second)
 
 		s.reload(mixedTarget(beta.Endpoints()[:1], alpha.Endpoints()))
@@ -62,11 +62,11 @@ func TestReloadKeepsIdentity(t *testing.T) {
 
 func TestReloadMovesToClusterWithMinorityDown(t *testing.T) {
 	runTwo(t, func(t *testing.T, alpha, beta *etcdtest.Cluster) {
-		s := start(t, targetOf(alpha))
+		s := start(t, serviceTarget(alpha))
 		beta.Inject(fault.Blackhole(beta.Cluster().Members()[0]))
 		time.Sleep(3 * time.Second)
 
-		s.reload(targetOf(beta))
+		s.reload(serviceTarget(beta))
 		time.Sleep(5 * time.Second)
 		s.requireValue("beta")
 		require.Equal(t, 1, s.view().History)

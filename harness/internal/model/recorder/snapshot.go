@@ -1,14 +1,16 @@
-package record
+package recorder
 
 import (
 	"maps"
 	"reflect"
 	"slices"
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Look calls f with the record so far. f must not change the record or keep references to it.
-func (r *Recorder) Look(f func(*Record)) {
+func (r *Recorder) Look(f func(*record.Record)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.finished {
@@ -18,11 +20,11 @@ func (r *Recorder) Look(f func(*Record)) {
 }
 
 // Copy returns a copy of the record up to now, without the other managers' records. Later events do not change it.
-func (r *Recorder) Copy() *Record { return linkRecords([]*Record{r.snapshot()}) }
+func (r *Recorder) Copy() *record.Record { return linkRecords([]*record.Record{r.snapshot()}) }
 
-func (r *Recorder) snapshot() *Record {
-	var c Record
-	r.Look(func(rec *Record) {
+func (r *Recorder) snapshot() *record.Record {
+	var c record.Record
+	r.Look(func(rec *record.Record) {
 		c = *rec
 		r.dropRelayedTraffic(&c)
 		c.Deliveries = maps.Clone(c.Deliveries)
@@ -50,11 +52,11 @@ func cloneSlices(fields reflect.Value) {
 
 // Until returns a copy of the records of all managers, as if the run had finished at end, which must be a time that has only just passed.
 // Later events do not change the copy.
-func (r *Recorder) Until(end time.Duration) *Record {
+func (r *Recorder) Until(end time.Duration) *record.Record {
 	r.mu.Lock()
 	managers := slices.Clone(r.recorders)
 	r.mu.Unlock()
-	var all []*Record
+	var all []*record.Record
 	for _, m := range managers {
 		all = append(all, m.snapshot())
 		all[len(all)-1].Run = all[0].Run
@@ -64,14 +66,14 @@ func (r *Recorder) Until(end time.Duration) *Record {
 }
 
 // Finish ends the records of all managers, and returns the first manager's. Later events are not recorded.
-func (r *Recorder) Finish() *Record {
+func (r *Recorder) Finish() *record.Record {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.finished {
 		return &r.recorders[0].r
 	}
 	r.finished, r.run.End = true, r.Now()
-	var all []*Record
+	var all []*record.Record
 	for _, m := range r.recorders {
 		m.dropRelayedTraffic(&m.r)
 		all = append(all, &m.r)
@@ -81,7 +83,7 @@ func (r *Recorder) Finish() *Record {
 
 // dropRelayedTraffic removes the etcd traffic from the record of a Kubernetes controller, because that traffic comes from the controller's
 // API server and not from the controller itself.
-func (r *Recorder) dropRelayedTraffic(rec *Record) {
+func (r *Recorder) dropRelayedTraffic(rec *record.Record) {
 	if rec.Kubernetes.IsReplica {
 		rec.Watches, rec.Connections, rec.Traffic, rec.Broken, rec.Deliveries = nil, nil, nil, nil, nil
 	}
@@ -89,14 +91,14 @@ func (r *Recorder) dropRelayedTraffic(rec *Record) {
 
 // linkRecords fills in the derived fields of each manager's record: the keys of its claims, Losses and Closings. It returns the first
 // record, with the other records in its Others.
-func linkRecords(all []*Record) *Record {
+func linkRecords(all []*record.Record) *record.Record {
 	resolveClaimKeys(all...)
 	for _, m := range all {
 		m.Losses = nil
 		for _, c := range m.Clusters {
 			for _, s := range m.Disruptions(c.Name).Outages {
 				if s.From < s.To {
-					m.Losses = append(m.Losses, Loss{c.Name, Outage, s.From, s.To})
+					m.Losses = append(m.Losses, record.Loss{c.Name, record.Outage, s.From, s.To})
 				}
 			}
 		}
@@ -105,7 +107,7 @@ func linkRecords(all []*Record) *Record {
 		}
 		for _, o := range all {
 			if o != m && o.ManagerClose >= 0 {
-				m.Closings = append(m.Closings, Closing{Manager: o.Manager, From: o.ManagerClose, To: o.Ended(o.ManagerClosed)})
+				m.Closings = append(m.Closings, record.Closing{Manager: o.Manager, From: o.ManagerClose, To: o.Ended(o.ManagerClosed)})
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-package service_test
+package manager_test
 
 import (
 	"fmt"
@@ -31,7 +31,7 @@ func TestCostIsTwoWatchesAndFewSingleReads(t *testing.T) {
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				putMany(t, etcd, 200)
 				var tap testcluster.Tap
-				target := targetOf(etcd)
+				target := serviceTarget(etcd)
 				target.DialOptions = tap.DialOptions()
 				s := start(t, target)
 				require.NoError(t, s.SetRegistration(registration(numberedKeys(c.ownKeys)...)))
@@ -61,7 +61,7 @@ func TestCostIsTwoWatchesAndFewSingleReads(t *testing.T) {
 func TestManyKeysRegisterInDistantCluster(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Inject(fault.DelayManager(etcd.Cluster(), 1, 80*time.Millisecond))
-		s := start(t, targetOf(etcd))
+		s := start(t, serviceTarget(etcd))
 		require.NoError(t, s.SetRegistration(registration(numberedKeys(100)...)))
 		time.Sleep(5 * time.Second)
 		require.Len(t, etcd.List("/instances/1/"), 100)
@@ -72,7 +72,7 @@ func TestManyKeysRegisterInDistantCluster(t *testing.T) {
 func TestFullEtcdGetsFewReadsFromLargeRegistration(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		var tap testcluster.Tap
-		target := targetOf(etcd)
+		target := serviceTarget(etcd)
 		target.DialOptions = tap.DialOptions()
 		s := start(t, target)
 		require.NoError(t, s.SetRegistration(registration(numberedKeys(127)...)))

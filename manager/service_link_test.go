@@ -1,4 +1,4 @@
-package service_test
+package manager_test
 
 import (
 	"context"
@@ -129,7 +129,7 @@ func TestWatchLeavesStaleMemberThatSendsMuch(t *testing.T) {
 
 func TestWatchStaysOnSlowLink(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		target := targetOf(etcd)
+		target := serviceTarget(etcd)
 		var tap testcluster.Tap
 		target.DialOptions = tap.DialOptions()
 		start(t, target)
@@ -172,7 +172,7 @@ func TestValueThatOutlastsTimeoutLoads(t *testing.T) {
 // A probe reads up to three keys. They must take one round trip together, because three round trips would exceed the probe's timeout.
 func TestDistantClusterStaysHealthy(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		s := start(t, targetOf(etcd))
+		s := start(t, serviceTarget(etcd))
 		time.Sleep(5 * time.Second)
 
 		etcd.Inject(fault.DelayManager(etcd.Cluster(), 1, 400*time.Millisecond))

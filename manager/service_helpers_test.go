@@ -1,5 +1,4 @@
-// These tests use the manager as a service would: with its default timing, in virtual time, and behind balancers, proxies and slow links.
-package service_test
+package manager_test
 
 import (
 	"context"
@@ -19,6 +18,9 @@ import (
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/guard"
 )
+
+// The tests in the files service_*.go use the manager as a service would: with its default timing, in virtual time, and behind balancers,
+// proxies and slow links.
 
 const (
 	prefix = "/settings/"
@@ -56,7 +58,7 @@ func registration(keys ...string) manager.Registration {
 	return r
 }
 
-func targetOf(etcd *etcdtest.Cluster, members ...*harness.Member) manager.Target {
+func serviceTarget(etcd *etcdtest.Cluster, members ...*harness.Member) manager.Target {
 	cfg := etcd.Config(members...)
 	return manager.Target{Cluster: "alpha", Endpoints: cfg.Endpoints, TLS: cfg.TLS, Username: cfg.Username, Password: cfg.Password}
 }

@@ -1,4 +1,4 @@
-package record
+package recorder
 
 import (
 	"fmt"
@@ -10,17 +10,25 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // sleep lets virtual time pass. It must be called inside synctest.Test, where it takes no real time.
 func sleep(d time.Duration) { <-time.After(d) }
 
 func newTestRecorder() *Recorder {
-	r := NewRecorder(bound.Production())
+	r := New(bound.Production())
 	r.Cluster("alpha", []string{"m1", "m2", "m3"})
-	r.Kinds([]Kind{{Name: first.Kind}})
+	r.Kinds([]record.Kind{{Name: first.Kind}})
 	return r
 }
+
+const s = time.Second
+
+var (
+	first  = record.Subject{Kind: "checkpoint", Name: "first"}
+	second = record.Subject{Kind: "checkpoint", Name: "second"}
+)
 
 func TestRecorderTimestampsEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -30,16 +38,16 @@ func TestRecorderTimestampsEvents(t *testing.T) {
 		events := []func(){
 			rec.ManagerStarted,
 			func() { rec.Given("alpha") },
-			func() { rec.Commit(Commit{Cluster: "alpha", Subject: first, Value: "1"}) },
-			func() { rec.View(View{Cluster: "alpha", Changes: []Change{{first, "1"}}}) },
-			func() { rec.Error(ViewError{Cluster: "alpha"}) },
-			func() { rec.Answer(Answer{Cluster: "alpha", Problem: "View panicked"}) },
+			func() { rec.Commit(record.Commit{Cluster: "alpha", Subject: first, Value: "1"}) },
+			func() { rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{first, "1"}}}) },
+			func() { rec.Error(record.ViewError{Cluster: "alpha"}) },
+			func() { rec.Answer(record.Answer{Cluster: "alpha", Problem: "View panicked"}) },
 			func() { rec.Leader("alpha", "m1", 2) },
-			func() { rec.Belief(Belief{Cluster: "alpha", Member: "m1"}) },
-			func() { rec.Keys(Keys{Cluster: "alpha"}) },
+			func() { rec.Belief(record.Belief{Cluster: "alpha", Member: "m1"}) },
+			func() { rec.Keys(record.Keys{Cluster: "alpha"}) },
 			func() { rec.Note("so far") },
-			func() { rec.AddRequirement(RequirementResult{}) },
-			func() { healed = rec.Fault(Fault{Text: "Kill(alpha/m1)"}) },
+			func() { rec.AddRequirement(record.RequirementResult{}) },
+			func() { healed = rec.Fault(record.Fault{Text: "Kill(alpha/m1)"}) },
 			func() { healed() },
 			func() { over = rec.LoadPause("alpha") },
 			func() { over() },
@@ -49,7 +57,7 @@ func TestRecorderTimestampsEvents(t *testing.T) {
 			func() { rec.Taken("alpha") },
 			rec.ManagerClosing,
 			rec.ManagerClosed,
-			func() { rec.AddLeftover(Leftover{After: "Close", What: "a goroutine"}) },
+			func() { rec.AddLeftover(record.Leftover{After: "Close", What: "a goroutine"}) },
 		}
 		for _, event := range events {
 			sleep(s)
@@ -73,14 +81,14 @@ func TestRecorderTimestampsEvents(t *testing.T) {
 
 func TestRecorderDropsCommitsOfUnknownKinds(t *testing.T) {
 	rec := newTestRecorder()
-	rec.Commit(Commit{Cluster: "alpha", Subject: Subject{Kind: "weather", Name: "here"}, Value: "fine"})
+	rec.Commit(record.Commit{Cluster: "alpha", Subject: record.Subject{Kind: "weather", Name: "here"}, Value: "fine"})
 	require.Empty(t, rec.Finish().Commits)
 }
 
 func TestFaultEndsAtFirstHeal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
-		healFirst, healSecond := rec.Fault(Fault{}), rec.Fault(Fault{})
+		healFirst, healSecond := rec.Fault(record.Fault{}), rec.Fault(record.Fault{})
 		sleep(s)
 		healFirst()
 		sleep(s)
@@ -95,10 +103,10 @@ func TestQuorumLossFollowsMembership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		lost := func() (lost bool) {
-			rec.Look(func(r *Record) { lost = r.Lost("alpha", LostQuorum) })
+			rec.Look(func(r *record.Record) { lost = r.Lost("alpha", record.LostQuorum) })
 			return lost
 		}
-		heal := rec.Fault(Fault{Scope: ScopeOf("alpha", Crippled, "m1")})
+		heal := rec.Fault(record.Fault{Scope: record.ScopeOf("alpha", record.Crippled, "m1")})
 		require.False(t, lost())
 		rec.Departed("alpha", "m2")
 		require.True(t, lost(), "one of two members works")
@@ -134,7 +142,7 @@ func TestRecorderKeepsOnlyLongSilences(t *testing.T) {
 
 		require.Equal(t, 2*half+1+2*s, r.Watches[0].Closed)
 		require.Equal(t, 2*half+1+s, r.Watches[0].Last)
-		require.Equal(t, []Silence{{half, 2*half + 1}}, r.Watches[0].Silences)
+		require.Equal(t, []record.Silence{{half, 2*half + 1}}, r.Watches[0].Silences)
 		require.Equal(t, 2, r.Watches[1].ID)
 		require.Negative(t, r.Watches[1].Closed)
 	})
@@ -144,7 +152,7 @@ func TestSilencesIgnoredWithoutIdleTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		timing := bound.Production()
 		timing.IdleTimeout = 0
-		rec := NewRecorder(timing)
+		rec := New(timing)
 		watch := rec.Watch("alpha", "m2", "/k", false)
 		sleep(time.Hour)
 		watch.Sent()
@@ -156,8 +164,8 @@ func TestReaddedClusterStartsWithEmptyView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		rec.Given("alpha")
-		rec.Commit(Commit{Begun: 1, Cluster: "alpha", Subject: first, Value: "1"})
-		rec.View(View{Cluster: "alpha", Changes: []Change{{first, "1"}}})
+		rec.Commit(record.Commit{Begun: 1, Cluster: "alpha", Subject: first, Value: "1"})
+		rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{first, "1"}}})
 		require.True(t, rec.Complete("alpha"))
 		require.True(t, rec.Fresh("alpha", 0, s))
 		sleep(s)
@@ -166,10 +174,10 @@ func TestReaddedClusterStartsWithEmptyView(t *testing.T) {
 		rec.Given("alpha")
 		require.False(t, rec.Complete("alpha"))
 		require.False(t, rec.Fresh("alpha", 0, time.Hour))
-		rec.View(View{Cluster: "alpha", Changes: []Change{{first, "1"}}})
+		rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{first, "1"}}})
 		require.True(t, rec.Complete("alpha"))
 		sleep(s)
-		require.Equal(t, []Tenure{{"alpha", 0, s}, {"alpha", 2 * s, -1}}, rec.Finish().Tenures)
+		require.Equal(t, []record.Tenure{{"alpha", 0, s}, {"alpha", 2 * s, -1}}, rec.Finish().Tenures)
 	})
 }
 
@@ -180,10 +188,10 @@ func TestViewAtReloadKeepsItsTenure(t *testing.T) {
 		rec := newTestRecorder()
 		rec.Given("alpha")
 		sleep(s)
-		rec.View(View{Cluster: "alpha", Revision: 1})
+		rec.View(record.View{Cluster: "alpha", Revision: 1})
 		rec.Taken("alpha")
 		rec.Given("alpha")
-		rec.View(View{Cluster: "alpha", Revision: 2})
+		rec.View(record.View{Cluster: "alpha", Revision: 2})
 		r := rec.Finish()
 		require.Less(t, r.Views[0].At, r.Tenures[1].From)
 		require.GreaterOrEqual(t, r.Views[1].At, r.Tenures[1].From)
@@ -193,8 +201,8 @@ func TestViewAtReloadKeepsItsTenure(t *testing.T) {
 func TestFreshRequiresNewUpdateWithinTolerance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
-		see := func(subject Subject, value string) {
-			rec.View(View{Cluster: "alpha", Changes: []Change{{subject, value}}})
+		see := func(subject record.Subject, value string) {
+			rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{subject, value}}})
 		}
 		want := func(what string, fresh, complete bool) {
 			t.Helper()
@@ -203,18 +211,18 @@ func TestFreshRequiresNewUpdateWithinTolerance(t *testing.T) {
 		}
 		want("nothing happened", false, true)
 		sleep(s)
-		rec.Commit(Commit{Begun: s, Cluster: "alpha", Subject: first, Value: "1"})
+		rec.Commit(record.Commit{Begun: s, Cluster: "alpha", Subject: first, Value: "1"})
 		see(first, "1")
 		want("shown, but begun at 1s and not since", false, true)
 		sleep(s)
-		rec.Commit(Commit{Begun: s, Cluster: "alpha", Subject: second, Value: "1"})
+		rec.Commit(record.Commit{Begun: s, Cluster: "alpha", Subject: second, Value: "1"})
 		see(second, "1")
 		want("committed since and shown, but begun at 1s", false, true)
-		rec.Commit(Commit{Begun: 2 * s, Cluster: "alpha", Subject: first, Value: "2"})
+		rec.Commit(record.Commit{Begun: 2 * s, Cluster: "alpha", Subject: first, Value: "2"})
 		want("committed and not shown", false, false)
 		see(first, "2")
 		want("shown", true, true)
-		rec.Commit(Commit{Begun: 2 * s, Cluster: "alpha", Subject: second, Value: "2"})
+		rec.Commit(record.Commit{Begun: 2 * s, Cluster: "alpha", Subject: second, Value: "2"})
 		sleep(s)
 		want("another not shown for as long as tolerated", true, false)
 		sleep(1)
@@ -225,7 +233,7 @@ func TestFreshRequiresNewUpdateWithinTolerance(t *testing.T) {
 func TestCommitAfterReturnsFirstLaterUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
-		for _, c := range []Commit{
+		for _, c := range []record.Commit{
 			{Begun: s, Cluster: "alpha"},
 			{Begun: 3 * s, Cluster: "beta"},
 			{Begun: 3 * s, Cluster: "alpha"},
@@ -252,7 +260,7 @@ func TestLookSeesCurrentRecord(t *testing.T) {
 		sleep(s)
 		rec.Note("one")
 		sleep(s)
-		rec.Look(func(r *Record) {
+		rec.Look(func(r *record.Record) {
 			require.Equal(t, 2*s, r.End)
 			require.Len(t, r.Notes, 1)
 		})
@@ -260,7 +268,7 @@ func TestLookSeesCurrentRecord(t *testing.T) {
 		r := rec.Finish()
 		rec.Note("too late")
 		sleep(s)
-		rec.Look(func(r *Record) {})
+		rec.Look(func(r *record.Record) {})
 		require.Same(t, r, rec.Finish())
 		require.Equal(t, 3*s, r.End)
 		require.Len(t, r.Notes, 1)
@@ -273,14 +281,14 @@ func TestRecorderConcurrentUse(t *testing.T) {
 	for i := range 8 {
 		all.Go(func() {
 			for j := range 100 {
-				rec.Commit(Commit{Cluster: "alpha", Subject: first, Value: fmt.Sprint(i, j)})
+				rec.Commit(record.Commit{Cluster: "alpha", Subject: first, Value: fmt.Sprint(i, j)})
 				rec.Fresh("alpha", 0, time.Hour)
-				heal := rec.Fault(Fault{Text: "Isolate(alpha/m1)", Scope: ScopeOf("alpha", Crippled, "m1")})
+				heal := rec.Fault(record.Fault{Text: "Isolate(alpha/m1)", Scope: record.ScopeOf("alpha", record.Crippled, "m1")})
 				watch := rec.Watch("alpha", "m1", "/k", false)
 				watch.Sent()
 				watch.Close()
 				heal()
-				rec.Look(func(r *Record) { _ = r.Situation("alpha", r.End) })
+				rec.Look(func(r *record.Record) { _ = r.Situation("alpha", r.End) })
 			}
 		})
 	}

@@ -1,4 +1,4 @@
-package record
+package recorder
 
 import (
 	"testing"
@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Events of a cluster, such as faults and commits, are recorded once and shared by all managers. What a manager does, such as showing a
@@ -15,11 +16,11 @@ func TestEachManagerHasSeparateRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		rec.Leader("alpha", "m1", 2)
-		healed := rec.Fault(Fault{Text: "Kill(alpha/m3)", Scope: ScopeOf("alpha", Crippled, "m3")})
-		rec.Commit(Commit{Cluster: "alpha", Subject: first, Value: "1"})
-		rec.Restored("alpha", 1, map[Subject]string{first: "0"})
+		healed := rec.Fault(record.Fault{Text: "Kill(alpha/m3)", Scope: record.ScopeOf("alpha", record.Crippled, "m3")})
+		rec.Commit(record.Commit{Cluster: "alpha", Subject: first, Value: "1"})
+		rec.Restored("alpha", 1, map[record.Subject]string{first: "0"})
 		rec.Given("alpha")
-		rec.View(View{Cluster: "alpha", Changes: []Change{{first, "1"}}})
+		rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{first, "1"}}})
 		sleep(s)
 
 		rival := rec.Fork()
@@ -29,10 +30,10 @@ func TestEachManagerHasSeparateRecord(t *testing.T) {
 		rival.ManagerStarted()
 		rec.Joined("alpha", "m4")
 		over := rec.LoadPause("alpha")
-		rec.Belief(Belief{Cluster: "alpha", Member: "m1"})
-		rec.Commit(Commit{Cluster: "alpha", Subject: first, Value: "2"})
+		rec.Belief(record.Belief{Cluster: "alpha", Member: "m1"})
+		rec.Commit(record.Commit{Cluster: "alpha", Subject: first, Value: "2"})
 		rec.TakesKeys("alpha", "/a", "/b")
-		rival.View(View{Cluster: "alpha", Changes: []Change{{first, "2"}}})
+		rival.View(record.View{Cluster: "alpha", Changes: []record.Change{{first, "2"}}})
 		rival.Watch("alpha", "m2", "/k", false)
 		require.True(t, rival.Complete("alpha"))
 		require.False(t, rec.Complete("alpha"))
@@ -49,15 +50,15 @@ func TestEachManagerHasSeparateRecord(t *testing.T) {
 		require.Equal(t, []int{1, 2}, []int{r.Manager, other.Manager})
 		require.Same(t, r.Run, other.Run)
 		require.Len(t, r.Commits, 3)
-		require.Equal(t, []Taken{{"alpha", "/a", s}, {"alpha", "/b", s}}, r.Taken)
+		require.Equal(t, []record.Taken{{"alpha", "/a", s}, {"alpha", "/b", s}}, r.Taken)
 		require.Equal(t, 2*s, r.Faults[0].To)
 		require.Equal(t, []string{"1", "2"}, []string{r.Views[0].Changes[0].Value, other.Views[0].Changes[0].Value})
 		require.Empty(t, r.Watches)
 		require.Len(t, other.Watches, 1)
 		require.Equal(t, s, other.ManagerStart)
-		require.Equal(t, []Closing{{Manager: 2, From: 2 * s, To: 3 * s}}, r.Closings)
+		require.Equal(t, []record.Closing{{Manager: 2, From: 2 * s, To: 3 * s}}, r.Closings)
 		require.Empty(t, other.Closings)
-		require.Contains(t, r.Transcript(TranscriptOptions{}), "manager 2: manager closing")
+		require.Contains(t, r.Transcript(record.TranscriptOptions{}), "manager 2: manager closing")
 	})
 }
 
@@ -65,8 +66,8 @@ func TestEachManagerHasSeparateRecord(t *testing.T) {
 func TestManagerFaultSparesOtherManagers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
-		aimed := Fault{
-			Text: "BlackholeManager(alpha, 2)", Scope: ScopeOf("alpha", Unreachable, "m1", "m2", "m3"),
+		aimed := record.Fault{
+			Text: "BlackholeManager(alpha, 2)", Scope: record.ScopeOf("alpha", record.Unreachable, "m1", "m2", "m3"),
 		}
 		aimed.Scope.Manager = 2
 		rec.Fault(aimed)
@@ -76,12 +77,12 @@ func TestManagerFaultSparesOtherManagers(t *testing.T) {
 		rec.Fault(aimed)
 		sleep(s)
 		for _, r := range []*Recorder{rec, third} {
-			r.Look(func(r *Record) {
+			r.Look(func(r *record.Record) {
 				require.Len(t, r.Faults, 2)
 				require.Empty(t, r.FaultsOn("alpha"))
 			})
 		}
-		rival.Look(func(r *Record) {
+		rival.Look(func(r *record.Record) {
 			require.Equal(t, r.Faults, r.FaultsOn("alpha"))
 		})
 	})
@@ -90,9 +91,9 @@ func TestManagerFaultSparesOtherManagers(t *testing.T) {
 func TestClaimEndsAtItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
-		limited := rec.Owns(Ownership{Cluster: "alpha", Lock: first, Until: 5 * s})
-		ended := rec.Owns(Ownership{Cluster: "alpha", Lock: first, Until: 5 * s})
-		unlimited := rec.Owns(Ownership{Cluster: "alpha", Lock: first, Until: -1})
+		limited := rec.Owns(record.Ownership{Cluster: "alpha", Lock: first, Until: 5 * s})
+		ended := rec.Owns(record.Ownership{Cluster: "alpha", Lock: first, Until: 5 * s})
+		unlimited := rec.Owns(record.Ownership{Cluster: "alpha", Lock: first, Until: -1})
 		limited.Until(6 * s)
 		sleep(2 * s)
 		ended.End(rec.Now())
@@ -100,8 +101,8 @@ func TestClaimEndsAtItsDeadline(t *testing.T) {
 		sleep(8 * s)
 		limited.End(rec.Now())
 		unlimited.End(rec.Now())
-		open := rec.Owns(Ownership{Cluster: "alpha", Lock: first, Until: -1})
-		gone := rec.Held(Holding{Cluster: "alpha", Key: "/k"})
+		open := rec.Owns(record.Ownership{Cluster: "alpha", Lock: first, Until: -1})
+		gone := rec.Held(record.Holding{Cluster: "alpha", Key: "/k"})
 		sleep(s)
 		gone("m1", 7)
 		gone("m2", 8)
@@ -113,8 +114,8 @@ func TestClaimEndsAtItsDeadline(t *testing.T) {
 		require.Equal(t, 2*s, r.OwnedUntil(r.Owned[1]))
 		require.Equal(t, 10*s, r.OwnedUntil(r.Owned[2]))
 		require.Equal(t, 11*s, r.OwnedUntil(r.Owned[3]), "what is claimed when the manager closes ends there")
-		require.Equal(t, Holding{Cluster: "alpha", Key: "/k", From: 10 * s, To: 11 * s, Gone: 7, Member: "m1"}, r.Holdings[0])
-		require.Contains(t, r.Transcript(TranscriptOptions{}), "claims to own")
+		require.Equal(t, record.Holding{Cluster: "alpha", Key: "/k", From: 10 * s, To: 11 * s, Gone: 7, Member: "m1"}, r.Holdings[0])
+		require.Contains(t, r.Transcript(record.TranscriptOptions{}), "claims to own")
 	})
 }
 
@@ -124,54 +125,56 @@ func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 	const ms = s / 1000
 	for _, test := range []struct {
 		name     string
-		keys     []Holding // the keys under the prefix; a zero To means that the key is never deleted
-		own      []int64   // the leases of the manager that claims the lock at 10 s; lease 9 belongs to another manager
-		external bool      // whether the run uses an existing cluster, which the harness did not start
-		want     int64     // the lease of the key that the claim must resolve to, or 0 for none
+		keys     []record.Holding // the keys under the prefix; a zero To means that the key is never deleted
+		own      []int64          // the leases of the manager that claims the lock at 10 s; lease 9 belongs to another manager
+		external bool             // whether the run uses an existing cluster, which the harness did not start
+		want     int64            // the lease of the key that the claim must resolve to, or 0 for none
 	}{
-		{name: "resolves to the manager's only key", keys: []Holding{{Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1},
+		{name: "resolves to the manager's only key", keys: []record.Holding{{Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1},
 		{
 			name: "resolves to the manager's key even if the harness first sees it long after the claim",
-			keys: []Holding{{Lease: 1, From: 20 * s}}, own: []int64{1}, want: 1,
+			keys: []record.Holding{{Lease: 1, From: 20 * s}}, own: []int64{1}, want: 1,
 		},
 		{
 			name: "resolves to the manager's new key if its old key was seen to go just after the claim",
-			keys: []Holding{{Lease: 1, To: 10*s + 50*ms}, {Lease: 2, From: 10*s + 50*ms}}, own: []int64{1, 2}, want: 2,
+			keys: []record.Holding{{Lease: 1, To: 10*s + 50*ms}, {Lease: 2, From: 10*s + 50*ms}}, own: []int64{1, 2}, want: 2,
 		},
 		{
 			name: "resolves to the manager's own key if another manager waits behind it",
-			keys: []Holding{{Lease: 1}, {Lease: 9}}, own: []int64{1}, want: 1,
+			keys: []record.Holding{{Lease: 1}, {Lease: 9}}, own: []int64{1}, want: 1,
 		},
 		{
 			name: "resolves to the manager's own key if another manager's key is older",
-			keys: []Holding{{Lease: 9}, {Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1,
+			keys: []record.Holding{{Lease: 9}, {Lease: 1, From: 9 * s}}, own: []int64{1}, want: 1,
 		},
-		{name: "resolves to no key if the only key belongs to another manager", keys: []Holding{{Lease: 9}}, own: []int64{1}},
+		{name: "resolves to no key if the only key belongs to another manager", keys: []record.Holding{{Lease: 9}}, own: []int64{1}},
 		{
 			name: "resolves to the key whose owner is unknown if the manager has no known lease",
-			keys: []Holding{{Lease: 9}, {Lease: 5}}, want: 5,
+			keys: []record.Holding{{Lease: 9}, {Lease: 5}}, want: 5,
 		},
 		{
 			name:     "resolves to the oldest key on an external cluster where owners are unknown",
-			keys:     []Holding{{Lease: 5, Created: 3, To: 30 * s}, {Lease: 6, Created: 4}},
+			keys:     []record.Holding{{Lease: 5, Created: 3, To: 30 * s}, {Lease: 6, Created: 4}},
 			external: true, want: 5,
 		},
 		{
 			name:     "resolves to the next key on an external cluster if the oldest was seen to go just after the claim",
-			keys:     []Holding{{Lease: 5, Created: 3, To: 10*s + 50*ms}, {Lease: 6, Created: 4}},
+			keys:     []record.Holding{{Lease: 5, Created: 3, To: 10*s + 50*ms}, {Lease: 6, Created: 4}},
 			external: true, want: 6,
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := &Record{
-				Run:     &Run{Timing: bound.Production(), End: 60 * s, Leases: []Lease{{Cluster: "alpha", ID: 9, Manager: 2}}},
+			r := &record.Record{
+				Run: &record.Run{
+					Timing: bound.Production(), End: 60 * s, Leases: []record.Lease{{Cluster: "alpha", ID: 9, Manager: 2}},
+				},
 				Manager: 1, ManagerClose: -1,
 			}
 			if test.external {
 				r.Beside = 10 * s
 			}
 			for _, id := range test.own {
-				r.Leases = append(r.Leases, Lease{Cluster: "alpha", ID: id, Manager: 1})
+				r.Leases = append(r.Leases, record.Lease{Cluster: "alpha", ID: id, Manager: 1})
 			}
 			for _, h := range test.keys {
 				h.Cluster, h.Key = "alpha", "/jobs/one"
@@ -180,7 +183,7 @@ func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 				}
 				r.Holdings = append(r.Holdings, h)
 			}
-			r.Owned = []Ownership{{Cluster: "alpha", Lock: first, Key: "/jobs/", From: 10 * s, To: -1, Until: -1}}
+			r.Owned = []record.Ownership{{Cluster: "alpha", Lock: first, Key: "/jobs/", From: 10 * s, To: -1, Until: -1}}
 			resolveClaimKeys(r)
 			require.Equal(t, test.want, r.Owned[0].Lease)
 		})
@@ -188,8 +191,8 @@ func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 }
 
 func TestRelayedTrafficIsDropped(t *testing.T) {
-	r := NewRecorder(bound.Timing{})
-	r.Sent("alpha", Dials)
+	r := New(bound.Timing{})
+	r.Sent("alpha", record.Dials)
 	r.Relayed()
 	require.Empty(t, r.Until(r.Now()).Traffic)
 	require.Empty(t, r.Finish().Traffic)

@@ -1,0 +1,31 @@
+package recorder
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+func TestPromptExplainsLimitedTraffic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := New(bound.Production())
+		r.Sent("alpha", record.Dials) // This dial precedes the harness's query, so it is not attributed to the query.
+		answered := r.Prompt()
+		for range 100 {
+			r.Sent("alpha", record.Requests, "Range")
+		}
+		r.Sent("alpha", record.Dials)
+		answered(2 * time.Second)
+		<-time.After(time.Second)
+		r.Sent("alpha", record.Dials)
+		<-time.After(time.Second)
+		r.Sent("alpha", record.Dials) // This dial comes 2 s after the query was answered, too late to be attributed to it.
+		require.Equal(t, []record.Traffic{{Cluster: "alpha", Dials: 1, Requests: maxPrompted}, {Cluster: "alpha", Second: 1, Dials: 1}},
+			r.Finish().Prompted)
+	})
+}
