@@ -14,13 +14,13 @@ import (
 // go doc shows no fields or methods for a type alias, so the doc comment of each alias lists them by hand. Such a list can become outdated.
 func TestAliasCommentsListExistingNames(t *testing.T) {
 	aliases := map[string]any{
-		"Change": harness.Change{}, "Cluster": harness.Cluster{}, "Kind": harness.Kind{}, "Ledger": harness.Ledger{},
-		"Lock": harness.Lock{}, "ManagerTiming": harness.ManagerTiming{}, "Member": harness.Member{}, "Pace": harness.Pace{},
+		"Change": harness.Change{}, "Kind": harness.Kind{}, "Ledger": harness.Ledger{},
+		"Lock": harness.Lock{}, "ManagerTiming": harness.ManagerTiming{}, "Pace": harness.Pace{},
 		"Program": harness.Program{}, "Ref": harness.Ref{}, "Spec": harness.Spec{}, "Status": harness.Status{},
 		"Subject": harness.Subject{}, "Workload": harness.Workload{},
 	}
 	var source string
-	for _, file := range []string{"cluster.go", "engine.go", "harness.go"} {
+	for _, file := range []string{"cluster.go", "workload.go", "engine.go", "harness.go"} {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		source += string(text)

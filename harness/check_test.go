@@ -47,7 +47,7 @@ var checkedCluster = harness.Spec{Name: "alpha", Members: 1}
 
 // change applies an operation to the cluster, as the client under test might.
 func change(ctx context.Context, w *harness.World, op clientv3.Op) {
-	_ = w.Cluster("alpha").Ask(ctx, func(ctx context.Context, d harness.Direct) error { _, err := d.Do(ctx, op); return err })
+	_ = w.Cluster("alpha").Do(ctx, func(ctx context.Context, d harness.Direct) error { _, err := d.Do(ctx, op); return err })
 }
 
 func addDuplicate(w *harness.World) {

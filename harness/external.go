@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -49,7 +50,7 @@ func (w *World) FollowOutside() error {
 			continue
 		}
 		member := w.Cluster(s.Cluster).Member(s.Member)
-		on[s] = w.run.Recorder.Fault(w.externalFault(member, s))
+		on[s] = w.run.Recorder.Fault(w.externalFault(member.impl(), s))
 	}
 	for s, recordEnd := range w.externalFaults {
 		if _, still := on[s]; !still {
@@ -89,7 +90,7 @@ func (w *World) externalFaultsSuffix() string {
 }
 
 // externalFault returns the fault to record for an externally enabled failpoint. Its scope covers every action that the terms can produce.
-func (w *World) externalFault(m *Member, s point.Switch) record.Fault {
+func (w *World) externalFault(m *cluster.Member, s point.Switch) record.Fault {
 	var switches []Switch
 	for _, d := range s.Decisions() {
 		switches = append(switches, Switch{Member: m, Point: s.Name, Decision: d})

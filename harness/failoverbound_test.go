@@ -204,13 +204,13 @@ func TestNoFailureWhileClusterIsUnreadable(t *testing.T) {
 					faults = append(faults, w.Inject(test.fault(m)))
 				}
 				w.Sleep(time.Minute)
-				require.True(t, w.Lost(alpha, record.Outage))
+				require.True(t, w.Lost(alpha.Name(), record.Outage))
 				for _, f := range faults {
 					f.Heal()
 				}
 				w.RequireFresh(alpha)
 				w.Sleep(w.Timing().RequestTimeout)
-				require.False(t, w.Lost(alpha, record.Outage))
+				require.False(t, w.Lost(alpha.Name(), record.Outage))
 			})
 			require.Equal(t, record.Passed, r.Outcome, r.String())
 			var blind time.Duration

@@ -11,7 +11,8 @@ import (
 // RequireOwner blocks until every lock in the cluster is claimed by some manager. If that takes longer than [bound.Bounds.Takeover], and no
 // vacant lock was ever claimed, the run fails and the scenario ends. If a lock was claimed and then abandoned, the "one owner" check
 // decides whether that is a failure. That check also verifies that no lock has two owners.
-func (w *World) RequireOwner(c *Cluster) {
+func (w *World) RequireOwner(on *Cluster) {
+	c := on.impl()
 	since := w.Elapsed()
 	var without []string
 	w.collect(w.newWait(check.StageOwner, c), func() bool {
@@ -48,7 +49,7 @@ func (w *World) RequireOwner(c *Cluster) {
 // or the old owner may get its lock back first. If no takeover happens, the run is reported as having tested nothing; see
 // [Scenario.SkipUntested].
 func (w *World) RequireTakeover(c *Cluster, from int) {
-	wait := w.newWait(check.StageTakeover, c)
+	wait := w.newWait(check.StageTakeover, c.impl())
 	wait.Manager = from
 	w.RequireOwner(c)
 	w.collect(wait, nil)

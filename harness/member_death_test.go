@@ -58,7 +58,7 @@ func TestMemberDeathEndsPendingRequests(t *testing.T) {
 	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		_ = w.Cluster("alpha").Ask(ctx, func(context.Context, engine.Direct) error {
+		_ = w.Cluster("alpha").Do(ctx, func(context.Context, engine.Direct) error {
 			e.died("m1", errors.New("no space left on device"))
 			return errors.New("the member is down")
 		})

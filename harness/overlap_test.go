@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -266,7 +267,7 @@ func TestLoadResumesIfPauseFails(t *testing.T) {
 		alpha := w.Cluster("alpha")
 		hang := w.Inject(fault.HangDisk(alpha.Leader()))
 		w.Sleep(2 * w.Timing().Load)
-		_, refused = alpha.TryPauseLoad()
+		_, refused = (*cluster.Cluster)(alpha).TryPauseLoad()
 		hang.Heal()
 	})
 	require.ErrorContains(t, refused, "cluster alpha: an update is still under way")

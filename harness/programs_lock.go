@@ -25,6 +25,6 @@ func (w *World) startStandby(first *managers.Manager) {
 	found.Rule = rule.LockFound
 	w.expect(found)
 	// Wait until the record shows who holds the lock that was just found.
-	w.await(w.Bounds().DeliveryTime(), func() bool { return len(w.managers.VacantLocks(w.Cluster(lock.Cluster))) == 0 })
+	w.await(w.Bounds().DeliveryTime(), func() bool { return len(w.managers.VacantLocks(w.Cluster(lock.Cluster).impl())) == 0 })
 	w.must(first.LearnTTL())
 }

@@ -50,7 +50,7 @@ func TestClientFaultAffectsOnlyOneManager(t *testing.T) {
 		cut = w.Inject(fault.BlackholeManager(alpha, 2))
 		w.Sleep(10 * w.Bounds().FaultEstimate())
 		cut.RequireCalm("alpha")
-		require.True(t, !w.Lost(alpha, record.Outage))
+		require.True(t, !w.Lost(alpha.Name(), record.Outage))
 	})
 	require.Equal(t, record.Passed, r.Outcome, r.String())
 	rival := r.Record.Others[0]

@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -62,9 +63,9 @@ func TestRotationLastsUntilReload(t *testing.T) {
 			w.StartManager()
 			w.Inject(fault.RotateCertificates(alpha))
 			w.Sleep(w.Timing().Election)
-			require.True(t, alpha.Outdated())
+			require.True(t, (*cluster.Cluster)(alpha).Outdated())
 			w.Manage(alpha)
-			require.False(t, alpha.Outdated())
+			require.False(t, (*cluster.Cluster)(alpha).Outdated())
 		},
 	}, counters.Watching(), harness.Options{Seed: 1})
 	require.Equal(t, record.Passed, r.Outcome, r.String())

@@ -13,7 +13,8 @@ import (
 // HoldValues pauses a cluster's workload, so that no later write can hide an update that the manager loses in the next fault. release
 // blocks until the views contain every update, and then resumes the workload. If a check fails first, the scenario ends. Neither function
 // does anything for a manager whose view has no values, such as one that is judged by its traffic.
-func (w *World) HoldValues(c *Cluster) (release func()) {
+func (w *World) HoldValues(on *Cluster) (release func()) {
+	c := on.impl()
 	if !w.showsValues() {
 		return func() {}
 	}
@@ -37,10 +38,10 @@ func (w *World) HoldValues(c *Cluster) (release func()) {
 // holdMissedUpdate is for a view that has stopped receiving updates, but does not look too stale. If the workload repeats its values, such
 // a frozen view keeps matching the cluster by accident. holdMissedUpdate pauses the workload while the two differ, so that the staleness
 // can grow beyond its limit.
-func (w *World) holdMissedUpdate(m *managers.Manager, c *Cluster) {
+func (w *World) holdMissedUpdate(m *managers.Manager, c *cluster.Cluster) {
 	allowed := allowedStaleness(m.Recorder, c)
 	isStale := func() bool { return m.Recorder.Age(c.Name()) > allowed }
-	isExcused := w.Lost(c, record.Outage) || w.isStandby(m)
+	isExcused := w.Lost(c.Name(), record.Outage) || w.isStandby(m)
 	if !w.showsValues() || isExcused || isStale() {
 		return
 	}

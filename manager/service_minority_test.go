@@ -26,7 +26,7 @@ type location struct {
 	routes sync.Map
 }
 
-func newSite(t *testing.T) *location {
+func newLocation(t *testing.T) *location {
 	s := &location{t: t}
 	s.old = s.cluster("old", 1)
 	s.route(s.old, "m0", "m1", "m2")
@@ -62,10 +62,10 @@ func (s *location) target(addresses ...string) manager.Target {
 	}, addresses...)
 }
 
-// runSite runs body with a manager whose three endpoints all lead to the location's cluster old.
-func runSite(t *testing.T, body func(t *testing.T, at *location, s service)) {
+// runAtLocation runs body with a manager whose three endpoints all lead to the location's cluster old.
+func runAtLocation(t *testing.T, body func(t *testing.T, at *location, s service)) {
 	synctest.Test(t, func(t *testing.T) {
-		at := newSite(t)
+		at := newLocation(t)
 		s := start(t, at.target("m0", "m1", "m2"))
 		time.Sleep(5 * time.Second)
 		body(t, at, s)
@@ -88,7 +88,7 @@ func TestMinorityIsFollowedAfterThirtySeconds(t *testing.T) {
 		"switches after 30 s to a lone restored member with the same cluster id": 1,
 	} {
 		t.Run(name, func(t *testing.T) {
-			runSite(t, func(t *testing.T, at *location, s service) {
+			runAtLocation(t, func(t *testing.T, at *location, s service) {
 				restored := at.cluster("restored", id)
 				at.route(nil, "m1", "m2")
 				at.route(restored, "m0")
@@ -112,7 +112,7 @@ func TestMinorityIsFollowedAfterThirtySeconds(t *testing.T) {
 // The manager switches to a minority of its endpoints once the old cluster has been unreachable for 30 s. Here the endpoints are reloaded
 // after 20 s, and only the new endpoints lead to the restored member. The switch must still happen 30 s after the outage began.
 func TestReloadDoesNotRestartTheThirtySeconds(t *testing.T) {
-	runSite(t, func(t *testing.T, at *location, s service) {
+	runAtLocation(t, func(t *testing.T, at *location, s service) {
 		at.route(nil, "m0", "m1", "m2")
 		time.Sleep(20 * time.Second)
 
@@ -139,7 +139,7 @@ func TestStrangerBesideLiveClusterHasNoSay(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			runSite(t, func(t *testing.T, at *location, s service) {
+			runAtLocation(t, func(t *testing.T, at *location, s service) {
 				at.route(at.cluster("next", 2), "m0")
 				time.Sleep(10 * time.Second)
 				at.route(nil, "m1", "m2")
@@ -155,7 +155,7 @@ func TestStrangerBesideLiveClusterHasNoSay(t *testing.T) {
 }
 
 func TestStrangerDoesNotBlockRestoredMember(t *testing.T) {
-	runSite(t, func(t *testing.T, at *location, s service) {
+	runAtLocation(t, func(t *testing.T, at *location, s service) {
 		at.route(at.cluster("stranger", 2), "m0")
 		time.Sleep(10 * time.Second)
 		at.route(nil, "m1", "m2")
@@ -166,7 +166,7 @@ func TestStrangerDoesNotBlockRestoredMember(t *testing.T) {
 }
 
 func TestMinoritiesThatDisagreeAreRefused(t *testing.T) {
-	runSite(t, func(t *testing.T, at *location, s service) {
+	runAtLocation(t, func(t *testing.T, at *location, s service) {
 		at.route(nil, "m0", "m1", "m2")
 		at.route(at.cluster("one", 2), "m0")
 		at.route(at.cluster("another", 3), "m1")
@@ -180,7 +180,7 @@ func TestMinoritiesThatDisagreeAreRefused(t *testing.T) {
 }
 
 func TestOldClusterReturnsJustAfterStranger(t *testing.T) {
-	runSite(t, func(t *testing.T, at *location, s service) {
+	runAtLocation(t, func(t *testing.T, at *location, s service) {
 		at.route(nil, "m0", "m1", "m2")
 		time.Sleep(5 * time.Minute)
 
@@ -204,7 +204,7 @@ func TestLiveClusterIsKeptWithoutProbes(t *testing.T) {
 	for _, outage := range []time.Duration{0, 20 * time.Second} {
 		t.Run(outage.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				at := newSite(t)
+				at := newLocation(t)
 				m, err := manager.New(manager.Config{Prefixes: []string{prefix}, Watch: guard.Options{WithoutProbe: true}})
 				require.NoError(t, err)
 				defer m.Close()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -35,7 +36,7 @@ func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Sched
 			continue
 		}
 
-		member, err := harness.ParseRef(withLeaderRoles(r, c.Name+"/"+watched[0], ready))
+		member, err := cluster.ParseRef(withLeaderRoles(r, c.Name+"/"+watched[0], ready))
 		if err != nil {
 			return s, err
 		}

@@ -62,14 +62,14 @@ func (c *Cluster) endpoint(m *harness.Member) (string, error) {
 func (c *Cluster) Config(members ...*harness.Member) clientv3.Config {
 	c.fixture.t.Helper()
 	config := anonymousConfig(c.cluster, c.Endpoints(members...)...)
-	config.Username, config.Password = cluster.Login(c.cluster)
+	config.Username, config.Password = cluster.Login((*cluster.Cluster)(c.cluster))
 	return config
 }
 
 // anonymousConfig returns a configuration without a login. c is nil for endpoints that no cluster has.
 func anonymousConfig(c *harness.Cluster, endpoints ...string) clientv3.Config {
 	config := clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()}
-	if c != nil && c.Certificates() != nil {
+	if c := (*cluster.Cluster)(c); c != nil && c.Certificates() != nil {
 		config.TLS = c.Certificates().Client().Clone()
 	}
 	return config
@@ -86,7 +86,7 @@ func (f *fixture) connectLike(other *grpc.ClientConn) *grpc.ClientConn {
 func (c *Cluster) Client(members ...*harness.Member) *clientv3.Client {
 	c.fixture.t.Helper()
 	config := c.Config(members...)
-	if c.cluster.Auth() {
+	if (*cluster.Cluster)(c.cluster).Auth() {
 		config.DialOptions = []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.directLogin())}
 	}
 	return c.fixture.newClient(config)

@@ -115,7 +115,7 @@ func (c *Cluster) request(verb, key string, attempt func(context.Context, harnes
 	for {
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		err := c.cluster.Ask(ctx, attempt)
+		err := c.cluster.Do(ctx, attempt)
 		cancel()
 		if err == nil {
 			return

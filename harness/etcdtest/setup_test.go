@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -172,7 +173,7 @@ func TestSecureClusterNeedsCurrentCredentials(t *testing.T) {
 		require.ErrorContains(t, Add(t.Context(), old), "authentication failed")
 		etcd.Inject(fault.RotateCertificates(etcd.Cluster()))
 		require.NoError(t, Add(t.Context(), etcd.Client()))
-		require.NoError(t, etcd.Cluster().DisableAuth(t.Context()))
+		require.NoError(t, (*cluster.Cluster)(etcd.Cluster()).DisableAuth(t.Context()))
 		require.NoError(t, Add(t.Context(), etcd.Client()))
 	})
 }

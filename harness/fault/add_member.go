@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -58,11 +59,11 @@ func membershipTimeout(w *harness.World) time.Duration {
 
 // checkMembershipChange returns an error if the cluster has lost its quorum, or would lose it when the given members join and leave.
 // Without a quorum, the harness could not find out whether the change was committed.
-func checkMembershipChange(w *harness.World, c *harness.Cluster, joined, left []string) error {
+func checkMembershipChange(w *harness.World, c *cluster.Cluster, joined, left []string) error {
 	switch {
-	case w.Lost(c, record.LostQuorum):
+	case w.Lost(c.Name(), record.LostQuorum):
 		return fmt.Errorf("cluster %s has lost its quorum and cannot change its members", c)
-	case !w.QuorumAfter(c, joined, left):
+	case !w.QuorumAfter(c.Name(), joined, left):
 		return fmt.Errorf("cluster %s would lose its quorum if its members changed", c)
 	}
 	return nil

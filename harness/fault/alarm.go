@@ -9,12 +9,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 var alarm = define("Alarm", "the cluster's no-space alarm is raised, so it refuses writes and new leases; healing disarms it",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		if w.Lost(on.cluster, record.LostWrites) {
+		if w.Lost(on.cluster.Name(), record.LostWrites) {
 			return harness.Plan{}, fmt.Errorf("cluster %s already has its alarm on", on.cluster)
 		}
 		return harness.Plan{
@@ -40,7 +41,7 @@ func Alarm(c *harness.Cluster) Fault { return alarm.onCluster(c) }
 // noSpaceAlarm is a no-space alarm of a cluster.
 type noSpaceAlarm struct {
 	world   *harness.World
-	cluster *harness.Cluster
+	cluster *cluster.Cluster
 	// id is the member id in the alarm. It is unique to this alarm and belongs to no real member, so the alarm survives member removals.
 	id uint64
 }
@@ -49,7 +50,7 @@ type noSpaceAlarm struct {
 func (a noSpaceAlarm) set(ctx context.Context, action pb.AlarmRequest_AlarmAction) (tries int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.world.Bounds().LostLeader())
 	defer cancel()
-	err = a.cluster.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
+	err = a.cluster.Do(ctx, func(ctx context.Context, d harness.Direct) error {
 		tries++
 		_, err := d.Maintenance.Alarm(ctx, &pb.AlarmRequest{Action: action, MemberID: a.id, Alarm: pb.AlarmType_NOSPACE})
 		return err
@@ -63,10 +64,10 @@ func (a noSpaceAlarm) disarm(ctx context.Context) error {
 }
 
 // disarmAll disarms every alarm of a cluster.
-func disarmAll(ctx context.Context, w *harness.World, c *harness.Cluster) error {
+func disarmAll(ctx context.Context, w *harness.World, c *cluster.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, w.Bounds().LostLeader())
 	defer cancel()
-	return c.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
+	return c.Do(ctx, func(ctx context.Context, d harness.Direct) error {
 		_, err := d.AlarmDisarm(ctx, &clientv3.AlarmMember{})
 		return err
 	})

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 )
 
@@ -13,6 +14,6 @@ var blackhole = defineSwitch("Blackhole", "all traffic between the member and it
 func Blackhole(m harness.Referrer) Fault { return blackhole.onMember(m) }
 
 // blockClients returns the switches that hold all traffic between a member and its clients.
-func blockClients(m *harness.Member) []harness.Switch {
+func blockClients(m *cluster.Member) []harness.Switch {
 	return switchesAt(m, hold, point.ClientAccept, point.ClientRead, point.ClientWrite)
 }

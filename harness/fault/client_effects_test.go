@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // clientEffects covers faults between a member and its clients.
@@ -108,10 +109,10 @@ func clientEffects() []effect {
 			_, err = b.put(fresh)
 			require.NoError(b.t, err)
 			watch.requireSilent("an event came through")
-			require.True(b.t, m.Stranded())
+			require.True(b.t, (*cluster.Member)(m).Stranded())
 			b.Manage() // takes the cluster from the manager, so that only the test has connections
 			require.NoError(b.t, watch.client.Close())
-			b.await(func() bool { return !m.Stranded() }, "half-open connections are left")
+			b.await(func() bool { return !(*cluster.Member)(m).Stranded() }, "half-open connections are left")
 			b.awaitWritable(fresh)
 		}},
 		{"DelayClients delays both the request and the response", func(b *fixture) {

@@ -16,7 +16,7 @@ var compact = define("Compact", "the cluster's history is compacted up to now: n
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				ctx, cancel := context.WithTimeout(ctx, w.Bounds().LostLeader())
 				defer cancel()
-				return nil, on.cluster.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
+				return nil, on.cluster.Do(ctx, func(ctx context.Context, d harness.Direct) error {
 					now, err := d.Get(ctx, "/") // the key does not matter, since only the revision is used
 					if err != nil {
 						return fmt.Errorf("read the revision: %w", err)

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // diskEffects covers faults in a member's disk, and faults in how a member applies committed entries.
@@ -117,7 +118,7 @@ func idleDiskEffects() []effect {
 			fail := b.Inject(fault.FailDisk(m))
 			kill := b.Inject(fault.Kill(m))
 			b.Inject(fault.WipeAndRejoin(m)) // FailDisk also applies to the member's new disk
-			b.await(m.Died, "it has written its data")
+			b.await((*cluster.Member)(m).Died, "it has written its data")
 			kill.Heal()
 			require.False(b.t, m.Status().Up)
 			fail.Heal()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 var expireTokens = define("ExpireTokens",
@@ -25,7 +26,7 @@ var expireTokens = define("ExpireTokens",
 func ExpireTokens(c *harness.Cluster) Fault { return expireTokens.onCluster(c) }
 
 // checkAuth returns an error if a cluster has no users.
-func checkAuth(c *harness.Cluster) error {
+func checkAuth(c *cluster.Cluster) error {
 	if !c.Auth() {
 		return fmt.Errorf("cluster %s has no users", c)
 	}

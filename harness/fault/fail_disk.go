@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
@@ -23,7 +24,7 @@ var failDisk = define("FailDisk",
 func FailDisk(m harness.Referrer) Fault { return failDisk.onMember(m) }
 
 // planMemberExit returns the plan for a fault that makes a member exit at its next write. The caller adds the failpoints.
-func planMemberExit(w *harness.World, m *harness.Member) harness.Plan {
+func planMemberExit(w *harness.World, m *cluster.Member) harness.Plan {
 	return harness.Plan{
 		Scope: downScope(m),
 		Do: func(ctx context.Context) (func(context.Context) error, error) {
@@ -34,7 +35,7 @@ func planMemberExit(w *harness.World, m *harness.Member) harness.Plan {
 }
 
 // awaitDeath blocks until the member has exited, for at most two load intervals plus a margin. Only the end of ctx is an error.
-func awaitDeath(ctx context.Context, w *harness.World, m *harness.Member) error {
+func awaitDeath(ctx context.Context, w *harness.World, m *cluster.Member) error {
 	limited, cancel := context.WithTimeout(ctx, 2*w.Timing().Load+w.Bounds().DeliveryTime())
 	defer cancel()
 	_ = runstate.PollUntil(limited, w.Timing().Observe, m.Died)
@@ -42,7 +43,7 @@ func awaitDeath(ctx context.Context, w *harness.World, m *harness.Member) error 
 }
 
 // reviveIfDead restarts a member that exited by itself, once it has fully stopped. A member killed by another fault stays down.
-func reviveIfDead(ctx context.Context, w *harness.World, m *harness.Member) error {
+func reviveIfDead(ctx context.Context, w *harness.World, m *cluster.Member) error {
 	if !m.Died() || !slices.Contains(m.Cluster().Members(), m) {
 		return nil
 	}

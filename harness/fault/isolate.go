@@ -1,12 +1,15 @@
 package fault
 
-import "github.com/stormwatch/stormwatch/harness"
+import (
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+)
 
 var isolate = define("Isolate", "the member is cut off from all its peers, in both directions; clients still reach it",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		others := peers(on.member)
 		return harness.Plan{
-			Switches: partitionSwitches([]*harness.Member{on.member}, others, true),
+			Switches: partitionSwitches([]*cluster.Member{on.member}, others, true),
 		}, checkRunning(append(others, on.member)...)
 	})
 
@@ -15,7 +18,7 @@ func Isolate(m harness.Referrer) Fault { return isolate.onMember(m) }
 
 // partitionSwitches returns the switches that drop all raft traffic from one group to another. If back is set, they drop the traffic in the
 // other direction too.
-func partitionSwitches(from, to []*harness.Member, back bool) []harness.Switch {
+func partitionSwitches(from, to []*cluster.Member, back bool) []harness.Switch {
 	var switches []harness.Switch
 	for _, a := range from {
 		for _, b := range to {

@@ -41,9 +41,9 @@ var loseQuorum = define("LoseQuorum", "members are killed, followers first, unti
 func LoseQuorum(c *harness.Cluster) Fault { return loseQuorum.onCluster(c) }
 
 // quorumVictims returns the running members that must be killed for the cluster to lose its majority, followers first.
-func quorumVictims(c *harness.Cluster) []*harness.Member {
+func quorumVictims(c *cluster.Cluster) []*cluster.Member {
 	all := c.Members()
-	var leaders, others []*harness.Member
+	var leaders, others []*cluster.Member
 	for _, m := range all {
 		switch {
 		case !m.Status().Up:

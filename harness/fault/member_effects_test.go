@@ -12,6 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // memberEffects covers faults on whole members.
@@ -79,10 +80,10 @@ func memberEffects() []effect {
 			m := b.alpha.Leader()
 			before, err := b.client(m).Put(context.Background(), "/test", "v")
 			require.NoError(b.t, err)
-			starts := m.Starts()
+			starts := (*cluster.Member)(m).Starts()
 			b.inject(fault.RestoreMember(m), fmt.Sprintf("RestoreMember(%s)", m))
 			require.True(b.t, m.Status().Up)
-			require.Equal(b.t, starts+2, m.Starts())
+			require.Equal(b.t, starts+2, (*cluster.Member)(m).Starts())
 			direct, err := m.Direct()
 			require.NoError(b.t, err)
 			r, err := direct.Get(context.Background(), "/test", clientv3.WithSerializable())

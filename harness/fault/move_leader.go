@@ -12,7 +12,7 @@ var moveLeader = define("MoveLeader", "the cluster's leader transfers its leader
 		if err := checkRunning(on.member); err != nil {
 			return harness.Plan{}, err
 		}
-		leader, err := w.Resolve(harness.Ref{Cluster: on.member.Cluster().Name(), Member: harness.RoleLeader})
+		leader, err := resolveMember(w, harness.Ref{Cluster: on.member.Cluster().Name(), Member: harness.RoleLeader})
 		if err != nil {
 			return harness.Plan{}, err
 		}

@@ -58,12 +58,12 @@ func (memberParameter) usage() string            { return "a member, such as alp
 func (memberParameter) print(a arguments) string { return a.member.String() }
 
 func (memberParameter) parse(text string, into *arguments) (err error) {
-	into.member, err = harness.ParseRef(text)
+	into.member, err = cluster.ParseRef(text)
 	return err
 }
 
 func (memberParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) (err error) {
-	into.member, err = w.Resolve(a.member)
+	into.member, err = resolveMember(w, a.member)
 	return err
 }
 
@@ -80,8 +80,9 @@ func (clusterParameter) parse(text string, into *arguments) error {
 	return nil
 }
 
-func (clusterParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) (err error) {
-	into.cluster, err = w.Find(a.cluster)
+func (clusterParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) error {
+	c, err := w.Find(a.cluster)
+	into.cluster = (*cluster.Cluster)(c)
 	return err
 }
 
@@ -227,7 +228,7 @@ func (g groupParameter) parse(text string, into *arguments) error {
 		return fmt.Errorf("%q is not a group: want members in brackets, such as [alpha/m1 alpha/m2]", text)
 	}
 	for _, word := range strings.Fields(inner) {
-		r, err := harness.ParseRef(word)
+		r, err := cluster.ParseRef(word)
 		if err != nil {
 			return err
 		}
@@ -254,14 +255,20 @@ func (g groupParameter) resolve(w *harness.World, a arguments, into *resolvedArg
 	return nil
 }
 
+// resolveMember is [harness.World.Resolve], but returns the member with the methods that break it.
+func resolveMember(w *harness.World, r harness.Ref) (*cluster.Member, error) {
+	m, err := w.Resolve(r)
+	return (*cluster.Member)(m), err
+}
+
 // resolveInGroup finds the member that the next reference r in a fault's two groups stands for. resolved holds the members found so far.
 // If the groups repeat a role, each repetition stands for another member with that role.
-func resolveInGroup(w *harness.World, r harness.Ref, a arguments, resolved *resolvedArgs) (*harness.Member, error) {
+func resolveInGroup(w *harness.World, r harness.Ref, a arguments, resolved *resolvedArgs) (*cluster.Member, error) {
 	c, err := w.Find(r.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	all, err := cluster.ResolveAll(c, r.Member)
+	all, err := cluster.ResolveAll((*cluster.Cluster)(c), r.Member)
 	if err != nil {
 		return nil, err
 	}
@@ -272,7 +279,7 @@ func resolveInGroup(w *harness.World, r harness.Ref, a arguments, resolved *reso
 	unused, refs := slices.Clone(all), slices.Concat(a.group, a.others)
 	for i, found := range slices.Concat(resolved.group, resolved.others) {
 		if refs[i] == r {
-			unused = slices.DeleteFunc(unused, func(m *harness.Member) bool { return m == found })
+			unused = slices.DeleteFunc(unused, func(m *cluster.Member) bool { return m == found })
 		}
 	}
 	if len(unused) == 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -24,7 +25,7 @@ var removeMember = define("RemoveMember", "the member is removed from its cluste
 func RemoveMember(m harness.Referrer) Fault { return removeMember.onMember(m) }
 
 // checkRemovable returns an error if the cluster could not commit the removal of the member, or would have no members left.
-func checkRemovable(w *harness.World, m *harness.Member) error {
+func checkRemovable(w *harness.World, m *cluster.Member) error {
 	if len(peers(m)) == 0 {
 		return fmt.Errorf("%s is the only member of its cluster", m)
 	}

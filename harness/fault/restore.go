@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -16,7 +17,7 @@ var restore = define("Restore",
 	})
 
 // restorePlan returns the plan that kills all members of a cluster, and calls load to restart them from the backup.
-func restorePlan(w *harness.World, name string, c *harness.Cluster, load func(context.Context) error) harness.Plan {
+func restorePlan(w *harness.World, name string, c *cluster.Cluster, load func(context.Context) error) harness.Plan {
 	return harness.Plan{
 		Scope: record.Scope{Revokes: true}, // leases that are not in the backup are lost
 		Do: func(ctx context.Context) (func(context.Context) error, error) {
@@ -42,7 +43,7 @@ func restorePlan(w *harness.World, name string, c *harness.Cluster, load func(co
 			if err != nil && !errors.Is(err, context.Canceled) {
 				w.Abort(fmt.Errorf("cannot tell what data cluster %s has: %w", c, err))
 			}
-			if err == nil && !w.Lost(c, record.LostWrites) {
+			if err == nil && !w.Lost(c.Name(), record.LostWrites) {
 				undoWithRetry(ctx, w, "disarms the alarms that came back with the backup of "+c.Name(),
 					func(ctx context.Context) error {
 						return disarmAll(ctx, w, c)

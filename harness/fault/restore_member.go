@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 var restoreMember = define("RestoreMember",
@@ -41,7 +42,7 @@ var restoreMember = define("RestoreMember",
 	})
 
 // whileStopped kills a member, calls do, and restarts the member.
-func whileStopped(ctx context.Context, w *harness.World, m *harness.Member, do func() (string, error)) (string, error) {
+func whileStopped(ctx context.Context, w *harness.World, m *cluster.Member, do func() (string, error)) (string, error) {
 	if err := m.Kill(ctx); err != nil {
 		return "", err
 	}
@@ -50,8 +51,8 @@ func whileStopped(ctx context.Context, w *harness.World, m *harness.Member, do f
 }
 
 // replaceLeader moves the leadership to another of these members.
-func replaceLeader(w *harness.World, among []*harness.Member) error {
-	leader, err := w.Resolve(harness.Ref{Cluster: among[0].Cluster().Name(), Member: harness.RoleLeader})
+func replaceLeader(w *harness.World, among []*cluster.Member) error {
+	leader, err := resolveMember(w, harness.Ref{Cluster: among[0].Cluster().Name(), Member: harness.RoleLeader})
 	if err != nil {
 		return err
 	}

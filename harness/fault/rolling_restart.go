@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 var rollingRestart = define("RollingRestart",
@@ -14,7 +15,7 @@ var rollingRestart = define("RollingRestart",
 	})
 
 // rollingRestartPlan returns the plan that calls prepare and then restarts the members of a cluster one after another.
-func rollingRestartPlan(w *harness.World, name string, c *harness.Cluster, prepare func(context.Context) error) (harness.Plan, error) {
+func rollingRestartPlan(w *harness.World, name string, c *cluster.Cluster, prepare func(context.Context) error) (harness.Plan, error) {
 	return harness.Plan{
 		Do: func(ctx context.Context) (func(context.Context) error, error) {
 			if err := prepare(ctx); err != nil {

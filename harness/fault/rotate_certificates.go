@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -26,7 +27,7 @@ var rotateCertificates = define("RotateCertificates",
 func RotateCertificates(c *harness.Cluster) Fault { return rotateCertificates.onCluster(c) }
 
 // checkTLS returns an error if a cluster has no certificates.
-func checkTLS(c *harness.Cluster) error {
+func checkTLS(c *cluster.Cluster) error {
 	if c.Certificates() == nil {
 		return fmt.Errorf("cluster %s serves its clients without TLS", c)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // certificateEffects covers faults that need a cluster with certificates.
@@ -21,7 +22,7 @@ func certificateEffects() []effect {
 			m := b.alpha.Leader()
 			watch := b.openWatch(m)
 			b.inject(fault.RotateCertificates(b.alpha), "RotateCertificates(alpha)")
-			require.True(b.t, b.alpha.Outdated())
+			require.True(b.t, (*cluster.Cluster)(b.alpha).Outdated())
 			_, err := b.put(watch.client)
 			require.NoError(b.t, err)
 			watch.requireEvent()
@@ -29,7 +30,7 @@ func certificateEffects() []effect {
 			before := b.target.TLS
 			b.Manage(b.alpha)
 			require.NotSame(b.t, before, b.target.TLS)
-			require.False(b.t, b.alpha.Outdated())
+			require.False(b.t, (*cluster.Cluster)(b.alpha).Outdated())
 			_, err = b.put(b.client(m))
 			require.NoError(b.t, err)
 			watch.requireEvent()
@@ -70,12 +71,13 @@ func authEffects() []effect {
 			watch := b.openWatch(m)
 			b.Inject(fault.Backup(b.alpha))
 			b.inject(fault.ChangePassword(b.alpha), "ChangePassword(alpha)")
-			require.True(b.t, b.alpha.Outdated())
+			require.True(b.t, (*cluster.Cluster)(b.alpha).Outdated())
 			_, err := b.put(watch.client)
 			require.ErrorContains(b.t, err, rpctypes.ErrAuthFailed.Error())
-			require.ErrorContains(b.t, b.alpha.Restorable(), "the backup of cluster alpha has an earlier password of the manager")
+			require.ErrorContains(b.t, (*cluster.Cluster)(b.alpha).Restorable(),
+				"the backup of cluster alpha has an earlier password of the manager")
 			b.Manage(b.alpha)
-			require.False(b.t, b.alpha.Outdated())
+			require.False(b.t, (*cluster.Cluster)(b.alpha).Outdated())
 			_, err = b.put(b.client(m))
 			require.NoError(b.t, err)
 			watch.requireEvent()

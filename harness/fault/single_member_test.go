@@ -8,6 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -31,7 +32,7 @@ func TestSingleMemberCommitsNothingAfterDiskFailure(t *testing.T) {
 						hang := w.Inject(fault.HangDisk(alpha.Member("m1")))
 						w.Sleep(2 * w.Timing().Election)
 						fail := w.Inject(fault.FailDisk(alpha.Member("m1")))
-						require.True(a, alpha.Member("m1").Died())
+						require.True(a, (*cluster.Member)(alpha.Member("m1")).Died())
 						fail.Heal()
 						hang.Heal()
 						w.RequireFresh(alpha)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -26,7 +27,7 @@ var silenceWatch = define("SilenceWatch",
 
 // lastWatchedKey returns the key that sorts last among the manager's open watches on a member. It may have none there, for example because
 // another fault has just cut its connection. The result then comes from the watches in the cluster that are open, or were closed last.
-func lastWatchedKey(w *harness.World, m *harness.Member) (last string) {
+func lastWatchedKey(w *harness.World, m *cluster.Member) (last string) {
 	rec, cluster := w.Snapshot(), m.Cluster().Name()
 	watches := slices.DeleteFunc(rec.WatchesAt(cluster, w.Elapsed()), func(one record.Watch) bool { return one.Member != m.Name() })
 	if len(watches) == 0 {

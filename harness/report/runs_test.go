@@ -12,6 +12,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -105,7 +106,7 @@ func TestViolationsAreSortedByTime(t *testing.T) {
 }
 
 func TestUnstartedRunHasNoRecord(t *testing.T) {
-	r := harness.NotJudged(harness.Result{Scenario: "calm"}, harness.ErrNotServing)
+	r := harness.NotJudged(harness.Result{Scenario: "calm"}, engine.ErrNotServing)
 	require.Nil(t, NewRun(r, "").Record)
 }
 

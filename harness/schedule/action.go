@@ -5,6 +5,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // Inject is the action that injects a fault. Undoing it heals the fault.
@@ -48,7 +49,7 @@ func (a Rest) String() string { return "Rest(" + a.Cluster + ")" }
 func (a Rest) Clusters() []string { return []string{a.Cluster} }
 
 func (a Rest) begin(w *harness.World) (func(), error) {
-	return w.Cluster(a.Cluster).TryPauseLoad()
+	return (*cluster.Cluster)(w.Cluster(a.Cluster)).TryPauseLoad()
 }
 
 // Rival is the action that starts a second instance of the manager on all clusters; see [harness.World.StartRival]. Undoing it closes that

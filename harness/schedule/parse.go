@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/internal/text"
 )
@@ -155,7 +156,7 @@ func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 		if len(words) != 2 {
 			return errors.New("want: watch MEMBER, such as watch alpha/leader")
 		}
-		m, err := harness.ParseRef(words[1])
+		m, err := cluster.ParseRef(words[1])
 		if err != nil {
 			return err
 		}

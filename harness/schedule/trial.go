@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/trap"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 )
@@ -88,6 +89,6 @@ func (s Schedule) runTrial(w *harness.World) {
 		injectFirst()
 	default:
 		w.StartManager()
-		trap.InjectPair(w.Cluster(s.Steps[0].Action.Clusters()[0]), injectFirst, injectSecond)
+		trap.InjectPair((*cluster.Cluster)(w.Cluster(s.Steps[0].Action.Clusters()[0])), injectFirst, injectSecond)
 	}
 }

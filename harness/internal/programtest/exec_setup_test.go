@@ -67,12 +67,12 @@ func TestSetupKeepsItsKeysAndLeases(t *testing.T) {
 		// Retry until a key is found, because RewritableKey returns none if its read times out.
 		for key == "" {
 			w.Sleep(w.Timing().Observe)
-			key, _ = cluster.RewritableKey(t.Context(), alpha, shop)
+			key, _ = cluster.RewritableKey(t.Context(), (*cluster.Cluster)(alpha), shop)
 		}
 		require.Equal(t, "/shop/a", key)
 
 		w.Inject(fault.LoseLease(alpha))
-		require.False(t, cluster.IsEmpty(t.Context(), alpha, delivery.Range{Key: "/session"}))
+		require.False(t, cluster.IsEmpty(t.Context(), (*cluster.Cluster)(alpha), delivery.Range{Key: "/session"}))
 		w.Skip("done")
 	}}, e)
 	require.Equal(t, "done", r.Cause)
@@ -118,7 +118,7 @@ func TestSetupMayOverwriteAKeyOfTheWorkload(t *testing.T) {
 
 	var value string
 	s := harness.Scenario{Name: "a-test", Clusters: oneMember, Body: func(w *harness.World) {
-		err := w.Cluster("alpha").Ask(t.Context(), func(ctx context.Context, d engine.Direct) error {
+		err := w.Cluster("alpha").Do(t.Context(), func(ctx context.Context, d engine.Direct) error {
 			response, err := d.Get(ctx, "/shop/db")
 			if err == nil {
 				value = string(response.Kvs[0].Value)

@@ -172,7 +172,7 @@ func memberState(r *record.Record, m *harness.Member) MemberState {
 	b := findLast(r.Beliefs, func(b record.Belief) bool { return b.Cluster == clusterName && b.Member == name })
 	st := MemberState{
 		Member: name, Endpoint: m.Endpoint(), Up: b.Member != "" && !b.Down, Believes: b.Leads,
-		Term:    cluster.Term(m), // the record does not follow the term of a follower
+		Term:    cluster.Term((*cluster.Member)(m)), // the record does not follow the term of a follower
 		Watches: []WatchState{}, Faults: []string{},
 	}
 	for _, w := range r.WatchesAt(clusterName, r.End) {

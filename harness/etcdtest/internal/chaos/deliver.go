@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/rpc"
 )
 
@@ -120,7 +119,7 @@ func outlastTimeout(r *Run, m *message) error {
 		return answer
 	}
 
-	end := r.hold(m, cluster.Requests(m.cluster).Timeout())
+	end := r.hold(m, requestsTo(m.cluster).Timeout())
 	err := r.replaceAnswer(answer, m.unlessAbandoned(rpctypes.ErrGRPCTimeout))
 	return r.noteError(end, err)
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 )
 
 // block injects faults that keep requests from reaching etcd, and gives the incident the length of an outage.
@@ -44,7 +43,7 @@ func cutOff(i *incident) error { return i.block(fault.BlackholeManager(i.cluster
 func disconnect(i *incident) error {
 	err := cutOff(i)
 	for _, m := range i.cluster.Members() {
-		cluster.Requests(i.cluster).Disconnect(i.number, m.Name())
+		requestsTo(i.cluster).Disconnect(i.number, m.Name())
 	}
 	return err
 }
@@ -58,19 +57,19 @@ func compacting(begin func(*incident) error) func(*incident) error {
 
 // compact compacts etcd's history. It first writes an unrelated key, so that even a watch that has missed no event cannot resume.
 func compact(i *incident) error {
-	_, err := cluster.Requests(i.cluster).Compact(context.Background())
+	_, err := requestsTo(i.cluster).Compact(context.Background())
 	return err
 }
 
 func endWatches(i *incident) error {
-	for _, w := range cluster.Requests(i.cluster).Watches() {
+	for _, w := range requestsTo(i.cluster).Watches() {
 		w.End()
 	}
 	return nil
 }
 
 func compactWatches(i *incident) error {
-	for _, w := range cluster.Requests(i.cluster).Watches() {
+	for _, w := range requestsTo(i.cluster).Watches() {
 		_ = w.Compact(context.Background()) // fails if the client has closed the watch meanwhile
 	}
 	return nil
@@ -96,7 +95,7 @@ func deleteKeys(i *incident) error {
 	i.run.noteResult(i.event, fmt.Sprintf("only %q", i.key))
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	return i.cluster.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
+	return i.cluster.Do(ctx, func(ctx context.Context, d harness.Direct) error {
 		_, err := d.Delete(ctx, i.key)
 		return err
 	})
@@ -105,7 +104,7 @@ func deleteKeys(i *incident) error {
 func hasLeasedKey(c *harness.Cluster) (found bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	err := c.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
+	err := c.Do(ctx, func(ctx context.Context, d harness.Direct) error {
 		all, err := d.Get(ctx, "", clientv3.WithPrefix())
 		found = err == nil && slices.ContainsFunc(all.Kvs, func(kv *mvccpb.KeyValue) bool { return kv.Lease != 0 })
 		return err
@@ -178,7 +177,7 @@ func (i *incident) isActive() bool {
 // renew renews leases. It returns those that etcd still has, and the longest of their TTLs.
 func (i *incident) renew(ids []int64) (alive []int64, longest time.Duration) {
 	for _, id := range ids {
-		err := i.cluster.Ask(i.run.ctx, func(ctx context.Context, d harness.Direct) error {
+		err := i.cluster.Do(i.run.ctx, func(ctx context.Context, d harness.Direct) error {
 			response, err := d.KeepAliveOnce(ctx, clientv3.LeaseID(id))
 			if err == nil {
 				longest = max(longest, time.Duration(response.TTL)*time.Second)

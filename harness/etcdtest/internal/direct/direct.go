@@ -55,7 +55,7 @@ func (r Router) choose(ctx context.Context) (chosen harness.Direct, err error) {
 
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	err = r.Cluster.Ask(ctx, func(ctx context.Context, d harness.Direct) error {
+	err = r.Cluster.Do(ctx, func(ctx context.Context, d harness.Direct) error {
 		chosen = d
 		// AlarmList goes through raft and changes nothing, so it is a harmless test that the member can commit.
 		_, err := d.AlarmList(ctx)

@@ -104,9 +104,9 @@ func (c *Cluster) ChangePassword(ctx context.Context) error {
 	return c.ExpireTokens(ctx)
 }
 
-// requestChange calls [Cluster.Ask], and prefixes any error with what, a description of the change.
+// requestChange calls [Cluster.Do], and prefixes any error with what, a description of the change.
 func (c *Cluster) requestChange(ctx context.Context, what string, do func(context.Context, engine.Direct) error) error {
-	if err := c.Ask(ctx, do); err != nil {
+	if err := c.Do(ctx, do); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
 	return nil

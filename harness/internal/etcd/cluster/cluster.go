@@ -1,8 +1,8 @@
 // Package cluster implements the etcd clusters of a run: their members, the workload that writes to them, and the ledger that records those
 // writes. Begin with [Cluster], [Workload] and [Ledger].
 //
-// Package harness exposes these types through aliases, so their methods are public API. The package-level functions are for the harness
-// only.
+// Package harness exposes Workload and Ledger through aliases, so their methods are public API. It has its own Cluster and Member, which
+// have only the methods for scenarios, and can be converted to the types of this package.
 package cluster
 
 import (
@@ -272,7 +272,7 @@ func (c *Cluster) AddLearner(ctx context.Context) (promote func(context.Context)
 		c.learners.Add(1)
 	}
 	return func(ctx context.Context) error {
-		err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+		err := c.Do(ctx, func(ctx context.Context, d engine.Direct) error {
 			_, err := d.MemberPromote(ctx, m.Status().ID)
 			if errors.Is(err, rpctypes.ErrMemberNotLearner) {
 				// An earlier attempt has succeeded although it timed out.

@@ -16,10 +16,10 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 )
 
-// Ask runs try with a direct client of a member, which bypasses all network faults, and retries until try succeeds. It begins with the
+// Do runs try with a direct client of a member, which bypasses all network faults, and retries until try succeeds. It begins with the
 // leader, and then also uses the other members. It returns [ErrLeaseLost] if the request's lease is gone, and wraps the last attempt's
 // error if ctx ends first. It gives up once a member has died without a fault. A failed attempt may still have taken effect.
-func (c *Cluster) Ask(ctx context.Context, try func(context.Context, engine.Direct) error) error {
+func (c *Cluster) Do(ctx context.Context, try func(context.Context, engine.Direct) error) error {
 	// Every second attempt goes to a follower, since the leader may carry out a request and be unable to answer. A new leader resets the
 	// count, so that it gets the next attempt.
 	var leader *Member

@@ -131,7 +131,7 @@ func (l *Ledger) rewrite(ctx context.Context, keys []string, n int) (done []stri
 			[]clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(key), ">", 0), clientv3.Compare(clientv3.LeaseValue(key), "=", 0)},
 			[]clientv3.Op{clientv3.OpPut(key, "", clientv3.WithIgnoreValue())}, nil))
 	}
-	_ = l.cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error { // fails only when the run is ending
+	_ = l.cluster.Do(ctx, func(ctx context.Context, d engine.Direct) error { // fails only when the run is ending
 		begun, restores := l.Elapsed(), l.Restores()
 		resp, err := d.Txn(ctx).Then(ops...).Commit()
 		l.mu.Lock()

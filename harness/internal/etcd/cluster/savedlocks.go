@@ -63,7 +63,7 @@ func (s *savedLocks) delete(ctx context.Context, keys []string) {
 	for _, key := range keys {
 		restores := c.ledger.Restores()
 		var resp *clientv3.TxnResponse
-		if c.Ask(ctx, func(ctx context.Context, d engine.Direct) (err error) {
+		if c.Do(ctx, func(ctx context.Context, d engine.Direct) (err error) {
 			resp, err = d.Txn(ctx).If(
 				clientv3.Compare(clientv3.LeaseValue(key), "=", 0), clientv3.Compare(clientv3.Value(key), "=", c.ledger.workload.Keys[key]),
 			).Then(clientv3.OpDelete(key)).Commit()

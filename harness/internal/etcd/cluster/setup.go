@@ -49,7 +49,7 @@ func ProtectSetup(ctx context.Context, c *Cluster, written map[string]string) er
 	request := func(try func(context.Context, engine.Direct) error) error {
 		ctx, cancel := context.WithTimeout(ctx, c.run.Bounds().LostLeader())
 		defer cancel()
-		return c.Ask(ctx, try)
+		return c.Do(ctx, try)
 	}
 
 	page := &clientv3.GetResponse{More: true}

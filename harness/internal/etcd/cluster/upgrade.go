@@ -39,7 +39,7 @@ func (c *Cluster) Upgrade(ctx context.Context, version string) error {
 // few seconds.
 func (c *Cluster) enableDowngrade(ctx context.Context, wanted *semver.Version) error {
 	back, minor := false, fmt.Sprintf("%d.%d.", wanted.Major, wanted.Minor)
-	err := c.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+	err := c.Do(ctx, func(ctx context.Context, d engine.Direct) error {
 		now, err := d.Client.Status(ctx, "")
 		if err != nil {
 			return err

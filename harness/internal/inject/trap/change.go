@@ -153,7 +153,7 @@ func (g *gap) changeOnce(ctx context.Context, keys delivery.Range) (changed reco
 func (t *Trap) keepBusy(ctx context.Context, keys delivery.Range, changed string) error {
 	var other string
 	if keys.End != "" {
-		err := t.Cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+		err := t.Cluster.Do(ctx, func(ctx context.Context, d engine.Direct) error {
 			some, err := d.Get(ctx, max(keys.Key, "\x00"), clientv3.WithRange(keys.End), clientv3.WithKeysOnly(), clientv3.WithLimit(100))
 			if err != nil {
 				return err
@@ -176,7 +176,7 @@ func (t *Trap) keepBusy(ctx context.Context, keys delivery.Range, changed string
 	}
 	t.run().Go(func(context.Context) {
 		runstate.Poll(ctx, t.run().Timing().Load, func() {
-			_ = t.Cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error {
+			_ = t.Cluster.Do(ctx, func(ctx context.Context, d engine.Direct) error {
 				_, err := d.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(other), ">", 0)).
 					Then(clientv3.OpPut(other, "", clientv3.WithIgnoreValue(), clientv3.WithIgnoreLease())).Commit()
 				return err

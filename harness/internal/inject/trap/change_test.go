@@ -10,6 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/trap"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/virtual"
@@ -24,7 +25,7 @@ func TestBusyRangeReportsFailedListing(t *testing.T) {
 		w.Inject(fault.Kill(alpha.Members()[0]))
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		err = trap.KeepBusy(&trap.Trap{Cluster: alpha}, ctx, delivery.Range{Key: "/a/", End: "/a0"}, "/a/changed")
+		err = trap.KeepBusy(&trap.Trap{Cluster: (*cluster.Cluster)(alpha)}, ctx, delivery.Range{Key: "/a/", End: "/a0"}, "/a/changed")
 	}}
 	harness.Execute(t.Context(), virtual.New(t, 1), s, counters.Watching(), harness.Options{})
 	require.ErrorContains(t, err, "list the keys of /a/*")

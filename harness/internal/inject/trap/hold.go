@@ -67,7 +67,7 @@ func (t *Trap) leads(manager int) bool {
 func (t *Trap) eachLease(ctx context.Context, manager int, do func(context.Context, engine.Direct, clientv3.LeaseID) error) {
 	for _, l := range t.requests().Leases() {
 		if l.Manager == manager { // the request fails only if the lease is gone, or ctx has ended
-			_ = t.Cluster.Ask(ctx, func(ctx context.Context, d engine.Direct) error { return do(ctx, d, clientv3.LeaseID(l.ID)) })
+			_ = t.Cluster.Do(ctx, func(ctx context.Context, d engine.Direct) error { return do(ctx, d, clientv3.LeaseID(l.ID)) })
 		}
 	}
 }

@@ -24,7 +24,7 @@ func (t *Trap) LoseLeaseBeforeWrite() {
 	t.catchIf(hasLease, t.Kind.Phrase()+" with a lease", func(c rpc.Call) (any, error) {
 		t.recordHit(grant, "etcd revoked the lease just before one %s", c.Phrase())
 
-		err := t.Cluster.Ask(healed, func(ctx context.Context, d engine.Direct) error {
+		err := t.Cluster.Do(healed, func(ctx context.Context, d engine.Direct) error {
 			return cluster.Revoke(ctx, t.Cluster, d, clientv3.LeaseID(c.Lease))
 		})
 		if err != nil && !errors.Is(err, cluster.ErrLeaseLost) {

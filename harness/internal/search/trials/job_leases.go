@@ -181,7 +181,7 @@ func (j *jobRun) request(c *cluster.Cluster, do func(context.Context, engine.Dir
 	ctx, cancel := context.WithTimeout(j.run.Context, j.run.Bounds().LostLeader())
 	defer cancel()
 
-	if err := c.Ask(ctx, do); err != nil && !errors.Is(err, cluster.ErrLeaseLost) {
+	if err := c.Do(ctx, do); err != nil && !errors.Is(err, cluster.ErrLeaseLost) {
 		j.fail("let the job's leases expire: %w", err)
 	}
 }
