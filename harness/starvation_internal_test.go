@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -28,7 +29,7 @@ func TestOutageWithoutFaultIsStarvation(t *testing.T) {
 		r.Clusters = []record.Cluster{{Name: "alpha"}, {Name: "beta"}}
 		r.Faults = []record.Fault{{From: time.Second, To: -1, Scope: record.Scope{Cluster: test.faulty}}}
 		r.Commits = []record.Commit{{Cluster: "beta", Begun: began, At: began + test.write}}
-		r.ControlReads = []record.ControlRead{
+		r.ControlReads = []disruption.ControlRead{
 			{Cluster: "beta", Sent: began, Answered: -1},
 			{Cluster: "beta", Sent: began + test.outage, Answered: began + test.outage},
 		}

@@ -134,18 +134,18 @@ func (c *plainClient) wasHit(rec *record.Record, f record.Fault) bool {
 	case "DropProgress", "DropProgressRequests":
 		return false // plainClient never requests progress, so these faults cannot hit it.
 	case "DropWatchCreate":
-		return during.sent(record.Watches)
+		return during.sent().watches
 	case "DelayWatch", "SilenceWatch", "WithholdEvents":
 		return during.hadWatch()
 	case "HangApply", "HangDisk", "Isolate", "SlowApply", "SlowDisk": // These faults do not affect an idle connection.
-		return during.hadWatch() || during.targetsLeader() || during.sent(record.Requests)
+		return during.hadWatch() || during.targetsLeader() || during.sent().requests
 	case "Backup", "MoveLeader", "Restore", "RestoreBumped": // These faults affect every later call to the cluster.
 		return slices.ContainsFunc(c.calls, func(call plainCall) bool { return call.isTo(f.Scope.Cluster) && f.From <= call.to })
 	}
 
 	return slices.ContainsFunc(append([]*record.Record{rec}, rec.Others...), func(manager *record.Record) bool {
 		during := faultPeriod{manager, f}
-		return during.hadConnection() || during.sent(record.Dials) || during.targetsLeader()
+		return during.hadConnection() || during.sent().dials || during.targetsLeader()
 	})
 }
 
@@ -175,14 +175,23 @@ func (p faultPeriod) hadWatch() bool {
 }
 
 func (p faultPeriod) hadConnection() bool {
-	return slices.ContainsFunc(p.rec.Connections, func(c record.Connection) bool {
-		return p.targets(c.Cluster, c.Member) && p.overlaps(c.Opened, c.Closed)
-	})
+	for _, c := range p.rec.Connections {
+		if p.targets(c.Cluster, c.Member) && p.overlaps(c.Opened, c.Closed) {
+			return true
+		}
+	}
+	return false
 }
 
-func (p faultPeriod) sent(what record.Sending) bool {
-	return slices.ContainsFunc(p.rec.Traffic, func(t record.Traffic) bool {
+// sent reports which kinds of traffic the client sent to the fault's cluster.
+func (p faultPeriod) sent() (has struct{ dials, watches, requests bool }) {
+	for _, t := range p.rec.Traffic {
 		second := time.Duration(t.Second) * time.Second
-		return t.Cluster == p.fault.Scope.Cluster && t.Of(what) > 0 && p.overlaps(second, second+time.Second)
-	})
+		if t.Cluster == p.fault.Scope.Cluster && p.overlaps(second, second+time.Second) {
+			has.dials = has.dials || t.Dials > 0
+			has.watches = has.watches || t.Watches > 0
+			has.requests = has.requests || t.Requests > 0
+		}
+	}
+	return has
 }

@@ -82,7 +82,7 @@ func announceSaved(out io.Writer, source string, client runner.Client) {
 // announceCommands prints the commands in a program's YAML file, with secrets hidden.
 func announceCommands(out io.Writer, p *config.Program) {
 	fmt.Fprintf(out, "%s will run:\n", p.File)
-	secrets := p.Placeholders().Secrets()
+	secrets := p.Subprocess().Secrets()
 	for _, setting := range append(p.Commands(), [][2]string{
 		{"kube-apiserver", p.APIServer},
 		{"with the variables", strings.Join(slices.Sorted(maps.Keys(p.Env)), ", ")},

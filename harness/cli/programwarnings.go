@@ -20,7 +20,7 @@ func warnAboutProgram(cmd *cobra.Command, client runner.Client, clusters ...stri
 	}
 	warn := func(format string, args ...any) { fmt.Fprintf(cmd.ErrOrStderr(), "warning: "+format+"\n", args...) }
 
-	if warning := p.Placeholders().WithClusters(clusters...).Warning(); warning != "" {
+	if warning := p.Subprocess().WithClusters(clusters...).Warning(); warning != "" {
 		warn("%s", warning)
 	}
 	if p.Probe != "" && strings.TrimSpace(p.Probe) == "" {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -11,7 +12,7 @@ var deleteKeys = define("DeleteKeys",
 	"the client's own keys and locks in the cluster are deleted by hand while its lease stays alive; ends immediately",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		return harness.Plan{
-			Scope: record.Scope{Revokes: true, Harm: record.DeletesKeys},
+			Scope: record.Scope{Revokes: true, Harm: faultkind.DeletesKeys},
 			Do: func(ctx context.Context) (func(context.Context) error, error) {
 				ctx, cancel := context.WithTimeout(ctx, w.Bounds().LostLeader())
 				defer cancel()

@@ -2,12 +2,12 @@ package fault
 
 import (
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 var killManager = defineManagerFault("KillManager",
 	"a client program is killed along with its child processes; healing restarts it",
-	record.EndsClient, (*harness.ManagerProcess).Kill)
+	faultkind.EndsClient, (*harness.ManagerProcess).Kill)
 
 // KillManager kills a manager (numbered from 1). Healing restarts it. Like [Pause], it needs a manager in a separate process.
 func KillManager(manager int) Fault { return Fault{killManager, arguments{manager: manager}} }

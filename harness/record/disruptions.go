@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 // FaultsOn returns the faults that affect this manager's use of the cluster. That includes faults on the manager itself, which affect all
@@ -33,7 +34,7 @@ func (r *Record) Disruptions(cluster string) disruption.Times {
 		}
 		for _, m := range f.Scope.Members {
 			memberFault := disruption.MemberFault{
-				Span: during, Member: m.Member, Delays: f.Scope.Harm.Has(DelaysEvents),
+				Span: during, Member: m.Member, Delays: f.Scope.Harm.Has(faultkind.DelaysEvents),
 				Unreachable: m.Effect&Unreachable != 0, DropsResponses: m.Effect&Silent != 0, Withheld: m.Effect&Withheld != 0,
 			}
 			switch f.Bound.Name {

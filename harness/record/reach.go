@@ -24,7 +24,7 @@ func (r *Record) faultsInReach(cluster string) []Fault {
 // virtual time with a single manager.
 func (r *Record) hasAllDials(cluster string) bool {
 	isAlone := r.Manager == 1 && len(r.Others) == 0
-	isSeen := slices.ContainsFunc(r.Connections, func(c Connection) bool { return c.Cluster == cluster })
+	isSeen := slices.ContainsFunc(r.Connections, func(c delivery.Connection) bool { return c.Cluster == cluster })
 	return r.Timing.Virtual() && isAlone && isSeen
 }
 
@@ -34,6 +34,6 @@ func (r *Record) hasDialed(log *delivery.Log, f Fault) bool {
 	meets := func(cluster, member string, at time.Duration) bool {
 		return f.Touches(cluster, member, 0) && at <= r.Ended(f.To)
 	}
-	hasConnected := slices.ContainsFunc(r.Connections, func(c Connection) bool { return meets(c.Cluster, c.Member, c.Opened) })
+	hasConnected := slices.ContainsFunc(r.Connections, func(c delivery.Connection) bool { return meets(c.Cluster, c.Member, c.Opened) })
 	return hasConnected || slices.ContainsFunc(log.Uses, func(u delivery.Use) bool { return meets(f.Scope.Cluster, u.Member, u.At) })
 }

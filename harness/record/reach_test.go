@@ -14,7 +14,7 @@ func TestUndialedMemberGrantsNoTime(t *testing.T) {
 	const from, to = time.Minute, 2 * time.Minute
 	connect := func(member string, at time.Duration) func(*Record) {
 		return func(r *Record) {
-			r.Connections = append(r.Connections, Connection{Cluster: "alpha", Member: member, Opened: at, Closed: -1})
+			r.Connections = append(r.Connections, delivery.Connection{Cluster: "alpha", Member: member, Opened: at, Closed: -1})
 		}
 	}
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
 // LeaderAt returns the member that a majority of the cluster followed at the given time, or "" if there was no leader.
@@ -118,7 +120,7 @@ func (r *Record) WatchedAt(cluster string, at time.Duration) []string {
 		if w.Cluster != cluster || w.Opened > at {
 			continue
 		}
-		connected := slices.ContainsFunc(r.Connections, func(c Connection) bool {
+		connected := slices.ContainsFunc(r.Connections, func(c delivery.Connection) bool {
 			return c.Cluster == cluster && c.Member == w.Member && c.Opened <= w.Closed && (c.Closed < 0 || c.Closed > at)
 		})
 		if connected && slices.ContainsFunc(r.FaultsOn(cluster), func(f Fault) bool {

@@ -290,7 +290,7 @@ func hitsRequest(rec *record.Record, f record.Fault) bool {
 }
 
 func endsConnection(rec *record.Record, f record.Fault) bool {
-	return slices.ContainsFunc(rec.Connections, func(c record.Connection) bool {
+	return slices.ContainsFunc(rec.Connections, func(c delivery.Connection) bool {
 		ended := c.Opened < f.From && isDuring(rec, f, c.Closed)
 		return ended && hitsMember(f, c.Cluster, c.Member)
 	})
@@ -311,7 +311,7 @@ func managedDuring(rec *record.Record, f record.Fault) bool {
 		return true
 	}
 
-	return slices.ContainsFunc(rec.Traffic, func(t record.Traffic) bool {
+	return slices.ContainsFunc(rec.Traffic, func(t delivery.Traffic) bool {
 		at := time.Duration(t.Second) * time.Second
 		overlaps := f.From < at+time.Second && at <= end
 		dialed := t.Cluster == f.Scope.Cluster && t.Dials > 0

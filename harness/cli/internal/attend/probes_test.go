@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -30,7 +31,7 @@ func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at 
 		for !a.finished() {
 			<-time.After(time.Second / 2)
 			now := a.Now()
-			read, probe := record.ControlRead{Cluster: "etcd", Member: "m1", Sent: now, Answered: now}, record.Probe{From: now, To: now}
+			read, probe := disruption.ControlRead{Cluster: "etcd", Member: "m1", Sent: now, Answered: now}, record.Probe{From: now, To: now}
 			if unread(now) {
 				read.Answered = -1
 			}
@@ -39,7 +40,7 @@ func runProbedSession(t *testing.T, length time.Duration, fails, unread func(at 
 			}
 			if now%time.Second == 0 { // once a second, record a read of m1 and an unanswered read of m2
 				a.ControlRead(read)
-				a.ControlRead(record.ControlRead{Cluster: "etcd", Member: "m2", Sent: now - 900*time.Millisecond, Answered: -1})
+				a.ControlRead(disruption.ControlRead{Cluster: "etcd", Member: "m2", Sent: now - 900*time.Millisecond, Answered: -1})
 			}
 			a.monitors[1].Probe(probe)
 			over, _ := a.tick()

@@ -16,8 +16,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // keyKinds lists the kinds of view entries that attend compares. There is only one: a plain etcd key.
@@ -273,7 +273,7 @@ func (sess *Session) recordedValue(text string) string {
 	if strings.ContainsRune(text, utf8.RuneError) { // also matches invalid UTF-8
 		text = replacementChars.ReplaceAllString(strings.ToValidUTF8(text, "\uFFFD"), "\uFFFD")
 	}
-	normalized := views.Normalize(text)
+	normalized := format.NormalizeValue(text)
 	// A value that contains the login's password is hashed rather than masked, because masking could make different values equal.
 	isShown := sess.Values && text != "" && sess.Login.Hide(normalized) == normalized
 	if isShown {

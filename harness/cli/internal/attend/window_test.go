@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -35,7 +36,7 @@ func TestHarnessStallIsNotChecked(t *testing.T) {
 		close(a.state.loaded)
 		look := func(after time.Duration) {
 			<-time.After(after)
-			a.ControlRead(record.ControlRead{Sent: a.Now(), Answered: a.Now()})
+			a.ControlRead(disruption.ControlRead{Sent: a.Now(), Answered: a.Now()})
 			a.tick()
 		}
 		look(time.Second) // the first tick opens the window

@@ -45,7 +45,7 @@ func TestEveryFieldHasAKeyAndReachesTheProgram(t *testing.T) {
 			require.False(t, value.IsZero(), "harness.Exec.%s needs a row in the options, and its flag in everyFlag", field.Name)
 		}
 	}
-	for field, value := range reflect.ValueOf(p.Placeholders()).Fields() {
+	for field, value := range reflect.ValueOf(p.Subprocess()).Fields() {
 		if field.IsExported() {
 			require.Equal(t, typed.FieldByName(field.Name).Interface(), value.Interface(), field.Name)
 		}

@@ -9,7 +9,6 @@ import (
 	"fmt"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
@@ -26,9 +25,6 @@ type Program struct {
 	// Overrides are the flags that were applied to the file's settings.
 	Overrides []string `json:"-"`
 }
-
-// Placeholders returns p as a [subprocess.Exec], whose methods inspect the placeholders in the commands, such as {alpha}.
-func (p Program) Placeholders() subprocess.Exec { return subprocess.ExecOf(p.Exec) }
 
 // Digest returns a short hash of the settings. It leaves out secrets, since a weak one could be guessed from its hash.
 func (p Program) Digest() string {

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 )
 
 // Views is what a manager in any language serves as JSON at its --view URL: what it believes of each cluster now.
-type Views = views.Views
+type Views = observe.Report
 
 // Promises are what the user declares about a manager in another process, which the lab cannot inspect.
 type Promises struct {
@@ -30,7 +30,7 @@ type Promises struct {
 func awaitView(ctx context.Context, url string, w *harness.Workload, clusters []string, every time.Duration, onError func(error)) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	views.Poll(ctx, url, every, views.Read, func(v Views, err error) {
+	observe.PollReport(ctx, url, every, observe.ReadReport, func(v Views, err error) {
 		if err == nil {
 			err = checkComplete(v, w, clusters)
 		}

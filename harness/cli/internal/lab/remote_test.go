@@ -15,8 +15,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/lab"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/counters"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -31,7 +31,7 @@ func serveView(t testing.TB, manager harness.Manager, fails *atomic.Bool) string
 		}
 		var all lab.Views
 		if v, ok := manager.View("alpha"); ok {
-			one := views.Cluster{Cluster: "alpha", Revision: v.Revision, Facts: map[string]map[string]string{}}
+			one := observe.ClusterReport{Cluster: "alpha", Revision: v.Revision, Facts: map[string]map[string]string{}}
 			for subject, value := range v.Facts {
 				one.Facts[subject.Kind] = map[string]string{subject.Name: value}
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -50,10 +51,10 @@ func TestRestartAllowedOnlySoonAfterFault(t *testing.T) {
 		began := r.Elapsed()
 		// Simulate a control read that takes 3 s without any fault, as it may when the machine's own disk is slow.
 		<-time.After(3 * time.Second)
-		r.Recorder.ControlRead(record.ControlRead{Cluster: "alpha", Member: "m1", Sent: began, Answered: r.Elapsed()})
+		r.Recorder.ControlRead(disruption.ControlRead{Cluster: "alpha", Member: "m1", Sent: began, Answered: r.Elapsed()})
 		require.True(t, may(), "no fault, but the control client could not read")
 		<-time.After(time.Minute)
-		r.Recorder.ControlRead(record.ControlRead{Cluster: "alpha", Member: "m1", Sent: r.Elapsed(), Answered: r.Elapsed()})
+		r.Recorder.ControlRead(disruption.ControlRead{Cluster: "alpha", Member: "m1", Sent: r.Elapsed(), Answered: r.Elapsed()})
 		require.False(t, may())
 	})
 }

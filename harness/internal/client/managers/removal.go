@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -77,8 +78,10 @@ func (m *Manager) leftInUse(c *cluster.Cluster, removed, began time.Duration) []
 
 // usedAfter reports whether a manager had a connection to a cluster after an instant, or tried to get one.
 func usedAfter(r *record.Record, c *cluster.Cluster, at time.Duration) bool {
-	isConnected := func(conn record.Connection) bool { return conn.Cluster == c.Name() && r.Ended(conn.Closed) > at }
-	isLater := func(t record.Traffic) bool { return t.Cluster == c.Name() && time.Duration(t.Second)*time.Second > at }
+	isConnected := func(conn delivery.Connection) bool { return conn.Cluster == c.Name() && r.Ended(conn.Closed) > at }
+	isLater := func(t delivery.Traffic) bool {
+		return t.Cluster == c.Name() && time.Duration(t.Second)*time.Second > at
+	}
 	return slices.ContainsFunc(r.Connections, isConnected) || slices.ContainsFunc(r.Traffic, isLater)
 }
 

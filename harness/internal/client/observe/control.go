@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // This file implements the control client, which measures what a correct client could have known at each moment. It has the manager's
@@ -51,7 +51,7 @@ type ControlClient struct {
 	// Recorder receives the result of each control read. It is normally a [recorder.Recorder].
 	Recorder interface {
 		Now() time.Duration
-		ControlRead(s record.ControlRead)
+		ControlRead(s disruption.ControlRead)
 	}
 
 	// The remaining exported fields are for monitoring external clusters, where the load must be low and the writes are not recorded.
@@ -100,13 +100,13 @@ func (c *ControlClient) Run(ctx context.Context) {
 				c.members[name] = c.connect(ctx, name, config)
 			}
 			s := c.members[name]
-			read := record.ControlRead{Sent: sent}
+			read := disruption.ControlRead{Sent: sent}
 			if slices.Contains(configured, name) {
 				read.Endpoints = len(configured)
 			}
 			c.running.Go(func() { s.read(read) })
 			if needsLease {
-				c.running.Go(func() { s.measure(record.ControlRead{Sent: sent, Lease: true}, s.tryLease) })
+				c.running.Go(func() { s.measure(disruption.ControlRead{Sent: sent, Lease: true}, s.tryLease) })
 			}
 		}
 	})
@@ -216,7 +216,7 @@ func (m *memberClient) matches(c clientv3.Config) bool {
 }
 
 // read makes one linearizable read through the member, and records the result.
-func (m *memberClient) read(read record.ControlRead) {
+func (m *memberClient) read(read disruption.ControlRead) {
 	if m.reading.Swap(true) && m.parent.Sequential {
 		return
 	}
@@ -235,7 +235,7 @@ func (m *memberClient) read(read record.ControlRead) {
 }
 
 // measure sends a request to the member, and records a control read with the time of the answer, or -1 if the request failed.
-func (m *memberClient) measure(read record.ControlRead, request func(context.Context, *clientv3.Client) error) {
+func (m *memberClient) measure(read disruption.ControlRead, request func(context.Context, *clientv3.Client) error) {
 	read.Cluster = m.parent.Cluster
 	read.Member = m.member
 	read.Answered = -1
@@ -354,7 +354,7 @@ func (m *memberClient) watch(client *clientv3.Client, prefix string) {
 			}
 			if n := len(answer.Events); n > 0 && m.ctx.Err() == nil {
 				now := m.parent.Recorder.Now()
-				m.parent.Recorder.ControlRead(record.ControlRead{
+				m.parent.Recorder.ControlRead(disruption.ControlRead{
 					Cluster: m.parent.Cluster, Member: m.member, Sent: now, Answered: now,
 					Revision: answer.Events[n-1].Kv.ModRevision,
 				})

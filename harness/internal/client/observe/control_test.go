@@ -14,17 +14,17 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 )
 
 // readLog is a fake that collects the control client's reads. Its clock, like a real one, never shows the same time twice.
 type readLog struct {
 	now   atomic.Int64
-	reads chan record.ControlRead
+	reads chan disruption.ControlRead
 }
 
-func (r *readLog) Now() time.Duration               { return time.Duration(r.now.Add(1)) }
-func (r *readLog) ControlRead(s record.ControlRead) { r.reads <- s }
+func (r *readLog) Now() time.Duration                   { return time.Duration(r.now.Add(1)) }
+func (r *readLog) ControlRead(s disruption.ControlRead) { r.reads <- s }
 
 var offline = grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed })
 
@@ -48,7 +48,7 @@ func TestLoginIsRetriedBeforeItsTimeout(t *testing.T) {
 					Endpoints: []string{"member:2379"}, Username: "user", Password: "password",
 					DialOptions: []grpc.DialOption{offline, grpc.WithChainUnaryInterceptor(login)},
 				}
-				r := &readLog{reads: make(chan record.ControlRead, 100)}
+				r := &readLog{reads: make(chan disruption.ControlRead, 100)}
 				c := ControlClient{
 					Every: time.Second, Timeout: 4 * time.Second, Recorder: r, Epoch: func() int { return 1 },
 					Members: func(bool) map[string]clientv3.Config { return map[string]clientv3.Config{"m1": member} },
@@ -71,7 +71,7 @@ func TestLoginIsRetriedBeforeItsTimeout(t *testing.T) {
 // that is read last did not respond, the record would show an outage that lasts until the next round.
 func TestReadsOfOneRoundShareSendTime(t *testing.T) {
 	member := clientv3.Config{Endpoints: []string{"member:2379"}, DialOptions: []grpc.DialOption{offline}}
-	r := &readLog{reads: make(chan record.ControlRead)}
+	r := &readLog{reads: make(chan disruption.ControlRead)}
 	w := ControlClient{
 		Every: time.Hour, Timeout: time.Hour, Recorder: r, Epoch: func() int { return 1 },
 		Members: func(bool) map[string]clientv3.Config { return map[string]clientv3.Config{"m1": member, "m2": member} },

@@ -11,10 +11,11 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/proc"
 )
@@ -104,7 +105,7 @@ func (p *Program) handleAuditLine(server *apiserver.Server, line string) {
 
 // controllerWrite converts an audit log entry to a controller write for the record. It adds the object's kind and the times, and marks the
 // write as Foreign if Exec.AnyReplica allows any replica to make it.
-func (p *Program) controllerWrite(server *apiserver.Server, d apiserver.AuditEntry) record.ControllerWrite {
+func (p *Program) controllerWrite(server *apiserver.Server, d apiserver.AuditEntry) audit.Write {
 	ctx, cancel := context.WithTimeout(p.Run.Context, p.Run.Timing().RequestTimeout)
 	defer cancel()
 	server.ResolveKind(ctx, &d)
@@ -114,7 +115,7 @@ func (p *Program) controllerWrite(server *apiserver.Server, d apiserver.AuditEnt
 		byResource, _ := path.Match(pattern, d.Resource+" "+d.Name)
 		return byKind || byResource
 	})
-	return d.ControllerWrite
+	return d.Write
 }
 
 // ListObjects records the objects that exist now, for each resource type of which a replica has created an object.
@@ -154,7 +155,7 @@ func (p *Program) handleLease(d apiserver.AuditEntry) {
 }
 
 // emptyReplicaView stands in for the view of a replica that takes part in the election but reports no view of its own.
-var emptyReplicaView = views.Views{Clusters: []views.Cluster{{Cluster: apiServerCluster}}}
+var emptyReplicaView = observe.Report{Clusters: []observe.ClusterReport{{Cluster: apiServerCluster}}}
 
 // offset converts a clock time to time since the start of the run.
 func (p *Program) offset(at time.Time) time.Duration { return p.Run.Elapsed() - time.Since(at) }
@@ -238,10 +239,10 @@ func (p *Program) earliestSend(arrived time.Time) time.Time {
 
 // readView parses the response from the program's view URL. A controller may serve metrics there instead of JSON. That counts as an empty
 // view, because the audit log already shows everything that the checks need.
-func (p *Program) readView(from io.Reader) (views.Views, error) {
+func (p *Program) readView(from io.Reader) (observe.Report, error) {
 	body := bufio.NewReader(from)
 	if first, _ := body.Peek(1); p.Server == nil || string(first) == "{" {
-		return views.Read(body)
+		return observe.ReadReport(body)
 	}
 	return emptyReplicaView, nil
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 	"github.com/stormwatch/stormwatch/internal/proc"
@@ -38,14 +37,14 @@ func (p *Program) handleLine(line string) {
 			format.Value(p.secrets.Excerpt(line, 0, headLength))))
 		return
 	}
-	if line = text.WithoutEscapes(line); !views.IsView(line) {
+	if line = text.WithoutEscapes(line); !observe.IsReport(line) {
 		p.log(line)
 		return
 	}
 	p.mu.Lock()
 	p.printsViews = true
 	p.mu.Unlock()
-	parsed, err := views.Read(strings.NewReader(line))
+	parsed, err := observe.ReadReport(strings.NewReader(line))
 	p.storeReport(parsed, err)
 	if err != nil {
 		p.rejectReport(err)
@@ -62,7 +61,7 @@ func (p *Program) rejectReport(err error) {
 
 // storeReport stores the views that the program has reported. If err is not nil, the previous views are kept, with that error and unknown
 // health.
-func (p *Program) storeReport(all views.Views, err error) {
+func (p *Program) storeReport(all observe.Report, err error) {
 	p.reportMu.Lock()
 	defer p.reportMu.Unlock()
 	p.mu.Lock()
@@ -118,7 +117,7 @@ func (p *Program) HasReleased() bool {
 }
 
 // convertReport converts the program's report on a cluster to the harness's form, given the previous report.
-func (p *Program) convertReport(c views.Cluster, before report) (report, error) {
+func (p *Program) convertReport(c observe.ClusterReport, before report) (report, error) {
 	w := p.Workload
 	now := report{view: observe.Sample{Revision: c.Revision}, ownKeys: c.Keeps, at: time.Now()}
 	now.since = cmp.Or(before.since, now.at)
@@ -160,7 +159,7 @@ func (p *Program) convertReport(c views.Cluster, before report) (report, error) 
 
 // dropSetupKeys removes from a view the keys that the setup command wrote. The workload has no commits for these keys, so the checks would
 // report their values as invented, and the values may be secrets.
-func (p *Program) dropSetupKeys(view views.Cluster) {
+func (p *Program) dropSetupKeys(view observe.ClusterReport) {
 	for _, c := range p.Clusters {
 		if c.Name() != view.Cluster {
 			continue

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/internal/proc"
 )
 
@@ -18,7 +18,7 @@ func (p *Program) pollView(ctx context.Context, e Exec) {
 		answered(0)
 		answered = p.Run.Recorder.Prompt()
 	}})
-	views.Poll(ctx, e.View, p.Run.Timing().Observe, p.readView, func(all views.Views, err error) {
+	observe.PollReport(ctx, e.View, p.Run.Timing().Observe, p.readView, func(all observe.Report, err error) {
 		answered(0)
 		answered = func(time.Duration) {}
 		p.storeReport(all, err)
@@ -34,7 +34,7 @@ func (p *Program) pollCommand(ctx context.Context, e Exec) {
 		process, err := proc.Start(options)
 		if err != nil {
 			answered(0)
-			p.storeReport(views.Views{}, err)
+			p.storeReport(observe.Report{}, err)
 			return
 		}
 		select {

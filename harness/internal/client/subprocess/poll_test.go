@@ -16,8 +16,8 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -31,7 +31,7 @@ func TestTrafficDuringEachKindOfQueryIsPrompted(t *testing.T) {
 			p := &Program{Run: r, Recorder: r.Recorder, Workload: &cluster.Workload{}, Log: zap.NewNop(), changed: make(chan struct{})}
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
-			dial := func() { r.Recorder.Sent("alpha", record.Dials); stop() }
+			dial := func() { r.Recorder.Sent("alpha", delivery.Dials); stop() }
 			if kind == "view" {
 				service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { dial() }))
 				defer service.Close()

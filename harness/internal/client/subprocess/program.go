@@ -15,12 +15,12 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/proc"
 	"github.com/stormwatch/stormwatch/internal/redact"
@@ -144,7 +144,7 @@ var unbuffered = []string{"PYTHONUNBUFFERED=1"}
 // flushChecker returns a function that checks whether a program flushes the lines that are judged: its views, and the lines of
 // Exec.Works. A program that prints only a log may buffer it.
 func (p *Program) flushChecker() func(read []byte) {
-	blocks, calm := views.NewBufferDetector(time.Now()), p.Run.Bounds().DeliveryTime()
+	blocks, calm := observe.NewBufferDetector(time.Now()), p.Run.Bounds().DeliveryTime()
 	return func(read []byte) {
 		p.mu.Lock()
 		isJudged := p.printsViews || p.Exec.Works != ""

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
@@ -67,7 +67,9 @@ func TestOnlyFactsOutsideTheWorkloadAreHidden(t *testing.T) {
 		Facts: func(map[string]string) cluster.Facts { return nil },
 	}
 	p := Program{Workload: w, secrets: redact.SecretsIn(w.Keys)}
-	now, err := p.convertReport(views.Cluster{Facts: map[string]map[string]string{"key": {"/db": "long-secret", "/copy": "long-secret"}}},
+	now, err := p.convertReport(observe.ClusterReport{Facts: map[string]map[string]string{"key": {
+		"/db": "long-secret", "/copy": "long-secret",
+	}}},
 		report{})
 	require.NoError(t, err)
 	require.EqualValues(t, map[record.Subject]string{loaded: redact.Hidden, written: "long-secret"}, now.view.Facts)

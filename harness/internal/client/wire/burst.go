@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Messages take no virtual time, so a client that sends nonstop would stop the clock. Once a client has sent burst messages at one instant,
@@ -38,7 +37,7 @@ func (l *burstLimiter) tooMany(now time.Duration) bool {
 
 // recordSend records that a client is about to send something. After a burst it blocks for a moment, even if the client has canceled the
 // call.
-func (w *Wire) recordSend(what record.Sending, method string) {
+func (w *Wire) recordSend(what delivery.Sending, method string) {
 	w.Recorder.Sent(w.Cluster, what, path.Base(method))
 	held := w.burstPause()
 	w.log(func(l *delivery.Log) { l.RecordSend(int(what), held) })

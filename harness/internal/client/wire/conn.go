@@ -10,7 +10,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/inject/link"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // DialContext connects a client in this process to the address of a member.
@@ -21,7 +20,7 @@ func (w *Wire) DialContext(ctx context.Context, address string) (net.Conn, error
 // Connect records a connection attempt to a member's address, calls dial, and puts the connection on the manager's own link. While a
 // failpoint holds new connections, it blocks until done is closed.
 func (w *Wire) Connect(address string, done <-chan struct{}, dial func() (net.Conn, error)) (net.Conn, error) {
-	w.recordSend(record.Dials, "dial")
+	w.recordSend(delivery.Dials, "dial")
 	member := w.At(address)
 	use := func() { w.log(func(l *delivery.Log) { l.RecordUse(member) }) }
 	use()

@@ -19,7 +19,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
-	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
@@ -29,9 +28,9 @@ func (w *Wire) Request(r *http.Request) {
 	if !strings.HasPrefix(r.URL.Path, "/v3") {
 		return
 	}
-	what := record.Requests
+	what := delivery.Requests
 	if strings.HasSuffix(r.URL.Path, "/watch") {
-		what = record.Watches
+		what = delivery.Watches
 	}
 	w.recordSend(what, r.URL.Path)
 	if w.Manager > 0 {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -39,7 +40,7 @@ func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
 		}
 	}
 	connect := func(w *Wire) {
-		w.Recorder.Look(func(r *record.Record) { r.Connections = append(r.Connections, record.Connection{}) })
+		w.Recorder.Look(func(r *record.Record) { r.Connections = append(r.Connections, delivery.Connection{}) })
 	}
 
 	for name, c := range map[string]struct {
@@ -96,7 +97,7 @@ func TestOneKeyUnderEverNewLeasesIsSlowedDownUntilItPauses(t *testing.T) {
 		w.Recorder.ManagerStarted()
 		put := func(key string, lease int) time.Duration {
 			began := time.Now()
-			w.recordSend(record.Requests, pb.KV_Put_FullMethodName)
+			w.recordSend(delivery.Requests, pb.KV_Put_FullMethodName)
 			w.paceStorm(&pb.PutRequest{Key: []byte(key), Lease: int64(lease)})
 			return time.Since(began)
 		}

@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // watchStream is a stream of watches. It counts what the client sends on it, and checks the responses against etcd's watch guarantees.
@@ -47,9 +46,9 @@ func OfNothing(create *pb.WatchCreateRequest) bool {
 
 // SendMsg sends a request.
 func (s *watchStream) SendMsg(m any) error {
-	what := record.Requests
+	what := delivery.Requests
 	if create := s.onSend(m); create != nil && !OfNothing(create) {
-		what = record.Watches
+		what = delivery.Watches
 	}
 	s.caller.recordSend(what, pb.Watch_Watch_FullMethodName)
 	return s.ClientStream.SendMsg(m)
@@ -223,7 +222,7 @@ func (s *watchStream) deliver(w *watch, r *pb.WatchResponse) {
 	}
 	for _, problem := range w.check(r) {
 		member := s.caller.Named(r.GetHeader().GetMemberId())
-		s.caller.Recorder.Broken(record.Broken{Cluster: s.caller.Cluster, Member: member, Key: w.key, Opened: w.opened, Problem: problem})
+		s.caller.Recorder.Broken(delivery.Broken{Cluster: s.caller.Cluster, Member: member, Key: w.key, Opened: w.opened, Problem: problem})
 	}
 }
 

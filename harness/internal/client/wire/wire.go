@@ -137,7 +137,7 @@ func (w *Wire) InterceptUnary(
 	}
 
 	w.log(func(l *delivery.Log) { l.RecordAttempt(path.Base(method), response) })
-	w.recordSend(record.Requests, method)
+	w.recordSend(delivery.Requests, method)
 	w.recordUnknownCall(method)
 	// A LeaseRevoke whose context has already ended is never sent, so it does not count as an attempt to revoke the lease.
 	if _, revokes := request.(*pb.LeaseRevokeRequest); !revokes || ctx.Err() == nil {
@@ -232,7 +232,7 @@ func (w *Wire) InterceptStream(
 	call.end(err != nil)
 	switch {
 	case err != nil:
-		w.recordSend(record.Requests, method)
+		w.recordSend(delivery.Requests, method)
 		return nil, err
 	case method == pb.Watch_Watch_FullMethodName:
 		sent, _ := metadata.FromOutgoingContext(ctx)
@@ -254,7 +254,7 @@ type requestStream struct {
 
 // SendMsg counts and sends a message.
 func (s *requestStream) SendMsg(m any) error {
-	s.caller.recordSend(record.Requests, s.method)
+	s.caller.recordSend(delivery.Requests, s.method)
 	if read, ok := m.(*pb.RangeRequest); ok {
 		s.rangeRequest.Store(read)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -20,7 +21,7 @@ type row struct {
 
 type (
 	effects   = map[record.Effect]condition
-	harms     = map[point.Kind]record.Harm
+	harms     = map[point.Kind]faultkind.Harm
 	condition = func(bound.Timing, point.Decision) bool
 )
 
@@ -31,7 +32,7 @@ var rows = map[point.Name]row{
 	point.Apply:   {effects: effects{record.Crippled: stops}},
 	point.Resolve: {
 		effects: effects{record.Unreachable: outlastsRequest},
-		harms:   harms{point.Refuse: record.BreaksName, point.Hang: record.BreaksName},
+		harms:   harms{point.Refuse: faultkind.BreaksName, point.Hang: faultkind.BreaksName},
 	},
 	point.ClientAccept: {effects: effects{record.Unreachable: outlastsRequest}},
 	point.ClientRead:   {effects: effects{record.Unreachable: outlastsRequest, record.Silent: stopsSilently}, slows: true},
@@ -40,22 +41,22 @@ var rows = map[point.Name]row{
 		// Only dropped progress requests count as Silent. Defragment delays them too and is also Unreachable, and the two effects together
 		// would be taken for a dead connection.
 		effects: effects{record.Silent: drops},
-		harms:   harms{point.Drop: record.DropsProgress},
+		harms:   harms{point.Drop: faultkind.DropsProgress},
 	},
-	point.ProgressResponse: {effects: effects{record.Silent: always}, harms: harms{point.Drop: record.DropsProgress}},
+	point.ProgressResponse: {effects: effects{record.Silent: always}, harms: harms{point.Drop: faultkind.DropsProgress}},
 	point.WatchEvent: {
 		effects: effects{record.Withheld | record.Behind: always}, // both flags, because users' code may test either
-		harms:   harms{point.Delay: record.DelaysEvents},
+		harms:   harms{point.Delay: faultkind.DelaysEvents},
 	},
-	point.WatchCreate:    {effects: effects{record.Withheld: outlastsRequest}, harms: harms{point.Drop: record.DropsNewWatches}},
-	point.LeaseKeepAlive: {harms: harms{point.Drop: record.DropsRenewals}},
+	point.WatchCreate:    {effects: effects{record.Withheld: outlastsRequest}, harms: harms{point.Drop: faultkind.DropsNewWatches}},
+	point.LeaseKeepAlive: {harms: harms{point.Drop: faultkind.DropsRenewals}},
 	"peer-send":          {harms: cutsPeers, slows: true},
 	"peer-recv":          {harms: cutsPeers, slows: true},
-	"unary":              {effects: effects{record.Unreachable: outlastsRequest}, harms: harms{point.Drop: record.DropsResponses}},
+	"unary":              {effects: effects{record.Unreachable: outlastsRequest}, harms: harms{point.Drop: faultkind.DropsResponses}},
 	"request":            {}, // the faults on single requests set their scope themselves
 }
 
-var cutsPeers = harms{point.Drop: record.CutsPeers, point.Hang: record.CutsPeers, point.Reset: record.CutsPeers}
+var cutsPeers = harms{point.Drop: faultkind.CutsPeers, point.Hang: faultkind.CutsPeers, point.Reset: faultkind.CutsPeers}
 
 func rowOf(n point.Name) row {
 	base, _, _ := strings.Cut(string(n), "/")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -20,7 +21,7 @@ type Switch struct {
 func ScopeOf(b bound.Bounds, switches []Switch, s record.Scope) record.Scope {
 	hasOnlySwitches := len(switches) > 0 && len(s.Members) == 0
 	if hasOnlySwitches && !slices.ContainsFunc(switches, doesMoreThanDisconnect) {
-		s.Harm |= record.OnlyDisconnects
+		s.Harm |= faultkind.OnlyDisconnects
 	}
 
 	for _, one := range switches {

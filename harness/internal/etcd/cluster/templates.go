@@ -9,8 +9,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/internal/model/views"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
@@ -34,13 +34,13 @@ func (t Template) Fill(i int) string {
 	return strings.NewReplacer("{n}", strconv.Itoa(i%MaxN+1), "{id}", strconv.Itoa(t.FirstID+i%idsPerKey)).Replace(t.Value)
 }
 
-// normalizedValue returns the template's value as [views.Normalize] spells it, with its placeholders. Two unlikely numbers stand in for the
-// placeholders meanwhile, because {"id": {id}} is not JSON. A filled value would not do: if hunter1 became a secret, then hunter2 and
-// hunter12 would both be recorded as ***2.
+// normalizedValue returns the template's value as [format.NormalizeValue] spells it, with its placeholders. Two unlikely numbers stand in
+// for the placeholders meanwhile, because {"id": {id}} is not JSON. A filled value would not do: if hunter1 became a secret, then hunter2
+// and hunter12 would both be recorded as ***2.
 func (t Template) normalizedValue() string {
 	const n, id = "918273645501", "918273645502"
 	filled := strings.NewReplacer("{n}", n, "{id}", id).Replace(t.Value)
-	return strings.NewReplacer(n, "{n}", id, "{id}").Replace(views.Normalize(filled))
+	return strings.NewReplacer(n, "{n}", id, "{id}").Replace(format.NormalizeValue(filled))
 }
 
 // Subject returns the name of the view's entry that holds the value of the template's key.
@@ -63,7 +63,9 @@ const OwnWorkload = "own"
 
 // RecordedValue returns the form in which the record holds a value of a template's key: normalized, and without the templates' secrets.
 // Commits and views must both have this form, because the checks compare them.
-func RecordedValue(w *Workload, value string) string { return w.secrets.Hide(views.Normalize(value)) }
+func RecordedValue(w *Workload, value string) string {
+	return w.secrets.Hide(format.NormalizeValue(value))
+}
 
 // FromTemplates returns a workload that keeps writing new values to keys. It sets each FirstID.
 func FromTemplates(templates []Template) *Workload {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 )
 
 // The harness decides how often it probes a manager and how many updates it writes. The manager is not to blame for the etcd traffic that
@@ -21,7 +21,7 @@ func (t *tenure) causedTraffic(what trafficKind, sent []int) []int {
 	caused := make([]int, len(sent))
 	copy(caused, t.perSecond(t.Prompted, what))
 	// The budget for watches already allows one new watch per update, so updates must not be counted again.
-	if what.Sending == record.Watches {
+	if what.Sending == delivery.Watches {
 		return caused
 	}
 	own := make([]int, len(sent))

@@ -3,6 +3,7 @@ package check
 import (
 	"testing"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -20,7 +21,7 @@ func updates(from, to, n, dials int) event {
 
 func prompted(second, dials int) event {
 	return func(r *record.Record) {
-		r.Prompted = append(r.Prompted, record.Traffic{Cluster: "alpha", Second: second, Dials: dials})
+		r.Prompted = append(r.Prompted, delivery.Traffic{Cluster: "alpha", Second: second, Dials: dials})
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -68,16 +70,16 @@ func (o Gentleness) judge(m *manager) []record.Verdict {
 
 // trafficKind is a kind of traffic and its budget.
 type trafficKind struct {
-	record.Sending
+	delivery.Sending
 	name    string
 	rule    string
 	allowed func(b bound.Budgets, calm bool) int
 }
 
 var trafficKinds = []trafficKind{
-	{record.Dials, "dials", rule.TooManyDials, bound.Budgets.Dials},
-	{record.Watches, "created watches", rule.TooManyWatches, bound.Budgets.Watches},
-	{record.Requests, "requests", rule.TooManyRequests, bound.Budgets.Requests},
+	{delivery.Dials, "dials", rule.TooManyDials, bound.Budgets.Dials},
+	{delivery.Watches, "created watches", rule.TooManyWatches, bound.Budgets.Watches},
+	{delivery.Requests, "requests", rule.TooManyRequests, bound.Budgets.Requests},
 }
 
 // A window is the traffic of one kind that the manager sent in one [bound.Bounds.Window], together with its budget.
@@ -125,19 +127,19 @@ func (t *tenure) countsPerSecond(what trafficKind) []int { return t.perSecond(t.
 
 // ownTraffic returns the manager's traffic, followed by an entry of minus one request for each retry that clientv3 made by default. The
 // manager's code does not pace those retries. With three members, clientv3 repeats one failing read about 80 times a second.
-func (t *tenure) ownTraffic() []record.Traffic {
+func (t *tenure) ownTraffic() []delivery.Traffic {
 	log := t.DeliveryLog(t.cluster)
 	if log == nil {
 		return t.Traffic
 	}
 	traffic := slices.Clip(t.Traffic)
 	for _, r := range log.Retries {
-		traffic = append(traffic, record.Traffic{Cluster: t.cluster, Second: int(r.At / time.Second), Method: r.Method, Requests: -1})
+		traffic = append(traffic, delivery.Traffic{Cluster: t.cluster, Second: int(r.At / time.Second), Method: r.Method, Requests: -1})
 	}
 	return traffic
 }
 
-func (t *tenure) perSecond(traffic []record.Traffic, what trafficKind) []int {
+func (t *tenure) perSecond(traffic []delivery.Traffic, what trafficKind) []int {
 	var counts []int
 	for _, sent := range traffic {
 		if sent.Cluster != t.cluster {
@@ -229,7 +231,7 @@ func (t *tenure) budgetViolation(w window) violation {
 // topMethod returns a clause that names the gRPC method that the manager called most often in the window. It returns "" for a window of
 // dials or watches.
 func (t *tenure) topMethod(w window) string {
-	if w.kind.Sending != record.Requests {
+	if w.kind.Sending != delivery.Requests {
 		return ""
 	}
 	calls, most := map[string]int{}, ""
@@ -257,7 +259,7 @@ func (t *tenure) deadConnections() (wrong []violation) {
 		}
 		waits := slices.Clone(conn.Waits)
 		if conn.Since >= 0 {
-			waits = append(waits, record.Silence{From: conn.Since, To: t.Ended(conn.Closed)})
+			waits = append(waits, disruption.Span{From: conn.Since, To: t.Ended(conn.Closed)})
 		}
 		for _, wait := range waits {
 			for _, cut := range t.times.Cut {

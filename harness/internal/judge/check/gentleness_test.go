@@ -5,13 +5,14 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // traffic adds the dials, created watches and reads that the manager sent in one second of the run.
 func traffic(cluster string, second, dials, watches, reads int) event {
 	return func(r *record.Record) {
-		r.Traffic = append(r.Traffic, record.Traffic{
+		r.Traffic = append(r.Traffic, delivery.Traffic{
 			Cluster: cluster, Second: second, Method: "Range", Dials: dials, Watches: watches, Requests: reads,
 		})
 	}
@@ -243,9 +244,9 @@ func TestTrafficWindowFollowsBackoffCap(t *testing.T) {
 // waited for a response on the connection.
 func connection(cluster string, opened, closed float64, waits ...float64) event {
 	return func(r *record.Record) {
-		c := record.Connection{Cluster: cluster, Member: "m1", Opened: at(opened), Closed: at(closed), Since: -1}
+		c := delivery.Connection{Cluster: cluster, Member: "m1", Opened: at(opened), Closed: at(closed), Since: -1}
 		for i := 0; i < len(waits); i += 2 {
-			c.Waits = append(c.Waits, record.Silence{From: at(waits[i]), To: at(waits[i+1])})
+			c.Waits = append(c.Waits, disruption.Span{From: at(waits[i]), To: at(waits[i+1])})
 		}
 		r.Connections = append(r.Connections, c)
 	}

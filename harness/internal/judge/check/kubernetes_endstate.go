@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -78,7 +79,7 @@ func revertingWrites(managers []*manager) (harm []objects.Violation) {
 	for _, l := range lateWrites(managers, ownerships(managers)) {
 		for _, d := range l.writer.Kubernetes.Writes {
 			what := fmt.Sprintf("set %s of %s back to an earlier value", d.Undoes, d.Object)
-			if d.Did != record.Changed {
+			if d.Did != audit.Changed {
 				what = d.Did + " " + d.Object
 			}
 			deposed := l.since.owner != l.writer && l.since.From < d.Done && d.At <= l.writes[len(l.writes)-1].At

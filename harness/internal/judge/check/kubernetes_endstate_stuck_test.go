@@ -7,18 +7,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // setStatus makes the controller write the status of a parent object.
 func setStatus(when float64, name, status string) event {
-	return objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: "Database", Content: 1, Status: status})
+	return objectWrite(when, audit.Changed, name, audit.Write{Resource: "Database", Content: 1, Status: status})
 }
 
 // annotated makes the harness annotate a parent object at 151 s, to trigger a reconcile. finalizers are those that the object has at 152 s.
 func annotated(name, finalizers string) event {
-	return objectWrite(151, record.Annotated, name, record.ControllerWrite{
+	return objectWrite(151, audit.Annotated, name, audit.Write{
 		Resource: "Database", Foreign: true, Done: at(152), Finalizers: finalizers, Terminating: name == "a",
 	})
 }
@@ -44,11 +45,11 @@ func TestParentsMustNotFailForGood(t *testing.T) {
 		var writes events
 		for name := range strings.SplitSeq(parents, "") {
 			writes = append(writes,
-				objectWrite(40, record.Changed, name+"1", record.ControllerWrite{Foreign: true, Owner: name, Status: status}))
+				objectWrite(40, audit.Changed, name+"1", audit.Write{Foreign: true, Owner: name, Status: status}))
 		}
 		return all(writes...)
 	}
-	relabeled := record.ControllerWrite{Resource: "Database", Foreign: true, Content: 1, Metadata: 7, Status: "phase Pending"}
+	relabeled := audit.Write{Resource: "Database", Foreign: true, Content: 1, Metadata: 7, Status: "phase Pending"}
 	var victims events
 	for _, name := range []string{"p", "q", "r", "s", "t", "u", "v"} {
 		victims = append(victims, parent(21, name, 1), child(22, name+"1"), setStatus(23, name, "phase Failed"))
@@ -106,7 +107,7 @@ func TestParentsMustNotFailForGood(t *testing.T) {
 			ready, events{failed, kubelet("abcdx", "Ready"), end}, fail, "Database x",
 		},
 		"passes if the failed parent has different labels from the others": {
-			ready, events{failed, objectWrite(20, record.Changed, "x", relabeled), end}, pass, "",
+			ready, events{failed, objectWrite(20, audit.Changed, "x", relabeled), end}, pass, "",
 		},
 		"is not tested if fewer than 5 other parents have the same spec": {ready[8:], events{failed, end}, skip, "no 5 objects"},
 	})
@@ -118,13 +119,13 @@ func TestParentsMustNotFailForGood(t *testing.T) {
 // finalized creates a parent object and gives it the finalizer f, which keeps the object from being removed after its deletion.
 func finalized(when float64, name string) event {
 	return all(parent(when, name, 1),
-		objectWrite(when+0.1, record.Changed, name, record.ControllerWrite{Resource: "Database", Finalizers: "f"}))
+		objectWrite(when+0.1, audit.Changed, name, audit.Write{Resource: "Database", Finalizers: "f"}))
 }
 
 // deleting makes another client delete a parent object that still has its finalizer.
 func deleting(when float64, name string) event {
 	return func(r *record.Record) {
-		objectWrite(when, record.Deleted, name, record.ControllerWrite{
+		objectWrite(when, audit.Deleted, name, audit.Write{
 			Resource: "Database", Foreign: true, Finalizers: "f", Terminating: true,
 		})(r)
 		r.Kubernetes.Writes[len(r.Kubernetes.Writes)-1].UID = name
@@ -133,7 +134,7 @@ func deleting(when float64, name string) event {
 
 // released makes the controller remove the finalizer of a deleted parent object.
 func released(when float64, name string) event {
-	return objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: "Database", Terminating: true})
+	return objectWrite(when, audit.Changed, name, audit.Write{Resource: "Database", Terminating: true})
 }
 
 func TestFinalizersMustNotBeForgotten(t *testing.T) {
@@ -182,7 +183,7 @@ func TestFinalizersMustNotBeForgotten(t *testing.T) {
 
 // cronLike creates a parent object of the given resource that gets another child every 10 s, as a CronJob does.
 func cronLike(resource string) event {
-	history := []event{objectWrite(1, record.Created, "z", record.ControllerWrite{Resource: resource, Foreign: true, Content: 9})}
+	history := []event{objectWrite(1, audit.Created, "z", audit.Write{Resource: resource, Foreign: true, Content: 9})}
 	for when := 9.0; when < 150; when += 10 {
 		history = append(history, child(when, fmt.Sprint("z", when)))
 	}
@@ -192,7 +193,7 @@ func cronLike(resource string) event {
 
 func TestGrowthDelaysOnlyItsOwnResource(t *testing.T) {
 	type events = []event
-	queued := all(objectWrite(40, record.Created, "q", record.ControllerWrite{Resource: "Schedule", Foreign: true}), child(140, "q1"))
+	queued := all(objectWrite(40, audit.Created, "q", audit.Write{Resource: "Schedule", Foreign: true}), child(140, "q1"))
 	checkEndState(t, "unfinished", map[string]endStateCase{
 		"fails for a missing child while a parent of another resource keeps getting children": {
 			unfinishedParent, events{cronLike("Schedule")}, fail, "Database b",

@@ -7,38 +7,39 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // objectWrite adds a write to a Kubernetes object. The object's name also serves as its UID.
-func objectWrite(when float64, verb, name string, d record.ControllerWrite) event {
+func objectWrite(when float64, verb, name string, d audit.Write) event {
 	d.Cluster, d.At, d.Did, d.Object, d.Name = "alpha", at(when), verb, name, name
 	if d.Resource != "" {
 		d.Object = d.Resource + " " + name
 	}
 	d.Done = max(d.Done, d.At)
-	if verb != record.Deleted {
+	if verb != audit.Deleted {
 		d.UID = name
 	}
 	return func(r *record.Record) { r.Kubernetes.Writes = append(r.Kubernetes.Writes, d) }
 }
 
 func parent(when float64, name string, spec uint64) event {
-	return objectWrite(when, record.Created, name, record.ControllerWrite{Resource: "Database", Foreign: true, Content: spec})
+	return objectWrite(when, audit.Created, name, audit.Write{Resource: "Database", Foreign: true, Content: spec})
 }
 
 func editParent(when float64, name string, spec uint64) event {
-	return objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: "Database", Foreign: true, Content: spec})
+	return objectWrite(when, audit.Changed, name, audit.Write{Resource: "Database", Foreign: true, Content: spec})
 }
 
 func deleteParent(when float64, name string) event {
-	return objectWrite(when, record.Deleted, name, record.ControllerWrite{Resource: "Database", Foreign: true})
+	return objectWrite(when, audit.Deleted, name, audit.Write{Resource: "Database", Foreign: true})
 }
 
 // child makes the controller create a child object. The first letter of the name is the child's parent, so b1 belongs to b.
 func child(when float64, name string) event {
-	return objectWrite(when, record.Created, name, record.ControllerWrite{Owner: name[:1]})
+	return objectWrite(when, audit.Created, name, audit.Write{Owner: name[:1]})
 }
 
 // killedAt20 makes the manager a replica of a Kubernetes controller, and gives that replica a fault from 20 s to 24 s.
@@ -63,17 +64,17 @@ func listedAt(when float64, gone ...string) event {
 			return
 		}
 		endsAt(when)(r)
-		last := map[string]record.ControllerWrite{}
-		for _, d := range slices.SortedStableFunc(slices.Values(r.Kubernetes.Writes), func(a, b record.ControllerWrite) int {
+		last := map[string]audit.Write{}
+		for _, d := range slices.SortedStableFunc(slices.Values(r.Kubernetes.Writes), func(a, b audit.Write) int {
 			return int(a.Done - b.Done)
 		}) {
-			if d.UID != "" || d.Did == record.Deleted {
+			if d.UID != "" || d.Did == audit.Deleted {
 				last[d.Name] = d
 			}
 		}
 		for _, name := range slices.Sorted(maps.Keys(last)) {
 			if d := last[name]; d.UID != "" && (!d.Terminating || d.Finalizers != "") && !slices.Contains(gone, name) {
-				d.Did, d.Foreign, d.At, d.Done = record.Found, true, at(when), at(when)
+				d.Did, d.Foreign, d.At, d.Done = audit.Found, true, at(when), at(when)
 				r.Kubernetes.Writes = append(r.Kubernetes.Writes, d)
 			}
 		}
@@ -113,7 +114,7 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 		},
 		"fails and names the child whose delayed creation completed second": {
 			twins[:4],
-			events{objectWrite(21.5, record.Created, "b0", record.ControllerWrite{Owner: "b", Done: at(30)})},
+			events{objectWrite(21.5, audit.Created, "b0", audit.Write{Owner: "b", Done: at(30)})},
 			fail,
 			"created b0",
 		},
@@ -134,11 +135,11 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 			twins, events{child(30, "a2")}, skip, "no Database with the same spec",
 		},
 		"passes if the first child was deleted before the second was created": {
-			twins, events{objectWrite(23, record.Deleted, "b1", record.ControllerWrite{})}, pass, "",
+			twins, events{objectWrite(23, audit.Deleted, "b1", audit.Write{})}, pass, "",
 		},
 		"passes if another client changed the first child before the second was created": {
 			twins,
-			events{objectWrite(23, record.Changed, "b1", record.ControllerWrite{Foreign: true, Owner: "b"})},
+			events{objectWrite(23, audit.Changed, "b1", audit.Write{Foreign: true, Owner: "b"})},
 			pass,
 			"",
 		},
@@ -152,7 +153,7 @@ func TestDuplicatesAreComparedBySpec(t *testing.T) {
 func TestDuplicatesMustRaiseTheTotal(t *testing.T) {
 	type events = []event
 	updated := func(when float64, name string) event {
-		return objectWrite(when, record.Created, name, record.ControllerWrite{Owner: name[:1], Content: 2})
+		return objectWrite(when, audit.Created, name, audit.Write{Owner: name[:1], Content: 2})
 	}
 
 	// The parents a to e get one child for their first spec, and another for their second spec. The parent x is edited during the fault, so
@@ -181,9 +182,9 @@ func TestDuplicatesMustRaiseTheTotal(t *testing.T) {
 }
 
 func TestEachKindOfParentHasItsVerdict(t *testing.T) {
-	cache := record.ControllerWrite{Resource: "Cache", Foreign: true, Content: 9}
+	cache := audit.Write{Resource: "Cache", Foreign: true, Content: 9}
 	databases := all(parent(1, "a", 1), parent(21, "b", 1))
-	caches := all(objectWrite(1, record.Created, "c", cache), objectWrite(21, record.Created, "d", cache))
+	caches := all(objectWrite(1, audit.Created, "c", cache), objectWrite(21, audit.Created, "d", cache))
 	children := all(child(2, "a1"), child(22, "b1"), child(25, "b2"), child(2, "c1"), child(22, "d1"), child(25, "d2"))
 
 	verdicts := JudgeBy(run(killedAt20, databases, caches, children, listedAt(150)), EndState{})
@@ -198,13 +199,13 @@ func TestEachKindOfParentHasItsVerdict(t *testing.T) {
 func TestAdoptedObjectsMustNotBeDeleted(t *testing.T) {
 	type events = []event
 	orphan := func(when float64, name string) event {
-		return objectWrite(when, record.Created, name, record.ControllerWrite{Foreign: true})
+		return objectWrite(when, audit.Created, name, audit.Write{Foreign: true})
 	}
 	adopts := func(when float64, name string) event {
-		return objectWrite(when, record.Changed, name, record.ControllerWrite{Foreign: true, Owner: "a"})
+		return objectWrite(when, audit.Changed, name, audit.Write{Foreign: true, Owner: "a"})
 	}
 	deletes := func(when float64, name string) event {
-		return objectWrite(when, record.Deleted, name, record.ControllerWrite{})
+		return objectWrite(when, audit.Deleted, name, audit.Write{})
 	}
 	adoption := events{parent(1, "a", 1), orphan(4, "y"), adopts(21, "y"), orphan(2, "x"), adopts(3, "x"), deletes(25, "y")}
 	checkEndState(t, "deletes what was adopted", map[string]endStateCase{
@@ -219,23 +220,23 @@ func TestAdoptedObjectsMustNotBeDeleted(t *testing.T) {
 		},
 		"passes if the object's new owner was deleted first": {adoption, events{deleteParent(22, "a")}, pass, ""},
 		"passes if the controller wrote the object with its new owner before deleting it": {
-			adoption, events{objectWrite(23, record.Changed, "y", record.ControllerWrite{Owner: "a"})}, pass, "",
+			adoption, events{objectWrite(23, audit.Changed, "y", audit.Write{Owner: "a"})}, pass, "",
 		},
 		"passes if the deletion was conditional on the object's newest version": {
-			adoption[:5], events{objectWrite(25, record.Deleted, "y", record.ControllerWrite{Checked: true})}, pass, "",
+			adoption[:5], events{objectWrite(25, audit.Deleted, "y", audit.Write{Checked: true})}, pass, "",
 		},
 	})
 }
 
 // touched makes a client other than the controller, such as a kubelet, change a child object.
 func touched(when float64, name string) event {
-	return objectWrite(when, record.Changed, name, record.ControllerWrite{Foreign: true, Owner: name[:1]})
+	return objectWrite(when, audit.Changed, name, audit.Write{Foreign: true, Owner: name[:1]})
 }
 
 // scaled makes a client other than the controller change an object through a subresource, as kubectl scale does.
 func scaled(when float64, resource, name string) event {
 	return func(r *record.Record) {
-		objectWrite(when, record.Changed, name, record.ControllerWrite{Resource: resource, Foreign: true, Partial: true})(r)
+		objectWrite(when, audit.Changed, name, audit.Write{Resource: resource, Foreign: true, Partial: true})(r)
 		r.Kubernetes.Writes[len(r.Kubernetes.Writes)-1].UID = ""
 	}
 }
@@ -252,7 +253,7 @@ func TestDuplicatesSpareScalingAndDemand(t *testing.T) {
 		},
 		"fails if only the parent's metadata was patched before it got a second child": {
 			twins,
-			events{objectWrite(23, record.Changed, "b", record.ControllerWrite{Resource: "Database", Partial: true}), child(25, "b2")},
+			events{objectWrite(23, audit.Changed, "b", audit.Write{Resource: "Database", Partial: true}), child(25, "b2")},
 			fail, "b2",
 		},
 		"is not tested if the second child comes long after the fault, since demand may have risen": {
@@ -270,7 +271,7 @@ func TestDuplicatesSpareScalingAndDemand(t *testing.T) {
 func TestDuplicatesAreComparedWithMostParents(t *testing.T) {
 	type events = []event
 	deletes := func(when float64, name string) event {
-		return objectWrite(when, record.Deleted, name, record.ControllerWrite{})
+		return objectWrite(when, audit.Deleted, name, audit.Write{})
 	}
 	history := events{child(2, "a2")} // Parent a gets two children, and the other older parents get one.
 	for i, name := range []string{"a", "b", "c", "d", "e", "f"} {
@@ -304,14 +305,14 @@ func TestDuplicatesAreComparedWithMostParents(t *testing.T) {
 
 // secret adds a write to a Secret, which is the second kind of child in these histories. The first letter of the name is its parent.
 func secret(when float64, verb, name string) event {
-	return objectWrite(when, verb, name, record.ControllerWrite{Resource: "Secret", Owner: name[:1], Foreign: verb == record.Found})
+	return objectWrite(when, verb, name, audit.Write{Resource: "Secret", Owner: name[:1], Foreign: verb == audit.Found})
 }
 
 // unfinishedParent is a history with three parent objects. Parents a and c, created before and after the fault, each get a child and a
 // Secret. Parent b is created just before the fault, and never gets its Secret.
 var unfinishedParent = []event{
-	parent(1, "a", 1), child(2, "a1"), secret(3, record.Created, "a2"), parent(19, "b", 1), child(19.5, "b1"),
-	parent(30, "c", 1), child(36, "c1"), secret(37, record.Created, "c2"),
+	parent(1, "a", 1), child(2, "a1"), secret(3, audit.Created, "a2"), parent(19, "b", 1), child(19.5, "b1"),
+	parent(30, "c", 1), child(36, "c1"), secret(37, audit.Created, "c2"),
 }
 
 func TestParentsGetEveryKindOfChild(t *testing.T) {
@@ -331,9 +332,9 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		"fails if the parent that the fault interrupted never gets its Secret": {
 			unfinishedParent, nil, fail, "Database b had not got its Secret",
 		},
-		"passes if the Secret is created late": {unfinishedParent, events{secret(45, record.Created, "b2")}, pass, ""},
+		"passes if the Secret is created late": {unfinishedParent, events{secret(45, audit.Created, "b2")}, pass, ""},
 		"passes if the final listing has the Secret although its creation was not seen": {
-			unfinishedParent, events{listedAt(150), secret(150, record.Found, "b2")}, pass, "",
+			unfinishedParent, events{listedAt(150), secret(150, audit.Found, "b2")}, pass, "",
 		},
 		"passes if the parent without a Secret was deleted":           {unfinishedParent, events{deleteParent(40, "b")}, pass, ""},
 		"passes if only the parent without a Secret got another spec": {unfinishedParent, events{editParent(22, "b", 2)}, pass, ""},
@@ -351,11 +352,11 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		},
 		"is not tested if the controller has only begun to serve parents with another spec at the end": {
 			unfinishedParent,
-			events{secret(21, record.Created, "b2"), parent(40, "d", 2), parent(41, "e", 2), child(149, "d1")},
+			events{secret(21, audit.Created, "b2"), parent(40, "d", 2), parent(41, "e", 2), child(149, "d1")},
 			skip, "had not worked off",
 		},
 		"passes if the only parent without children has a spec that no other parent has": {
-			unfinishedParent, events{secret(21, record.Created, "b2"), parent(40, "d", 2)}, pass, "",
+			unfinishedParent, events{secret(21, audit.Created, "b2"), parent(40, "d", 2)}, pass, "",
 		},
 		"is not tested if the run ends while the controller may still retry": {
 			unfinishedParent, events{listedAt(75)}, skip, "may still retry",
@@ -364,7 +365,7 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 			unfinishedParent, events{setStatus(5, "a", ""), setStatus(149, "a", "")}, fail, "had not got",
 		},
 		"passes if the Secret exists and was changed through a subresource": {
-			unfinishedParent, events{secret(21, record.Created, "b2"), scaled(25, "Secret", "b2")}, pass, "",
+			unfinishedParent, events{secret(21, audit.Created, "b2"), scaled(25, "Secret", "b2")}, pass, "",
 		},
 		"passes if the parent without a Secret was scaled": {unfinishedParent, events{scaled(21, "Database", "b")}, pass, ""},
 		"is not tested if the parent's status says that it has failed": {
@@ -380,15 +381,15 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		},
 		"is not tested if the parent's first child has failed": {
 			unfinishedParent,
-			events{objectWrite(21, record.Changed, "b1", record.ControllerWrite{Foreign: true, Owner: "b", Status: "phase Failed"})},
+			events{objectWrite(21, audit.Changed, "b1", audit.Write{Foreign: true, Owner: "b", Status: "phase Failed"})},
 			skip, "treated its children differently",
 		},
 	})
 }
 
 func TestLateWriteMustNotUndo(t *testing.T) {
-	undoes := objectWrite(33, record.Changed, "b", record.ControllerWrite{Undoes: "spec.size"})
-	delayed := objectWrite(29, record.Changed, "b", record.ControllerWrite{Undoes: "spec.size", Done: at(33)})
+	undoes := objectWrite(33, audit.Changed, "b", audit.Write{Undoes: "spec.size"})
+	delayed := objectWrite(29, audit.Changed, "b", audit.Write{Undoes: "spec.size", Done: at(33)})
 	checkEndState(t, "undoes a write", map[string]endStateCase{
 		"fails if a former leader undoes a write after it has lost the lease": {
 			[]event{leads(10, 30), undoes, manager2(leads(32, 50))}, nil, fail, "replica 1 set spec.size of b back",
@@ -404,9 +405,9 @@ func TestLateWriteMustNotUndo(t *testing.T) {
 }
 
 func TestLearningLastsUntilObjectsAreRelated(t *testing.T) {
-	orphans := all(objectWrite(1, record.Created, "x", record.ControllerWrite{Foreign: true}),
-		objectWrite(2, record.Created, "y", record.ControllerWrite{Foreign: true}))
-	family := all(parent(1, "a", 1), secret(2, record.Created, "a1"))
+	orphans := all(objectWrite(1, audit.Created, "x", audit.Write{Foreign: true}),
+		objectWrite(2, audit.Created, "y", audit.Write{Foreign: true}))
+	family := all(parent(1, "a", 1), secret(2, audit.Created, "a1"))
 	for name, test := range map[string]struct {
 		history  event
 		learning bool
@@ -417,7 +418,7 @@ func TestLearningLastsUntilObjectsAreRelated(t *testing.T) {
 		"keeps learning just after a new kind of child appears": {all(family, child(58, "a2")), true},
 		"keeps learning while objects without an owner exist":   {all(family, orphans), true},
 		"stops learning once an object without an owner has been adopted": {
-			all(family, orphans, objectWrite(9, record.Changed, "x", record.ControllerWrite{Foreign: true, Owner: "a"})), false,
+			all(family, orphans, objectWrite(9, audit.Changed, "x", audit.Write{Foreign: true, Owner: "a"})), false,
 		},
 	} {
 		require.Equal(t, test.learning, objects.Of(run(test.history)).Learning(at(5)), name)

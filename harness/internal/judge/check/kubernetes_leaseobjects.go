@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // A Kubernetes controller may hold several Lease objects, such as one for each shard, or a heartbeat in addition to its leader election.
@@ -68,7 +68,7 @@ func (m *manager) heldAt(all []*ownership, at time.Duration) (keys []string) {
 
 // covers reports whether the Lease object with the given key entitles its holder to the write d. If the written object belongs to no shard,
 // every Lease object does.
-func (s shards) covers(key string, d record.ControllerWrite) bool {
+func (s shards) covers(key string, d audit.Write) bool {
 	keys := s[[2]string{d.Resource, d.Name}]
 	return len(keys) == 0 || slices.Contains(keys, key)
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -38,7 +39,7 @@ func (m *manager) isStrandedBy(f record.Fault) bool {
 // deadWatches returns a violation for each watch whose connection to the API server went silent, and that the leading replica did not
 // replace in time.
 func (m *manager) deadWatches() (wrong []violation) {
-	resource := func(w record.Watch) string { name, _, _ := strings.Cut(w.Key, " "); return name }
+	resource := func(w audit.ObjectWatch) string { name, _, _ := strings.Cut(w.Key, " "); return name }
 	for _, f := range m.Faults {
 		due := f.From + f.Bound.Recovery
 		leads := func(o record.Ownership) bool { return o.From <= f.From && due < m.OwnedUntil(o) }
@@ -46,7 +47,7 @@ func (m *manager) deadWatches() (wrong []violation) {
 			continue
 		}
 		for _, w := range m.Kubernetes.ObjectWatches {
-			replaces := func(next record.Watch) bool {
+			replaces := func(next audit.ObjectWatch) bool {
 				return resource(next) == resource(w) && f.From < next.Opened && next.Opened <= due
 			}
 			if w.Opened <= f.From && f.From < m.Ended(w.Closed) && !slices.ContainsFunc(m.Kubernetes.ObjectWatches, replaces) {
@@ -71,8 +72,8 @@ const (
 
 // watchRate judges how often a replica opened the same watch on its API server.
 func (o Gentleness) watchRate(m *manager) record.Verdict {
-	var most []record.Watch
-	recent := map[string][]record.Watch{}
+	var most []audit.ObjectWatch
+	recent := map[string][]audit.ObjectWatch{}
 	for _, w := range m.Kubernetes.ObjectWatches {
 		same := append(recent[w.Key], w)
 		for w.Opened-same[0].Opened > watchWindow {

@@ -6,12 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 func watchesPods(from, to float64) event {
 	return func(r *record.Record) {
-		r.Kubernetes.ObjectWatches = append(r.Kubernetes.ObjectWatches, record.Watch{
+		r.Kubernetes.ObjectWatches = append(r.Kubernetes.ObjectWatches, audit.ObjectWatch{
 			Cluster: "alpha", Key: "pods", Opened: at(from), Closed: at(to),
 		})
 	}

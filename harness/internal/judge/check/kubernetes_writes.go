@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -27,7 +29,7 @@ func lateWriteViolations(managers []*manager, all []*ownership) (wrong []violati
 // lateWrites returns the writes that replicas made without holding the lease, grouped by the replica and by the takeover or expiry that the
 // writes followed.
 func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
-	return lateAmong(managers, all, func(m *manager) []record.ControllerWrite { return m.Kubernetes.Writes })
+	return lateAmong(managers, all, func(m *manager) []audit.Write { return m.Kubernetes.Writes })
 }
 
 // lateConflictsNote describes the writes that a former leader attempted without the lease, and that failed only because of a conflict. It
@@ -35,7 +37,7 @@ func lateWrites(managers []*manager, all []*ownership) []lateWriteGroup {
 func lateConflictsNote(managers []*manager, all []*ownership) string {
 	var latest lateWriteGroup
 	attempts := map[*manager]int{}
-	for _, l := range lateAmong(managers, all, func(m *manager) []record.ControllerWrite { return m.Kubernetes.Conflicts }) {
+	for _, l := range lateAmong(managers, all, func(m *manager) []audit.Write { return m.Kubernetes.Conflicts }) {
 		if l.own == nil {
 			continue
 		}
@@ -54,7 +56,7 @@ func lateConflictsNote(managers []*manager, all []*ownership) string {
 }
 
 // lateAmong is like [lateWrites], but examines the writes that writesOf returns for each replica.
-func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []record.ControllerWrite) (found []lateWriteGroup) {
+func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []audit.Write) (found []lateWriteGroup) {
 	var keys []string
 	grants := map[string][]*ownership{} // the claims to each Lease object, in chronological order
 	for _, o := range all {
@@ -67,8 +69,8 @@ func lateAmong(managers []*manager, all []*ownership, writesOf func(*manager) []
 	}
 	shards := shardsOf(managers, all)
 	for _, m := range managers {
-		writes := slices.DeleteFunc(slices.Clone(writesOf(m)), func(d record.ControllerWrite) bool { return d.Foreign })
-		slices.SortStableFunc(writes, func(a, b record.ControllerWrite) int { return cmp.Compare(a.At, b.At) })
+		writes := slices.DeleteFunc(slices.Clone(writesOf(m)), func(d audit.Write) bool { return d.Foreign })
+		slices.SortStableFunc(writes, func(a, b audit.Write) int { return cmp.Compare(a.At, b.At) })
 		for _, d := range writes {
 			now, first := lateWriteGroup{}, true
 			// Several Lease objects may entitle the replica to this write. Use the one by which the write was least late.
@@ -111,7 +113,7 @@ func noWorkReason(managers []*manager, all []*ownership) string {
 		}
 	}
 	if taken == nil || slices.ContainsFunc(managers, func(m *manager) bool {
-		return slices.ContainsFunc(m.Kubernetes.Writes, func(d record.ControllerWrite) bool { return !d.Foreign && d.At > taken.From })
+		return slices.ContainsFunc(m.Kubernetes.Writes, func(d audit.Write) bool { return !d.Foreign && d.At > taken.From })
 	}) {
 		return ""
 	}
@@ -127,12 +129,12 @@ type lateWriteGroup struct {
 	own    *ownership // the writer's last claim; nil if the writer has never led
 	delay  time.Duration
 	text   string
-	writes []record.ControllerWrite
+	writes []audit.Write
 }
 
 // lateWrite returns how long after losing the lease the replica made the write d. grants are the claims to one Lease object. The delay is
 // zero or negative if the replica still held the lease.
-func (m *manager) lateWrite(grants []*ownership, d record.ControllerWrite) lateWriteGroup {
+func (m *manager) lateWrite(grants []*ownership, d audit.Write) lateWriteGroup {
 	var own, other *ownership
 	for _, o := range grants {
 		switch {
@@ -171,7 +173,7 @@ func (l lateWriteGroup) writerWasPaused() bool {
 	m := l.writer
 	return l.own != nil && !l.own.released() && slices.ContainsFunc(m.Faults, func(f record.Fault) bool {
 		stops := m.Ended(f.To) + m.Timing.LeaseTTL + m.Timing.Slack
-		paused := f.Scope.Harm.Has(record.SuspendsClient) && f.Scope.Manager == m.Manager
+		paused := f.Scope.Harm.Has(faultkind.SuspendsClient) && f.Scope.Manager == m.Manager
 		return paused && f.From < l.own.to && l.writes[len(l.writes)-1].At <= stops
 	})
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -41,7 +43,7 @@ func releasesLease(when float64) event {
 func writesAt(when ...float64) event {
 	return func(r *record.Record) {
 		for _, s := range when {
-			r.Kubernetes.Writes = append(r.Kubernetes.Writes, record.ControllerWrite{
+			r.Kubernetes.Writes = append(r.Kubernetes.Writes, audit.Write{
 				Cluster: "alpha", At: at(s), Did: "changed", Object: "ConfigMap mine/tasks",
 			})
 		}
@@ -119,7 +121,7 @@ func TestReplicaWritesOnlyWhileLeader(t *testing.T) {
 
 func TestOnlyContendedLeasesCount(t *testing.T) {
 	writes := func(when float64, name string) event {
-		return objectWrite(when, record.Changed, name, record.ControllerWrite{})
+		return objectWrite(when, audit.Changed, name, audit.Write{})
 	}
 	shards := []event{
 		killedAt20, holdsLease("a", 5, 50), usesLease("b"), writes(6, "x"),
@@ -152,7 +154,7 @@ func TestOnlyContendedLeasesCount(t *testing.T) {
 
 func TestSuspendedLeaderHasSeparateFinding(t *testing.T) {
 	paused := func(r *record.Record) {
-		r.Faults = append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1, Harm: record.SuspendsClient}, From: at(25), To: at(35)})
+		r.Faults = append(r.Faults, record.Fault{Scope: record.Scope{Manager: 1, Harm: faultkind.SuspendsClient}, From: at(25), To: at(35)})
 	}
 	closed := func(r *record.Record) { r.ManagerClose = at(29) }
 	for name, test := range map[string]struct {
@@ -176,7 +178,7 @@ func TestSuspendedLeaderHasSeparateFinding(t *testing.T) {
 func TestPassNotesConflictsAfterLostLease(t *testing.T) {
 	conflict := func(when float64, foreign bool) event {
 		return func(r *record.Record) {
-			r.Kubernetes.Conflicts = append(r.Kubernetes.Conflicts, record.ControllerWrite{
+			r.Kubernetes.Conflicts = append(r.Kubernetes.Conflicts, audit.Write{
 				Cluster: "alpha", At: at(when), Object: "ConfigMap mine/tasks", Foreign: foreign,
 			})
 		}

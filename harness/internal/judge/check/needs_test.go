@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -318,13 +319,13 @@ func TestEndStateWaitsForTheController(t *testing.T) {
 			history: ongoing(41, killedAt20, finalized(1, "a"), deleting(21, "a")), wait: drain, what: "backlog", until: 86,
 		},
 		"waits only a few more seconds once every parent has its children": {
-			history: ongoing(41, backlog, secret(40, record.Created, "b2")), wait: drain, what: "backlog", until: 43,
+			history: ongoing(41, backlog, secret(40, audit.Created, "b2")), wait: drain, what: "backlog", until: 43,
 		},
 		"caps the wait for a controller that never stops creating children": {
 			history: ongoing(154, backlog, child(153, "a3")), wait: drain, what: "backlog", until: 155,
 		},
 		"does not wait at the end once the backlog is empty": {
-			history: ongoing(41, backlog, secret(40, record.Created, "b2")), wait: healed,
+			history: ongoing(41, backlog, secret(40, audit.Created, "b2")), wait: healed,
 		},
 	})
 }

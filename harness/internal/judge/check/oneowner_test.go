@@ -99,7 +99,7 @@ func connectedTo(cluster, member string) event { return connectedUntil(cluster, 
 // connectedUntil gives the manager a connection to a member that is open from the start of the run until closed.
 func connectedUntil(cluster, member string, closed float64) event {
 	return func(r *record.Record) {
-		r.Connections = append(r.Connections, record.Connection{Cluster: cluster, Member: member, Closed: at(closed), Since: -1})
+		r.Connections = append(r.Connections, delivery.Connection{Cluster: cluster, Member: member, Closed: at(closed), Since: -1})
 	}
 }
 

@@ -65,7 +65,7 @@ func TestAvailabilityCountsFailuresPerWindow(t *testing.T) {
 func TestAvailabilityExcusesProbes(t *testing.T) {
 	outage := runProbes(probeTimes(20, 26)...)
 	onlyM1 := func(r *record.Record) {
-		r.ControlReads = slices.DeleteFunc(r.ControlReads, func(s record.ControlRead) bool { return s.Member != "m1" })
+		r.ControlReads = slices.DeleteFunc(r.ControlReads, func(s disruption.ControlRead) bool { return s.Member != "m1" })
 	}
 	restart := func(r *record.Record) {
 		allowance := record.FailoverBound{Name: record.UserLimit, Recovery: at(10)}

@@ -127,7 +127,7 @@ func TestLockNeedsAWorkingHolder(t *testing.T) {
 func TestNewHolderInheritsTrafficBaseline(t *testing.T) {
 	busy := func(second int) event {
 		return func(r *record.Record) {
-			r.Viewless, r.Traffic = true, append(r.Traffic, record.Traffic{Cluster: "alpha", Second: second, Requests: 5000})
+			r.Viewless, r.Traffic = true, append(r.Traffic, delivery.Traffic{Cluster: "alpha", Second: second, Requests: 5000})
 		}
 	}
 	takeover := all(busy(2), blackhole("alpha", 10, 20), manager2(busy(18)))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
@@ -20,7 +21,7 @@ func (Promises) Name() string { return rule.Promises }
 
 // judge looks for a violation of the watch guarantees that no fault explains.
 func (o Promises) judge(m *manager) []record.Verdict {
-	unexplained := slices.DeleteFunc(slices.Clone(m.Broken), func(b record.Broken) bool {
+	unexplained := slices.DeleteFunc(slices.Clone(m.Broken), func(b delivery.Broken) bool {
 		return m.withholdingFault(b.Cluster, b.At) != ""
 	})
 	switch {
@@ -36,7 +37,7 @@ func (o Promises) judge(m *manager) []record.Verdict {
 	case len(m.Broken) > 0:
 		return only(passed(o, "%s broken by %s, on purpose", format.Plural(len(m.Broken), "promise", "promises"),
 			m.withholdingFault(m.Broken[0].Cluster, m.Broken[0].At)))
-	case !slices.ContainsFunc(m.Traffic, func(t record.Traffic) bool { return t.Watches > 0 }):
+	case !slices.ContainsFunc(m.Traffic, func(t delivery.Traffic) bool { return t.Watches > 0 }):
 		return only(skipped(o, "no watch was seen on the wire"))
 	}
 	return only(passed(o, "what the watches received was ordered, unique, atomic and complete"))

@@ -3,13 +3,16 @@ package check
 import (
 	"testing"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // brokenGuarantee records that a watch on m2 violated one of etcd's guarantees, for example by delivering an event twice.
 func brokenGuarantee(cluster string, when float64, problem string) event {
 	return func(r *record.Record) {
-		r.Broken = append(r.Broken, record.Broken{At: at(when), Cluster: cluster, Member: "m2", Key: "/k", Opened: at(3), Problem: problem})
+		r.Broken = append(r.Broken, delivery.Broken{
+			At: at(when), Cluster: cluster, Member: "m2", Key: "/k", Opened: at(3), Problem: problem,
+		})
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -172,7 +173,9 @@ func controlReads(cluster string, from, to, lag float64) event {
 				answered = -1
 			}
 			for _, m := range []string{"m1", "m2", "m3"} {
-				r.ControlReads = append(r.ControlReads, record.ControlRead{Cluster: cluster, Member: m, Sent: at(when), Answered: answered})
+				r.ControlReads = append(r.ControlReads, disruption.ControlRead{
+					Cluster: cluster, Member: m, Sent: at(when), Answered: answered,
+				})
 			}
 		}
 	}

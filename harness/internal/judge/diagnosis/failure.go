@@ -111,8 +111,8 @@ func (f *failure) faults() []record.Fault { return f.FaultsOn(f.v.Cluster) }
 func (f *failure) members() []string      { c, _ := f.Cluster(f.v.Cluster); return c.Members }
 func (f *failure) tenure() record.Tenure  { t, _ := f.TenureAt(f.v.Cluster, f.v.At); return t }
 
-func (f *failure) connections() []record.Connection {
-	return filter(f.Connections, func(c record.Connection) bool { return c.Cluster == f.v.Cluster })
+func (f *failure) connections() []delivery.Connection {
+	return filter(f.Connections, func(c delivery.Connection) bool { return c.Cluster == f.v.Cluster })
 }
 
 func (f *failure) watches() []record.Watch {
@@ -129,7 +129,7 @@ func (f *failure) tenureEnd() time.Duration {
 
 // countSent counts the manager's traffic of one kind between from and to. If method is not empty, only requests whose lower-case method
 // name contains it are counted. Traffic is recorded per second, so every second that overlaps the period counts in full.
-func (f *failure) countSent(kind record.Sending, method string, from, to time.Duration) (n int) {
+func (f *failure) countSent(kind delivery.Sending, method string, from, to time.Duration) (n int) {
 	for _, t := range f.Traffic {
 		at := time.Duration(t.Second) * time.Second
 		inPeriod := from < at+time.Second && at <= to

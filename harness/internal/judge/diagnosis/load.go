@@ -18,12 +18,12 @@ const busyLoopRate = 15
 
 // budgets maps each traffic rule of the check "gentleness" to the kind of traffic that it limits.
 var budgets = map[string]struct {
-	kind record.Sending
+	kind delivery.Sending
 	noun string
 }{
-	rule.TooManyDials:    {record.Dials, "connection attempts"},
-	rule.TooManyWatches:  {record.Watches, "new watches"},
-	rule.TooManyRequests: {record.Requests, "requests"},
+	rule.TooManyDials:    {delivery.Dials, "connection attempts"},
+	rule.TooManyWatches:  {delivery.Watches, "new watches"},
+	rule.TooManyRequests: {delivery.Requests, "requests"},
 }
 
 var noBackoff = rules{
@@ -108,7 +108,7 @@ func checkedRecently(f *failure) bool {
 	serializable := slices.ContainsFunc(f.log.Updates, func(u delivery.Update) bool {
 		return u.Serializable && between(u.At, since, f.v.At)
 	})
-	return f.countSent(record.Requests, "range", since, f.v.At) > 0 && len(f.waits(since, "range")) == 0 && !serializable
+	return f.countSent(delivery.Requests, "range", since, f.v.At) > 0 && len(f.waits(since, "range")) == 0 && !serializable
 }
 
 var exitsOnError = rules{

@@ -57,7 +57,7 @@ func TestBriefFloodOfRefusedWatchesLacksBackoff(t *testing.T) {
 				Run:     &record.Run{Timing: bound.Production(), End: time.Minute, Faults: []record.Fault{reset}},
 				Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
 				Watches:    slices.Repeat([]record.Watch{{Cluster: "alpha", Member: "m1", Key: "/a", Closed: at}}, c.open),
-				Traffic:    []record.Traffic{{Cluster: "alpha", Second: 5, Watches: 200}},
+				Traffic:    []delivery.Traffic{{Cluster: "alpha", Second: 5, Watches: 200}},
 				Deliveries: map[string]*delivery.Log{"alpha": {}},
 			}
 			r.DeliveryLog("alpha").Waits = []delivery.Wait{{Method: "watch", From: at, To: at, Failed: c.refused, Retried: c.refused}}

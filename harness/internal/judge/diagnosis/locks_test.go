@@ -133,7 +133,7 @@ func TestWorkWithoutTheLockIsDiagnosedByItsKey(t *testing.T) {
 func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
 	dies := func(halfOpen bool, to int) func(*record.Record) {
 		return func(r *record.Record) {
-			r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1, Since: second(10)}}
+			r.Connections = []delivery.Connection{{Cluster: "alpha", Member: "m1", Closed: -1, Since: second(10)}}
 			r.Faults[0] = record.Fault{From: second(11), To: second(to), Scope: record.Scope{
 				Cluster: "alpha", Strands: halfOpen, Members: []record.Touched{{Member: "m1", Effect: record.Unreachable | record.Silent}},
 			}}
@@ -143,7 +143,7 @@ func TestLeaseRequestMayBeOnItsWay(t *testing.T) {
 		dies(true, 30)(r)
 		r.Connections[0].Pings = []time.Duration{second(20)}
 	}
-	dials := func(r *record.Record) { r.Traffic = []record.Traffic{{Cluster: "alpha", Second: 40, Dials: 1}} }
+	dials := func(r *record.Record) { r.Traffic = []delivery.Traffic{{Cluster: "alpha", Second: 40, Dials: 1}} }
 	for name, c := range map[string]struct {
 		history func(*record.Record)
 		want    string

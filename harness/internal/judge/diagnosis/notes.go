@@ -25,7 +25,7 @@ func (f *failure) neverConnected() string {
 	}
 
 	text := fmt.Sprintf("It has not connected to any member of %s.", f.v.Cluster)
-	if !f.Outlives && len(f.log.Lives) == 0 && f.countSent(record.Dials, "", 0, f.End) == 0 {
+	if !f.Outlives && len(f.log.Lives) == 0 && f.countSent(delivery.Dials, "", 0, f.End) == 0 {
 		text += " If it has a dialer of its own, it must append Target.DialOptions after that."
 	}
 	return text
@@ -74,7 +74,7 @@ func (f *failure) nameRefusedLogin(v *record.Verdict) {
 	case wasRefused(delivery.WrongPassword):
 		addSentence(v, "etcd refused its login for a wrong user name or password.")
 	case !wasRefused(delivery.NoLogin):
-	case f.Outlives || f.countSent(record.Requests, "authenticate", 0, f.v.At) > 0:
+	case f.Outlives || f.countSent(delivery.Requests, "authenticate", 0, f.v.At) > 0:
 		addSentence(v, "etcd refused its requests, which had no login.")
 	default:
 		addSentence(v, "etcd refused its requests, since it never logged in; if it takes no password, set NoPasswords in its Candidate.")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -64,6 +65,6 @@ func TestSymptomOfClientThatNeverConnected(t *testing.T) {
 	require.Empty(t, v.Diagnosis)
 	require.Contains(t, v.Symptom, "It has not connected to any member of alpha")
 
-	r.Connections = []record.Connection{{Cluster: "alpha", Member: "m2", Closed: -1}}
+	r.Connections = []delivery.Connection{{Cluster: "alpha", Member: "m2", Closed: -1}}
 	require.NotContains(t, freshnessFailure(t, r).Symptom, "not connected")
 }

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -14,11 +16,11 @@ import (
 // forgotten-finalizer have no row, because a controller without those bugs does not break their rules.
 func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 	type history func(*record.Record, *record.Verdict)
-	objectWrites := func(all ...record.ControllerWrite) history {
+	objectWrites := func(all ...audit.Write) history {
 		return func(r *record.Record, _ *record.Verdict) { r.Kubernetes.Writes = all }
 	}
-	child := func(name string, at int) record.ControllerWrite {
-		return record.ControllerWrite{Did: record.Created, Resource: "secrets", Name: name, UID: name, Owner: "parent", Done: second(at)}
+	child := func(name string, at int) audit.Write {
+		return audit.Write{Did: audit.Created, Resource: "secrets", Name: name, UID: name, Owner: "parent", Done: second(at)}
 	}
 	// In this history, the replica's lease expires or is released at 20 s, and the replica writes from 30 s until the time last.
 	writes := func(released bool, last int) history {
@@ -28,7 +30,7 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 				lease.To, lease.Until = second(20), second(28)
 			}
 			r.Owned = []record.Ownership{lease}
-			suspended := record.Scope{Cluster: "alpha", Harm: record.SuspendsClient}
+			suspended := record.Scope{Cluster: "alpha", Harm: faultkind.SuspendsClient}
 			r.Faults = []record.Fault{{From: second(10), To: second(30), Scope: suspended}}
 			v.Violations = []record.Violation{{Cluster: "alpha", Lock: "leader", Managers: []int{1}, From: second(30), To: second(last)}}
 		}
@@ -47,7 +49,7 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 			v.Violations = []record.Violation{{Cluster: "alpha", Lock: "leader", Managers: []int{1, 2}, From: second(30), To: second(38)}}
 		}
 	}
-	parent := record.ControllerWrite{Did: record.Created, UID: "parent", Foreign: true, Done: second(30)}
+	parent := audit.Write{Did: audit.Created, UID: "parent", Foreign: true, Done: second(30)}
 	for _, c := range []struct {
 		diagnosis, rule, why string
 		bug, neighbour       history
@@ -63,8 +65,8 @@ func TestControllerDiagnosesSpareTheirNeighbours(t *testing.T) {
 		{"unfinished-object", rule.Unfinished, "it never saw the parent", objectWrites(parent, child("a", 31)), objectWrites(parent)},
 		{
 			"undone-write", rule.Undone, "it read the object again",
-			objectWrites(record.ControllerWrite{Undoes: "data", Done: second(30)}),
-			objectWrites(record.ControllerWrite{Undoes: "data", Done: second(30), Checked: true}),
+			objectWrites(audit.Write{Undoes: "data", Done: second(30)}),
+			objectWrites(audit.Write{Undoes: "data", Done: second(30), Checked: true}),
 		},
 	} {
 		diagnose := func(h history) string {

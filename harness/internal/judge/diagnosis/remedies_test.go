@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -47,7 +48,7 @@ func TestRemediesSuitTheClientAndTheFault(t *testing.T) {
 			r := &record.Record{
 				Run:         &record.Run{Clusters: []record.Cluster{cluster}, Faults: []record.Fault{hung}, End: time.Minute},
 				Watches:     []record.Watch{{Cluster: "alpha", Member: "m1", Closed: -1}},
-				Connections: []record.Connection{{Cluster: "alpha", Member: "m1"}, {Cluster: "alpha", Member: "m2"}},
+				Connections: []delivery.Connection{{Cluster: "alpha", Member: "m1"}, {Cluster: "alpha", Member: "m2"}},
 			}
 			for _, member := range cluster.Members {
 				r.Beliefs = append(r.Beliefs, record.Belief{Cluster: "alpha", Member: member})

@@ -77,7 +77,7 @@ func TestReturnNeedsAnEarlierBadCall(t *testing.T) {
 					Clusters: []record.Cluster{{Name: "alpha", Members: []string{"m1", "m2", "m3"}}},
 				},
 				Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
-				Connections: []record.Connection{{Cluster: "alpha", Member: "m2", Closed: -1}},
+				Connections: []delivery.Connection{{Cluster: "alpha", Member: "m2", Closed: -1}},
 				Deliveries:  map[string]*delivery.Log{"alpha": log},
 			}
 

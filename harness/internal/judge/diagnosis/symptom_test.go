@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/check"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -18,7 +19,7 @@ import (
 func symptomOf(t *testing.T, v record.Verdict, lines ...string) string {
 	r := record.Empty()
 	r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
-	r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
+	r.Connections = []delivery.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
 	r.Faults = []record.Fault{{From: 5 * time.Second, To: -1, Scope: record.Scope{Cluster: "alpha"}}}
 	for _, line := range lines {
 		r.Notes = append(r.Notes, record.Note{At: 10 * time.Second, Program: 1, Text: line})
@@ -118,7 +119,7 @@ func TestLongSilenceIsReportedInFull(t *testing.T) {
 	r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
 	scope := record.ScopeOf("alpha", record.Unreachable|record.Silent, "m1")
 	r.Faults = []record.Fault{{Name: "HalfOpen", From: 10 * s, To: -1, On: []string{"m1"}, Scope: scope}}
-	r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1, Since: 10 * s}}
+	r.Connections = []delivery.Connection{{Cluster: "alpha", Member: "m1", Closed: -1, Since: 10 * s}}
 	r.Watches = []record.Watch{{Cluster: "alpha", Member: "m1", Closed: -1}}
 	r.Commits = []record.Commit{{Cluster: "alpha", Begun: 11 * s, At: 11 * s, Value: "1"}}
 
@@ -207,7 +208,7 @@ func TestStaleViewQuotesItsError(t *testing.T) {
 	symptom := func(cleared time.Duration) string {
 		r := record.Empty()
 		r.End, r.Tenures = time.Minute, []record.Tenure{{Cluster: "alpha", To: -1}}
-		r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
+		r.Connections = []delivery.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
 		r.Errors = []record.ViewError{{Cluster: "alpha", At: second(10), Text: "sync:\nthe etcd client is closed", Cleared: cleared}}
 		verdicts := []record.Verdict{{Check: "freshness", Rule: rule.StaleView, Outcome: record.Failed, Evidence: "old", At: second(20)}}
 		Apply(r, verdicts)
@@ -222,7 +223,7 @@ func TestSymptomNamesTheKeyOfItsFinding(t *testing.T) {
 	r := record.Empty()
 	r.End = time.Minute
 	r.Tenures = []record.Tenure{{Cluster: "alpha", To: -1}}
-	r.Connections = []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
+	r.Connections = []delivery.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}}
 	r.Faults = []record.Fault{{From: second(5), To: -1, Scope: record.Scope{Cluster: "alpha"}}}
 	r.Keys = []record.Keys{
 		{Cluster: "alpha", At: second(6), Missing: []string{"/b\n", "/c"}},

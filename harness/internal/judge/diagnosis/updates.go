@@ -81,7 +81,7 @@ func gotDataAfterRefusal(f *failure) bool    { return f.received(slices.Max(f.to
 // loggedInAgain holds if the manager logged in after its token was first refused. A login just before the refusal counts too, because a
 // member may refuse a token that is too new for it (etcd #18437).
 func loggedInAgain(f *failure) bool {
-	return f.countSent(record.Requests, "authenticate", f.tokenRefusals()[0]-f.Timing.Heartbeat, f.v.At) > 0
+	return f.countSent(delivery.Requests, "authenticate", f.tokenRefusals()[0]-f.Timing.Heartbeat, f.v.At) > 0
 }
 
 var compactedRevision = rules{

@@ -24,8 +24,8 @@ func TestNewTokenIsNotCalledExpired(t *testing.T) {
 				Timing: bound.Production(), End: time.Minute, Clusters: []record.Cluster{{Name: "alpha", Members: []string{"m1"}}},
 			},
 			Manager: 1, ManagerClose: -1, Tenures: []record.Tenure{{Cluster: "alpha", To: -1}},
-			Connections: []record.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}},
-			Traffic:     []record.Traffic{{Cluster: "alpha", Second: loginSecond, Method: "Authenticate", Requests: 1}},
+			Connections: []delivery.Connection{{Cluster: "alpha", Member: "m1", Closed: -1}},
+			Traffic:     []delivery.Traffic{{Cluster: "alpha", Second: loginSecond, Method: "Authenticate", Requests: 1}},
 			Deliveries:  map[string]*delivery.Log{"alpha": log},
 		}
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // The API server has two users: the controller, and the harness, whose token is also used by the kubeconfig context "work". auditPolicy
@@ -28,16 +28,16 @@ const (
 {"level":"RequestResponse","users":["controller","stormwatch"],"verbs":["create","update","patch","delete","deletecollection"]}]}`
 )
 
-// pastTense maps each API verb that changes an object to the value for [record.ControllerWrite.Did].
+// pastTense maps each API verb that changes an object to the value for [audit.Write.Did].
 var pastTense = map[string]string{
-	"create": record.Created, "update": record.Changed, "patch": record.Changed, "delete": record.Deleted,
-	"deletecollection": record.DeletedAll,
+	"create": audit.Created, "update": audit.Changed, "patch": audit.Changed, "delete": audit.Deleted,
+	"deletecollection": audit.DeletedAll,
 }
 
 // AuditEntry is an entry of the audit log: a change of an object, a read of a Lease object, or the start or end of a watch.
 type AuditEntry struct {
 	// ControllerWrite describes the write, without its cluster and times. Its Did is empty unless the request was a write.
-	record.ControllerWrite
+	audit.Write
 	Received, Answered time.Time
 	// Conflict means that the server refused the change, because the object had changed meanwhile.
 	Conflict bool
@@ -107,7 +107,7 @@ func ParseAuditEntry(line string) (d AuditEntry, ok bool) {
 	}
 
 	e.describeResult(&d)
-	deletedNothing := d.Did == record.DeletedAll && len(e.now.Items) == 0
+	deletedNothing := d.Did == audit.DeletedAll && len(e.now.Items) == 0
 	return d, e.succeeded() && d.Did != "" && !deletedNothing
 }
 
@@ -165,7 +165,7 @@ func (e *event) describeLease(d *AuditEntry) {
 	d.Duration = time.Duration(e.now.Spec.LeaseDurationSeconds) * time.Second
 	if !e.succeeded() {
 		d.Did = ""
-	} else if d.Did == record.Deleted {
+	} else if d.Did == audit.Deleted {
 		d.Holder = ""
 	}
 }
@@ -176,7 +176,7 @@ func (e *event) describeTarget(d *AuditEntry) {
 	if ref.Subresource != "" {
 		d.Object += " (" + ref.Subresource + ")"
 	} else if e.ResponseStatus.Code == http.StatusCreated { // a server-side apply or an update can create an object too
-		d.Did = record.Created
+		d.Did = audit.Created
 	}
 
 	d.Resource, d.Name = ref.Resource, e.name()
@@ -190,13 +190,13 @@ func (e *event) describeTarget(d *AuditEntry) {
 // describeResult fills in the state of the object after a write.
 func (e *event) describeResult(d *AuditEntry) {
 	d.Partial = e.isPartial()
-	stillExists := d.Did != record.Deleted || e.now.isTerminating()
+	stillExists := d.Did != audit.Deleted || e.now.isTerminating()
 	if e.now.Metadata.UID != "" && !e.returnsOtherObject() && stillExists {
-		describe(&d.ControllerWrite, e.ResponseObject)
+		describe(&d.Write, e.ResponseObject)
 	}
 
 	switch {
-	case d.Did == record.Deleted:
+	case d.Did == audit.Deleted:
 		d.fields = map[string]uint64{}
 	case d.Terminating:
 		d.releases = e.ObjectRef.Subresource == "" && d.Finalizers != "" && e.dropsFinalizers()

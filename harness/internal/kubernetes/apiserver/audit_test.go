@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 func parseEntry(t *testing.T, verb, of string, code int, more string) AuditEntry {
@@ -22,25 +22,25 @@ const pod, lease = `"resource":"pods","name":"b"`, `"apiGroup":"coordination.k8s
 
 func TestParseAuditEntry(t *testing.T) {
 	at := time.Date(2026, 12, 21, 20, 0, 0, 5e8, time.UTC)
-	status := record.ControllerWrite{Did: "changed", Object: "Pod a/b (status)", Resource: "pods", Name: "a/b"}
-	require.Equal(t, AuditEntry{ControllerWrite: status, Received: at, list: "/api/pods"},
+	status := audit.Write{Did: "changed", Object: "Pod a/b (status)", Resource: "pods", Name: "a/b"}
+	require.Equal(t, AuditEntry{Write: status, Received: at, list: "/api/pods"},
 		parseEntry(t, "patch", pod+`,"subresource":"status"`, 200,
 			`,"responseObject":{"kind":"Pod"},"requestReceivedTimestamp":"2026-12-21T20:00:00.500000Z"`))
-	require.Equal(t, record.ControllerWrite{Did: "deleted", Object: "pods a/b", Resource: "pods", Name: "a/b", Checked: true},
-		parseEntry(t, "delete", pod, 200, `,"requestObject":{"preconditions":{"resourceVersion":"7"}}`).ControllerWrite)
+	require.Equal(t, audit.Write{Did: "deleted", Object: "pods a/b", Resource: "pods", Name: "a/b", Checked: true},
+		parseEntry(t, "delete", pod, 200, `,"requestObject":{"preconditions":{"resourceVersion":"7"}}`).Write)
 	require.True(t, parseEntry(t, "delete", pod, 200, `,"user":{"username":"stormwatch"}`).Foreign)
-	require.Equal(t, record.Created, parseEntry(t, "patch", pod, 201, "").Did, "by a server-side apply")
+	require.Equal(t, audit.Created, parseEntry(t, "patch", pod, 201, "").Did, "by a server-side apply")
 	require.Empty(t, parseEntry(t, "update", lease, 409, "").Did, "it only contends")
 	require.True(t, parseEntry(t, "update", pod, 409, "").Conflict)
 	require.True(t, parseEntry(t, "delete", pod, 504, "").Foreign, "it may have happened, and is not held against the replica")
-	require.Equal(t, AuditEntry{ControllerWrite: record.ControllerWrite{Object: "pods a app=x"}, Watch: "7"},
+	require.Equal(t, AuditEntry{Write: audit.Write{Object: "pods a app=x"}, Watch: "7"},
 		parseEntry(t, "watch", `"resource":"pods"`, 200,
 			`,"auditID":"7","stage":"ResponseStarted","requestURI":"/api/v1/pods?labelSelector=app%3Dx&resourceVersion=9"`))
-	require.Equal(t, AuditEntry{ControllerWrite: record.ControllerWrite{Object: "leases a/b"}, Lease: LeaseKey("a/b")},
+	require.Equal(t, AuditEntry{Write: audit.Write{Object: "leases a/b"}, Lease: LeaseKey("a/b")},
 		parseEntry(t, "get", lease, 404, ""))
 	require.Equal(t,
 		AuditEntry{
-			ControllerWrite: record.ControllerWrite{Did: "changed", Object: "Lease a/b"}, Lease: LeaseKey("a/b"), Holder: "h", Renewed: at,
+			Write: audit.Write{Did: "changed", Object: "Lease a/b"}, Lease: LeaseKey("a/b"), Holder: "h", Renewed: at,
 			Duration: 15 * time.Second,
 		},
 		parseEntry(t, "update", lease, 200, `,"responseObject":{"kind":"Lease","spec":{"holderIdentity":"h","leaseDurationSeconds":15,`+

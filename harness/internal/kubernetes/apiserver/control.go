@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/recorder"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // ControlClient is the harness's own client of a controller's API server. It shows when a correct controller could have reached etcd. Its
@@ -41,7 +41,7 @@ func (c *ControlClient) check(ctx context.Context) {
 	requestCtx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	report := func(lease bool, err error) {
-		s := record.ControlRead{Cluster: c.Cluster, Member: "kube-apiserver", Sent: sent, Answered: -1, Lease: lease}
+		s := disruption.ControlRead{Cluster: c.Cluster, Member: "kube-apiserver", Sent: sent, Answered: -1, Lease: lease}
 		if err == nil {
 			s.Answered = c.Recorder.Now()
 		}

@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // ErrGone means that an object does not exist. It is also returned if this server's controller has never used the object's resource, since
@@ -16,7 +16,7 @@ import (
 var ErrGone = errors.New("it is gone")
 
 // locate returns the API path of the object that d wrote, and the current number of its owners.
-func (s *Server) locate(ctx context.Context, d record.ControllerWrite) (at string, owners int, err error) {
+func (s *Server) locate(ctx context.Context, d audit.Write) (at string, owners int, err error) {
 	s.Proxy.mu.Lock()
 	groups := s.Proxy.groups[d.Resource]
 	s.Proxy.mu.Unlock()
@@ -43,14 +43,14 @@ func (s *Server) locate(ctx context.Context, d record.ControllerWrite) (at strin
 }
 
 // IsGone reports whether looking up the object that d wrote fails with [ErrGone]. After any other error, it returns false.
-func (s *Server) IsGone(ctx context.Context, d record.ControllerWrite) bool {
+func (s *Server) IsGone(ctx context.Context, d audit.Write) bool {
 	_, _, err := s.locate(ctx, d)
 	return errors.Is(err, ErrGone)
 }
 
 // Delete deletes the object that d wrote, as the harness's user and with background propagation, like kubectl. It does nothing if the
 // object has several owners.
-func (s *Server) Delete(ctx context.Context, d record.ControllerWrite) error {
+func (s *Server) Delete(ctx context.Context, d audit.Write) error {
 	at, owners, err := s.locate(ctx, d)
 	if err != nil || owners > 1 {
 		return err

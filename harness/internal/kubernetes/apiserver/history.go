@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // History merges the audit logs of all replicas of a controller. It derives what a single entry does not show: whether a write changed
@@ -71,17 +71,17 @@ func (h *History) Add(replica int, d *AuditEntry) (change bool) {
 	if d.Foreign {
 		replica = 0
 	}
-	if d.Did == record.Created && d.UID != "" {
+	if d.Did == audit.Created && d.UID != "" {
 		h.lists[d.list] = d.Resource
 	}
-	if o == nil || d.Did == record.Created && d.UID != "" && (d.Owner == "" || d.Owner != o.owner) {
+	if o == nil || d.Did == audit.Created && d.UID != "" && (d.Owner == "" || d.Owner != o.owner) {
 		o = &objectState{fields: map[string]*field{existenceField: {}}}
 		h.objects[name] = o
 	}
 	if d.UID != "" {
 		o.uid, h.byUID[d.UID] = d.UID, o
 	}
-	if d.fields != nil && d.Did != record.Deleted {
+	if d.fields != nil && d.Did != audit.Deleted {
 		o.owner = d.Owner
 	}
 	o.version = max(o.version, d.version)
@@ -104,7 +104,7 @@ func (h *History) isNoOp(d *AuditEntry) bool {
 	}
 	i, _ := slices.BinarySearchFunc(h.versions, d.version, func(a versionTime, version int64) int { return int(a.version - version) })
 	if slices.ContainsFunc(h.versions[i:], func(a versionTime) bool { return a.at.Before(d.Received) }) {
-		if d.Did != record.Created && d.Lease == "" {
+		if d.Did != audit.Created && d.Lease == "" {
 			return true
 		}
 		// A creation or a Lease write always makes a new version. An old version number therefore means that etcd was restored from a
@@ -143,7 +143,7 @@ func (h *History) updateFields(replica int, d *AuditEntry, o *objectState) {
 	}
 	for _, path := range slices.Sorted(maps.Keys(o.fields)) {
 		f, value := o.fields[path], d.fields[path]
-		if value == f.value || d.Did == record.Deleted && path != existenceField {
+		if value == f.value || d.Did == audit.Deleted && path != existenceField {
 			continue
 		}
 		undisturbed := o.touched.Before(f.since) && h.root(o).touched.Before(f.since)

@@ -10,12 +10,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // Inventory lists the current objects of every resource of which a client has created an object. The audit logs alone are not enough, since
 // a request that fails or is interrupted can still take effect.
-func (s *Server) Inventory(ctx context.Context, h *History) (found []record.ControllerWrite, err error) {
+func (s *Server) Inventory(ctx context.Context, h *History) (found []audit.Write, err error) {
 	lists := h.resources()
 	for _, list := range slices.Sorted(maps.Keys(lists)) {
 		var all struct {
@@ -27,7 +27,7 @@ func (s *Server) Inventory(ctx context.Context, h *History) (found []record.Cont
 			return nil, err
 		}
 		for _, item := range all.Items {
-			d := record.ControllerWrite{Did: record.Found, Foreign: true, Resource: lists[list]}
+			d := audit.Write{Did: audit.Found, Foreign: true, Resource: lists[list]}
 			o := describe(&d, item)
 			d.Name = path.Join(o.Metadata.Namespace, o.Metadata.Name)
 			d.Object = strings.TrimSuffix(all.Kind, "List") + " " + d.Name

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // object holds the fields that this package reads from a request or response body. The body is a Kubernetes object, a list, or
@@ -50,7 +50,7 @@ func (o object) isTerminating() bool {
 
 // describe parses the object in raw, copies its UID, owner, finalizers, status and hashes to d, and returns it. If d.Partial is set, raw
 // has only metadata.
-func describe(d *record.ControllerWrite, raw json.RawMessage) (o object) {
+func describe(d *audit.Write, raw json.RawMessage) (o object) {
 	_ = json.Unmarshal(raw, &o) // a mismatch in the type of a spec field is harmless
 	m := o.Metadata
 	delete(m.Annotations, annotation)
@@ -86,7 +86,7 @@ func contentHash(raw json.RawMessage, o object) uint64 {
 // objects and may quote a secret.
 var word = regexp.MustCompile(`^[A-Za-z][A-Za-z_./-]{0,79}$`)
 
-// statusText returns the value of [record.ControllerWrite.Status] for an object.
+// statusText returns the value of [audit.Write.Status] for an object.
 func statusText(raw json.RawMessage) string {
 	var o struct {
 		Status struct {

@@ -7,15 +7,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 func TestPartialAnswersShowNoContent(t *testing.T) {
 	answer := func(kind string) string {
 		return fmt.Sprintf(`,"responseObject":{"kind":%q,"metadata":{"name":"b","uid":"1"},"spec":{"replicas":2}}`, kind)
 	}
-	require.Equal(t, record.ControllerWrite{Did: "changed", Object: "pods a/b (scale)", Resource: "pods", Name: "a/b", Partial: true},
-		parseEntry(t, "patch", pod+`,"subresource":"scale"`, 200, answer("Scale")).ControllerWrite)
+	require.Equal(t, audit.Write{Did: "changed", Object: "pods a/b (scale)", Resource: "pods", Name: "a/b", Partial: true},
+		parseEntry(t, "patch", pod+`,"subresource":"scale"`, 200, answer("Scale")).Write)
 	d := parseEntry(t, "patch", pod, 200, answer("PartialObjectMetadata"))
 	require.Equal(t, []any{"pods a/b", "1", true, uint64(0)}, []any{d.Object, d.UID, d.Partial, d.Content})
 	require.Nil(t, d.fields)

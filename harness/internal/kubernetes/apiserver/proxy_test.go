@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // proxied holds a Proxy in front of a test's HTTP handler, and an HTTP client that connects to the proxy.
@@ -195,8 +195,8 @@ func TestDeleteHitsOnlyTheSameObjectWithOneOwner(t *testing.T) {
 	})
 	p.text("GET", podsPath, "")
 	s := &Server{Proxy: p.Proxy, url: p.origin.URL, client: p.client}
-	require.ErrorIs(t, s.Delete(t.Context(), record.ControllerWrite{Resource: "pods", Name: "ns/a", UID: "0"}), ErrGone)
-	require.NoError(t, s.Delete(t.Context(), record.ControllerWrite{Resource: "pods", Name: "ns/shared", UID: "1"}))
-	require.NoError(t, s.Delete(t.Context(), record.ControllerWrite{Resource: "pods", Name: "ns/a", UID: "1"}))
+	require.ErrorIs(t, s.Delete(t.Context(), audit.Write{Resource: "pods", Name: "ns/a", UID: "0"}), ErrGone)
+	require.NoError(t, s.Delete(t.Context(), audit.Write{Resource: "pods", Name: "ns/shared", UID: "1"}))
+	require.NoError(t, s.Delete(t.Context(), audit.Write{Resource: "pods", Name: "ns/a", UID: "1"}))
 	require.Equal(t, podsPath+`/a {"propagationPolicy":"Background","preconditions":{"uid":"1"}}`, <-deleted)
 }

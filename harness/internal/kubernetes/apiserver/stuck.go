@@ -8,19 +8,19 @@ import (
 	"path"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // annotation is the key of the annotation that the harness adds to an object to make the controller reconcile it again.
 const annotation = "stormwatch/reconcile"
 
-// Provoke deletes the object that d names if d.Did is [record.Deleted], and otherwise annotates it. It then blocks until the object is gone
+// Provoke deletes the object that d names if d.Did is [audit.Deleted], and otherwise annotates it. It then blocks until the object is gone
 // or wait has passed, and returns d with the object's latest state.
-func (s *Server) Provoke(ctx context.Context, d record.ControllerWrite, wait time.Duration) (record.ControllerWrite, error) {
+func (s *Server) Provoke(ctx context.Context, d audit.Write, wait time.Duration) (audit.Write, error) {
 	at, _, err := s.locate(ctx, d)
 	switch {
 	case err != nil:
-	case d.Did == record.Deleted:
+	case d.Did == audit.Deleted:
 		err = s.Delete(ctx, d)
 	default:
 		err = s.annotate(ctx, at, d.UID)

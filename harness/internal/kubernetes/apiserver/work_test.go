@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // fakeServer returns a server whose requests go to a handler.
@@ -52,7 +52,7 @@ func TestProvokeReportsWhatBecameOfTheObject(t *testing.T) {
 			}
 		})
 		s.Proxy = &Proxy{groups: map[string][]string{"pods": {"/api/v1"}}}
-		d, err := s.Provoke(t.Context(), record.ControllerWrite{Did: record.Annotated, Resource: "pods", Name: "a/b", UID: "1"},
+		d, err := s.Provoke(t.Context(), audit.Write{Did: audit.Annotated, Resource: "pods", Name: "a/b", UID: "1"},
 			time.Millisecond)
 		require.NoError(t, err)
 		require.Equal(t, finalizers, d.Finalizers)

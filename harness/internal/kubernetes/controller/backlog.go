@@ -7,9 +7,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Settle lets the controller work off its backlog before the user's check, and afterwards provokes the objects that look stuck. That may
@@ -73,13 +73,13 @@ func (r *replica) ExtendCheck(
 // provokeStuck annotates the objects that look stuck, to make the controller reconcile them again. It then deletes a few comparable
 // objects, to see whether their finalizers are removed without an annotation.
 func (g *group) provokeStuck() {
-	g.provoke(record.Annotated, objects.Of(g.snapshot()).Stuck())
-	g.provoke(record.Deleted, objects.Of(g.snapshot()).Controls())
+	g.provoke(audit.Annotated, objects.Of(g.snapshot()).Stuck())
+	g.provoke(audit.Deleted, objects.Of(g.snapshot()).Controls())
 }
 
-// provoke annotates or deletes the objects that writes name; did is [record.Annotated] or [record.Deleted]. It waits for the controller to
+// provoke annotates or deletes the objects that writes name; did is [audit.Annotated] or [audit.Deleted]. It waits for the controller to
 // respond, and records the resulting state of each object.
-func (g *group) provoke(did string, writes []record.ControllerWrite) {
+func (g *group) provoke(did string, writes []audit.Write) {
 	running := g.replicas()
 	if len(writes) == 0 || len(running) == 0 {
 		return
@@ -95,7 +95,7 @@ func (g *group) provoke(did string, writes []record.ControllerWrite) {
 	for _, d := range writes {
 		all.Go(func() {
 			sent := g.Run.Elapsed()
-			d, err := replica.program.Server.Provoke(ctx, record.ControllerWrite{
+			d, err := replica.program.Server.Provoke(ctx, audit.Write{
 				Cluster: d.Cluster, Did: did, Foreign: true, Resource: d.Resource, Name: d.Name, Object: d.Object, UID: d.UID,
 			}, objects.ResponseTime)
 			if err != nil {

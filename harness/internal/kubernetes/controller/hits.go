@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -14,7 +15,7 @@ import (
 
 // Hit records one injection of a fault into a controller, together with the details that later faults need to choose a different target.
 type Hit struct {
-	record.Hit
+	audit.Hit
 	// parent is the parent object whose reconcile the fault affected, and reconcile is the number of that reconcile. Both are zero unless
 	// the fault affected exactly one reconcile.
 	parent    *objects.Object
@@ -39,8 +40,8 @@ func (g *group) Hits() []Hit {
 }
 
 // summarizeHits returns what the faults have hit, for the record.
-func (g *group) summarizeHits() *record.Hits {
-	hits := &record.Hits{HasCheck: g.HasCheck}
+func (g *group) summarizeHits() *audit.Hits {
+	hits := &audit.Hits{HasCheck: g.HasCheck}
 	counted := map[string]bool{}
 	for _, h := range g.Hits() {
 		hits.List = append(hits.List, h.Hit)
@@ -64,7 +65,7 @@ func (g *group) addHit(h Hit) {
 // addMiss records that a fault found no target, and returns a [runstate.SkipError] with the reason.
 func (g *group) addMiss(fault, target, format string, args ...any) error {
 	why := fmt.Sprintf(format, args...)
-	g.addHit(Hit{Hit: record.Hit{Fault: fault, Target: target, Untested: why}})
+	g.addHit(Hit{Hit: audit.Hit{Fault: fault, Target: target, Untested: why}})
 	return runstate.SkipError(why)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -30,7 +31,7 @@ func DeleteParent(ctx context.Context, p *managers.Process) error {
 	if err := g.deleteParent(ctx, parent); err != nil {
 		return g.addMiss(fault, "", "%v", err)
 	}
-	hit := record.Hit{Fault: fault, At: r.End, Parents: []string{parent.UID}}
+	hit := audit.Hit{Fault: fault, At: r.End, Parents: []string{parent.UID}}
 	hit.Event, hit.Steps = parent.Object+" was deleted", "0s DeleteParent(alpha)"
 	if slices.ContainsFunc(r.FaultsAt(r.End), func(f record.Fault) bool { return f.Name == "KillManager" }) && g.Started() == 1 {
 		hit.Event, hit.Steps = hit.Event+" while no replica ran", "0s for 3s KillManager(1); 2s DeleteParent(alpha)"
@@ -45,7 +46,7 @@ func (g *group) deleteParent(ctx context.Context, parent *objects.Object) (err e
 	for _, r := range g.replicas() {
 		server := r.program.Server
 		request, cancel := context.WithTimeout(ctx, 2*g.Run.Timing().RequestTimeout)
-		err = server.Delete(request, parent.ControllerWrite)
+		err = server.Delete(request, parent.Write)
 		if cancel(); err == nil {
 			g.Run.Go(func(ctx context.Context) { g.collectGarbage(ctx, server, parent) })
 			return nil
@@ -57,7 +58,7 @@ func (g *group) deleteParent(ctx context.Context, parent *objects.Object) (err e
 // collectGarbage deletes the descendants of a deleted parent until ctx ends, as Kubernetes' garbage collector would. Otherwise their names
 // would conflict with the children of a new parent of the same name.
 func (g *group) collectGarbage(ctx context.Context, server *apiserver.Server, parent *objects.Object) {
-	deleted := map[string]record.ControllerWrite{parent.UID: parent.ControllerWrite}
+	deleted := map[string]audit.Write{parent.UID: parent.Write}
 	runstate.Poll(ctx, g.Run.Timing().Election/2, func() {
 		for _, o := range objects.HistoryOf(g.snapshot()).Objects {
 			owner, isOrphan := deleted[o.Owner]
@@ -67,8 +68,8 @@ func (g *group) collectGarbage(ctx context.Context, server *apiserver.Server, pa
 			if !server.IsGone(ctx, owner) { // a finalizer still blocks the owner's deletion
 				continue
 			}
-			if err := server.Delete(ctx, o.ControllerWrite); err == nil || errors.Is(err, apiserver.ErrGone) {
-				deleted[o.UID] = o.ControllerWrite
+			if err := server.Delete(ctx, o.Write); err == nil || errors.Is(err, apiserver.ErrGone) {
+				deleted[o.UID] = o.Write
 			}
 		}
 	})
@@ -101,7 +102,7 @@ func DelayCache(
 		// Wait until the last delayed events have arrived. Sleep only fails if the run is over, and then they do not matter.
 		_ = g.Run.Sleep(delay)
 		history := objects.HistoryOf(g.snapshot())
-		hit := record.Hit{
+		hit := audit.Hit{
 			Fault: delayCache, Target: resource, At: from,
 			Event: fmt.Sprintf("the watch events of %s came %v late", history.KindName(resource), delay),
 			Steps: fmt.Sprintf("0s for %v DelayCache(1, %s, %v)", length, resource, delay),

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // writeTrap is a fault that waits for one write of a replica.
@@ -167,7 +167,7 @@ func (t *writeTrap) fire(history *objects.History, w *objects.Write) bool {
 		return false
 	}
 	t.over = true
-	hit := Hit{Hit: record.Hit{Fault: t.fault, Target: t.kind.String(), At: group.Run.Elapsed(), Steps: fmt.Sprintf(t.steps, t.kind)}}
+	hit := Hit{Hit: audit.Hit{Fault: t.fault, Target: t.kind.String(), At: group.Run.Elapsed(), Steps: fmt.Sprintf(t.steps, t.kind)}}
 	if w.Reconcile != nil {
 		hit.parent = w.Reconcile.Parent
 		hit.Parents = []string{hit.parent.UID}

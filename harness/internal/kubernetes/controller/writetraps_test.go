@@ -10,9 +10,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/apiserver"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/objects"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
-	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // trapTest is a run with one controller replica. The test itself adds the writes of that replica to the record.
@@ -42,7 +42,7 @@ func (tt trapTest) trap(text string) *writeTrap {
 func (tt trapTest) change(did, name string, step int) apiserver.Request {
 	request := apiserver.Request{Verb: objects.Update, Resource: "stores", Name: name, Arrived: time.Now().Add(-time.Millisecond)}
 	now := tt.Run.Elapsed()
-	tt.Run.Recorder.ControllerWrite(record.ControllerWrite{
+	tt.Run.Recorder.ControllerWrite(audit.Write{
 		At: now, Done: now, Did: did, Object: "Store " + name, Resource: "stores", Name: name, UID: name, Foreign: step == 0, Step: step,
 	})
 	return request
@@ -50,7 +50,7 @@ func (tt trapTest) change(did, name string, step int) apiserver.Request {
 
 func TestEachTrapHitsAnotherParentOnce(t *testing.T) {
 	tt := newTrapTest(t)
-	a, b := tt.change(record.Created, "a", 0), tt.change(record.Created, "b", 0)
+	a, b := tt.change(audit.Created, "a", 0), tt.change(audit.Created, "b", 0)
 	require.False(t, tt.trap("update:stores:edited").before(a))
 
 	first, second := tt.trap("update:stores:created"), tt.trap("update:stores:created")
@@ -64,21 +64,21 @@ func TestEachTrapHitsAnotherParentOnce(t *testing.T) {
 func TestTrapWaitsForItsPosition(t *testing.T) {
 	tt := newTrapTest(t)
 	trap := tt.trap("2")
-	tt.change(record.Created, "a", 0)
-	tt.change(record.Created, "b", 0)
-	require.False(t, trap.after(tt.change(record.Changed, "a", 1)))
+	tt.change(audit.Created, "a", 0)
+	tt.change(audit.Created, "b", 0)
+	require.False(t, trap.after(tt.change(audit.Changed, "a", 1)))
 	noChange := apiserver.Request{Verb: objects.Update, Resource: "stores", Name: "b", Arrived: time.Now()}
 	require.False(t, trap.after(noChange))
-	require.True(t, trap.after(tt.change(record.Changed, "b", 2)))
+	require.True(t, trap.after(tt.change(audit.Changed, "b", 2)))
 }
 
 func TestResponsesToAFaultAreNoTargets(t *testing.T) {
 	tt := newTrapTest(t)
-	tt.change(record.Created, "a", 0)
-	first := tt.change(record.Changed, "a", 1)
+	tt.change(audit.Created, "a", 0)
+	first := tt.change(audit.Changed, "a", 1)
 	require.Equal(t, []string{"update:stores:created"}, tt.UntriedTargets(refuseRequest))
 	require.True(t, tt.trap("update:stores:created").after(first))
-	tt.change(record.Changed, "a", 2)
+	tt.change(audit.Changed, "a", 2)
 	require.Empty(t, tt.UntriedTargets(refuseRequest))
 	require.Equal(t, []string{"update:stores:created"}, tt.UntriedTargets(loseResponse))
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -39,16 +40,16 @@ type change struct{ did, resource, status, finalizers string }
 // noteProgress updates the progress times for a write to o. It must be called before noteStatus, which overwrites the content that isEdit
 // compares with.
 func (s *Set) noteProgress(o *object, w write) {
-	if w.Did == record.Found || w.At > s.end {
+	if w.Did == audit.Found || w.At > s.end {
 		return
 	}
 	f, c := &o.root.family, change{w.Did, w.Resource, w.Status, w.Finalizers}
 	if f.seen == nil || o == o.root && o.isEdit(w) {
 		f.seen = map[change]bool{}
 	}
-	if w.Did == record.Created && w.UID != "" {
+	if w.Did == audit.Created && w.UID != "" {
 		f.size++
-	} else if w.Did == record.Deleted {
+	} else if w.Did == audit.Deleted {
 		f.size--
 	}
 	if c.did += fmt.Sprint(w.replica != 0); f.seen[c] && f.size <= f.maxSize {
@@ -160,12 +161,12 @@ func (s *Set) Drained(from time.Duration) time.Duration {
 
 // Stuck returns a few objects with a failed status or a lingering finalizer. They can be judged only after an annotation has made the
 // controller reconcile them again.
-func (s *Set) Stuck() (stuck []record.ControllerWrite) {
+func (s *Set) Stuck() (stuck []audit.Write) {
 	const most = 3 // annotating more objects would fill the controller's queue again
 	for _, all := range [][]suspect{s.failing(), s.lingering()} {
 		all = slices.DeleteFunc(all, func(o suspect) bool { return !o.passedBy || s.whyUnsettled(o.object, s.end) != "" })
 		for _, o := range all[:min(len(all), most)] {
-			stuck = append(stuck, o.ControllerWrite)
+			stuck = append(stuck, o.Write)
 		}
 	}
 	return stuck

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // A controller may keep a finalizer on purpose, as for a volume that is in use, so a long wait proves nothing. A finalizer counts as
@@ -112,7 +112,7 @@ func (o *object) releasedByAnnotation() (names []string) {
 
 // Controls returns objects to delete as a control experiment, one for each finalizer that was removed only after an annotation and was
 // never seen to be removed promptly. Deleting them shows whether the controller normally removes that finalizer by itself.
-func (s *Set) Controls() (controls []record.ControllerWrite) {
+func (s *Set) Controls() (controls []audit.Write) {
 	chosen := map[[2]string]bool{}
 	for _, o := range s.all {
 		for _, name := range o.releasedByAnnotation() {
@@ -120,7 +120,7 @@ func (s *Set) Controls() (controls []record.ControllerWrite) {
 				return peer.Resource == o.Resource && peer.found && peer.terminating == 0 && slices.Contains(peer.finalizers, name)
 			})
 			if key := [2]string{o.Resource, name}; i >= 0 && !chosen[key] && !s.goesPromptly(o.Resource, name) {
-				chosen[key], controls = true, append(controls, s.all[i].ControllerWrite)
+				chosen[key], controls = true, append(controls, s.all[i].Write)
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -26,7 +27,7 @@ type History struct {
 
 // Write is a change that a replica has made, or is about to make.
 type Write struct {
-	record.ControllerWrite
+	audit.Write
 	Replica int
 	Kind    WriteKind
 	// Reconcile is the reconcile that the write belongs to, or nil if its parent is unknown.
@@ -49,7 +50,7 @@ type Reconcile struct {
 
 // Object is an object that some client has written. The embedded ControllerWrite is its first write, but with Owner kept up to date.
 type Object struct {
-	record.ControllerWrite
+	audit.Write
 
 	reconcile    *Reconcile // the current reconcile; nil unless another client has written the object
 	served       bool       // a replica has written it or one of its descendants
@@ -63,7 +64,7 @@ func HistoryOf(r *record.Record) *History {
 	for _, m := range append([]*record.Record{r}, r.Others...) {
 		for _, d := range m.Kubernetes.Writes {
 			if verbs[d.Did] != "" {
-				all = append(all, Write{ControllerWrite: d, Replica: m.Manager})
+				all = append(all, Write{Write: d, Replica: m.Manager})
 			}
 		}
 	}
@@ -76,7 +77,7 @@ func HistoryOf(r *record.Record) *History {
 	return h
 }
 
-var verbs = map[string]string{record.Created: Create, record.Changed: Update, record.Deleted: Delete, record.DeletedAll: Delete}
+var verbs = map[string]string{audit.Created: Create, audit.Changed: Update, audit.Deleted: Delete, audit.DeletedAll: Delete}
 
 func (h *History) add(w *Write) {
 	w.Kind = WriteKind{Verb: verbs[w.Did], Resource: w.Resource}
@@ -85,14 +86,14 @@ func (h *History) add(w *Write) {
 		w.Kind.Resource += "/" + subresource
 	}
 	o := h.graph.ByName(w.Resource, w.Name)
-	if o == nil || w.Did == record.Created && !partial {
-		o = &Object{ControllerWrite: w.ControllerWrite}
+	if o == nil || w.Did == audit.Created && !partial {
+		o = &Object{Write: w.Write}
 		h.Objects = append(h.Objects, o)
-		h.graph.Add(w.ControllerWrite, o)
+		h.graph.Add(w.Write, o)
 	}
-	w.object, o.Owner, o.deleted = o, cmp.Or(w.Owner, o.Owner), o.deleted || w.Did == record.Deleted
+	w.object, o.Owner, o.deleted = o, cmp.Or(w.Owner, o.Owner), o.deleted || w.Did == audit.Deleted
 	if w.Foreign {
-		o.beginReconcile(w.Did == record.Created && !partial)
+		o.beginReconcile(w.Did == audit.Created && !partial)
 	} else {
 		h.addToReconcile(w)
 	}
@@ -152,11 +153,11 @@ func (h *History) Preview(verb, resource, name string, body []byte) *Write {
 	}
 	switch o := h.graph.ByName(w.Resource, name); {
 	case verb == Delete:
-		w.Did = record.Deleted
+		w.Did = audit.Deleted
 	case verb == Update || verb == "" && (w.Object != "" || o != nil && (!o.deleted || o.reconcile != nil)):
-		w.Did = record.Changed
+		w.Did = audit.Changed
 	default:
-		w.Did = record.Created
+		w.Did = audit.Created
 		uids := uid.FindAllString(string(body), -1)
 		if i := slices.IndexFunc(uids, func(uid string) bool { return h.graph.ByUID(uid) != nil }); i >= 0 && w.Object == "" {
 			w.Owner = uids[i]

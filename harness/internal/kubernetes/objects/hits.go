@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -17,7 +18,7 @@ import (
 
 // hitReport lists the faults that a run has injected into a controller's writes, parents and cache.
 type hitReport struct {
-	*record.Hits
+	*audit.Hits
 	// inScenario is true if the run is a built-in scenario, and false if it is a user's schedule.
 	inScenario bool
 }
@@ -30,7 +31,7 @@ func TraceHits(r *record.Record, outcome record.Outcome, verdicts []record.Verdi
 	if len(h.List) == 0 {
 		return verdicts, ""
 	}
-	hits := slices.DeleteFunc(slices.Clone(h.List), func(hit record.Hit) bool { return hit.Untested != "" })
+	hits := slices.DeleteFunc(slices.Clone(h.List), func(hit audit.Hit) bool { return hit.Untested != "" })
 	for i := range verdicts {
 		v := &verdicts[i]
 		if v.Outcome != record.Failed || v.Check != rule.EndState || v.Trigger == rule.NoFault {
@@ -72,7 +73,7 @@ func (h hitReport) notes(hits int) []string {
 
 // causeOf returns the fault that affected the parent object which failure v is about. If several did, it returns the last one before the
 // failure, or else the first.
-func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause record.Hit, ok bool) {
+func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause audit.Hit, ok bool) {
 	history := HistoryOf(r)
 	parent := history.RootAt(v.At) // a violation has the time of a write to the damaged object
 	if v.Rule == rule.Check {
@@ -87,9 +88,9 @@ func (h hitReport) causeOf(v record.Verdict, r *record.Record) (cause record.Hit
 }
 
 // hitsOn returns the faults that affected a parent. It returns none if parent is nil.
-func (h hitReport) hitsOn(parent *Object) []record.Hit {
+func (h hitReport) hitsOn(parent *Object) []audit.Hit {
 	isParent := func(uid string) bool { return parent != nil && uid == parent.UID }
-	return slices.DeleteFunc(slices.Clone(h.List), func(hit record.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
+	return slices.DeleteFunc(slices.Clone(h.List), func(hit audit.Hit) bool { return !slices.ContainsFunc(hit.Parents, isParent) })
 }
 
 // firstNamedParent returns the parent whose name or UID appears first in the output of the user's check. It returns nil if the output also

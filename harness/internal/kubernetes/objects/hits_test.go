@@ -6,25 +6,26 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-func hitOn(name string) record.Hit {
-	return record.Hit{Event: "a fault hit " + name, Steps: "0s Fault(" + name + ")", Parents: []string{"uid-of-" + name}}
+func hitOn(name string) audit.Hit {
+	return audit.Hit{Event: "a fault hit " + name, Steps: "0s Fault(" + name + ")", Parents: []string{"uid-of-" + name}}
 }
 
 func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 	rec := &record.Record{Run: &record.Run{}}
-	rec.Kubernetes.Writes = []record.ControllerWrite{
-		{Done: 1, Did: record.Created, Foreign: true, Name: "shop/job-2", UID: "uid-of-job-2"},
-		{Done: 2, Did: record.Created, Foreign: true, Name: "shop/job-3", UID: "uid-of-job-3"},
-		{Done: 3, Did: record.Created, Name: "shop/pod", UID: "pod", Owner: "uid-of-job-2"},
+	rec.Kubernetes.Writes = []audit.Write{
+		{Done: 1, Did: audit.Created, Foreign: true, Name: "shop/job-2", UID: "uid-of-job-2"},
+		{Done: 2, Did: audit.Created, Foreign: true, Name: "shop/job-3", UID: "uid-of-job-3"},
+		{Done: 3, Did: audit.Created, Name: "shop/pod", UID: "pod", Owner: "uid-of-job-2"},
 	}
 	for _, name := range []string{"job-1", "job-12", "job-13"} {
-		parent := record.ControllerWrite{At: 4, Did: record.Created, Foreign: true, Name: "shop/" + name, UID: "uid-of-" + name}
-		status := record.ControllerWrite{At: 5, Did: record.Changed, Name: parent.Name, UID: parent.UID}
+		parent := audit.Write{At: 4, Did: audit.Created, Foreign: true, Name: "shop/" + name, UID: "uid-of-" + name}
+		status := audit.Write{At: 5, Did: audit.Changed, Name: parent.Name, UID: parent.UID}
 		rec.Kubernetes.Writes = append(rec.Kubernetes.Writes, parent, status)
 	}
 	for _, c := range []struct {
@@ -42,9 +43,9 @@ func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 		if c.checkOutput != "" {
 			v.Rule = rule.Check
 		}
-		hits := []record.Hit{hitOn("job-1"), hitOn("job-12"), hitOn("job-2")}
+		hits := []audit.Hit{hitOn("job-1"), hitOn("job-12"), hitOn("job-2")}
 		rec.Scenario.SkipUntested = true
-		rec.Kubernetes.Hits = &record.Hits{List: hits, CheckOutput: c.checkOutput}
+		rec.Kubernetes.Hits = &audit.Hits{List: hits, CheckOutput: c.checkOutput}
 		traced, _ := TraceHits(rec, record.Failed, []record.Verdict{v})
 		if c.parent != "" {
 			v.Evidence, v.Symptom = "after a fault hit "+c.parent+", ", "After a fault hit "+c.parent+":\nHarm."
@@ -55,13 +56,13 @@ func TestHarmIsTracedToTheFaultOnItsParent(t *testing.T) {
 }
 
 func TestFaultsThatHitNothingAreNoPass(t *testing.T) {
-	passed := func(hits ...record.Hit) ([]record.Verdict, string) {
+	passed := func(hits ...audit.Hit) ([]record.Verdict, string) {
 		r := record.Empty()
 		r.Scenario.SkipUntested = true
-		r.Kubernetes.Hits = &record.Hits{List: hits}
+		r.Kubernetes.Hits = &audit.Hits{List: hits}
 		return TraceHits(r, record.Passed, nil)
 	}
-	miss := record.Hit{Fault: "DelayCache", Untested: "no event came"}
+	miss := audit.Hit{Fault: "DelayCache", Untested: "no event came"}
 	_, untested := passed(miss)
 	require.Equal(t, miss.Untested, untested)
 
@@ -74,17 +75,17 @@ func TestFaultsThatHitNothingAreNoPass(t *testing.T) {
 func TestUntestedCleanupIsNotChecked(t *testing.T) {
 	skips := func(finalizers string, hasCheck bool, refused ...int) (findings []string) {
 		rec := &record.Record{}
-		rec.Kubernetes.Writes = []record.ControllerWrite{
-			{At: 1, Did: record.Created, Foreign: true, Name: "shop/a", UID: "a"},
-			{At: 2, Did: record.Deleted, Foreign: true, Name: "shop/a", UID: "a", Finalizers: finalizers},
-			{At: 3, Did: record.Deleted, Resource: "roles", Name: "reader"},
-			{At: 4, Did: record.Deleted, Resource: "roles", Name: "writer"},
+		rec.Kubernetes.Writes = []audit.Write{
+			{At: 1, Did: audit.Created, Foreign: true, Name: "shop/a", UID: "a"},
+			{At: 2, Did: audit.Deleted, Foreign: true, Name: "shop/a", UID: "a", Finalizers: finalizers},
+			{At: 3, Did: audit.Deleted, Resource: "roles", Name: "reader"},
+			{At: 4, Did: audit.Deleted, Resource: "roles", Name: "writer"},
 		}
 
-		h := hitReport{&record.Hits{List: []record.Hit{hitOn("a")}, HasCheck: hasCheck}, true}
+		h := hitReport{&audit.Hits{List: []audit.Hit{hitOn("a")}, HasCheck: hasCheck}, true}
 		for _, nth := range refused {
 			kind := WriteKind{Verb: Delete, Resource: "roles", After: Deleted, Nth: nth}
-			h.List = append(h.List, record.Hit{RefusedCleanup: kind.String()})
+			h.List = append(h.List, audit.Hit{RefusedCleanup: kind.String()})
 		}
 		for _, v := range h.cleanupSkips(rec) {
 			findings = append(findings, v.Finding)

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -89,7 +90,7 @@ type object struct {
 
 // write is a change of an object. replica is the number of the replica that made it, or zero for any other client.
 type write struct {
-	record.ControllerWrite
+	audit.Write
 	replica int
 }
 
@@ -130,13 +131,13 @@ func of(r *record.Record, toListing bool) *Set {
 		for _, d := range m.Kubernetes.Writes {
 			// Order most writes by the time of their response. A deletion keeps the time of its request, because a replacement may be
 			// created before the deletion is answered.
-			if d.Did != record.Deleted && d.Did != record.Annotated {
+			if d.Did != audit.Deleted && d.Did != audit.Annotated {
 				d.At = d.Done
 			}
-			if d.Did == record.Found && toListing {
+			if d.Did == audit.Found && toListing {
 				s.listed, s.end = true, d.At
 			}
-			if writes = append(writes, write{ControllerWrite: d}); !d.Foreign {
+			if writes = append(writes, write{Write: d}); !d.Foreign {
 				writes[len(writes)-1].replica = m.Manager
 			}
 		}
@@ -168,7 +169,7 @@ func (s *Set) replay(writes []write) {
 	for _, w := range writes {
 		o := cmp.Or(graph.ByUID(w.UID), graph.ByName(w.Resource, w.Name))
 		switch {
-		case w.Did == record.DeletedAll:
+		case w.Did == audit.DeletedAll:
 			for _, o := range s.all {
 				o.replaced = o.replaced || o.Resource == w.Resource
 			}
@@ -176,28 +177,28 @@ func (s *Set) replay(writes []write) {
 		case w.UID != "" && graph.ByUID(w.UID) == nil:
 			o = &object{write: w, specs: []spec{{w.Content, w.At, forever}}}
 			// The items in a list response have no kind field, so their content hash is not comparable with that of a write.
-			if w.Did == record.Found {
+			if w.Did == audit.Found {
 				o.specs[0].content = unknown
 			}
 			s.all = append(s.all, o)
-			graph.Add(w.ControllerWrite, o)
-			if w.Did == record.Created && w.Owner != "" && w.replica != 0 {
+			graph.Add(w.Write, o)
+			if w.Did == audit.Created && w.Owner != "" && w.replica != 0 {
 				created[w.Owner] = append(created[w.Owner], o)
 				o.countTwins(created[w.Owner])
 			}
-			if w.Did == record.Deleted {
+			if w.Did == audit.Deleted {
 				o.apply(w)
 			}
 		case o == nil:
 			continue
-		case w.Did == record.Found:
+		case w.Did == audit.Found:
 			o.Owner = cmp.Or(o.Owner, w.Owner) // the adoption may be missing from the audit logs
-		case w.Did == record.Annotated:
+		case w.Did == audit.Annotated:
 			o.annotated = &w
 		case o.deleted == nil:
 			o.apply(w)
 		}
-		o.found = o.found || w.Did == record.Found
+		o.found = o.found || w.Did == audit.Found
 		if w.replica != 0 {
 			cmp.Or(graph.Owner(o), o).last = w
 		}
@@ -238,8 +239,8 @@ func (o *object) countTwins(siblings []*object) {
 func (o *object) apply(w write) {
 	current := &o.specs[len(o.specs)-1]
 	switch {
-	case w.Did == record.Deleted || w.Terminating: // the deletion itself may be missing from the audit logs
-		if w.Did != record.Deleted {
+	case w.Did == audit.Deleted || w.Terminating: // the deletion itself may be missing from the audit logs
+		if w.Did != audit.Deleted {
 			w.replica = 0
 		}
 		o.deleted, o.replaced, current.to = &w, true, w.At
@@ -273,7 +274,7 @@ func (o *object) apply(w write) {
 func (s *Set) Learning(quiet time.Duration) bool {
 	related, created, seen := map[string]bool{}, map[string]int{}, map[[2]string]bool{}
 	for _, o := range s.all {
-		if o.replica == 0 && o.Did == record.Created {
+		if o.replica == 0 && o.Did == audit.Created {
 			created[o.Resource]++
 		}
 		if o.parent == nil {

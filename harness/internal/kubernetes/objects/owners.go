@@ -1,6 +1,8 @@
 package objects
 
-import "github.com/stormwatch/stormwatch/harness/record"
+import (
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
+)
 
 // ownerGraph indexes objects of type T by UID and by name. The caller decides which write creates a new object, and passes that write to
 // Add.
@@ -18,7 +20,7 @@ func newOwnerGraph[T any](ownerUID func(*T) string) *ownerGraph[T] {
 }
 
 // Add adds the object that a write shows. An earlier object of the same name can then be found only by its UID.
-func (g *ownerGraph[T]) Add(write record.ControllerWrite, object *T) {
+func (g *ownerGraph[T]) Add(write audit.Write, object *T) {
 	g.byName[objectName{write.Resource, write.Name}] = object
 	if write.UID != "" {
 		g.byUID[write.UID] = object

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // maxNth limits WriteKind.Nth. Later writes with the same verb and resource in one reconcile are all treated as one kind.
@@ -88,7 +88,7 @@ func (h *History) Kinds(since time.Duration, rank Ranking, seed uint64) (kinds [
 
 // Resources returns the resources that the controller watches and has written since the given time, followed by the watched resources of
 // those writes' parents.
-func (h *History) Resources(since time.Duration, watches []record.Watch) []string {
+func (h *History) Resources(since time.Duration, watches []audit.ObjectWatch) []string {
 	var written, parents, all []string
 	for _, w := range h.Writes {
 		if w.At >= since && w.Reconcile != nil {
@@ -99,7 +99,7 @@ func (h *History) Resources(since time.Duration, watches []record.Watch) []strin
 		}
 	}
 	for _, resource := range append(written, parents...) {
-		if !slices.Contains(all, resource) && slices.ContainsFunc(watches, func(w record.Watch) bool {
+		if !slices.Contains(all, resource) && slices.ContainsFunc(watches, func(w audit.ObjectWatch) bool {
 			return strings.HasPrefix(w.Key+" ", resource+" ")
 		}) {
 			all = append(all, resource)
@@ -111,7 +111,7 @@ func (h *History) Resources(since time.Duration, watches []record.Watch) []strin
 // IsExpendable reports whether a fault may delete o. It must be a parent that another client created, and the controller must also have
 // served another such parent that was created at a different time. A lone parent may be configuration that everything else depends on.
 func (h *History) IsExpendable(o *Object) bool {
-	isWork := func(o *Object) bool { return o.Foreign && o.Did == record.Created && o.Owner == "" && o.served }
+	isWork := func(o *Object) bool { return o.Foreign && o.Did == audit.Created && o.Owner == "" && o.served }
 	return isWork(o) && !o.deleted && slices.ContainsFunc(h.Objects, func(other *Object) bool {
 		return other != o && isWork(other) && other.Resource == o.Resource && (other.At-o.At).Abs() > time.Second
 	})

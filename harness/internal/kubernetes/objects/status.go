@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
 // statusHistory tracks an object's status, and the edits that clients other than the controller have made to it.
@@ -40,18 +40,18 @@ func (o *object) status() string {
 
 // noteStatus updates the object's status history with a write.
 func (o *object) noteStatus(w write) {
-	if w.Did == record.Annotated { // the controller's response arrives as separate writes
+	if w.Did == audit.Annotated { // the controller's response arrives as separate writes
 		return
 	}
 	given := ""
 	if o.isEdit(w) {
 		o.request, o.requested, given = fmt.Sprint(o.request, " ", w.Content, w.Metadata), w.At, "edited"
 	}
-	if w.Did == record.Deleted && w.Foreign {
+	if w.Did == audit.Deleted && w.Foreign {
 		given = "deleted"
 	}
 	if w.UID != "" && !w.Partial && (len(o.statuses) == 0 || w.Status != o.status()) {
-		if len(o.statuses) > 0 && w.Did == record.Changed {
+		if len(o.statuses) > 0 && w.Did == audit.Changed {
 			if o.reconciled = o.reconciled || !w.Foreign; w.Foreign {
 				o.reported, given = true, w.Status
 			}
@@ -61,7 +61,7 @@ func (o *object) noteStatus(w write) {
 	if given != "" && !slices.Contains(o.given, given) {
 		o.given = append(o.given, given)
 	}
-	if w.UID != "" && (w.Did == record.Found || !o.found) {
+	if w.UID != "" && (w.Did == audit.Found || !o.found) {
 		if o.metadata = w.Metadata; !w.Partial {
 			o.content = w.Content
 		}
@@ -113,7 +113,7 @@ func (s *Set) peerGroups() (groups []*peers) {
 	}
 	byKey := map[key]*peers{}
 	for _, o := range s.all {
-		if o.Did != record.Created || !o.Foreign || o.root != o || o.deleted != nil || o.reported || s.listed && !o.found {
+		if o.Did != audit.Created || !o.Foreign || o.root != o || o.deleted != nil || o.reported || s.listed && !o.found {
 			continue
 		}
 		k := key{o.Resource, path.Dir(o.Name), o.request, o.content}

@@ -23,7 +23,7 @@ type WriteKind struct {
 	// After is Created, Edited or Deleted, and Nth counts from 1. If both are zero, the kind matches writes regardless of their parent.
 	After string
 	Nth   int
-	// Position, if not zero, replaces the other fields. It selects the nth write for a parent; see [record.ControllerWrite.Step].
+	// Position, if not zero, replaces the other fields. It selects the nth write for a parent; see [audit.Write.Step].
 	Position int
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -20,7 +21,7 @@ func history(lines ...string) *History {
 	r := &record.Record{}
 	for i, line := range lines {
 		word := append(strings.Fields(line), "")
-		d := record.ControllerWrite{
+		d := audit.Write{
 			At: time.Duration(i) * 400 * time.Millisecond, Foreign: word[0] == "work", Did: word[1], Object: word[2] + " ns/" + word[3],
 			Resource: strings.ToLower(word[2]) + "s", Name: "ns/" + word[3], UID: uidOf(word[2], word[3]),
 		}
@@ -124,7 +125,7 @@ func TestOnlyOneOfSeveralParentsIsDeleted(t *testing.T) {
 }
 
 func TestOnlyWatchedResourcesLag(t *testing.T) {
-	watches := []record.Watch{{Key: "stores"}, {Key: "pods ns app=store"}, {Key: "configmapsets"}, {Key: "nodes"}}
+	watches := []audit.ObjectWatch{{Key: "stores"}, {Key: "pods ns app=store"}, {Key: "configmapsets"}, {Key: "nodes"}}
 	require.Equal(t, []string{"pods", "stores"}, history(lifeOf("a")...).Resources(0, watches))
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // ControlRead records an observation of the manager's control client.
-func (r *Recorder) ControlRead(s record.ControlRead) {
+func (r *Recorder) ControlRead(s disruption.ControlRead) {
 	r.update(func(_ time.Duration, rec *record.Record) { rec.ControlReads = append(rec.ControlReads, s) })
 }
 

@@ -4,16 +4,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // ControllerWrite records a write to a Kubernetes object.
-func (r *Recorder) ControllerWrite(d record.ControllerWrite) {
+func (r *Recorder) ControllerWrite(d audit.Write) {
 	r.update(func(_ time.Duration, rec *record.Record) { rec.Kubernetes.Writes = append(rec.Kubernetes.Writes, d) })
 }
 
 // Conflict records a write that the API server refused, because the object had changed meanwhile.
-func (r *Recorder) Conflict(d record.ControllerWrite) {
+func (r *Recorder) Conflict(d audit.Write) {
 	r.update(func(_ time.Duration, rec *record.Record) {
 		rec.Kubernetes.Conflicts = append(rec.Kubernetes.Conflicts, d)
 	})
@@ -24,7 +25,7 @@ func (r *Recorder) ObjectWatch(cluster, objects string) (ended func()) {
 	var i int
 	r.update(func(at time.Duration, rec *record.Record) {
 		i = len(rec.Kubernetes.ObjectWatches)
-		rec.Kubernetes.ObjectWatches = append(rec.Kubernetes.ObjectWatches, record.Watch{
+		rec.Kubernetes.ObjectWatches = append(rec.Kubernetes.ObjectWatches, audit.ObjectWatch{
 			Cluster: cluster, Key: objects, Opened: at, Closed: -1,
 		})
 	})
@@ -43,6 +44,6 @@ func (r *Recorder) LeaseObject(key string) {
 }
 
 // Hits records what the faults have done to the controller.
-func (r *Recorder) Hits(hits *record.Hits) {
+func (r *Recorder) Hits(hits *audit.Hits) {
 	r.update(func(_ time.Duration, rec *record.Record) { rec.Kubernetes.Hits = hits })
 }

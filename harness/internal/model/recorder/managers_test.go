@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -192,7 +193,7 @@ func TestPrefixClaimResolvesToOwnKey(t *testing.T) {
 
 func TestRelayedTrafficIsDropped(t *testing.T) {
 	r := New(bound.Timing{})
-	r.Sent("alpha", record.Dials)
+	r.Sent("alpha", delivery.Dials)
 	r.Relayed()
 	require.Empty(t, r.Until(r.Now()).Traffic)
 	require.Empty(t, r.Finish().Traffic)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -15,7 +16,7 @@ const maxPrompted = 30
 // the query.
 type prompt struct {
 	until     time.Duration // when the attribution ends; negative while the program has not responded
-	explained record.Traffic
+	explained delivery.Traffic
 }
 
 // Prompt records that the harness is sending a query, such as a probe, to a program. The etcd traffic that follows counts as
@@ -35,7 +36,7 @@ func (p *prompt) isOver(at time.Duration) bool { return p.until >= 0 && p.until 
 
 // countPrompted adds one dial, watch or request to [record.Record.Prompted] if it can be attributed to a query of the harness. The caller
 // holds r.mu.
-func (r *Recorder) countPrompted(at time.Duration, cluster string, what record.Sending) {
+func (r *Recorder) countPrompted(at time.Duration, cluster string, what delivery.Sending) {
 	i := slices.IndexFunc(r.prompts, func(p *prompt) bool { return !p.isOver(at) && p.explained.Of(what) < maxPrompted })
 	if i < 0 {
 		return
@@ -43,7 +44,7 @@ func (r *Recorder) countPrompted(at time.Duration, cluster string, what record.S
 	*r.prompts[i].explained.Counter(what)++
 	second, all := int(at/time.Second), r.r.Prompted
 	if n := len(all); n == 0 || all[n-1].Second != second || all[n-1].Cluster != cluster {
-		all = append(all, record.Traffic{Cluster: cluster, Second: second})
+		all = append(all, delivery.Traffic{Cluster: cluster, Second: second})
 	}
 	*all[len(all)-1].Counter(what)++
 	r.r.Prompted = all

@@ -4,11 +4,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
 // Sent counts one dial, watch creation or request of the manager. The optional method is the name of the gRPC method.
-func (r *Recorder) Sent(cluster string, what record.Sending, method ...string) {
+func (r *Recorder) Sent(cluster string, what delivery.Sending, method ...string) {
 	r.update(func(at time.Duration, rec *record.Record) {
 		second := int(at / time.Second)
 		of := [2]string{cluster, strings.Join(method, "")}
@@ -16,7 +18,7 @@ func (r *Recorder) Sent(cluster string, what record.Sending, method ...string) {
 		if !ok || rec.Traffic[i].Second != second {
 			i = len(rec.Traffic)
 			r.traffic[of] = i
-			rec.Traffic = append(rec.Traffic, record.Traffic{Cluster: cluster, Second: second, Method: of[1]})
+			rec.Traffic = append(rec.Traffic, delivery.Traffic{Cluster: cluster, Second: second, Method: of[1]})
 		}
 		*rec.Traffic[i].Counter(what)++
 		r.countPrompted(at, cluster, what)
@@ -24,7 +26,7 @@ func (r *Recorder) Sent(cluster string, what record.Sending, method ...string) {
 }
 
 // Broken records a violation of etcd's watch guarantees. The caller sets all fields but At.
-func (r *Recorder) Broken(b record.Broken) {
+func (r *Recorder) Broken(b delivery.Broken) {
 	r.update(func(at time.Duration, rec *record.Record) {
 		b.At = at
 		rec.Broken = append(rec.Broken, b)
@@ -36,7 +38,7 @@ func (r *Recorder) Connection(cluster, member string) *OpenConnection {
 	c := &OpenConnection{recorder: r, index: -1}
 	r.update(func(at time.Duration, rec *record.Record) {
 		c.index = len(rec.Connections)
-		rec.Connections = append(rec.Connections, record.Connection{Cluster: cluster, Member: member, Opened: at, Closed: -1, Since: -1})
+		rec.Connections = append(rec.Connections, delivery.Connection{Cluster: cluster, Member: member, Opened: at, Closed: -1, Since: -1})
 	})
 	return c
 }
@@ -49,7 +51,7 @@ type OpenConnection struct {
 
 // Waits records that the manager has opened a stream on an idle connection, and is therefore waiting for data.
 func (c *OpenConnection) Waits() {
-	c.change(func(at time.Duration, _ *record.Record, conn *record.Connection) {
+	c.change(func(at time.Duration, _ *record.Record, conn *delivery.Connection) {
 		if conn.Since < 0 {
 			conn.Since = at
 		}
@@ -58,7 +60,7 @@ func (c *OpenConnection) Waits() {
 
 // Heard records that data arrived from the member. waits is true if a stream is still open, so that the manager keeps waiting for more.
 func (c *OpenConnection) Heard(waits bool) {
-	c.change(func(at time.Duration, rec *record.Record, conn *record.Connection) {
+	c.change(func(at time.Duration, rec *record.Record, conn *delivery.Connection) {
 		endWait(conn, at, rec)
 		if waits {
 			conn.Since = at
@@ -68,12 +70,12 @@ func (c *OpenConnection) Heard(waits bool) {
 
 // Idles records that the last stream of the connection has ended.
 func (c *OpenConnection) Idles() {
-	c.change(func(at time.Duration, rec *record.Record, conn *record.Connection) { endWait(conn, at, rec) })
+	c.change(func(at time.Duration, rec *record.Record, conn *delivery.Connection) { endWait(conn, at, rec) })
 }
 
 // Ping records that the client sends a ping.
 func (c *OpenConnection) Ping() {
-	c.change(func(at time.Duration, _ *record.Record, conn *record.Connection) {
+	c.change(func(at time.Duration, _ *record.Record, conn *delivery.Connection) {
 		// gRPC also sends pings to estimate the bandwidth, right after data arrives. Only a ping after a silence is a keepalive.
 		if conn.Since >= 0 && at-conn.Since >= time.Second {
 			conn.Pings = append(conn.Pings, at)
@@ -83,20 +85,20 @@ func (c *OpenConnection) Ping() {
 
 // TooManyPings records that the member closes the connection because the client pinged it too often.
 func (c *OpenConnection) TooManyPings() {
-	c.change(func(at time.Duration, _ *record.Record, conn *record.Connection) {
+	c.change(func(at time.Duration, _ *record.Record, conn *delivery.Connection) {
 		conn.TooManyPings = append(conn.TooManyPings, at)
 	})
 }
 
 // Close records the end of the connection.
 func (c *OpenConnection) Close() {
-	c.change(func(at time.Duration, rec *record.Record, conn *record.Connection) {
+	c.change(func(at time.Duration, rec *record.Record, conn *delivery.Connection) {
 		endWait(conn, at, rec)
 		conn.Closed = at
 	})
 }
 
-func (c *OpenConnection) change(f func(time.Duration, *record.Record, *record.Connection)) {
+func (c *OpenConnection) change(f func(time.Duration, *record.Record, *delivery.Connection)) {
 	c.recorder.update(func(at time.Duration, rec *record.Record) {
 		if c.index >= 0 && rec.Connections[c.index].Closed < 0 {
 			f(at, rec, &rec.Connections[c.index])
@@ -149,9 +151,9 @@ func (w *OpenWatch) change(f func(time.Duration, *record.Record, *record.Watch))
 	})
 }
 
-func endWait(c *record.Connection, at time.Duration, rec *record.Record) {
+func endWait(c *delivery.Connection, at time.Duration, rec *record.Record) {
 	if c.Since >= 0 && at-c.Since > rec.Bounds().DeadConnection() {
-		c.Waits = append(c.Waits, record.Silence{From: c.Since, To: at})
+		c.Waits = append(c.Waits, disruption.Span{From: c.Since, To: at})
 	}
 	c.Since = -1
 }

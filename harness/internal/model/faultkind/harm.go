@@ -1,6 +1,6 @@
-package record
+package faultkind
 
-// Harm is a set of the consequences of a fault that [Effect], which describes single members, does not cover.
+// Harm is a set of the consequences of a fault that record.Effect, which describes single members, does not cover.
 //
 // Checks and diagnoses test for a harm instead of a fault's name, so that a user's own fault is judged like a built-in one. Only the
 // diagnoses of trials use names, because trials inject only built-in faults.

@@ -1,34 +1,34 @@
-package record
+// Package audit defines what the record of a run holds about a Kubernetes controller, most of which comes from the audit logs of its API
+// servers. Begin with [Replica].
+package audit
 
 import (
-	"fmt"
 	"time"
 )
 
-// Kubernetes is what a record holds about one replica of a Kubernetes controller.
-type Kubernetes struct {
+// Replica is what a record holds about one replica of a Replica controller.
+type Replica struct {
 	// IsReplica is false for all other managers.
 	IsReplica bool
 
-	Writes        []ControllerWrite // each change that the replica made to an object
-	Conflicts     []ControllerWrite // each of its writes that was rejected with a conflict
-	ObjectWatches []Watch           // each of its watches on its API server
-	LeaseObjects  []string          // the etcd keys of the Lease objects that it used
+	Writes        []Write       // each change that the replica made to an object
+	Conflicts     []Write       // each of its writes that was rejected with a conflict
+	ObjectWatches []ObjectWatch // each of its watches on its API server
+	LeaseObjects  []string      // the etcd keys of the Lease objects that it used
 
 	// Hits concerns all replicas. It is set only in the first replica's record, once the run is over.
 	Hits *Hits
 }
 
-// Who returns the manager's name for use in verdicts, such as "manager 1" or "replica 2".
-func (r *Record) Who() string {
-	if r.Kubernetes.IsReplica {
-		return fmt.Sprint("replica ", r.Manager)
-	}
-	return fmt.Sprint("manager ", r.Manager)
+// ObjectWatch is one watch of a replica on its API server. Key names the objects, such as "pods default". Closed is negative while the
+// watch is open.
+type ObjectWatch struct {
+	Cluster, Key   string
+	Opened, Closed time.Duration
 }
 
-// ControllerWrite is a change of an object by a replica of a Kubernetes controller, as its API server logged it.
-type ControllerWrite struct {
+// Write is a change of an object by a replica of a Kubernetes controller, as its API server logged it.
+type Write struct {
 	Cluster string
 	// At is the earliest instant at which the replica may have sent the request, and Done is when the server answered.
 	At, Done time.Duration
@@ -61,14 +61,14 @@ type ControllerWrite struct {
 	Undoes string
 }
 
-// The values of ControllerWrite.Did.
+// The values of Write.Did.
 const (
 	Created    = "created"
 	Changed    = "changed"
 	Deleted    = "deleted"
 	DeletedAll = "deleted all"
 	Found      = "found" // no change: the object existed at the end of the run
-	// Annotated means that the harness annotated a stuck object, to make the controller reconcile it. The ControllerWrite describes the
+	// Annotated means that the harness annotated a stuck object, to make the controller reconcile it. The Write describes the
 	// object shortly afterwards.
 	Annotated = "annotated"
 )

@@ -1,7 +1,9 @@
-package record
+package delivery
 
 import (
 	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 )
 
 // Traffic counts what the manager sent to one cluster in one second of the run, with a separate entry for each gRPC method, such as
@@ -44,7 +46,7 @@ type Connection struct {
 	Opened, Closed  time.Duration
 	// Waits lists the periods longer than [bound.Bounds.DeadConnection] in which a stream or a request was open but nothing arrived. Since
 	// is when the manager began its current wait for data, or negative if it is not waiting.
-	Waits []Silence
+	Waits []disruption.Span
 	Since time.Duration
 	// Pings lists the times at which the manager sent a keepalive ping, which is any ping after a second or more of waiting for data.
 	Pings []time.Duration

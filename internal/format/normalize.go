@@ -1,4 +1,4 @@
-package views
+package format
 
 import (
 	"bytes"
@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// Normalize returns the canonical form of a key's value, for comparison. A program that parses JSON may re-encode it with different
+// NormalizeValue returns the canonical form of a key's value, for comparison. A program that parses JSON may re-encode it with different
 // spacing, escapes or field order, or write 1.0 for 1, so those differences are removed. Text that is not JSON stays as it is. So does a
 // bare number, since it may be a version such as 1.10.
-func Normalize(text string) string {
+func NormalizeValue(text string) string {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
 	var data any

@@ -1,6 +1,4 @@
-// Package views defines the JSON format in which a manager in any language reports its state, and fetches such reports from a URL. Begin
-// reading at [Views].
-package views
+package observe
 
 import (
 	"bytes"
@@ -20,21 +18,24 @@ import (
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
 
-// Format identifies the format of views. A view may omit the format, but must not name a different one.
-const Format = "stormwatch.view/1"
+// This file defines the JSON format in which a manager in any language reports its state, and fetches such reports from a URL. Begin
+// reading at [Report].
 
-// Views is a manager's report of what it believes its clusters contain. The manager serves it as JSON at its --view URL, or prints it as
+// ReportFormat identifies the format of views. A view may omit the format, but must not name a different one.
+const ReportFormat = "stormwatch.view/1"
+
+// Report is a manager's report of what it believes its clusters contain. The manager serves it as JSON at its --view URL, or prints it as
 // one line of standard output.
-type Views struct {
+type Report struct {
 	// Format is "stormwatch.view/1", or empty.
 	Format string `json:"format,omitempty"`
 	// Clusters are the clusters that the manager manages. Unknown clusters are ignored.
-	Clusters []Cluster `json:"clusters"`
+	Clusters []ClusterReport `json:"clusters"`
 }
 
-// Cluster is what a manager currently believes about a cluster. It has facts or keys, not both. With neither, the previous facts stay
+// ClusterReport is what a manager currently believes about a cluster. It has facts or keys, not both. With neither, the previous facts stay
 // valid.
-type Cluster struct {
+type ClusterReport struct {
 	Cluster string `json:"cluster"`
 	// Revision is the etcd revision that the view is based on: it shows every update up to it. Zero or omitted: unknown.
 	Revision int64 `json:"revision,omitempty"`
@@ -54,8 +55,8 @@ type Cluster struct {
 }
 
 // UnmarshalJSON also accepts a revision in quotes, as etcd's JSON API spells it.
-func (c *Cluster) UnmarshalJSON(text []byte) (err error) {
-	type plain Cluster
+func (c *ClusterReport) UnmarshalJSON(text []byte) (err error) {
+	type plain ClusterReport
 	read := struct {
 		*plain
 		Revision json.Number `json:"revision"`
@@ -71,16 +72,16 @@ func (c *Cluster) UnmarshalJSON(text []byte) (err error) {
 // maxViewSize is how large a view may be.
 const maxViewSize = 16 << 20
 
-// Read decodes and validates one report.
-func Read(r io.Reader) (Views, error) {
-	var v Views
+// ReadReport decodes and validates one report.
+func ReadReport(r io.Reader) (Report, error) {
+	var v Report
 	decoder := json.NewDecoder(io.LimitReader(r, maxViewSize))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&v); err != nil {
 		return v, fmt.Errorf("the view is malformed: %w", err)
 	}
-	if v.Format != "" && v.Format != Format {
-		return v, fmt.Errorf("the view has the format %q, want %q", v.Format, Format)
+	if v.Format != "" && v.Format != ReportFormat {
+		return v, fmt.Errorf("the view has the format %q, want %q", v.Format, ReportFormat)
 	}
 	for _, c := range v.Clusters {
 		if c.Facts != nil && c.Keys != nil {
@@ -90,10 +91,10 @@ func Read(r io.Reader) (Views, error) {
 	return v, nil
 }
 
-// IsView reports whether a line of a program's output is meant to be a view, and not a log line. That is the case if the line is a JSON
+// IsReport reports whether a line of a program's output is meant to be a view, and not a log line. That is the case if the line is a JSON
 // object whose format begins with "stormwatch", or whose clusters are a list of objects. A log line may have an empty list of clusters too,
 // so a line without any cluster counts only if it is a valid view.
-func IsView(line string) bool {
+func IsReport(line string) bool {
 	var fields struct{ Format, Clusters json.RawMessage }
 	if !strings.HasPrefix(line, "{") || json.Unmarshal([]byte(line), &fields) != nil {
 		return false
@@ -106,24 +107,26 @@ func IsView(line string) bool {
 		return false
 	}
 	if len(clusters) == 0 {
-		_, err := Read(strings.NewReader(line))
+		_, err := ReadReport(strings.NewReader(line))
 		return err == nil
 	}
 	return slices.ContainsFunc(clusters, func(c *struct{}) bool { return c != nil })
 }
 
 // Of returns the view of the named cluster, and whether there is one.
-func (v Views) Of(cluster string) (Cluster, bool) {
-	i := slices.IndexFunc(v.Clusters, func(c Cluster) bool { return c.Cluster == cluster })
+func (v Report) Of(cluster string) (ClusterReport, bool) {
+	i := slices.IndexFunc(v.Clusters, func(c ClusterReport) bool { return c.Cluster == cluster })
 	if i < 0 {
-		return Cluster{}, false
+		return ClusterReport{}, false
 	}
 	return v.Clusters[i], true
 }
 
 // Known returns the entries of the view. If the view has Keys, the function of derives the entries from them. If it has Facts, each must be
 // of one of the given kinds. Known returns nil if the view has neither.
-func (c Cluster) Known(kinds []record.Kind, of func(keys map[string]string) map[record.Subject]string) (map[record.Subject]string, error) {
+func (c ClusterReport) Known(
+	kinds []record.Kind, of func(keys map[string]string) map[record.Subject]string,
+) (map[record.Subject]string, error) {
 	if c.Keys != nil {
 		return of(c.Keys), nil
 	}
@@ -150,8 +153,10 @@ func (c Cluster) Known(kinds []record.Kind, of func(keys map[string]string) map[
 // fetchTimeout is how long a manager may take to serve its view.
 const fetchTimeout = 2 * time.Second
 
-// Poll polls a URL until ctx ends, and passes on each view or error. Errors never contain the URL's secrets.
-func Poll(ctx context.Context, address string, every time.Duration, read func(io.Reader) (Views, error), handle func(Views, error)) {
+// PollReport polls a URL until ctx ends, and passes on each view or error. Errors never contain the URL's secrets.
+func PollReport(
+	ctx context.Context, address string, every time.Duration, read func(io.Reader) (Report, error), handle func(Report, error),
+) {
 	client := &http.Client{
 		Timeout: fetchTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1},
 		CheckRedirect: func(to *http.Request, via []*http.Request) error {
@@ -170,10 +175,10 @@ func Poll(ctx context.Context, address string, every time.Duration, read func(io
 	})
 }
 
-func fetch(ctx context.Context, client *http.Client, address string, read func(io.Reader) (Views, error)) (Views, error) {
+func fetch(ctx context.Context, client *http.Client, address string, read func(io.Reader) (Report, error)) (Report, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil { // err is not returned, because it may quote part of a password
-		return Views{}, errors.New("the view: want a URL such as http://127.0.0.1:8080/view")
+		return Report{}, errors.New("the view: want a URL such as http://127.0.0.1:8080/view")
 	}
 	redacted := redact.Hide(address)
 	response, err := client.Do(request)
@@ -181,11 +186,11 @@ func fetch(ctx context.Context, client *http.Client, address string, read func(i
 		err = failed.Err
 	}
 	if err != nil {
-		return Views{}, fmt.Errorf("the view at %s: %w", redacted, err)
+		return Report{}, fmt.Errorf("the view at %s: %w", redacted, err)
 	}
 	defer func() { _ = response.Body.Close() }()
 	if response.StatusCode != http.StatusOK {
-		return Views{}, fmt.Errorf("the view at %s: %s", redacted, response.Status)
+		return Report{}, fmt.Errorf("the view at %s: %s", redacted, response.Status)
 	}
 	v, err := read(response.Body)
 	if err != nil {

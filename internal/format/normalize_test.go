@@ -1,4 +1,4 @@
-package views
+package format
 
 import (
 	"testing"
@@ -17,7 +17,7 @@ func TestNormalizeIgnoresJSONFormatting(t *testing.T) {
 		{`7`, ` 7`},
 	} {
 		for _, other := range same {
-			require.Equal(t, same[0], Normalize(other), other)
+			require.Equal(t, same[0], NormalizeValue(other), other)
 		}
 	}
 	for _, pair := range [][2]string{
@@ -29,6 +29,6 @@ func TestNormalizeIgnoresJSONFormatting(t *testing.T) {
 		{`{"limit":5} {}`, `{"limit": 5} {}`},
 		{`{"limit":5`, `{"limit": 5`},
 	} {
-		require.NotEqual(t, Normalize(pair[0]), Normalize(pair[1]))
+		require.NotEqual(t, NormalizeValue(pair[0]), NormalizeValue(pair[1]))
 	}
 }

@@ -1,8 +1,6 @@
-package record
+package disruption
 
-import (
-	"time"
-)
+import "time"
 
 // ControlRead is one observation that the control client made through one member. The control client suffers the same faults as
 // the manager, so the manager could have observed the same.
