@@ -70,7 +70,7 @@ func (f *shrinkFlags) shrinkScenario(cmd *cobra.Command, c Catalogue, name strin
 				"write the scenario's faults as a schedule, and shrink that", name)
 		}
 
-		s, err := recordedSchedule(scenario.Clusters, r.Record)
+		s, err := shrink.FromRecord(scenario.Clusters, r.Record)
 		if err != nil {
 			return s, fmt.Errorf("%w\n%w", err, notReproduced)
 		}

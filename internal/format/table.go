@@ -42,3 +42,19 @@ var EscapeInline = strings.NewReplacer(
 
 // escapeCell keeps an inline text from ending its cell.
 var escapeCell = strings.NewReplacer("|", `\|`).Replace
+
+// Align aligns rows whose cells are separated by tabs, such as those of a story of requests. No line of the result ends in a space.
+func Align(rows []string) string {
+	var text strings.Builder
+	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintln(table, row)
+	}
+	_ = table.Flush() // a Builder does not fail
+
+	var lines []string
+	for line := range strings.Lines(text.String()) {
+		lines = append(lines, strings.TrimRight(line, " \n"))
+	}
+	return strings.Join(lines, "\n")
+}

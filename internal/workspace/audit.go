@@ -46,8 +46,8 @@ func (c *checkout) audit(ctx context.Context, old []pkg) (notes []string, err er
 	notes = appendNote(notes, "these modules have code outside the repository, so the old build has today's", outside)
 	notes = appendNote(notes, "these files are in Git LFS, so the old build has today's, or only a pointer if today's is missing", inLFS)
 
-	now := newManifests(workingPath).dependencies(ctx, c.today, c.today)
-	before := newManifests(c.oldPath).dependencies(ctx, c.today, old)
+	now := newManifests(workingPath).dependencies(c.today, c.today)
+	before := newManifests(c.oldPath).dependencies(c.today, old)
 	inThis := missed(now, before)
 	inOld := slices.DeleteFunc(missed(before, now), func(line string) bool { return slices.Contains(inThis, line) })
 	notes = appendNote(notes, "this build does not follow your go.mod or go.work, so it lacks any change to these", inThis)

@@ -28,7 +28,7 @@ func (p Program) Dependencies(ctx context.Context) []Dependency {
 	if err != nil {
 		return nil
 	}
-	return newManifests(workingPath).dependencies(ctx, packages, packages)
+	return newManifests(workingPath).dependencies(packages, packages)
 }
 
 // workingPath returns its argument. It takes the place of checkout.oldPath when files are read from the working tree.
@@ -38,34 +38,34 @@ func workingPath(path string) string { return path }
 type manifests struct {
 	// locate maps a path in the working tree to the file to read, which may be in the copy of a commit.
 	locate func(path string) string
-	files  map[string]modFile
+	files  map[string]manifest
 }
 
 func newManifests(locate func(string) string) manifests {
-	return manifests{locate, map[string]modFile{}}
+	return manifests{locate, map[string]manifest{}}
 }
 
-func (m manifests) read(ctx context.Context, kind, dir string) modFile {
+func (m manifests) read(kind, dir string) manifest {
 	path := filepath.Join(dir, "go."+kind)
 	if _, ok := m.files[path]; !ok {
-		m.files[path], _ = readModFile(ctx, kind, m.locate(path), dir) // go reports the error, if a build needs the file
+		m.files[path], _ = readIfPresent(kind, m.locate(path), dir) // go reports the error, if a build needs the file
 	}
 	return m.files[path]
 }
 
 // wanted returns the requirements of the module own, by module path, with replace lines applied. They are what own would get if it were
 // built in its own folder, with any go.work that includes it.
-func (m manifests) wanted(ctx context.Context, own modFile) map[string]listedModule {
-	var work modFile
+func (m manifests) wanted(own manifest) map[string]listedModule {
+	var work manifest
 	for dir := own.dir; work.Use == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		work = m.read(ctx, "work", dir)
+		work = m.read("work", dir)
 	}
-	var files []modFile
+	var files []manifest
 	for _, use := range work.Use {
-		files = append(files, m.read(ctx, "mod", work.abs(use.DiskPath)))
+		files = append(files, m.read("mod", resolve(work.dir, use)))
 	}
 	if folderOf(files, own.Module.Path) == "" {
-		files, work = []modFile{own}, modFile{}
+		files, work = []manifest{own}, manifest{}
 	}
 
 	all := map[string]listedModule{}
@@ -75,8 +75,8 @@ func (m manifests) wanted(ctx context.Context, own modFile) map[string]listedMod
 	for _, f := range append(files, work) { // go.work comes last, so that its replace lines win
 		for _, r := range f.Replace {
 			if required := all[r.Old.Path]; r.Old.Version == "" || r.Old.Version == required.Version {
-				r.New.Dir = m.locate(f.abs(r.New.Path))
-				all[r.Old.Path] = listedModule{Path: r.Old.Path, Version: required.Version, Replace: &r.New}
+				target := listedModule{Path: r.New.Path, Version: r.New.Version, Dir: m.locate(resolve(f.dir, r.New.Path))}
+				all[r.Old.Path] = listedModule{Path: r.Old.Path, Version: required.Version, Replace: &target}
 			}
 		}
 	}
@@ -88,11 +88,11 @@ func (m manifests) wanted(ctx context.Context, own modFile) map[string]listedMod
 
 // dependencies compares the module versions in built with the requirements of each local module. The packages in today, which come from the
 // working tree, determine the local modules.
-func (m manifests) dependencies(ctx context.Context, today, built []pkg) (all []Dependency) {
+func (m manifests) dependencies(today, built []pkg) (all []Dependency) {
 	base := m.locate(today[len(today)-1].Module.Dir)
 	for _, local := range localModules(today) {
-		own := m.read(ctx, "mod", local.Dir)
-		wanted := m.wanted(ctx, own)
+		own := m.read("mod", local.Dir)
+		wanted := m.wanted(own)
 		delete(wanted, stormwatchModule)
 		// The empty path stands for the standard library, and for a module that the commit lacks.
 		delete(wanted, "")

@@ -152,7 +152,7 @@ func (f Folder) renewedWork(ctx context.Context) (work []byte, changes []string,
 func (f Folder) wantedWork(ctx context.Context) (work manifest, err error) {
 	b := build{arguments: arguments{clone: f.Source}, notes: io.Discard}
 	b.goCommand = gobuild.Command{Dir: filepath.Dir(f.Dir), Env: []string{"GOWORK=auto"}}
-	service, err := readService(ctx, b.goCommand.Dir)
+	service, err := readService(b.goCommand.Dir)
 	if err != nil {
 		return work, err
 	}
@@ -173,12 +173,12 @@ func (f Folder) wantedWork(ctx context.Context) (work manifest, err error) {
 		return work, err
 	}
 
-	work = manifest{dir: f.Dir, Go: p.goVersion(), Use: []use{{"."}}, Replace: p.workReplacements()}
+	work = manifest{dir: f.Dir, Go: p.goVersion(), Use: []string{"."}, Replace: p.workReplacements()}
 	for _, m := range p.modules {
 		if m.isStormwatch() {
 			m.dir = linkName
 		}
-		work.Use = append(work.Use, use{m.dir})
+		work.Use = append(work.Use, m.dir)
 	}
 	return work, nil
 }
@@ -195,7 +195,7 @@ func (f Folder) editWork(ctx context.Context, content []byte, flags ...string) (
 	}
 
 	goCommand := gobuild.Command{Dir: scratch, Env: []string{"GOWORK=off"}}
-	if m, err = readManifest(ctx, goCommand, "work", "go.work"); err != nil {
+	if m, err = parseManifest("work", "go.work", content); err != nil {
 		return m, "", fmt.Errorf("correct or delete stormwatch/go.work, and run stormwatch init: %w", err)
 	}
 	m.dir = f.Dir
@@ -213,7 +213,7 @@ func (l workLine) hasSameSubject(other workLine) bool { return l.subject == othe
 // lines returns the use and replace lines of a go.work, with relative paths.
 func (m manifest) lines() (all []workLine) {
 	for _, u := range m.Use {
-		all = append(all, workLine{subject: "use " + m.relative(u.DiskPath)})
+		all = append(all, workLine{subject: "use " + m.relative(u)})
 	}
 	for _, r := range m.Replace {
 		target := r.New.Path + " " + r.New.Version

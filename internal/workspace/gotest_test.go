@@ -12,6 +12,7 @@ import (
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/mod/module"
 
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
@@ -168,7 +169,7 @@ func TestOtherArgumentsPassThrough(t *testing.T) {
 
 func requiring(version string, paths ...string) (all []requirement) {
 	for _, path := range paths {
-		all = append(all, requirement{module: module{path, version}})
+		all = append(all, requirement{Path: path, Version: version})
 	}
 	return all
 }
@@ -176,18 +177,18 @@ func requiring(version string, paths ...string) (all []requirement) {
 func TestOnlyOlderPinsAreRaised(t *testing.T) {
 	ours := manifest{Require: requiring("v1.10.0", "old", "new", "forked")}
 	theirs := manifest{Replace: []replacement{
-		{module{Path: "old"}, module{"old", "v1.9.0"}},
-		{module{Path: "new"}, module{"new", "v1.11.0"}},
-		{module{Path: "forked"}, module{"fork", "v1.0.0"}},
+		{module.Version{Path: "old"}, module.Version{Path: "old", Version: "v1.9.0"}},
+		{module.Version{Path: "new"}, module.Version{Path: "new", Version: "v1.11.0"}},
+		{module.Version{Path: "forked"}, module.Version{Path: "fork", Version: "v1.0.0"}},
 	}}
 	b := build{notes: io.Discard}
 	raised := b.replacements(project{modules: []manifest{theirs}}, ours)
-	require.Equal(t, []replacement{{module{Path: "old"}, module{"old", "v1.10.0"}}}, raised)
+	require.Equal(t, []replacement{{module.Version{Path: "old"}, module.Version{Path: "old", Version: "v1.10.0"}}}, raised)
 }
 
 // serveModules makes the go command download modules from a local folder. The map gives the require lines of each module's go.mod. The
 // folder has no source code.
-func serveModules(t *testing.T, modules map[module]string) {
+func serveModules(t *testing.T, modules map[module.Version]string) {
 	files := map[string]string{}
 	for m, requirements := range modules {
 		files[m.Path+"/@v/"+m.Version+".mod"] = "module " + m.Path + "\n" + requirements
@@ -208,11 +209,11 @@ func TestWorkspaceNamesTheVersionsThatItRaises(t *testing.T) {
 		"shop/faults/go.work":  "go 1.21\nuse .\nuse ..\nuse ../../clone\n",
 		"shop/faults/tests.go": "package faults\n",
 	}))
-	serveModules(t, map[module]string{
-		{client, "v3.5.0"}:        "require " + splitGenproto.Path + " " + old,
-		{client, "v3.7.4"}:        "",
-		{splitGenproto.Path, old}: "",
-		splitGenproto:             "",
+	serveModules(t, map[module.Version]string{
+		{Path: client, Version: "v3.5.0"}:        "require " + splitGenproto.Path + " " + old,
+		{Path: client, Version: "v3.7.4"}:        "",
+		{Path: splitGenproto.Path, Version: old}: "",
+		splitGenproto:                            "",
 	})
 
 	for _, args := range []string{"-C shop --clone ../clone", "-C shop/faults"} {
@@ -259,8 +260,8 @@ func TestPatchesAreTriedWithTheUsersCgo(t *testing.T) {
 func TestExcludedVersionAndOldForkAreNamed(t *testing.T) {
 	ours := manifest{Require: requiring("v1.1.0", "excluded", "forked", "free")}
 	theirs := manifest{
-		Exclude: []module{{"excluded", "v1.1.0"}},
-		Replace: []replacement{{module{Path: "forked"}, module{"fork", "v1.0.0"}}},
+		Exclude: []module.Version{{Path: "excluded", Version: "v1.1.0"}},
+		Replace: []replacement{{module.Version{Path: "forked"}, module.Version{Path: "fork", Version: "v1.0.0"}}},
 	}
 	var notes strings.Builder
 	b := build{notes: &notes}
@@ -287,7 +288,7 @@ func TestFailedBuildPointsToTheEdits(t *testing.T) {
 				"shop/go.mod":       "module example.com/shop\nrequire " + client + " " + c.version + "\n",
 				"shop/shop_test.go": "package shop\nimport \"testing\"\nfunc TestShop(t *testing.T) { " + c.statement + " }\n",
 			}))
-			serveModules(t, map[module]string{{client, c.version}: "", {client, "v3.7.4"}: ""})
+			serveModules(t, map[module.Version]string{{Path: client, Version: c.version}: "", {Path: client, Version: "v3.7.4"}: ""})
 
 			var out strings.Builder
 			args := strings.Fields("-C shop --clone ../clone -vet=off " + c.flag)

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
-	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
 const (
@@ -48,7 +47,7 @@ func Init(ctx context.Context, dir, clone string, out io.Writer) error {
 	if _, err := os.Lstat(f.Dir); err == nil && isNew {
 		return fmt.Errorf("%s exists, but init did not create it: move it elsewhere, and run init again", f.Dir)
 	}
-	service, err := readService(ctx, filepath.Dir(f.Dir))
+	service, err := readService(filepath.Dir(f.Dir))
 	if err != nil {
 		return err
 	}
@@ -87,12 +86,12 @@ func Init(ctx context.Context, dir, clone string, out io.Writer) error {
 }
 
 // readService reads the go.mod in dir. It fails if there is none, or if the module uses only the import paths of etcd 3.4.
-func readService(ctx context.Context, dir string) (manifest, error) {
+func readService(dir string) (manifest, error) {
 	path := filepath.Join(dir, "go.mod")
 	if !exists(path) {
 		return manifest{}, fmt.Errorf("no go.mod in %s: run init in the folder that has your service's go.mod", dir)
 	}
-	m, err := readManifest(ctx, gobuild.Command{}, "mod", path)
+	m, err := readManifest("mod", path)
 	if err == nil && m.Module.Path == "" {
 		return m, fmt.Errorf("%s names no module: add a line such as module example.com/shop", path)
 	}

@@ -3,7 +3,6 @@ package workspace
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"go/version"
@@ -16,77 +15,46 @@ import (
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
-// modFile is a go.mod or a go.work, as go mod edit prints it.
-type modFile struct {
-	Module  listedModule
-	Go      string
-	GoDebug []gobuild.Setting
-	Use     []struct{ DiskPath string }
-	Replace []struct{ Old, New listedModule }
-	Require []struct {
-		Path, Version string
-		Indirect      bool
-	}
-	// dir is the file's folder in the working tree.
-	dir string
-}
-
-// abs resolves a path that the file names.
-func (f modFile) abs(path string) string {
-	if filepath.IsAbs(path) {
-		return filepath.Clean(path)
-	}
-	return filepath.Join(f.dir, path)
-}
-
 // read reads the commit's version of a file. kind is mod or work. The result is empty if the commit lacks the file.
-func (c *checkout) read(ctx context.Context, kind, path string) (modFile, error) {
-	return readModFile(ctx, kind, c.oldPath(path), filepath.Dir(path))
+func (c *checkout) read(kind, path string) (manifest, error) {
+	return readIfPresent(kind, c.oldPath(path), filepath.Dir(path))
 }
 
-// readModFile reads a file whose paths are relative to dir. The result is empty if the file is missing.
-func readModFile(ctx context.Context, kind, path, dir string) (f modFile, err error) {
-	f.dir = dir
-	if !exists(path) {
-		return f, nil
+// readIfPresent reads a file whose paths are relative to dir. The result is empty if the file is missing.
+func readIfPresent(kind, path, dir string) (m manifest, err error) {
+	if exists(path) {
+		m, err = readManifest(kind, path)
 	}
-	out, err := gobuild.Command{}.Run(ctx, kind, "edit", "-json", path)
-	if err != nil {
-		return f, err
-	}
-	err = json.Unmarshal([]byte(out), &f)
-	if kind == "work" {
-		_, f.GoDebug = gobuild.WorkSettings(path)
-	}
-	return f, err
+	m.dir = dir
+	return m, err
 }
 
 // readWork reads the commit's go.work. If there is none, it uses the go.work of the working tree, since that file is often not committed.
 // todays is what go env prints for GOWORK.
-func (c *checkout) readWork(ctx context.Context, todays string) (modFile, error) {
+func (c *checkout) readWork(todays string) (manifest, error) {
 	goSearches := os.Getenv("GOWORK") == ""
 	for dir := c.main.Module.Dir; goSearches && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
 		if path := filepath.Join(dir, "go.work"); exists(c.oldPath(path)) {
-			return c.read(ctx, "work", path)
+			return c.read("work", path)
 		}
 	}
 	if !filepath.IsAbs(todays) { // GOWORK is empty or "off"
-		return modFile{}, nil
+		return manifest{}, nil
 	}
 	if err := c.borrow(todays); err != nil {
-		return modFile{}, err
+		return manifest{}, err
 	}
-	return c.read(ctx, "work", todays)
+	return c.read("work", todays)
 }
 
 // readMainModules reads the go.mod of the program, and then those of the other modules that a workspace uses.
-func (c *checkout) readMainModules(ctx context.Context, work modFile) (mains []modFile, err error) {
+func (c *checkout) readMainModules(work manifest) (mains []manifest, err error) {
 	dirs := []string{c.main.Module.Dir}
 	for _, use := range work.Use {
-		dirs = append(dirs, work.abs(use.DiskPath))
+		dirs = append(dirs, resolve(work.dir, use))
 	}
 	for _, dir := range dirs {
-		f, err := c.read(ctx, "mod", filepath.Join(dir, "go.mod"))
+		f, err := c.read("mod", filepath.Join(dir, "go.mod"))
 		if err != nil {
 			return nil, err
 		}
@@ -101,8 +69,8 @@ func (c *checkout) readMainModules(ctx context.Context, work modFile) (mains []m
 }
 
 // folderOf returns the folder of a module in the working tree; empty if it is not among the files.
-func folderOf(files []modFile, module string) string {
-	if i := slices.IndexFunc(files, func(f modFile) bool { return f.Module.Path == module }); i >= 0 {
+func folderOf(files []manifest, module string) string {
+	if i := slices.IndexFunc(files, func(f manifest) bool { return f.Module.Path == module }); i >= 0 {
 		return files[i].dir
 	}
 	return ""
@@ -110,7 +78,7 @@ func folderOf(files []modFile, module string) string {
 
 // replacements returns the replace lines for the generated go.work, as a map from the left side to the right side. It also returns the
 // go.mod of each local module.
-func (c *checkout) replacements(ctx context.Context, mains []modFile, work modFile) (replace map[string]string, local []modFile) {
+func (c *checkout) replacements(mains []manifest, work manifest) (replace map[string]string, local []manifest) {
 	source := c.stormwatch.source()
 	replace = map[string]string{stormwatchModule: source.Path + " " + source.Version}
 	if source.Version == "" {
@@ -125,13 +93,13 @@ func (c *checkout) replacements(ctx context.Context, mains []modFile, work modFi
 			case r.New.Version != "":
 				replace[from] = r.New.Path + " " + r.New.Version
 			default:
-				dir := f.abs(r.New.Path)
+				dir := resolve(f.dir, r.New.Path)
 				replace[from] = strconv.Quote(c.oldPath(dir))
 				goMod := filepath.Join(dir, "go.mod")
 				if _, isStub := within(c.main.Module.Dir, dir); isStub && c.lacksModule || c.isIgnored(goMod) {
 					_ = c.borrow(goMod) // go needs it even if nothing imports the module
 				}
-				target, _ := c.read(ctx, "mod", goMod) // go reports the error, if it matters
+				target, _ := c.read("mod", goMod) // go reports the error, if it matters
 				local = append(local, target)
 			}
 		}
@@ -151,7 +119,7 @@ func (c *checkout) replacements(ctx context.Context, mains []modFile, work modFi
 
 // noteRequirements fills c.required. If the commit lacks the main module, its go.mod (local[0]) comes from the working tree. That file is
 // then edited, so that it does not force newer versions on the old code.
-func (c *checkout) noteRequirements(ctx context.Context, local []modFile) error {
+func (c *checkout) noteRequirements(ctx context.Context, local []manifest) error {
 	for _, f := range local {
 		goMod, _ := within(c.repo, filepath.Join(f.dir, "go.mod"))
 		isTodays := slices.Contains(c.borrowed, goMod) || c.oldPath(f.dir) == f.dir
@@ -184,15 +152,15 @@ func (c *checkout) writeWorkspace(ctx context.Context) error {
 		return err
 	}
 	toolchain, todaysWork, _ := strings.Cut(env, "\n")
-	work, err := c.readWork(ctx, todaysWork)
+	work, err := c.readWork(todaysWork)
 	if err != nil {
 		return err
 	}
-	mains, err := c.readMainModules(ctx, work)
+	mains, err := c.readMainModules(work)
 	if err != nil {
 		return err
 	}
-	replace, local := c.replacements(ctx, mains, work)
+	replace, local := c.replacements(mains, work)
 	if err := c.noteRequirements(ctx, local); err != nil {
 		return err
 	}
@@ -210,9 +178,9 @@ func (c *checkout) writeWorkspace(ctx context.Context) error {
 	}
 	// In a workspace, go ignores the godebug lines of go.mod, so copy them.
 	if work.Use == nil {
-		work.GoDebug = mains[0].GoDebug
+		work.Godebug = mains[0].Godebug
 	}
-	for _, setting := range work.GoDebug {
+	for _, setting := range work.Godebug {
 		lines = append(lines, "godebug "+setting.Key+"="+setting.Value)
 	}
 	for from, to := range replace {
@@ -223,7 +191,7 @@ func (c *checkout) writeWorkspace(ctx context.Context) error {
 	// Go reads the go.mod of each module that a main module requires, and those files can raise further versions. So if Stormwatch is a
 	// main module in today's build, pin must repeat its requirements, or the old build would get lower versions.
 	if c.stormwatch.Main {
-		ours, err := readModFile(ctx, "mod", c.stormwatch.GoMod, c.stormwatch.Dir)
+		ours, err := readIfPresent("mod", c.stormwatch.GoMod, c.stormwatch.Dir)
 		if err != nil {
 			return err
 		}
@@ -241,7 +209,7 @@ func (c *checkout) writeWorkspace(ctx context.Context) error {
 
 // checksums returns the contents of the go.sum and go.work.sum files, from the working tree, Stormwatch and the commit. With these
 // sums, the old build needs no checksum database for a module that today's build has too.
-func (c *checkout) checksums(local []modFile, todaysWork string) (contents []string) {
+func (c *checkout) checksums(local []manifest, todaysWork string) (contents []string) {
 	paths := []string{filepath.Join(c.main.Module.Dir, "go.sum"), filepath.Join(c.stormwatch.Dir, "go.sum"), todaysWork + ".sum"}
 	for _, f := range local {
 		paths = append(paths, c.oldPath(filepath.Join(f.dir, "go.sum")))

@@ -11,7 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
-// listedModule is a listedModule as go list prints it.
+// listedModule is a module as go list prints it.
 type listedModule struct {
 	Path, Version, Dir, GoMod, GoVersion string
 	Main                                 bool

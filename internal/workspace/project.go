@@ -13,56 +13,6 @@ import (
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
 
-// manifest is a go.mod or a go.work, as the go command prints it.
-type manifest struct {
-	dir           string
-	Module        module
-	Go, Toolchain string
-	Godebug       []gobuild.Setting
-	Use           []use
-	Require       []requirement
-	Exclude       []module
-	Replace       []replacement
-}
-
-type (
-	module      struct{ Path, Version string }
-	replacement struct{ Old, New module }
-	use         struct{ DiskPath string }
-)
-
-type requirement struct {
-	module
-	Indirect bool
-}
-
-// readManifest reads a file of the kind "mod" or "work".
-func readManifest(ctx context.Context, goCommand gobuild.Command, kind, path string) (manifest, error) {
-	m, err := query[manifest](ctx, goCommand, kind, "edit", "-json", path)
-	m.dir = filepath.Dir(path)
-	if kind == "work" {
-		m.Toolchain, m.Godebug = gobuild.WorkSettings(resolve(goCommand.Dir, path))
-	}
-	return m, err
-}
-
-// required returns the required version of a module, or "".
-func (m manifest) required(path string) string {
-	for _, r := range m.Require {
-		if r.Path == path {
-			return r.Version
-		}
-	}
-	return ""
-}
-
-// imports reports whether the module requires another one directly.
-func (m manifest) imports(path string) bool {
-	return slices.ContainsFunc(m.Require, func(r requirement) bool { return r.Path == path && !r.Indirect })
-}
-
-func (m manifest) isStormwatch() bool { return m.Module.Path == stormwatchModule }
-
 // project is the user's module or workspace.
 type project struct {
 	root     manifest // the go.work, or else the go.mod
@@ -84,17 +34,17 @@ func loadProject(ctx context.Context, goCommand gobuild.Command) (p project, err
 		if env.GOMOD == "" || env.GOMOD == os.DevNull {
 			return p, fmt.Errorf("no go.mod in %s or above it: run this command in the module that you want to test", goCommand.Dir)
 		}
-		p.root, err = readManifest(ctx, goCommand, "mod", env.GOMOD)
+		p.root, err = readManifest("mod", env.GOMOD)
 		p.modules = []manifest{p.root}
 		return p, err
 	}
 
-	p.root, err = readManifest(ctx, goCommand, "work", env.GOWORK)
+	p.root, err = readManifest("work", env.GOWORK)
 	if err != nil {
 		return p, err
 	}
 	for _, use := range p.root.Use {
-		m, err := readManifest(ctx, goCommand, "mod", filepath.Join(resolve(p.root.dir, use.DiskPath), "go.mod"))
+		m, err := readManifest("mod", filepath.Join(resolve(p.root.dir, use), "go.mod"))
 		if err != nil {
 			return p, err
 		}
@@ -150,7 +100,7 @@ func (b *build) findStormwatch(ctx context.Context) (m manifest, err error) {
 	}
 
 	if path := filepath.Join(dir, "go.mod"); exists(path) {
-		m, err = readManifest(ctx, b.goCommand, "mod", path)
+		m, err = readManifest("mod", path)
 	}
 	if err == nil && !m.isStormwatch() {
 		err = fmt.Errorf("%s has no go.mod of %s: name the root of a clone with --clone DIR", dir, stormwatchModule)

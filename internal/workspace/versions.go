@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coreos/go-semver/semver"
+	"golang.org/x/mod/module"
+	"golang.org/x/mod/semver"
 
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 )
@@ -24,16 +25,19 @@ const (
 // clientModules are the modules whose version changes how code behaves under faults.
 var clientModules = []string{etcdClient, "google.golang.org/grpc"}
 
-var splitGenproto = module{Path: gobuild.Genproto, Version: gobuild.SplitGenproto}
+var splitGenproto = module.Version{Path: gobuild.Genproto, Version: gobuild.SplitGenproto}
 
 // selection is a module of a build, as go list prints it.
 type selection struct {
-	module
-	Replace *module
+	Path, Version string
+	Replace       *module.Version
 }
 
 // used returns the module whose code is built.
-func (s selection) used() module { return *cmp.Or(s.Replace, &s.module) }
+func (s selection) used() module.Version { return *cmp.Or(s.Replace, new(s.required())) }
+
+// required returns the module before any replacement.
+func (s selection) required() module.Version { return module.Version{Path: s.Path, Version: s.Version} }
 
 // selectVersions returns the versions that the go command selects for genproto and for clientModules, by module path. It ignores errors,
 // which go test will report.
@@ -56,7 +60,7 @@ func (b *build) noteVersions(ctx context.Context, p project, selected map[string
 			continue
 		}
 		for _, path := range clientModules {
-			own := p.root.replaced(m.replaced(module{path, b.requiredVersion(ctx, m, path)}))
+			own := p.root.replaced(m.replaced(module.Version{Path: path, Version: b.requiredVersion(ctx, m, path)}))
 			used := selected[path].used()
 			if isOlder(own.Version, used.Version) {
 				b.notef("the tests use %s %s, but %s has %s", used.Path, used.Version, m.Module.Path, own.Version)
@@ -83,8 +87,8 @@ func (b *build) requiredVersion(ctx context.Context, m manifest, path string) st
 }
 
 // replaced applies the manifest's replace lines to a required module, and returns the result.
-func (m manifest) replaced(required module) module {
-	for _, old := range []module{required, {Path: required.Path}} {
+func (m manifest) replaced(required module.Version) module.Version {
+	for _, old := range []module.Version{required, {Path: required.Path}} {
 		if i := slices.IndexFunc(m.Replace, func(r replacement) bool { return r.Old == old }); i >= 0 && required.Version != "" {
 			return m.Replace[i].New
 		}
@@ -98,22 +102,22 @@ func (b *build) raiseGenproto(all []replacement, selected selection) []replaceme
 		return all
 	}
 	b.notef("using %s %s, since %s would make imports ambiguous", selected.Path, splitGenproto.Version, selected.used().Version)
-	all = slices.DeleteFunc(all, func(r replacement) bool { return r.Old == selected.module })
-	return append(all, replacement{Old: selected.module, New: splitGenproto})
+	all = slices.DeleteFunc(all, func(r replacement) bool { return r.Old == selected.required() })
+	return append(all, replacement{Old: selected.required(), New: splitGenproto})
 }
 
 // replacements returns the replace lines for the generated workspace, which override the lines of its modules. They are the lines of the
 // project's go.work or go.mod. A line that pins a module to an older version than Stormwatch requires is raised to that version. A line
 // that selects a fork is not changed.
 func (b *build) replacements(p project, ours manifest) (all []replacement) {
-	seen := map[module]bool{}
+	seen := map[module.Version]bool{}
 	for i, m := range append([]manifest{p.root}, p.modules...) {
 		for _, r := range m.Replace {
 			if seen[r.Old] || r.Old.Path == stormwatchModule {
 				continue
 			}
 			needed := ours.required(r.Old.Path)
-			isPin := r.Old == module{Path: r.New.Path}
+			isPin := r.Old == module.Version{Path: r.New.Path}
 			if isPin && isOlder(r.New.Version, needed) {
 				b.notef("using %s %s, although a replace line asks for %s", r.Old.Path, needed, r.New.Version)
 				r.New.Version = needed
@@ -130,11 +134,12 @@ func (b *build) replacements(p project, ours manifest) (all []replacement) {
 // noteObstacles prints a note for each exclude or replace line of the user that keeps out a version which Stormwatch requires. Such lines
 // are deliberate, so they are not overridden.
 func (b *build) noteObstacles(p project, ours manifest) {
-	for _, needed := range ours.Require {
+	for _, r := range ours.Require {
+		needed := module.Version{Path: r.Path, Version: r.Version}
 		for _, m := range p.modules {
-			used := p.root.replaced(m.replaced(needed.module))
+			used := p.root.replaced(m.replaced(needed))
 			isOldFork := used.Path != needed.Path && isOlder(used.Version, needed.Version)
-			if isOldFork || slices.Contains(m.Exclude, needed.module) {
+			if isOldFork || slices.Contains(m.Exclude, needed) {
 				b.notef("Stormwatch needs %s %s, which %s excludes or replaces: if the build fails, remove that line for these tests",
 					needed.Path, needed.Version, m.Module.Path)
 			}
@@ -143,11 +148,4 @@ func (b *build) noteObstacles(p project, ours manifest) {
 }
 
 // isOlder reports whether version a is older than b. It returns false if either is not a semantic version.
-func isOlder(a, b string) bool {
-	first, err := semver.NewVersion(strings.TrimPrefix(a, "v"))
-	if err != nil {
-		return false
-	}
-	second, err := semver.NewVersion(strings.TrimPrefix(b, "v"))
-	return err == nil && first.LessThan(*second)
-}
+func isOlder(a, b string) bool { return semver.IsValid(a) && semver.Compare(a, b) < 0 }

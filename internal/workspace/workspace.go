@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
-	"github.com/stormwatch/stormwatch/internal/gobuild"
+	"golang.org/x/mod/modfile"
 )
 
 // enterWorkspace makes goCommand use a workspace in the cache, with the project's modules and Stormwatch. It returns that workspace.
@@ -107,10 +107,10 @@ func (p project) workReplacements() (all []replacement) {
 }
 
 // settings returns godebug lines with which the standard library behaves as under the manifest's own go line. Later ones override earlier.
-func (m manifest) settings() []gobuild.Setting {
+func (m manifest) settings() []*modfile.Godebug {
 	const oldestDefaults = "1.20"
-	all := []gobuild.Setting{{Key: "default", Value: version.Lang("go" + cmp.Or(m.Go, oldestDefaults))}}
+	all := []*modfile.Godebug{{Key: "default", Value: version.Lang("go" + cmp.Or(m.Go, oldestDefaults))}}
 	all = append(all, m.Godebug...)
 	// synctest does not work with the timer channels from before Go 1.23, so always turn them off.
-	return append(all, gobuild.Setting{Key: "asynctimerchan", Value: "0"})
+	return append(all, &modfile.Godebug{Key: "asynctimerchan", Value: "0"})
 }

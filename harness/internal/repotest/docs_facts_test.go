@@ -135,7 +135,9 @@ func TestDocumentedJSONSamplesMatchTheFormats(t *testing.T) {
 		func(b block) bool { return b.language != "json" })
 	// formats has the Go type of each JSON sample, in the order of the samples in the documents. For an unexported type, it has the file
 	// that declares the type instead.
-	formats := []any{&observe.Report{}, &report.Run{}, &report.Run{}, &soak.Line{}, "harness/cli/shrinkjson.go", "harness/bench/series.go"}
+	formats := []any{
+		&observe.Report{}, &report.Run{}, &report.Run{}, &soak.Line{}, "harness/internal/search/shrink/json.go", "harness/bench/series.go",
+	}
 	require.Len(t, samples, len(formats))
 	for i, b := range samples {
 		require.True(t, json.Valid([]byte(b.text)), b)

@@ -7,10 +7,10 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/internal/format"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
 )
 
@@ -66,23 +66,7 @@ func (r *Run) Story() string {
 		}
 		rows = append(rows, e.String())
 	}
-	return Table(rows)
-}
-
-// Table aligns the rows of a story, whose columns are separated by tabs.
-func Table(rows []string) string {
-	var text strings.Builder
-	table := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		fmt.Fprintln(table, row)
-	}
-	_ = table.Flush() // a Builder does not fail
-
-	var lines []string
-	for line := range strings.Lines(text.String()) {
-		lines = append(lines, strings.TrimRight(line, " \n"))
-	}
-	return strings.Join(lines, "\n")
+	return format.Align(rows)
 }
 
 // String returns the event's five columns.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // WithStory inserts story, the sequence of steps that led to a failure, as a table after the first line of text.
@@ -15,23 +15,20 @@ func WithStory(text string, story []record.StoryLine) string {
 		return text
 	}
 
-	var stepWidth, actorWidth, actionWidth int
+	var stepWidth int
 	for _, l := range story {
 		stepWidth = max(stepWidth, len(strconv.Itoa(l.Step)))
-		actorWidth = max(actorWidth, len(l.Actor))
-		actionWidth = max(actionWidth, utf8.RuneCountInString(l.Action))
 	}
 
-	first, rest, _ := strings.Cut(text, "\n")
-	lines := []string{first}
+	var rows []string
 	for _, l := range story {
 		if l.Fault {
 			l.Result = "FAULT: " + l.Result
 		}
 		// The verb %*.0d prints step 0 as blanks.
-		row := fmt.Sprintf("  %*.0d  %-*s  %-*s  %s", stepWidth, l.Step, actorWidth, l.Actor, actionWidth, l.Action, l.Result)
-		lines = append(lines, strings.TrimRight(row, " "))
+		rows = append(rows, fmt.Sprintf("  %*.0d\t%s\t%s\t%s", stepWidth, l.Step, l.Actor, l.Action, l.Result))
 	}
 
-	return strings.TrimSuffix(strings.Join(append(lines, rest), "\n"), "\n")
+	first, rest, _ := strings.Cut(text, "\n")
+	return strings.TrimSuffix(first+"\n"+format.Align(rows)+"\n"+rest, "\n")
 }

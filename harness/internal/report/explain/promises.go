@@ -1,5 +1,5 @@
-// Package explain holds the texts about Go tests that "stormwatch explain" and the manual print. [Promises] describes the properties that
-// the subtests of package contract check, and [ChaosGroups] describes the faults of etcdtest.Chaos.
+// Package explain holds the texts that "stormwatch explain" and the manual print. [ScenarioOf] describes a scenario, [Promises] describes
+// the properties that the subtests of package contract check, and [ChaosGroups] describes the faults of etcdtest.Chaos.
 package explain
 
 import (

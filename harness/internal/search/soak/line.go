@@ -89,6 +89,13 @@ func (f Failure) isExcused() bool { return rank.IsExcused(f.verdict()) }
 // reproduced only by such a comparison.
 func (f Failure) canBeShrunk() bool { return !f.isExcused() && !rule.NeedsOldBuild(f.Rule) }
 
+// Matches reports whether a verdict of the same check shows the same problem as f.
+func (f Failure) Matches(v record.Verdict) bool {
+	isSameRule := f.Diagnosis != "" || f.Rule == "" || v.Rule == f.Rule
+	isSameFinding := f.Finding == "" || v.Finding == f.Finding
+	return v.Diagnosis == f.Diagnosis && isSameRule && isSameFinding
+}
+
 func (f Failure) verdict() record.Verdict {
 	return record.Verdict{
 		Check: f.Check, Outcome: record.Failed, Evidence: f.Evidence, Diagnosis: f.Diagnosis, Symptom: f.Symptom, Finding: f.Finding,

@@ -8,6 +8,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 )
 
 // Results returns the runs in seed order, with their failed verdicts but without records. After [Summary.Compare], the known failures are
@@ -82,4 +83,49 @@ func (c failureCase) verdict() record.Verdict {
 		v.Again = cmp.Or(c.group.againFromFile, c.group.Again)
 	}
 	return v
+}
+
+// PageRuns returns the runs for a soak's HTML report, which covers every run in the summary. saved holds the runs that this process
+// executed, including shrunk schedules. They have records for the timelines, so they are preferred to the summary's bare results.
+func (s *Summary) PageRuns(saved []report.Run) (runs []report.Run) {
+	bySeed := map[uint64][]report.Run{}
+	for _, run := range saved {
+		bySeed[run.Seed] = append(bySeed[run.Seed], run)
+	}
+
+	for _, r := range s.Results() {
+		ofSeed := bySeed[r.Seed]
+		if !slices.ContainsFunc(ofSeed, func(run report.Run) bool { return run.Inevitable == nil }) {
+			runs = append(runs, report.NewRun(r, ""))
+		}
+		for _, run := range ofSeed {
+			run.Scenario = r.Scenario
+			run.Verdicts = markedLike(run.Verdicts, r.Verdicts)
+			runs = append(runs, run)
+		}
+	}
+	return runs
+}
+
+// markedLike returns the verdicts of a saved run, with each failure marked as known or compared with the baseline like its counterpart in
+// failures, which come from the soak's summary. It drops a failure without a counterpart, which occurred only during shrinking and appears
+// in no other output.
+func markedLike(verdicts, failures []record.Verdict) (marked []record.Verdict) {
+	for _, v := range verdicts {
+		i := slices.IndexFunc(failures, func(f record.Verdict) bool { return f.Check == v.Check && rank.Name(f) == rank.Name(v) })
+		switch {
+		case v.Outcome != record.Failed:
+			marked = append(marked, v)
+		case i >= 0:
+			v.Known = failures[i].Known
+			v.Again = failures[i].Again
+			v.Baseline = failures[i].Baseline
+			v.BaselineNote = failures[i].BaselineNote
+			// The soak's directory does not store remedies. If only some runs had them, the report would claim that they do not help in the
+			// others.
+			v.Remedies = nil
+			marked = append(marked, v)
+		}
+	}
+	return marked
 }

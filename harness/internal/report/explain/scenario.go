@@ -1,4 +1,4 @@
-package cli
+package explain
 
 import (
 	"fmt"
@@ -15,10 +15,10 @@ import (
 	"github.com/stormwatch/stormwatch/internal/format"
 )
 
-// explanation describes a scenario, its faults and their failover bounds, based on a run. It names members by role and has no timestamps,
+// Scenario describes a scenario, its faults and their failover bounds, based on a run. It names members by role and has no timestamps,
 // so that it is the same for every run.
-type explanation struct {
-	Scenario string           `json:"scenario"`
+type Scenario struct {
+	Name     string           `json:"scenario"`
 	Summary  string           `json:"summary"`
 	Incident string           `json:"incident,omitempty"`
 	Clusters []explainedSpec  `json:"clusters"`
@@ -72,12 +72,14 @@ func (d milliseconds) MarshalJSON() ([]byte, error) {
 	return fmt.Appendf(nil, "%g", format.Ms(time.Duration(d))), nil
 }
 
-// explanationOf explains a scenario from one run of each manager. Without runs, it has only what the scenario declares.
-func explanationOf(s harness.Scenario, runs []*harness.Result) explanation {
-	e := explanation{
-		Scenario: s.Name, Summary: s.Summary, Incident: strings.TrimSuffix(s.Incident, "."),
+// ScenarioOf explains a scenario from one run of each manager. Without runs, it has only what the scenario declares.
+func ScenarioOf(s harness.Scenario, runs []*harness.Result) Scenario {
+	e := Scenario{
+		Name: s.Name, Summary: s.Summary, Incident: strings.TrimSuffix(s.Incident, "."),
 		Faults: []explainedFault{}, Runs: []*harness.Result{},
-		Clusters: mapSlice(s.Clusters, func(spec harness.Spec) explainedSpec { return explainedSpec{spec.Name, spec.Members} }),
+	}
+	for _, spec := range s.Clusters {
+		e.Clusters = append(e.Clusters, explainedSpec{spec.Name, spec.Members})
 	}
 	if len(runs) == 0 {
 		return e
@@ -167,9 +169,9 @@ not judged.
 | all passed, except those whose request never came | passes and names the exceptions, or is skipped if none passed |
 `
 
-// print writes the explanation as Markdown, without the runs.
-func (e explanation) print(out io.Writer) {
-	fmt.Fprintf(out, "# %s\n\n%s\n", e.Scenario, e.Summary)
+// Print writes the explanation as Markdown, without the runs.
+func (e Scenario) Print(out io.Writer) {
+	fmt.Fprintf(out, "# %s\n\n%s\n", e.Name, e.Summary)
 	if e.Incident != "" {
 		fmt.Fprintf(out, "\n**Where it happened:** %s.\n", e.Incident)
 	}
@@ -218,8 +220,11 @@ func (e explanation) print(out io.Writer) {
 }
 
 // describeClusters returns a phrase that lists the scenario's clusters and their sizes.
-func (e explanation) describeClusters() string {
-	names := mapSlice(e.Clusters, func(c explainedSpec) string { return "`" + c.Name + "`" })
+func (e Scenario) describeClusters() string {
+	var names []string
+	for _, c := range e.Clusters {
+		names = append(names, "`"+c.Name+"`")
+	}
 	size := "one member"
 	if n := e.Clusters[0].Members; n > 1 {
 		size = fmt.Sprintf("%d members", n)
@@ -266,29 +271,4 @@ func (f explainedFault) printBound(out io.Writer, seen map[string]bool) {
 		sum += t.Long
 	}
 	fmt.Fprintf(out, "| total | %s |\n\n", sum)
-}
-
-// printRuns prints each manager's outcome, and a command that shows the timeline of the last manager's run.
-func (e explanation) printRuns(out io.Writer, c Catalogue) {
-	fmt.Fprintf(out, "\n## Results by client\n\nIn virtual time, with seed 1:\n\n")
-	last := ""
-	for _, r := range e.Runs {
-		m, _ := c.candidate(r.Manager)
-		fmt.Fprintf(out, "- **%s** (%s) %s\n", r.Manager, strings.TrimSuffix(m.Summary, "."), outcomeLine(r))
-		last = r.Manager
-	}
-	fmt.Fprintf(out, "\nTo see it: `%s`\n\n", strings.Join(append(selfCommand(), "run", e.Scenario, "--transcript", "--manager", last),
-		" "))
-}
-
-// printProgramUsage writes how to run a scenario that needs a program. self is the command that starts Stormwatch.
-func printProgramUsage(out io.Writer, s harness.Scenario, self string) {
-	owns := ""
-	if s.Owners {
-		owns = " --works REGEXP"
-	}
-	fmt.Fprintf(out, "\n## Command\n\nThis scenario needs a program, so `explain` does not run it. To see its faults and limits:\n\n"+
-		"- with a plain program: `%[1]s --exec COMMAND%[2]s`\n"+
-		"- with a Kubernetes controller (required for API server faults): `%[1]s --kubernetes --exec COMMAND`\n",
-		self+" run "+s.Name+" --transcript", owns)
 }

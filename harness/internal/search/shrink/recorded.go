@@ -1,4 +1,4 @@
-package cli
+package shrink
 
 import (
 	"fmt"
@@ -13,9 +13,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
 
-// recordedSchedule converts the record of a run into a schedule with the same faults, load pauses, configuration reloads and second
+// FromRecord converts the record of a run into a schedule with the same faults, load pauses, configuration reloads and second
 // manager. A scenario can do things that a schedule cannot express, so the schedule may have a different outcome.
-func recordedSchedule(clusters []harness.Spec, r *record.Record) (schedule.Schedule, error) {
+func FromRecord(clusters []harness.Spec, r *record.Record) (schedule.Schedule, error) {
 	offset := func(at time.Duration) time.Duration { return max(0, at-r.ManagerReady).Round(time.Millisecond) }
 	end := r.Ended(r.ManagerClose)
 	s := schedule.Schedule{Clusters: clusters, Until: offset(end)}

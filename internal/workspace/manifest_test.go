@@ -1,8 +1,6 @@
-package gobuild
+package workspace
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,10 +25,14 @@ replace (
 	lib => ./lib
 )
 `
-	path := filepath.Join(t.TempDir(), "go.work")
-	require.NoError(t, os.WriteFile(path, []byte(work), 0o600))
+	m, err := parseManifest("work", "go.work", []byte(work))
+	require.NoError(t, err)
 
-	toolchain, godebug := WorkSettings(path)
-	require.Equal(t, "go1.26.2", toolchain)
-	require.Equal(t, []Setting{{"panicnil", "1"}, {"default", "go1.21"}, {"netdns", "go+2"}}, godebug)
+	var settings []string
+	for _, s := range m.Godebug {
+		settings = append(settings, s.Key+"="+s.Value)
+	}
+	require.Equal(t, "go1.26.2", m.Toolchain)
+	require.Equal(t, []string{"panicnil=1", "default=go1.21", "netdns=go+2"}, settings)
+	require.Equal(t, []string{"godebug", "./a=b"}, m.Use)
 }

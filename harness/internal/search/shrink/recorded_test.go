@@ -1,4 +1,4 @@
-package cli
+package shrink
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -26,7 +27,7 @@ func TestRecordedScheduleHasEachStepOnce(t *testing.T) {
 		{Text: "Restart(alpha/m1)", From: 11 * s, To: 12 * s},
 	}
 
-	got, err := recordedSchedule(oneCluster(3), r)
+	got, err := FromRecord([]harness.Spec{{Name: "alpha", Members: 3}}, r)
 	require.NoError(t, err)
 	require.Equal(t,
 		"cluster alpha 3; watch alpha/leader; 0s for 5s Kill(alpha/leader); 7s Apply(alpha); 10s RollingRestart(alpha); until 30s",
