@@ -112,9 +112,9 @@ func TestMirrorCallsOwnBesideFollowTarget(t *testing.T) {
 	require.NoError(t, err)
 	defer m.Close()
 	noDial := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("no etcd") })
-	target := harness.Target{Cluster: "alpha", Endpoints: []string{"127.0.0.1:1"}, DialOptions: []grpc.DialOption{noDial}}
+	target := harness.Target{Cluster: "alpha", Endpoints: []string{"etcd.invalid:2379"}, DialOptions: []grpc.DialOption{noDial}}
 
 	require.NoError(t, m.Apply(t.Context(), []harness.Target{target}))
 
-	require.ElementsMatch(t, []string{"follows 127.0.0.1:1", "owns 127.0.0.1:1"}, []string{<-called, <-called})
+	require.ElementsMatch(t, []string{"follows etcd.invalid:2379", "owns etcd.invalid:2379"}, []string{<-called, <-called})
 }

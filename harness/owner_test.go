@@ -17,6 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
+	"github.com/stormwatch/stormwatch/internal/proc"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -172,16 +173,24 @@ func TestClaimSurvivesReleaseByEarlierCall(t *testing.T) {
 	apply := func(endpoint string) {
 		require.NoError(t, o.Apply(t.Context(), []harness.Target{{Cluster: "alpha", Endpoints: []string{endpoint}}}))
 	}
-	apply("http://127.0.0.1:1")
+	apply("http://" + refusingAddress(t))
 	before := <-calls
 	changed := make(chan struct{})
 	go func() {
 		defer close(changed)
-		apply("http://127.0.0.1:2")
+		apply(refusingAddress(t)) // without a scheme, it counts as another endpoint
 	}()
 	<-calls
 	before(false)
 	require.Len(t, o.(harness.Claimer).Claims("alpha"), 1)
 	close(over)
 	<-changed
+}
+
+// refusingAddress returns an address that this process has reserved, and at which nothing listens.
+func refusingAddress(t testing.TB) string {
+	t.Helper()
+	address, err := proc.RefusingAddress()
+	require.NoError(t, err)
+	return address
 }

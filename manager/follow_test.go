@@ -17,7 +17,7 @@ func TestFollowSkipsInvalidUpdate(t *testing.T) {
 	defer stop()
 	go func() { ended <- m.Follow(ctx, updates, func(err error) { reports <- err }) }()
 	target := func(name string) manager.Target {
-		return manager.Target{Cluster: name, Endpoints: []string{"127.0.0.1:1"}}
+		return manager.Target{Cluster: name, Endpoints: []string{refusingAddress(t)}}
 	}
 	updates <- []manager.Target{target("alpha")}
 	updates <- []manager.Target{target("beta"), target("beta")}

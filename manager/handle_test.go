@@ -79,9 +79,9 @@ func requireGone(t *testing.T, c *manager.Cluster, want manager.ClusterGoneError
 	check(err)
 	_, err = c.Get(t.Context(), "k")
 	check(err)
-	_, err = c.DialContext(t.Context(), "tcp", "127.0.0.1:1")
+	_, err = c.DialContext(t.Context(), "tcp", refusingAddress(t))
 	check(err)
-	_, err = c.HTTPClient().Post("http://127.0.0.1:1", "text/plain", http.NoBody)
+	_, err = c.HTTPClient().Post("http://"+refusingAddress(t), "text/plain", http.NoBody)
 	check(err)
 }
 

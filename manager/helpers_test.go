@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/stormwatch/stormwatch/internal/proc"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/manager"
 	"github.com/stormwatch/stormwatch/manager/internal/guard"
@@ -112,4 +113,12 @@ func urls(t *testing.T, raw string) []url.URL {
 	u, err := url.Parse(raw)
 	require.NoError(t, err)
 	return []url.URL{*u}
+}
+
+// refusingAddress returns an address that this process has reserved, and at which nothing listens.
+func refusingAddress(t testing.TB) string {
+	t.Helper()
+	address, err := proc.RefusingAddress()
+	require.NoError(t, err)
+	return address
 }

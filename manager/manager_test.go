@@ -59,8 +59,8 @@ func TestConfigValidationErrors(t *testing.T) {
 }
 
 func TestApplyRejectsInvalidTargets(t *testing.T) {
-	m := startManager(t, fastConfig(), manager.Target{Cluster: "kept", Endpoints: []string{"127.0.0.1:1"}})
-	good := manager.Target{Cluster: "alpha", Endpoints: []string{"127.0.0.1:1"}}
+	m := startManager(t, fastConfig(), manager.Target{Cluster: "kept", Endpoints: []string{refusingAddress(t)}})
+	good := manager.Target{Cluster: "alpha", Endpoints: []string{refusingAddress(t)}}
 	for _, c := range []struct {
 		name    string
 		targets []manager.Target

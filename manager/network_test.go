@@ -25,7 +25,7 @@ import (
 func handle(t *testing.T, target manager.Target) *manager.Cluster {
 	t.Helper()
 	if target.Endpoints == nil {
-		target.Endpoints = []string{"127.0.0.1:1"}
+		target.Endpoints = []string{refusingAddress(t)}
 	}
 	m := startManager(t, fastConfig(), target)
 	c, err := m.Cluster(target.Cluster)
@@ -241,7 +241,7 @@ func TestSameHostResolvesPerCluster(t *testing.T) {
 	for cluster, address := range map[string]string{"alpha": "127.0.0.1", "beta": "127.0.0.2"} {
 		server := testcluster.StartNameServer(t, map[string][]string{"pd.test": {address}})
 		targets = append(targets, manager.Target{
-			Cluster: cluster, Endpoints: []string{"127.0.0.1:1"}, NameServers: []string{server.Address},
+			Cluster: cluster, Endpoints: []string{refusingAddress(t)}, NameServers: []string{server.Address},
 			Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 				if network == "udp" || !strings.HasSuffix(address, ":80") {
 					return new(net.Dialer).DialContext(ctx, network, address)

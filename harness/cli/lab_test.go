@@ -19,6 +19,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/config"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/keys"
+	"github.com/stormwatch/stormwatch/internal/proc"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -173,7 +174,7 @@ func TestLabUsageErrors(t *testing.T) {
 	require.NoError(t, os.WriteFile(short, []byte("short"), 0o600))
 	for want, args := range map[string][]string{
 		"no manager is called":                     {"--manager", "polling-twice"},
-		"[manager view]":                           {"--manager", "polling", "--view", "http://127.0.0.1:1/"},
+		"[manager view]":                           {"--manager", "polling", "--view", "http://" + refusingAddress(t) + "/"},
 		"want a URL such as http://127.0.0.1:8080": {"--view", "127.0.0.1:8080"},
 		"want one word of at least 16 characters":  {"--token-file", short},
 		"want a port":                              {"--port", "0"},
@@ -189,9 +190,9 @@ func TestLabUsageErrors(t *testing.T) {
 		require.Equal(t, exitUsage, c.code, "%v: %s", args, c.stderr)
 		require.Contains(t, c.stderr, want)
 	}
-	c := call(t.Context(), "heal", "--addr", "127.0.0.1:1")
+	c := call(t.Context(), "heal", "--addr", refusingAddress(t))
 	require.Equal(t, exitUsage, c.code)
-	require.Contains(t, c.stderr, "no lab answers at http://127.0.0.1:1")
+	require.Contains(t, c.stderr, "no lab answers at http://"+refusingAddress(t))
 }
 
 func TestLabViewDefaultsToTheProgramsWorkload(t *testing.T) {
@@ -228,4 +229,12 @@ func TestLabOutlivesDeletedWorkloadKey(t *testing.T) {
 	require.Contains(t, s.stdout.String(), "the manager polling: not judged\n")
 	require.NotContains(t, s.stdout.String(), "of the workload, ended", "the stopped writer has not ended the run")
 	require.Equal(t, 1, strings.Count(s.stderr.String(), "note: "+cause))
+}
+
+// refusingAddress returns an address that this process has reserved, and at which nothing listens.
+func refusingAddress(t testing.TB) string {
+	t.Helper()
+	address, err := proc.RefusingAddress()
+	require.NoError(t, err)
+	return address
 }

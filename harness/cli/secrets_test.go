@@ -91,8 +91,8 @@ func outputFlagsIn(dir string) (flags []string) {
 func TestOutputHidesSecretsInFlags(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	const (
-		refused = "http://me:" + secret + "@127.0.0.1:1/view?token=" + secret
+	var (
+		refused = "http://me:" + secret + "@" + refusingAddress(t) + "/view?token=" + secret
 		client  = "echo cannot log in with " + secret + " >&2; sleep 600 # --password " + secret + " {alpha}"
 	)
 	short := []string{"--ready-within", "1s"}
@@ -102,7 +102,7 @@ func TestOutputHidesSecretsInFlags(t *testing.T) {
 	}{
 		"run masks the credentials of a view URL that refuses connections": {
 			append([]string{"run", "calm", "--exec", client, "--view", refused}, short...),
-			"the view at http://***@127.0.0.1:1/view?token=***: ",
+			"the view at http://***@" + refusingAddress(t) + "/view?token=***: ",
 		},
 		"run masks a password that the program prints": {
 			append([]string{"run", "calm", "--exec", client}, short...), "cannot log in with ***",
@@ -134,19 +134,19 @@ func TestOutputHidesSecretsInFlags(t *testing.T) {
 			append([]string{"shrink", "HangDisk(alpha/leader) for 1s", "--exec", client}, short...), "cannot log in with ***",
 		},
 		"attend hides the password of an endpoint that does not answer": {
-			[]string{"attend", "--endpoints", "http://me:" + secret + "@127.0.0.1:1", "--watches", "/", "--view", refused},
-			"no endpoint has answered within 5s: 127.0.0.1:1: ",
+			[]string{"attend", "--endpoints", "http://me:" + secret + "@" + refusingAddress(t), "--watches", "/", "--view", refused},
+			"no endpoint has answered within 5s: " + refusingAddress(t) + ": ",
 		},
 		"attend hides the password of an invalid endpoint": {
-			[]string{"attend", "--endpoints", "me:" + secret + "@127.0.0.1:1", "--watches", "/"}, "want URLs such as",
+			[]string{"attend", "--endpoints", "me:" + secret + "@" + refusingAddress(t), "--watches", "/"}, "want URLs such as",
 		},
 		"attend hides a password that is given in --user": {
-			[]string{"attend", "--endpoints", "http://127.0.0.1:1", "--watches", "/", "--user", "me:" + secret},
+			[]string{"attend", "--endpoints", "http://" + refusingAddress(t), "--watches", "/", "--user", "me:" + secret},
 			"--password-file",
 		},
 		"heal masks the credentials in the address of a lab": {
-			[]string{"heal", "--addr", "http://me:" + secret + "@127.0.0.1:1/?token=" + secret},
-			"no lab answers at http://***@127.0.0.1:1/",
+			[]string{"heal", "--addr", "http://me:" + secret + "@" + refusingAddress(t) + "/?token=" + secret},
+			"no lab answers at http://***@" + refusingAddress(t) + "/",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -171,7 +171,7 @@ func TestUsageErrorsHideSecrets(t *testing.T) {
 		"no scenario is called":  {"run", "--exec", "false {alpha}", "--env", "A=b", "DB_PASSWORD=" + secret},
 		"{id} or {n}":            {"run", "calm", "--exec", "false {alpha}", "--write", write},
 		"want a ConfigMap":       {"run", "calm", "--exec", "false", "--kubernetes", "--write", write + "{n}"},
-		"{n} or {id}":            {"attend", "--endpoints", "http://127.0.0.1:1", "--watches", "/", "--write", write},
+		"{n} or {id}":            {"attend", "--endpoints", "http://" + refusingAddress(t), "--watches", "/", "--write", write},
 	} {
 		t.Run(wantText, func(t *testing.T) {
 			r := call(t.Context(), args...)

@@ -72,13 +72,18 @@ func (m *member) startProcess() (r *incarnation, err error) {
 	if r.workDir, err = os.Open(home); err != nil {
 		return nil, err
 	}
+	advertised, err := m.AdvertisedAddress()
+	if err != nil {
+		return nil, errors.Join(err, r.workDir.Close())
+	}
 	if err := r.startProxy(); err != nil {
 		return nil, errors.Join(err, r.workDir.Close())
 	}
 	cmd := exec.Command(*m.cluster.binary.Load())
 	output := proc.NewLineWriter(r.log.handleLine)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = home, output, output
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }), m.etcdEnv()...)
+	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCD_") }),
+		m.etcdEnv(advertised)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL} // etcd is killed if the harness dies
 	if r.process, err = proc.StartTrapped(cmd); err != nil {
 		r.grpcProxy.Close()
@@ -107,14 +112,10 @@ func (m *member) startProcess() (r *incarnation, err error) {
 }
 
 // etcdEnv returns the flags of etcd as environment variables, which a script can pass to a server whose flags have other names.
-func (m *member) etcdEnv() []string {
+func (m *member) etcdEnv(advertised string) []string {
 	state := "new"
 	if m.joining {
 		state = "existing"
-	}
-	advertised := m.Address
-	if m.Misadvertises.Load() {
-		advertised = proxy.DeadAddress
 	}
 	listen := "unix://" + clientSocket
 	var more []string

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 )
 
@@ -33,3 +34,25 @@ func FreePorts(n int) (ports []int, err error) {
 	}
 	return nil, fmt.Errorf("find a free port: %w", err)
 }
+
+// RefusingAddress returns a loopback address that refuses connections. Its port is reserved for as long as this process lives, so no other
+// server can be reached there.
+var RefusingAddress = sync.OnceValues(func() (string, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", fmt.Errorf("reserve a port: %w", err)
+	}
+	defer listener.Close()
+
+	address := listener.Addr().String()
+	if reservation.client, err = net.Dial("tcp", address); err == nil {
+		reservation.server, err = listener.Accept()
+	}
+	if err != nil {
+		return "", fmt.Errorf("reserve a port: %w", err)
+	}
+	return address, nil
+})
+
+// reservation is a connection to the port of RefusingAddress. It keeps the port in use after the listener is closed.
+var reservation struct{ client, server net.Conn }

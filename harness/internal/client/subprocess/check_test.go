@@ -55,7 +55,7 @@ func TestCheckNeverGetsTheProgramsEndpoints(t *testing.T) {
 }
 
 func TestCheckReachesItsEndpointsWithoutProxy(t *testing.T) {
-	env := map[string]string{"http_proxy": "http://127.0.0.1:1", "no_proxy": "own"}
+	env := map[string]string{"http_proxy": "http://proxy.invalid", "no_proxy": "own"}
 	p := prepared(t, Exec{Command: "app {alpha}", Check: "echo $no_proxy; false", Env: env})
 	c, err := p.NewChecker(alphaAs("http://[::1]:2379", ""))
 	require.NoError(t, err)

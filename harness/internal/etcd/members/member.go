@@ -14,6 +14,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/link"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
+	"github.com/stormwatch/stormwatch/internal/proc"
 )
 
 // Host is the engine-specific implementation of a member. It embeds a [Member].
@@ -115,4 +116,12 @@ func (m *Member) StopServing() {
 	if s := m.Serving.Swap(nil); s != nil {
 		s.stopped.Store(true)
 	}
+}
+
+// AdvertisedAddress returns the client address that a member on a real socket advertises when it starts.
+func (m *Member) AdvertisedAddress() (string, error) {
+	if m.Misadvertises.Load() {
+		return proc.RefusingAddress()
+	}
+	return m.Address, nil
 }

@@ -13,12 +13,8 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/inject/link"
 )
 
-const (
-	// AnyPort is the address of a free loopback port.
-	AnyPort = "127.0.0.1:0"
-	// DeadAddress is an address on which nothing listens.
-	DeadAddress = "127.0.0.1:1"
-)
+// AnyPort is the address of a free loopback port.
+const AnyPort = "127.0.0.1:0"
 
 // Dial connects to an address.
 func Dial(ctx context.Context, address string) (net.Conn, error) {

@@ -19,7 +19,7 @@ func TestTokensStayInPrivateFiles(t *testing.T) {
 	for range 2 {
 		setup := Setup{Binary: "kube-apiserver", Dir: t.TempDir()}
 		s := newServer(setup)
-		require.NoError(t, s.writeFiles(setup, "127.0.0.1:1"))
+		require.NoError(t, s.writeFiles(setup, "etcd.invalid:2379"))
 		text, err := os.ReadFile(filepath.Join(setup.Dir, "tokens"))
 		require.NoError(t, err)
 		users := regexp.MustCompile(`(?m)^(\w+),(\w+),`).FindAllStringSubmatch(string(text), -1)
