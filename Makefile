@@ -66,7 +66,7 @@ test-processes: ## managers on an old and the newest etcd, as processes that nee
 	go test ./harness/cli -run TestEtcdProcessesAreCleanedUp -count 1 -processes
 	go test ./harness/internal/etcd/proxy -run TestProxyRecordsClientWithoutDialOptions/process -count 1 -processes
 
-CODE := cmd deploy examples fakes harness internal manager scenarios
+CODE := cmd examples fakes harness internal manager scenarios
 
 lint: ## formatting, vet, staticcheck, and the workflows
 	@files=$$($(TOOL) gofumpt -l $(CODE)); test -z "$$files" || { echo "not formatted by gofumpt:"; echo "$$files"; exit 1; }

@@ -23,7 +23,7 @@
 // cluster, and its result is defined for zero, one or many clusters.
 //
 // The manager has no built-in keys: the prefixes that it watches and the keys that it registers are configuration. Package manager/tidb
-// derives TiDB's topology and checkpoints from the views. Package manager/tidb has TiProxy's registration and metrics queries.
+// derives TiDB's topology and checkpoints from the views, and has TiProxy's registration and metrics queries.
 // The internal package guard has the watches, each of which uses two members and notices a stale one.
 //
 // Name servers, TLS files and the shared HTTP client are in this package rather than manager/tidb, since they are needed to reach a

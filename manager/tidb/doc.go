@@ -14,4 +14,10 @@
 //	/tidb/br-stream/checkpoint/<task>/central_global               the global checkpoint of a log backup task
 //
 // If a value cannot be used, [View.Err] says so and the view keeps the previous value.
+//
+// Two more types serve TiProxy. A [ProxyInstance] makes the proxy's registration, and a [Querier] queries the Prometheus of each cluster:
+//
+//	registration, err := tidb.ProxyInstance{Address: "10.0.0.8:6000", Version: version}.Registration()
+//	m, err := tidb.New(tidb.Config{Manager: manager.Config{Registration: registration}})
+//	answer, err := tidb.Querier{Manager: m.Manager}.Query(ctx, "up", time.Now())  // from all clusters, with the label cluster
 package tidb

@@ -10,7 +10,7 @@ import (
 
 // This file saves run results and their records in a folder, so that a change to the checks can be tested on all of them in seconds:
 //
-//	STORMWATCH_KEEP=/tmp/kept stormwatch run      each run that is judged keeps its result
+//	STORMWATCH_KEEP=/tmp/kept stormwatch run            each run that is judged keeps its result
 //	go run ./harness/internal/judge/rejudge /tmp/kept   judges all of them again, and prints each verdict that differs
 
 // ArchiveEnv is the environment variable that names the folder. Child processes inherit it, so it holds an absolute path.

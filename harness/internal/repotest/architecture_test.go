@@ -4,6 +4,7 @@ import (
 	"go/parser"
 	"go/token"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,83 +12,53 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 const (
 	architecturePage = "docs/reference/architecture.md"
 	module           = "github.com/stormwatch/stormwatch/"
-	extensions       = "harness/internal/extensions/"
 )
 
-// layer is one box in the diagram of layers in docs/reference/architecture.md.
-type layer struct {
-	name  string
-	depth int // 1 at the top
-}
+// treeRow matches one line of the tree of folders. The groups are its indentation, the folder, and the description.
+var treeRow = regexp.MustCompile(`(?m)^( *)(\S+)/ *(.*)$`)
 
-// layers returns the layer of each folder that the diagram in docs/reference/architecture.md names.
-func layers(t *testing.T) map[string]layer {
-	t.Helper()
-
+func TestTreeDescribesEachPackage(t *testing.T) {
 	all := blocks(t, architecturePage)
-	i := slices.IndexFunc(all, func(b block) bool { return b.label == labelImports })
-	require.GreaterOrEqual(t, i, 0, "%s must have the picture of the layers", architecturePage)
-	picture := all[i]
+	i := slices.IndexFunc(all, func(b block) bool { return b.label == labelFolders })
+	require.GreaterOrEqual(t, i, 0, "%s must have the tree of folders", architecturePage)
 
-	byFolder := map[string]layer{}
-	var current layer
-	for _, row := range layerRow.FindAllStringSubmatch(picture.text, -1) {
-		if name := row[1]; name != "" {
-			current = layer{name: name, depth: current.depth + 1}
-		}
-
-		for folder := range strings.FieldsSeq(row[2]) {
-			if rest, ok := strings.CutPrefix(folder, "extensions/"); ok {
-				folder = extensions + rest
-			}
-			require.NotContains(t, byFolder, folder, "a folder may appear only once")
-			require.DirExists(t, filepath.Join(root, folder))
-			byFolder[folder] = current
-		}
-	}
-	return byFolder
-}
-
-// layerRow matches one line of a box in the diagram of layers. The first group is the layer's name, which only the first line of a box has.
-// The second group is the folders that are listed beside the box.
-var layerRow = regexp.MustCompile(`│ (\w*).*│(.*)`)
-
-// layerOf returns the layer of a package. If the diagram does not name the package, it uses the nearest parent folder that the diagram
-// names.
-func layerOf(t *testing.T, byFolder map[string]layer, pkg string) layer {
-	t.Helper()
-
-	for folder := pkg; folder != "."; folder = filepath.ToSlash(filepath.Dir(folder)) {
-		if found, ok := byFolder[folder]; ok {
-			return found
-		}
+	descriptions := map[string]string{}
+	var parents []string
+	for _, row := range treeRow.FindAllStringSubmatch(all[i].text, -1) {
+		depth := len(row[1]) / 2
+		parents = append(parents[:depth], row[2])
+		folder := strings.Join(parents, "/")
+		require.DirExists(t, filepath.Join(root, folder))
+		descriptions[folder] = row[3]
 	}
 
-	t.Fatalf("%s shows no layer for %s", architecturePage, pkg)
-	return layer{}
+	for name := range imports(t) {
+		assert.NotEmpty(t, descriptions[name], "add %s to the tree in %s", name, architecturePage)
+	}
 }
 
 // imports returns each package's imports from this module, ignoring tests.
 func imports(t *testing.T) map[string][]string {
 	t.Helper()
 	all := map[string][]string{}
-	for _, top := range []string{"cmd", "deploy", "fakes", "harness", "internal", "manager", "scenarios"} {
-		require.NoError(t, filepath.WalkDir(filepath.Join(root, top), func(path string, d os.DirEntry, err error) error {
-			if err != nil || d.IsDir() || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") ||
-				strings.Contains(path, "testdata") {
+	for _, top := range []string{"cmd", "fakes", "harness", "internal", "manager", "scenarios"} {
+		require.NoError(t, filepath.WalkDir(filepath.Join(root, top), func(file string, d os.DirEntry, err error) error {
+			if err != nil || d.IsDir() || filepath.Ext(file) != ".go" || strings.HasSuffix(file, "_test.go") ||
+				strings.Contains(file, "testdata") {
 				return err
 			}
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ImportsOnly)
+			parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)
 			if err != nil {
 				return err
 			}
-			dir, err := filepath.Rel(root, filepath.Dir(path))
+			dir, err := filepath.Rel(root, filepath.Dir(file))
 			if err != nil {
 				return err
 			}
@@ -95,7 +66,7 @@ func imports(t *testing.T) map[string][]string {
 			if _, known := all[name]; !known {
 				all[name] = nil // include packages without imports
 			}
-			for _, i := range file.Imports {
+			for _, i := range parsed.Imports {
 				imported, err := strconv.Unquote(i.Path.Value)
 				if err != nil {
 					return err
@@ -110,109 +81,74 @@ func imports(t *testing.T) map[string][]string {
 	return all
 }
 
-// testOnlyPackage may be imported only by tests. It is the only package below manager that may import the harness.
-const testOnlyPackage = "manager/internal/testcluster"
-
-func TestImportsPointDownward(t *testing.T) {
-	byFolder := layers(t)
-
-	for name, imported := range imports(t) {
-		from := layerOf(t, byFolder, name)
-		for _, other := range imported {
-			if to := layerOf(t, byFolder, other); to.depth < from.depth {
-				t.Errorf("%s imports %s, but %s shows the layer %q below %q", name, other, architecturePage, from.name, to.name)
-			}
-		}
-	}
+// isIn reports whether a package is one of the folders, or lies below one. The folders are separated by spaces. A folder that ends in "/."
+// stands only for the package in that folder.
+func isIn(name, folders string) bool {
+	return slices.ContainsFunc(strings.Fields(folders), func(folder string) bool {
+		return name == path.Clean(folder) || strings.HasPrefix(name, folder+"/")
+	})
 }
 
-// extensionImporters are the packages outside the extensions that import one. The list may only shrink.
-var extensionImporters = []string{
-	"harness",
-	"harness/cli",
-	"harness/cli/internal/attend",
-	"harness/cli/internal/config",
-	"harness/cli/internal/runner",
-	"harness/etcdtest",
-	"harness/etcdtest/contract",
-	"harness/etcdtest/internal/chaos",
-	"harness/etcdtest/internal/search",
-	"harness/fault",
-	"harness/internal/client/managers",
-	"harness/internal/etcd/cluster",
-	"harness/internal/inject/rpc",
-	"harness/internal/judge",
-	"harness/internal/judge/diagnosis",
-	"harness/internal/judge",
-	"harness/cli/internal/lab",
-	"harness/internal/judge/check",
-	"harness/record",
-	"harness/schedule",
-	"harness/virtual",
-}
-
-func TestOnlyListedPackagesImportExtensions(t *testing.T) {
-	isExtension := func(name string) bool { return strings.HasPrefix(name, extensions) }
-
-	var found []string
-	for name, imported := range imports(t) {
-		if !isExtension(name) && slices.ContainsFunc(imported, isExtension) {
-			found = append(found, name)
-		}
-	}
-
-	require.Subset(t, extensionImporters, found, "the list may only shrink: move the code that needs an extension into it")
-	require.Subset(t, found, extensionImporters, "this package imports no extension: remove it from the list")
-}
-
+// The architecture page gives the reasons for these rules.
 func TestNoForbiddenImports(t *testing.T) {
-	never := map[string]*regexp.Regexp{
-		"manager":                regexp.MustCompile(`^(harness|fakes|scenarios|cmd)\b`),
-		"manager/internal/guard": regexp.MustCompile(`.`),
-		"fakes":                  regexp.MustCompile(`^(manager|scenarios|cmd)\b`),
-		"scenarios":              regexp.MustCompile(`^cmd\b`),
+	const (
+		engines  = "harness/virtual harness/embedded harness/process harness/internal/etcd "
+		drivers  = "harness/. harness/cli harness/internal/search harness/internal/report harness/report "
+		running  = engines + drivers + "harness/internal/client harness/internal/inject/rpc harness/internal/inject/link "
+		judge    = "harness/internal/judge "
+		rejudge  = "harness/internal/judge/rejudge"
+		testOnly = "manager/internal/testcluster"
+	)
+	rules := []struct{ from, except, never string }{
+		{from: "harness internal", except: rejudge, never: "cmd scenarios fakes manager"},
+		{from: "internal", except: "internal/batch internal/testutil/realtime", never: "harness"},
+		{from: "harness/record harness/bound harness/internal/model", never: running + judge},
+		{from: judge, except: rejudge, never: running},
+		{from: engines + "harness/internal/inject", never: drivers + judge},
+		{from: "harness/internal/client harness/internal/kubernetes", never: drivers},
+		{from: "harness", except: "harness/cli", never: "harness/cli"},
+		{from: "manager", except: testOnly, never: "harness fakes scenarios cmd " + testOnly},
+		{from: "manager/internal/guard", never: "manager internal"},
+		{from: "fakes", never: "manager scenarios cmd"},
 	}
+
 	for name, imported := range imports(t) {
-		require.NotContains(t, imported, testOnlyPackage, "imported by %s", name)
-		if name == testOnlyPackage {
-			imported = slices.DeleteFunc(imported, func(other string) bool { return strings.HasPrefix(other, "harness") })
-		}
-		for side, not := range never {
-			if name != side && !strings.HasPrefix(name, side+"/") {
+		for _, rule := range rules {
+			if !isIn(name, rule.from) || isIn(name, rule.except) {
 				continue
 			}
 			for _, other := range imported {
-				require.NotRegexp(t, not, other, "imported by %s", name)
+				assert.False(t, isIn(other, rule.never), "%s must not import %s", name, other)
 			}
 		}
 	}
 }
 
-// Someone who reads the code of an ordinary run should not have to understand Kubernetes. So that code may import only one of the
-// Kubernetes packages, kubernetes/controller.
-func TestOrdinaryRunImportsNoKubernetes(t *testing.T) {
-	all := imports(t)
-	for _, name := range []string{"harness", "harness/internal/client/managers", extensions + "programs"} {
-		require.NotEmpty(t, all[name], name)
-		for _, other := range all[name] {
-			if other != extensions+"kubernetes/controller" {
-				require.NotContains(t, other, "/kube", "imported by %s", name)
-			}
-		}
+// Someone who reads the code of an ordinary run should not have to understand Kubernetes, so this list may only shrink.
+func TestOnlyListedPackagesImportKubernetes(t *testing.T) {
+	const extension = "harness/internal/kubernetes"
+	want := map[string][]string{
+		"harness":                            {"controller"},
+		"harness/cli":                        {"apiserver"},
+		"harness/cli/internal/config":        {"apiserver"},
+		"harness/fault":                      {"controller", "objects"},
+		"harness/internal/client/subprocess": {"apiserver", "audit"},
+		"harness/internal/judge":             {"objects"},
+		"harness/internal/judge/check":       {"audit", "objects"},
+		"harness/internal/judge/diagnosis":   {"audit"},
+		"harness/internal/model/recorder":    {"audit"},
+		"harness/record":                     {"audit"},
 	}
-}
 
-// Only the packages that judge a run may import package oracle. Other packages of the harness get the names of the checks from package
-// checktable, and packages outside the harness write those names as plain strings, as users do.
-func TestOnlyPackagesThatJudgeImportChecks(t *testing.T) {
-	judges := []string{
-		"harness", "harness/internal/judge", "harness/internal/judge/rejudge", "harness/cli/internal/lab", "harness/internal/search/soak",
-	}
+	found := map[string][]string{}
 	for name, imported := range imports(t) {
-		if slices.Contains(imported, "harness/internal/judge/check") {
-			require.Contains(t, judges, name)
+		for _, other := range slices.Compact(slices.Sorted(slices.Values(imported))) {
+			if isIn(other, extension) && !isIn(name, extension) {
+				found[name] = append(found[name], path.Base(other))
+			}
 		}
 	}
+	require.Equal(t, want, found)
 }
 
 func TestArchitecturePageFilesExist(t *testing.T) {

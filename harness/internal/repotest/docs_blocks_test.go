@@ -15,7 +15,7 @@ import (
 // In the documents, the line that opens a fenced code block may have one of these labels instead of a file name.
 const (
 	labelPrints  = "prints"
-	labelImports = "imports"
+	labelFolders = "folders"
 )
 
 // A block is one fenced block of a document. The line that opens it says what it is:
@@ -25,7 +25,7 @@ const (
 //	sh FILE        a script, written as text FILE is; a separate test runs it
 //	text FILE      a file, written to where the commands of the document run
 //	text prints    lines that the last command prints, in this order; an ellipsis at the end of a line matches the rest
-//	text imports   the diagram of the layers of packages, see [layers]
+//	text folders   the tree of folders, see TestTreeDescribesEachPackage
 //	text           an illustration, which is not run; see [needsUserProgram]
 //	json           a sample of a file format
 //	go FILE        a whole Go file, written as text FILE is
@@ -36,13 +36,13 @@ type block struct {
 	document string
 	line     int // the number of the line that opens the block
 	language string
-	label    string // a file name, labelPrints, labelImports, or empty
+	label    string // a file name, labelPrints, labelFolders, or empty
 	text     string
 }
 
 // file returns the name of the file that the block shows, or "" if the block shows no file.
 func (b block) file() string {
-	if b.label == labelPrints || b.label == labelImports {
+	if b.label == labelPrints || b.label == labelFolders {
 		return ""
 	}
 	return b.label

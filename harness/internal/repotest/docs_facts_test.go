@@ -86,7 +86,10 @@ func TestDocumentedOutputOfAttendMatches(t *testing.T) {
 
 // isAboutRemoval reports whether name is a folder or a Go name of an older release, and page is one of the two that describe removals.
 func isAboutRemoval(page, name string) bool {
-	removed := []string{"manager/failover", "manager/guard", "manager/tidb/config", "examples/proxy", "Hedged", "scenarios.Hedged"}
+	removed := []string{
+		"manager/failover", "manager/guard", "manager/tiproxy", "manager/tiproxy/config", "examples/proxy", "Hedged", "scenarios.Hedged",
+		"harness/oracle", "harness/soak", "harness/point", "harness/schedule/draw", "fakes/owners", "fakes/shapes", "fakes/documents",
+	}
 	return (page == "CHANGELOG.md" || page == "docs/upgrading.md") && slices.Contains(removed, name)
 }
 

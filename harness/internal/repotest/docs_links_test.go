@@ -52,7 +52,7 @@ func TestMentionedPagesExist(t *testing.T) {
 			return err
 		}
 		// These folders are skipped because their files may mention made-up pages.
-		if entry.IsDir() && slices.Contains([]string{".git", ".build", "testdata", "night"}, entry.Name()) {
+		if entry.IsDir() && slices.Contains([]string{".git", ".build", "testdata"}, entry.Name()) {
 			return fs.SkipDir
 		}
 		if !slices.Contains([]string{".go", ".md", ".yaml", ".yml", ".cfg", ".mk", ".txt"}, filepath.Ext(name)) {

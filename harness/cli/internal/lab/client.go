@@ -37,13 +37,6 @@ func (c Client) Heal(ctx context.Context, which Heal) ([]ActiveFault, error) {
 	return healed.Healed, err
 }
 
-// State returns the session's current state.
-func (c Client) State(ctx context.Context) (State, error) {
-	var s State
-	err := c.call(ctx, http.MethodGet, "/api/state", nil, &s)
-	return s, err
-}
-
 // call makes one request. It returns an [errorResponse] as an error.
 func (c Client) call(ctx context.Context, method, path string, body, into any) error {
 	var sent io.Reader
