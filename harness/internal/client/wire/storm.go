@@ -101,5 +101,6 @@ func (w *Wire) recordLoop(requests int) {
 	evidence := fmt.Sprintf("a busy loop: it made %d successful requests without a pause, the last at %s", requests, goroutine.Path(frames))
 	// Name the loop after the outermost function, so that the name does not depend on which of its requests reached the limit.
 	slices.Reverse(frames)
-	w.Recorder.Of(1).AddRequirement(record.RequirementResult{Verdict: runstate.Crash(rule.BusyLoop, goroutine.UserFunction(frames), evidence)})
+	crash := runstate.Crash(rule.BusyLoop, goroutine.UserFunction(frames), evidence)
+	w.Recorder.Of(1).AddRequirement(record.RequirementResult{Verdict: crash})
 }

@@ -1,6 +1,6 @@
 // Package check implements the checks, which judge the manager (the etcd client under test) by the record of a run. Each [Check] has
-// a file, and is listed in [All]. Package record defines the terms that are used here, such as view, tenure, control client and failover
-// bound.
+// a file, is listed in [All], and has its name and explanation in package rule. Package record defines the terms that are used here, such
+// as view, tenure, control client and failover bound.
 //
 //	commits ──┐
 //	views   ──┤                 ┌─ passed: "worst 180ms of 2s allowed (beta)"
