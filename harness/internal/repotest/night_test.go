@@ -115,7 +115,7 @@ func TestCodeChangesInvalidateResults(t *testing.T) {
 	r := newRepository(t, "a", "", "")
 	r.night(true, "a")
 	for _, change := range []struct{ command, ran string }{
-		{"echo edited > README.md && mkdir docs && touch docs/new.txt ignored.out main.go", ""},
+		{"echo edited > README.md && mkdir docs && touch docs/gate.md ignored.out main.go", ""},
 		{"echo edited > main.go", "a"},
 		{"git add main.go", ""},
 		{"touch 'new file.go'", "a"},
