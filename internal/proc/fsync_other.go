@@ -13,7 +13,7 @@ func listen() (int, error) {
 	return -1, errors.New("only Linux can intercept a program's file syncs")
 }
 
-func (p *Process) close() {}
+func (p *Trapped) close() {}
 
 // Sync is an intercepted fsync or fdatasync call. This platform cannot intercept them.
 type Sync struct{ File string }
@@ -25,4 +25,4 @@ func (Sync) Continue() {}
 func (Sync) Answer(syscall.Errno) {}
 
 // Each returns at once.
-func (p *Process) Each(func(Sync), func()) {}
+func (p *Trapped) Each(func(Sync), func()) {}
