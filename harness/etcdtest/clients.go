@@ -69,7 +69,7 @@ func (c *Cluster) Config(members ...*harness.Member) clientv3.Config {
 // anonymousConfig returns a configuration without a login. c is nil for endpoints that no cluster has.
 func anonymousConfig(c *harness.Cluster, endpoints ...string) clientv3.Config {
 	config := clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()}
-	if c := (*cluster.Cluster)(c); c != nil && c.Certificates() != nil {
+	if c != nil && c.Certificates() != nil {
 		config.TLS = c.Certificates().Client().Clone()
 	}
 	return config

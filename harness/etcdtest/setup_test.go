@@ -2,6 +2,7 @@ package etcdtest_test
 
 import (
 	"context"
+	"crypto/tls"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -193,4 +194,14 @@ func TestLaterExploreHasItsOwnSubtest(t *testing.T) {
 		exploreAdd(t, Add, etcdtest.Options{Runs: 1})
 		exploreAdd(t, addBlindly)
 	}
+}
+
+// The comment of Cluster.Config shows this call.
+func TestTLSClusterOffersPEMFiles(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		certificate, key, _, err := etcd.Cluster().Certificates().ClientFiles()
+		require.NoError(t, err)
+		_, err = tls.LoadX509KeyPair(certificate, key)
+		require.NoError(t, err)
+	}, etcdtest.Options{Members: 1, TLS: true})
 }
