@@ -13,7 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 )
 
-// manager is the base of the managers in this package: it follows the prefixes of each cluster that it is given.
+// manager is the base of the managers of [All]: it follows the prefixes of each cluster that it is given.
 type manager struct {
 	setup   harness.Setup
 	order   []string // cluster order in the last Apply

@@ -33,7 +33,7 @@ import (
 // latency. No safety margin is subtracted. The two clocks need not agree, but they must run at the same speed, and a revoked lease ends
 // earlier.
 
-// Owners returns this package's managers, the correct one first. The others each make a known mistake.
+// Owners returns the managers that compete for locks, the correct one first. The others each make a known mistake.
 func Owners() []harness.Candidate {
 	var all []harness.Candidate
 	for _, o := range []owner{
@@ -95,7 +95,7 @@ func Owners() []harness.Candidate {
 	return all
 }
 
-// CorrectOwner returns the correct lock owner, which the package documentation describes.
+// CorrectOwner returns the correct lock owner, which the comment at the top of this file describes.
 func CorrectOwner() harness.Candidate { return Owners()[0] }
 
 // ConcurrencyOwner uses stock clientv3/concurrency: a Mutex for a lock and an Election for a leadership, each until Session.Done.
@@ -118,7 +118,7 @@ func withFirstClient(newOwn func(harness.Setup) ownFunc) func(harness.Setup) own
 	}
 }
 
-// owner describes one of this package's managers.
+// owner describes one of the [Owners].
 type owner struct {
 	name, summary string
 	own           func(harness.Setup) ownFunc

@@ -25,7 +25,7 @@ const (
 	pause   = 500 * time.Millisecond
 )
 
-// Shapes returns the managers of this package, which are all correct.
+// Shapes returns correct managers whose designs differ from that of the reference manager.
 func Shapes() []harness.Candidate {
 	var all []harness.Candidate
 	for _, r := range shapeTable() {
@@ -46,7 +46,7 @@ type shape struct {
 	oneEndpoint   bool
 }
 
-// shapeTable returns every manager in this package.
+// shapeTable returns the managers of [Shapes].
 func shapeTable() []shape {
 	// The longest time between two successful reads includes the timeout of a read that goes unanswered.
 	reads := bound.Manager{Poll: recheck + timeout, RequestTimeout: timeout}

@@ -61,7 +61,7 @@ func (c *cluster) Lacks(n point.Name) error {
 	return nil
 }
 
-// ActiveFault blocks until a failpoint that was switched on has taken effect. Only wal-save and apply need any time for that; see
+// AwaitActive blocks until a failpoint that was switched on has taken effect. Only wal-save and apply need any time for that; see
 // syncHandler.awaitEffect.
 func (c *cluster) AwaitActive(_ context.Context, name string, n point.Name) error {
 	m, err := c.Member(name)

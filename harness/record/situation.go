@@ -54,7 +54,8 @@ func (r *Record) Situation(cluster string, at time.Duration) string {
 	return fmt.Sprintf("at %s %s%s", Stamp(at), r.Places(cluster, at), r.DescribeActiveFaults(at))
 }
 
-// ActiveFault returns a clause such as ", Kill(m1) in force" for each fault that was active at the given time, for appending to a sentence.
+// DescribeActiveFaults returns a clause such as ", Kill(m1) in force" for each fault that was active at the given time, for appending to a
+// sentence.
 func (r *Record) DescribeActiveFaults(at time.Duration) (faults string) {
 	for _, f := range r.FaultsAt(at) {
 		faults += ", " + f.Text + " in force"
@@ -62,7 +63,7 @@ func (r *Record) DescribeActiveFaults(at time.Duration) (faults string) {
 	return faults
 }
 
-// ActiveFault reports whether the fault was active at the given time.
+// IsActive reports whether the fault was active at the given time.
 func (f Fault) IsActive(at time.Duration) bool { return f.From <= at && (f.To < 0 || f.To > at) }
 
 // FaultsAt returns the faults that were active at the given time, in the order in which they began.

@@ -2,7 +2,7 @@
 // import it.
 //
 //	r := realtime.Repeat(t, func(a *realtime.Attempt) *harness.Result {
-//		s.Body = func(w *harness.World) { …; require.True(a, alpha.Outdated()) }
+//		s.Body = func(w *harness.World) { …; require.True(a, member.Leads()) }
 //		return harness.Execute(t.Context(), embedded.Engine{}, s, c, o)
 //	})
 package realtime

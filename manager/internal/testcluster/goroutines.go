@@ -17,7 +17,7 @@ func Goroutines() (stacks []string) {
 		buffer = make([]byte, 2*len(buffer))
 	}
 	for stack := range strings.SplitSeq(string(buffer), "\n\n") {
-		for _, own := range []string{"manager.(*", "guard.(*", "tidb.(*", "tiproxy.(*"} {
+		for _, own := range []string{"manager.(*", "guard.(*", "tidb.(*"} {
 			if strings.Contains(stack, "/"+own) {
 				stacks = append(stacks, stack)
 				break

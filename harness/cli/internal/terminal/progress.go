@@ -42,7 +42,8 @@ type Progress struct {
 // NewProgress starts a progress display for total runs. The caller must close it.
 func NewProgress(out io.Writer, total int) *Progress { return newStatus(out, total, nil) }
 
-// NewCounter is like New, but prints no line for an uneventful run even if out is not a terminal. It prints the count periodically instead.
+// NewCounter is like NewProgress, but prints no line for an uneventful run even if out is not a terminal. It prints the count periodically
+// instead.
 func NewCounter(out io.Writer, total int) *Progress {
 	began := time.Now()
 	return newStatus(out, total, func(int) string { return fmt.Sprintf("%.0fs", time.Since(began).Seconds()) })

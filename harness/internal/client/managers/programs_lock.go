@@ -9,7 +9,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// This file adjusts which keys and leases are required of a program that competes for a lock. subprocess.FindLock finds that lock.
+// This file adjusts which keys and leases are required of a program that competes for a lock. program.FindLock finds that lock.
 
 // Lock returns the lock that the instances of a program compete for. It is zero until the lock has been found.
 func (g *Group) Lock() record.Lock {

@@ -47,7 +47,7 @@ func NewCertificates(dir, cluster string) (*Certificates, error) {
 	return NewCertificatesFor(dir, cluster, "client")
 }
 
-// NewCertificatesFor is like New, but sets the name in the client certificate. etcd may treat it as a user name.
+// NewCertificatesFor is like NewCertificates, but sets the name in the client certificate. etcd may treat it as a user name.
 func NewCertificatesFor(dir, cluster, client string) (*Certificates, error) {
 	c := &Certificates{
 		clientName: client,

@@ -109,7 +109,7 @@ type (
 	Points interface {
 		// Supports reports whether the engine has this failpoint.
 		Supports(n point.Name) bool
-		// ActiveFault blocks until the latest change to a member's failpoint has taken effect, so that it applies to every later operation.
+		// AwaitActive blocks until the latest change to a member's failpoint has taken effect, so that it applies to every later operation.
 		// It returns an error if ctx ends first, or the member goes down.
 		AwaitActive(ctx context.Context, member string, n point.Name) error
 	}

@@ -45,8 +45,8 @@ func recordFor(whole *record.Record, q requirement.Requirement, dropsFacts bool)
 	return r
 }
 
-// JudgeRequirements judges every requirement again from the finished record. It returns a copy of r.Checks with the new outcomes, and the
-// reasons for which requirements skip the run.
+// JudgeRequirements judges every requirement again from the finished record. It returns a copy of r.Requirements with the new outcomes, and
+// the reasons for which requirements skip the run.
 func JudgeRequirements(r *record.Record) (checks []record.RequirementResult, skips []string) {
 	checks = slices.Clone(r.Requirements)
 	dropsFacts := len(r.Scenario.Requirements) > 0 && DropsFacts(r)

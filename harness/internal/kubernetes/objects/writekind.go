@@ -56,7 +56,8 @@ var (
 // IsResource reports whether a text can be the name of a resource.
 func IsResource(text string) bool { return resourceSyntax.MatchString(text) }
 
-// HasVerb reports whether text starts with a verb and a colon, and so is probably meant as a [WriteKind], even if Parse rejects it.
+// HasVerb reports whether text starts with a verb and a colon, and so is probably meant as a [WriteKind], even if ParseWriteKind rejects
+// it.
 func HasVerb(text string) bool {
 	verb, _, ok := strings.Cut(text, ":")
 	return ok && slices.Contains([]string{Create, Update, Delete, "patch", "apply"}, verb)

@@ -13,7 +13,7 @@ import (
 func (r *Recorder) TakesKeys(cluster string, keys ...string) {
 	r.update(func(at time.Duration, rec *record.Record) {
 		for _, key := range keys {
-			rec.Taken = append(rec.Taken, record.Taken{cluster, key, at})
+			rec.Taken = append(rec.Taken, record.Taken{Cluster: cluster, Key: key, At: at})
 		}
 	})
 }

@@ -39,7 +39,9 @@ func TestRecorderTimestampsEvents(t *testing.T) {
 			rec.ManagerStarted,
 			func() { rec.Given("alpha") },
 			func() { rec.Commit(record.Commit{Cluster: "alpha", Subject: first, Value: "1"}) },
-			func() { rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{first, "1"}}}) },
+			func() {
+				rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{Subject: first, Value: "1"}}})
+			},
 			func() { rec.Error(record.ViewError{Cluster: "alpha"}) },
 			func() { rec.Answer(record.Answer{Cluster: "alpha", Problem: "View panicked"}) },
 			func() { rec.Leader("alpha", "m1", 2) },
@@ -142,7 +144,7 @@ func TestRecorderKeepsOnlyLongSilences(t *testing.T) {
 
 		require.Equal(t, 2*half+1+2*s, r.Watches[0].Closed)
 		require.Equal(t, 2*half+1+s, r.Watches[0].Last)
-		require.Equal(t, []record.Silence{{half, 2*half + 1}}, r.Watches[0].Silences)
+		require.Equal(t, []record.Silence{{From: half, To: 2*half + 1}}, r.Watches[0].Silences)
 		require.Equal(t, 2, r.Watches[1].ID)
 		require.Negative(t, r.Watches[1].Closed)
 	})
@@ -165,7 +167,7 @@ func TestReaddedClusterStartsWithEmptyView(t *testing.T) {
 		rec := newTestRecorder()
 		rec.Given("alpha")
 		rec.Commit(record.Commit{Begun: 1, Cluster: "alpha", Subject: first, Value: "1"})
-		rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{first, "1"}}})
+		rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{Subject: first, Value: "1"}}})
 		require.True(t, rec.Complete("alpha"))
 		require.True(t, rec.Fresh("alpha", 0, s))
 		sleep(s)
@@ -174,10 +176,10 @@ func TestReaddedClusterStartsWithEmptyView(t *testing.T) {
 		rec.Given("alpha")
 		require.False(t, rec.Complete("alpha"))
 		require.False(t, rec.Fresh("alpha", 0, time.Hour))
-		rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{first, "1"}}})
+		rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{Subject: first, Value: "1"}}})
 		require.True(t, rec.Complete("alpha"))
 		sleep(s)
-		require.Equal(t, []record.Tenure{{"alpha", 0, s}, {"alpha", 2 * s, -1}}, rec.Finish().Tenures)
+		require.Equal(t, []record.Tenure{{Cluster: "alpha", From: 0, To: s}, {Cluster: "alpha", From: 2 * s, To: -1}}, rec.Finish().Tenures)
 	})
 }
 
@@ -202,7 +204,7 @@ func TestFreshRequiresNewUpdateWithinTolerance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rec := newTestRecorder()
 		see := func(subject record.Subject, value string) {
-			rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{subject, value}}})
+			rec.View(record.View{Cluster: "alpha", Changes: []record.Change{{Subject: subject, Value: value}}})
 		}
 		want := func(what string, fresh, complete bool) {
 			t.Helper()

@@ -98,7 +98,7 @@ func linkRecords(all []*record.Record) *record.Record {
 		for _, c := range m.Clusters {
 			for _, s := range m.Disruptions(c.Name).Outages {
 				if s.From < s.To {
-					m.Losses = append(m.Losses, record.Loss{c.Name, record.Outage, s.From, s.To})
+					m.Losses = append(m.Losses, record.Loss{Cluster: c.Name, Of: record.Outage, From: s.From, To: s.To})
 				}
 			}
 		}

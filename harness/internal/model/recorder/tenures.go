@@ -90,7 +90,7 @@ func (r *Recorder) Reloaded(since time.Duration, changes []record.ReloadChange) 
 // TargetChanged records that the manager was given a new target for a cluster.
 func (r *Recorder) TargetChanged(cluster string) {
 	r.update(func(at time.Duration, rec *record.Record) {
-		rec.TargetChanges = append(rec.TargetChanges, record.TargetChange{cluster, at})
+		rec.TargetChanges = append(rec.TargetChanges, record.TargetChange{Cluster: cluster, At: at})
 	})
 }
 

@@ -44,7 +44,7 @@ func (s style) glyphStyle() draw.GlyphStyle {
 // barGlyph is a vertical stroke that marks a limit. A dot or a cross would look like another measurement.
 type barGlyph struct{}
 
-// DrawGlyph implements [schedule.GlyphDrawer].
+// DrawGlyph implements [draw.GlyphDrawer].
 func (barGlyph) DrawGlyph(c *draw.Canvas, style draw.GlyphStyle, at vg.Point) {
 	const half = 0.4 * rowHeight
 	c.StrokeLine2(draw.LineStyle{Color: style.Color, Width: vg.Millimeter / 3}, at.X, at.Y-half, at.X, at.Y+half)
