@@ -279,12 +279,11 @@ func TestUnusedClusterDoesNotBlockTheVerdict(t *testing.T) {
 	var started atomic.Int32
 	client := harness.NewClient("mine", func(ctx context.Context, c *clientv3.Client) error {
 		if started.Add(1) == 1 {
-			return concurrently(watching("/shop/", time.Hour), watching("/none/", time.Hour))(ctx, c)
+			return watching("/shop/", time.Hour)(ctx, c)
 		}
 		return polling(time.Second, time.Second, clientv3.OpPut("/copy", ""))(ctx, c)
 	}, harness.Keys(shopKeys))
 	r := execute(t, clusters, client, func(w *harness.World) { w.StartManager() })
 	require.Equal(t, record.Passed, r.Outcome, r)
-	require.Regexp(t, `not tested: its watch or poll of /none/\* got no update; .* with harness.Keys`, r.String())
 	require.Regexp(t, `follows no key in \w+ that could be updated`, fmt.Sprint(r.Skipped()))
 }

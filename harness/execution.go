@@ -76,6 +76,7 @@ func inNewWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Option
 		return execution{record: record.Empty(), invalid: err}
 	}
 	w.demands.SkipUntested = s.SkipUntested
+	w.demands.MustHit = s.MustHit
 	w.demands.IgnoresClose = w.managers.Kind.StartsOnce
 	if gobuild.IsReplayBuild() && w.Timing().Virtual() {
 		w.managers.PaceLoops()
@@ -85,6 +86,7 @@ func inNewWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Option
 	defer func() {
 		ran = execution{record: w.run.Recorder.Finish(), placing: w.placing, endedEarly: w.endedEarly, exited: w.managers.HasExited("")}
 		stalled := stopWatch()
+		w.demands.WrittenKeys = w.followedWrittenKeys(ran.record)
 		ran.record.Scenario = w.demands
 		// A view that drops an entry after a fault counts as stalled, which is known only from the finished record. The requirements were
 		// evaluated during the run, so evaluate them again.

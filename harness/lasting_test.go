@@ -2,6 +2,7 @@ package harness_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -157,8 +158,9 @@ func TestShortFaultDuringStallsIsNoted(t *testing.T) {
 	require.Contains(t, r.String(), "still stalling; keep the fault for ")
 
 	r = stallCase{stalls: limpsUntil(time.Hour), body: sleep, builtIn: true}.run(t)
-	require.Contains(t, r.String(), "not tested: failover, since DropProgress ended after 19s")
-	require.NotContains(t, r.String(), "keep the fault", "the user cannot change a built-in scenario")
+	notes := fmt.Sprint(r.Skipped())
+	require.Contains(t, notes, "failover, since DropProgress ended after 19s")
+	require.NotContains(t, notes, "keep the fault", "the user cannot change a built-in scenario")
 
 	r = stallCase{stalls: limpsUntil(6 * time.Second), body: sleep}.run(t)
 	require.NotContains(t, r.String(), "not tested")

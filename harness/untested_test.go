@@ -3,6 +3,7 @@ package harness_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -39,16 +40,56 @@ func repeating(code clientCode) clientCode {
 	}
 }
 
+func TestWatchWithoutUpdatesIsNotJudged(t *testing.T) {
+	for name, code := range map[string]clientCode{
+		"one watch":                   watching("/peers/", time.Hour),
+		"a repeatedly reopened watch": repeating(watching("/peers/", 3*time.Second)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := harness.NewClient("mine", concurrently(watching("/shop/", time.Hour), code), harness.Keys(shopKeys))
+			r := execute(t, oneMember, client, func(w *harness.World) { w.StartManager() })
+			require.Equal(t, record.NotJudged, r.Outcome, r)
+			require.Contains(t, r.Cause, "its watch of /peers/* got no update; add a key without a lease there, such as /peers/example")
+			require.Contains(t, r.Cause, "with harness.Keys")
+			require.Equal(t, 1, strings.Count(r.String(), "got no update"), r)
+		})
+	}
+}
+
+func TestWatchOfAKeyThatTheClientWritesNeedsNoUpdate(t *testing.T) {
+	client := harness.NewClient("mine", func(ctx context.Context, c *clientv3.Client) error {
+		if _, err := c.Put(ctx, "/me", ""); err != nil {
+			return err
+		}
+		c.Watch(ctx, "/me")
+		return watching("/shop/", time.Hour)(ctx, c)
+	}, harness.Keys(shopKeys))
+	r := execute(t, oneMember, client, func(w *harness.World) { w.StartManager() })
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.NotContains(t, r.String(), "got no update")
+}
+
+func TestLimitedReadOfAWatchedRangeNeedsNoUpdate(t *testing.T) {
+	client := harness.NewClient("mine", func(ctx context.Context, c *clientv3.Client) error {
+		// This key sorts first, so the read never returns a key that gets updates.
+		if _, err := c.Put(ctx, "/shop/!", ""); err != nil {
+			return err
+		}
+		firstKey := clientv3.OpGet("/shop/", clientv3.WithPrefix(), clientv3.WithLimit(1))
+		return concurrently(watching("/shop/", time.Hour), polling(time.Second, time.Second, firstKey))(ctx, c)
+	}, harness.Keys(shopKeys))
+	r := execute(t, oneMember, client, func(w *harness.World) { w.StartManager() })
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.NotContains(t, r.String(), "got no update")
+}
+
 func TestPassNamesUntestedParts(t *testing.T) {
 	for name, test := range map[string]struct {
 		code clientCode
 		want string // the text after "not tested: ", or "" if the result must have no such note
 	}{
-		"names a repeatedly reopened watch that got no update": {
-			repeating(watching("/peers/", 3*time.Second)), "its watch or poll of /peers/* got no update; add a key",
-		},
 		"names a poll of a key that does not exist": {
-			polling(time.Second, time.Second, clientv3.OpGet("/flag")), "its watch or poll of /flag got no update",
+			polling(time.Second, time.Second, clientv3.OpGet("/flag")), "its poll of /flag got no update",
 		},
 		"names a lease that was never renewed":                   {leasing(200), "it has not renewed the lease of /subnets/1"},
 		"does not name a short watch that the client has closed": {watching("/task/", time.Second), ""},

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -226,7 +227,7 @@ func executeAdapter(t *testing.T, scenario string, run runFunc) *harness.Result 
 	return harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, scenario), initAdapter(run), harness.Options{Seed: 1})
 }
 
-func TestKeyThatIsGivenUpAfterAnOutageIsNotTested(t *testing.T) {
+func TestKeyThatIsGivenUpAfterAnOutageFails(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {
 		return
@@ -254,6 +255,41 @@ func TestKeyThatIsGivenUpAfterAnOutageIsNotTested(t *testing.T) {
 		<-ctx.Done()
 		return nil
 	})
+	require.Equal(t, []string{"own keys"}, r.FailedChecks(), r)
+}
+
+func TestKeyThatIsAlsoGivenUpWithoutAFaultIsNotTested(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	// The key stands for a task, which ends when the lease is lost, or else after 15 s.
+	task := initAdapter(func(ctx context.Context, client *clientv3.Client) error {
+		session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
+		if err != nil {
+			return err
+		}
+		if _, err := client.Put(ctx, "/tasks/mine", "", clientv3.WithLease(session.Lease())); err != nil {
+			return err
+		}
+
+		working, cancel := context.WithTimeout(ctx, 15*time.Second)
+		defer cancel()
+		untilSessionEnds(working, session)
+		_, _ = client.Delete(ctx, "/tasks/mine")
+		_ = session.Close()
+		<-ctx.Done()
+		return nil
+	})
+	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
+		w.StartManager()
+		w.Inject(fault.LoseLease(w.Cluster("alpha")))
+		w.Sleep(30 * time.Second)
+	}}
+
+	r := harness.Execute(t.Context(), virtual.New(t, 1), s, task, harness.Options{Seed: 1})
+	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Contains(t, r.String(), "not tested: whether it meant to give up a lost key")
 }
 

@@ -17,8 +17,9 @@ import (
 	"github.com/stormwatch/stormwatch/scenarios"
 )
 
-// If a run passes, each of its faults has lasted some time, and has either hit the client or is named in a note. The nightly run tries
-// every scenario with three plain clients and eight seeds. Other runs draw one of those seeds for each scenario and client.
+// If a run passes, it has tested the client. Each of its faults has also lasted some time, and has either hit the client or is named in a
+// note. The nightly run tries every scenario with three plain clients and eight seeds. Other runs draw one of those seeds for each scenario
+// and client.
 func TestPassedFaultsHitOrAreNoted(t *testing.T) {
 	testutil.Long(t)
 	testutil.Parallel(t)
@@ -48,12 +49,21 @@ func TestPassedFaultsHitOrAreNoted(t *testing.T) {
 						require.NotEqual(t, record.Skipped, r.Outcome, "%s\nagain: %s", r, again(t))
 					}
 					if r.Outcome == record.Passed {
+						assert.True(t, client.wasTested(r), "the run has passed, but tested nothing: %s\nagain: %s", r, again(t))
 						assert.Empty(t, client.silentMisses(r), "%s\nagain: %s", r, again(t))
 					}
 				})
 			}
 		}
 	}
+}
+
+// wasTested reports whether a fault of the run has hit the client. In a run without faults, a check must have been exercised instead.
+func (c *plainClient) wasTested(r *harness.Result) bool {
+	if len(r.Record.Faults) == 0 {
+		return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Outcome == record.Passed })
+	}
+	return slices.ContainsFunc(r.Record.Faults, func(f record.Fault) bool { return c.wasHit(r.Record, f) })
 }
 
 // silentMisses describes each fault or load pause of a run that lasted no time, and each fault that missed the client without a note.

@@ -22,6 +22,7 @@ import (
 
 func newTry(c Catalogue) *cobra.Command {
 	var a runFlags
+	var onlyWhole bool
 	try := &cobra.Command{
 		Use:   "try FILE|SCHEDULE",
 		Short: "Test a client with faults that you choose",
@@ -30,6 +31,7 @@ func newTry(c Catalogue) *cobra.Command {
 			"A schedule has steps with a start and a length, separated by semicolons or line breaks. list --faults prints the " +
 			"faults, and docs/reference/schedules.md has the syntax. A schedule may name a Go manager, a workload, a seed " +
 			"and limits; flags override them.\n\n" +
+			"A second fault can hide a bug. So if a schedule with several faults passes, try runs it again with each fault alone.\n\n" +
 			knownHelp + exitStatusHelp,
 		Example: "  try 'HangDisk(alpha/leader) for 30s'\n" +
 			"  try '5s for 30s Isolate(alpha/leader); 12s Compact(alpha)'\n" +
@@ -40,10 +42,12 @@ func newTry(c Catalogue) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			p.rerunsFaults = !onlyWhole
 			return p.run(cmd)
 		},
 	}
 	a.add(try, c)
+	try.Flags().BoolVar(&onlyWhole, "whole", false, "do not rerun each fault alone, as for the baseline of --against")
 	return try
 }
 

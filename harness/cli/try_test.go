@@ -43,12 +43,57 @@ func TestTryJudgesFaultWithoutFor(t *testing.T) {
 	require.Contains(t, c.stderr, "warning: 5s HangDisk(alpha/leader): the schedule ends then, so the fault is healed at once")
 }
 
-func TestTryReportsLeftOutStepsAsUntested(t *testing.T) {
+func TestTryAllowsLeftOutStepsOnlyInGeneratedSchedules(t *testing.T) {
 	testutil.SkipIfShort(t)
-	c := call(t.Context(), "try", "1s for 3s Kill(alpha/m1); 2s for 1s HangDisk(alpha/m1); 2s for 1s Freeze(alpha/m1)", "--brief")
+	const steps = "1s for 3s Kill(alpha/m1); 2s for 1s HangDisk(alpha/m1); 2s for 1s Freeze(alpha/m1)"
+	c := call(t.Context(), "try", steps, "--brief")
+	require.Equal(t, exitNotJudged, c.code, c.stdout)
+	require.Contains(t, c.stdout, "a step was left out: HangDisk(alpha/m1): member alpha/m1 is down; remove that step")
+
+	c = call(t.Context(), "try", steps+"; generated", "--brief")
 	require.Equal(t, exitPassed, c.code, c.stdout)
 	require.Contains(t, c.stdout, "not tested: a step was left out: HangDisk(alpha/m1): member alpha/m1 is down")
 	require.Contains(t, c.stdout, "not tested: a step was left out: Freeze(alpha/m1): member alpha/m1 is down")
+}
+
+func TestTryNeedsOneFaultThatTestsTheClient(t *testing.T) {
+	testutil.SkipIfShort(t)
+	const (
+		start = "cluster alpha 3; watch alpha/follower; "
+		miss  = "1s LoseLease(alpha); "
+		short = "1s for 3s SilenceWatch(alpha/watched); "
+	)
+	for name, test := range map[string]struct {
+		args []string
+		code int
+		want string
+	}{
+		"a fault that misses": {
+			[]string{start + miss}, exitNotJudged, "LoseLease(alpha) touched nothing: the client had no lease; choose",
+		},
+		"a fault that is short":   {[]string{start + short}, exitNotJudged, "no fault lasted long enough"},
+		"a short fault and limit": {[]string{start + short, "--within", "20s"}, exitPassed, "passed"},
+		"a miss beside a hit":     {[]string{start + miss + "5s Restart(alpha/watched)"}, exitPassed, "LoseLease(alpha) touched nothing"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := call(t.Context(), append([]string{"try", "--manager", "watching", "--brief"}, test.args...)...)
+			require.Equal(t, test.code, c.code, c.stdout)
+			require.Contains(t, c.stdout, test.want)
+		})
+	}
+}
+
+func TestTryReportsAFaultThatFailsAlone(t *testing.T) {
+	testutil.SkipIfShort(t)
+	// The second fault moves the watch to a healthy member, and so hides that the client would never have left by itself.
+	const steps = "cluster alpha 3; watch alpha/m1; 1s for 40s WithholdEvents(alpha/m1); 2s for 39s Refuse(alpha/m1)"
+	c := call(t.Context(), "try", steps, "--manager", "watching", "--brief")
+	require.Equal(t, exitFailed, c.code, c.stdout)
+	require.Regexp(t, `Again: .* try '[^']*WithholdEvents\(alpha/m1\); until 41s'`, c.stdout)
+	require.NotContains(t, c.stdout, "Refuse")
+
+	c = call(t.Context(), "replay", steps, "--manager", "watching", "--brief")
+	require.Equal(t, exitPassed, c.code, "replay must rerun nothing: %s", c.stdout)
 }
 
 func TestTryRefusesMissingMemberExceptInSavedFailure(t *testing.T) {

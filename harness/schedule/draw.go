@@ -100,7 +100,9 @@ func Draw(seed uint64, space Space) Schedule {
 	d.drawIncidents()
 	d.drawRequestFault()
 	d.stretch()
-	return d.finish()
+	s := d.finish()
+	s.Generated = true
+	return s
 }
 
 // clusterNames are the names of the clusters that are drawn.

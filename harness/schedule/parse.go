@@ -181,7 +181,13 @@ func (s *Schedule) parseLine(words []string, seen keywords) (err error) {
 	case "workload":
 		s.Run.Workload, err = value, set("NAME, such as workload services")
 	case "fails":
-		s.Run.Fails, err = value, set("ORACLE, such as fails freshness")
+		s.Run.Fails, err = value, set("CHECK, such as fails freshness")
+		s.Generated = true
+	case "generated":
+		s.Generated = true
+		if value != "" {
+			return errors.New("want: generated, without a value")
+		}
 	case "seed":
 		if err = set("NUMBER, such as seed 17"); err != nil {
 			return err

@@ -26,11 +26,11 @@ func play(t *testing.T, steps string) *record.Record {
 	return r.Record
 }
 
-// playForResult is like play, but allows steps that are left out.
+// playForResult is like play, but allows steps that are left out, as in a generated schedule.
 func playForResult(t *testing.T, steps string) *harness.Result {
 	t.Helper()
 	testutil.SkipIfShort(t)
-	s, err := schedule.Parse("cluster alpha 3; watch alpha/m3; " + steps)
+	s, err := schedule.Parse("generated; cluster alpha 3; watch alpha/m3; " + steps)
 	require.NoError(t, err)
 	c := harness.NewCandidate("plain", harness.Mirror{Follow: counters.Watch}.New, counters.Workload())
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s.Scenario("steps"), c, harness.Options{})

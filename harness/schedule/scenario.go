@@ -12,13 +12,16 @@ import (
 // Scenario turns the schedule into a scenario. Each step begins and ends at its scheduled time, unless it depends on an earlier step that
 // is still in progress.
 //
-// A step that is impossible, for example because its member is down, is left out and reported as not tested. If the engine or the manager
-// does not support a step at all, the run counts as skipped, unless it fails. If no step is possible, the run is not judged.
+// A step that is impossible, for example because its member is down, is left out. Unless the run fails, it is then not judged. The same
+// holds if no fault tests the manager.
+//
+// A [Schedule.Generated] schedule only reports such a step as not tested, unless no step is possible. If the engine or the manager does not
+// support one of its steps at all, the run counts as skipped, unless it fails.
 func (s Schedule) Scenario(name string) harness.Scenario {
 	if s.Trial != "" {
 		return harness.Scenario{Name: name, Summary: "a trial", Clusters: s.Clusters, Body: s.runTrial, Trial: true}
 	}
-	return harness.Scenario{Name: name, Summary: "a schedule", Clusters: s.Clusters, Body: s.run}
+	return harness.Scenario{Name: name, Summary: "a schedule", Clusters: s.Clusters, Body: s.run, MustHit: !s.Generated}
 }
 
 // Event is the start or the end of a step.

@@ -46,6 +46,9 @@ type Schedule struct {
 	// Within holds the user's limits under which the schedule is judged. The command applies them like --within. [Schedule.Scenario] does
 	// not apply them, so a Go test copies them to its candidate's Within.
 	Within harness.Limits
+	// Generated means that Stormwatch has drawn or shrunk the schedule. Its steps may then be impossible or miss the manager. For a
+	// schedule that a user has written, that makes the run not judged; see [harness.Scenario.MustHit].
+	Generated bool
 	// Run is the run that the schedule was saved from.
 	Run Run
 }
@@ -109,6 +112,9 @@ func (s Schedule) String() string {
 	}
 	for _, line := range s.Run.lines() {
 		fmt.Fprintln(&b, line)
+	}
+	if s.Generated && s.Run.Fails == "" { // the line "fails" implies it
+		fmt.Fprintln(&b, "generated")
 	}
 	if limits := faultkind.Limits(s.Within).Values(); len(limits) > 0 {
 		fmt.Fprintln(&b, "within", strings.Join(limits, " "))

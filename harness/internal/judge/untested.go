@@ -140,32 +140,32 @@ func hitsThroughLeader(rec *record.Record, f record.Fault) bool {
 	return slices.Contains(f.Hurt(), leader) && managedDuring(rec, f)
 }
 
-// shortFaultVerdicts returns a verdict that names the first fault that was too short to test availability. A fault must last for the
-// failover bound plus one full window of probes.
+// shortFaultVerdicts returns a verdict that names the first fault that was too short to test availability.
 func shortFaultVerdicts(rec *record.Record) []record.Verdict {
-	if len(rec.Probes) == 0 {
-		return nil
+	for _, f := range faultsAfterStart(rec) {
+		if why := tooShortForProbes(rec, f); why != "" {
+			return []record.Verdict{{Check: runstate.Impact.String(), Outcome: record.Skipped, Evidence: why}}
+		}
+	}
+	return nil
+}
+
+// tooShortForProbes returns why a fault was too short to test availability, or "" if it was not. A fault must last for the failover bound
+// plus one full window of probes.
+func tooShortForProbes(rec *record.Record, f record.Fault) string {
+	if len(rec.Probes) == 0 || len(f.Hurt()) == 0 || faultkind.Of(f.Name).Is(faultkind.Once) {
+		return ""
 	}
 
 	needed := rec.Bounds().FailoverBound(1) + (check.ProbeWindow-1)*check.ProbeInterval // from the first probe of a window to its last
-	advised := (needed + check.ProbeInterval + time.Second).Truncate(time.Second)
-	for _, f := range faultsAfterStart(rec) {
-		if len(f.Hurt()) == 0 || faultkind.Of(f.Name).Is(faultkind.Once) {
-			continue
-		}
-
-		length := rec.Ended(f.To) - f.From
-		unreadable := slices.ContainsFunc(rec.Losses, func(l record.Loss) bool { return l.From <= rec.Ended(f.To) && f.From <= l.To })
-		if length >= needed || unreadable {
-			continue
-		}
-
-		why := fmt.Sprintf("%s lasted %v, too short to test availability during it: that takes %v",
-			f.Text, length.Round(time.Second), advised)
-		return []record.Verdict{{Check: runstate.Impact.String(), Outcome: record.Skipped, Evidence: why}}
+	length := rec.Ended(f.To) - f.From
+	unreadable := slices.ContainsFunc(rec.Losses, func(l record.Loss) bool { return l.From <= rec.Ended(f.To) && f.From <= l.To })
+	if length >= needed || unreadable {
+		return ""
 	}
 
-	return nil
+	advised := (needed + check.ProbeInterval + time.Second).Truncate(time.Second)
+	return fmt.Sprintf("%s lasted %v, too short to test availability during it: that takes %v", f.Text, length.Round(time.Second), advised)
 }
 
 // faultsAfterStart returns the faults that had not ended before the manager started. It omits faults that are steps of a larger one, such
@@ -316,93 +316,5 @@ func managedDuring(rec *record.Record, f record.Fault) bool {
 		overlaps := f.From < at+time.Second && at <= end
 		dialed := t.Cluster == f.Scope.Cluster && t.Dials > 0
 		return dialed && overlaps
-	})
-}
-
-// idleRangeVerdicts returns a verdict that names the ranges that a client followed without getting an update, if there are any.
-func idleRangeVerdicts(rec *record.Record) []record.Verdict {
-	why := idleRangesReason(rec)
-	if why == "" {
-		return nil
-	}
-	return []record.Verdict{{Check: runstate.Fresh.String(), Outcome: record.Skipped, Rule: rule.Untested, Evidence: why}}
-}
-
-// idleRangesReason returns a message that names the followed ranges that got no update, and what the user should add to test them. It
-// returns "" if every range got an update.
-func idleRangesReason(rec *record.Record) string {
-	if !rec.Viewless && !rec.Outlives {
-		return "" // a Go manager with a view declares its own workload
-	}
-	if rec.Beside > 0 || rec.ManagerReady < 0 {
-		return ""
-	}
-
-	var idle []delivery.Range
-	for _, c := range rec.Clusters {
-		idle = append(idle, idleRanges(rec, c.Name)...)
-	}
-	if len(idle) == 0 {
-		return ""
-	}
-
-	advice := "add a key without a lease there, with --keys"
-	if !rec.Viewless {
-		advice = "add a --write there whose value it shows"
-	} else if !rec.Outlives {
-		advice = "add a key without a lease there, with harness.Keys in the candidate's Workloads"
-	}
-	return fmt.Sprintf("its watch or poll of %s got no update; %s", delivery.List(idle), advice)
-}
-
-// idleRanges returns the ranges of a cluster that the manager followed but in which nothing was committed. A range counts only if the
-// manager had already followed it for a while when the first fault began, possibly with reopened watches. The ranges of locks are omitted,
-// because the check "one owner" covers them.
-func idleRanges(rec *record.Record, cluster string) (idle []delivery.Range) {
-	log := rec.DeliveryLog(cluster)
-	if log == nil {
-		return nil
-	}
-
-	until := min(rec.Disturbed(), rec.Until(record.Tenure{To: -1}))
-	usualLag := rec.Bounds().SteadyStateLimit()
-	locks := append(slices.Clip(log.Locks), delivery.Range{Key: rec.Lock.Key, End: rec.Lock.End})
-
-	followedEarly := map[delivery.Range]bool{}
-	for _, f := range log.Follows {
-		// For a manager with a view, repeated reads may only be its answers to the harness's probes or queries of that view.
-		if f.Every > 0 && !rec.Viewless {
-			continue
-		}
-
-		if f.From-f.Learning+usualLag < until {
-			followedEarly[f.Range] = true
-		}
-		stillFollowed := f.From <= until && until-usualLag/2 <= f.To
-		if !followedEarly[f.Range] || !stillFollowed {
-			continue
-		}
-
-		// A supervised registration may watch its own single key, for which the user cannot add a workload.
-		mayBeOwnKey := len(log.Lives) > 0 && f.End == ""
-		if !isLock(locks, f.Range) && !mayBeOwnKey && !wasUpdated(rec, cluster, f.Range) {
-			idle = append(idle, f.Range)
-		}
-	}
-
-	return idle
-}
-
-// isLock reports whether a range is one of the locks, or a single key in one.
-func isLock(locks []delivery.Range, r delivery.Range) bool {
-	isKeyOfLock := r.End == "" && delivery.Contains(locks, r.Key)
-	return isKeyOfLock || slices.Contains(locks, r)
-}
-
-// wasUpdated reports whether anything was committed in a range after the manager's start.
-func wasUpdated(rec *record.Record, cluster string, r delivery.Range) bool {
-	return slices.ContainsFunc(rec.Commits, func(c record.Commit) bool {
-		inRange := c.Cluster == cluster && r.Has(c.Key)
-		return inRange && c.At > rec.ManagerStart
 	})
 }

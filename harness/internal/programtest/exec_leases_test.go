@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -74,12 +73,12 @@ func TestCleanupProgram(t *testing.T) {
 	<-c.Ctx().Done()
 }
 
-func TestProgramThatOnlyCleansUpIsNotTested(t *testing.T) {
+func TestProgramThatOnlyCleansUpFails(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
 	for name, registrations := range map[string]int{
-		"notes a program that does not register again after losing its lease":    1,
-		"adds no note for a program that registers again after losing its lease": 2,
+		"fails a program that does not register again after losing its lease": 1,
+		"passes a program that registers again after losing its lease":        2,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -94,9 +93,13 @@ func TestProgramThatOnlyCleansUpIsNotTested(t *testing.T) {
 			r := harness.Repeat(t, func() *harness.Result {
 				return harness.Execute(t.Context(), embedded.Engine{}, s, c, harness.Options{Timing: &timing})
 			})
-			require.Equal(t, record.Passed, r.Outcome, r)
 			require.Len(t, r.Record.DeliveryLog("alpha").Cleanups, 1)
-			require.Equal(t, registrations == 1, strings.Contains(r.String(), "give up a lost key: own key /nodes/one was missing"), r)
+			if registrations == 1 {
+				require.Equal(t, []string{"own keys"}, r.FailedChecks(), r)
+			} else {
+				require.Equal(t, record.Passed, r.Outcome, r)
+				require.NotContains(t, r.String(), "give up a lost key")
+			}
 		})
 	}
 }

@@ -116,7 +116,7 @@ func Run(ctx context.Context, o Options) (Outcome, error) {
 	if o.Timing != nil {
 		timing = *o.Timing
 	}
-	scenario := harness.Scenario{Name: "lab", Summary: "a manual session", Clusters: o.Clusters, Body: s.body}
+	scenario := harness.Scenario{Name: "lab", Summary: "a manual session", Clusters: o.Clusters, Body: s.body, MustHit: true}
 	options := harness.Options{
 		Seed: o.Seed, Workload: o.Workload, Timing: &timing, Dir: o.Dir, OnWorkloadChange: s.noteWorkloadChange,
 	}

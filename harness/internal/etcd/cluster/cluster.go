@@ -334,6 +334,10 @@ func (c *Cluster) AttachedMembers() []*Member {
 	if last := c.run.Recorder.LastAsked(c.name); len(on) == 0 && last != "" {
 		on[last] = true
 	}
+	// In a lab, a connection may belong to any of the user's other clients.
+	if len(on) == 0 && c.run.OtherClients != nil {
+		return nil
+	}
 	return slices.DeleteFunc(c.Members(), func(m *Member) bool {
 		return !on[m.name] && (len(on) > 0 || c.servers.Connections(m.name) == 0)
 	})

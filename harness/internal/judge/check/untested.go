@@ -35,7 +35,10 @@ func (m *manager) untested(judged []record.Verdict) (verdicts []record.Verdict) 
 
 		for _, t := range m.tenures {
 			if why := doubt.find(t); why != "" {
-				v := record.Verdict{Check: doubt.name, Outcome: record.Skipped, Rule: rule.Untested, Cluster: t.cluster, Evidence: why}
+				v := record.Verdict{
+					Check: doubt.name, Outcome: record.Skipped, Rule: rule.Untested, Finding: rule.Excused, Cluster: t.cluster,
+					Evidence: why,
+				}
 				verdicts = append(verdicts, m.labelWithManager(v))
 				break
 			}

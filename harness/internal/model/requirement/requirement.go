@@ -14,6 +14,8 @@ type Set struct {
 	Skips []string
 	// SkipUntested means that the run is skipped, and does not pass, if it has tested nothing.
 	SkipUntested bool
+	// MustHit means that the run is not judged if a step was left out, or if none of its faults has tested the manager.
+	MustHit bool
 	// IgnoresClose means that the manager need not stop, so neither its Close nor its leftovers are judged.
 	IgnoresClose bool
 	// IgnoresDroppedFacts means that an entry which the view has dropped does not make the view stale. It is set when a requirement is
@@ -22,10 +24,23 @@ type Set struct {
 	IgnoresDroppedFacts bool
 	// MessageFaults lists the faults that act on only one kind of request, or on progress responses.
 	MessageFaults []MessageFault
+	// ShortFaults lists the faults that were healed before their failover bound had passed, while a view was still stalling.
+	ShortFaults []ShortFault
+	// WrittenKeys lists the single keys that the manager both followed and wrote.
+	WrittenKeys []string
+	// KeepsKeys means that another run has shown that the manager keeps its own keys while the clusters are healthy.
+	KeepsKeys bool
 }
 
 // IsZero reports whether r has no requirements and no reason to skip the run.
 func (r Set) IsZero() bool { return len(r.Requirements)+len(r.Skips) == 0 && !r.SkipUntested }
+
+// ShortFault is a fault that ended too early to show whether the manager fails over.
+type ShortFault struct {
+	Text string        // the fault's expression
+	From time.Duration // when it began
+	Why  string        // how long it lasted, and how long it should last
+}
 
 // MessageFault is a fault that has an effect only if a message reaches its failpoint.
 type MessageFault struct {

@@ -32,7 +32,7 @@ func example(t *testing.T, engine string) Found {
 			Evidence: "alpha: revision 7\x00\ufeffafter revision 9\nfigures",
 		}},
 	}
-	found.Schedule = found.annotate(parse(t, "cluster alpha 3 tls; watch alpha/leader; 5s for 7s HangDisk(alpha/leader)"))
+	found.Schedule = found.annotate(parse(t, "generated; cluster alpha 3 tls; watch alpha/leader; 5s for 7s HangDisk(alpha/leader)"))
 	return found
 }
 

@@ -95,6 +95,7 @@ const defaultLimit = 400
 // empty.
 func (sh Shrinker) Shrink(ctx context.Context, s schedule.Schedule, checkName string) (Found, error) {
 	sh.AtOnce, sh.Limit = max(sh.AtOnce, 1), cmp.Or(sh.Limit, defaultLimit)
+	s.Generated = true // a smaller schedule may miss the manager, and then counts as passing
 	first, err := sh.runOriginal(ctx, s, checkName)
 	switch {
 	case ctx.Err() != nil:

@@ -131,7 +131,7 @@ func TestShrinkRemovesUnneededParts(t *testing.T) {
 			require.NoError(t, err)
 			got := found.Schedule
 			got.About, got.Run = nil, schedule.Run{}
-			require.Equal(t, c.want, got.String())
+			require.Equal(t, "generated\n"+c.want, got.String())
 			require.False(t, found.Limited)
 			require.Equal(t, schedule.Run{Manager: "naive", Workload: "tidb", Seed: 17, Fails: failingCheck}, found.Schedule.Run)
 			require.Less(t, found.Tries, 150)
@@ -288,7 +288,8 @@ func TestShrinkPreservesFirstFinding(t *testing.T) {
 	found, err := shrinkWith(t.Context(), parse(t, largeSchedule), "", try)
 	require.NoError(t, err)
 	require.Equal(t, "for 45s", found.Verdict().Evidence)
-	require.Equal(t, "cluster alpha 1; watch alpha/leader; 0s Compact(alpha)", found.Schedule.Line(), "the other finding needs no step")
+	require.Equal(t, "generated; cluster alpha 1; watch alpha/leader; 0s Compact(alpha)", found.Schedule.Line(),
+		"the other finding needs no step")
 }
 
 func TestShrinkKeepsStepThatAddsNamedMember(t *testing.T) {
@@ -328,7 +329,7 @@ func TestShrinkMovesStepsBeforeShortening(t *testing.T) {
 	}
 	found, err := shrinkWith(t.Context(), parse(t, "cluster alpha 3; 12s for 20s HangDisk(alpha/m1)"), failingCheck, fakeTry(bad))
 	require.NoError(t, err)
-	require.Equal(t, "cluster alpha 1; watch alpha/m1; 0s for 5s HangDisk(alpha/m1)", found.Schedule.Line())
+	require.Equal(t, "generated; cluster alpha 1; watch alpha/m1; 0s for 5s HangDisk(alpha/m1)", found.Schedule.Line())
 }
 
 func TestCancelledShrinkReturnsBestResult(t *testing.T) {

@@ -68,6 +68,8 @@ type Failure struct {
 	Finding string `json:"finding,omitempty"`
 	Rule    string `json:"rule,omitempty"`
 	Trigger string `json:"trigger,omitempty"`
+	// Schedule is set if the failure has a schedule of its own, such as one fault of the run's schedule that fails alone.
+	Schedule string `json:"trial,omitempty"`
 	// Baseline, BaselineNote, BeforeFault and EndedRun are copied from the [record.Verdict].
 	Baseline     string `json:"baseline,omitempty"`
 	BaselineNote string `json:"baseline_note,omitempty"`
@@ -78,7 +80,8 @@ type Failure struct {
 func failureFrom(v record.Verdict) Failure {
 	return Failure{
 		Check: v.Check, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Finding: v.Finding, Rule: v.Rule,
-		Trigger: v.Trigger, Baseline: v.Baseline, BaselineNote: v.BaselineNote, BeforeFault: v.BeforeFault, EndedRun: v.EndedRun,
+		Schedule: v.Trial, Trigger: v.Trigger, Baseline: v.Baseline, BaselineNote: v.BaselineNote, BeforeFault: v.BeforeFault,
+		EndedRun: v.EndedRun,
 	}
 }
 

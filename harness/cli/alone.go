@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"context"
+	"slices"
+
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
+)
+
+// The time that a client gets for one fault can hide its failure under another. So try and soak rerun a schedule that has passed, with each
+// of its faults alone. Only the failure of such a rerun counts, and it takes the place of the whole schedule's result.
+
+// failsAlone returns the first of a schedule's [schedule.Schedule.FaultsAlone] that has a new failure, and its result. If there is none,
+// the result is nil. execute must mark the known failures.
+func failsAlone(s schedule.Schedule, execute func(schedule.Schedule) *harness.Result) (schedule.Schedule, *harness.Result) {
+	for _, alone := range s.FaultsAlone() {
+		if r := execute(alone); r.Outcome == record.Failed && !r.Known {
+			return alone, r
+		}
+	}
+	return s, nil
+}
+
+// markAlone adds to the result of a rerun which schedule has failed, so that the output shows it and the command that repeats it.
+func markAlone(r *harness.Result, alone schedule.Schedule) {
+	r.Schedule = alone.Line()
+	for i, v := range r.Verdicts {
+		if v.Outcome == record.Failed {
+			r.Verdicts[i].Trial = r.Schedule
+		}
+	}
+	r.Verdicts = append(r.Verdicts, runstate.NewNote("the whole schedule passed, so this is the result of one fault alone"))
+}
+
+// wasExcused reports whether a run has passed only because the time allowed for a fault excused a violation.
+func wasExcused(r *harness.Result) bool {
+	return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Finding == rule.Excused })
+}
+
+// rerunAlone returns the result of one fault of a run's schedule that fails alone, or nil. A run in real time is expensive, so there the
+// faults are rerun only if a violation was excused.
+func (b *batchRunner) rerunAlone(
+	ctx context.Context, one run, r *harness.Result, execute func(runner.Spec) *harness.Result,
+) *harness.Result {
+	isWorthwhile := one.Engine.Kind == runner.Virtual || wasExcused(r)
+	if !b.rerunsFaults || r.Outcome != record.Passed || !isWorthwhile {
+		return nil
+	}
+
+	whole, _ := schedule.Parse(one.Scenario.Schedule) // cannot fail, since the schedule has just been run
+	alone, failed := failsAlone(whole, func(alone schedule.Schedule) *harness.Result {
+		one.Scenario = scheduleRef(alone)
+		result := execute(one.Spec)
+		result.Scenario = one.scenario()
+		b.markKnown(result)
+		return result
+	})
+	if failed != nil {
+		b.compare(ctx, one, failed, execute)
+		markAlone(failed, alone)
+	}
+	return failed
+}

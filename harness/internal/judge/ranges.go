@@ -1,0 +1,127 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
+	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/internal/format"
+)
+
+// This file finds the ranges that a manager followed, but in which nothing was committed. A bug in the code that follows such a range
+// cannot show in the run.
+
+// idleRangeVerdicts returns a "not tested" verdict that names the followed ranges that got no update, if there are any.
+func idleRangeVerdicts(rec *record.Record) []record.Verdict {
+	watched, polled := idleRanges(rec)
+	var verdicts []record.Verdict
+	for _, why := range []string{idleReason(rec, "watch", watched), idleReason(rec, "poll", polled)} {
+		if why != "" {
+			verdicts = append(verdicts, record.Verdict{Check: rule.Fresh, Outcome: record.Skipped, Rule: rule.Untested, Evidence: why})
+		}
+	}
+	return verdicts
+}
+
+// idleWatchReason returns why the run has not tested one of the manager's watches, or "" if each got an update. A poll without updates is
+// no such reason, because a health check often reads a key that does not exist.
+func idleWatchReason(rec *record.Record) string {
+	watched, _ := idleRanges(rec)
+	return idleReason(rec, "watch", watched)
+}
+
+// idleReason names the ranges, and the key that the user should add to test them. It returns "" if there are no ranges.
+func idleReason(rec *record.Record, how string, idle []delivery.Range) string {
+	if len(idle) == 0 {
+		return ""
+	}
+
+	first := slices.MinFunc(idle, func(a, b delivery.Range) int { return strings.Compare(a.Key, b.Key) })
+	key := first.Key
+	if first.End != "" {
+		key = strings.TrimRight(key, "\x00") + "example"
+	}
+
+	advice := "add a key without a lease there, such as %s, with --keys"
+	if !rec.Viewless {
+		advice = "add a --write there whose value it shows, such as one for %s"
+	} else if !rec.Outlives {
+		advice = "add a key without a lease there, such as %s, with harness.Keys in the candidate's Workloads"
+	}
+	return fmt.Sprintf("its %s of %s got no update; "+advice, how, delivery.List(idle), format.Value(key))
+}
+
+// idleRanges returns the ranges that the manager watched and those that it polled, without getting an update.
+func idleRanges(rec *record.Record) (watched, polled []delivery.Range) {
+	hasOwnWorkload := !rec.Viewless && !rec.Outlives // a Go manager with a view declares the workload that it follows
+	if hasOwnWorkload || rec.Beside > 0 || rec.ManagerReady < 0 {
+		return nil, nil
+	}
+
+	for _, c := range rec.Clusters {
+		follows := lastingFollows(rec, c.Name)
+		for _, f := range follows {
+			// A read with a limit covers only the first keys of its range. If the manager watches that range too, the watch gets its
+			// updates.
+			deliversUpdates := func(w delivery.FollowPeriod) bool {
+				return w.Every == 0 && w.Has(f.Key) && wasUpdated(rec, c.Name, w.Range)
+			}
+			switch {
+			case wasUpdated(rec, c.Name, f.Range), needsNoUpdate(rec, c.Name, f.Range):
+			case f.Every == 0:
+				watched = append(watched, f.Range)
+			case !slices.ContainsFunc(follows, deliversUpdates):
+				polled = append(polled, f.Range)
+			}
+		}
+	}
+	return watched, polled
+}
+
+// lastingFollows returns the watches and polls of the ranges that the manager had already followed for a while when the first fault began,
+// possibly with reopened watches.
+func lastingFollows(rec *record.Record, cluster string) (lasting []delivery.FollowPeriod) {
+	log := rec.DeliveryLog(cluster)
+	if log == nil {
+		return nil
+	}
+	until := min(rec.Disturbed(), rec.Until(record.Tenure{To: -1}))
+	usualLag := rec.Bounds().SteadyStateLimit()
+
+	followedEarly := map[delivery.Range]bool{}
+	for _, f := range log.Follows {
+		// For a manager with a view, repeated reads may only be its answers to the harness's probes or queries of that view.
+		if f.Every > 0 && !rec.Viewless {
+			continue
+		}
+
+		if f.From-f.Learning+usualLag < until {
+			followedEarly[f.Range] = true
+		}
+		stillFollowed := f.From <= until && until-usualLag/2 <= f.To
+		if followedEarly[f.Range] && stillFollowed {
+			lasting = append(lasting, f)
+		}
+	}
+	return lasting
+}
+
+// needsNoUpdate reports whether a range is a lock's queue, which the check "one owner" covers, or a key that the managers write themselves.
+func needsNoUpdate(rec *record.Record, cluster string, r delivery.Range) bool {
+	locks := append(slices.Clip(rec.DeliveryLog(cluster).Locks), delivery.Range{Key: rec.Lock.Key, End: rec.Lock.End})
+	if r.End != "" {
+		return slices.Contains(locks, r)
+	}
+	return delivery.Contains(locks, r.Key) || slices.Contains(rec.Scenario.WrittenKeys, r.Key)
+}
+
+// wasUpdated reports whether anything was committed in a range after the manager's start.
+func wasUpdated(rec *record.Record, cluster string, r delivery.Range) bool {
+	return slices.ContainsFunc(rec.Commits, func(c record.Commit) bool {
+		inRange := c.Cluster == cluster && r.Has(c.Key)
+		return inRange && c.At > rec.ManagerStart
+	})
+}

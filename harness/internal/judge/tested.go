@@ -1,0 +1,132 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// requireTested takes a pass back if the run has not tested the manager. This is the only place that decides that, for every kind of run:
+//
+//   - A built-in scenario that cannot affect this manager is skipped, because the user can do nothing about it.
+//   - A schedule that the user wrote is not judged if it missed the manager, because the user can correct it.
+//   - Any run is not judged if one of the manager's watches got no update.
+func (j *Judgement) requireTested(r *record.Record) {
+	passedOrSkipped := j.Outcome == record.Passed || j.Outcome == record.Skipped
+	if !passedOrSkipped || len(j.Verdicts) == 0 || r.Trial != nil {
+		return
+	}
+
+	if r.Scenario.SkipUntested {
+		j.skipUntested(r)
+	}
+	if r.Scenario.MustHit {
+		j.withhold(missReason(r))
+	}
+	if j.Outcome == record.Passed {
+		j.withhold(idleWatchReason(r))
+	}
+}
+
+// withhold makes the run not judged, unless why is empty. A note with the same text is dropped, so that the reason is printed once.
+func (j *Judgement) withhold(why string) {
+	if why == "" {
+		return
+	}
+	j.Outcome = record.NotJudged
+	j.Cause = why
+	j.Verdicts = slices.DeleteFunc(j.Verdicts, func(v record.Verdict) bool {
+		return v.Outcome == record.Skipped && v.Evidence != "" && strings.Contains(why, v.Evidence)
+	})
+}
+
+// skipUntested skips the run if the scenario has found that it tested nothing, or if no fault hit the manager directly.
+func (j *Judgement) skipUntested(r *record.Record) {
+	if why := scenarioFoundNothing(r); why != "" {
+		j.Outcome = record.Skipped
+		j.Cause = why
+		return
+	}
+
+	why := NothingTested(r)
+	if why == "" {
+		return
+	}
+
+	j.Outcome = record.Skipped
+	j.Cause = why
+	if !slices.ContainsFunc(j.Verdicts, func(v record.Verdict) bool { return v.Check == runstate.Impact.String() }) {
+		j.Verdicts = append(j.Verdicts, record.Verdict{Check: runstate.Impact.String(), Outcome: record.Skipped, Evidence: why})
+	}
+}
+
+// scenarioFoundNothing returns the first reason that the run itself has recorded for having tested nothing, or "".
+func scenarioFoundNothing(r *record.Record) string {
+	for _, result := range r.Requirements {
+		if result.Check == runstate.Impact.String() {
+			return result.Evidence
+		}
+	}
+	return ""
+}
+
+// missReason returns what the user must change in a schedule that has not tested the manager, or "" if it has. A schedule has tested the
+// manager if no step was left out, and one of its faults, if it has any, both hit the manager and lasted long enough.
+func missReason(r *record.Record) string {
+	if leftOut := leftOutVerdicts(r); len(leftOut) > 0 {
+		return leftOut[0].Evidence + "; remove that step, or change its time or its target"
+	}
+
+	faults := faultsAfterStart(r)
+	if len(faults) == 0 {
+		return ""
+	}
+	if !sawTraffic(r) {
+		return "Stormwatch saw no request of the client, so it cannot tell whether a fault hit it; connect with the DialOptions of " +
+			"the client's Target"
+	}
+
+	hits := slices.DeleteFunc(slices.Clone(faults), func(f record.Fault) bool { return !hasHit(r, f) })
+	if len(hits) == 0 {
+		return fmt.Sprintf("%s touched nothing: %s; choose a fault and a member that the client depends on, such as %s/watched",
+			faults[0].Text, noImpactReason(r, faults[0]), faults[0].Scope.Cluster)
+	}
+
+	if slices.ContainsFunc(hits, func(f record.Fault) bool { return shortReason(r, f) == "" }) {
+		return ""
+	}
+	return "no fault lasted long enough; not tested: " + shortReason(r, hits[0])
+}
+
+// sawTraffic reports whether the harness has seen a manager use etcd. A controller does so through its API server.
+func sawTraffic(r *record.Record) bool {
+	return r.Kubernetes.IsReplica || len(r.Traffic)+len(r.Watches) > 0 || slices.ContainsFunc(r.Others, sawTraffic)
+}
+
+// hasHit reports whether a fault met something that a manager was using, directly or by way of the leader.
+func hasHit(r *record.Record, f record.Fault) bool {
+	isMiss := func(result record.RequirementResult) bool {
+		return result.Check == runstate.Impact.String() && strings.HasPrefix(result.Evidence, f.Text+" tested nothing")
+	}
+	if slices.ContainsFunc(r.Requirements, isMiss) {
+		return false
+	}
+	return noImpactReason(r, f) == "" || hitsThroughLeader(r, f)
+}
+
+// shortReason returns why a fault was too short to test the manager, or "" if it was long enough. With a user limit, the user has said how
+// long the manager may take, so no fault is too short.
+func shortReason(r *record.Record, f record.Fault) string {
+	if r.Timing.Within > 0 || f.Bound.Name == record.UserLimit {
+		return ""
+	}
+	for _, short := range r.Scenario.ShortFaults {
+		if short.Text == f.Text && short.From == f.From {
+			return short.Why
+		}
+	}
+	return tooShortForProbes(r, f)
+}

@@ -1,0 +1,79 @@
+package schedule
+
+import (
+	"slices"
+	"strings"
+)
+
+// maxAlone limits the result of [Schedule.FaultsAlone], and so the cost of the reruns.
+const maxAlone = 10
+
+// FaultsAlone returns a schedule for each of the first ten different faults, with only that fault and the steps that it needs. The time
+// that a manager gets for one fault can hide its failure under another, and such a failure shows when that fault is alone. FaultsAlone
+// returns nothing for a trial, or for a schedule with only one fault.
+func (s Schedule) FaultsAlone() (all []Schedule) {
+	if s.Trial != "" || s.numFaults() < 2 {
+		return nil
+	}
+
+	seen := map[string]bool{}
+	for i, step := range s.Steps {
+		name := step.faultName()
+		// A backup only prepares a restore.
+		if name == "" || name == "Backup" || len(all) == maxAlone {
+			continue
+		}
+
+		alone := s.keepOnly(i)
+		isNew := !seen[alone.Line()] && len(alone.Steps) < len(s.Steps)
+		if isNew {
+			seen[alone.Line()] = true
+			all = append(all, alone)
+		}
+	}
+	return all
+}
+
+// keepOnly returns the schedule with only the step at this index, and the steps that it needs. It lasts as long as the whole schedule.
+func (s Schedule) keepOnly(index int) Schedule {
+	kept := s.Steps[index]
+	alone := s
+	alone.About = nil
+	alone.Until = s.End()
+	alone.Steps = []Step{kept}
+	namesNewMember := alone.checkMembers() != nil
+
+	alone.Steps = nil
+	for i, step := range s.Steps {
+		_, isRival := step.Action.(Rival)
+		name := step.faultName()
+		isEarlierFault := name != "" && i < index && step.sharesCluster(kept)
+		makesBackup := name == "Backup" && strings.HasPrefix(kept.faultName(), "Restore")
+		addsMember := namesNewMember && (name == "AddMember" || name == "AddLearner")
+		if i == index || isRival || isEarlierFault && (makesBackup || addsMember) {
+			alone.Steps = append(alone.Steps, step)
+		}
+	}
+	return alone
+}
+
+func (s Step) sharesCluster(other Step) bool {
+	return slices.ContainsFunc(s.Action.Clusters(), func(name string) bool { return slices.Contains(other.Action.Clusters(), name) })
+}
+
+func (s Schedule) numFaults() (n int) {
+	for _, step := range s.Steps {
+		if step.faultName() != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// faultName returns the name of the step's fault, or "" if the step injects none.
+func (s Step) faultName() string {
+	if inject, ok := s.Action.(Inject); ok {
+		return inject.Fault.Name()
+	}
+	return ""
+}

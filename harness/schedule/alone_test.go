@@ -1,0 +1,62 @@
+package schedule_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/harness/schedule"
+)
+
+func TestFaultsAloneKeepTheStepsThatTheyNeed(t *testing.T) {
+	for name, test := range map[string]struct {
+		whole string
+		want  []string
+	}{
+		"one fault": {"1s for 9s Rest(alpha); 2s for 5s Kill(alpha/m1)", nil},
+		"two faults": {
+			"1s for 5s Kill(alpha/m1); 2s for 9s Rest(alpha); 3s Compact(alpha)",
+			[]string{"1s for 5s Kill(alpha/m1)", "3s Compact(alpha)"},
+		},
+		"a rival": {
+			"0s for 9s Rival(); 1s LoseLease(alpha); 3s Compact(alpha)",
+			[]string{"0s for 9s Rival(); 1s LoseLease(alpha)", "0s for 9s Rival(); 3s Compact(alpha)"},
+		},
+		"a restore": {
+			"1s Backup(alpha); 2s Backup(beta); 3s Compact(alpha); 5s Restore(alpha)",
+			[]string{"3s Compact(alpha)", "1s Backup(alpha); 5s Restore(alpha)"},
+		},
+		"a new member": {
+			"1s AddMember(alpha); 5s for 5s Kill(alpha/m4); 6s for 5s Kill(alpha/m1)",
+			[]string{"1s AddMember(alpha)", "1s AddMember(alpha); 5s for 5s Kill(alpha/m4)", "6s for 5s Kill(alpha/m1)"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			parse := func(steps string) schedule.Schedule {
+				s, err := schedule.Parse("cluster alpha 3; cluster beta 3; until 1m; " + steps)
+				require.NoError(t, err)
+				return s
+			}
+
+			var want, got []string
+			for _, steps := range test.want {
+				want = append(want, parse(steps).Line())
+			}
+			for _, alone := range parse(test.whole).FaultsAlone() {
+				got = append(got, alone.Line())
+			}
+			require.Equal(t, want, got)
+		})
+	}
+}
+
+func TestAtMostTenFaultsAreRunAlone(t *testing.T) {
+	text := "cluster alpha 3"
+	for second := range 12 {
+		text += fmt.Sprintf("; %ds Compact(alpha)", second+1)
+	}
+	s, err := schedule.Parse(text)
+	require.NoError(t, err)
+	require.Len(t, s.FaultsAlone(), 10)
+}
