@@ -39,7 +39,7 @@ func runTiDB(t *testing.T, test func(t *testing.T, alpha *etcdtest.Cluster)) {
 	if testutil.Delegated(t) {
 		return
 	}
-	etcdtest.Run(t, test, etcdtest.Options{Strict: true})
+	etcdtest.Run(t, test)
 }
 
 // startTiDB starts a manager, and waits until its views are healthy.

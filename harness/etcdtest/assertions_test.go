@@ -20,7 +20,7 @@ import (
 // only returns options that allow the given number of runs, each with at most one fault of the given kind.
 func only(kind string, runs int) etcdtest.Options {
 	others := slices.DeleteFunc(chaos.KindNames(), func(name string) bool { return name == kind })
-	return etcdtest.Options{With: kind, Without: strings.Join(others, " "), Faults: 1, Runs: runs, Strict: true}
+	return etcdtest.Options{With: kind, Without: strings.Join(others, " "), Faults: 1, Runs: runs}
 }
 
 // heartbeat reads a key every second in the background. The returned check fails if no read has succeeded in the last 3 s.
@@ -168,7 +168,7 @@ func TestOnlyALoopWithoutPauseOrChangeIsAFlood(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			isFlood := strings.HasSuffix(name, "is a flood")
-			if isFlood && !inChild(t, "FAIL", `Strict: in 1, a request flooded etcd.*Range /0 at assertions_test.go:\d+`) {
+			if isFlood && !inChild(t, "FAIL", `etcdtest: in 1, a request flooded etcd.*Range /0 at assertions_test.go:\d+`) {
 				return
 			}
 			etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {

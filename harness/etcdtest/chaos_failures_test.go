@@ -22,7 +22,7 @@ func TestChaosShowsEachGroupAndWhatAcceptsIt(t *testing.T) {
 			began := time.Now()
 			require.Empty(t, readKeys(t, etcd, 1))
 			require.Less(t, time.Since(began), time.Second)
-		}, etcdtest.Options{Without: os.Getenv(variable), Strict: true})
+		}, etcdtest.Options{Without: os.Getenv(variable)})
 		return
 	}
 

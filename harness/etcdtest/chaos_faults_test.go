@@ -137,7 +137,7 @@ func TestRefusedReadUnderAMutexSkipsNoRun(t *testing.T) {
 			_ = shortRead(t.Context(), client)
 		}
 		etcd.Race(read, read)
-	}, etcdtest.Options{Strict: true})
+	})
 }
 
 // renewAndReport renews a lease and writes a status key in the same loop, and sleeps for 9 s if the write fails. A lease of 15 s survives

@@ -216,7 +216,7 @@ func TestChaosNamesWhatTheTestDidNotCheck(t *testing.T) {
 		require.True(t, etcd.LeaseLost())
 		etcd.Settle()
 		must(client.Put(t.Context(), "/k", "v"))
-	}, etcdtest.Options{Runs: 2, Strict: true})
+	}, etcdtest.Options{Runs: 2})
 }
 
 func TestLateRequestHasItsResultWhereItArrives(t *testing.T) {
@@ -267,7 +267,8 @@ func TestChaosSkipsRunThatMutexStops(t *testing.T) {
 	if gobuild.IsReplayBuild() {
 		t.Skip("no mutex stops the clock in this build")
 	}
-	if !inChild(t, "FAIL", `--- SKIP: \S+/late-request@`, `Options.Strict: 1 more skipped: .*a mutex stops virtual time`) {
+	command := `not tested: run this command instead: stormwatch test \S+ -run '\^` + t.Name() + `\$' -count=1\n`
+	if !inChild(t, "FAIL", `--- SKIP: \S+/late-request@`, `(?s)`+command+`.*1 more skipped: a skipped run is not tested`) {
 		return
 	}
 	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -279,17 +280,17 @@ func TestChaosSkipsRunThatMutexStops(t *testing.T) {
 			_, _ = client.Get(t.Context(), "/k")
 		}
 		etcd.Race(read, read)
-	}, etcdtest.Options{Runs: 3, Strict: true})
+	}, etcdtest.Options{Runs: 3})
 }
 
 func TestUnusedWithDoesNotBlameCode(t *testing.T) {
 	if inChild(t, "PASS", `Options.With has added no run for isolated-member`) {
-		etcdtest.Chaos(t, readOnce, etcdtest.Options{With: "isolated-member", Members: 1, Runs: 2, Strict: true})
+		etcdtest.Chaos(t, readOnce, etcdtest.Options{With: "isolated-member", Members: 1, Runs: 2})
 	}
 }
 
 func TestChaosNamesBlockingCondition(t *testing.T) {
-	if !inChild(t, "PASS", `a condition of Eventually or Await blocked past its limit, and then held \(chaos_output_test.go:\d+\)`) {
+	if !inChild(t, "FAIL", `a condition of Eventually or Await blocked past its limit, and then held \(chaos_output_test.go:\d+\)`) {
 		return
 	}
 	etcdtest.Chaos(t, func(t *testing.T, etcd *etcdtest.Cluster) {

@@ -20,14 +20,13 @@ import (
 
 type chaosBody = func(*testing.T, *etcdtest.Cluster)
 
-// passesChaos requires that body passes a strict Chaos test. The flag -all replaces o.Runs by the larger default number of runs.
+// passesChaos requires that body passes a Chaos test. The flag -all replaces o.Runs by the larger default number of runs.
 func passesChaos(t *testing.T, o etcdtest.Options, body chaosBody) {
 	t.Helper()
 	testutil.SkipIfShort(t)
 	if testutil.IsNightly() {
 		o.Runs = 0
 	}
-	o.Strict = true
 	etcdtest.Chaos(t, body, o)
 }
 

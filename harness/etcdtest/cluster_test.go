@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
+	"github.com/stormwatch/stormwatch/internal/shell"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -60,6 +62,9 @@ func TestOnlyManagedCacheSurvivesHungLeader(t *testing.T) {
 
 func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
 	testutil.Long(t)
+	// These faults wait for a message that the test's idle client does not send, so Run must report a miss, and nothing else.
+	missing := strings.Fields(`ChangeAfterRead DelayWatch DropAnswer DropKeepAlives DropProgress DropProgressRequests DropWatchCreate
+		FailRequest Failpoint HoldWrite LoseLeaseBeforeWrite LoseResponse RefuseRequest SilenceWatch StallRead WithholdEvents`)
 	for _, kind := range faultkind.All {
 		needsProgram := strings.HasPrefix(kind.Arguments, "MANAGER") || kind.Name == "DeleteParent"
 		// Inject rejects these two faults, which only a trial of the scenario request-faults can use.
@@ -70,6 +75,13 @@ func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
 			continue
 		}
 		t.Run(kind.Name, func(t *testing.T) {
+			if slices.Contains(missing, kind.Name) && !isChild() {
+				output := runChild(t, shell.TestPattern(t.Name()))
+				require.Regexp(t, `etcdtest: `+kind.Name+`.* (tested nothing|was never evaluated)`, output)
+				require.Equal(t, 1, strings.Count(output, "etcdtest: "), output)
+				require.Contains(t, output, "the cluster works again")
+				return
+			}
 			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 				client := etcd.Client()
 				session := must(concurrency.NewSession(client))
@@ -88,6 +100,7 @@ func TestEveryFaultIsInjectedAndHealed(t *testing.T) {
 
 				require.NoError(t, Add(t.Context(), etcd.Client()))
 				require.Equal(t, "1", etcd.Get("/counter"))
+				t.Log("the cluster works again")
 			})
 		})
 	}
@@ -194,6 +207,10 @@ func TestLibraryWithoutCloseNoticesNothing(t *testing.T) {
 }
 
 func TestLeaseLostFollowsTheFaultsCluster(t *testing.T) {
+	// The first fault misses on purpose, which fails the test although its only run passes.
+	if !inChild(t, "FAIL", `--- PASS: \w+/healthy `, `etcdtest: LoseLease tested nothing`) {
+		return
+	}
 	etcdtest.Chaos(t, func(t *testing.T, alpha *etcdtest.Cluster) {
 		beta := alpha.StartAnother("beta")
 		must(beta.Client().Grant(t.Context(), 60))

@@ -15,8 +15,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/fault"
 )
 
-var strict = etcdtest.Options{Strict: true}
-
 // reader returns a function for Race that reads the given keys in order and ignores errors.
 func reader(client *clientv3.Client, keys ...string) func() {
 	return func() {
@@ -26,7 +24,7 @@ func reader(client *clientv3.Client, keys ...string) func() {
 	}
 }
 
-func TestStrictFailsOnWhatWasNotTested(t *testing.T) {
+func TestExploreFailsOnWhatWasNotTested(t *testing.T) {
 	keys := []string{"/a", "/b"}
 	for _, c := range []struct {
 		name, want string
@@ -55,7 +53,7 @@ func TestStrictFailsOnWhatWasNotTested(t *testing.T) {
 			},
 		},
 		{
-			"fails if the test skips a run", `1 more skipped: the first was refused@1`,
+			"fails if the test skips a run", `1 more skipped: a skipped run is not tested; the first was refused@1`,
 			func(t *testing.T, etcd *etcdtest.Cluster) {
 				etcd.Race(func() { _, _ = etcd.Client().Put(t.Context(), "/a", "1") })
 				if etcd.Get("/a") == "" {
@@ -79,8 +77,8 @@ func TestStrictFailsOnWhatWasNotTested(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if inChild(t, "FAIL", `Options.Strict: .*`+c.want) {
-				etcdtest.Explore(t, c.body, strict)
+			if inChild(t, "FAIL", `etcdtest: .*`+c.want) {
+				etcdtest.Explore(t, c.body)
 			}
 		})
 	}
@@ -93,11 +91,11 @@ func TestPassNamesTheOptionThatHitNothing(t *testing.T) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		must(etcd.Client().Grant(t.Context(), 5))
 		etcd.Race(reader(etcd.Client(), "/a"))
-	}, etcdtest.Options{Strict: true, ExpireLeases: true, KillCallers: true})
+	}, etcdtest.Options{ExpireLeases: true, KillCallers: true})
 }
 
-func TestStrictRunNamesOnlyTheFaultThatMissed(t *testing.T) {
-	if !inChild(t, "FAIL", `Missed\n.*Options.Strict: FailRequest\(alpha/m1, Txn\) tested nothing.*\n.*timeline`) {
+func TestRunNamesOnlyTheFaultThatMissed(t *testing.T) {
+	if !inChild(t, "FAIL", `Missed\n.*etcdtest: FailRequest\(alpha/m1, Txn\) tested nothing.*\n.*timeline`) {
 		return
 	}
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -106,20 +104,20 @@ func TestStrictRunNamesOnlyTheFaultThatMissed(t *testing.T) {
 		etcd.Inject(fault.FailRequest(etcd.Leader(), "Txn"))
 		etcd.Inject(fault.FailRequest(etcd.Leader(), "Put"))
 		require.Error(t, addBlindly(t.Context(), etcd.Client()))
-	}, etcdtest.Options{Strict: true, Members: 1})
+	}, etcdtest.Options{Members: 1})
 }
 
-func TestStrictAcceptsDefragmentOfIdleMember(t *testing.T) {
+func TestRunAcceptsDefragmentOfIdleMember(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		watch := etcd.Client().Watch(t.Context(), "/a")
 		etcd.Inject(fault.Defragment(etcd.Leader(), time.Second))
 
 		etcd.Put("/a", "1")
 		require.Len(t, (<-watch).Events, 1)
-	}, etcdtest.Options{Strict: true, Members: 1})
+	}, etcdtest.Options{Members: 1})
 }
 
-func TestStrictAcceptsBoundsRenewalsAndAssertions(t *testing.T) {
+func TestExploreAcceptsBoundsRenewalsAndAssertions(t *testing.T) {
 	if !inChild(t, "PASS", `limits: cut short by Options.Runs, complete up to 0 deviations\n`) {
 		return
 	}
@@ -130,14 +128,14 @@ func TestStrictAcceptsBoundsRenewalsAndAssertions(t *testing.T) {
 		require.Eventually(t, func() bool { return etcd.Get("/none") == "" }, time.Minute, time.Second)
 		client.Watch(t.Context(), "/none")
 		time.Sleep(2 * time.Second)
-	}, etcdtest.Options{Strict: true, Runs: 6})
+	}, etcdtest.Options{Runs: 6})
 }
 
-func TestStrictAcceptsAFaultThatHitsInSomeRuns(t *testing.T) {
+func TestExploreAcceptsAFaultThatHitsInSomeRuns(t *testing.T) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Inject(fault.RefuseRequest(etcd.Cluster(), 1, "Put"))
 		etcd.Race(func() { require.Error(t, addBlindly(t.Context(), etcd.Client())) })
-	}, strict)
+	})
 }
 
 func TestPassNamesNewKeysAndHandovers(t *testing.T) {
@@ -156,7 +154,7 @@ func TestPassNamesNewKeysAndHandovers(t *testing.T) {
 			<-done
 			reader(client, "/second")()
 		})
-	}, strict)
+	})
 }
 
 func TestWrongEndpointFails(t *testing.T) {
@@ -211,25 +209,19 @@ func awaitSlowCheck(_ *testing.T, etcd *etcdtest.Cluster) {
 	})
 }
 
-func TestStrictFailsOnBlockedAwait(t *testing.T) {
+func TestBlockedAwaitFails(t *testing.T) {
 	if inChild(t, "FAIL", `coverage_test.go:\d+: etcdtest: the condition of Await blocked for 20ms, longer than its limit of 10ms`) {
-		etcdtest.Run(t, awaitSlowCheck, etcdtest.Options{Strict: true, Members: 1})
-	}
-}
-
-func TestBlockedAwaitIsLoggedWithoutStrict(t *testing.T) {
-	if inChild(t, "PASS", `the condition of Await blocked for 20ms`) {
 		etcdtest.Run(t, awaitSlowCheck, etcdtest.Options{Members: 1})
 	}
 }
 
 func TestBlockedAwaitIsLoggedInRealTime(t *testing.T) {
 	if inChild(t, "PASS", `the condition of Await blocked for`) {
-		awaitSlowCheck(t, etcdtest.Start(t, etcdtest.Options{Strict: true, Members: 1}))
+		awaitSlowCheck(t, etcdtest.Start(t, etcdtest.Options{Members: 1}))
 	}
 }
 
-func TestStrictAcceptsSuccessAtLastPoll(t *testing.T) {
+func TestEventuallyAcceptsSuccessAtLastPoll(t *testing.T) {
 	etcdtest.Run(t, func(_ *testing.T, etcd *etcdtest.Cluster) {
 		deadline := time.Now().Add(time.Second)
 		etcd.Eventually(time.Second, func() bool {
@@ -237,5 +229,5 @@ func TestStrictAcceptsSuccessAtLastPoll(t *testing.T) {
 			time.Sleep(300 * time.Millisecond)
 			return isLastPoll
 		})
-	}, etcdtest.Options{Strict: true, Members: 1})
+	}, etcdtest.Options{Members: 1})
 }

@@ -63,14 +63,14 @@ func TestPassSaysWhatItCovered(t *testing.T) {
 	}
 }
 
-func TestPassNamesItsLimits(t *testing.T) {
-	if inChild(t, "PASS", `3 runs passed.*limits: cut short by Options.Runs, complete up to 0 deviations; in 3, .* after Options.Steps`) {
+func TestRequestsAfterStepsFail(t *testing.T) {
+	if inChild(t, "FAIL", `3 runs passed.*limits: cut short by Options.Runs, complete up to 0 deviations; in 3, .* after Options.Steps`) {
 		exploreAdd(t, Add, etcdtest.Options{Runs: 3, Steps: 2})
 	}
 }
 
-func TestPassNamesOtherGoroutines(t *testing.T) {
-	if !inChild(t, "PASS", `in 1, requests during Race had no known caller.*\(Range / at output_test.go:\d+\)`) {
+func TestRequestsOfOtherGoroutinesFail(t *testing.T) {
+	if !inChild(t, "FAIL", `in 1, requests during Race had no known caller.*\(Range / at output_test.go:\d+\)`) {
 		return
 	}
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
@@ -221,8 +221,9 @@ func TestMissingUnlockFails(t *testing.T) {
 	}
 }
 
-func TestMutexThatStopsTheClockIsSkipped(t *testing.T) {
-	if inChild(t, "PASS", `--- SKIP: \w+/refused@1`, `a mutex stops virtual time`, `8 runs passed.*limits: 6 more skipped`) {
+func TestMutexThatStopsTheClockIsNotTested(t *testing.T) {
+	const advice = `not tested: .*stormwatch test.*\n.*a mutex stops virtual time`
+	if inChild(t, "FAIL", `--- SKIP: \w+/refused@1`, advice, `8 runs passed.*limits: 6 more skipped`) {
 		exploreMutex(t, unlockLater)
 	}
 }
@@ -234,7 +235,7 @@ func TestMutexOfAnEarlierRunAccusesNoCaller(t *testing.T) {
 }
 
 func TestStoppedClockFailsTheFirstRun(t *testing.T) {
-	if !inChild(t, "FAIL", `nothing was tested: a mutex stops virtual time`) {
+	if !inChild(t, "FAIL", `not tested: run this command instead: stormwatch test .*\n.*a mutex stops virtual time`) {
 		return
 	}
 	var mu sync.Mutex

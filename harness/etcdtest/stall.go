@@ -13,6 +13,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/etcdtest/internal/explore"
 	"github.com/stormwatch/stormwatch/internal/gobuild"
 	"github.com/stormwatch/stormwatch/internal/goroutine"
+	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
 // stall is the error for a bubble in which no goroutine can run and virtual time cannot advance. Package synctest does not advance time
@@ -23,6 +24,7 @@ type stall struct {
 	holders  []goroutine.Info // the goroutines that might release that mutex if time advanced
 	// inherited means that a goroutine of an earlier, abandoned bubble waits for the same mutex, so an earlier run may have left it locked.
 	inherited bool
+	test      string // the name of the user's test
 }
 
 // findStall returns what keeps a bubble from advancing, or nil if one of its goroutines can run or nothing stops its clock.
@@ -98,7 +100,6 @@ func (i *idleLines) observe(bubble goroutine.Bubble) {
 	if i.known.Swap(true) {
 		return
 	}
-	bubble.Settle()
 	for _, g := range goroutine.InBubble(bubble.ID) {
 		if lines := channelWait(g); lines != "" && g.IsUnderTest() {
 			i.lines.Store(lines, nil)
@@ -145,17 +146,19 @@ func (s *stall) Error() string {
 	case s.isDeadlock():
 		return "deadlock: nothing is left to release a mutex\n" + describeWaits(s.waiters)
 	case len(s.external) > 0:
-		return "a wait for something outside the bubble stops virtual time; make contexts and channels in the body, " +
+		return "not tested: a wait for something outside the bubble stops virtual time; make contexts and channels in the body, " +
 			"and use etcdtest.Start for code with sockets of its own\n" + describeWaits(s.external)
 	case gobuild.IsReplayBuild():
-		return "a mutex stops virtual time, even with stormwatch test, if it was locked outside the body or in an earlier run; " +
-			"make it in the body, and hold or await at most 4,096 at once\n" + describeWaits(s.waiters)
+		return "not tested: a mutex stops virtual time, even with stormwatch test, if it was locked outside the body or in an " +
+			"earlier run; make it in the body, and hold or await at most 4,096 at once\n" + describeWaits(s.waiters)
 	case len(s.holders) == 0:
-		return "a mutex stops virtual time, and an earlier run may have left it locked; make it in the body, or use stormwatch test\n" +
-			describeWaits(s.waiters)
+		return "not tested: a mutex stops virtual time, and an earlier run may have left it locked; make it in the body, " +
+			"or use stormwatch test\n" + describeWaits(s.waiters)
 	}
-	return fmt.Sprintf("a mutex stops virtual time while its holder waits; use stormwatch test in place of go test\n%s\n"+
-		"unless an Unlock is missing, one of these holds it:\n%s", describeWaits(s.waiters), describeWaits(s.holders))
+	return fmt.Sprintf("not tested: run this command instead: %s\n"+
+		"under go test, a mutex stops virtual time while its holder waits, although such code may be correct\n%s\n"+
+		"unless an Unlock is missing, one of these holds it:\n%s",
+		withStormwatchTest(shell.GoTest(s.test)), describeWaits(s.waiters), describeWaits(s.holders))
 }
 
 // effect describes the stall in a few words, for the end of a note.
@@ -178,7 +181,7 @@ func (s *stall) summary() string {
 // mutex locked, because a new process helps only then.
 func (s *stall) adviceForPromise() string {
 	if s.inherited && len(s.external) == 0 {
-		return "an earlier run may have left a mutex locked; if it is global, set Chaos.Isolate\n" + describeWaits(s.waiters)
+		return "not tested: an earlier run may have left a mutex locked; if it is global, set Chaos.Isolate\n" + describeWaits(s.waiters)
 	}
 	return s.Error()
 }

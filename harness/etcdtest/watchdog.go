@@ -65,6 +65,7 @@ func (b *bubble) await() error {
 		}
 		stalled += lookInterval
 		if stalled >= found.patience() {
+			found.test = b.name
 			return found
 		}
 	}

@@ -30,11 +30,24 @@ func matchesRecord(t *testing.T) bool {
 	always := submatches("[^(]`(\\S+?)`", row[1]) // The track record puts a promise in parentheses if it breaks only in some runs.
 
 	output, err := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$").Output()
-	require.NoError(t, err, string(output))
+	if err != nil {
+		requireOnlyStoppedClock(t, string(output))
+	}
 	broken := submatches(`(?m)^ +known  +(\S+)`, string(output))
 	require.Subset(t, listed, broken, "the track record lacks a broken promise")
 	require.Subset(t, broken, always, "a finding does not hold")
 	return true
+}
+
+// requireOnlyStoppedClock requires that a test has failed only because a mutex stopped virtual time in some of its runs. That happens under
+// plain go test with a library such as go-zero, and the other runs still confirm the track record.
+func requireOnlyStoppedClock(t *testing.T, output string) {
+	t.Helper()
+	reasons := submatches(`(?m)^ +((?:broken  |contract: |etcdtest: ).*)`, output)
+	require.NotEmpty(t, reasons, output)
+	for _, reason := range reasons {
+		require.Regexp(t, `^contract: not tested: .*a mutex has stopped the clock$`, reason, output)
+	}
 }
 
 func submatches(pattern, text string) (all []string) {

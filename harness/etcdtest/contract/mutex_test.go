@@ -128,11 +128,18 @@ func TestStalledScriptIsRepeatedWithOtherSeeds(t *testing.T) {
 	}
 }
 
-func TestKnownLineWarnsOfStalledScript(t *testing.T) {
+func TestStoppedClockFailsWithoutBreakingAPromise(t *testing.T) {
 	testutil.Long(t)
-	stalls := func(*contract.Process) { stopClock(new(sync.Mutex), lateInOutage) }
-	r := inChild(t, registrationAfter(stalls), "^(long-outage|keys-deleted)$")
-	require.Regexp(t, `may be incomplete, since the clock has stopped in runs of long-outage\n.*\n +Known: "keys-deleted",`, r)
+	stalls := func(p contract.Process) (func() error, error) {
+		stopClock(new(sync.Mutex), lateInOutage)
+		return flawless.registration(p)
+	}
+	r := inChild(t, func(t *testing.T) { contract.TestRegistration(t, stalls, contract.Options{Known: "long-outage"}) }, "^long-outage$")
+	require.True(t, r.hasFailed(), r)
+	require.Empty(t, r.promises("broken"), r)
+	command := `not tested: run this command instead: stormwatch test \S+ -run '\^` + t.Name() + `\$' -count=1\n`
+	require.Regexp(t, `(?s)`+command+`.*not tested +long-outage +a mutex has stopped the clock`, r)
+	require.NotContains(t, r, "Known:")
 }
 
 func TestAdviceOnMutexesIsPrintedOnce(t *testing.T) {
@@ -150,7 +157,7 @@ func TestAdviceOnMutexesIsPrintedOnce(t *testing.T) {
 			r := inChild(t, registrationAfter(stalls), "^(stops|expires)$")
 			require.Regexp(t, `not tested +stops +a mutex has stopped the clock\n`, r)
 			require.Regexp(t, `not tested +expires +a mutex has stopped the clock\n`, r)
-			require.Equal(t, 1-c.namesIsolate, strings.Count(string(r), "use stormwatch test"), r)
+			require.Equal(t, 1-c.namesIsolate, strings.Count(string(r), "instead: stormwatch test"), r)
 			require.Equal(t, c.namesIsolate, strings.Count(string(r), "Chaos.Isolate"), r)
 		})
 	}

@@ -32,10 +32,14 @@ func (s *suite) failForGood(t *testing.T, reason string) {
 	t.Fail()
 }
 
-// failUntested fails the test because a promise's first run was skipped, so that nothing was tested. Options.Known cannot accept this.
-func (s *suite) failUntested(t *testing.T, p trial) {
-	_, why := p.withoutFailures()
-	s.failForGood(t, "contract: nothing was tested: "+why)
+// printAdvice prints what to do about runs in which virtual time stopped. It prints each kind of advice once in a test.
+func (s *suite) printAdvice(t *testing.T, report search.Report) {
+	for _, advice := range report.Advice {
+		if !search.HasAdvice(s.advice, advice) {
+			s.advice = append(s.advice, advice)
+			logLines(t, advice)
+		}
+	}
 }
 
 // concludePromise fails or skips the subtest of promise i, judging only from that promise's runs. The subtest fails if the runs have broken
@@ -43,6 +47,7 @@ func (s *suite) failUntested(t *testing.T, p trial) {
 func (s *suite) concludePromise(t *testing.T, i int) {
 	v := judgePromise(s.trials, i, s.trials[i].findings)
 	report := *v.report
+	s.printAdvice(t, report)
 	if testing.Verbose() {
 		s.printSearch(t, v)
 	}
@@ -55,9 +60,7 @@ func (s *suite) concludePromise(t *testing.T, i int) {
 	} else if report.Err != nil {
 		s.failForGood(t, "etcdtest: "+report.Err.Error())
 	}
-	if s.Chaos.Strict {
-		s.applyStrict(t, v.trial)
-	}
+	s.requireCoverage(t, i)
 
 	isCut := report.End == search.NoStart || report.End == search.Deadline
 	isSkipped := report.Selected && report.Skipped.Runs > 0
@@ -68,14 +71,18 @@ func (s *suite) concludePromise(t *testing.T, i int) {
 	}
 }
 
-func (s *suite) applyStrict(t *testing.T, p trial) {
-	switch p.report.End {
-	case search.NoStart:
-		if p.report.Stalled > 0 {
-			s.failUntested(t, p)
-		}
-	case search.Complete, search.Cut:
-		for _, shortfall := range p.report.Shortfalls(true) {
+// requireCoverage fails the test if the runs of promise i have tested less than they should. Options.Known cannot accept this. A promise
+// that does not apply to the component skips its scripted run, which is no failure unless it is the first promise, which all others need.
+func (s *suite) requireCoverage(t *testing.T, i int) {
+	report := s.trials[i].report
+	isUntested := report.Skipped.Runs > 0 && (report.Stalled > 0 || i == 0)
+	switch {
+	case report.End == search.Deadline: // conclude fails the whole test
+	case isUntested:
+		_, why := s.trials[i].withoutFailures()
+		s.failForGood(t, "contract: not tested: "+why)
+	case report.End == search.Complete, report.End == search.Cut:
+		for _, shortfall := range report.Shortfalls() {
 			s.failForGood(t, shortfall)
 		}
 	}
@@ -125,9 +132,6 @@ func (s *suite) conclude(t *testing.T) {
 	t.Helper()
 	all := judge(s.trials).rows()
 	table := all.table(s.notes())
-	for _, advice := range s.advice() {
-		table += "\n" + advice
-	}
 	if testing.Verbose() {
 		s.printWhole(t, all)
 	} else {
@@ -150,21 +154,6 @@ func (s *suite) conclude(t *testing.T) {
 	}
 }
 
-// advice returns the advice for runs in which virtual time stopped, once for each kind of reason.
-func (s *suite) advice() (all []string) {
-	seen := map[string]bool{}
-	for _, p := range s.trials {
-		for _, advice := range p.results().Advice {
-			kind, _, _ := strings.Cut(advice, "\n")
-			if !seen[kind] {
-				seen[kind] = true
-				all = append(all, advice)
-			}
-		}
-	}
-	return all
-}
-
 // printKnown prints the value of Options.Known with which the test passes, if there is one.
 func (s *suite) printKnown(t *testing.T) {
 	isComplete := s.halt == "" && flag.Lookup("test.failfast").Value.String() != "true"
@@ -177,21 +166,7 @@ func (s *suite) printKnown(t *testing.T) {
 	if testing.Short() || slices.ContainsFunc(s.trials, func(p trial) bool { return p.unselected }) {
 		advice += " (the whole test may find more)"
 	}
-	if stalled := s.stalledPromises(names); len(stalled) > 0 {
-		logLines(t, "the Known line may be incomplete, since the clock has stopped in runs of "+strings.Join(stalled, ", "))
-	}
 	logLines(t, fmt.Sprintf("%s:\nKnown: %q,", advice, strings.Join(names, " ")))
-}
-
-// stalledPromises returns the promises, other than those in listed, that have had a run skipped because virtual time stopped.
-func (s *suite) stalledPromises(listed []string) (names []string) {
-	for _, p := range s.trials {
-		hasStalled := p.results().Stalled > 0 && p.results().Skipped.Runs > 0
-		if hasStalled && !slices.Contains(listed, p.name) {
-			names = append(names, p.name)
-		}
-	}
-	return names
 }
 
 // printAbridged prints the stories of the broken promises. It shortens them to fit into the given number of lines, less those that the

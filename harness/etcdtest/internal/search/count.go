@@ -34,7 +34,8 @@ func (s *Search) count(a Attempt, o Outcome) {
 		return
 	}
 	r.Runs++
-	if o.Stalled {
+	isSkippedForLoop := o.Spinning && o.Status == Skipped
+	if o.Stalled || isSkippedForLoop {
 		r.Stalled++
 	}
 	if o.Chaos.Problem.Check == chaos.Deadlock {
@@ -52,7 +53,7 @@ func (s *Search) count(a Attempt, o Outcome) {
 	case Skipped:
 		example := a.Run.Name() + ": " + o.Reason
 		r.Skipped.add(example)
-		if o.Advice != "" {
+		if o.Advice != "" && !HasAdvice(r.Advice, o.Advice) {
 			r.Advice = append(r.Advice, o.Advice)
 		}
 		if a.Run.Faults() > 0 {
@@ -82,7 +83,8 @@ func (s *Search) countPass(run Run, o Outcome) {
 func (s *Search) addLimits() {
 	r := &s.report
 	if r.Skipped.Runs > 0 {
-		r.Limits = append(r.Limits, Limit{fmt.Sprintf("%d more skipped", r.Skipped.Runs), "the first was " + r.Skipped.Example})
+		advice := "a skipped run is not tested; the first was " + r.Skipped.Example
+		r.Limits = append(r.Limits, Limit{fmt.Sprintf("%d more skipped", r.Skipped.Runs), advice})
 	}
 	if excused := len(r.Failures) - r.Failed(); excused > 0 {
 		r.Limits = append(r.Limits, Limit{Text: fmt.Sprintf("%d more failed for the flaw of another promise", excused)})

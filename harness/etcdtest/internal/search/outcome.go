@@ -26,7 +26,7 @@ type Outcome struct {
 	Stalled bool
 	// Retryable means that a mutex locked in this run has stopped virtual time, which another seed may avoid.
 	Retryable bool
-	// Advice is what the user can do about a stalled run of package contract. Its first line is the same for all stalls of one kind.
+	// Advice is what the user can do about a stalled run. Its first line is the same for all stalls of one kind.
 	Advice string
 	// Unpruned means that the search must still make the runs that resemble this failed run.
 	Unpruned bool

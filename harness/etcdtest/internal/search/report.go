@@ -39,8 +39,8 @@ type Report struct {
 	Runs, Passed int
 	Faulted      int // how many of the passed runs had a fault
 	Skipped      Tally
-	Stalled      int
-	Advice       []string // the Outcome.Advice of each run that was skipped because it stalled
+	Stalled      int      // how many runs could not go on because virtual time stopped
+	Advice       []string // the first Outcome.Advice of each kind
 	// Failures has each run that has failed or was excused, in order. Groups has the groups of similar failed runs.
 	Failures []Failure
 	Groups   []*chaos.Failure
@@ -107,7 +107,7 @@ func Story(a Attempt, o Outcome) string {
 // Limit is something that a search has not covered.
 type Limit struct {
 	Text string
-	// Advice says how to remove the limit. Options.Strict fails the test only for limits that have advice.
+	// Advice says how to remove the limit. A limit with advice fails the test.
 	Advice string
 }
 
@@ -126,6 +126,12 @@ func (r *Report) addWaived(entries ...string) {
 			r.Waived = append(r.Waived, entry)
 		}
 	}
+}
+
+// HasAdvice reports whether all has advice of the same kind, which the first line determines.
+func HasAdvice(all []string, advice string) bool {
+	kind, _, _ := strings.Cut(advice, "\n")
+	return slices.ContainsFunc(all, func(other string) bool { return strings.HasPrefix(other, kind) })
 }
 
 // checkFaults sets Err if every run with a fault was skipped.
@@ -179,12 +185,11 @@ func (r Report) violatedPromises() (names []string) {
 	return slices.Compact(names)
 }
 
-// Shortfalls returns the reasons to fail a test even if no run has failed: the search has run out of time or, if strict is true, has a
-// limit with advice.
-func (r Report) Shortfalls(strict bool) (lines []string) {
+// Shortfalls returns the reasons to fail a test even if no run has failed: the search has run out of time, or has a limit with advice.
+func (r Report) Shortfalls() (lines []string) {
 	for _, l := range r.Limits {
-		if strict && l.Advice != "" {
-			lines = append(lines, fmt.Sprintf("etcdtest: Options.Strict: %s: %s", l.Text, l.Advice))
+		if l.Advice != "" {
+			lines = append(lines, fmt.Sprintf("etcdtest: %s: %s", l.Text, l.Advice))
 		}
 	}
 	if r.End == Deadline {
