@@ -128,6 +128,73 @@ func TestCheckThatFailsAtTheEndIsNamed(t *testing.T) {
 	}, etcdtest.Options{NoFaults: true})
 }
 
+// blocksAfter returns a check that passes for some time from now, and then never returns.
+func blocksAfter(d time.Duration) func() error {
+	began := time.Now()
+	return func() error {
+		if time.Since(began) >= d {
+			select {}
+		}
+		return nil
+	}
+}
+
+func TestEndOfAlways(t *testing.T) {
+	const blocked = `assertions_test.go:\d+: etcdtest: the check of Always has not returned for `
+	// breaksLate starts a check that passes until this function returns.
+	breaksLate := func(etcd *etcdtest.Cluster, grace time.Duration, then func() error) (stop func()) {
+		var isLate atomic.Bool
+		defer isLate.Store(true)
+		defer time.Sleep(time.Second)
+		return etcd.Always(grace, func() error {
+			if isLate.Load() {
+				return then()
+			}
+			return nil
+		})
+	}
+	fails := func() error { return errors.New("too late") }
+
+	for name, c := range map[string]struct {
+		body           func(*etcdtest.Cluster)
+		result, output string
+	}{
+		"an error at stop fails without a grace": {
+			func(etcd *etcdtest.Cluster) { breaksLate(etcd, 0, fails)() }, "FAIL", `Always failed when it was stopped: too late`,
+		},
+		"an error at stop is within a grace": {
+			func(etcd *etcdtest.Cluster) { breaksLate(etcd, time.Second, fails)() }, "PASS", `within its limit so far`,
+		},
+		"an error after the body is only mentioned": {
+			func(etcd *etcdtest.Cluster) { breaksLate(etcd, 0, fails) }, "PASS", `too late`,
+		},
+		"a call that blocks after the body is only mentioned": {
+			func(etcd *etcdtest.Cluster) { breaksLate(etcd, 0, blocksAfter(0)) }, "PASS", `it blocks`,
+		},
+		"a check that has never returned fails within its grace": {
+			func(etcd *etcdtest.Cluster) { etcd.Always(time.Hour, blocksAfter(0)) }, "FAIL", blocked + `5s`,
+		},
+		"a later call that outlasts the grace fails": {
+			func(etcd *etcdtest.Cluster) {
+				etcd.Always(30*time.Second, blocksAfter(time.Second))
+				time.Sleep(time.Minute)
+			}, "FAIL", blocked + `1m4s`,
+		},
+		"a later call that blocks within the grace is only mentioned": {
+			func(etcd *etcdtest.Cluster) {
+				etcd.Always(time.Hour, blocksAfter(time.Second))
+				time.Sleep(time.Minute)
+			}, "PASS", `it blocks`,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if inChild(t, c.result, c.output) {
+				etcdtest.Run(t, func(_ *testing.T, etcd *etcdtest.Cluster) { c.body(etcd) }, etcdtest.Options{Members: 1})
+			}
+		})
+	}
+}
+
 func TestAwaitOutlastsAnOutageInItsCheck(t *testing.T) {
 	passesChaos(t, etcdtest.Options{Runs: 10}, func(t *testing.T, etcd *etcdtest.Cluster) {
 		client := etcd.Client()
