@@ -26,6 +26,7 @@ func (s *suite) body(p rule) body {
 		}
 
 		r.promise = p.name
+		defer r.violateIfExited(s.trials[0].name)
 		w := s.kind(r)
 		r.every(r.pilePeriod()/pileSamples-time.Nanosecond, r.checkPiles)
 		r.watchRate(func(err error) { r.violate(noFlood, err) })

@@ -440,7 +440,7 @@ func exitingCache(fatal mvccpb.Event_EventType) func(*testing.T) {
 	})
 }
 
-func TestExitsWithoutFaultAreCounted(t *testing.T) {
+func TestExitWithoutFaultBreaksAPromise(t *testing.T) {
 	failsTwice := func(t *testing.T) {
 		starts := 0
 		contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
@@ -451,15 +451,37 @@ func TestExitsWithoutFaultAreCounted(t *testing.T) {
 			return flawless.cache(p)
 		})
 	}
+	exitsSoon := func(p *contract.Process) {
+		time.AfterFunc(5*time.Second, func() { p.Fail(errors.New("it gives up")) })
+	}
+	handsOver := func(t *testing.T) {
+		contract.TestElection(t, func(p contract.Process) (func() bool, func() error, error) {
+			leads, stop, err := flawless.election(p)
+			time.AfterFunc(15*time.Second, func() {
+				if err == nil && p.Context.Err() == nil && leads() {
+					_ = stop()
+					p.Fail(errors.New("its term is over"))
+				}
+			})
+			return leads, stop, err
+		}, contract.Options{Waive: "stable"})
+	}
 	testCases(t, map[string]modelCase{
-		"notes the exits of a cache that gives up at a deletion": {
-			exitingCache(mvccpb.DELETE), "deletes", "", `(?s)kept +deletes.*note +deletes +without any fault, .* \d+ times? in`,
+		"a cache that gives up at a deletion breaks only deletes": {
+			exitingCache(mvccpb.DELETE), "follows|deletes|compaction", "deletes",
+			`(?s)its process exits without any fault: it gives up.*kept +follows.*kept +compaction.*Known: "deletes"`,
 		},
-		"notes two exits of a cache whose start fails twice": {
-			failsTwice, "follows", "", `note +follows +without any fault, its process exits 2 times in one run`,
+		"a cache whose start fails twice breaks follows": {
+			failsTwice, "follows", "follows", `(?s)its process exits without any fault: not yet.*Known: "follows"`,
+		},
+		"a registration that gives up breaks registers": {
+			registrationAfter(exitsSoon), "expires", "registers", `its process exits without any fault: it gives up`,
+		},
+		"a leader that exits at its handover gets a note": {
+			handsOver, "one-leader", "", `note +one-leader +without any fault, its process exits`,
 		},
 	})
-	t.Run("notes no exits of a cache that gives up only after a fault", func(t *testing.T) {
+	t.Run("a cache that gives up only after a fault breaks nothing", func(t *testing.T) {
 		const noEvent = -1
 		r := inChild(t, exitingCache(noEvent), "^(follows|stops|compaction)$", "-test.short")
 		require.Subset(t, r.promises("kept"), []string{"follows", "compaction"}, r)

@@ -29,7 +29,6 @@ func (s *Search) count(a Attempt, o Outcome) {
 		r.Violations = append(r.Violations, newViolation(a, o, v))
 	}
 	r.Remarks = append(r.Remarks, o.Chaos.Remarks...)
-	r.Exits = max(r.Exits, o.Chaos.Exits)
 	if o.Status == OutOfTime {
 		return
 	}

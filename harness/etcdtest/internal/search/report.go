@@ -47,7 +47,6 @@ type Report struct {
 	// Violations lists where a run has broken a promise other than its own, whether or not that run has passed.
 	Violations []Violation
 	Remarks    []chaos.Remark
-	Exits      int // the largest number of exits without a fault in one run
 
 	// Limits lists what the runs have not covered. If it is empty, they have covered everything that Scope describes.
 	Limits []Limit
