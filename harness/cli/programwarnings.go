@@ -23,9 +23,6 @@ func warnAboutProgram(cmd *cobra.Command, client runner.Client, clusters ...stri
 	if warning := p.Subprocess().WithClusters(clusters...).Warning(); warning != "" {
 		warn("%s", warning)
 	}
-	if p.Probe != "" && strings.TrimSpace(p.Probe) == "" {
-		warn("--probe is blank, so it always succeeds and tests nothing; give it a command, or leave it out")
-	}
 	if p.File == "" && strings.Contains(strings.Join(p.Write, " "), redact.Hidden) {
 		warn("--write contains %s, which is written as it is; if it hides a secret in a command that you pasted, type that again",
 			redact.Hidden)

@@ -16,7 +16,6 @@ func TestDoubtfulSettingsOfAProgram(t *testing.T) {
 		name, want string
 		args       []string
 	}{
-		{"a blank probe gets a warning", "warning: --probe is blank", []string{"--probe= "}},
 		{"--write with another workload gets a warning", "warning: the keys of --write", []string{write, "--workload=counters"}},
 		{"a masked secret in --write gets a warning", "warning: --write contains ***", []string{write + " ***"}},
 		{"a masked secret in --owns is refused", "type it again", []string{"--owns=auth=***"}},
@@ -30,4 +29,10 @@ func TestDoubtfulSettingsOfAProgram(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBlankProbeIsUsageError(t *testing.T) {
+	c := call(t.Context(), "run", "hung-leader", "--exec", "false {alpha}", "--probe", " ")
+	require.Equal(t, exitUsage, c.code, c.stderr)
+	require.Contains(t, c.stderr, "--probe: want a command")
 }

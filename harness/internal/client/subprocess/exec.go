@@ -70,7 +70,7 @@ func (e Exec) variables() (all []string) {
 	return all
 }
 
-// Validate returns an error for a variable or a file that cannot be created, or a placeholder that cannot be filled in.
+// Validate returns an error for a blank command, a variable or a file that cannot be created, or a placeholder that cannot be filled in.
 func (e Exec) Validate() error {
 	for _, name := range slices.Sorted(maps.Keys(e.Env)) {
 		if name == "" || strings.ContainsAny(name, "=\x00") {
@@ -79,6 +79,9 @@ func (e Exec) Validate() error {
 		if strings.Contains(e.Env[name], "\x00") {
 			return fmt.Errorf("env %q: a value cannot contain a zero byte", name)
 		}
+	}
+	if e.Probe != "" && strings.TrimSpace(e.Probe) == "" {
+		return errors.New("--probe: want a command that exits with status 0 if the program answers")
 	}
 	if err := checkFiles(e.Files); err != nil {
 		return err
