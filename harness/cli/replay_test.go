@@ -81,3 +81,12 @@ func TestSpecOmitsScheduleMetadata(t *testing.T) {
 	require.Equal(t, "last-night", kept.scenario())
 	require.Equal(t, schedule.Run{Manager: "watching", Seed: 3, Fails: "freshness"}, s.Run)
 }
+
+func TestSavedRunsKeepTheLimitsOfTheirSchedule(t *testing.T) {
+	testutil.SkipIfShort(t)
+	saved := filepath.Join(t.TempDir(), "runs.jsonl")
+	c := call(t.Context(), "replay", scheduleFile(t, "within 25s\n"+hangAlphaSchedule), "--json", "-", "--record", saved)
+	require.Equal(t, exitPassed, c.code, c.stderr)
+	require.Contains(t, c.stdout, `"schedule":"within 25s\n`)
+	require.Contains(t, readText(t, saved), `"schedule":"within 25s\n`)
+}

@@ -197,5 +197,16 @@ func scheduleRef(s schedule.Schedule) runner.ScenarioRef {
 	return runner.ScenarioRef{Name: scheduleName, Schedule: s.String()}
 }
 
+// scheduleText returns the schedule of the run's result with the limits under which it is judged, or "" if the run has no schedule.
+func (r run) scheduleText(result *harness.Result) string {
+	text := cmp.Or(result.Schedule, r.Scenario.Schedule)
+	if text == "" {
+		return ""
+	}
+	s, _ := schedule.Parse(text) // cannot fail, since a Schedule has printed it
+	s.Within = r.Within
+	return s.String()
+}
+
 // isInlineSchedule reports whether an argument is a schedule and not the name of a file.
 func isInlineSchedule(argument string) bool { return strings.ContainsAny(argument, "(;\n") }

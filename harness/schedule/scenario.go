@@ -19,9 +19,9 @@ import (
 // support one of its steps at all, the run counts as skipped, unless it fails.
 func (s Schedule) Scenario(name string) harness.Scenario {
 	if s.Trial != "" {
-		return harness.Scenario{Name: name, Summary: "a trial", Clusters: s.Clusters, Body: s.runTrial, Trial: true}
+		return harness.Scenario{Name: name, Summary: "a trial", Clusters: s.Clusters, Body: s.runTrial, Trial: true, Within: s.Within}
 	}
-	return harness.Scenario{Name: name, Summary: "a schedule", Clusters: s.Clusters, Body: s.run, MustHit: !s.Generated}
+	return harness.Scenario{Name: name, Summary: "a schedule", Clusters: s.Clusters, Body: s.run, MustHit: !s.Generated, Within: s.Within}
 }
 
 // Event is the start or the end of a step.

@@ -43,8 +43,7 @@ type Schedule struct {
 	// "startup" the first fault begins before the manager starts, and with "running" afterwards. A second fault hits the manager's recovery
 	// from the first.
 	Trial string
-	// Within holds the user's limits under which the schedule is judged. The command applies them like --within. [Schedule.Scenario] does
-	// not apply them, so a Go test copies them to its candidate's Within.
+	// Within holds the user's limits under which the schedule is judged. They override the limits of the candidate.
 	Within harness.Limits
 	// Generated means that Stormwatch has drawn or shrunk the schedule. Its steps may then be impossible or miss the manager. For a
 	// schedule that a user has written, that makes the run not judged; see [harness.Scenario.MustHit].

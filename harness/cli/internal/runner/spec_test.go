@@ -19,12 +19,12 @@ func TestRunLimitsOverrideCandidateLimits(t *testing.T) {
 		return map[string]time.Duration{name: limit}
 	}
 	own := harness.Limits{Any: time.Hour, Of: of("Freeze", time.Minute)}
-	require.Equal(t, own, OverrideLimits(own, harness.Limits{}))
+	require.Equal(t, own, own.With(harness.Limits{}))
 	require.Equal(t, harness.Limits{Any: time.Second, Of: map[string]time.Duration{}},
-		OverrideLimits(own, harness.Limits{Any: time.Second}),
+		own.With(harness.Limits{Any: time.Second}),
 		"a limit for every fault is one for that too which had its own")
 	require.Equal(t, harness.Limits{Any: time.Hour, Of: of("Freeze", time.Second)},
-		OverrideLimits(own, harness.Limits{Of: of("Freeze", time.Second)}))
+		own.With(harness.Limits{Of: of("Freeze", time.Second)}))
 	require.Equal(t, of("Freeze", time.Minute), own.Of, "the candidate's own limits were changed")
 }
 

@@ -71,8 +71,7 @@ func (f Found) goTest(pkg, base string) []byte {
 	var text bytes.Buffer
 	if err := testTemplate.Execute(&text, map[string]any{
 		"Of": pkg, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(), "Oracle": f.Check,
-		"Manager": f.Result.Manager, "Within": run.Within,
-		"Workload": f.Result.Workload, "Seed": f.Result.Seed, "Package": engine, "Engine": call,
+		"Manager": f.Result.Manager, "Workload": f.Result.Workload, "Seed": f.Result.Seed, "Package": engine, "Engine": call,
 	}); err != nil {
 		return fmt.Appendf(nil, "// no test could be made: %v\n", err)
 	}

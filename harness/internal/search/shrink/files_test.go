@@ -124,16 +124,8 @@ func TestGoTestMatchesGoldenFiles(t *testing.T) {
 	}
 }
 
-func TestGoTestAppliesUserLimits(t *testing.T) {
-	for name, c := range map[string]struct{ line, statement string }{
-		"a limit for all faults replaces all limits":    {"within 3s", "candidate.Within = s.Within"},
-		"a limit for one fault keeps the general limit": {"within Kill=3s", "candidate.Within.Of = s.Within.Of"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			found := example(t, "virtual")
-			found.Schedule = found.annotate(parse(t, c.line+"; until 1s"))
-			require.Contains(t, string(found.GoTest()), "\n"+c.line+"\n")
-			require.Contains(t, string(found.GoTest()), "\n\t"+c.statement+"\n\tharness.Run(")
-		})
-	}
+func TestGoTestKeepsUserLimits(t *testing.T) {
+	found := example(t, "virtual")
+	found.Schedule = found.annotate(parse(t, "within 3s Kill=5s; until 1s"))
+	require.Contains(t, string(found.GoTest()), "\nwithin 3s Kill=5s\n")
 }
