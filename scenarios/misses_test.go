@@ -93,14 +93,16 @@ func TestLeftKeyIsAProblemOfItsOwn(t *testing.T) {
 	require.Contains(t, problems, "follows from it: lease-left")
 }
 
-func TestReleasedLinesAcceptALeftLeaseAndItsKey(t *testing.T) {
+func TestLeftLeaseAndItsKeyEachNeedALine(t *testing.T) {
 	testutil.SkipIfShort(t)
 	afterFault := outage(fault.Reset, time.Second, time.Second)
-	for _, line := range []string{"lease-left", "close-leak", "leaks: lease-left", "leaks: undiagnosed"} {
+	for line, want := range map[string]bool{
+		"lease-left": false, "close-leak": false, "leaks: undiagnosed": false, "leaks: lease-left, key-left": true,
+	} {
 		o := harness.Options{Seed: 1, Known: line}
 		r := harness.Execute(t.Context(), virtual.New(t, 1), afterFault, announcer{keepsLease: true}.candidate(), o)
 		require.Len(t, r.Failed(), 2, r)
-		require.True(t, r.Known, line)
+		require.Equal(t, want, r.Known, line)
 	}
 }
 

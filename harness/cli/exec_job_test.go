@@ -47,7 +47,7 @@ func TestKnownLinesTellAJobsFailuresApart(t *testing.T) {
 
 	const lines = "hang\nsecond run\n"
 	require.True(t, accepts(lines, hang))
-	require.True(t, accepts(lines, record.Verdict{Check: "no crash", Finding: "missed-limit"}))
+	require.False(t, accepts(lines, record.Verdict{Check: "no crash", Finding: "missed-limit"}))
 	require.False(t, accepts("missed-limit", hang))
 	for check, want := range map[string]bool{"second run": true, "recovery": false, "end state": false, "no crash": false} {
 		require.Equal(t, want, accepts(lines, record.Verdict{Check: check}), check)

@@ -90,3 +90,11 @@ func TestSavedRunsKeepTheLimitsOfTheirSchedule(t *testing.T) {
 	require.Contains(t, c.stdout, `"schedule":"within 25s\n`)
 	require.Contains(t, readText(t, saved), `"schedule":"within 25s\n`)
 }
+
+func TestScheduleWithKnownFailuresPrintsLinesToAdd(t *testing.T) {
+	testutil.SkipIfShort(t)
+	chdirWithFiles(t, map[string]string{"known.txt": "close-leak"})
+	c := call(t.Context(), "try", scheduleFile(t, hangAlphaSchedule), "--manager", "watching", "--known", "known.txt")
+	require.Equal(t, exitFailed, c.code, c.stderr)
+	require.Contains(t, c.stdout, "add these lines to a file for --known:\n  last-night: ")
+}

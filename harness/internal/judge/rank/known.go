@@ -84,6 +84,7 @@ func parseLine(line string) (entries []KnownEntry) {
 	if !scoped || scope == "" {
 		scope, rest = "", line
 	}
+	lastCheck := "" // a check applies to all problems after it, up to the next check
 	for name := range strings.SplitSeq(rest, ",") {
 		// Drop a suffix that was copied from the table of "stormwatch run", as in "freshness by 10.8s".
 		name, _, _ = strings.Cut(strings.TrimSpace(name), " by ")
@@ -92,6 +93,9 @@ func parseLine(line string) (entries []KnownEntry) {
 		if found && scope != "" && resemblesName(checkName) {
 			e.Check = checkName
 			e.Name = strings.TrimSpace(problem)
+			lastCheck = checkName
+		} else if e.IsProblem() {
+			e.Check = lastCheck
 		}
 		entries = append(entries, e)
 	}
@@ -184,9 +188,7 @@ func (e KnownEntry) Accepts(f Failure) bool {
 	case e.Scope == "":
 		return problem || e.Name == f.Check && f.Cause == ""
 	case e.Scope == f.Scenario:
-		// Known files written for earlier releases list these two rules under the check "freshness".
-		moved := f.Rule == rule.Duplicate || f.Rule == rule.DeletedInUse
-		return problem || e.Name == f.Check || moved && e.Name == rule.Freshness
+		return problem || e.Name == f.Check
 	}
 	return e.Scope == f.Check && (f.Cause != "" && e.Name == f.Cause || problem && e.isOfCheck())
 }
@@ -196,19 +198,10 @@ func (e KnownEntry) namesProblem(v record.Verdict) bool {
 	switch {
 	case e.Name == "":
 		return false
-	// Known files written for earlier releases may use any of these names for a lease or a key that was left behind.
-	case v.Diagnosis == diagnosis.LeaseLeft, v.Finding == rule.BesideLease:
-		return slices.Contains([]string{diagnosis.LeaseLeft, "close-leak", rule.Name(v.Rule), Undiagnosed}, e.Name)
-	// Known files written for earlier releases use ignored-update for a view that is stale because it keeps old values.
-	case v.Diagnosis == diagnosis.OldValuesKept && e.Name == diagnosis.IgnoredUpdate:
-		return v.Rule != rule.GrowingValues
 	case v.Diagnosis != "":
 		return e.Name == v.Diagnosis || e.Name == v.Finding && !slices.Contains(rules, e.Name)
-	// Known files written for earlier releases use "hang" for a job that missed the user limit.
-	case e.Name == rule.JobHang && v.Finding == rule.MissedLimit:
-		return true
-	// The plain name matches a crash in any function. Known files written for earlier releases also use "crash" for a busy loop.
-	case runstate.IsCrash(v) && (e.Name == rule.Crash || e.Name == rule.Name(v.Rule)):
+	// The plain name matches a crash or a busy loop in any function.
+	case runstate.IsCrash(v) && e.Name == rule.Name(v.Rule):
 		return true
 	}
 	return slices.Contains([]string{Undiagnosed, Name(v), v.Finding}, e.Name)

@@ -99,7 +99,7 @@ func TestRuleAcceptsOnlyItsUndiagnosedFailures(t *testing.T) {
 		"unfinished":                   nil,
 		"start: start-failed":          {"start"},
 
-		"no crash: crash":               {"panic", "exit", "loop"},
+		"no crash: crash":               {"panic", "exit"},
 		"no crash: busy-loop":           {"loop"},
 		"no crash: busy-loop in a.load": {"loop"},
 		"no crash: crash in a.(*B).run": {"panic"},
@@ -136,15 +136,41 @@ func TestRareProblemsGetTheirScenarios(t *testing.T) {
 	require.Equal(t, []string{"stale-watch"}, Elsewhere(failures))
 }
 
-func TestKnownLeaseAcceptsNoKeyWithoutALease(t *testing.T) {
-	key := Failure{Verdict: record.Verdict{Check: "leaks", Rule: rule.KeyLeft}}
-	require.False(t, ParseKnown([]string{"lease-left", "close-leak"}).Accepts(key))
+func TestCheckAppliesToEachProblemAfterIt(t *testing.T) {
+	list, err := ReadKnown("calm: no-retry, leaks: key-left, stale-watch, honesty, own keys: own-key-late", []string{"calm"})
+	require.NoError(t, err)
+	require.Equal(t, KnownList{
+		{Scope: "calm", Name: "no-retry"},
+		{Scope: "calm", Check: "leaks", Name: "key-left"},
+		{Scope: "calm", Check: "leaks", Name: "stale-watch"},
+		{Scope: "calm", Name: "honesty"},
+		{Scope: "calm", Check: "own keys", Name: "own-key-late"},
+	}, list)
 }
 
-func TestIgnoredUpdateAcceptsAViewWithOldValues(t *testing.T) {
-	accepts := func(broken string) bool {
-		return KnownEntry{Name: "ignored-update"}.Accepts(Failure{Verdict: record.Verdict{Rule: broken, Diagnosis: "old-values-kept"}})
+func TestLineAcceptsNoRelatedProblem(t *testing.T) {
+	key := record.Verdict{Check: "leaks", Rule: rule.KeyLeft}
+	keyBesideLease := record.Verdict{Check: "leaks", Rule: rule.KeyLeft, Finding: rule.BesideLease}
+	lease := record.Verdict{Check: "leaks", Rule: rule.LeaseLeft, Diagnosis: "lease-left"}
+	for _, c := range []struct {
+		line    string
+		verdict record.Verdict
+	}{
+		{"close-leak, lease-left", key},
+		{"close-leak, lease-left", keyBesideLease},
+		{"close-leak, undiagnosed", lease},
+		{"ignored-update", record.Verdict{Check: "freshness", Rule: rule.NotShown, Diagnosis: "old-values-kept"}},
+		{"hang", record.Verdict{Check: "no crash", Rule: rule.JobHang, Finding: rule.MissedLimit}},
+		{"calm: freshness", record.Verdict{Check: rule.EndState, Rule: rule.Duplicate}},
+	} {
+		failure := Failure{Verdict: c.verdict, Scenario: "calm"}
+		list, err := ReadKnown(c.line, []string{"calm"})
+		require.NoError(t, err, c.line)
+		require.False(t, list.Accepts(failure), c.line)
+
+		proposed := ProposeKnown([]Failure{failure})[0].String()
+		list, err = ReadKnown(proposed, []string{"calm"})
+		require.NoError(t, err, proposed)
+		require.True(t, list.Accepts(failure), proposed)
 	}
-	require.True(t, accepts(rule.NotShown))
-	require.False(t, accepts(rule.GrowingValues))
 }
