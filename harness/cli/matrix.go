@@ -64,6 +64,9 @@ func newMatrix(c Catalogue) *cobra.Command {
 			if err := m.choose(scenarios, managers); err != nil {
 				return err
 			}
+			if err := checkWorkspace(cmd.Context()); err != nil {
+				return err
+			}
 			return m.run(cmd, results)
 		},
 	}

@@ -61,19 +61,40 @@ func (f Folder) isAboveRepository(file string) bool {
 	return false
 }
 
-// CheckGate returns an error if the current workspace was created by Init, and a comparison with an earlier commit could pass in it without
-// testing the change. That is the case, for example, if go.work is out of date.
-func CheckGate(ctx context.Context) error {
-	// Ignore the error, because comparing two prebuilt programs needs no Go toolchain.
+// currentFolder returns the folder of the go command's current workspace, and whether Init has created it.
+func currentFolder(ctx context.Context) (f Folder, isFromInit bool) {
+	// Ignore the error, because a prebuilt program needs no Go toolchain.
 	work, _ := gobuild.Command{}.Run(ctx, "env", "GOWORK")
-	f := Folder{Dir: filepath.Dir(work), Source: filepath.Join(filepath.Dir(work), linkName)}
+	f = Folder{Dir: filepath.Dir(work), Source: filepath.Join(filepath.Dir(work), linkName)}
+	return f, work == f.workPath() && f.IsFromInit()
+}
+
+// CheckGate returns an error if the current workspace was created by Init, and a comparison with an earlier commit could pass in it without
+// testing the change. That includes the error of [CheckWork].
+func CheckGate(ctx context.Context) error {
+	f, isFromInit := currentFolder(ctx)
 	switch {
-	case work != f.workPath() || !f.IsFromInit():
+	case !isFromInit:
 		return nil
 	case f.IsSkeleton():
 		return errors.New("write the function run in stormwatch/main.go first: it must start your etcd code")
-	case f.isIgnored(ctx, work):
+	case f.isIgnored(ctx, f.workPath()):
 		return errors.New("git ignores stormwatch/go.work, but the old build needs that of its own commit: add it with git add -f")
+	}
+	return CheckWork(ctx)
+}
+
+// CheckWork returns an error if the current workspace was created by Init, and its go.work is out of date. A build in it could then have
+// other dependencies than the service has.
+func CheckWork(ctx context.Context) error {
+	f, isFromInit := currentFolder(ctx)
+	if !isFromInit {
+		return nil
+	}
+	// go test repeats a cached pass unless a file has changed that the test has looked at, and whose path begins with the folder of the
+	// test's module. So look at the service's files through such a path, which filepath.Join would shorten.
+	for _, name := range []string{"go.mod", "go.work"} {
+		_, _ = os.Stat(f.Dir + "/../" + name)
 	}
 
 	_, changes, err := f.renewedWork(ctx)

@@ -1,6 +1,7 @@
 package repotest
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/internal/testutil"
+	"github.com/stormwatch/stormwatch/internal/workspace"
 )
 
 const quickstart = "docs/quickstart.md"
@@ -58,4 +60,38 @@ func (s *shell) runInInitFolder(t *testing.T, environment, args []string) (code 
 	}
 	s.output, code = execute(t, s.dir, environment, "go", args...)
 	return code
+}
+
+func TestFolderOfInitRefusesAnOutdatedWorkspace(t *testing.T) {
+	testutil.Long(t)
+	service := t.TempDir()
+	writeFiles(t, service, map[string]string{
+		"go.mod":     "module example.com/shop\ngo 1.26\nreplace example.com/lib => ./old\n",
+		"old/go.mod": "module example.com/lib\n",
+		"new/go.mod": "module example.com/lib\n",
+	})
+	require.NoError(t, workspace.Init(t.Context(), service, root, io.Discard))
+	folder := filepath.Join(service, "stormwatch")
+	run := func(script string) (output string, code int) { return execute(t, folder, nil, "sh", "-ec", script) }
+
+	// Build with a copy of go.work that names this repository directly, whose packages are in the build cache.
+	work, err := os.ReadFile(filepath.Join(folder, "go.work"))
+	require.NoError(t, err)
+	writeFiles(t, folder, map[string]string{"cached.work": strings.ReplaceAll(string(work), "./.clone", `"`+root+`"`)})
+	output, code := run(`export GOWORK="$PWD/cached.work"; go build -ldflags=-s -o mine .; go test -vet=off -ldflags=-s -c -o mine.test .`)
+	require.Zero(t, code, output)
+
+	const refusal = "stormwatch/go.work does not match your service"
+	commands := map[string]int{"./mine run leader-moved 2>&1": 2, "./mine.test 2>&1": 1}
+	for command := range commands {
+		output, _ = run(command)
+		require.NotContains(t, output, refusal)
+	}
+	output, code = run("GOWORK=off go -C .. mod edit -replace example.com/lib=./new")
+	require.Zero(t, code, output)
+	for command, want := range commands {
+		output, code = run(command)
+		require.Contains(t, output, refusal)
+		require.Equal(t, want, code)
+	}
 }
