@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -77,13 +76,10 @@ func mainPackage() string {
 	return info.Path
 }
 
-// goRunPath matches the path of a binary that go run started: a temporary directory the first time, the build cache later.
-var goRunPath = regexp.MustCompile(`[/\\]go-build\d+[/\\]b\d+[/\\]|[/\\][0-9a-f]{2}[/\\][0-9a-f]{64}-d[/\\]`)
-
 // selfCommandFor does the work of selfCommand. invoked is the program's first argument, self the path of its file, and path the import
 // path of its main package.
 func selfCommandFor(invoked, self, path string) []string {
-	if goRunPath.MatchString(self) {
+	if runner.GoRunPath.MatchString(self) {
 		// A test binary has the same kind of path. No command can start a test binary again, so name the package under test instead.
 		path = strings.TrimSuffix(path, ".test")
 		if path == "" || path == "command-line-arguments" { // built from a list of files, as in go run main.go
