@@ -29,7 +29,7 @@ func newMerge(c Catalogue) *cobra.Command {
 			"it, the new ones first.\n\n" +
 			knownHelp +
 			"Exit status: 0 if no failure is new; 1 if one is; 2 on a usage error; 3 if more runs were not judged than --unjudged " +
-			"allows, there are no runs, a shard is missing or unfinished, or the results cannot be read.",
+			"allows, there are no runs, a shard is missing or unfinished, or the results are cut off or cannot be read.",
 		Example: "  merge night\n" +
 			"  merge night --plot night.svg\n" +
 			"  merge shard-0 shard-1 --known known-failures.txt",
@@ -105,15 +105,19 @@ func baselinesOf(dirs []string) string {
 	return strings.Join(slices.Compact(names), " and ")
 }
 
-// checkComplete returns an error if a soak has no runs, lacks a shard or is unfinished, since a pass would then be misleading.
+var errNoRuns = incompleteError{errors.New("the soak has no runs, so nothing was tested")}
+
+// checkComplete returns an error if a soak is unfinished, or lacks a shard or some runs, since a pass would then be misleading.
 func checkComplete(s *soak.Summary) error {
 	switch {
 	case s.Schedules == 0:
-		return incompleteError{errors.New("the soak has no runs, so nothing was tested")}
+		return errNoRuns
 	case len(s.MissingShards) > 0:
 		return incompleteError{fmt.Errorf("shard %s has no runs here: name its directory, or resume it", s.MissingShards[0])}
 	case len(s.Unfinished) > 0:
 		return incompleteError{fmt.Errorf("the soak is unfinished in %s: wait for it, or resume it", strings.Join(s.Unfinished, ", "))}
+	case len(s.CutOff) > 0:
+		return incompleteError{fmt.Errorf("runs are missing in %s: copy its files again, or resume it", strings.Join(s.CutOff, ", "))}
 	}
 	return nil
 }

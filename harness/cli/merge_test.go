@@ -25,7 +25,10 @@ import (
 func writeShard(t *testing.T, shard soak.Shard, lines ...soak.Line) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	params, err := json.Marshal(soak.Params{Version: soak.Version, First: 1, Last: 4, Engine: virtualName, Manager: "mine", Shard: shard})
+	params, err := json.Marshal(struct {
+		soak.Params
+		Runs int `json:"runs"`
+	}{soak.Params{Version: soak.Version, First: 1, Last: 4, Engine: virtualName, Manager: "mine", Shard: shard}, len(lines)})
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "soak.json"), params, 0o644))
 	var text []byte
@@ -238,6 +241,30 @@ func TestJUnitNamesAnUnjudgedRunAndNoSkippedRun(t *testing.T) {
 			require.Equal(t, exitNotJudged, call(t.Context(), "merge", dir, "--junit", file).code)
 			require.Contains(t, readText(t, file), `1 of 3 runs were not judged: no space left"`)
 			require.Contains(t, readText(t, file), "try 3")
+		})
+	}
+}
+
+func TestMergeOfCutOffResultsIsNotJudged(t *testing.T) {
+	for name, length := range map[string]time.Duration{"a soak of a range of seeds": 0, "a soak with a time limit": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			require.NoError(t, soak.Run(t.Context(), soak.Config{
+				Params: soak.Params{Version: soak.Version, First: 1, Last: 2, For: soak.Length(length), Engine: virtualName},
+				Dir:    dir,
+				Draw:   func(uint64) schedule.Schedule { return schedule.Schedule{} },
+				Run: func(context.Context, uint64, schedule.Schedule) *harness.Result {
+					return &harness.Result{Outcome: record.Passed}
+				},
+			}))
+			require.Equal(t, exitPassed, call(t.Context(), "merge", dir).code)
+
+			file := filepath.Join(dir, "runs.jsonl")
+			firstLine, _, _ := strings.Cut(readText(t, file), "\n")
+			require.NoError(t, os.WriteFile(file, []byte(firstLine+"\n"), 0o644))
+			c := call(t.Context(), "merge", dir)
+			require.Equal(t, exitNotJudged, c.code, c.stderr)
+			require.Contains(t, c.stderr, "runs are missing in "+dir)
 		})
 	}
 }

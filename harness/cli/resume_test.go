@@ -2,8 +2,10 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/cli/internal/gate"
 	"github.com/stormwatch/stormwatch/harness/internal/search/soak"
 	"github.com/stormwatch/stormwatch/internal/shell"
+	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
 // interruptSoak starts a soak and interrupts it before its first run. It returns the soak's standard error, and the arguments of the
@@ -75,4 +78,37 @@ func TestResumeKeepsTheSeedsOfAnEarlierDay(t *testing.T) {
 	require.Contains(t, stderr, "the seeds are "+earlier+"\n")
 
 	require.Contains(t, call(t.Context(), "soak", "--seeds", "tomorrow").stderr, "or today")
+}
+
+// setSavedBuild replaces the hash of the build in a soak's parameters.
+func setSavedBuild(t *testing.T, dir, build string) {
+	t.Helper()
+	file := filepath.Join(dir, "soak.json")
+	var params map[string]any
+	require.NoError(t, json.Unmarshal([]byte(readText(t, file)), &params))
+	params["build"] = build
+	text, err := json.Marshal(params)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(file, text, 0o644))
+}
+
+func TestResumePassesOnlyTheCodeThatRan(t *testing.T) {
+	testutil.SkipIfShort(t)
+	dir := t.TempDir()
+	args := []string{"soak", "--plain", "--seeds", "3-3", "--explain=false", "--out", dir, "--resume"}
+	require.Equal(t, exitPassed, call(t.Context(), args...).code)
+	require.Equal(t, exitPassed, call(t.Context(), args...).code, "the same build has run every seed")
+
+	setSavedBuild(t, dir, "0123456789abcdef")
+	c := call(t.Context(), args...)
+	require.Equal(t, exitUsage, c.code, c.stderr)
+	require.Contains(t, c.stderr, "was started by another build")
+
+	// The soak of a program, and a soak of an earlier release, do not record the code that they have tested.
+	setSavedBuild(t, dir, "")
+	for _, length := range []string{"1h", "2h"} {
+		c = call(t.Context(), append(args, "--for", length)...)
+		require.Equal(t, exitNotJudged, c.code, c.stderr)
+		require.Contains(t, c.stderr, "nothing was left to run")
+	}
 }

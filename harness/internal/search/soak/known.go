@@ -55,6 +55,34 @@ func (s *Summary) Compare(lines []string) {
 	}
 }
 
+// StopAtNewFailure sets Enough, so that the soak ends at the first failure that [Summary.Compare] would call new. If checkName is not
+// empty, only the failures of that check count. The function that explains failures must be set first.
+func (c *Config) StopAtNewFailure(known rank.KnownList, checkName string) {
+	// A failure that is not shrunk is known if the shrunk failures of its problem have a known cause. That applies only once the soak
+	// shrinks no more of them, because until then the next one may turn out to have a new cause.
+	shrunkPerProblem := 1
+	if c.explains() {
+		shrunkPerProblem = Explanations
+	}
+	knownSeeds := map[problem][]uint64{}
+
+	c.Enough = func(l Line) (hasNew bool) {
+		for _, f := range l.Failed {
+			p := f.problem()
+			cause := failure{explained: l.Explained}.group(l.Seed, f).Kind
+			isAccepted := known.Accepts(rank.Failure{Verdict: f.verdict(), Cause: cause})
+			if isAccepted && cause != "" && !slices.Contains(knownSeeds[p], l.Seed) {
+				knownSeeds[p] = append(knownSeeds[p], l.Seed)
+			}
+
+			isKnown := isAccepted || f.isExcused() || cause == "" && len(knownSeeds[p]) >= shrunkPerProblem
+			counts := checkName == "" || f.Check == checkName
+			hasNew = hasNew || counts && !isKnown
+		}
+		return hasNew
+	}
+}
+
 // applyEntries returns which failures the entries accept, and sets Gone and Replacements.
 func (s *Summary) applyEntries(entries []rank.KnownEntry, cases []failureCase) (accepted []bool) {
 	accepted = make([]bool, len(cases))

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 )
@@ -115,4 +116,43 @@ func TestEachProblemIsExplained(t *testing.T) {
 	require.NoError(t, err)
 	s.Compare([]string{"freshness: for stale-watch"})
 	require.Equal(t, []string{"freshness: for no-keepalive"}, s.New())
+}
+
+func TestSoakStopsOnlyAtANewCause(t *testing.T) {
+	known := []string{"freshness: Kill"}
+	for name, test := range map[string]struct {
+		workers  int
+		newCause uint64 // the seed whose failure has another cause
+		wantRuns int
+	}{
+		"it runs all seeds if every cause is known":      {workers: 1, wantRuns: 20},
+		"it runs all seeds with several workers":         {workers: 4, wantRuns: 20},
+		"it stops at a new cause of a known failure too": {workers: 1, newCause: 3, wantRuns: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := testConfig(t.TempDir())
+			c.Last = 20
+			c.Workers = test.workers
+			c.Run = func(context.Context, uint64, schedule.Schedule) *harness.Result {
+				return &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{{Check: "freshness", Outcome: record.Failed}}}
+			}
+			c.Explain = func(_ context.Context, seed uint64, _ schedule.Schedule, _ string) Explained {
+				if seed == test.newCause {
+					return Explained{Kind: "Freeze"}
+				}
+				return Explained{Kind: "Kill"}
+			}
+
+			for _, c.Resume = range []bool{false, true} {
+				c.StopAtNewFailure(rank.ParseKnown(known), "")
+				require.NoError(t, Run(t.Context(), c))
+				s, _, err := Merge(c.Dir)
+				require.NoError(t, err)
+				s.Compare(known)
+				require.Equal(t, test.wantRuns, s.Schedules)
+				require.Equal(t, test.newCause != 0, len(s.NewFailures) > 0)
+				require.Empty(t, s.CutOff)
+			}
+		})
+	}
 }

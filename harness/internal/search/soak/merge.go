@@ -19,7 +19,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	t := newTally()
 	// present omits the shards that were stopped before their first run, so that they are reported as missing.
 	var all, present []Params
-	var unfinished []string
+	var unfinished, cutOff []string
 	var speed Speed
 	for _, dir := range dirs {
 		saved, err := readSaved(dir)
@@ -28,9 +28,6 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 		}
 		if err != nil {
 			return nil, nil, err
-		}
-		if saved.Unfinished {
-			unfinished = append(unfinished, dir)
 		}
 
 		p := saved.Params
@@ -45,7 +42,13 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if t.dirs[dir] || p.Seeds() == 0 || p.Shard.Whole() {
+		runs := len(t.seeds[dir])
+		if saved.Unfinished {
+			unfinished = append(unfinished, dir)
+		} else if runs < saved.expectedRuns() {
+			cutOff = append(cutOff, dir)
+		}
+		if runs > 0 || p.Seeds() == 0 || p.Shard.Whole() {
 			present = append(present, p)
 		}
 		if torn {
@@ -62,6 +65,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	s.Speed.Elapsed, s.Speed.PerSecond = speed.Elapsed, speed.PerSecond
 	s.MissingShards = missingShards(all, present)
 	s.Unfinished = unfinished
+	s.CutOff = cutOff
 	return s, append(notes, s.missingNotes(all[0].withoutShard())...), nil
 }
 

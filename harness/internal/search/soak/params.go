@@ -34,6 +34,9 @@ type Params struct {
 	// Digest identifies a program that is described by a file, so that shards match even if the file has different paths. It does not
 	// depend on the program's secrets.
 	Digest string `json:"digest,omitempty"`
+	// Build is a hash of the executable that started the soak of a Go manager, and so identifies the code that the results are about. It is
+	// empty for a program, and in the files of earlier releases. The shards of a soak may have different builds.
+	Build string `json:"build,omitempty"`
 	// Within holds the values of --within, separated by spaces. If it is empty, the manager's own limits apply.
 	Within string `json:"within,omitempty"`
 	// Against is the commit or the path of the old build, and Known the path of the known failures; empty if there is none. They may change
@@ -47,6 +50,16 @@ type savedParams struct {
 	Params
 	// Unfinished is set whenever the soak starts, and cleared when it completes, so it stays set if the process is killed.
 	Unfinished bool `json:"unfinished,omitempty"`
+	// Runs is how many seeds had a result when the soak last started or completed. Earlier releases did not save it.
+	Runs int `json:"runs,omitempty"`
+}
+
+// expectedRuns returns how many runs the results file must have, unless the soak is unfinished or the file has been cut off.
+func (p savedParams) expectedRuns() int {
+	if p.Runs == 0 && p.For == 0 {
+		return p.Seeds()
+	}
+	return p.Runs
 }
 
 // Length is a duration that is encoded as text, such as "1h30m0s".
@@ -176,7 +189,7 @@ func versionError(version int) error {
 	return fmt.Errorf("it has version %d, but this program reads %d", version, Version)
 }
 
-// write saves the parameters in a directory. It preserves the Unfinished flag.
+// write saves the parameters in a directory. It preserves Unfinished and Runs.
 func (p Params) write(dir string) error {
 	saved, _ := readSaved(dir) // a new soak has no file yet
 	saved.Params = p
@@ -195,13 +208,14 @@ func (p savedParams) save(dir string) error {
 	return nil
 }
 
-// setUnfinished records whether the soak in a directory has yet to end by itself.
-func setUnfinished(dir string, unfinished bool) error {
+// saveProgress records how many runs the soak in a directory has, and whether it has yet to end by itself.
+func saveProgress(dir string, runs int, unfinished bool) error {
 	saved, err := readSaved(dir)
 	if err != nil {
 		return &FileError{File: filepath.Join(dir, paramsFile), Err: err}
 	}
 
+	saved.Runs = runs
 	saved.Unfinished = unfinished
 	return saved.save(dir)
 }

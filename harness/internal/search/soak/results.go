@@ -123,6 +123,10 @@ func (p Params) checkSame(dir string) error {
 	if differ := began.differences(p); len(differ) > 0 {
 		return fmt.Errorf("the soak in %s was started with different parameters: %s", dir, strings.Join(differ, "; "))
 	}
+	if began.Build != "" && began.Build != p.Build {
+		return fmt.Errorf("the soak in %s was started by another build, so its results may not hold for this code: "+
+			"start a new soak with another --out, or print the old results with merge", dir)
+	}
 	return nil
 }
 

@@ -389,7 +389,7 @@ func TestRefusedResumeKeepsUnfinishedState(t *testing.T) {
 		c := testConfig(t.TempDir())
 		c.Last = 3
 		require.NoError(t, Run(t.Context(), c))
-		require.NoError(t, setUnfinished(c.Dir, unfinished))
+		require.NoError(t, saveProgress(c.Dir, 0, unfinished))
 
 		c.Resume = true
 		c.For = Length(time.Hour)
@@ -415,4 +415,18 @@ func TestLineAfterFailedWriteLeavesNoHole(t *testing.T) {
 	require.NoError(t, results.append(Line{Version: Version, Seed: 2}))
 	require.NoError(t, results.close())
 	require.Contains(t, linesOf(t, c.Dir), uint64(2))
+}
+
+func TestMergeExpectsEverySeedOfAnEarlierRelease(t *testing.T) {
+	c := testConfig(t.TempDir())
+	c.Last = 3
+	require.NoError(t, Run(t.Context(), c))
+
+	for last, want := range map[uint64][]string{3: nil, 4: {c.Dir}} {
+		c.Last = last
+		require.NoError(t, savedParams{Params: c.Params}.save(c.Dir))
+		s, _, err := Merge(c.Dir)
+		require.NoError(t, err)
+		require.Equal(t, want, s.CutOff)
+	}
 }

@@ -53,13 +53,15 @@ type Config struct {
 	// one check found in the same run.
 	ExplainFailure func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained
 	// Enough, if not nil, reports whether a line ends the soak. Runs in progress are then dropped, and only that line's failures are
-	// explained.
+	// explained. Enough is then called again with the explained line. If it now returns false, the soak continues.
 	Enough func(Line) bool
 	// Begun is called for each line read on resume, and Done for each new run. Torn is called if an incomplete last line was removed from
 	// the results file. They are never called concurrently, and may be nil.
 	Begun, Done func(Line)
 	Torn        func(file string)
 }
+
+func (c *Config) explains() bool { return c.Explain != nil || c.ExplainFailure != nil }
 
 // ErrHopeless means that the soak was aborted because too many consecutive runs could not be judged.
 var ErrHopeless = errors.New("too many runs in a row could not be judged")
@@ -74,17 +76,15 @@ type runner struct {
 	results      *resultsFile
 	priorElapsed time.Duration
 	start        time.Time
-	// completed holds the seeds that ran before the resume. failed holds the latest line of each of those seeds that failed.
-	completed map[uint64]bool
-	failed    map[uint64]Line
 	// searchTimes holds, for each worker, how much longer it may search for causes in a soak with a time limit.
 	searchTimes chan time.Duration
 
 	mu        sync.Mutex      // guards results, the calls of Done, and the fields below
+	completed map[uint64]bool // the seeds that have a line
+	failed    map[uint64]Line // the latest line of each seed that has failed
 	explained map[problem]int // how many failures are explained or being explained
-	finalLine *Line           // the line for which Enough returned true
+	stops     []Line          // the lines for which Enough has returned true, and that may end the soak
 	unjudged  int             // how many runs in a row could not be judged
-	runs      int             // how many runs have ended since the resume
 }
 
 // errEnough stops the workers once Config.Enough has returned true.
@@ -112,22 +112,53 @@ func Run(ctx context.Context, c Config) (err error) {
 		Config: c, results: results, start: time.Now(), completed: map[uint64]bool{}, failed: map[uint64]Line{},
 		explained: map[problem]int{},
 	}
-	err = r.resume()
-	if err == nil {
-		err = r.work(ctx)
-	}
-	if errors.Is(err, errEnough) {
-		err = r.explain(ctx, *r.finalLine)
-	}
-	if err != nil || r.wasCutShort(ctx) {
+	if err := r.resume(); err != nil {
 		return err
 	}
-	return setUnfinished(c.Dir, false)
+	if err := r.workUntilEnough(ctx); err != nil || r.wasCutShort(ctx) {
+		return err
+	}
+	return saveProgress(c.Dir, len(r.completed), false)
+}
+
+// workUntilEnough runs seeds until the soak is over, or until Enough returns true for a line whose failures have been explained. The second
+// call of Enough is needed because a failure may be known by its cause, which only the explanation finds.
+func (r *runner) workUntilEnough(ctx context.Context) error {
+	for {
+		for _, l := range r.stops {
+			if err := r.explain(ctx, r.latest(l)); err != nil {
+				return err
+			}
+			if r.Enough(r.latest(l)) {
+				return nil
+			}
+		}
+		r.stops = nil
+		if err := r.work(ctx); !errors.Is(err, errEnough) {
+			return err
+		}
+	}
+}
+
+// latest returns a line with all the explanations that its run has got so far.
+func (r *runner) latest(l Line) Line {
+	if explained, ok := r.failed[l.Seed]; ok {
+		return explained
+	}
+	return l
+}
+
+// remember notes that a line is in the results file.
+func (r *runner) remember(l Line) {
+	r.completed[l.Seed] = true
+	if len(l.Failed) > 0 {
+		r.failed[l.Seed] = l
+	}
 }
 
 // wasCutShort reports whether ctx ended before the soak was complete. A soak without a time limit is complete once all its seeds have run.
 func (r *runner) wasCutShort(ctx context.Context) bool {
-	isComplete := r.For == 0 && len(r.completed)+r.runs >= r.Seeds()
+	isComplete := r.For == 0 && len(r.completed) >= r.Seeds()
 	return ctx.Err() != nil && !isComplete
 }
 
@@ -141,12 +172,9 @@ func (r *runner) resume() error {
 		if r.Begun != nil && !r.completed[l.Seed] {
 			r.Begun(l)
 		}
-		r.completed[l.Seed] = true
-		if len(l.Failed) > 0 {
-			r.failed[l.Seed] = l
-		}
+		r.remember(l)
 		if r.Enough != nil && r.Enough(l) {
-			r.finalLine = &l
+			r.stops = append(r.stops, l)
 		}
 		return nil
 	})
@@ -166,15 +194,12 @@ func (r *runner) resume() error {
 			}
 		}
 	}
-	if r.finalLine != nil {
-		return errEnough
-	}
 	return nil
 }
 
-// work explains the failures from before the resume, and executes the remaining runs.
+// work explains the failures that are already in the results file, and executes the remaining runs.
 func (r *runner) work(ctx context.Context) error {
-	if err := setUnfinished(r.Dir, true); err != nil {
+	if err := saveProgress(r.Dir, len(r.completed), true); err != nil {
 		return err
 	}
 
@@ -184,8 +209,10 @@ func (r *runner) work(ctx context.Context) error {
 	for range cap(r.searchTimes) {
 		r.searchTimes <- r.timeLeft() / 2
 	}
-	for _, seed := range slices.Sorted(maps.Keys(r.failed)) {
-		workers.Go(func() error { return r.explain(groupCtx, r.failed[seed]) })
+	// The workers change these maps.
+	completed, failed := maps.Clone(r.completed), maps.Clone(r.failed)
+	for _, seed := range slices.Sorted(maps.Keys(failed)) {
+		workers.Go(func() error { return r.explain(groupCtx, failed[seed]) })
 	}
 	over := func() bool { return groupCtx.Err() != nil || r.For > 0 && r.timeLeft() <= 0 }
 	for i := range r.Seeds() {
@@ -193,7 +220,7 @@ func (r *runner) work(ctx context.Context) error {
 		if over() {
 			break
 		}
-		if r.completed[seed] {
+		if completed[seed] {
 			continue
 		}
 		workers.Go(func() error {
@@ -229,7 +256,7 @@ func (r *runner) withDeadline(ctx context.Context) (context.Context, context.Can
 func (r *runner) hasRunsLeft() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.finalLine == nil && len(r.completed)+r.runs < r.Seeds()
+	return len(r.stops) == 0 && len(r.completed) < r.Seeds()
 }
 
 // timeLeft returns how much longer a soak with a time limit may run.
@@ -260,19 +287,22 @@ func (r *runner) write(l Line) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l.Elapsed = format.Ms(r.elapsed())
-	return r.results.append(l)
+	if err := r.results.append(l); err != nil {
+		return err
+	}
+	r.remember(l)
+	return nil
 }
 
 // report reports a run whose line has been written. It returns an error if the soak should stop.
 func (r *runner) report(l Line) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.runs++
 	if r.Done != nil {
 		r.Done(l)
 	}
 	if r.Enough != nil && r.Enough(l) {
-		r.finalLine = &l
+		r.stops = append(r.stops, l)
 		return errEnough
 	}
 	if l.Outcome != record.NotJudged {
@@ -323,12 +353,12 @@ func (r *runner) explainFailure(ctx context.Context, seed uint64, f Failure) (e 
 	return e
 }
 
-// shouldExplain reports whether a problem's failure should be explained, and counts it. With Enough, only the final line's failures are
-// explained.
+// shouldExplain reports whether a problem's failure should be explained, and counts it. With Enough, failures are explained only after
+// a line has stopped the runs.
 func (r *runner) shouldExplain(p problem) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Explain == nil && r.ExplainFailure == nil || r.explained[p] >= Explanations || r.Enough != nil && r.finalLine == nil {
+	if !r.explains() || r.explained[p] >= Explanations || r.Enough != nil && len(r.stops) == 0 {
 		return false
 	}
 	r.explained[p]++

@@ -44,6 +44,8 @@ type Summary struct {
 	MissingShards []Shard `json:"-"`
 	// Unfinished lists the directories whose soak is still running, or was interrupted, killed or aborted.
 	Unfinished []string `json:"-"`
+	// CutOff lists the directories whose soak has ended, but whose results file lacks some of its runs.
+	CutOff []string `json:"-"`
 
 	results []harness.Result // sorted by seed; their failed verdicts are in cases
 	cases   []failureCase    // sorted by seed

@@ -18,7 +18,7 @@ type tally struct {
 	digests    map[uint64]source  // by seed
 	failures   map[uint64]failure // by seed
 	unjudged   map[string]*Unjudged
-	dirs       map[string]bool // the directories with at least one line
+	seeds      map[string]map[uint64]bool // the seeds that have a line, by directory
 	situations map[string]bool
 	outlasted  map[string]bool        // Line.Outlasted, merged over all runs
 	recoveries map[string]*recoveries // by FaultRecovery.Fault
@@ -50,13 +50,17 @@ type recoveries struct {
 func newTally() *tally {
 	return &tally{
 		digests: map[uint64]source{}, failures: map[uint64]failure{}, unjudged: map[string]*Unjudged{}, situations: map[string]bool{},
-		recoveries: map[string]*recoveries{}, margins: map[string][]float64{}, outlasted: map[string]bool{}, dirs: map[string]bool{},
+		recoveries: map[string]*recoveries{}, margins: map[string][]float64{}, outlasted: map[string]bool{},
+		seeds: map[string]map[uint64]bool{},
 	}
 }
 
 // add adds a line of the soak in a directory. A seed that comes twice counts once; it is an error if its runs differ.
 func (t *tally) add(dir string, l Line) error {
-	t.dirs[dir] = true
+	if t.seeds[dir] == nil {
+		t.seeds[dir] = map[uint64]bool{}
+	}
+	t.seeds[dir][l.Seed] = true
 	if before, twice := t.digests[l.Seed]; twice {
 		if before.digest != l.Digest {
 			return fmt.Errorf("seed %d has two runs that differ: digest %s in %s, %s in %s; only a replay build is fully repeatable",
