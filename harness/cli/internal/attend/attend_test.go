@@ -17,7 +17,9 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/attend"
 	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/report/lanes"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
@@ -322,4 +324,19 @@ func firstError(all ...*sessionOutput) error {
 		}
 	}
 	return nil
+}
+
+func TestKilledLeaderIsNotShownAsStaleLeader(t *testing.T) {
+	testutil.SkipIfShort(t)
+	s := runSession(t, pollingProgram, nil, func(w *harness.World) {
+		w.StartManager()
+		w.Sleep(10 * time.Second)
+		w.Inject(fault.Kill(w.Cluster("alpha").Leader()))
+		w.Sleep(20 * time.Second)
+	})
+	require.NoError(t, s.err)
+	words := strings.Join(lanes.Words(report.NewRun(s.results[0], "")), "\n")
+	require.Equal(t, 2, strings.Count(words, "leads from"), words)
+	require.NotContains(t, words, "believes")
+	require.NotContains(t, words, ": .")
 }

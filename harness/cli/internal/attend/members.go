@@ -36,15 +36,14 @@ type members struct {
 	reportedDown map[string]bool          // members already reported as unresponsive
 	lastErr      map[string]error         // each member's last error, until it answers again
 	leader       record.Leader
-	statusDenied bool // etcd has refused a status request for lack of permission
-	beliefs      map[string]record.Belief
+	statusDenied bool           // etcd has refused a status request for lack of permission
 	leases       map[int64]bool // the leases of lock keys whose TTL has been fetched
 }
 
 func newMembers() members {
 	return members{
 		names: map[uint64]string{}, reads: map[string]int{}, lastAnswer: map[string]time.Duration{}, reportedDown: map[string]bool{},
-		lastErr: map[string]error{}, beliefs: map[string]record.Belief{}, leases: map[int64]bool{},
+		lastErr: map[string]error{}, leases: map[int64]bool{},
 	}
 }
 
@@ -155,18 +154,13 @@ func (sess *Session) reportStatusDenied() {
 }
 
 // recordLeader records the leader that a member reports. The member has just answered a linearizable read, so that leader is not a stale
-// one.
+// one. The session records no [record.Belief], because it cannot distinguish a stale leader from a dead one: neither answers such a read.
 func (sess *Session) recordLeader(member string, status *pb.StatusResponse) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	m := &sess.members
 	if !slices.Contains(m.known(), member) {
 		return
-	}
-	b := record.Belief{Cluster: sess.Cluster, Member: member, Leads: status.Leader == status.Header.MemberId, Term: status.RaftTerm}
-	if m.beliefs[member] != b {
-		m.beliefs[member] = b
-		sess.eachWindow(func(w *window) { w.run.Recorder.Belief(b) })
 	}
 	l := record.Leader{Cluster: sess.Cluster, Member: m.names[status.Leader], Term: status.RaftTerm}
 	if l.Member != "" && l.Term >= m.leader.Term && l != m.leader {

@@ -1,6 +1,7 @@
 package lanes
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -19,7 +20,7 @@ func Words(run report.Run) []string {
 			for _, h := range m.faults {
 				parts = append(parts, h.fault+" "+spanText(h.span))
 			}
-			list = append(list, fmt.Sprintf("%s/%s: %s.", cl.name, m.name, strings.Join(parts, "; ")))
+			list = append(list, fmt.Sprintf("%s/%s: %s.", cl.name, m.name, cmp.Or(strings.Join(parts, "; "), "no fault")))
 		}
 		for _, t := range cl.locks {
 			list = append(list, t.describe(cl.name)...)
