@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
@@ -57,7 +58,6 @@ func (sess *Session) Collect(to chan<- prometheus.Metric) {
 	if len(sess.windows) == 0 {
 		return
 	}
-	w := sess.windows[len(sess.windows)-1]
 	claims := map[string]float64{}
 	for i, p := range sess.programs {
 		name, answers := strconv.Itoa(i+1), 0.0
@@ -65,7 +65,7 @@ func (sess *Session) Collect(to chan<- prometheus.Metric) {
 			if sess.monitors[i].last.Error == "" {
 				answers = 1
 			}
-			gauge(viewAge, w.managers[i].Age(sess.Cluster).Seconds(), name)
+			gauge(viewAge, sess.viewAge(i).Seconds(), name)
 			owns, _ := p.Claims(sess.Cluster)
 			for _, o := range owns {
 				claims[o.Lock.Name]++
@@ -76,6 +76,13 @@ func (sess *Session) Collect(to chan<- prometheus.Metric) {
 	for _, t := range sess.Locks {
 		gauge(owners, claims[t.Subject.Name], t.Subject.Name)
 	}
+}
+
+// viewAge returns the age of program i's view. A window counts that age only from its own start, so the oldest window that still observes
+// the program decides. The caller holds sess.mu, and there is at least one window.
+func (sess *Session) viewAge(i int) time.Duration {
+	oldest := slices.IndexFunc(sess.windows, func(w *window) bool { return !w.ended })
+	return sess.windows[max(oldest, 0)].managers[i].Age(sess.Cluster)
 }
 
 // Serve serves the metrics at an address until stop is called.

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -72,4 +73,27 @@ func TestJSONValuesAreComparedAsData(t *testing.T) {
 		a.recordedValue(`{"limit": 7}`) == a.recordedValue(`{"limit": 8}`) {
 		t.Error("other spaces make another value")
 	}
+}
+
+// An alert on the age of a stuck view must not resolve when the next window opens.
+func TestViewAgeSpansWindows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := New(Options{Cluster: "etcd", ViewPrefixes: []string{"/"}, Programs: []subprocess.Exec{{}}, Timing: bound.Outside()})
+		a.programs, a.unresponsive = []*subprocess.Program{{}}, make([]bool, 1)
+		a.state.keys = map[string]entry{"/limit": {value: "1"}}
+		a.openWindow()
+		time.Sleep(time.Hour)
+		a.openWindow()
+		time.Sleep(time.Second)
+
+		registry := prometheus.NewRegistry()
+		registry.MustRegister(a)
+		families, err := registry.Gather()
+		require.NoError(t, err)
+		values := map[string]float64{}
+		for _, family := range families {
+			values[family.GetName()] = family.GetMetric()[0].GetGauge().GetValue()
+		}
+		require.EqualValues(t, 3601, values["stormwatch_view_age_seconds"])
+	})
 }
