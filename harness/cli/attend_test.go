@@ -154,6 +154,28 @@ func TestAttendReportsEachFailureOnce(t *testing.T) {
 	require.Empty(t, p.flags.programPrefix(&record.Verdict{Check: "one owner", Outcome: record.Failed}), "both own it")
 }
 
+func TestAttendNeverPassesAfterPrintedFailure(t *testing.T) {
+	recordWith := func(outcome record.Outcome) *record.Record {
+		r := record.Empty()
+		r.End = time.Minute
+		r.Requirements = []record.RequirementResult{{Verdict: record.Verdict{Check: rule.Freshness, Outcome: outcome}}}
+		return r
+	}
+	var printed []string
+	parts := attendResults{flags: &attendFlags{}, reportedUntil: map[string]time.Time{}, lastFailure: map[time.Time]record.Verdict{}}
+	parts.report = func(what string) { printed = append(printed, what) }
+	began := time.Now()
+
+	parts.judge(began, recordWith(record.Failed), false)
+	parts.judge(began, recordWith(record.Passed), true)
+	parts.judge(began.Add(time.Hour), recordWith(record.Passed), true)
+
+	require.Len(t, printed, 1)
+	require.Contains(t, parts.results[0].Cause, "the failure that was printed earlier")
+	require.Equal(t, record.Passed, parts.results[1].Outcome)
+	require.ErrorIs(t, resultsError(decisiveParts(parts.results)), errNotJudged)
+}
+
 func TestAttendWarnsAboutSuspiciousFlags(t *testing.T) {
 	for want, a := range map[string]attendFlags{
 		"":                   {watches: []string{"/a/"}, write: "/a/probe={n}", within: 2 * time.Second},

@@ -87,7 +87,7 @@ func (sess *Session) scanPrefix(ctx context.Context, kv pb.KVClient, prefix stri
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	if sess.state.missed.revision == 0 {
-		sess.state.missed = revisionSample{at: time.Now(), revision: r.Kvs[0].ModRevision}
+		sess.state.missed = missedWrite{found: time.Now(), prefix: prefix, revision: r.Kvs[0].ModRevision}
 	}
 	return false
 }

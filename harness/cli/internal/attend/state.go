@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -34,12 +35,30 @@ type clusterState struct {
 	keys       map[string]entry
 	next       map[string]int64 // by prefix, the first revision not yet seen
 
-	cluster      uint64
-	revision     int64            // the highest revision that any member has reported
-	reads        []revisionSample // recent control reads, each with the revision that it returned
-	loading      bool
-	unknownSince time.Time      // during a reload, the time from which writes may have been missed
-	missed       revisionSample // a revision that a read has seen and no watch has delivered yet; zero if none
+	cluster     uint64
+	revision    int64            // the highest revision that any member has reported
+	reads       []revisionSample // recent control reads, each with the revision that it returned
+	loading     bool             // the keys are being read
+	failedLoads int              // the number of failed attempts to read the keys
+	missed      missedWrite      // zero if the watches have missed nothing
+	compacted   map[string]int64 // by prefix, the revision of a compaction that keeps a watch from resuming
+}
+
+// isLoaded reports whether the keys have been read, and have not been discarded since.
+func (t *clusterState) isLoaded() bool {
+	select {
+	case <-t.loaded:
+		return true
+	default:
+		return false
+	}
+}
+
+// missedWrite is a write that a scan has found, and that no watch had delivered by then.
+type missedWrite struct {
+	found    time.Time
+	prefix   string
+	revision int64
 }
 
 // entry is the state of an existing key. Its value has already been passed through recordedValue.
@@ -57,7 +76,7 @@ type revisionSample struct {
 func newClusterState() clusterState {
 	salt := make([]byte, sha256.Size)
 	_, _ = rand.Read(salt) // never fails
-	return clusterState{salt: salt, loaded: make(chan struct{}), generation: 1}
+	return clusterState{salt: salt, loaded: make(chan struct{}), generation: 1, compacted: map[string]int64{}}
 }
 
 // generation returns a number that changes whenever the watches must restart.
@@ -84,58 +103,108 @@ func (sess *Session) handleHeader(h *pb.ResponseHeader, before revisionSample, c
 	case before.generation != t.generation:
 		return // the read was sent before the state was last invalidated
 	case t.cluster != 0 && h.ClusterId != t.cluster:
-		sess.invalidate(fmt.Sprintf("another cluster answers, with the id %x instead of %x", h.ClusterId, t.cluster))
+		sess.invalidate(fmt.Sprintf("another cluster answers, with the id %x instead of %x", h.ClusterId, t.cluster), sess.syncedUntil)
 	case h.Revision < before.revision:
-		sess.invalidate(fmt.Sprintf("the cluster was restored: its revision fell from %d to %d", before.revision, h.Revision))
-	case t.missed.revision > 0 && time.Since(t.missed.at) > sess.Within:
-		if missed := t.missed.revision; slices.ContainsFunc(sess.prefixes, func(p string) bool { return t.next[p] <= missed }) {
-			sess.invalidate(fmt.Sprintf("no watch has delivered revision %d, which a read has shown", missed))
+		why := fmt.Sprintf("the cluster was restored: its revision fell from %d to %d", before.revision, h.Revision)
+		sess.invalidate(why, sess.syncedUntil)
+	case t.missed.revision > 0 && time.Since(t.missed.found) > sess.Within:
+		if m := t.missed; t.next[m.prefix] <= m.revision {
+			why := fmt.Sprintf("no watch has delivered revision %d, which a read has shown", m.revision)
+			sess.invalidate(why, sess.missedSince(m.prefix))
 		}
-		t.missed = revisionSample{}
+		t.missed = missedWrite{}
 	}
 	t.cluster, t.revision = h.ClusterId, max(t.revision, h.Revision)
 	if t.reads = append(t.reads, revisionSample{at: before.at, revision: h.Revision}); len(t.reads) > 100 {
 		t.reads = t.reads[50:]
 	}
-	select {
-	case <-t.loaded:
-	default:
-		if !t.loading {
-			t.loading = true
-			sess.tasks.Go(func() { sess.load(client) })
-		}
+	switch {
+	case t.loading:
+	case !t.isLoaded():
+		t.loading = true
+		sess.tasks.Go(func() { sess.load(client) })
+	case len(t.compacted) > 0:
+		t.loading = true
+		prefix := slices.Min(slices.Collect(maps.Keys(t.compacted)))
+		revision := t.compacted[prefix]
+		sess.tasks.Go(func() { sess.skipCompacted(client, prefix, revision, before.generation) })
 	}
 }
 
-// invalidate discards the known state, so that the keys are read again, and reports why to the user. The caller holds sess.mu.
-func (sess *Session) invalidate(why string) {
+// invalidate discards the known state, so that the keys are read again, and reports why to the user. Writes may have been missed from the
+// session's time since on. The caller holds sess.mu.
+func (sess *Session) invalidate(why string, since time.Duration) {
 	t := &sess.state
-	select {
-	case <-t.loaded:
-		t.loaded, t.unknownSince = make(chan struct{}), time.Now()
-		for _, next := range t.next {
-			if at := sess.earliestCommit(next); at.Before(t.unknownSince) {
-				t.unknownSince = at
-			}
-		}
-	default: // a reload is already pending
+	if t.isLoaded() {
+		t.loaded = make(chan struct{})
 	}
+	sess.syncedUntil = min(sess.syncedUntil, since)
 	t.generation++
-	t.cluster, t.revision, t.reads, t.missed = 0, 0, nil, revisionSample{}
+	t.cluster, t.revision, t.reads, t.missed = 0, 0, nil, missedWrite{}
+	clear(t.compacted)
 	sess.report(why)
 }
 
-// pageSize is how many keys one request reads.
-const pageSize = 1000
+// missedSince returns the earliest time of a write that the watches of a prefix have missed. The last event of a quiet prefix may be an
+// hour old, but a scan would have revealed a write that was missed so long ago. The caller holds sess.mu.
+func (sess *Session) missedSince(prefix string) time.Duration {
+	if at := sess.earliestCommit(sess.state.next[prefix]); !at.IsZero() {
+		return sess.Now() - time.Since(at)
+	}
+	return sess.syncedUntil - scanInterval - sess.Within
+}
+
+// skipCompacted lets the watches of a prefix resume after a compaction, if the prefix had the known keys at the compacted revision.
+// Otherwise updates were lost, and it invalidates the state.
+//
+// A watch resumes after its last event, so the watch of a quiet prefix meets a compaction whenever a member restarts. If that always
+// invalidated the state, the programs would go unchecked during that very fault.
+func (sess *Session) skipCompacted(client *clientv3.Client, prefix string, revision int64, generation int) {
+	held, _, err := sess.readKeys(client, []string{prefix}, revision)
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	t := &sess.state
+	t.loading = false
+	delete(t.compacted, prefix) // a watch that still cannot resume adds the prefix again
+	if err != nil || generation != t.generation || t.next[prefix] > revision {
+		return
+	}
+
+	// The comparison cannot reveal a key that came and went while no member answered.
+	for i := 1; i < len(t.reads); i++ {
+		if from, to := t.reads[i-1].at, t.reads[i].at; to.Sub(from) > maxSilence {
+			sess.eachWindow(func(w *window) { w.recordUnknown(from, time.Until(to)) })
+		}
+	}
+
+	known := maps.Clone(t.keys)
+	maps.DeleteFunc(known, func(key string, _ entry) bool { return !strings.HasPrefix(key, prefix) })
+	if !maps.Equal(known, held) {
+		sess.invalidate(fmt.Sprintf("updates under %s were compacted before they were received", prefix), sess.missedSince(prefix))
+		return
+	}
+	t.next[prefix] = revision + 1
+}
+
+const (
+	// pageSize is how many keys one request reads.
+	pageSize = 1000
+	// maxFailedLoads is how many attempts to read the keys may fail before a session that is starting gives up.
+	maxFailedLoads = 3
+)
 
 // load reads all keys below the prefixes, at one revision.
 func (sess *Session) load(client *clientv3.Client) {
-	held, revision, err := sess.readKeys(client)
+	held, revision, err := sess.readKeys(client, sess.prefixes, 0)
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	t := &sess.state
 	if t.loading = false; err != nil {
 		sess.tasks.Go(func() { sess.handleError("the keys", err) })
+		t.failedLoads++
+		if isStarting := t.keys == nil; isStarting && t.failedLoads >= maxFailedLoads {
+			sess.fail(sess.loadError(fmt.Errorf("%w; watch a narrower prefix, or run attend closer to the cluster", err)))
+		}
 		return // the next successful control read tries again
 	}
 	t.keys, t.next = held, map[string]int64{}
@@ -146,14 +215,19 @@ func (sess *Session) load(client *clientv3.Client) {
 	close(t.loaded)
 }
 
-func (sess *Session) readKeys(client *clientv3.Client) (held map[string]entry, revision int64, err error) {
-	held = map[string]entry{}
-	ctx, cancel := context.WithTimeout(client.Ctx(), startTimeout)
-	defer cancel()
-	for _, prefix := range sess.prefixes {
+func (sess *Session) loadError(why error) error {
+	return fmt.Errorf("could not read the keys under %s: %w", strings.Join(sess.prefixes, " and "), why)
+}
+
+// readKeys returns the keys below prefixes at a revision, and that revision. Zero stands for the current revision.
+func (sess *Session) readKeys(client *clientv3.Client, prefixes []string, revision int64) (map[string]entry, int64, error) {
+	held := map[string]entry{}
+	for _, prefix := range prefixes {
 		for from, more := prefix, true; more; {
 			end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
+			ctx, cancel := context.WithTimeout(client.Ctx(), startTimeout)
 			resp, err := client.Get(ctx, from, end, clientv3.WithLimit(pageSize), clientv3.WithRev(revision))
+			cancel()
 			if err != nil {
 				return nil, 0, err
 			}
@@ -194,13 +268,11 @@ func (sess *Session) handleWatch(member, prefix string, resp clientv3.WatchRespo
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	t := &sess.state
-	select {
-	case <-t.loaded:
-	default:
+	if !t.isLoaded() {
 		return
 	}
 	if resp.CompactRevision > t.next[prefix] {
-		sess.invalidate(fmt.Sprintf("updates under %s were compacted before they were received", prefix))
+		t.compacted[prefix] = resp.CompactRevision
 		return
 	}
 	var commits []record.Commit // the updates of one transaction
