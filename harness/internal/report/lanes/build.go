@@ -108,8 +108,8 @@ func clusterOf(r *report.Record, c report.Cluster, end float64) clusterLanes {
 	cl.quiet = len(cl.faults) == 0 && len(cl.violations) == 0
 	for _, m := range managers {
 		lanes := cl.lanesFor(m, end)
-		// If the run recorded no commits, the staleness of a controller's cache is unknown, so draw no curve.
-		if r.Replicas && len(r.Commits) == 0 {
+		// If the run recorded no commits, the staleness of the view is unknown, so draw no curve.
+		if len(r.Commits) == 0 {
 			lanes.curve = nil
 		}
 		lanes.name, lanes.viewless = managerName(r, m.Number), r.Viewless

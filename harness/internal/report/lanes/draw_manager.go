@@ -208,15 +208,16 @@ func staleAt(dots []dot, at float64) float64 {
 
 // shortTime formats milliseconds compactly, such as "250ms", "1.5s" or "2m05s".
 func shortTime(ms float64) string {
+	seconds := int(math.Round(ms / 1000))
 	switch {
 	case ms < 1000:
 		return fmt.Sprintf("%.0fms", ms)
 	case ms < 60_000:
 		return strings.TrimSuffix(strings.TrimSuffix(fmt.Sprintf("%.2f", ms/1000), "0"), ".0") + "s"
-	case ms < 3_600_000:
-		return fmt.Sprintf("%.0fm%02.0fs", math.Floor(ms/60_000), math.Mod(ms, 60_000)/1000)
+	case seconds < 3600:
+		return fmt.Sprintf("%dm%02ds", seconds/60, seconds%60)
 	}
-	return fmt.Sprintf("%.0fh%02.0fm", math.Floor(ms/3_600_000), math.Floor(math.Mod(ms, 3_600_000)/60_000))
+	return fmt.Sprintf("%dh%02dm", seconds/3600, seconds%3600/60)
 }
 
 func precise(n float64) string { return fmt.Sprintf("%.6g", n) }

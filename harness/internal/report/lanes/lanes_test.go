@@ -247,3 +247,21 @@ func TestFailureLabelHasItsOwnRow(t *testing.T) {
 	require.GreaterOrEqual(t, label, faults+lineHeight, "below the names of the faults")
 	require.Less(t, label, firstLane)
 }
+
+func TestViewThatNeverCaughtUpHasItsFullAge(t *testing.T) {
+	run := sample.HungLeader()
+	for i := range run.Record.Staleness {
+		run.Record.Staleness[i].Points = [][2]float64{{1000, 0}, {43_000, 42_000}}
+	}
+	require.Contains(t, lanes.Words(run), "beta: the view was at most 42s old.")
+}
+
+func TestSentenceClaimsNothingAboutUnreadData(t *testing.T) {
+	run := sample.Recovers()
+	run.Record.Commits = nil
+	require.Equal(t, "All is well: no check failed.", lanes.Sentence(run))
+	require.NotContains(t, strings.Join(lanes.Words(run), "\n"), "the view was")
+
+	run.Outcome = ""
+	require.Equal(t, "So far nothing that the program follows has been updated.", lanes.Sentence(run))
+}

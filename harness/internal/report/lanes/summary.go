@@ -78,8 +78,10 @@ func impact(run report.Run) (sentence string, passed bool) {
 		}
 	}
 	switch {
-	case !known && run.Outcome == "" && s.lockSummary() == "":
+	case !known && run.Outcome == "" && s.lockSummary() == "" && len(run.Record.Staleness) == 0:
 		return "No program has joined yet.", false
+	case !known && run.Outcome == "":
+		return "So far nothing that the program follows has been updated.", false
 	case run.Outcome == "": // the run is live, and has no verdict yet
 		return "So far the program's data has been at most " + longTime(worst) + " old.", false
 	case run.Record != nil && len(run.Record.Commits) == 0 && run.Record.Replicas:
@@ -89,6 +91,8 @@ func impact(run report.Run) (sentence string, passed bool) {
 		return s.lockSummary() + ".", true
 	case worst < 1000 && s.probeSummary() != "":
 		return s.probeSummary(), true
+	case !known:
+		return "no check failed.", true
 	case worst < 1000:
 		return "the program's data was never more than a second old.", true
 	}
@@ -177,14 +181,15 @@ func longTime(ms float64) string {
 	return number(n) + " " + unit
 }
 
-// settled returns the staleness curve from the time at which the view first caught up, which leaves out the manager's startup.
+// settled returns the staleness curve from the time at which the view first caught up, which leaves out the manager's startup. If the
+// view never caught up, it returns the whole curve.
 func (m managerLanes) settled() []dot {
 	for i, d := range m.curve {
 		if d.stale == 0 && i > 0 {
 			return m.curve[i:]
 		}
 	}
-	return nil
+	return m.curve
 }
 
 func spanText(s span) string { return "from " + timeText(s.from) + " to " + timeText(s.to) }

@@ -26,3 +26,11 @@ func TestEachCheckHasASentence(t *testing.T) {
 		}
 	}
 }
+
+func TestShortTimeCarriesRoundedUnits(t *testing.T) {
+	for ms, want := range map[float64]string{
+		250: "250ms", 1500: "1.5s", 125_000: "2m05s", 119_700: "2m00s", 3_599_700: "1h00m", 7_199_000: "1h59m",
+	} {
+		require.Equal(t, want, shortTime(ms))
+	}
+}
