@@ -201,7 +201,9 @@ type document struct {
 	XMLName xml.Name `xml:"testsuites"`
 	Name    string   `xml:"name,attr"`
 	counts
-	Suites []*suite `xml:"testsuite"`
+	// Skipped stays zero, and hides the count of that name, because the schema of Jenkins's xUnit plugin forbids it on this element.
+	Skipped int      `xml:"skipped,attr,omitempty"`
+	Suites  []*suite `xml:"testsuite"`
 }
 
 type suite struct {

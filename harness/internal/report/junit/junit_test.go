@@ -23,8 +23,8 @@ import (
 var schema = map[string]struct{ attributes, required, children []string }{
 	"": {children: []string{"testsuites"}},
 	"testsuites": {
-		// Jenkins's schema lacks the attribute "skipped" on this element, but GitLab and other tools write and read it.
-		attributes: []string{"name", "time", "tests", "failures", "disabled", "errors", "skipped"},
+		// Jenkins's schema lacks the attribute "skipped" on this element.
+		attributes: []string{"name", "time", "tests", "failures", "disabled", "errors"},
 		children:   []string{"testsuite"},
 	},
 	"testsuite": {
@@ -124,7 +124,7 @@ func runs() []report.Run {
 
 func TestJUnitSuitePerManagerCasePerRun(t *testing.T) {
 	require.Equal(t, `<?xml version="1.0" encoding="UTF-8"?>
-<testsuites name="stormwatch" tests="5" failures="2" errors="1" skipped="1" time="5.704">
+<testsuites name="stormwatch" tests="5" failures="2" errors="1" time="5.704">
   <testsuite name="mine on virtual" tests="4" failures="2" errors="0" skipped="1" time="4.469">
     <testcase classname="stormwatch.virtual.mine" name="hung-leader, seed 3" time="1.235"></testcase>
     <testcase classname="stormwatch.virtual.mine" name="hung-leader, seed 4" time="1.000">
