@@ -126,18 +126,37 @@ func withParagraph(write func(markdown io.Writer), text string) func(io.Writer) 
 	}
 }
 
+// maxJobSummary is how large the job summary of a step may grow, apart from a last sentence. GitHub discards a summary of over 1 MiB.
+const maxJobSummary = 1<<20 - 200
+
 // appendJobSummary appends write's output to the job summary. A write error causes a warning, and does not change the verdict.
 func appendJobSummary(cmd *cobra.Command, write func(markdown io.Writer)) {
 	name := os.Getenv("GITHUB_STEP_SUMMARY")
 	if !onGitHub() || name == "" {
 		return
 	}
+	var markdown strings.Builder
+	write(terminal.TextWriter{To: &markdown})
+	text := markdown.String() + "\n" // so that the next command starts a new paragraph
+
+	room := maxJobSummary
+	if info, err := os.Stat(name); err == nil {
+		room -= int(info.Size())
+	}
+	if room < 0 {
+		return
+	}
+	if len(text) > room {
+		const notice = "\nThe summary is cut off here, because GitHub limits its size. The log has all results.\n"
+		wholeLines := text[:strings.LastIndexByte(text[:room], '\n')+1]
+		text = wholeLines + notice
+		text += strings.Repeat("\n", max(0, room+1-len(text))) // fill the file, so that nothing follows the notice
+	}
+
 	file, err := os.OpenFile(name, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
 	if err == nil {
-		to := &terminal.StickyWriter{To: file}
-		write(terminal.TextWriter{To: to})
-		fmt.Fprintln(to) // so that the next command starts a new paragraph
-		err = errors.Join(to.Err, file.Close())
+		_, err = file.WriteString(text)
+		err = errors.Join(err, file.Close())
 	}
 	if err != nil {
 		message := escapeMessage(format.Text(err.Error()))

@@ -2,12 +2,14 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/stormwatch/stormwatch/harness"
@@ -131,4 +133,17 @@ func TestUnwritableJobSummaryOnlyWarns(t *testing.T) {
 	c := call(t.Context(), "run", "calm")
 	require.Equal(t, exitPassed, c.code)
 	require.Regexp(t, `(?m)^::warning title=no job summary::GITHUB_STEP_SUMMARY: open .*no such file`, c.stderr)
+}
+
+func TestJobSummaryIsCutOffAtGitHubsLimit(t *testing.T) {
+	summary := fakeGitHubActions(t)
+	const row = "| a row |\n"
+	for range 3 {
+		appendJobSummary(&cobra.Command{}, func(markdown io.Writer) { fmt.Fprint(markdown, strings.Repeat(row, 60_000)) })
+	}
+	text, err := os.ReadFile(summary)
+	require.NoError(t, err)
+	require.InDelta(t, 1<<20-500, len(text), 500)
+	require.True(t, strings.HasPrefix(string(text), "of another step\n"+row))
+	require.Equal(t, 1, strings.Count(string(text), row+"\nThe summary is cut off"))
 }
