@@ -79,12 +79,30 @@ func contentHash(raw json.RawMessage, o object) uint64 {
 	_ = json.Unmarshal(raw, &fields) // cannot fail, since o was decoded from raw
 	delete(fields, "metadata")
 	delete(fields, "status")
+	if spec, ok := fields["spec"].(map[string]any); ok && o.Kind == "Service" {
+		removeAllocated(spec)
+	}
 	return o.hash(fields)
 }
 
+// removeAllocated removes the addresses and ports that the API server allocates from the spec of a Service. Otherwise no two Services would
+// be identical.
+func removeAllocated(spec map[string]any) {
+	if isHeadless := spec["clusterIP"] == "None"; !isHeadless {
+		delete(spec, "clusterIP")
+		delete(spec, "clusterIPs")
+	}
+	delete(spec, "healthCheckNodePort")
+	ports, _ := spec["ports"].([]any)
+	for _, port := range ports {
+		fields, _ := port.(map[string]any)
+		delete(fields, "nodePort")
+	}
+}
+
 // word matches a short identifier such as a phase, or the type or reason of a condition. Free text is ignored, since it differs between
-// objects and may quote a secret.
-var word = regexp.MustCompile(`^[A-Za-z][A-Za-z_./-]{0,79}$`)
+// objects and may quote a secret. The identifier may contain a few short numbers, as in S3Error or HTTP503Error, but not an ID or a time.
+var word = regexp.MustCompile(`^[A-Za-z][A-Za-z_./-]{0,79}([0-9]{1,3}[A-Za-z_./-]{1,79}){0,2}[0-9]?$`)
 
 // statusText returns the value of [audit.Write.Status] for an object.
 func statusText(raw json.RawMessage) string {

@@ -59,3 +59,26 @@ func TestRemovalOfLastFinalizerIsAChange(t *testing.T) {
 		require.Equal(t, test.removes, d.Finalizers == "", test.request)
 	}
 }
+
+func TestStatusWordsMayHaveShortNumbers(t *testing.T) {
+	for reason, isKept := range map[string]bool{
+		"S3Error": true, "HTTP503Error": true, "EC2ToS3Failed": true, "NoIPv6": true, "job-20270105": false, "a1b2c3d4": false,
+	} {
+		text := statusText(fmt.Appendf(nil, `{"status":{"conditions":[{"type":"Ready","status":"False","reason":%q}]}}`, reason))
+		require.Equal(t, isKept, text == "not Ready ("+reason+")", reason)
+	}
+}
+
+func TestServicesAreComparedWithoutAllocatedAddresses(t *testing.T) {
+	content := func(kind, ip string, port, nodePort int) uint64 {
+		var d audit.Write
+		describe(&d, fmt.Appendf(nil, `{"kind":%q,"metadata":{"name":"shop-x","uid":"uid"},"spec":{"clusterIP":%[2]q,"clusterIPs":[%[2]q],`+
+			`"ports":[{"port":%[3]d,"nodePort":%[4]d}],"healthCheckNodePort":%[4]d}}`, kind, ip, port, nodePort))
+		return d.Content
+	}
+	first := content("Service", "10.0.0.1", 80, 30001)
+	require.Equal(t, first, content("Service", "10.0.0.2", 80, 30002))
+	require.NotEqual(t, first, content("Service", "10.0.0.1", 443, 30001))
+	require.NotEqual(t, first, content("Service", "None", 80, 30001), "a headless Service is not a copy of an ordinary one")
+	require.NotEqual(t, content("Gateway", "10.0.0.1", 80, 30001), content("Gateway", "10.0.0.2", 80, 30001))
+}

@@ -11,7 +11,7 @@ import (
 )
 
 // Proxy sits between a controller and its API server, so that faults can affect individual writes and watches. It forwards all other
-// requests unchanged, using the same HTTP version as the controller.
+// requests, using the same HTTP version as the controller.
 type Proxy struct {
 	address      string
 	stop         func()

@@ -200,3 +200,20 @@ func TestDeleteHitsOnlyTheSameObjectWithOneOwner(t *testing.T) {
 	require.NoError(t, s.Delete(t.Context(), audit.Write{Resource: "pods", Name: "ns/a", UID: "1"}))
 	require.Equal(t, podsPath+`/a {"propagationPolicy":"Background","preconditions":{"uid":"1"}}`, <-deleted)
 }
+
+func TestServerSideApplyArrivesAsJSON(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, http2 bool) {
+		p := newProxied(t, http2, func(w http.ResponseWriter, r *http.Request) {
+			body, _ := io.ReadAll(r.Body)
+			_, _ = w.Write(body)
+		})
+		patch := func(contentType, body string) string {
+			return p.text("PATCH", podsPath+"/a", body, "Content-Type", contentType)
+		}
+		const apply = "application/apply-patch+yaml"
+		require.Equal(t, `200 {"spec":{"priority":1}}`, patch(apply, "spec:\n  priority: 1\n"))
+		require.Equal(t, `200 {"b": 1.0, "a": 2}`, patch(apply, `{"b": 1.0, "a": 2}`), "JSON stays as it is")
+		require.Equal(t, "200 a: [", patch(apply, "a: ["), "the server rejects invalid YAML itself")
+		require.Equal(t, "200 a: b", patch("application/merge-patch+json", "a: b"))
+	})
+}

@@ -1,18 +1,23 @@
 package apiserver
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"io"
 	"log"
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"strings"
 	"time"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/proxy"
 )
@@ -53,8 +58,26 @@ func forwardTo(upstream string, transport http.RoundTripper) http.Handler {
 		Transport: transport, FlushInterval: -1, ErrorLog: silent, ErrorHandler: abort,
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme, r.Out.URL.Host, r.Out.URL.RawQuery = "https", upstream, r.In.URL.RawQuery
+			convertApplyToJSON(r.Out)
 		},
 	}
+}
+
+// convertApplyToJSON converts the YAML body of a server-side apply to JSON, as the API server itself would. The server cannot encode a YAML
+// body in its audit log, and then logs nothing about the write (kubernetes/kubernetes #110671).
+func convertApplyToJSON(r *http.Request) {
+	if r.Body == nil || !strings.HasPrefix(r.Header.Get("Content-Type"), "application/apply-patch+yaml") {
+		return
+	}
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return // forwarding the broken body fails too
+	}
+	if converted, err := yaml.YAMLToJSON(body); err == nil && !json.Valid(body) {
+		body = converted
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	r.ContentLength = int64(len(body))
 }
 
 // abort handles a request that the API server did not answer. It closes the client's connection instead of sending a 502, so that the
