@@ -26,9 +26,10 @@ import (
 type EndState struct{}
 
 // judge judges all replicas together. It returns a verdict for each kind of damage that it found or could not look for, with the failures
-// first. Each kind of parent object gets a separate verdict.
+// first. Each kind of parent object gets a separate verdict. If an object looks damaged but a correct controller could have left it so, the
+// verdict is "not judged".
 func (o EndState) judge(m *manager) []record.Verdict {
-	var failures, skips []record.Verdict
+	var failures, doubts, skips []record.Verdict
 	var checked []string
 	set := objects.Of(m.Record)
 	for _, search := range []struct {
@@ -56,9 +57,8 @@ func (o EndState) judge(m *manager) []record.Verdict {
 				failures = append(failures, worstVerdict(o, m, wrong[kind]))
 			}
 		case len(harm) > 0:
-			v := skipped(o, fmt.Sprintf("%s, since %s", search.what, harm[0].Text))
-			v.Finding, v.Rule = search.finding, rule.Doubt
-			skips = append(skips, v)
+			why := fmt.Sprintf("there may be %s: %s (docs/kubernetes.md#doubtful-objects)", search.what, harm[0].Text)
+			doubts = append(doubts, record.Verdict{Check: o.Name(), Outcome: record.NotJudged, Finding: search.finding, Evidence: why})
 		case unchecked != "":
 			v := skipped(o, fmt.Sprintf("%s, since %s", search.what, unchecked))
 			v.Finding = search.finding
@@ -67,10 +67,10 @@ func (o EndState) judge(m *manager) []record.Verdict {
 			checked = append(checked, "no "+search.what)
 		}
 	}
-	if len(failures) == 0 && len(checked) > 0 {
+	if len(failures)+len(doubts) == 0 && len(checked) > 0 {
 		return append([]record.Verdict{passed(o, "%s", strings.Join(checked, ", "))}, skips...)
 	}
-	return append(failures, skips...)
+	return slices.Concat(failures, doubts, skips)
 }
 
 // revertingWrites returns the writes with which a former leader undid a write of the new leader. Such a write counts even if the former

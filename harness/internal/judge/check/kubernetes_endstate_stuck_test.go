@@ -69,39 +69,39 @@ func TestParentsMustNotFailForGood(t *testing.T) {
 		"fails even if the fault leaves most parents Failed":       {ready, events{all(victims...), failed, end}, fail, "Database x"},
 		"passes if every parent ends Ready":                        {ready, nil, pass, ""},
 		"passes if the failed parent becomes Ready a minute later": {ready, events{failed, setStatus(81, "x", "phase Ready")}, pass, ""},
-		"is not tested if the failed parent recovers only after the harness annotates it": {
-			ready, events{failed, end, setStatus(151.5, "x", "phase Ready")}, skip, "recovered only after an annotation",
+		"is not judged if the failed parent recovers only after the harness annotates it": {
+			ready, events{failed, end, setStatus(151.5, "x", "phase Ready")}, doubt, "recovered only after an annotation",
 		},
-		"is not tested if the run ends while the controller may still retry": {
-			ready, events{failed, listedAt(80)}, skip, "may still retry",
+		"is not judged if the run ends while the controller may still retry": {
+			ready, events{failed, listedAt(80)}, doubt, "may still retry",
 		},
-		"is not tested if the harness never annotated the failed parent": {ready, events{failed}, skip, "no annotation"},
-		"is not tested if another parent was also Failed for a while without a fault": {
-			ready, events{failed, setStatus(30, "a", "phase Failed"), setStatus(33, "a", "phase Ready"), end}, skip, "for a while",
+		"is not judged if the harness never annotated the failed parent": {ready, events{failed}, doubt, "no annotation"},
+		"is not judged if another parent was also Failed for a while without a fault": {
+			ready, events{failed, setStatus(30, "a", "phase Failed"), setStatus(33, "a", "phase Ready"), end}, doubt, "for a while",
 		},
-		"is not tested if only younger parents are Ready": {
-			readyParents("phase Ready", 30, 31, 32, 33, 34), events{failed, end}, skip, "older and a younger",
+		"is not judged if only younger parents are Ready": {
+			readyParents("phase Ready", 30, 31, 32, 33, 34), events{failed, end}, doubt, "older and a younger",
 		},
-		"is not tested if only older parents are Ready, as when a quota is used up": {
-			readyParents("phase Ready", 1, 3, 5, 7, 9), events{failed, end}, skip, "older and a younger",
+		"is not judged if only older parents are Ready, as when a quota is used up": {
+			readyParents("phase Ready", 1, 3, 5, 7, 9), events{failed, end}, doubt, "older and a younger",
 		},
-		"is not tested if the parent failed at once, since the controller may have rejected it": {
-			ready, events{parent(19, "x", 1), setStatus(21, "x", "phase Failed"), end}, skip, "may have rejected",
+		"is not judged if the parent failed at once, since the controller may have rejected it": {
+			ready, events{parent(19, "x", 1), setStatus(21, "x", "phase Failed"), end}, doubt, "may have rejected",
 		},
-		"is not tested if the parent ends Completed instead of Ready": {
-			ready, events{accepted, setStatus(21, "x", "phase Completed"), end}, skip, "need not be a failure",
+		"is not judged if the parent ends Completed instead of Ready": {
+			ready, events{accepted, setStatus(21, "x", "phase Completed"), end}, doubt, "need not be a failure",
 		},
-		"is not tested if the parent stays Pending, as the others were at first": {
-			ready, events{accepted, end}, skip, "others have had that status",
+		"is not judged if the parent stays Pending, as the others were at first": {
+			ready, events{accepted, end}, doubt, "others have had that status",
 		},
-		"is not tested if only the failed parent's Pod has failed": {
-			ready, events{failed, kubelet("abcd", "Ready"), kubelet("x", "phase Failed"), end}, skip, "differently",
+		"is not judged if only the failed parent's Pod has failed": {
+			ready, events{failed, kubelet("abcd", "Ready"), kubelet("x", "phase Failed"), end}, doubt, "differently",
 		},
-		"is not tested if the Pods of all parents have failed": {
-			ready, events{failed, kubelet("abcdefx", "phase Failed"), end}, skip, "differently",
+		"is not judged if the Pods of all parents have failed": {
+			ready, events{failed, kubelet("abcdefx", "phase Failed"), end}, doubt, "differently",
 		},
-		"is not tested if the failed parent's Pod never got a status while other Pods are Ready": {
-			ready, events{failed, kubelet("abcde", "Ready"), end}, skip, "differently",
+		"is not judged if the failed parent's Pod never got a status while other Pods are Ready": {
+			ready, events{failed, kubelet("abcde", "Ready"), end}, doubt, "differently",
 		},
 		"fails if the failed parent's Pod is Ready like the other Pods": {
 			ready, events{failed, kubelet("abcdx", "Ready"), end}, fail, "Database x",
@@ -150,17 +150,17 @@ func TestFinalizersMustNotBeForgotten(t *testing.T) {
 		},
 		"passes if the finalizer is removed soon after the fault":                           {kept, events{released(40, "a")}, pass, ""},
 		"passes if the object is gone at the end although no write of its removal was seen": {kept, events{listedAt(150, "a")}, pass, ""},
-		"is not tested if the finalizer stays even after the annotation": {
-			kept, events{prompt, listedAt(150), annotated("a", "f")}, skip, "may wait on purpose",
+		"is not judged if the finalizer stays even after the annotation": {
+			kept, events{prompt, listedAt(150), annotated("a", "f")}, doubt, "may wait on purpose",
 		},
 		"passes if the finalizer outlasts the annotation and is removed later": {
 			kept, events{prompt, listedAt(150), annotated("a", "f"), released(158, "a")}, pass, "",
 		},
-		"is not tested if an object that is deleted later keeps its finalizer too": {
-			kept, events{goes, deleting(153, "b")}, skip, "others wait too",
+		"is not judged if an object that is deleted later keeps its finalizer too": {
+			kept, events{goes, deleting(153, "b")}, doubt, "others wait too",
 		},
-		"is not tested if another object kept its finalizer for 14 s without a fault": {
-			kept, events{prompt, deleting(5, "c"), released(19, "c"), goes}, skip, "others wait too",
+		"is not judged if another object kept its finalizer for 14 s without a fault": {
+			kept, events{prompt, deleting(5, "c"), released(19, "c"), goes}, doubt, "others wait too",
 		},
 		"is not tested if no object was deleted during a fault": {
 			kept[:3], events{deleting(60, "a"), goes}, skip, "deleted during a fault",
@@ -198,10 +198,10 @@ func TestGrowthDelaysOnlyItsOwnResource(t *testing.T) {
 		"fails for a missing child while a parent of another resource keeps getting children": {
 			unfinishedParent, events{cronLike("Schedule")}, fail, "Database b",
 		},
-		"is not tested while a parent of the same resource keeps getting children": {
-			unfinishedParent, events{cronLike("Database")}, skip, "backlog",
+		"is not judged while a parent of the same resource keeps getting children": {
+			unfinishedParent, events{cronLike("Database")}, doubt, "backlog",
 		},
-		"is not tested while the controller works off a backlog of another resource": {unfinishedParent, events{queued}, skip, "backlog"},
+		"is not judged while the controller works off a backlog of another resource": {unfinishedParent, events{queued}, doubt, "backlog"},
 	})
 
 	ready := all(readyParents("phase Ready", 1, 3, 5, 35, 37, 39)...)

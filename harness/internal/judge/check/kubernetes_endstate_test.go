@@ -103,7 +103,7 @@ func checkEndState(t *testing.T, finding string, cases map[string]endStateCase) 
 	}
 }
 
-const pass, fail, skip = record.Passed, record.Failed, record.Skipped
+const pass, fail, skip, doubt = record.Passed, record.Failed, record.Skipped, record.NotJudged
 
 func TestDuplicatesAreComparedBySpec(t *testing.T) {
 	type events = []event
@@ -256,11 +256,11 @@ func TestDuplicatesSpareScalingAndDemand(t *testing.T) {
 			events{objectWrite(23, audit.Changed, "b", audit.Write{Resource: "Database", Partial: true}), child(25, "b2")},
 			fail, "b2",
 		},
-		"is not tested if the second child comes long after the fault, since demand may have risen": {
-			twins, events{child(40, "b2")}, skip, "adds some without a fault too",
+		"is not judged if the second child comes long after the fault, since demand may have risen": {
+			twins, events{child(40, "b2")}, doubt, "adds some without a fault too",
 		},
-		"is not tested if a parent that is created long after the fault also gets two children": {
-			twins, events{child(25, "b2"), parent(60, "c", 1), child(61, "c1"), child(61, "c2")}, skip, "too",
+		"is not judged if a parent that is created long after the fault also gets two children": {
+			twins, events{child(25, "b2"), parent(60, "c", 1), child(61, "c1"), child(61, "c2")}, doubt, "too",
 		},
 		"fails if a replica creates the second child just after it becomes the leader": {
 			twins, events{leads(39, 160), child(40, "b2")}, fail, "created b2",
@@ -282,18 +282,18 @@ func TestDuplicatesAreComparedWithMostParents(t *testing.T) {
 		"fails if the controller creates a second child and deletes it half a second later": {
 			history, events{child(61.5, "x2"), deletes(62, "x2")}, fail, "most older parents with its spec got 1",
 		},
-		"is not tested if too few older parents exist to compare with": {
-			history[5:], events{child(61.5, "x2"), deletes(62, "x2")}, skip, "adds some without a fault",
+		"is not judged if too few older parents exist to compare with": {
+			history[5:], events{child(61.5, "x2"), deletes(62, "x2")}, doubt, "adds some without a fault",
 		},
-		"is not tested if the second child is kept": {history, events{child(61.5, "x2")}, skip, "it may have needed them"},
-		"is not tested if the second child is deleted only after 13 s": {
-			history, events{child(61.5, "x2"), deletes(75, "x2")}, skip, "it may have needed them",
+		"is not judged if the second child is kept": {history, events{child(61.5, "x2")}, doubt, "it may have needed them"},
+		"is not judged if the second child is deleted only after 13 s": {
+			history, events{child(61.5, "x2"), deletes(75, "x2")}, doubt, "it may have needed them",
 		},
-		"is not tested if both children are deleted soon afterwards": {
-			history, events{child(61.5, "x2"), deletes(62, "x1"), deletes(63, "x2")}, skip, "may have needed",
+		"is not judged if both children are deleted soon afterwards": {
+			history, events{child(61.5, "x2"), deletes(62, "x1"), deletes(63, "x2")}, doubt, "may have needed",
 		},
-		"is not tested if the controller creates a second child and deletes the first": {
-			history, events{child(80, "x2"), deletes(81, "x1")}, skip, "it may have needed them",
+		"is not judged if the controller creates a second child and deletes the first": {
+			history, events{child(80, "x2"), deletes(81, "x1")}, doubt, "it may have needed them",
 		},
 		"passes if the second child replaces one that another client has changed": {
 			history,
@@ -347,8 +347,8 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		"passes if the final listing lacks the parent although its deletion was not seen": {
 			unfinishedParent, events{listedAt(150, "b")}, pass, "",
 		},
-		"is not tested if the controller is still working off a backlog at the end": {
-			unfinishedParent, events{parent(40, "d", 1), child(140, "d1")}, skip, "its Secret, but the controller had not worked",
+		"is not judged if the controller is still working off a backlog at the end": {
+			unfinishedParent, events{parent(40, "d", 1), child(140, "d1")}, doubt, "its Secret, but the controller had not worked",
 		},
 		"is not tested if the controller has only begun to serve parents with another spec at the end": {
 			unfinishedParent,
@@ -358,8 +358,8 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 		"passes if the only parent without children has a spec that no other parent has": {
 			unfinishedParent, events{secret(21, audit.Created, "b2"), parent(40, "d", 2)}, pass, "",
 		},
-		"is not tested if the run ends while the controller may still retry": {
-			unfinishedParent, events{listedAt(75)}, skip, "may still retry",
+		"is not judged if the run ends while the controller may still retry": {
+			unfinishedParent, events{listedAt(75)}, doubt, "may still retry",
 		},
 		"fails for a missing Secret if the controller's only recent write is a routine status update": {
 			unfinishedParent, events{setStatus(5, "a", ""), setStatus(149, "a", "")}, fail, "had not got",
@@ -368,21 +368,21 @@ func TestParentsGetEveryKindOfChild(t *testing.T) {
 			unfinishedParent, events{secret(21, audit.Created, "b2"), scaled(25, "Secret", "b2")}, pass, "",
 		},
 		"passes if the parent without a Secret was scaled": {unfinishedParent, events{scaled(21, "Database", "b")}, pass, ""},
-		"is not tested if the parent's status says that it has failed": {
-			unfinishedParent, events{setStatus(35, "b", "phase Failed")}, skip, "says that it has failed",
+		"is not judged if the parent's status says that it has failed": {
+			unfinishedParent, events{setStatus(35, "b", "phase Failed")}, doubt, "says that it has failed",
 		},
-		"is not tested if a parent without children has the status Rejected": {
-			childless, events{setStatus(20, "b", "phase Rejected")}, skip, "may have rejected",
+		"is not judged if a parent without children has the status Rejected": {
+			childless, events{setStatus(20, "b", "phase Rejected")}, doubt, "may have rejected",
 		},
 		"fails if a parent without children keeps the status with which other parents began": {
 			childless,
 			events{setStatus(1.5, "a", "phase New"), setStatus(20, "b", "phase New")},
 			fail, "had not got",
 		},
-		"is not tested if the parent's first child has failed": {
+		"is not judged if the parent's first child has failed": {
 			unfinishedParent,
 			events{objectWrite(21, audit.Changed, "b1", audit.Write{Foreign: true, Owner: "b", Status: "phase Failed"})},
-			skip, "treated its children differently",
+			doubt, "treated its children differently",
 		},
 	})
 }

@@ -44,7 +44,7 @@ func (g *group) drain(wait func()) {
 }
 
 // ExtendCheck keeps retrying a failed --check while the controller may still be working through its queue. If the controller is still busy
-// after [objects.DrainTimeout], the check is skipped instead of failed.
+// after [objects.DrainTimeout], the check counts as unfinished, so that the run is not judged.
 func (r *replica) ExtendCheck(
 	result subprocess.CheckResult, await managers.AwaitCheckFunc,
 ) (_ subprocess.CheckResult, skip runstate.SkipError) {
@@ -58,7 +58,10 @@ func (r *replica) ExtendCheck(
 			break
 		}
 		if limit <= rec.End {
-			return result, runstate.SkipError("the controller had not worked off its backlog; the check still failed: " + result.Failure)
+			const why = "the controller was still working off its backlog, so give it less work; the last attempt failed: "
+			result.Failure = why + result.Failure
+			result.Unfinished = true
+			break
 		}
 
 		result, skip = await(min(until, limit))

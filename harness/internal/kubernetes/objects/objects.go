@@ -56,7 +56,7 @@ type Violation struct {
 	Text    string
 	// Kind is that of the object's topmost owner, such as Database. Each kind has its own reconciler, and so its own bugs.
 	Kind string
-	// Doubtful means that a correct controller may have done this too. Text is then a reason, to be printed after "not checked, since".
+	// Doubtful means that a correct controller may have done this too. The run is then not judged, and Text gives the reason.
 	Doubtful bool
 }
 
