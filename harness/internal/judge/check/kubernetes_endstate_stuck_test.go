@@ -153,6 +153,11 @@ func TestFinalizersMustNotBeForgotten(t *testing.T) {
 		"is not judged if the finalizer stays even after the annotation": {
 			kept, events{prompt, listedAt(150), annotated("a", "f")}, doubt, "may wait on purpose",
 		},
+		"passes if a claim keeps only a finalizer that kube-controller-manager would remove": {
+			kept[:3],
+			events{objectWrite(21, audit.Changed, "claim", audit.Write{Finalizers: "kubernetes.io/pvc-protection", Terminating: true})},
+			pass, "",
+		},
 		"passes if the finalizer outlasts the annotation and is removed later": {
 			kept, events{prompt, listedAt(150), annotated("a", "f"), released(158, "a")}, pass, "",
 		},

@@ -92,7 +92,7 @@ func (s *Set) goesPromptly(resource, finalizer string) bool {
 func (s *Set) lingering() (all []suspect) {
 	for _, o := range s.all {
 		if s.isKept(o) && s.mayBeHit(o) && slices.ContainsFunc(o.finalizers, func(name string) bool {
-			return !isCollectorFinalizer(name) && !s.waitsWithoutFault(o.Resource, name)
+			return !isBuiltInFinalizer(name) && !s.waitsWithoutFault(o.Resource, name)
 		}) {
 			all = append(all, suspect{o, o.terminating, true})
 		}
@@ -151,7 +151,7 @@ func (s *Set) ForgottenFinalizers() (harm []Violation, unchecked string) {
 					o.Object, name, kept))
 			}
 		}
-		i := slices.IndexFunc(o.finalizers, func(name string) bool { return !isCollectorFinalizer(name) })
+		i := slices.IndexFunc(o.finalizers, func(name string) bool { return !isBuiltInFinalizer(name) })
 		if i >= 0 && s.isKept(o) {
 			harm = append(harm, o.doubt("%s was deleted and still has its finalizer %s, which may wait on purpose",
 				o.Object, o.finalizers[i]))

@@ -1,6 +1,8 @@
 package objects
 
 import (
+	"strings"
+
 	"github.com/stormwatch/stormwatch/harness/internal/kubernetes/audit"
 )
 
@@ -48,8 +50,9 @@ func (g *ownerGraph[T]) Root(object *T) *T {
 	return object
 }
 
-// isCollectorFinalizer reports whether a finalizer belongs to Kubernetes' garbage collector. Most runs have no garbage collector, so such a
-// finalizer is never removed.
-func isCollectorFinalizer(finalizer string) bool {
-	return finalizer == "orphan" || finalizer == "foregroundDeletion"
+// isBuiltInFinalizer reports whether a finalizer belongs to Kubernetes' garbage collector, or protects a built-in object that is in use, as
+// kubernetes.io/pvc-protection does. Most runs have no kube-controller-manager, so such a finalizer is never removed.
+func isBuiltInFinalizer(finalizer string) bool {
+	isProtection := strings.HasPrefix(finalizer, "kubernetes.io/") && strings.HasSuffix(finalizer, "-protection")
+	return finalizer == "orphan" || finalizer == "foregroundDeletion" || isProtection
 }

@@ -24,7 +24,7 @@ func (h *History) noteParent(w *Write) {
 
 	h.parents[path.Base(o.Name)] = o
 	if w.UID != "" {
-		o.hasFinalizer = len(slices.DeleteFunc(strings.Fields(w.Finalizers), isCollectorFinalizer)) > 0
+		o.hasFinalizer = len(slices.DeleteFunc(strings.Fields(w.Finalizers), isBuiltInFinalizer)) > 0
 		h.hasFinalizers = h.hasFinalizers || o.hasFinalizer
 	}
 }
