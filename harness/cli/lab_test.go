@@ -110,6 +110,9 @@ func TestLabFaultHealAndVerdict(t *testing.T) {
 	require.Contains(t, c.stderr, "no such fault is in force")
 	c = call(t.Context(), "heal", injected, "--addr", strings.TrimPrefix(page[1], "http://"))
 	require.Equal(t, callResult{exitPassed, "healed " + injected + "\n", ""}, c)
+	// That fault was healed before the client's next poll. A session passes only if some fault has hit the client.
+	c = call(t.Context(), "fault", "Restart(alpha/leader)", "--addr", page[1])
+	require.Equal(t, exitPassed, c.code, c.stderr)
 
 	end()
 	<-s.done

@@ -72,7 +72,7 @@ func TestReplayComparisonReportsNotJudged(t *testing.T) {
 // An exact replay depends on the memory contents of the run's process. A saved file must therefore give that process the same spec as the
 // typed schedule did, without the file's comments and metadata.
 func TestSpecOmitsScheduleMetadata(t *testing.T) {
-	typed, _, err := readSchedule("try", "cluster alpha 3; 5s for 20s HangDisk(alpha/leader)", nil)
+	typed, _, err := readSchedule("try", "generated; cluster alpha 3; 5s for 20s HangDisk(alpha/leader)", nil)
 	require.NoError(t, err)
 	const saved = "# it hung\nmanager watching\nseed 3\nfails freshness\nwithin 3s\n" + hangAlphaSchedule
 	kept, s, err := readSchedule("replay", scheduleFile(t, saved), nil)

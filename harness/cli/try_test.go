@@ -48,7 +48,8 @@ func TestTryAllowsLeftOutStepsOnlyInGeneratedSchedules(t *testing.T) {
 	const steps = "1s for 3s Kill(alpha/m1); 2s for 1s HangDisk(alpha/m1); 2s for 1s Freeze(alpha/m1)"
 	c := call(t.Context(), "try", steps, "--brief")
 	require.Equal(t, exitNotJudged, c.code, c.stdout)
-	require.Contains(t, c.stdout, "a step was left out: HangDisk(alpha/m1): member alpha/m1 is down; remove that step")
+	require.Contains(t, c.stdout, "not judged: a step was left out: HangDisk(alpha/m1): member alpha/m1 is down")
+	require.Contains(t, c.stdout, "remove that step")
 
 	c = call(t.Context(), "try", steps+"; generated", "--brief")
 	require.Equal(t, exitPassed, c.code, c.stdout)
@@ -73,6 +74,7 @@ func TestTryNeedsOneFaultThatTestsTheClient(t *testing.T) {
 		},
 		"a fault that is short":   {[]string{start + short}, exitNotJudged, "no fault lasted long enough"},
 		"a short fault and limit": {[]string{start + short, "--within", "20s"}, exitPassed, "passed"},
+		"a request that never comes": {[]string{start + "1s LoseResponse(alpha, 1, Put /none)"}, exitNotJudged, "touched nothing"},
 		"a miss beside a hit":     {[]string{start + miss + "5s Restart(alpha/watched)"}, exitPassed, "LoseLease(alpha) touched nothing"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -86,11 +88,11 @@ func TestTryNeedsOneFaultThatTestsTheClient(t *testing.T) {
 func TestTryReportsAFaultThatFailsAlone(t *testing.T) {
 	testutil.SkipIfShort(t)
 	// The second fault moves the watch to a healthy member, and so hides that the client would never have left by itself.
-	const steps = "cluster alpha 3; watch alpha/m1; 1s for 40s WithholdEvents(alpha/m1); 2s for 39s Refuse(alpha/m1)"
+	const steps = "cluster alpha 3; watch alpha/m1; 1s for 40s WithholdEvents(alpha/m1); 2s for 39s Kill(alpha/m1)"
 	c := call(t.Context(), "try", steps, "--manager", "watching", "--brief")
 	require.Equal(t, exitFailed, c.code, c.stdout)
 	require.Regexp(t, `Again: .* try '[^']*WithholdEvents\(alpha/m1\); until 41s'`, c.stdout)
-	require.NotContains(t, c.stdout, "Refuse")
+	require.NotContains(t, c.stdout, "Kill")
 
 	c = call(t.Context(), "replay", steps, "--manager", "watching", "--brief")
 	require.Equal(t, exitPassed, c.code, "replay must rerun nothing: %s", c.stdout)

@@ -57,15 +57,15 @@ func TestListWritesJSON(t *testing.T) {
 	}
 }
 
-// KillManager cannot be applied to a Go manager, so the run counts as skipped and not as passed. If another fault makes the same run fail,
-// the failure still counts.
-func TestImpossibleFaultSkipsRun(t *testing.T) {
+// KillManager cannot be applied to a Go manager, so the run is not judged. If another fault makes the same run fail, the
+// failure still counts.
+func TestImpossibleFaultLeavesRunUnjudged(t *testing.T) {
 	testutil.SkipIfShort(t)
 	const steps = "KillManager(1); 1s for 20s HangDisk(alpha/leader)"
 	got := call(t.Context(), "try", steps, "--brief")
 	require.Contains(t, got.stdout,
-		"skipped schedule: left out: KillManager(1): this fault needs a program that Stormwatch started as a separate process\n")
-	require.Contains(t, got.stdout, "0 passed, 0 failed, 0 not judged, 1 skipped\n")
+		"a step was left out: KillManager(1): this fault needs a program that Stormwatch started as a separate process")
+	require.Equal(t, exitNotJudged, got.code, got.stdout)
 	got = call(t.Context(), "try", steps, "--brief", "--manager", "watching")
 	require.Equal(t, exitFailed, got.code, got.stdout)
 	require.Contains(t, got.stdout, "FAILED: freshness")

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/etcdtest"
 	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
@@ -65,7 +65,7 @@ const watchedKey = "/watched"
 type prober struct {
 	ctx    context.Context
 	t      *testing.T
-	etcd   *etcdtest.Cluster
+	etcd   *bareCluster
 	member *harness.Member
 	value  string // a value that no other execution of a probe writes
 }
@@ -75,7 +75,7 @@ type prober struct {
 var probes = map[string]func(prober) func() error{
 	"connecting": func(p prober) func() error {
 		return func() error {
-			_, err := p.etcd.Client(p.member).MemberList(p.ctx, clientv3.WithSerializable())
+			_, err := p.etcd.client(p.member).MemberList(p.ctx, clientv3.WithSerializable())
 			return err
 		}
 	},
@@ -95,7 +95,7 @@ var probes = map[string]func(prober) func() error{
 	},
 	"the effect of a write": func(p prober) func() error {
 		c, key := p.connect(), "/written/"+p.value
-		committed := p.etcd.DirectClient().Watch(p.ctx, key)
+		committed := p.etcd.direct.Watch(p.ctx, key)
 		return func() error {
 			go func() { _, _ = c.Put(p.ctx, key, "") }()
 			<-committed
@@ -144,7 +144,7 @@ var probeNames = slices.Sorted(maps.Keys(probes))
 
 // connect returns a client that has a connection to the member.
 func (p prober) connect() *clientv3.Client {
-	c := p.etcd.Client(p.member)
+	c := p.etcd.client(p.member)
 	_, err := c.MemberList(p.ctx)
 	require.NoError(p.t, err)
 	return c
@@ -170,9 +170,9 @@ func awaitMatch(responses clientv3.WatchChan, isAwaited func(*clientv3.WatchResp
 func measure(t *testing.T, tls bool, faults ...period) successTimes {
 	var mu sync.Mutex
 	times := successTimes{}
-	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		leader, followers := etcd.Leader(), etcd.Cluster().Followers()
-		ctx, cancel := context.WithCancel(t.Context())
+	runBare(t, tls, func(etcd *bareCluster) {
+		leader, followers := etcd.Leader(), etcd.Followers()
+		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 
 		var steps []func()
@@ -200,9 +200,11 @@ func measure(t *testing.T, tls bool, faults ...period) successTimes {
 			require.NoError(t, err)
 			steps = append(steps, func() {
 				time.Sleep(one.from)
-				heal := etcd.Inject(f)
-				time.Sleep(time.Until(origin.Add(one.to)))
-				heal()
+				heal, err := etcd.world.BeginFault(f)
+				if assert.NoError(t, err) {
+					time.Sleep(time.Until(origin.Add(one.to)))
+					assert.NoError(t, heal())
+				}
 			})
 		}
 
@@ -210,7 +212,8 @@ func measure(t *testing.T, tls bool, faults ...period) successTimes {
 		// a key shortly before the last round of probes.
 		steps = append(steps, func() {
 			time.Sleep(lateStart - time.Second)
-			etcd.Put("/other", "value")
+			_, err := etcd.direct.Put(ctx, "/other", "value")
+			assert.NoError(t, err)
 		})
 
 		origin = time.Now()
@@ -220,6 +223,6 @@ func measure(t *testing.T, tls bool, faults ...period) successTimes {
 			running.Go(step)
 		}
 		running.Wait()
-	}, etcdtest.Options{Seed: *seed, TLS: tls})
+	})
 	return times
 }

@@ -34,7 +34,7 @@ func TestFaultsAloneKeepTheStepsThatTheyNeed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			parse := func(steps string) schedule.Schedule {
-				s, err := schedule.Parse("cluster alpha 3; cluster beta 3; until 1m; " + steps)
+				s, err := schedule.Parse("cluster alpha 3; cluster beta 3; watch alpha/m2; until 1m; " + steps)
 				require.NoError(t, err)
 				return s
 			}

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -91,8 +92,9 @@ func missReason(r *record.Record) string {
 
 	hits := slices.DeleteFunc(slices.Clone(faults), func(f record.Fault) bool { return !hasHit(r, f) })
 	if len(hits) == 0 {
+		why := cmp.Or(noImpactReason(r, faults[0]), "no request of the client matched it")
 		return fmt.Sprintf("%s touched nothing: %s; choose a fault and a member that the client depends on, such as %s/watched",
-			faults[0].Text, noImpactReason(r, faults[0]), faults[0].Scope.Cluster)
+			faults[0].Text, why, faults[0].Scope.Cluster)
 	}
 
 	if slices.ContainsFunc(hits, func(f record.Fault) bool { return shortReason(r, f) == "" }) {
@@ -108,9 +110,7 @@ func sawTraffic(r *record.Record) bool {
 
 // hasHit reports whether a fault met something that a manager was using, directly or by way of the leader.
 func hasHit(r *record.Record, f record.Fault) bool {
-	isMiss := func(result record.RequirementResult) bool {
-		return result.Check == runstate.Impact.String() && strings.HasPrefix(result.Evidence, f.Text+" tested nothing")
-	}
+	isMiss := func(result record.RequirementResult) bool { return result.Missed == f.Text }
 	if slices.ContainsFunc(r.Requirements, isMiss) {
 		return false
 	}

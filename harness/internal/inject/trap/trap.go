@@ -254,7 +254,8 @@ func (t *Trap) recordHit(kind request.Kind, format string, args ...any) {
 // recordUntested records why the fault has tested nothing.
 func (t *Trap) recordUntested(format string, args ...any) {
 	why := fmt.Sprintf(format, args...)
-	t.run().Recorder.AddRequirement(runstate.NewRequirement(runstate.Impact, t.Cluster.Name(), record.Skipped, "%s tested nothing: %s",
-		t.Name, why))
+	miss := runstate.NewRequirement(runstate.Impact, t.Cluster.Name(), record.Skipped, "%s tested nothing: %s", t.Name, why)
+	miss.Missed = t.Name
+	t.run().Recorder.AddRequirement(miss)
 	t.run().Recorder.UpdateTrial(func(r *trial.Record) { r.Untested = why })
 }

@@ -14,6 +14,7 @@ func TestNoWayBackResumeFromZero17(t *testing.T) {
 	var candidate harness.Candidate // REPLACE this with your candidate; the schedule was found with "resume-from-zero"
 
 	s, err := schedule.Parse(`
+generated
 cluster alpha 3 tls
 watch alpha/leader
 5s for 7s HangDisk(alpha/leader)
