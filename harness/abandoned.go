@@ -14,7 +14,9 @@ import (
 // give up such a key, for example when its task is done. So the run fails only if the manager keeps the key in a run without faults.
 func judgeAbandonedKeys(ctx context.Context, e Engine, s Scenario, c Candidate, o Options, r *Result) {
 	isAbandoned := func(v record.Verdict) bool { return v.Finding == rule.OwnKeyAbandoned }
-	if r.Stalled != nil || !slices.ContainsFunc(r.Verdicts, isAbandoned) {
+	// With a rival, the key may belong to whichever instance leads, and a single instance would always keep it.
+	hasRival := r.Record != nil && len(r.Record.Others) > 0
+	if r.Stalled != nil || hasRival || !slices.ContainsFunc(r.Verdicts, isAbandoned) {
 		return
 	}
 	abandoned := abandonedKeys(r.Record)
@@ -27,36 +29,30 @@ func judgeAbandonedKeys(ctx context.Context, e Engine, s Scenario, c Candidate, 
 		w.StartManager()
 		w.Sleep(r.Record.Until(record.Tenure{To: -1}) - r.Record.ManagerReady)
 		for _, c := range w.clusters {
-			kept = append(kept, keyPatterns(w.managers.OwnKeys(c)...)...)
+			for _, key := range w.managers.OwnKeys(c) {
+				kept = append(kept, keyPattern(key))
+			}
 		}
 	}}
 	r.Wall += executeOne(ctx, e, healthy, c, o).Wall
 
-	if slices.ContainsFunc(abandoned, func(key string) bool { return !slices.Contains(kept, key) }) {
-		return
+	r.Record.Scenario.KeptKeys = slices.DeleteFunc(abandoned, func(key string) bool { return !slices.Contains(kept, keyPattern(key)) })
+	if len(r.Record.Scenario.KeptKeys) > 0 {
+		r.judge(r.Record, nil)
 	}
-	r.Record.Scenario.KeepsKeys = true
-	r.judge(r.Record, nil)
 }
 
-// abandonedKeys returns the patterns of the own keys that a manager has cleaned up for good.
-func abandonedKeys(r *record.Record) (patterns []string) {
-	for _, m := range append([]*record.Record{r}, r.Others...) {
-		for _, log := range m.Deliveries {
-			for _, cleanup := range log.Cleanups {
-				if cleanup.To == delivery.Never {
-					patterns = append(patterns, keyPatterns(cleanup.Key)...)
-				}
+// abandonedKeys returns the own keys that the manager has cleaned up for good.
+func abandonedKeys(r *record.Record) (keys []string) {
+	for _, log := range r.Deliveries {
+		for _, cleanup := range log.Cleanups {
+			if cleanup.To == delivery.Never {
+				keys = append(keys, cleanup.Key)
 			}
 		}
 	}
-	return patterns
+	return keys
 }
 
-// keyPatterns masks the parts of keys that differ between runs, such as the ID of a lease.
-func keyPatterns(keys ...string) (patterns []string) {
-	for _, key := range keys {
-		patterns = append(patterns, request.Pattern(delivery.Range{Key: key}))
-	}
-	return patterns
-}
+// keyPattern masks the parts of a key that differ between runs, such as the ID of a lease.
+func keyPattern(key string) string { return request.Pattern(delivery.Range{Key: key}) }

@@ -68,8 +68,8 @@ func TestMissedRequestFaultGetsNoRecovery(t *testing.T) {
 	s := scenarioByName(t, "answer-lost")
 
 	missed := (&plainClient{shape: "watcher"}).execute(t, 1, s)
-	require.Equal(t, record.Passed, missed.Outcome, missed)
-	assert.Contains(t, missed.String(), missedPut)
+	require.Equal(t, record.Skipped, missed.Outcome, missed)
+	assert.Contains(t, missed.Cause, "no such message passed between the client and m")
 	assert.Zero(t, missed.Bound)
 
 	hit := (&plainClient{shape: "writer"}).execute(t, 1, s)
@@ -99,7 +99,11 @@ func TestNoteNamesOnlyTheFaultsThatMissed(t *testing.T) {
 			s, err := schedule.Parse("cluster alpha 1; " + c.steps)
 			require.NoError(t, err)
 			r := (&plainClient{shape: c.shape}).execute(t, 1, s.Scenario("steps"))
-			require.Equal(t, record.Passed, r.Outcome, r)
+			if c.isNoted {
+				require.Equal(t, record.NotJudged, r.Outcome, r)
+			} else {
+				require.Equal(t, record.Passed, r.Outcome, r)
+			}
 			require.Equal(t, c.isNoted, strings.Contains(r.String(), "touched nothing"), r)
 		})
 	}

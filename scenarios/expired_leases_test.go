@@ -91,7 +91,7 @@ func TestExpiredLeaseIsShownAndCounted(t *testing.T) {
 		"counts a lease that expires while the client is cut off": {registerAgain, cutOff, 1},
 		"counts a lease that expires after its keys were deleted": {registerAgain, "4900ms DeleteKeys(alpha); " + cutOff, 1},
 		"counts no lease if renewals are dropped for only 1 s": {
-			registerAgain, onAllMembers("5s for 1s DropKeepAlives($)") + "until 25s", 0,
+			registerAgain, onAllMembers("5s for 1s DropKeepAlives($)") + "until 25s; generated", 0,
 		},
 		"a lease that a fault revokes is not counted": {registerAgain, "5s LoseLease(alpha); until 25s", 0},
 		"does not count a lease that a fault revokes just before a write": {

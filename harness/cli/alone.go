@@ -16,7 +16,7 @@ import (
 // of its faults alone. Only the failure of such a rerun counts, and it takes the place of the whole schedule's result.
 
 // failsAlone returns the first of a schedule's [schedule.Schedule.FaultsAlone] that has a new failure, and its result. If there is none,
-// the result is nil. execute must mark the known failures.
+// the result is nil. execute must mark the failures that are known, or that the baseline has too.
 func failsAlone(s schedule.Schedule, execute func(schedule.Schedule) *harness.Result) (schedule.Schedule, *harness.Result) {
 	for _, alone := range s.FaultsAlone() {
 		if r := execute(alone); r.Outcome == record.Failed && !r.Known {
@@ -58,10 +58,12 @@ func (b *batchRunner) rerunAlone(
 		result := execute(one.Spec)
 		result.Scenario = one.scenario()
 		b.markKnown(result)
+		if result.Outcome == record.Failed {
+			b.compare(ctx, one, result, execute)
+		}
 		return result
 	})
 	if failed != nil {
-		b.compare(ctx, one, failed, execute)
 		markAlone(failed, alone)
 	}
 	return failed

@@ -196,7 +196,13 @@ func (c *matrixCell) MarshalJSON() ([]byte, error) {
 // outcome returns the errors that determine the exit code, or nil.
 func (m *matrix) outcome() error {
 	wrong := mapSlice(m.violations(), func(text string) error { return finding{errFailed, "matrix", text} })
-	return errors.Join(append(wrong, resultsError(m.unjudged))...)
+	var results []*harness.Result
+	for _, cell := range slices.Concat(m.cells...) {
+		if cell != nil {
+			results = append(results, cell.Result)
+		}
+	}
+	return errors.Join(append(wrong, resultsError(m.unjudged), incompleteIfUntested(results))...)
 }
 
 // violations returns a message for each manager that did not fail or pass as expected. With --strict, it adds one for each scenario that

@@ -56,7 +56,7 @@ const scheduleArgHelp = "a schedule file, - for standard input, or a schedule su
 
 // exitStatusHelp explains the exit codes of run, try and replay.
 const exitStatusHelp = "Exit status: 0 if no check failed, or only with known failures; 1 if one failed; 2 on a usage error; 3 if a run " +
-	"could not be judged."
+	"could not be judged, or every run was skipped."
 
 // schedulePlan reads the schedule in a command's argument and returns the plan that runs it. Flags override the schedule's settings.
 func (rf *runFlags) schedulePlan(cmd *cobra.Command, c Catalogue, name, argument string) (*plan, schedule.Schedule, error) {

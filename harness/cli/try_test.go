@@ -74,7 +74,7 @@ func TestTryNeedsOneFaultThatTestsTheClient(t *testing.T) {
 		},
 		"a fault that is short":   {[]string{start + short}, exitNotJudged, "no fault lasted long enough"},
 		"a short fault and limit": {[]string{start + short, "--within", "20s"}, exitPassed, "passed"},
-		"a request that never comes": {[]string{start + "1s LoseResponse(alpha, 1, Put /none)"}, exitNotJudged, "touched nothing"},
+		"a request that never comes": {[]string{start + "1s LoseResponse(alpha, 1, Put)"}, exitNotJudged, "touched nothing"},
 		"a miss beside a hit":     {[]string{start + miss + "5s Restart(alpha/watched)"}, exitPassed, "LoseLease(alpha) touched nothing"},
 	} {
 		t.Run(name, func(t *testing.T) {

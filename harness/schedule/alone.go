@@ -54,6 +54,11 @@ func (s Schedule) keepOnly(index int) Schedule {
 			alone.Steps = append(alone.Steps, step)
 		}
 	}
+
+	// By default, the manager starts where the first fault hits. That is now another fault.
+	if slices.Equal(s.Watch, s.defaultWatch()) {
+		alone.Watch = alone.defaultWatch()
+	}
 	return alone
 }
 

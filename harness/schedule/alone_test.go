@@ -51,6 +51,12 @@ func TestFaultsAloneKeepTheStepsThatTheyNeed(t *testing.T) {
 	}
 }
 
+func TestFaultAloneGetsItsOwnDefaultWatch(t *testing.T) {
+	s, err := schedule.Parse("cluster alpha 3; 1s for 2s Kill(alpha/m2); 5s for 9s Freeze(alpha/m3)")
+	require.NoError(t, err)
+	require.Equal(t, "cluster alpha 3; watch alpha/m3; 5s for 9s Freeze(alpha/m3); until 14s", s.FaultsAlone()[1].Line())
+}
+
 func TestAtMostTenFaultsAreRunAlone(t *testing.T) {
 	text := "cluster alpha 3"
 	for second := range 12 {

@@ -54,9 +54,13 @@ func (s *Schedule) setDefaults() {
 			}
 		}
 	}
-	if len(s.Watch) > 0 {
-		return
+	if len(s.Watch) == 0 {
+		s.Watch = s.defaultWatch()
 	}
+}
+
+// defaultWatch returns the member that the first fault hits, or else the first cluster's leader.
+func (s *Schedule) defaultWatch() []harness.Ref {
 	on := harness.Ref{Cluster: s.Clusters[0].Name, Member: harness.RoleLeader}
 	for _, step := range s.Steps {
 		if inject, ok := step.Action.(Inject); ok {
@@ -66,7 +70,7 @@ func (s *Schedule) setDefaults() {
 			break
 		}
 	}
-	s.Watch = []harness.Ref{on}
+	return []harness.Ref{on}
 }
 
 // hasMember reports whether a member can exist when the manager starts: a single-member cluster has no follower.

@@ -10,7 +10,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// requireTested takes a pass back if the run has not tested the manager. This is the only place that decides that, for every kind of run:
+// requireTested takes a pass back if the run has not tested the manager. It applies one rule to scenarios, schedules and the lab:
 //
 //   - A built-in scenario that cannot affect this manager is skipped, because the user can do nothing about it.
 //   - A schedule that the user wrote is not judged if it missed the manager, because the user can correct it.
@@ -52,8 +52,9 @@ func (j *Judgement) skipUntested(r *record.Record) {
 		return
 	}
 
+	// A scenario's own reason for a skip is more specific.
 	why := NothingTested(r)
-	if why == "" {
+	if why == "" || len(r.Scenario.Skips) > 0 {
 		return
 	}
 
@@ -81,13 +82,15 @@ func missReason(r *record.Record) string {
 		return leftOut[0].Evidence + "; remove that step, or change its time or its target"
 	}
 
-	faults := faultsAfterStart(r)
+	if !sawTraffic(r) {
+		return "Stormwatch saw no request of the client, so it cannot tell what the client did; connect with the DialOptions of " +
+			"the client's Target"
+	}
+
+	// A backup only prepares a restore.
+	faults := slices.DeleteFunc(faultsAfterStart(r), func(f record.Fault) bool { return f.Name == "Backup" })
 	if len(faults) == 0 {
 		return ""
-	}
-	if !sawTraffic(r) {
-		return "Stormwatch saw no request of the client, so it cannot tell whether a fault hit it; connect with the DialOptions of " +
-			"the client's Target"
 	}
 
 	hits := slices.DeleteFunc(slices.Clone(faults), func(f record.Fault) bool { return !hasHit(r, f) })

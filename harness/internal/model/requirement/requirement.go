@@ -28,8 +28,8 @@ type Set struct {
 	ShortFaults []ShortFault
 	// WrittenKeys lists the single keys that the manager both followed and wrote.
 	WrittenKeys []string
-	// KeepsKeys means that another run has shown that the manager keeps its own keys while the clusters are healthy.
-	KeepsKeys bool
+	// KeptKeys lists the own keys that the manager has given up, although another run has shown that it keeps them on healthy clusters.
+	KeptKeys []string
 }
 
 // IsZero reports whether r has no requirements and no reason to skip the run.
