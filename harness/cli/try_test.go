@@ -69,13 +69,24 @@ func TestTryNeedsOneFaultThatTestsTheClient(t *testing.T) {
 		code int
 		want string
 	}{
+		"a miss beside a backup": {
+			[]string{start + miss + "2s Backup(alpha)"}, exitNotJudged, "LoseLease(alpha) touched nothing",
+		},
 		"a fault that misses": {
 			[]string{start + miss}, exitNotJudged, "LoseLease(alpha) touched nothing: the client had no lease; choose",
 		},
-		"a fault that is short":   {[]string{start + short}, exitNotJudged, "no fault lasted long enough"},
-		"a short fault and limit": {[]string{start + short, "--within", "20s"}, exitPassed, "passed"},
-		"a request that never comes": {[]string{start + "1s LoseResponse(alpha, 1, Put)"}, exitNotJudged, "touched nothing"},
-		"a miss beside a hit":     {[]string{start + miss + "5s Restart(alpha/watched)"}, exitPassed, "LoseLease(alpha) touched nothing"},
+		"a fault that is short": {
+			[]string{start + short}, exitNotJudged, "no fault lasted long enough",
+		},
+		"a short fault and limit": {
+			[]string{start + short, "--within", "20s"}, exitPassed, "passed",
+		},
+		"a request that never comes": {
+			[]string{start + "1s LoseResponse(alpha, 1, Put)"}, exitNotJudged, "touched nothing",
+		},
+		"a miss beside a hit": {
+			[]string{start + miss + "5s Restart(alpha/watched)"}, exitPassed, "LoseLease(alpha) touched nothing",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := call(t.Context(), append([]string{"try", "--manager", "watching", "--brief"}, test.args...)...)

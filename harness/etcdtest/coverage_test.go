@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime/pprof"
+	"strings"
 	"testing"
 	"time"
 
@@ -31,7 +32,7 @@ func TestExploreFailsOnWhatWasNotTested(t *testing.T) {
 		body       func(*testing.T, *etcdtest.Cluster)
 	}{
 		{
-			"fails if a request comes after Race has returned", `after Race.*\(Range /late at coverage_test.go:\d+\)`,
+			"with Strict, fails if a request comes after Race has returned", `after Race.*\(Range /late at coverage_test.go:\d+\)`,
 			func(_ *testing.T, etcd *etcdtest.Cluster) {
 				time.AfterFunc(time.Second, reader(etcd.Client(), "/late"))
 				etcd.Race(reader(etcd.Client(), "/a"))
@@ -39,14 +40,15 @@ func TestExploreFailsOnWhatWasNotTested(t *testing.T) {
 			},
 		},
 		{
-			"fails if a watch during Race belongs to no caller", `no known caller.*\(Watch /w at coverage_test.go:\d+\)`,
+			"with Strict, fails if a watch during Race belongs to no caller", `no known caller.*\(Watch /w at coverage_test.go:\d+\)`,
 			func(t *testing.T, etcd *etcdtest.Cluster) {
 				time.AfterFunc(time.Second, func() { etcd.Client().Watch(t.Context(), "/w") })
 				etcd.Race(reader(etcd.Client(), "/a"), func() { time.Sleep(2 * time.Second) })
 			},
 		},
 		{
-			"fails if a caller reads its keys in another order in later runs", `another order.*\(Range /b at coverage_test.go:\d+\)`,
+			"with Strict, fails if a caller reads its keys in another order in later runs",
+			`another order.*\(Range /b at coverage_test.go:\d+\)`,
 			func(_ *testing.T, etcd *etcdtest.Cluster) {
 				etcd.Race(reader(etcd.Client(), keys...))
 				keys = []string{"/b", "/a"}
@@ -78,10 +80,26 @@ func TestExploreFailsOnWhatWasNotTested(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			if inChild(t, "FAIL", `etcdtest: .*`+c.want) {
-				etcdtest.Explore(t, c.body)
+				etcdtest.Explore(t, c.body, etcdtest.Options{Strict: strings.HasPrefix(c.name, "with Strict")})
 			}
 		})
 	}
+}
+
+func TestRequestWithoutACallerOnlyLimitsAPass(t *testing.T) {
+	if !inChild(t, "PASS", `requests during Race had no known caller`) {
+		return
+	}
+	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		client := etcd.Client()
+		go func() {
+			for range client.Watch(t.Context(), "/a") {
+				_, _ = client.Get(t.Context(), "/a")
+			}
+		}()
+		write := func() { _, _ = client.Put(t.Context(), "/a", "1") }
+		etcd.Race(write, write)
+	}, etcdtest.Options{Runs: 5})
 }
 
 func TestPassNamesTheOptionThatHitNothing(t *testing.T) {
@@ -91,7 +109,7 @@ func TestPassNamesTheOptionThatHitNothing(t *testing.T) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		must(etcd.Client().Grant(t.Context(), 5))
 		etcd.Race(reader(etcd.Client(), "/a"))
-	}, etcdtest.Options{ExpireLeases: true, KillCallers: true})
+	}, etcdtest.Options{Strict: true, ExpireLeases: true, KillCallers: true})
 }
 
 func TestRunNamesOnlyTheFaultThatMissed(t *testing.T) {
@@ -128,7 +146,7 @@ func TestExploreAcceptsBoundsRenewalsAndAssertions(t *testing.T) {
 		require.Eventually(t, func() bool { return etcd.Get("/none") == "" }, time.Minute, time.Second)
 		client.Watch(t.Context(), "/none")
 		time.Sleep(2 * time.Second)
-	}, etcdtest.Options{Runs: 6})
+	}, etcdtest.Options{Strict: true, Runs: 6})
 }
 
 func TestExploreAcceptsAFaultThatHitsInSomeRuns(t *testing.T) {
@@ -154,7 +172,7 @@ func TestPassNamesNewKeysAndHandovers(t *testing.T) {
 			<-done
 			reader(client, "/second")()
 		})
-	})
+	}, etcdtest.Options{Strict: true})
 }
 
 func TestWrongEndpointFails(t *testing.T) {

@@ -296,7 +296,7 @@ func TestFaultsHitEarlierLeasesBehindALogin(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.Equal(t, "alive", etcd.Get("/bystander"))
 		outcomes = append(outcomes, etcd.Get("/owner")+etcd.Get("/data"))
-	}, etcdtest.Options{ExpireLeases: true, DelayWrites: true, KillCallers: true})
+	}, etcdtest.Options{ExpireLeases: true, DelayWrites: true, KillCallers: true, Strict: true})
 
 	want := []string{"alive+wrote", "alive", "alive+wrote", "+wrote", "alive+wrote", ""}
 	require.Equal(t, want, outcomes, "without a fault, refused, lost, expired, delayed, killed")

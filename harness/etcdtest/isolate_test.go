@@ -17,7 +17,7 @@ import (
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
 
-var isolated = etcdtest.Options{Isolate: true, Runs: 3}
+var isolated = etcdtest.Options{Isolate: true, Runs: 3, Strict: true}
 
 // onError returns a test body that makes one read in a background goroutine, and calls react there if the read fails.
 func onError(react func()) chaosBody {

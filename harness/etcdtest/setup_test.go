@@ -128,7 +128,7 @@ func TestListAndDeleteAreSteps(t *testing.T) {
 			etcd.Delete("/s/a")
 		}, func() { sizes[len(etcd.List("/s/"))] = true })
 		require.False(t, etcd.Faulted())
-	})
+	}, etcdtest.Options{Strict: true})
 	require.Equal(t, map[int]bool{0: true, 1: true}, sizes)
 }
 
@@ -184,7 +184,7 @@ func TestExploreFaultsASecureInstance(t *testing.T) {
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		etcd.Race(func() { _, _ = etcd.Instance(2).Client().Put(t.Context(), "/key", "1") })
 		values = append(values, etcd.Get("/key"))
-	}, etcdtest.Options{TLS: true, Auth: true, DelayWrites: true})
+	}, etcdtest.Options{TLS: true, Auth: true, DelayWrites: true, Strict: true})
 	require.Equal(t, []string{"1", "", "1", "1"}, values, "without a fault, refused, lost, delayed")
 }
 

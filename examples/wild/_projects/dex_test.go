@@ -26,5 +26,5 @@ func TestDeletedClientStaysDeleted(t *testing.T) {
 		etcd.Race(func() { _ = store.UpdateClient(t.Context(), "shop", rename) }, func() { err = store.DeleteClient(t.Context(), "shop") })
 		require.NoError(t, err)
 		require.Empty(t, etcd.List("client/"))
-	}, etcdtest.Options{NoFaults: true})
+	}, etcdtest.Options{NoFaults: true, Strict: true})
 }

@@ -82,7 +82,7 @@ func (s *suite) requireCoverage(t *testing.T, i int) {
 		_, why := s.trials[i].withoutFailures()
 		s.failForGood(t, "contract: not tested: "+why)
 	case report.End == search.Complete, report.End == search.Cut:
-		for _, shortfall := range report.Shortfalls() {
+		for _, shortfall := range report.Shortfalls(false) {
 			s.failForGood(t, shortfall)
 		}
 	}

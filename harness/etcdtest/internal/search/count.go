@@ -83,7 +83,7 @@ func (s *Search) addLimits() {
 	r := &s.report
 	if r.Skipped.Runs > 0 {
 		advice := "a skipped run is not tested; the first was " + r.Skipped.Example
-		r.Limits = append(r.Limits, Limit{fmt.Sprintf("%d more skipped", r.Skipped.Runs), advice})
+		r.Limits = append(r.Limits, Limit{Text: fmt.Sprintf("%d more skipped", r.Skipped.Runs), Advice: advice})
 	}
 	if excused := len(r.Failures) - r.Failed(); excused > 0 {
 		r.Limits = append(r.Limits, Limit{Text: fmt.Sprintf("%d more failed for the flaw of another promise", excused)})

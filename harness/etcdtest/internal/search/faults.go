@@ -65,19 +65,21 @@ func (s *faultStrategy) next() (Run, bool) {
 const OpenCheck = "a check was failing when it ended, within its limit so far"
 
 var chaosLimits = [...]Limit{
-	chaos.MissedPoint:  {Text: "the point of a fault did not come again"},
-	chaos.BusyLine:     {Text: fmt.Sprintf("only the first %d requests of a line were points", chaos.MaxPoints)},
-	chaos.LongLease:    {Text: fmt.Sprintf("a lease may survive the outages of %v, but not ExpireLeases", chaos.OutageTime)},
-	chaos.AfterSettle:  {Text: "a write or a new watch came after Settle, and could get no fault"},
-	chaos.NoSettle:     {Text: "the test ended without Settle, so what the code does later was not tested"},
-	chaos.Excused:      {Text: "LeaseLost was true, so what it excuses was not tested"},
-	chaos.LateResult:   {"a condition of Eventually or Await blocked past its limit, and then held", "give its requests a short timeout"},
+	chaos.MissedPoint: {Text: "the point of a fault did not come again"},
+	chaos.BusyLine:    {Text: fmt.Sprintf("only the first %d requests of a line were points", chaos.MaxPoints)},
+	chaos.LongLease:   {Text: fmt.Sprintf("a lease may survive the outages of %v, but not ExpireLeases", chaos.OutageTime)},
+	chaos.AfterSettle: {Text: "a write or a new watch came after Settle, and could get no fault"},
+	chaos.NoSettle:    {Text: "the test ended without Settle, so what the code does later was not tested"},
+	chaos.Excused:     {Text: "LeaseLost was true, so what it excuses was not tested"},
+	chaos.LateResult: {
+		Text: "a condition of Eventually or Await blocked past its limit, and then held", Advice: "give its requests a short timeout",
+	},
 	chaos.OpenCheck:    {Text: OpenCheck},
 	chaos.BlockedCheck: {Text: "a check of Always or Recovers blocked, and checked nothing meanwhile"},
 	chaos.NoProgress:   {Text: "etcd had no progress to report, since nothing was written after the watch began"},
 	chaos.Flood: {
-		fmt.Sprintf("a request flooded etcd: it was repeated %d times with no pause and no change", chaos.FloodSize),
-		"pause between the attempts",
+		Text:   fmt.Sprintf("a request flooded etcd: it was repeated %d times with no pause and no change", chaos.FloodSize),
+		Advice: "pause between the attempts",
 	},
 }
 
@@ -118,7 +120,7 @@ func (s *faultStrategy) limits() (limits []Limit) {
 	}
 	limits = append(limits, s.filterLimits()...)
 	if s.options.KillCallers {
-		limits = append(limits, Limit{"only Explore has Options.KillCallers", "remove it"})
+		limits = append(limits, Limit{Text: "only Explore has Options.KillCallers", Advice: "remove it"})
 	}
 
 	for gap, seen := range s.gaps {
@@ -142,7 +144,7 @@ func (s *faultStrategy) filterLimits() (limits []Limit) {
 	var unmet []string
 	for _, e := range s.queue.Filter.With {
 		if e.NeedsAuth() && !s.options.Auth {
-			limits = append(limits, Limit{e.String() + " needs a login", "set Options.Auth"})
+			limits = append(limits, Limit{Text: e.String() + " needs a login", Advice: "set Options.Auth"})
 		} else if s.queue.Added[e] == 0 {
 			unmet = append(unmet, e.String())
 		}

@@ -47,17 +47,19 @@ func (s *orderStrategy) next() (Run, bool) {
 }
 
 var gapLimits = [...]Limit{
-	explore.TooLong:  {"requests came after Options.Steps, and were just served", "raise Options.Steps"},
+	explore.TooLong:  {Text: "requests came after Options.Steps, and were just served", Advice: "raise Options.Steps"},
 	explore.Mutex:    {Text: "Go chose who got a mutex next"},
 	explore.Handover: {Text: "a caller waited for another outside etcd, where no order is chosen"},
 	explore.NoCaller: {
-		"requests during Race had no known caller, and were just served",
-		"start their goroutines in a caller, and not through time.AfterFunc or pprof.Do, which lose the caller's label",
+		Text:   "requests during Race had no known caller, and were just served",
+		Advice: "start their goroutines in a caller, and not through time.AfterFunc or pprof.Do, which lose the caller's label",
 	},
-	explore.AfterRace: {"workers made requests after Race, which were just served", "let a caller wait for its workers, and stop them"},
+	explore.AfterRace: {
+		Text: "workers made requests after Race, which were just served", Advice: "let a caller wait for its workers, and stop them",
+	},
 	explore.KeyOrder: {
-		"the keys came in another order than in the run before",
-		"use a fixed order, or stormwatch test, which repeats the order of maps",
+		Text:   "the keys came in another order than in the run before",
+		Advice: "use a fixed order, or stormwatch test, which repeats the order of maps",
 	},
 	explore.NewKey:      {Text: "the keys differed from those of the run before"},
 	explore.Unreachable: {Text: "requests reached no etcd"},
@@ -83,7 +85,9 @@ func (s *orderStrategy) limits() (limits []Limit) {
 	}
 	for gap, seen := range s.gaps {
 		if seen.Runs > 0 {
-			limits = append(limits, gapLimits[gap].in(seen))
+			limit := gapLimits[gap].in(seen)
+			limit.Unordered = true
+			limits = append(limits, limit)
 		}
 	}
 	for _, fault := range s.unmet {

@@ -106,8 +106,10 @@ func Story(a Attempt, o Outcome) string {
 // Limit is something that a search has not covered.
 type Limit struct {
 	Text string
-	// Advice says how to remove the limit. A limit with advice fails the test.
+	// Advice says how to remove the limit. A limit with advice fails the test, unless it is Unordered.
 	Advice string
+	// Unordered means that Explore served some requests without choosing their order. That fails the test only with Options.Strict.
+	Unordered bool
 }
 
 // in returns the limit with its text extended by the number of runs that had it, and an example.
@@ -185,9 +187,10 @@ func (r Report) violatedPromises() (names []string) {
 }
 
 // Shortfalls returns the reasons to fail a test even if no run has failed: the search has run out of time, or has a limit with advice.
-func (r Report) Shortfalls() (lines []string) {
+// strict is the value of Options.Strict.
+func (r Report) Shortfalls(strict bool) (lines []string) {
 	for _, l := range r.Limits {
-		if l.Advice != "" {
+		if l.Advice != "" && (strict || !l.Unordered) {
 			lines = append(lines, fmt.Sprintf("etcdtest: %s: %s", l.Text, l.Advice))
 		}
 	}

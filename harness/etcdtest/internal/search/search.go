@@ -91,7 +91,7 @@ func (s *Search) All() Report {
 	s.addLimits()
 	s.Strategy.describe(&s.report)
 	for _, fault := range s.missed {
-		s.report.Limits = append(s.report.Limits, Limit{fault, MissedAdvice})
+		s.report.Limits = append(s.report.Limits, Limit{Text: fault, Advice: MissedAdvice})
 	}
 	s.report.checkFaults()
 	return s.report

@@ -21,7 +21,7 @@ func TestMutex(t *testing.T) {
 			_, _ = client.Put(t.Context(), "/cart", source)
 		}
 		etcd.Race(write, write)
-	}, etcdtest.Options{Runs: 5, Isolate: true})
+	}, etcdtest.Options{Runs: 5, Strict: true, Isolate: true})
 }
 
 func TestSpin(t *testing.T) {
