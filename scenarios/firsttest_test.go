@@ -138,9 +138,13 @@ func TestOutputOfAFirstGoTest(t *testing.T) {
 			calls: 2, only: "hung-leader-disk#01", counts: map[string]int{transcript: 1},
 		},
 		{
-			name: "the summary names passes that tested nothing, also with -v", run: registersOnly, verbose: true,
+			name: "fails if every scenario was skipped, and says why", run: registersOnly, verbose: true,
 			scenarios: []string{"reads-fail", "compacted-while-away"},
-			counts:    map[string]int{`not tested \(reads-fail, compacted-while-away\): the scenario is about watches`: 1},
+			counts: map[string]int{
+				`skipped \(reads-fail, compacted-while-away\): the scenario is about watches`: 1,
+				`nothing was tested, since every run was skipped`:                             1,
+				`(?m)^FAIL$`: 1,
+			},
 		},
 		{
 			name: "a client that returns an error also learns that it reads undeclared keys", run: givesUpWithoutSettings,
@@ -291,6 +295,36 @@ func TestKeyThatIsAlsoGivenUpWithoutAFaultIsNotTested(t *testing.T) {
 	r := harness.Execute(t.Context(), virtual.New(t, 1), s, task, harness.Options{Seed: 1})
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Contains(t, r.String(), "not tested: whether it meant to give up a lost key")
+}
+
+func TestDeposedLeaderMayGiveUpItsKey(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	lead := func(ctx context.Context, client *clientv3.Client) {
+		session, err := concurrency.NewSession(client, concurrency.WithTTL(10), concurrency.WithContext(ctx))
+		if err != nil {
+			return
+		}
+		defer client.Revoke(context.WithoutCancel(ctx), session.Lease())
+
+		if concurrency.NewElection(session, "/election").Campaign(ctx, "") == nil {
+			_, _ = client.Put(ctx, "/leader", "", clientv3.WithLease(session.Lease()))
+			untilSessionEnds(ctx, session)
+		}
+	}
+	candidate := initAdapter(func(ctx context.Context, client *clientv3.Client) error {
+		for ctx.Err() == nil {
+			lead(ctx, client)
+		}
+		return nil
+	})
+
+	r := runFollower(t, candidate, "0s Rival(); 10s for 15s BlackholeManager(alpha, 1); 40s for 15s BlackholeManager(alpha, 2); until 130s")
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Contains(t, r.String(), "whether it meant to give up a lost key")
 }
 
 func TestClientThatNeverLogsInIsSkipped(t *testing.T) {

@@ -59,10 +59,9 @@ func TestGoTestOutput(t *testing.T) {
 			},
 		},
 		{
-			name:   "names the engine that the options choose",
-			test:   withOptions(scenarios.Options{Scenarios: []string{"owner-blackholed"}, Engine: embedded.Engine{}}),
-			passes: true,
-			want:   []string{"owner-blackholed on embedded"},
+			name: "names the engine that the options choose",
+			test: withOptions(scenarios.Options{Scenarios: []string{"owner-blackholed"}, Engine: embedded.Engine{}}),
+			want: []string{"owner-blackholed on embedded", "every run was skipped"},
 		},
 		{
 			name: "prints the masked log of a failing manager and then the list of problems",

@@ -75,6 +75,11 @@ func matrixWithFailures(caught string, failed ...string) *matrix {
 	return m
 }
 
+func TestMatrixOfSkippedRunsExitsNotJudged(t *testing.T) {
+	m := matrix{cells: [][]*matrixCell{{{Result: &harness.Result{Outcome: record.Skipped}}}}}
+	require.ErrorContains(t, m.outcome(), "every run was skipped")
+}
+
 func TestMatrixRequiresExpectedCheck(t *testing.T) {
 	for name, c := range map[string]struct {
 		m     *matrix

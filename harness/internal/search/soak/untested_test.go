@@ -20,7 +20,7 @@ func TestSoakNamesFaultsThatWereTooShort(t *testing.T) {
 
 	var runs []*harness.Result
 	summaryWith := func(step string) string {
-		s, err := schedule.Parse("cluster alpha 3; watch alpha/leader; " + step)
+		s, err := schedule.Parse("generated; cluster alpha 3; watch alpha/leader; " + step)
 		require.NoError(t, err)
 		runs = append(runs, harness.Execute(t.Context(), virtual.New(t, 1), s.Scenario("steps"), flawed.Naive(), harness.Options{Seed: 1}))
 		dir := t.TempDir()
