@@ -171,6 +171,14 @@ func TestEndOfAlways(t *testing.T) {
 		"a call that blocks after the body is only mentioned": {
 			func(etcd *etcdtest.Cluster) { breaksLate(etcd, 0, blocksAfter(0)) }, "PASS", `it blocks`,
 		},
+		"a check that only a deferred call releases fails": {
+			func(etcd *etcdtest.Cluster) {
+				closed := make(chan struct{})
+				defer close(closed)
+				etcd.Always(0, func() error { <-closed; return nil })
+				time.Sleep(time.Minute)
+			}, "FAIL", `the check of Always has not returned before the end`,
+		},
 		"a check that has never returned fails within its grace": {
 			func(etcd *etcdtest.Cluster) { etcd.Always(time.Hour, blocksAfter(0)) }, "FAIL", blocked + `5s`,
 		},
