@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 	"go.uber.org/zap"
@@ -308,10 +309,10 @@ func TestDeposedLeaderMayGiveUpItsKey(t *testing.T) {
 		if err != nil {
 			return
 		}
-		defer client.Revoke(context.WithoutCancel(ctx), session.Lease())
+		defer revokeUntilAnswered(ctx, client, session.Lease())
 
 		if concurrency.NewElection(session, "/election").Campaign(ctx, "") == nil {
-			_, _ = client.Put(ctx, "/leader", "", clientv3.WithLease(session.Lease()))
+			_, _ = client.Put(ctx, fmt.Sprintf("/primary/%x", session.Lease()), "", clientv3.WithLease(session.Lease()))
 			untilSessionEnds(ctx, session)
 		}
 	}
@@ -322,9 +323,31 @@ func TestDeposedLeaderMayGiveUpItsKey(t *testing.T) {
 		return nil
 	})
 
-	r := runFollower(t, candidate, "0s Rival(); 10s for 15s BlackholeManager(alpha, 1); 40s for 15s BlackholeManager(alpha, 2); until 130s")
+	s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 3}}, Body: func(w *harness.World) {
+		w.StartManager()
+		w.StartRival()
+		cutOff := w.Inject(fault.BlackholeManager(w.Cluster("alpha"), 1))
+		w.Sleep(15 * time.Second)
+		cutOff.Heal()
+		w.Sleep(100 * time.Second)
+	}}
+
+	r := harness.Execute(t.Context(), virtual.New(t, 1), s, candidate, harness.Options{Seed: 1})
 	require.Equal(t, record.Passed, r.Outcome, r)
 	require.Contains(t, r.String(), "whether it meant to give up a lost key")
+}
+
+// revokeUntilAnswered repeats a revocation until etcd has answered it, or ctx has ended. It always tries once.
+func revokeUntilAnswered(ctx context.Context, client *clientv3.Client, lease clientv3.LeaseID) {
+	for {
+		revoking, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		_, err := client.Revoke(revoking, lease)
+		cancel()
+		if err == nil || errors.Is(err, rpctypes.ErrLeaseNotFound) || ctx.Err() != nil {
+			return
+		}
+		time.Sleep(time.Second)
+	}
 }
 
 func TestClientThatNeverLogsInIsSkipped(t *testing.T) {

@@ -78,6 +78,12 @@ func TestTryNeedsOneFaultThatTestsTheClient(t *testing.T) {
 		"a fault that is short": {
 			[]string{start + short}, exitNotJudged, "no fault lasted long enough",
 		},
+		"a fault that ends within the usual lag": {
+			[]string{start + "1s for 1s HangDisk(alpha/watched)"}, exitNotJudged, "no fault lasted long enough",
+		},
+		"a short fault that ends a connection": {
+			[]string{start + "1s for 1s Kill(alpha/watched)"}, exitPassed, "passed",
+		},
 		"a short fault and limit": {
 			[]string{start + short, "--within", "20s"}, exitPassed, "passed",
 		},

@@ -140,7 +140,7 @@ var countingFaults = []string{"RefuseRequest", "LoseResponse", "StallRead", "Kil
 
 // defineTrap registers a kind of fault that sets a trap, which intercepts the next matching request. The record shows the fault as active
 // until the trap has handled that request.
-func defineTrap(name, about string, set func(*trap.Trap)) *kind {
+func defineTrap(name, about string, set func(*trap.Trap)) (k *kind) {
 	return define(name, about, func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
 		if on.target != "" {
 			return writePlan(w, on, writeFaults[name])
@@ -151,6 +151,7 @@ func defineTrap(name, about string, set func(*trap.Trap)) *kind {
 		}
 
 		trap := trap.New(name, on.cluster, on.manager, on.request)
+		trap.Text = k.print(on.arguments())
 		trap.Skip = on.skip
 		if faultkind.Of(name).Is(faultkind.Job) && !trap.IsForJob() {
 			return harness.Plan{}, runstate.Usage(errors.New("only a trial of a job has this fault: it needs --job and \"trial startup\""))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
@@ -46,15 +47,20 @@ func (j *Judgement) withhold(why string) {
 
 // skipUntested skips the run if the scenario has found that it tested nothing, or if no fault hit the manager directly.
 func (j *Judgement) skipUntested(r *record.Record) {
+	// A scenario's own reason for a skip is more specific than those below.
+	if j.Outcome == record.Skipped && len(r.Scenario.Skips) > 0 {
+		j.Cause = joinOnce(r.Scenario.Skips)
+		return
+	}
+
 	if why := scenarioFoundNothing(r); why != "" {
 		j.Outcome = record.Skipped
 		j.Cause = why
 		return
 	}
 
-	// A scenario's own reason for a skip is more specific.
 	why := NothingTested(r)
-	if why == "" || len(r.Scenario.Skips) > 0 {
+	if why == "" {
 		return
 	}
 
@@ -113,11 +119,26 @@ func sawTraffic(r *record.Record) bool {
 
 // hasHit reports whether a fault met something that a manager was using, directly or by way of the leader.
 func hasHit(r *record.Record, f record.Fault) bool {
-	isMiss := func(result record.RequirementResult) bool { return result.Missed == f.Text }
-	if slices.ContainsFunc(r.Requirements, isMiss) {
+	if alwaysMissed(r, f.Text) {
 		return false
 	}
 	return noImpactReason(r, f) == "" || hitsThroughLeader(r, f)
+}
+
+// alwaysMissed reports whether the fault with this text waited for a request in vain, each time that it was injected.
+func alwaysMissed(r *record.Record, text string) bool {
+	hits := 0
+	for _, f := range r.Faults {
+		if f.Text == text {
+			hits++
+		}
+	}
+	for _, result := range r.Requirements {
+		if result.Missed == text {
+			hits--
+		}
+	}
+	return hits <= 0
 }
 
 // shortReason returns why a fault was too short to test the manager, or "" if it was long enough. With a user limit, the user has said how
@@ -131,5 +152,17 @@ func shortReason(r *record.Record, f record.Fault) string {
 			return short.Why
 		}
 	}
-	return tooShortForProbes(r, f)
+	return cmp.Or(tooShortForProbes(r, f), tooShortToStall(r, f))
+}
+
+// tooShortToStall returns why a fault ended before the manager could have noticed it, or "". That is so if it only held up a watch, and for
+// no longer than a view may always lag.
+func tooShortToStall(r *record.Record, f record.Fault) string {
+	length := r.Ended(f.To) - f.From
+	usualLag := r.Bounds().SteadyStateLimit()
+	onlyHoldsUp := runstate.CanStall(f.Scope) && hitsWatch(r, f) && !endsConnection(r, f)
+	if length > usualLag || !onlyHoldsUp || faultkind.Of(f.Name).Is(faultkind.Once) {
+		return ""
+	}
+	return runstate.ShortFault(f.Name, length, r.Bounds().FailoverBound(1), true).Evidence
 }

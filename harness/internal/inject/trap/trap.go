@@ -22,11 +22,11 @@ import (
 
 // Trap is a fault that waits for a request. To set the trap, call exactly one of its fault methods, such as [Trap.Refuse].
 type Trap struct {
-	// Name is the name of the fault.
-	Name    string
-	Cluster *cluster.Cluster
-	Manager int
-	Kind    request.Kind
+	// Name is the name of the fault, and Text is the fault with its arguments.
+	Name, Text string
+	Cluster    *cluster.Cluster
+	Manager    int
+	Kind       request.Kind
 	// Skip is how many matching requests pass before the fault hits one. Some faults, such as those on watches, ignore it.
 	Skip int
 
@@ -255,7 +255,7 @@ func (t *Trap) recordHit(kind request.Kind, format string, args ...any) {
 func (t *Trap) recordUntested(format string, args ...any) {
 	why := fmt.Sprintf(format, args...)
 	miss := runstate.NewRequirement(runstate.Impact, t.Cluster.Name(), record.Skipped, "%s tested nothing: %s", t.Name, why)
-	miss.Missed = t.Name
+	miss.Missed = t.Text
 	t.run().Recorder.AddRequirement(miss)
 	t.run().Recorder.UpdateTrial(func(r *trial.Record) { r.Untested = why })
 }
