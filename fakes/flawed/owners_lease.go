@@ -89,7 +89,7 @@ func (s *session) hold(ctx context.Context) {
 		case !time.Now().Before(renew):
 			switch {
 			case s.renew(ctx):
-				if s.owns && s.deleted(ctx) {
+				if written && s.deleted(ctx) {
 					return
 				}
 				renew = time.Now().Add(every)
