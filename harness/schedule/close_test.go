@@ -19,7 +19,7 @@ func TestSlowCloseDoesNotDelayHeal(t *testing.T) {
 		defer time.Sleep(3 * time.Second)
 		return counters.Watch(ctx, client, publish)
 	}
-	s, err := schedule.Parse("cluster alpha 1; 1s for 2s Blackhole(alpha/m1); 2s Close()")
+	s, err := schedule.Parse("cluster alpha 1; within 10s; 1s for 2s Blackhole(alpha/m1); 2s Close()")
 	require.NoError(t, err)
 	c := harness.NewCandidate("slow", harness.Mirror{Follow: slow}.New, counters.Workload())
 	r := harness.Run(t, virtual.New(t, 1), s.Scenario("close"), c, harness.Options{}).Record
