@@ -3,6 +3,8 @@ package schedule
 import (
 	"slices"
 	"strings"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
 // maxAlone limits the result of [Schedule.FaultsAlone], and so the cost of the reruns.
@@ -42,6 +44,7 @@ func (s Schedule) keepOnly(index int) Schedule {
 	alone.Until = s.End()
 	alone.Steps = []Step{kept}
 	namesNewMember := alone.checkMembers() != nil
+	reload := s.reloadFor(index)
 
 	alone.Steps = nil
 	for i, step := range s.Steps {
@@ -50,7 +53,7 @@ func (s Schedule) keepOnly(index int) Schedule {
 		isEarlierFault := name != "" && i < index && step.sharesCluster(kept)
 		makesBackup := name == "Backup" && strings.HasPrefix(kept.faultName(), "Restore")
 		addsMember := namesNewMember && (name == "AddMember" || name == "AddLearner")
-		if i == index || isRival || isEarlierFault && (makesBackup || addsMember) {
+		if i == index || i == reload || isRival || isEarlierFault && (makesBackup || addsMember) {
 			alone.Steps = append(alone.Steps, step)
 		}
 	}
@@ -60,6 +63,21 @@ func (s Schedule) keepOnly(index int) Schedule {
 		alone.Watch = alone.defaultWatch()
 	}
 	return alone
+}
+
+// reloadFor returns the index of the step that gives the manager the credentials that the fault at this index has changed, or -1.
+func (s Schedule) reloadFor(index int) int {
+	fault := s.Steps[index]
+	if !faultkind.Of(fault.faultName()).Is(faultkind.Reload) {
+		return -1
+	}
+
+	for i := index + 1; i < len(s.Steps); i++ {
+		if _, isApply := s.Steps[i].Action.(Apply); isApply && s.Steps[i].sharesCluster(fault) {
+			return i
+		}
+	}
+	return -1
 }
 
 func (s Step) sharesCluster(other Step) bool {

@@ -27,6 +27,10 @@ func TestFaultsAloneKeepTheStepsThatTheyNeed(t *testing.T) {
 			"1s Backup(alpha); 2s Backup(beta); 3s Compact(alpha); 5s Restore(alpha)",
 			[]string{"3s Compact(alpha)", "1s Backup(alpha); 5s Restore(alpha)"},
 		},
+		"a new password": {
+			"1s Apply(alpha, beta); 2s ChangePassword(alpha); 3s Apply(beta); 4s Apply(alpha); 5s Compact(alpha)",
+			[]string{"2s ChangePassword(alpha); 4s Apply(alpha)", "5s Compact(alpha)"},
+		},
 		"a new member": {
 			"1s AddMember(alpha); 5s for 5s Kill(alpha/m4); 6s for 5s Kill(alpha/m1)",
 			[]string{"1s AddMember(alpha)", "1s AddMember(alpha); 5s for 5s Kill(alpha/m4)", "6s for 5s Kill(alpha/m1)"},
@@ -34,7 +38,7 @@ func TestFaultsAloneKeepTheStepsThatTheyNeed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			parse := func(steps string) schedule.Schedule {
-				s, err := schedule.Parse("cluster alpha 3; cluster beta 3; watch alpha/m2; until 1m; " + steps)
+				s, err := schedule.Parse("cluster alpha 3 auth; cluster beta 3; watch alpha/m2; until 1m; " + steps)
 				require.NoError(t, err)
 				return s
 			}

@@ -347,7 +347,7 @@ func credentials(d *drawer, cluster string) {
 	for i := range d.size(cluster) {
 		d.inject(cut, blink, pick(d, []string{"Reset", "Reset", "Kill"}), cluster, fmt.Sprintf("m%d", i+1))
 	}
-	if name == "RotateCertificates" || name == "ChangePassword" {
+	if faultkind.Of(name).Is(faultkind.Reload) {
 		d.add(d.at+length, 0, Apply{Names: d.shuffled()})
 		d.inject(d.at+length+d.length(), blink, "Reset", cluster, harness.RoleWatched)
 	}

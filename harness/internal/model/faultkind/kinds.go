@@ -55,6 +55,8 @@ const (
 	// Setting means that the fault switches a state on, and healing switches it off. If such a fault overlaps with itself, only the last
 	// heal switches the state off.
 	Setting
+	// Reload means that the fault changes the credentials, and lasts until a reload gives the new ones to the manager.
+	Reload
 )
 
 // Is reports whether the kind has a trait.
@@ -100,7 +102,7 @@ var All = []Kind{
 	{Name: "BlackholeManager", Arguments: "CLUSTER MANAGER", Word: "unreachable", Weight: 4},
 	{Name: "ChangeAfterRead", Arguments: "CLUSTER MANAGER READ", Traits: Once | Trial},
 	{Name: "ChangeAfterReadBusy", Arguments: "CLUSTER MANAGER READ", Traits: Once | Trial},
-	{Name: "ChangePassword", Arguments: "CLUSTER", Traits: Once | Auth, Weight: 1},
+	{Name: "ChangePassword", Arguments: "CLUSTER", Traits: Once | Auth | Reload, Weight: 1},
 	{Name: "Compact", Arguments: "CLUSTER", Traits: Once, Weight: 4},
 	{Name: "CompactWatch", Arguments: "CLUSTER MANAGER WATCH", Traits: Once},
 	{Name: "Defragment", Arguments: "MEMBER DELAY", Traits: Once, Word: "stalled", Weight: 4, QuorumLoss: OneMember},
@@ -162,7 +164,7 @@ var All = []Kind{
 	{Name: "RestoreBumped", Arguments: "CLUSTER", Traits: Once | Rebuilds, QuorumLoss: AllMembers},
 	{Name: "RestoreMember", Arguments: "MEMBER", Traits: Once | Rebuilds, Weight: 2, QuorumLoss: OneMember},
 	{Name: "RollingRestart", Arguments: "CLUSTER", Traits: Once | Restarts, Weight: 2, QuorumLoss: OneMember},
-	{Name: "RotateCertificates", Arguments: "CLUSTER", Traits: Once | TLS, Weight: 2},
+	{Name: "RotateCertificates", Arguments: "CLUSTER", Traits: Once | TLS | Reload, Weight: 2},
 	{Name: "SilenceWatch", Arguments: "MEMBER", Traits: Watches | Local, Word: "withholding events of one watch", Weight: 3},
 	{Name: "SlowApply", Arguments: "MEMBER DELAY", Word: "slow", Weight: 4},
 	{Name: "SlowDisk", Arguments: "MEMBER DELAY", Word: "slow", Weight: 5, QuorumLoss: OneMember},
