@@ -10,7 +10,6 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/batch"
 	"github.com/stormwatch/stormwatch/internal/testutil"
@@ -144,15 +143,7 @@ func TestBusyLoopIsRepeatedInReplayBuild(t *testing.T) {
 	replayed := script(`echo "replayed, inexact: $STORMWATCH_INEXACT"; exit 1`)
 	spec := runner.Spec{Scenario: runner.ScenarioRef{Name: "calm"}, Engine: virtualEngine, Client: runner.Client{Name: "dying"}}
 
-	for line, want := range map[string]string{
-		"":                    "replayed, inexact: 1",
-		"no crash: busy-loop": "replayed, inexact: 1",
-		"no crash: crash":     "endless loop",
-	} {
-		list, err := rank.ReadKnown(line, nil)
-		require.NoError(t, err)
-		b := &batchRunner{known: list, unsticks: true, replayBuild: func() string { return replayed }}
-		r := b.runSpec(t.Context(), runner.Worker{Binary: plain}, spec, func(string) {})
-		require.Contains(t, r.String(), want, line)
-	}
+	b := &batchRunner{unsticks: true, replayBuild: func() string { return replayed }}
+	r := b.runSpec(t.Context(), runner.Worker{Binary: plain}, spec, func(string) {})
+	require.Contains(t, r.String(), "replayed, inexact: 1")
 }

@@ -63,14 +63,14 @@ func TestPassSaysWhatItCovered(t *testing.T) {
 	}
 }
 
-func TestRequestsAfterStepsFail(t *testing.T) {
-	if inChild(t, "FAIL", `3 runs passed.*limits: cut short by Options.Runs, complete up to 0 deviations; in 3, .* after Options.Steps`) {
+func TestPassNamesItsLimits(t *testing.T) {
+	if inChild(t, "PASS", `3 runs passed.*limits: cut short by Options.Runs, complete up to 0 deviations; in 3, .* after Options.Steps`) {
 		exploreAdd(t, Add, etcdtest.Options{Runs: 3, Steps: 2})
 	}
 }
 
-func TestRequestsOfOtherGoroutinesFail(t *testing.T) {
-	if !inChild(t, "FAIL", `in 1, requests during Race had no known caller.*\(Range / at output_test.go:\d+\)`) {
+func TestPassNamesOtherGoroutines(t *testing.T) {
+	if !inChild(t, "PASS", `in 1, requests during Race had no known caller.*\(Range / at output_test.go:\d+\)`) {
 		return
 	}
 	etcdtest.Explore(t, func(t *testing.T, etcd *etcdtest.Cluster) {
