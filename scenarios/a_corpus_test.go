@@ -27,6 +27,7 @@ func TestCorpusSchedulesPass(t *testing.T) {
 		if testutil.Delegated(t) {
 			return
 		}
+		s.Generated = true // every file is a saved failure, even without a fails line, so a step may be left out
 		scenario, c := s.Scenario(corpus), corpusCandidate(t, s)
 		r := harness.Run(t, virtual.New(t, s.Run.Seed), scenario, c, options(s.Run.Seed, scenario, c, s.Run.Workload))
 		require.Empty(t, r.Cause, "a skipped run proves nothing")
