@@ -84,8 +84,8 @@ bench: ## the benchmarks: failover times, the load on a calm cluster, and the sp
 
 ETCD_MODULES := $(patsubst %,go.etcd.io/etcd/%/v3,api client/pkg client etcdutl server)
 
-upgrade-etcd: ## move to the version ETCD, such as ETCD=3.7.4; see harness/virtual/SEAMS.md
-	$(if $(ETCD),,$(error name the version, such as make upgrade-etcd ETCD=3.7.4))
+upgrade-etcd: ## move to the version ETCD, such as ETCD=3.7.5; see harness/virtual/SEAMS.md
+	$(if $(ETCD),,$(error name the version, such as make upgrade-etcd ETCD=3.7.5))
 	go get $(addsuffix @v$(ETCD:v%=%),$(ETCD_MODULES))
 	go mod tidy
 	go -C examples mod tidy

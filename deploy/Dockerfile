@@ -1,6 +1,6 @@
 # An image with the stormwatch command and a shell, for deploy/soak-job.yaml. Build it in the root of the repository:
 #   docker build -f deploy/Dockerfile -t registry.example.com/stormwatch:TAG .
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY . .
 # A replay build runs its schedules itself; a plain one would need a Go toolchain in the image to make one.

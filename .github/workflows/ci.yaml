@@ -17,23 +17,19 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    strategy:
-      fail-fast: false
-      matrix:
-        go: [1.26.x, 1.27.x]
-        include:
-          - go: 1.27.x
-            flags: --tests-only # the other job lints, and tries the newest Go
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: ${{ matrix.go }}
+          go-version: 1.27.x
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26.x
       # .ci/run can install packages only as root. The runner has the others.
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends haproxy
-      - run: .ci/run ${{ matrix.flags }}
+      - run: .ci/run
 
   macos:
     runs-on: macos-15
@@ -44,5 +40,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - run: make test

@@ -42,8 +42,11 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
-      # The runner has Python, Node, curl, a browser and a C compiler. The targets build or install the rest, unless that needs root.
+          go-version: 1.27.x
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26.x
+      # The runner has Python, curl, a browser and a C compiler. The targets build or install the rest, unless that needs root.
       - name: Install what the step needs
         run: |
           install() { sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends "$@"; }
@@ -85,7 +88,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v7
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -227,7 +227,7 @@ func (g groupParameter) parse(text string, into *arguments) error {
 	if !opened || !closed {
 		return fmt.Errorf("%q is not a group: want members in brackets, such as [alpha/m1 alpha/m2]", text)
 	}
-	for _, word := range strings.Fields(inner) {
+	for word := range strings.FieldsSeq(inner) {
 		r, err := cluster.ParseRef(word)
 		if err != nil {
 			return err

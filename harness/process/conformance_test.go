@@ -190,9 +190,7 @@ func (r request) do(t *testing.T, s server, useHTTP2 bool) string {
 	}
 	req, err := http.NewRequestWithContext(ctx, r.method, scheme+"://127.0.0.1"+r.path, strings.NewReader(r.body))
 	require.NoError(t, err)
-	for name, values := range r.header {
-		req.Header[name] = values
-	}
+	maps.Copy(req.Header, r.header)
 	resp, err := transport.RoundTrip(req)
 	require.NoError(t, err, s.network)
 	defer resp.Body.Close()

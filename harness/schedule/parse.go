@@ -85,7 +85,7 @@ func parse(input string) (Schedule, error) {
 		if comment, ok := strings.CutPrefix(line, "#"); ok && len(s.Steps) == 0 {
 			s.About = append(s.About, strings.TrimSpace(comment))
 		}
-		for _, part := range strings.Split(text.Uncomment(line), ";") {
+		for part := range strings.SplitSeq(text.Uncomment(line), ";") {
 			words := strings.Fields(part)
 			if len(words) == 0 {
 				continue

@@ -108,8 +108,7 @@ func (f *File) Write(b []byte) (n int, err error) {
 
 // withName makes an error name the file, rather than the temporary file.
 func (f *File) withName(err error) error {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		pathErr.Path = f.name
 	}
 	return err

@@ -96,7 +96,7 @@ func TestOverlayRejectsChangedRuntime(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "overlay")
 	_, err := newer.WriteOverlay(dir)
-	require.ErrorContains(t, err, "the sources of go1.99.0 do not fit the replay build; use Go 1.26 or 1.27:\n")
+	require.ErrorContains(t, err, "the sources of go1.99.0 do not fit the replay build; use Go 1.27:\n")
 	require.ErrorContains(t, err, `runtime/select.go has "j := cheaprandn(uint32(norder + 1))" 0 times, want once`)
 	require.NoDirExists(t, dir)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // testedVersions are the Go versions whose stack dumps, internal struct layouts and scheduler this package is known to work with.
-var testedVersions = []string{"1.26", "1.27"}
+var testedVersions = []string{"1.27"}
 
 // TestedVersions names the versions of Go that are known to work, for a message.
 func TestedVersions() string { return "Go " + strings.Join(testedVersions, " or ") }

@@ -21,6 +21,6 @@ func TestCheckRejectsChangedDump(t *testing.T) {
 		{"[sync.Mutex.Lock", "[semacquire", "waits for a mutex"},
 	} {
 		err := checkRuntime(t, func(dump string) []Info { return Parse(strings.ReplaceAll(dump, c.old, c.new)) })
-		require.ErrorContains(t, err, c.want+"; use Go 1.26 or 1.27")
+		require.ErrorContains(t, err, c.want+"; use Go 1.27")
 	}
 }

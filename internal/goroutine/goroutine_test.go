@@ -17,7 +17,7 @@ func TestParseReadsStateLabelsAndFrames(t *testing.T) {
 main.main()
 	/src/main.go:9 +0x1d
 
-goroutine 34 [select (durable), 2 minutes, synctest bubble 12 labels:{"a": "1", "b": "2"}]:
+goroutine 34 [select (durable), 2 minutes, synctest bubble 12] {a: 1, b: 2}:
 example.com/shop.(*buffer).get(0xc000124000, {0x1, 0x2})
 	/src/shop/buffer.go:412 +0x115
 example.com/shop.Open.func6(...)
@@ -39,9 +39,8 @@ created by example.com/shop.Open in goroutine 33
 		g.String())
 }
 
-func TestParseReadsHeadersOfEachGo(t *testing.T) {
+func TestParseReadsQuotedLabelsAndLongHeaders(t *testing.T) {
 	for _, header := range []string{
-		`goroutine 3 [select, synctest bubble 2 labels:{"a": "x\", b: ] {y}", "empty": "", "b": "A1"}]:`,
 		`goroutine 3 [select, synctest bubble 2] {a: "x\", b: ] {y}", empty: , b: A1}:`,
 		`goroutine 3 gp=0x1 m=nil [select, locked to thread, synctest bubble 2] {b: A1, a: "x\", b: ] {y}"}:`,
 	} {

@@ -110,7 +110,7 @@ func TestPlainWordIsSecretOnlyByName(t *testing.T) {
 	})
 	const log = "wireguard.go:88] registry on 127.0.0.1: Production, kerberos, CRITICAL, follower"
 	require.Equal(t, log, s.Hide(log))
-	for _, secret := range strings.Fields("sunflower moonlight butterfly chocolate pineapple trombone swordfish elephants qzxkvbwa") {
+	for secret := range strings.FieldsSeq("sunflower moonlight butterfly chocolate pineapple trombone swordfish elephants qzxkvbwa") {
 		require.Equal(t, "got ***", s.Hide("got "+secret))
 	}
 }

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { os.Exit(RunWithWorkers(m)) }
 // TestSample is what the other tests run in a child process.
 func TestSample(t *testing.T) {
 	Parallel(t)
-	for _, name := range strings.Fields(*sample) {
+	for name := range strings.FieldsSeq(*sample) {
 		t.Run(name, func(t *testing.T) {
 			if Delegated(t) {
 				return

@@ -18,7 +18,7 @@ const shopGoMod = "module example.com/shop\ngo 1.21\n"
 
 // enterShop writes the files, a small clone of Stormwatch and the module shop, and makes that module the current folder.
 func enterShop(t *testing.T, files map[string]string) {
-	files["clone/go.mod"] = "module " + stormwatchModule + "\ngo 1.26.0\n"
+	files["clone/go.mod"] = "module " + stormwatchModule + "\ngo 1.27.0\n"
 	files["shop/my lib/go.mod"] = "module example.com/lib\n"
 	files["shop/tools/go.mod"] = "module example.com/tools\n"
 	t.Chdir(filepath.Join(writeFiles(t, files), "shop"))

@@ -110,7 +110,5 @@ func (p project) workReplacements() (all []replacement) {
 func (m manifest) settings() []*modfile.Godebug {
 	const oldestDefaults = "1.20"
 	all := []*modfile.Godebug{{Key: "default", Value: version.Lang("go" + cmp.Or(m.Go, oldestDefaults))}}
-	all = append(all, m.Godebug...)
-	// synctest does not work with the timer channels from before Go 1.23, so always turn them off.
-	return append(all, &modfile.Godebug{Key: "asynctimerchan", Value: "0"})
+	return append(all, m.Godebug...)
 }

@@ -58,22 +58,21 @@ func TestDeathOfChildAccusesOnlyItsGoCode(t *testing.T) {
 	}
 }
 
-func TestCrashIsReadFromEachGo(t *testing.T) {
+func TestCrashIsBlamedByItsStack(t *testing.T) {
 	spec := Spec{Engine: Engine{Kind: Embedded}, Client: Client{Name: "shop"}}
-	crash := func(header, function string) *harness.Result {
+	crash := func(function string) *harness.Result {
+		const header = `[running] {stormwatch: "manager 1"}`
 		const logged = `printf 'panic: recovered\n\ngoroutine 1 [running]:\n\nworking...'; `
 		script := logged + `printf 'panic: boom\n\ngoroutine 9 ` + header + `:\n` + function + `()\n\t/src/shop.go:7 +0x1d\n'; exit 2`
 		return scriptedWorker(t, script).Run(t.Context(), spec)
 	}
 
-	for _, header := range []string{`[running labels:{"stormwatch": "manager 1"}]`, `[running] {stormwatch: "manager 1"}`} {
-		r := crash(header, "example.com/shop.Open")
-		require.Equal(t, record.Failed, r.Outcome, header)
-		require.Contains(t, fmt.Sprint(r.Verdicts), "panic: boom, in shop.Open (shop.go:7)")
+	r := crash("example.com/shop.Open")
+	require.Equal(t, record.Failed, r.Outcome)
+	require.Contains(t, fmt.Sprint(r.Verdicts), "panic: boom, in shop.Open (shop.go:7)")
 
-		r = crash(header, "github.com/stormwatch/stormwatch/harness.Run")
-		require.Equal(t, record.NotJudged, r.Outcome, header)
-	}
+	r = crash("github.com/stormwatch/stormwatch/harness.Run")
+	require.Equal(t, record.NotJudged, r.Outcome)
 }
 
 // WaitGroup.Go recovers from a panic and panics again, so its own frame is on top of the stack. The crash must still be named after the

@@ -51,7 +51,7 @@ func Check(version string) error {
 
 // Parse parses a comma-separated list of etcd versions. A leading "v", as in v3.5.21, is accepted and removed.
 func Parse(list string) (versions []string, err error) {
-	for _, text := range strings.Split(list, ",") {
+	for text := range strings.SplitSeq(list, ",") {
 		v := strings.TrimPrefix(strings.TrimSpace(text), "v")
 		if err := Check(v); err != nil {
 			return nil, err

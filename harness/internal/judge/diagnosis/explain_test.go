@@ -24,8 +24,8 @@ func TestEachDiagnosisHasOneExplanation(t *testing.T) {
 func TestExplanationsFitATerminal(t *testing.T) {
 	const columns = 100
 	for _, d := range All() {
-		lines := strings.Split(d.Explanation(), "\n")
-		for _, line := range lines {
+		lines := strings.SplitSeq(d.Explanation(), "\n")
+		for line := range lines {
 			require.LessOrEqual(t, utf8.RuneCountInString(line), columns, line)
 			require.NotContains(t, line, "](", "a terminal cannot follow a link")
 		}
