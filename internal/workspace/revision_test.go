@@ -25,7 +25,7 @@ import (
 // that connects it to Stormwatch, is in the nested module "own". The adapter prints the constant Age of Stormwatch and of the service, such
 // as "today old", which shows what it was built from. The script ends in the adapter's folder.
 const layout = `
-module() { mkdir -p $1; printf 'module %s\ngo 1.26.0\n' $2 > $1/go.mod; }
+module() { mkdir -p $1; printf 'module %s\ngo 1.27.0\n' $2 > $1/go.mod; }
 age() { mkdir -p $1; printf 'package %s\nconst Age = "%s"\n' $(basename $1) $2 > $1/age.go; }
 service() { printf 'package shop\n%b\n' "$1" > ../age.go; }
 depend() { go -C $1 get example.com/lib@$2; }
