@@ -7,10 +7,9 @@ import (
 
 var isolate = define("Isolate", "the member is cut off from all its peers, in both directions; clients still reach it",
 	func(w *harness.World, on resolvedArgs) (harness.Plan, error) {
-		others := peers(on.member)
 		return harness.Plan{
-			Switches: partitionSwitches([]*cluster.Member{on.member}, others, true),
-		}, checkRunning(append(others, on.member)...)
+			Switches: partitionSwitches([]*cluster.Member{on.member}, peers(on.member), true),
+		}, checkRunning(on.member)
 	})
 
 // Isolate cuts a member off from all its peers, in both directions. Clients still reach it.

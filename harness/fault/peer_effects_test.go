@@ -38,6 +38,17 @@ func peerEffects() []effect {
 			cut.Heal()
 			b.awaitOneLeader()
 		}},
+		{"a leader that is isolated while a peer is down stays cut off when that peer is back", func(b *fixture) {
+			leader := b.alpha.Leader()
+			kill := b.Inject(fault.Kill(b.alpha.Followers()[0]))
+			isolate := b.Inject(fault.Isolate(leader))
+			kill.Heal()
+			b.awaitNewLeader(leader)
+			b.Sleep(2 * b.Timing().Election)
+			require.Zero(b.t, leader.Status().Leader, "the restarted peer has reached the isolated member")
+			isolate.Heal()
+			b.awaitOneLeader()
+		}},
 		{"a slow link delays commits and keeps the leader", func(b *fixture) {
 			leader := b.alpha.Leader()
 			delay := b.Timing().Heartbeat / 2
