@@ -86,7 +86,7 @@ func ownerLosesLease(w *harness.World) {
 
 	w.Inject(fault.LoseLease(alpha))
 	// The owner may take a TTL to notice the loss, and the second manager may have lost its lease too.
-	w.Sleep(w.Timing().LeaseTTL + w.Bounds().Failover())
+	w.Sleep(w.Timing().LeaseTTL + w.Bounds().FaultEstimate())
 	w.RequireOwner(alpha)
 }
 
