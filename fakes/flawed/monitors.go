@@ -131,6 +131,7 @@ func (f *follower) probe(ctx context.Context, watched *member) error {
 			continue
 		}
 		answered = time.Now()
+		f.lastResponse = answered
 		switch {
 		case (resp.Header.Revision < before || f.state.behind(f.prefix)) && !f.traits.ignoresRestore:
 			return errRestored
