@@ -80,8 +80,8 @@ test-real-time: ## the tests in real time, with the slow ones that make test ski
 test-embedded: ## the reference manager through every scenario on the embedded engine; SCENARIOS='leader-killed no-leader' selects
 	go run ./cmd/stormwatch run --engine embedded --seed $(SEED) $(SCENARIOS)
 
-# twice runs tests, and judges their runs again by what etcd told each client. That must not fail a client whose own view was fresh.
-twice = kept=$$(mktemp -d) && STORMWATCH_KEEP="$$kept" $(1) && go run ./harness/internal/judge/rejudge -told "$$kept" && rm -r "$$kept"
+# twice runs tests, and judges their runs again by what etcd delivered to each client. That must not fail a client whose own view was fresh.
+twice = kept=$$(mktemp -d) && STORMWATCH_KEEP="$$kept" $(1) && go run ./harness/internal/judge/rejudge -deliveries "$$kept" && rm -r "$$kept"
 
 test-discovery: ## the clients of examples/discovery through every scenario
 	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestLibraryNeedsOnlyEndpoints)

@@ -12,7 +12,8 @@ import "github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 //	Facts    func(map[string]string) Facts  // derives facts from those keys
 //	Keys     map[string]string              // put at the start; not facts
 //	Programs func() []Program               // makes the writers of one cluster
-//	SetLocks(locks ...Lock)                 // sets what managers can own
+//	Locks    []Lock                         // what managers can own
+//	SetLocks(locks ...Lock)                 // replaces Locks
 //
 // "stormwatch list --workloads" describes the built-in workloads, which are in the folder fakes. For your own encoding, start from
 // examples/discovery/stormwatch/workload.go, or from fakes/services if your keys have leases. Add your workload to [Candidate.Workloads].

@@ -40,7 +40,7 @@ func TestCorpusCatchesFlawedManagers(t *testing.T) {
 		if testutil.Delegated(t) {
 			return
 		}
-		require.NotEmpty(t, s.Run.Fails, "a caught schedule says which oracle fails")
+		require.NotEmpty(t, s.Run.Fails, "a caught schedule says which check fails")
 		c := corpusCandidate(t, s)
 		r := harness.Execute(t.Context(), virtual.New(t, s.Run.Seed), s.Scenario(corpus), c,
 			harness.Options{Seed: s.Run.Seed, Workload: s.Run.Workload})

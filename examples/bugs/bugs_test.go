@@ -128,7 +128,7 @@ func (p program) run(t *testing.T, goPrograms, variant string) result {
 			Outcome   record.Outcome
 			Diagnoses []string
 			Verdicts  []struct {
-				Oracle  string
+				Check   string `json:"oracle"`
 				Outcome record.Outcome
 			}
 		}
@@ -137,8 +137,8 @@ func (p program) run(t *testing.T, goPrograms, variant string) result {
 		r.diagnoses = append(r.diagnoses, scenario.Diagnoses...)
 		var checks []string
 		for _, v := range scenario.Verdicts {
-			if v.Outcome == record.Failed && !slices.Contains(checks, v.Oracle) {
-				checks = append(checks, v.Oracle)
+			if v.Outcome == record.Failed && !slices.Contains(checks, v.Check) {
+				checks = append(checks, v.Check)
 			}
 		}
 		if scenario.Outcome == record.Failed {

@@ -177,7 +177,10 @@ func once(t *testing.T, args ...string) (failed map[string][]string, stalled []s
 	for line := range strings.Lines(string(results)) {
 		var r struct {
 			Scenario, Outcome string
-			Verdicts          []struct{ Oracle, Outcome string }
+			Verdicts          []struct {
+				Check   string `json:"oracle"`
+				Outcome string
+			}
 		}
 		require.NoError(t, json.Unmarshal([]byte(line), &r))
 		if r.Outcome == "not asked" { // The scenario was skipped, for example because it needs a manager that holds locks.
@@ -192,7 +195,7 @@ func once(t *testing.T, args ...string) (failed map[string][]string, stalled []s
 		}
 		for _, v := range r.Verdicts {
 			if v.Outcome == "failed" {
-				failed[r.Scenario] = append(failed[r.Scenario], v.Oracle)
+				failed[r.Scenario] = append(failed[r.Scenario], v.Check)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ type resultLine struct {
 	Wall         *float64 `json:"wall_ms"`
 	Virtual      *float64 `json:"virtual_ms"`
 	Verdicts     []struct {
-		Oracle   *string `json:"oracle"`
+		Check    *string `json:"oracle"`
 		Outcome  *string `json:"outcome"`
 		Evidence string  `json:"evidence"`
 	} `json:"verdicts"`

@@ -4,8 +4,8 @@ import (
 	"time"
 )
 
-// Ownership is a claim: a period in which a manager claimed to hold a lock. From and To are the first and the last time at which
-// the harness saw the claim. To is negative while the claim lasts.
+// Ownership is a period in which a manager claimed to hold a lock. From and To are the first and the last time at which the harness saw
+// the claim. To is negative while the claim lasts.
 type Ownership struct {
 	Cluster string
 	Lock    Subject

@@ -31,7 +31,7 @@ func TestOldRunsKeepTheirGroups(t *testing.T) {
 }
 
 func TestOldEvidenceGetsARule(t *testing.T) {
-	for _, c := range []struct{ oracle, evidence, want string }{
+	for _, c := range []struct{ check, evidence, want string }{
 		{"load", "no member was silent or behind for more than 2s", rule.NoMember},
 		{"load", "m2 was behind for 40s, no member answered for 5s", rule.SomeMembers},
 		{"load", "each member was in trouble: m1 was silent for 5s", rule.EachMember},
@@ -40,7 +40,7 @@ func TestOldEvidenceGetsARule(t *testing.T) {
 		{"nothing lost", "3 views as committed; atomicity not checked: the manager reports no revision", rule.NoRevision},
 		{"nothing lost", "3 views as committed", ""},
 	} {
-		run := Run{Engine: rank.External, Verdicts: []record.Verdict{{Check: c.oracle, Outcome: record.Passed, Evidence: c.evidence}}}
+		run := Run{Engine: rank.External, Verdicts: []record.Verdict{{Check: c.check, Outcome: record.Passed, Evidence: c.evidence}}}
 		run.migrate()
 		require.Equal(t, c.want, run.Verdicts[0].Rule, c.evidence)
 	}

@@ -28,7 +28,7 @@ import (
 //	manager NAME
 //	workload NAME
 //	seed NUMBER
-//	fails ORACLE
+//	fails CHECK
 //
 // The last seven may appear once each. The last four describe the run that the schedule was saved from; see [Run]. A comment may also end
 // a line. Keywords, actions, roles and options may be in any letter case, and a time may be written as "30 s" or "2 minutes". Leading

@@ -35,8 +35,8 @@ func FreePorts(n int) (ports []int, err error) {
 	return nil, fmt.Errorf("find a free port: %w", err)
 }
 
-// RefusingAddress returns a loopback address that refuses connections. Its port is reserved for as long as this process lives, so no other
-// server can be reached there.
+// RefusingAddress returns a loopback address that refuses connections. Its port is reserved for as long as this process lives, so the
+// kernel does not hand it out to another server.
 var RefusingAddress = sync.OnceValues(func() (string, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -192,14 +192,17 @@ func requireReproduced(t *testing.T, r reproduction, run func(words ...string) (
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	var result struct {
-		Verdicts     []struct{ Oracle, Outcome string }
+		Verdicts []struct {
+			Check   string `json:"oracle"`
+			Outcome string
+		}
 		MaxStaleness float64 `json:"max_staleness_ms"`
 	}
 	require.NoError(t, json.Unmarshal(text, &result), "one scenario in one run")
 	var failed, must, may []string
 	for _, v := range result.Verdicts {
 		if v.Outcome == "failed" {
-			failed = append(failed, v.Oracle)
+			failed = append(failed, v.Check)
 		}
 	}
 	for _, name := range r.fails {

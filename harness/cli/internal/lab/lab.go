@@ -90,7 +90,7 @@ type Endpoints struct {
 
 // Outcome is the result of a session.
 type Outcome struct {
-	// Result has the verdicts. Its outcome is [record.Skipped], which means skipped, if no manager joined.
+	// Result has the verdicts. Its outcome is [record.Skipped] if no manager joined.
 	Result *harness.Result
 	// Done holds the steps taken in the session, if any.
 	Done schedule.Schedule

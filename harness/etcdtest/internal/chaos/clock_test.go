@@ -20,15 +20,15 @@ func inRun(t *testing.T, test func(*testing.T, *Run)) {
 
 func TestSettleWaitsLongerAfterAFault(t *testing.T) {
 	for name, c := range map[string]struct {
-		hits               int
-		trouble, ttl, want time.Duration
+		hits                  int
+		disruption, ttl, want time.Duration
 	}{
 		"waits 90 s without a fault even if a lease is long": {ttl: 2 * time.Minute, want: 90 * time.Second},
 		"waits 90 s after a disruption of a minute": {
-			hits: 1, trouble: time.Minute, ttl: 10 * time.Second, want: 90 * time.Second,
+			hits: 1, disruption: time.Minute, ttl: 10 * time.Second, want: 90 * time.Second,
 		},
-		"waits 150 s after a disruption of 150 s":                         {hits: 2, trouble: 150 * time.Second, want: 150 * time.Second},
-		"waits only 190 s after a disruption of an hour":                  {hits: 1, trouble: time.Hour, want: 190 * time.Second},
+		"waits 150 s after a disruption of 150 s":                         {hits: 2, disruption: 150 * time.Second, want: 150 * time.Second},
+		"waits only 190 s after a disruption of an hour":                  {hits: 1, disruption: time.Hour, want: 190 * time.Second},
 		"waits 3 minutes after a fault if a lease has a TTL of 2 minutes": {hits: 1, ttl: 2 * time.Minute, want: 3 * time.Minute},
 		"waits only 450 s after a fault if a lease has a TTL of an hour":  {hits: 1, ttl: time.Hour, want: 450 * time.Second},
 	} {
@@ -37,7 +37,7 @@ func TestSettleWaitsLongerAfterAFault(t *testing.T) {
 				r.hits = c.hits
 				r.leases.longestTTL = c.ttl
 				r.clock.restart(client{})
-				time.Sleep(c.trouble)
+				time.Sleep(c.disruption)
 				r.clock.restart(client{})
 
 				calm := time.Now()

@@ -46,8 +46,9 @@ type Wait struct {
 
 // Need is evidence that a check still lacks.
 type Need struct {
-	// Check is the name of the check. What describes the missing evidence, in a phrase that can follow "it waits for".
-	Check, What string
+	Check string
+	// What describes the missing evidence, in a phrase that can follow "it waits for".
+	What string
 	// Until is when the check stops waiting, and judges the evidence that it has.
 	Until time.Duration
 	// Untested describes what the run has not tested if the evidence does not arrive in time. If it is empty, the absence of the evidence

@@ -304,7 +304,7 @@ func TestCheckNamesAndEmptyRecord(t *testing.T) {
 	empty := &record.Record{Run: &record.Run{Timing: timing()}, ManagerStart: -1, ManagerClose: -1, ManagerClosed: -1}
 	for _, o := range All() {
 		require.NotEmpty(t, o.Name(), "%T", o)
-		require.False(t, names[o.Name()], "two oracles are called %q", o.Name())
+		require.False(t, names[o.Name()], "two checks are called %q", o.Name())
 		names[o.Name()] = true
 		v := judge(o, empty)
 		require.Contains(t, []record.Outcome{record.Passed, record.Skipped}, v.Outcome, "of a record of nothing: %s", v)

@@ -30,7 +30,7 @@ type totals struct {
 
 func main() {
 	brief := flag.Bool("brief", false, "print only the totals")
-	byDelivery := flag.Bool("told", false, "compare each run's freshness as judged by its views and by what etcd told the manager")
+	byDelivery := flag.Bool("deliveries", false, "compare each run's freshness as judged by its views and by what etcd delivered")
 	why := flag.String("why", "", "for the run in this `file`, print the fact that each rule before its diagnosis lacked")
 	flag.Parse()
 	if *why != "" {

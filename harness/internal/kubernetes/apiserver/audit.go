@@ -36,7 +36,7 @@ var pastTense = map[string]string{
 
 // AuditEntry is an entry of the audit log: a change of an object, a read of a Lease object, or the start or end of a watch.
 type AuditEntry struct {
-	// ControllerWrite describes the write, without its cluster and times. Its Did is empty unless the request was a write.
+	// Write describes the write, without its cluster and times. Its Did is empty unless the request was a write.
 	audit.Write
 	Received, Answered time.Time
 	// Conflict means that the server refused the change, because the object had changed meanwhile.

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Replica is what a record holds about one replica of a Replica controller.
+// Replica is what a record holds about one replica of a Kubernetes controller.
 type Replica struct {
 	// IsReplica is false for all other managers.
 	IsReplica bool

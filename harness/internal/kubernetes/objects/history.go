@@ -48,7 +48,7 @@ type Reconcile struct {
 	writes []*Write
 }
 
-// Object is an object that some client has written. The embedded ControllerWrite is its first write, but with Owner kept up to date.
+// Object is an object that some client has written. The embedded Write is its first write, but with Owner kept up to date.
 type Object struct {
 	audit.Write
 

@@ -21,7 +21,7 @@ func (t Times) Members() (extent, text string) {
 	unreadable, disrupted := Union(t.Outages), 0
 	reads := byMember(t.observed.Reads)
 	for _, m := range slices.Sorted(maps.Keys(reads)) {
-		silent, behind := t.troublesOf(m, reads[m])
+		silent, behind := t.disruptionsOf(m, reads[m])
 		was := append(describeSpans(m+" was silent", silent), describeSpans(m+" was behind", behind)...)
 		if len(was) > 0 {
 			disrupted++
@@ -46,16 +46,16 @@ func (t Times) Members() (extent, text string) {
 func (t Times) MemberDisruptions() (all []Span) {
 	reads := byMember(t.observed.Reads)
 	for _, m := range slices.Sorted(maps.Keys(reads)) {
-		for _, s := range slices.Concat(t.troublesOf(m, reads[m])) {
+		for _, s := range slices.Concat(t.disruptionsOf(m, reads[m])) {
 			all = append(all, Span{From: s.From, To: s.To, Why: m})
 		}
 	}
 	return all
 }
 
-// troublesOf returns the periods in which a member did not answer reads (silent), and those in which it answered reads but sent watch
+// disruptionsOf returns the periods in which a member did not answer reads (silent), and those in which it answered reads but sent watch
 // events late or never (behind). It omits periods that an outage of the whole cluster explains.
-func (t Times) troublesOf(member string, reads []Answer) (silent, behind []Span) {
+func (t Times) disruptionsOf(member string, reads []Answer) (silent, behind []Span) {
 	seen := t.observed
 	// A member that the control client stopped reading from may have left the cluster, so ignore the time after that.
 	seen.End = min(seen.End, reads[len(reads)-1].Sent+seen.reopenDelay())

@@ -70,7 +70,7 @@ func (f Found) goTest(pkg, base string) []byte {
 	run.About, run.Run = nil, schedule.Run{}
 	var text bytes.Buffer
 	if err := testTemplate.Execute(&text, map[string]any{
-		"Of": pkg, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(), "Oracle": f.Check,
+		"Of": pkg, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(),
 		"Manager": f.Result.Manager, "Workload": f.Result.Workload, "Seed": f.Result.Seed, "Package": engine, "Engine": call,
 	}); err != nil {
 		return fmt.Appendf(nil, "// no test could be made: %v\n", err)
