@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -177,7 +178,23 @@ func TestEndOfAlways(t *testing.T) {
 				defer close(closed)
 				etcd.Always(0, func() error { <-closed; return nil })
 				time.Sleep(time.Minute)
-			}, "FAIL", `the check of Always has not returned before the end`,
+			}, "FAIL", blocked + `1m0s`,
+		},
+		"a later call that only a deferred call releases fails": {
+			func(etcd *etcdtest.Cluster) {
+				closed := make(chan struct{})
+				defer close(closed)
+				breaksLate(etcd, time.Second, func() error { <-closed; return nil })
+				time.Sleep(time.Minute)
+			}, "FAIL", blocked + `1m0s`,
+		},
+		"a slow first call within the grace passes": {
+			func(etcd *etcdtest.Cluster) {
+				slowOnce := sync.OnceFunc(func() { time.Sleep(6 * time.Second) })
+				stop := etcd.Always(time.Minute, func() error { slowOnce(); return nil })
+				time.Sleep(6*time.Second + time.Millisecond)
+				stop()
+			}, "PASS", ``,
 		},
 		"a check that has never returned fails within its grace": {
 			func(etcd *etcdtest.Cluster) { etcd.Always(time.Hour, blocksAfter(0)) }, "FAIL", blocked + `5s`,

@@ -441,15 +441,17 @@ func exitingCache(fatal mvccpb.Event_EventType) func(*testing.T) {
 }
 
 func TestExitWithoutFaultBreaksAPromise(t *testing.T) {
-	failsTwice := func(t *testing.T) {
-		starts := 0
-		contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
-			starts++
-			if starts%3 != 0 {
-				return nil, nil, errors.New("not yet")
-			}
-			return flawless.cache(p)
-		})
+	failsTwice := func(o contract.Options) func(*testing.T) {
+		return func(t *testing.T) {
+			starts := 0
+			contract.TestCache(t, entry, func(p contract.Process) (func() []string, func() error, error) {
+				starts++
+				if starts%3 != 0 {
+					return nil, nil, errors.New("not yet")
+				}
+				return flawless.cache(p)
+			}, o)
+		}
 	}
 	exitsSoon := func(p *contract.Process) {
 		time.AfterFunc(5*time.Second, func() { p.Fail(errors.New("it gives up")) })
@@ -467,12 +469,15 @@ func TestExitWithoutFaultBreaksAPromise(t *testing.T) {
 		}, contract.Options{Waive: "stable"})
 	}
 	testCases(t, map[string]modelCase{
+		"a cache whose start fails twice breaks the run's promise if follows is waived": {
+			failsTwice(contract.Options{Waive: "follows"}), "steady", "steady", `its process exits without any fault: not yet`,
+		},
 		"a cache that gives up at a deletion breaks only deletes": {
 			exitingCache(mvccpb.DELETE), "follows|deletes|compaction", "deletes",
 			`(?s)its process exits without any fault: it gives up.*kept +follows.*kept +compaction.*Known: "deletes"`,
 		},
 		"a cache whose start fails twice breaks follows": {
-			failsTwice, "follows", "follows", `(?s)its process exits without any fault: not yet.*Known: "follows"`,
+			failsTwice(contract.Options{}), "follows", "follows", `(?s)its process exits without any fault: not yet.*Known: "follows"`,
 		},
 		"a registration that gives up breaks registers": {
 			registrationAfter(exitsSoon), "expires", "registers", `its process exits without any fault: it gives up`,
