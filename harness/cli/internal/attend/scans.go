@@ -50,7 +50,8 @@ func (sess *Session) beginScan() (upTo int64, isDue bool) {
 	if sess.pendingRevision == 0 {
 		pause, s.pause = scanInterval, 0
 	}
-	if s.running || sess.Now()-s.lastEnd < pause {
+	// While the keys are being read again, the watches wait, so a scan would take every write for a missed one.
+	if s.running || sess.Now()-s.lastEnd < pause || !sess.state.isLoaded() {
 		return 0, false
 	}
 	s.running = true

@@ -39,6 +39,7 @@ type clusterState struct {
 	revision    int64            // the highest revision that any member has reported
 	reads       []revisionSample // recent control reads, each with the revision that it returned
 	loading     bool             // the keys are being read
+	discarded   time.Time        // when the keys that had been read were last discarded
 	failedLoads int              // the number of failed attempts to read the keys
 	missed      missedWrite      // zero if the watches have missed nothing
 	compacted   map[string]int64 // by prefix, the revision of a compaction that keeps a watch from resuming
@@ -137,6 +138,7 @@ func (sess *Session) invalidate(why string, since time.Duration) {
 	t := &sess.state
 	if t.isLoaded() {
 		t.loaded = make(chan struct{})
+		t.discarded = time.Now()
 	}
 	sess.syncedUntil = min(sess.syncedUntil, since)
 	t.generation++

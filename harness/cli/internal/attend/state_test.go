@@ -156,3 +156,37 @@ func TestSessionIsIncompleteIfKeysNeverReload(t *testing.T) {
 	require.ErrorContains(t, s.err, "could not read the keys under")
 	require.Empty(t, s.failed(), "%v", s.results)
 }
+
+// runSlowReload runs a session in which the cluster is restored after 70 s, and attend cannot read the keys again for two minutes. The
+// program's view is frozen in the given period.
+func runSlowReload(t *testing.T, frozenFrom, frozenTo time.Duration) record.Outcome {
+	slowReload := func(o *attend.Options) {
+		began := time.Now()
+		withSlowPages(o, func() time.Duration {
+			if elapsed := time.Since(began); elapsed > 15*time.Second && elapsed < 200*time.Second {
+				return time.Hour
+			}
+			return 0
+		})
+	}
+	s := runSession(t, frozenProgram(frozenFrom, frozenTo), slowReload, func(w *harness.World) {
+		w.StartManager()
+		w.Sleep(time.Minute)
+		w.Inject(fault.Backup(w.Cluster("alpha")))
+		w.Sleep(10 * time.Second)
+		w.Inject(fault.Restore(w.Cluster("alpha")))
+		w.Sleep(170 * time.Second)
+	})
+	require.NoError(t, s.err)
+	return s.results[0].Outcome
+}
+
+func TestSlowReloadKeepsEarlierFailure(t *testing.T) {
+	testutil.SkipIfShort(t)
+	require.Equal(t, record.Failed, runSlowReload(t, 10*time.Second, 40*time.Second))
+}
+
+func TestSlowReloadLeavesSessionUnjudged(t *testing.T) {
+	testutil.SkipIfShort(t)
+	require.Equal(t, record.NotJudged, runSlowReload(t, 75*time.Second, 180*time.Second))
+}
