@@ -101,8 +101,8 @@ func removeAllocated(spec map[string]any) {
 }
 
 // word matches a short identifier such as a phase, or the type or reason of a condition. Free text is ignored, since it differs between
-// objects and may quote a secret. The identifier may contain a few short numbers, as in S3Error or HTTP503Error, but not an ID or a time.
-var word = regexp.MustCompile(`^[A-Za-z][A-Za-z_./-]{0,79}([0-9]{1,3}[A-Za-z_./-]{1,79}){0,2}[0-9]?$`)
+// objects and may quote a secret. The identifier may contain a few short numbers, as in S3Error or HTTP503, but no long number.
+var word = regexp.MustCompile(`^[A-Za-z][A-Za-z_./-]{0,79}([0-9]{1,3}[A-Za-z_./-]{1,79}){0,2}[0-9]{0,3}$`)
 
 // statusText returns the value of [audit.Write.Status] for an object.
 func statusText(raw json.RawMessage) string {

@@ -62,7 +62,8 @@ func TestRemovalOfLastFinalizerIsAChange(t *testing.T) {
 
 func TestStatusWordsMayHaveShortNumbers(t *testing.T) {
 	for reason, isKept := range map[string]bool{
-		"S3Error": true, "HTTP503Error": true, "EC2ToS3Failed": true, "NoIPv6": true, "job-20270105": false, "a1b2c3d4": false,
+		"S3Error": true, "HTTP503Error": true, "EC2ToS3Failed": true, "NoIPv6": true, "InvalidX509": true,
+		"job-20270105": false, "a1b2c3d4": false,
 	} {
 		text := statusText(fmt.Appendf(nil, `{"status":{"conditions":[{"type":"Ready","status":"False","reason":%q}]}}`, reason))
 		require.Equal(t, isKept, text == "not Ready ("+reason+")", reason)

@@ -214,6 +214,7 @@ func TestServerSideApplyArrivesAsJSON(t *testing.T) {
 		require.Equal(t, `200 {"spec":{"priority":1}}`, patch(apply, "spec:\n  priority: 1\n"))
 		require.Equal(t, `200 {"b": 1.0, "a": 2}`, patch(apply, `{"b": 1.0, "a": 2}`), "JSON stays as it is")
 		require.Equal(t, "200 a: [", patch(apply, "a: ["), "the server rejects invalid YAML itself")
+		require.Equal(t, "200 a: x\na: z", patch(apply, "a: x\na: z"), "the server decides about a duplicate key")
 		require.Equal(t, "200 a: b", patch("application/merge-patch+json", "a: b"))
 	})
 }

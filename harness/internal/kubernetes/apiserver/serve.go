@@ -73,7 +73,7 @@ func convertApplyToJSON(r *http.Request) {
 	if err != nil {
 		return // forwarding the broken body fails too
 	}
-	if converted, err := yaml.YAMLToJSON(body); err == nil && !json.Valid(body) {
+	if converted, err := yaml.YAMLToJSONStrict(body); err == nil && !json.Valid(body) {
 		body = converted
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
