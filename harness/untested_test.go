@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/fault"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 )
@@ -146,4 +147,19 @@ func TestSkipAdvisesNoFlagForGoCode(t *testing.T) {
 		require.Contains(t, r.Cause, reason)
 		assert.NotContains(t, r.Cause, " --")
 	}
+}
+
+func TestWatchThatOpensAfterTheFirstFaultNeedsAnUpdate(t *testing.T) {
+	late := func(ctx context.Context, c *clientv3.Client) error {
+		time.Sleep(15 * time.Second)
+		return watching("/peers/", time.Hour)(ctx, c)
+	}
+	client := harness.NewClient("mine", concurrently(watching("/shop/", time.Hour), late), harness.Keys(shopKeys))
+	r := execute(t, oneMember, client, func(w *harness.World) {
+		w.StartManager()
+		w.Inject(fault.Compact(w.Cluster("alpha")))
+		w.Sleep(30 * time.Second)
+	})
+	require.Equal(t, record.NotJudged, r.Outcome, r)
+	require.Contains(t, r.Cause, "its watch of /peers/* got no update")
 }

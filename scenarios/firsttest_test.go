@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -437,4 +438,53 @@ func TestOwnWithoutLocksDoesNotExcuseTheBackoff(t *testing.T) {
 
 	r := harness.Execute(t.Context(), virtual.New(t, 1), scenarioByName(t, "long-outages"), c, harness.Options{Seed: 1})
 	require.Contains(t, r.String(), "long-backoff")
+}
+
+func TestCleanedUpKeyMustReturnInTime(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	names := []string{"/services/web-cqtnd", "/services/web-xwbpl"}
+	for name, c := range map[string]struct {
+		key   func() string
+		pause time.Duration
+	}{
+		"it returns late": {func() string { return "/services/web" }, time.Minute},
+		"it never returns, and its name differs between runs": {func() string {
+			slices.Reverse(names)
+			return names[0]
+		}, time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			client := initAdapter(func(ctx context.Context, client *clientv3.Client) error {
+				for key := c.key(); ctx.Err() == nil; {
+					session, err := concurrency.NewSession(client, concurrency.WithTTL(10))
+					if err != nil {
+						return err
+					}
+					_, _ = client.Put(ctx, key, "", clientv3.WithLease(session.Lease()))
+					untilSessionEnds(ctx, session)
+					_, _ = client.Delete(ctx, key)
+					_ = session.Close()
+
+					select {
+					case <-ctx.Done():
+					case <-time.After(c.pause):
+					}
+				}
+				return nil
+			})
+			s := harness.Scenario{Name: "a-test", Clusters: []harness.Spec{{Name: "alpha", Members: 1}}, Body: func(w *harness.World) {
+				w.StartManager()
+				w.Sleep(5 * time.Second)
+				w.Inject(fault.LoseLease(w.Cluster("alpha")))
+				w.Sleep(2 * time.Minute)
+			}}
+
+			r := harness.Execute(t.Context(), virtual.New(t, 1), s, client, harness.Options{Seed: 1})
+			require.Equal(t, []string{"own keys"}, r.FailedChecks(), r)
+		})
+	}
 }

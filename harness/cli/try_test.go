@@ -81,6 +81,15 @@ func TestTryNeedsOneFaultThatTestsTheClient(t *testing.T) {
 		"a fault that ends within the usual lag": {
 			[]string{start + "1s for 1s HangDisk(alpha/watched)"}, exitNotJudged, "no fault lasted long enough",
 		},
+		"a fault on the leader that ends within the usual lag": {
+			[]string{start + "1s for 1ms HangDisk(alpha/leader)"}, exitNotJudged, "HangDisk ended after only 1ms",
+		},
+		"a fault after Close": {
+			[]string{start + "1s Close(); 2s for 20s HangDisk(alpha/leader)"}, exitNotJudged, "the client was not using alpha",
+		},
+		"a fault on events while no key changes": {
+			[]string{start + "1s for 22s Rest(alpha); 2s for 20s WithholdEvents(alpha/watched)"}, exitNotJudged, "no event to withhold",
+		},
 		"a short fault that ends a connection": {
 			[]string{start + "1s for 1s Kill(alpha/watched)"}, exitPassed, "passed",
 		},

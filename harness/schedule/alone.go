@@ -27,9 +27,10 @@ func (s Schedule) FaultsAlone() (all []Schedule) {
 		}
 
 		alone := s.keepOnly(i)
-		isNew := !seen[alone.Line()] && len(alone.Steps) < len(s.Steps)
+		step.At = 0 // a repetition of a fault must not use up the reruns
+		isNew := !seen[step.String()] && len(alone.Steps) < len(s.Steps)
 		if isNew {
-			seen[alone.Line()] = true
+			seen[step.String()] = true
 			all = append(all, alone)
 		}
 	}
@@ -53,7 +54,11 @@ func (s Schedule) keepOnly(index int) Schedule {
 		isEarlierFault := name != "" && i < index && step.sharesCluster(kept)
 		makesBackup := name == "Backup" && strings.HasPrefix(kept.faultName(), "Restore")
 		addsMember := namesNewMember && (name == "AddMember" || name == "AddLearner")
-		if i == index || i == reload || isRival || isEarlierFault && (makesBackup || addsMember) {
+		// A client misses its progress responses only while no events arrive.
+		_, isRest := step.Action.(Rest)
+		keepsQuiet := isRest && strings.HasPrefix(kept.faultName(), "DropProgress") && step.sharesCluster(kept)
+		isNeeded := i == reload || isRival || keepsQuiet || isEarlierFault && (makesBackup || addsMember)
+		if i == index || isNeeded {
 			alone.Steps = append(alone.Steps, step)
 		}
 	}

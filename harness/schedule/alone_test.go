@@ -19,6 +19,13 @@ func TestFaultsAloneKeepTheStepsThatTheyNeed(t *testing.T) {
 			"1s for 5s Kill(alpha/m1); 2s for 9s Rest(alpha); 3s Compact(alpha)",
 			[]string{"1s for 5s Kill(alpha/m1)", "3s Compact(alpha)"},
 		},
+		"dropped progress": {
+			"1s for 9s Rest(alpha); 2s for 8s DropProgress(alpha/m1); 3s Compact(alpha)",
+			[]string{"1s for 9s Rest(alpha); 2s for 8s DropProgress(alpha/m1)", "3s Compact(alpha)"},
+		},
+		"a repeated fault": {
+			"1s Compact(alpha); 2s Compact(alpha); 3s LoseLease(alpha)", []string{"1s Compact(alpha)", "3s LoseLease(alpha)"},
+		},
 		"a rival": {
 			"0s for 9s Rival(); 1s LoseLease(alpha); 3s Compact(alpha)",
 			[]string{"0s for 9s Rival(); 1s LoseLease(alpha)", "0s for 9s Rival(); 3s Compact(alpha)"},
@@ -64,7 +71,7 @@ func TestFaultAloneGetsItsOwnDefaultWatch(t *testing.T) {
 func TestAtMostTenFaultsAreRunAlone(t *testing.T) {
 	text := "cluster alpha 3"
 	for second := range 12 {
-		text += fmt.Sprintf("; %ds Compact(alpha)", second+1)
+		text += fmt.Sprintf("; 1s for %ds Freeze(alpha/m1)", second+1)
 	}
 	s, err := schedule.Parse(text)
 	require.NoError(t, err)

@@ -70,7 +70,7 @@ func idleRanges(rec *record.Record) (watched, polled []delivery.Range) {
 				return w.Every == 0 && w.Has(f.Key) && wasUpdated(rec, c.Name, w.Range)
 			}
 			switch {
-			case wasUpdated(rec, c.Name, f.Range), needsNoUpdate(rec, c.Name, f.Range):
+			case wasUpdated(rec, c.Name, f.Range), needsNoUpdate(rec, c.Name, f.Range), slices.Contains(watched, f.Range):
 			case f.Every == 0:
 				watched = append(watched, f.Range)
 			case !slices.ContainsFunc(follows, deliversUpdates):
@@ -82,13 +82,14 @@ func idleRanges(rec *record.Record) (watched, polled []delivery.Range) {
 }
 
 // lastingFollows returns the watches and polls of the ranges that the manager had already followed for a while when the first fault began,
-// possibly with reopened watches.
+// possibly with reopened watches. It also returns the later watches that had been open for a while when the run ended.
 func lastingFollows(rec *record.Record, cluster string) (lasting []delivery.FollowPeriod) {
 	log := rec.DeliveryLog(cluster)
 	if log == nil {
 		return nil
 	}
-	until := min(rec.Disturbed(), rec.Until(record.Tenure{To: -1}))
+	end := rec.Until(record.Tenure{To: -1})
+	until := min(rec.Disturbed(), end)
 	usualLag := rec.Bounds().SteadyStateLimit()
 
 	followedEarly := map[delivery.Range]bool{}
@@ -102,7 +103,8 @@ func lastingFollows(rec *record.Record, cluster string) (lasting []delivery.Foll
 			followedEarly[f.Range] = true
 		}
 		stillFollowed := f.From <= until && until-usualLag/2 <= f.To
-		if followedEarly[f.Range] && stillFollowed {
+		watchedAtEnd := f.Every == 0 && f.From+usualLag < end && end <= f.To
+		if followedEarly[f.Range] && stillFollowed || watchedAtEnd {
 			lasting = append(lasting, f)
 		}
 	}

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// requireTested takes a pass back if the run has not tested the manager. It applies one rule to scenarios, schedules and the lab:
+// requireTested takes a pass back if the run has not tested the manager. It decides for scenarios, schedules and the lab:
 //
 //   - A built-in scenario that cannot affect this manager is skipped, because the user can do nothing about it.
 //   - A schedule that the user wrote is not judged if it missed the manager, because the user can correct it.
@@ -155,14 +156,18 @@ func shortReason(r *record.Record, f record.Fault) string {
 	return cmp.Or(tooShortForProbes(r, f), tooShortToStall(r, f))
 }
 
-// tooShortToStall returns why a fault ended before the manager could have noticed it, or "". That is so if it only held up a watch, and for
-// no longer than a view may always lag.
+// tooShortToStall returns why a fault ended before the manager could have noticed it, or "". That is so if it only held up messages, and
+// for no longer than a view may always lag. A fault that hits no watch matters as soon as it can cause an election.
 func tooShortToStall(r *record.Record, f record.Fault) string {
 	length := r.Ended(f.To) - f.From
-	usualLag := r.Bounds().SteadyStateLimit()
-	onlyHoldsUp := runstate.CanStall(f.Scope) && hitsWatch(r, f) && !endsConnection(r, f)
-	if length > usualLag || !onlyHoldsUp || faultkind.Of(f.Name).Is(faultkind.Once) {
+	harmless := r.Timing.Election
+	if hitsWatch(r, f) {
+		harmless = r.Bounds().SteadyStateLimit()
+	}
+	onlyHoldsUp := runstate.CanStall(f.Scope) && !endsConnection(r, f)
+	if length > harmless || !onlyHoldsUp || faultkind.Of(f.Name).Is(faultkind.Once) {
 		return ""
 	}
-	return runstate.ShortFault(f.Name, length, r.Bounds().FailoverBound(1), true).Evidence
+	return fmt.Sprintf("failover, since %s ended after only %v; keep the fault for longer than the failover bound of %v",
+		f.Name, length.Round(time.Millisecond), r.Bounds().FailoverBound(1).Round(time.Second/10))
 }

@@ -49,10 +49,7 @@ func readOnlyVerdicts(rec *record.Record) []record.Verdict {
 	for _, f := range faultsAfterStart(rec) {
 		cluster := f.Scope.Cluster
 		end := rec.Ended(f.To)
-		wasUpdated := slices.ContainsFunc(rec.Commits, func(c record.Commit) bool {
-			return c.Cluster == cluster && f.From < c.At && c.At < end
-		})
-		if wasUpdated || !runstate.CanStall(f.Scope) {
+		if hadCommit(rec, f) || !runstate.CanStall(f.Scope) {
 			continue
 		}
 
@@ -225,12 +222,21 @@ func noImpactReason(rec *record.Record, f record.Fault) string {
 		return ""
 	case kind.Is(faultkind.Watches) && !hitsWatch(rec, f):
 		return "the client had no watch on " + members
+	case f.Name == "WithholdEvents" && !hadCommit(rec, f):
+		return "no key changed, so there was no event to withhold"
 	case awaitedMessageInVain(rec, f):
 		return "no such message passed between the client and " + members
 	case hitsWatch(rec, f) || hitsRequest(rec, f) || endsConnection(rec, f):
 		return ""
 	}
 	return "the client was not using " + members
+}
+
+// hadCommit reports whether the workload changed a key in a fault's cluster during the fault.
+func hadCommit(rec *record.Record, f record.Fault) bool {
+	return slices.ContainsFunc(rec.Commits, func(c record.Commit) bool {
+		return c.Cluster == f.Scope.Cluster && f.From < c.At && c.At < rec.Ended(f.To)
+	})
 }
 
 // hadLease reports whether the manager had got a lease in a fault's cluster by the end of the fault.
@@ -304,7 +310,7 @@ func isDuring(rec *record.Record, f record.Fault, at time.Duration) bool {
 func managedDuring(rec *record.Record, f record.Fault) bool {
 	end := rec.Ended(f.To)
 	managed := slices.ContainsFunc(rec.Tenures, func(t record.Tenure) bool {
-		overlaps := t.From <= end && f.From <= rec.Ended(t.To)
+		overlaps := t.From <= end && f.From <= rec.Until(t)
 		return t.Cluster == f.Scope.Cluster && overlaps
 	})
 	if managed {

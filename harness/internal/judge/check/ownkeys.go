@@ -278,10 +278,10 @@ func (t *tenure) absencesWithCleanups() []absence {
 
 	all := slices.Clone(required)
 	for _, c := range log.Cleanups {
-		s := absence{key: c.Key, from: c.From, to: min(c.To, t.To), isCleanup: true, what: missingKey(c.Key)}
+		s := absence{key: c.Key, from: c.From, to: min(c.To, t.To), what: missingKey(c.Key)}
+		s.isCleanup = !slices.Contains(t.Scenario.KeptKeys, c.Key)
 		if c.To == delivery.Never {
 			s.finding = rule.OwnKeyNotBack
-			s.isCleanup = !slices.Contains(t.Scenario.KeptKeys, c.Key)
 		}
 		covers := func(other absence) bool { return other.key == s.key && other.from <= s.to && s.to <= other.to }
 		if between(s.from, t.From, t.To) && !slices.ContainsFunc(required, covers) {
