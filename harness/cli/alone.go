@@ -42,8 +42,8 @@ func wasExcused(r *harness.Result) bool {
 	return slices.ContainsFunc(r.Verdicts, func(v record.Verdict) bool { return v.Finding == rule.Excused })
 }
 
-// rerunAlone returns the result of one fault of a run's schedule that fails alone, or nil. A run in real time is expensive, so there the
-// faults are rerun only if a violation was excused.
+// rerunAlone returns the result of one fault of a run's schedule that fails alone, or nil. If the reruns are interrupted, the result is
+// not judged. A run in real time is expensive, so there the faults are rerun only if a violation was excused.
 func (b *batchRunner) rerunAlone(
 	ctx context.Context, one run, r *harness.Result, execute func(runner.Spec) *harness.Result,
 ) *harness.Result {
@@ -65,6 +65,8 @@ func (b *batchRunner) rerunAlone(
 	})
 	if failed != nil {
 		markAlone(failed, alone)
+	} else if ctx.Err() != nil {
+		return harness.NotJudged(*r, runner.ErrInterrupted)
 	}
 	return failed
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -69,6 +70,11 @@ func (f *clientFlags) resolve(cmd *cobra.Command) (runner.Client, error) {
 }
 
 func (f *clientFlags) client(cmd *cobra.Command) (runner.Client, error) {
+	// An empty --probe usually comes from an unset variable, so it must not silently turn the probe off.
+	if cmd.Flags().Changed("probe") && f.program.Probe == "" {
+		return runner.Client{}, errors.New("--probe: want a command that exits with status 0 if the program answers")
+	}
+
 	file, err := f.readFile(cmd)
 	switch byFlags := f.hasProgramFlags(cmd); {
 	case err != nil:

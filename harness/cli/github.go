@@ -126,6 +126,14 @@ func withParagraph(write func(markdown io.Writer), text string) func(io.Writer) 
 	}
 }
 
+// withReason adds a last paragraph that says why a command is not judged, unless incomplete is nil.
+func withReason(write func(markdown io.Writer), incomplete error) func(io.Writer) {
+	if incomplete == nil {
+		return write
+	}
+	return withParagraph(write, "Not judged: "+incomplete.Error())
+}
+
 // maxJobSummary is how large the job summary of a step may grow, apart from a last sentence. GitHub discards a summary of over 1 MiB.
 const maxJobSummary = 1<<20 - 200
 

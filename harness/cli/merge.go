@@ -81,8 +81,8 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 	}
 	defer saver.close(&err)
 
-	outcomeErr := f.report(cmd, summary, to, out)
 	incomplete := checkComplete(summary)
+	outcomeErr := f.report(cmd, summary, incomplete, to, out)
 	f.save(saver, summary, incomplete)
 	drawn := *summary
 	if !f.verbose {

@@ -32,7 +32,9 @@ func TestDoubtfulSettingsOfAProgram(t *testing.T) {
 }
 
 func TestBlankProbeIsUsageError(t *testing.T) {
-	c := call(t.Context(), "run", "hung-leader", "--exec", "false {alpha}", "--probe", " ")
-	require.Equal(t, exitUsage, c.code, c.stderr)
-	require.Contains(t, c.stderr, "--probe: want a command")
+	for _, blank := range []string{"", " "} {
+		c := call(t.Context(), "run", "hung-leader", "--exec", "false {alpha}", "--probe", blank)
+		require.Equal(t, exitUsage, c.code, c.stderr)
+		require.Contains(t, c.stderr, "--probe: want a command")
+	}
 }

@@ -98,3 +98,22 @@ func TestScheduleWithKnownFailuresPrintsLinesToAdd(t *testing.T) {
 	require.Equal(t, exitFailed, c.code, c.stderr)
 	require.Contains(t, c.stdout, "add these lines to a file for --known:\n  last-night: ")
 }
+
+func TestSavedRunsOfASoakKeepItsLimits(t *testing.T) {
+	testutil.SkipIfShort(t)
+	saved := filepath.Join(t.TempDir(), "runs.jsonl")
+	c := call(t.Context(), "soak", "--plain", "--seeds", "3-3", "--within", "25s", "--out", t.TempDir(), "--record", saved)
+	require.Equal(t, exitPassed, c.code, c.stderr)
+	require.Contains(t, readText(t, saved), `within 25s\n`)
+}
+
+func TestOutputsForCISayThatEveryRunWasSkipped(t *testing.T) {
+	testutil.SkipIfShort(t)
+	chdirWithFiles(t, nil)
+	t.Setenv("GITHUB_ACTIONS", "true")
+	t.Setenv("GITHUB_STEP_SUMMARY", "summary.md")
+	c := call(t.Context(), "try", "cluster alpha 1; 1s for 1s KillManager(1); generated", "--junit", "out.xml")
+	require.Equal(t, exitNotJudged, c.code, c.stderr)
+	require.Contains(t, readText(t, "out.xml"), `errors="1"`)
+	require.Contains(t, readText(t, "summary.md"), "Not judged: nothing was tested")
+}

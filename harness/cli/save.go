@@ -57,9 +57,10 @@ type saver struct {
 	cases        junit.Report
 	summary      string // the HTML report's summary line; empty for the default
 	count        int
-	pageRuns     []report.Run // the runs that the HTML report will show
-	extraRecords int          // the number of runs after the first maxFullRecords that kept their record
-	writeErr     error        // the first error from writing the --record file
+	last         struct{ Manager, Engine string } // of the run that was saved last
+	pageRuns     []report.Run                     // the runs that the HTML report will show
+	extraRecords int                              // the number of runs after the first maxFullRecords that kept their record
+	writeErr     error                            // the first error from writing the --record file
 }
 
 // open opens the files that the flags name. Any error is a usage error.
@@ -128,6 +129,8 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count++
+	s.last.Manager = run.Manager
+	s.last.Engine = run.Engine
 	if s.runs != nil && s.writeErr == nil {
 		s.writeErr = report.Write(s.runs, run)
 	}
@@ -147,6 +150,15 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 		}
 	}
 	s.pageRuns = append(s.pageRuns, run)
+}
+
+// addError adds a test case with an error to the JUnit XML, for a reason why the command as a whole is not judged.
+func (s *saver) addError(caseName string, why error) {
+	if s != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.cases.AddAs(caseName, report.Run{Manager: s.last.Manager, Engine: s.last.Engine, Outcome: record.NotJudged, Cause: why.Error()})
+	}
 }
 
 // replace overrides the contents of the HTML report and the JUnit XML. pageRuns receives the runs saved so far, and returns those that the

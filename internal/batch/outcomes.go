@@ -47,11 +47,14 @@ func Unjudged(results []*harness.Result) (unjudged []*harness.Result) {
 	return unjudged
 }
 
+// ErrAllSkipped is the error of [AllSkipped].
+var ErrAllSkipped = errors.New("nothing was tested, since every run was skipped; choose scenarios or faults that apply to this client")
+
 // AllSkipped returns an error if there are runs, and all of them were skipped. Nothing was tested then, so the result must not be green.
 func AllSkipped(results []*harness.Result) error {
 	isTested := func(r *harness.Result) bool { return r.Outcome != record.Skipped }
 	if len(results) == 0 || slices.ContainsFunc(results, isTested) {
 		return nil
 	}
-	return errors.New("nothing was tested, since every run was skipped; choose scenarios or faults that apply to this client")
+	return ErrAllSkipped
 }

@@ -61,7 +61,7 @@ func (c *Config) StopAtNewFailure(known rank.KnownList, checkName string) {
 	// A failure that is not shrunk is known if the shrunk failures of its problem have a known cause. That applies only once the soak
 	// shrinks no more of them, because until then the next one may turn out to have a new cause.
 	shrunkPerProblem := 1
-	if c.explains() {
+	if c.Explain != nil {
 		shrunkPerProblem = Explanations
 	}
 	knownSeeds := map[problem][]uint64{}

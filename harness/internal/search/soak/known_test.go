@@ -104,7 +104,7 @@ func TestEachProblemIsExplained(t *testing.T) {
 		return r
 	}
 	explained := map[string][]uint64{}
-	c.ExplainFailure = func(_ context.Context, seed uint64, _ schedule.Schedule, f Failure) Explained {
+	c.Explain = func(_ context.Context, seed uint64, _ schedule.Schedule, f Failure) Explained {
 		explained[f.Diagnosis] = append(explained[f.Diagnosis], seed)
 		return Explained{Kind: "for " + f.Diagnosis}
 	}
@@ -136,7 +136,7 @@ func TestSoakStopsOnlyAtANewCause(t *testing.T) {
 			c.Run = func(context.Context, uint64, schedule.Schedule) *harness.Result {
 				return &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{{Check: "freshness", Outcome: record.Failed}}}
 			}
-			c.Explain = func(_ context.Context, seed uint64, _ schedule.Schedule, _ string) Explained {
+			c.Explain = func(_ context.Context, seed uint64, _ schedule.Schedule, _ Failure) Explained {
 				if seed == test.newCause {
 					return Explained{Kind: "Freeze"}
 				}

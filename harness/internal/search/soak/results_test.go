@@ -240,7 +240,7 @@ func TestCauseSearchStopsAtDeadline(t *testing.T) {
 			}
 			return r
 		}
-		c.Explain = func(ctx context.Context, _ uint64, _ schedule.Schedule, _ string) Explained {
+		c.Explain = func(ctx context.Context, _ uint64, _ schedule.Schedule, _ Failure) Explained {
 			<-ctx.Done()
 			require.ErrorIs(t, ctx.Err(), context.DeadlineExceeded)
 			return Explained{Problem: "interrupted"}
@@ -299,7 +299,7 @@ func TestTimedSoakGivesHalfItsTimeToNewSchedules(t *testing.T) {
 					failed := record.Verdict{Check: "freshness", Outcome: record.Failed}
 					return &harness.Result{Outcome: record.Failed, Verdicts: []record.Verdict{failed}}
 				}
-				c.Explain = func(ctx context.Context, _ uint64, _ schedule.Schedule, _ string) Explained {
+				c.Explain = func(ctx context.Context, _ uint64, _ schedule.Schedule, _ Failure) Explained {
 					select {
 					case <-ctx.Done():
 					case <-time.After(test.search):

@@ -46,12 +46,9 @@ type Config struct {
 	Draw func(seed uint64) schedule.Schedule
 	// Run executes a run. If ctx ends, it must return promptly, with either its result or "not judged". It is called concurrently.
 	Run func(ctx context.Context, seed uint64, s schedule.Schedule) *harness.Result
-	// Explain, if not nil, looks for the cause of a failed check. It must return promptly when ctx ends, and its result is then ignored.
-	// When the time for the search is up, ctx's error is [context.DeadlineExceeded], possibly from the start.
-	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, checkName string) Explained
-	// ExplainFailure, if not nil, is called instead of Explain. It receives the whole failure, so it can distinguish several problems that
-	// one check found in the same run.
-	ExplainFailure func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained
+	// Explain, if not nil, looks for the cause of a failure. It must return promptly when ctx ends, and its result is then ignored. When
+	// the time for the search is up, ctx's error is [context.DeadlineExceeded], possibly from the start.
+	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained
 	// Enough, if not nil, reports whether a line ends the soak. Runs in progress are then dropped, and only that line's failures are
 	// explained. Enough is then called again with the explained line. If it now returns false, the soak continues.
 	Enough func(Line) bool
@@ -60,8 +57,6 @@ type Config struct {
 	Begun, Done func(Line)
 	Torn        func(file string)
 }
-
-func (c *Config) explains() bool { return c.Explain != nil || c.ExplainFailure != nil }
 
 // ErrHopeless means that the soak was aborted because too many consecutive runs could not be judged.
 var ErrHopeless = errors.New("too many runs in a row could not be judged")
@@ -341,14 +336,10 @@ func (r *runner) explain(ctx context.Context, l Line) error {
 }
 
 // explainFailure looks for the cause of one failure.
-func (r *runner) explainFailure(ctx context.Context, seed uint64, f Failure) (e Explained) {
-	if r.ExplainFailure != nil {
-		e = r.ExplainFailure(ctx, seed, r.Draw(seed), f)
-		e.Diagnosis = cmp.Or(f.Diagnosis, rank.Undiagnosed)
-		e.Rule = f.problem().rule
-	} else {
-		e = r.Explain(ctx, seed, r.Draw(seed), f.Check)
-	}
+func (r *runner) explainFailure(ctx context.Context, seed uint64, f Failure) Explained {
+	e := r.Explain(ctx, seed, r.Draw(seed), f)
+	e.Diagnosis = cmp.Or(f.Diagnosis, rank.Undiagnosed)
+	e.Rule = f.problem().rule
 	e.Check = f.Check
 	return e
 }
@@ -358,7 +349,7 @@ func (r *runner) explainFailure(ctx context.Context, seed uint64, f Failure) (e 
 func (r *runner) shouldExplain(p problem) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.explains() || r.explained[p] >= Explanations || r.Enough != nil && len(r.stops) == 0 {
+	if r.Explain == nil || r.explained[p] >= Explanations || r.Enough != nil && len(r.stops) == 0 {
 		return false
 	}
 	r.explained[p]++

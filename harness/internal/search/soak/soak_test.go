@@ -58,10 +58,10 @@ func fakeRun(_ context.Context, seed uint64, s schedule.Schedule) *harness.Resul
 	return r
 }
 
-func fakeExplain(_ context.Context, seed uint64, _ schedule.Schedule, checkName string) Explained {
+func fakeExplain(_ context.Context, seed uint64, _ schedule.Schedule, f Failure) Explained {
 	return Explained{
 		Kind: fmt.Sprintf("kind %d", seed%3), Text: fmt.Sprintf("because of %d", seed),
-		File: fmt.Sprintf("failures/%s-%d.txt", checkName, seed),
+		File: fmt.Sprintf("failures/%s-%d.txt", f.Check, seed),
 	}
 }
 
@@ -246,11 +246,11 @@ func interruptedSoak(t *testing.T, dir string, n int) (Config, context.Context) 
 		}
 		return fakeRun(ctx, seed, s)
 	}
-	c.Explain = func(ctx context.Context, seed uint64, s schedule.Schedule, checkName string) Explained {
+	c.Explain = func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained {
 		if end(); ctx.Err() != nil {
 			return Explained{Problem: "interrupted"}
 		}
-		return fakeExplain(ctx, seed, s, checkName)
+		return fakeExplain(ctx, seed, s, f)
 	}
 	return c, ctx
 }
@@ -278,7 +278,7 @@ func TestFailureSurvivesInterruptedCauseSearch(t *testing.T) {
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	c := testConfig(dir)
-	c.Explain = func(context.Context, uint64, schedule.Schedule, string) Explained {
+	c.Explain = func(context.Context, uint64, schedule.Schedule, Failure) Explained {
 		cancel()
 		return Explained{Problem: "interrupted"}
 	}
