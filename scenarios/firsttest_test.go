@@ -488,3 +488,13 @@ func TestCleanedUpKeyMustReturnInTime(t *testing.T) {
 		})
 	}
 }
+
+func TestWatchInAClusterThatIsAddedLateIsJudged(t *testing.T) {
+	testutil.SkipIfShort(t)
+	if testutil.Delegated(t) {
+		return
+	}
+
+	r := executeAdapter(t, "reads-fail", plainWatcher("/config/"))
+	require.Equal(t, record.Passed, r.Outcome, r)
+}

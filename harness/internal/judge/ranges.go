@@ -82,7 +82,8 @@ func idleRanges(rec *record.Record) (watched, polled []delivery.Range) {
 }
 
 // lastingFollows returns the watches and polls of the ranges that the manager had already followed for a while when the first fault began,
-// possibly with reopened watches. It also returns the later watches that had been open for a while when the run ended.
+// possibly with reopened watches. It also returns the later watches that had been open for a while when the run ended, if no
+// cluster has had an update in their range. Otherwise the scenario is to blame, for example because it has added a cluster late.
 func lastingFollows(rec *record.Record, cluster string) (lasting []delivery.FollowPeriod) {
 	log := rec.DeliveryLog(cluster)
 	if log == nil {
@@ -104,7 +105,8 @@ func lastingFollows(rec *record.Record, cluster string) (lasting []delivery.Foll
 		}
 		stillFollowed := f.From <= until && until-usualLag/2 <= f.To
 		watchedAtEnd := f.Every == 0 && f.From+usualLag < end && end <= f.To
-		if followedEarly[f.Range] && stillFollowed || watchedAtEnd {
+		isInRange := func(c record.Commit) bool { return f.Has(c.Key) }
+		if followedEarly[f.Range] && stillFollowed || watchedAtEnd && !slices.ContainsFunc(rec.Commits, isInRange) {
 			lasting = append(lasting, f)
 		}
 	}
