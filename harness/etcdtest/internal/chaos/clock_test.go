@@ -27,7 +27,9 @@ func TestSettleWaitsLongerAfterAFault(t *testing.T) {
 		"waits 90 s after a disruption of a minute": {
 			hits: 1, disruption: time.Minute, ttl: 10 * time.Second, want: 90 * time.Second,
 		},
-		"waits 150 s after a disruption of 150 s":                         {hits: 2, disruption: 150 * time.Second, want: 150 * time.Second},
+		"waits 150 s after a disruption of 150 s": {
+			hits: 2, disruption: 150 * time.Second, want: 150 * time.Second,
+		},
 		"waits only 190 s after a disruption of an hour":                  {hits: 1, disruption: time.Hour, want: 190 * time.Second},
 		"waits 3 minutes after a fault if a lease has a TTL of 2 minutes": {hits: 1, ttl: 2 * time.Minute, want: 3 * time.Minute},
 		"waits only 450 s after a fault if a lease has a TTL of an hour":  {hits: 1, ttl: time.Hour, want: 450 * time.Second},
