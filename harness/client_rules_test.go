@@ -174,7 +174,7 @@ func TestWireRulesJudgeWatchesAndLeases(t *testing.T) {
 		wantText string
 	}{
 		"fails a watch that reopens at the current revision and misses updates": {
-			reopening(fromNow), outage, failed, "\n  nothing lost: alpha: missed updates",
+			reopening(fromNow), outage, failed, "\n  nothing lost: alpha: missed updates: it did not get revision",
 		},
 		"passes a watch that reopens after its last event":                  {reopening(fromLast), outage, passed, ""},
 		"passes a client that rereads its keys before it reopens its watch": {reopening(readFirst), outage, passed, ""},

@@ -84,7 +84,7 @@ func (g gap) describe(m *manager) string {
 	if first.Revision == last.Revision {
 		revisions = fmt.Sprintf("revision %d", first.Revision)
 	}
-	text := fmt.Sprintf("missed updates; it did not get %s of %s, committed from %s on",
+	text := fmt.Sprintf("missed updates: it did not get %s of %s, committed from %s on",
 		revisions, format.Value(first.Key), record.Stamp(first.At))
 	if g.start != (delivery.Start{}) {
 		text += fmt.Sprintf("\nits new watch of %s began at revision %d, at %s", g.start.Range, g.start.Revision, record.Stamp(g.start.At))

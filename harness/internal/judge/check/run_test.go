@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -290,6 +291,8 @@ func checkHistories(t *testing.T, o Check, judgements []verdictCase) {
 			require.Equal(t, j.want, v.Outcome, v.Evidence)
 			if v.Outcome == record.Failed {
 				require.NotEmpty(t, rule.Failures[v.Rule], "%q needs a row in rule.Failures", v.Rule)
+				firstClause := regexp.MustCompile(`\n|; |: on `).Split(v.Evidence, 2)[0]
+				require.Regexp(t, `[\d/]`, firstClause, "a summary shows only the first clause, which must name a key or a time")
 			}
 			evidence := strings.ReplaceAll(v.Evidence, "\n", "; ") // the expressions read better on one line
 			for _, want := range j.evidence {
