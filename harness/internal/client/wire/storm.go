@@ -20,6 +20,7 @@ const (
 	maxReadsInRow  = 100_000
 	maxWritesInRow = 40_000 // all requests other than reads
 	maxLeasesOfKey = 500    // how often one key is put under a new lease
+	maxRepeats     = 2000   // how often one key is read, or put, with no other request in between
 )
 
 // storm counts the successful requests of one kind that a client makes without a pause.
@@ -29,6 +30,8 @@ type storm struct {
 	// leases holds the leases under which each key was put. It is allocated only after a burst, because creating a map consumes the
 	// runtime's random numbers, which would change the order of events in a replay.
 	leases   map[string][]int64
+	lastKey  string        // the only key of the last request, or ""
+	repeats  int           // how many requests in a row were for lastKey
 	isLoop   bool          // a limit was reached in this run
 	nextTurn time.Duration // when the last request that was slowed down returns
 }
@@ -41,12 +44,29 @@ func (s *storm) add(request any, causes, limit int) bool {
 	}
 	s.count++
 
+	if key := onlyKey(request); key == "" || key != s.lastKey {
+		s.lastKey = key
+		s.repeats = 0
+	}
+	s.repeats++
+
 	put := firstPut(request)
 	key := string(put.GetKey())
 	if put.GetLease() != 0 && !slices.Contains(s.leases[key], put.GetLease()) {
 		s.leases[key] = append(s.leases[key], put.GetLease())
 	}
-	return s.count >= limit || len(s.leases[key]) >= maxLeasesOfKey
+	return s.count >= limit || s.repeats >= maxRepeats || len(s.leases[key]) >= maxLeasesOfKey
+}
+
+// onlyKey returns the key of a read, of a put, or of a transaction that is just one put. For any other request it returns "".
+func onlyKey(request any) string {
+	if read, ok := request.(*pb.RangeRequest); ok {
+		return string(read.GetKey())
+	}
+	if txn, ok := request.(*pb.TxnRequest); ok && len(txn.GetSuccess()) > 1 {
+		return ""
+	}
+	return string(firstPut(request).GetKey())
 }
 
 // firstPut returns the request if it is a put, or the put with which a transaction begins. Otherwise it returns nil.
@@ -71,14 +91,15 @@ func (w *Wire) paceStorm(request any) {
 		return
 	}
 
-	s, limit := &w.writes, maxWritesInRow
+	s, other, limit := &w.writes, &w.reads, maxWritesInRow
 	if _, isRead := request.(*pb.RangeRequest); isRead {
-		s, limit = &w.reads, maxReadsInRow
+		s, other, limit = &w.reads, &w.writes, maxReadsInRow
 	}
 	now := w.Recorder.Now()
 	var wait time.Duration
 
 	w.mu.Lock()
+	other.repeats = 0
 	hasPaused := now > max(w.limiter.heldUntil, s.nextTurn)
 	switch {
 	case hasPaused:

@@ -18,16 +18,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-// sendMany makes n calls that return err at once. The calls are reads if isRead is set, and lease grants otherwise.
+// sendMany makes n calls that return err at once. The calls are reads of different keys if isRead is set, and lease grants
+// otherwise.
 func sendMany(w *Wire, n int, isRead bool, err error) {
-	method, request := pb.Lease_LeaseGrant_FullMethodName, any(&pb.LeaseGrantRequest{})
-	if isRead {
-		method, request = pb.KV_Range_FullMethodName, &pb.RangeRequest{}
+	for i := range n {
+		if isRead {
+			send(w, pb.KV_Range_FullMethodName, &pb.RangeRequest{Key: []byte(strconv.Itoa(i))}, err)
+		} else {
+			send(w, pb.Lease_LeaseGrant_FullMethodName, &pb.LeaseGrantRequest{}, err)
+		}
 	}
+}
+
+func send(w *Wire, method string, request any, err error) {
 	invoke := func(context.Context, string, any, any, *grpc.ClientConn, ...grpc.CallOption) error { return err }
-	for range n {
-		_ = w.InterceptUnary(context.Background(), method, request, nil, nil, invoke)
-	}
+	_ = w.InterceptUnary(context.Background(), method, request, nil, nil, invoke)
 }
 
 func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
@@ -43,6 +48,23 @@ func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
 		w.Recorder.Look(func(r *record.Record) { r.Connections = append(r.Connections, delivery.Connection{}) })
 	}
 
+	read := func(w *Wire) { send(w, pb.KV_Range_FullMethodName, &pb.RangeRequest{Key: []byte("/a")}, nil) }
+	put := func(w *Wire) { send(w, pb.KV_Put_FullMethodName, &pb.PutRequest{Key: []byte("/a")}, nil) }
+	readOther := func(w *Wire) { sendMany(w, 1, true, nil) }
+	putWithOther := func(w *Wire) {
+		marker := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte("/a")}}}
+		send(w, pb.KV_Txn_FullMethodName, &pb.TxnRequest{Success: []*pb.RequestOp{marker, {}}}, nil)
+	}
+	repeat := func(steps ...func(*Wire)) func(*Wire) {
+		return func(w *Wire) {
+			for range 2 * maxRepeats {
+				for _, step := range steps {
+					step(w)
+				}
+			}
+		}
+	}
+
 	for name, c := range map[string]struct {
 		send      func(*Wire)
 		noManager bool
@@ -54,6 +76,11 @@ func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
 		"reports more successful reads in a row than the limit for reads": {
 			send: func(w *Wire) { sendMany(w, maxReadsInRow+2*burst, true, nil) }, isLoop: true,
 		},
+		"reports a repeated read of one key":        {send: repeat(read), isLoop: true},
+		"accepts a lookup between other reads":      {send: repeat(read, readOther)},
+		"accepts a marker in each transaction":      {send: repeat(putWithOther)},
+		"reports a repeated put of one key":         {send: repeat(put), isLoop: true},
+		"accepts reads and puts of one key in turn": {send: repeat(read, put)},
 		"accepts a number of reads that exceeds only the limit for writes": {
 			send: func(w *Wire) { sendMany(w, 2*most, true, nil) },
 		},

@@ -46,6 +46,10 @@ func OfNothing(create *pb.WatchCreateRequest) bool {
 
 // SendMsg sends a request.
 func (s *watchStream) SendMsg(m any) error {
+	if request, ok := m.(*pb.WatchRequest); ok && request.GetCreateRequest() != nil {
+		s.caller.paceFlood(pb.Watch_Watch_FullMethodName, request.GetCreateRequest())
+	}
+
 	what := delivery.Requests
 	if create := s.onSend(m); create != nil && !OfNothing(create) {
 		what = delivery.Watches

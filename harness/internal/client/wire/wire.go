@@ -58,6 +58,7 @@ type Wire struct {
 	links         map[string]*link.Link // by member
 	limiter       burstLimiter
 	reads, writes storm
+	floods        floods
 	// processes counts the OS processes of a separate program that have made calls. running maps the PID of each process that was last seen
 	// alive to its serial number.
 	processes int
@@ -136,6 +137,7 @@ func (w *Wire) InterceptUnary(
 		return invoke(ctx, method, request, response, cc, options...)
 	}
 
+	defer w.paceFlood(method, request) // after the call, so that the pause does not use up its deadline
 	w.log(func(l *delivery.Log) { l.RecordAttempt(path.Base(method), response) })
 	w.recordSend(delivery.Requests, method)
 	w.recordUnknownCall(method)
