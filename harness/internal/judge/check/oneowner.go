@@ -106,6 +106,8 @@ type ownership struct {
 	to       time.Duration
 	key      *record.Holding
 	keySpans spans
+	// lastKey is key, or else the key of the manager's latest earlier claim to the same lock. It is nil if there is none.
+	lastKey *record.Holding
 	// keyCreator is set only if the claim has no key. It is another manager that had a live key for the same lock, or nil.
 	keyCreator *manager
 	// deletedAt is when a fault deleted the key; negative if none did.
@@ -137,8 +139,9 @@ func ownerships(managers []*manager) (all []*ownership) {
 	}
 	slices.SortStableFunc(all, func(a, b *ownership) int { return cmp.Compare(a.From, b.From) })
 	jobs := map[*manager]bool{}
-	for _, o := range all {
+	for i, o := range all {
 		o.resolveKey()
+		o.resolveLastKey(all[:i])
 		jobs[o.owner] = jobs[o.owner] || o.releasedCleanly()
 	}
 	for _, o := range all {
@@ -174,6 +177,16 @@ func (o *ownership) resolveKey() {
 		isItsKey := t.Cluster == o.Cluster && t.Key == o.Key
 		if isItsKey && o.From <= t.At && o.deletedAt < 0 {
 			o.deletedAt = t.At
+		}
+	}
+}
+
+func (o *ownership) resolveLastKey(earlier []*ownership) {
+	o.lastKey = o.key
+	for _, other := range slices.Backward(earlier) {
+		if other.owner == o.owner && other.Cluster == o.Cluster && other.Lock == o.Lock {
+			o.lastKey = cmp.Or(o.key, other.lastKey)
+			return
 		}
 	}
 }
@@ -223,8 +236,12 @@ func (o *ownership) checkKey() (wrong []violation) {
 			text = fmt.Sprintf("%s claimed %s, but %s", o.owner.Who(), o.Lock, mistake)
 			ending, lasted = "", 0
 		}
+		broken := rule.WithoutKey
+		if o.beganLongAfterLoss() {
+			broken = rule.ClaimAfterLoss
+		}
 		wrong = append(wrong, violation{
-			rule: rule.WithoutKey, ending: ending, lasted: lasted,
+			rule: broken, ending: ending, lasted: lasted,
 			finding: findingFalseClaim, cluster: o.Cluster, at: gap.From, excess: gap.Length(), situation: o.situation(gap.From),
 			period: &record.Violation{
 				Cluster: o.Cluster, Lock: o.Lock.String(), Managers: []int{o.owner.Manager}, From: gap.From, To: gap.To,
@@ -233,6 +250,14 @@ func (o *ownership) checkKey() (wrong []violation) {
 		})
 	}
 	return wrong
+}
+
+// beganLongAfterLoss reports whether the claim began more than one TTL after the manager's last key was gone. A client that is only slow to
+// notice a loss stops claiming the lock. This client has had time to notice, and still begins new claims, however short each may be. That
+// is the problem claim-after-loss.
+func (o *ownership) beganLongAfterLoss() bool {
+	isGone := o.lastKey != nil && o.lastKey.To >= 0
+	return isGone && o.From > o.lastKey.To+o.owner.Timing.LeaseTTL
 }
 
 // wrongPrefix describes a likely mistake in the adapter if the manager has taken a lock outside all declared prefixes, and the claim's own

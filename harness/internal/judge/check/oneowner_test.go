@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -497,4 +498,25 @@ func TestClaimLastsUntilItsOwnManagerEnds(t *testing.T) {
 	require.Equal(t, record.Failed, late.Outcome)
 	require.Equal(t, rule.EndedLate, late.Ending, "the first manager was closed before the rival's claim ended")
 	require.EqualValues(t, 10_000, late.LastedMs)
+}
+
+func TestClaimLongAfterTheLossIsAProblemOfItsOwn(t *testing.T) {
+	for name, c := range map[string]struct {
+		late float64 // how many seconds more than one TTL lie between the loss and the claim
+		want string
+	}{
+		"within one TTL": {-1, rule.WithoutKey},
+		"after one TTL":  {1, rule.ClaimAfterLoss},
+	} {
+		r := run(held("alpha", 1, 10, 20), owns("alpha", 1, 10, 20))
+		from := 20 + r.Timing.LeaseTTL.Seconds() + c.late
+		ownsPrefix(from, from+1)(r)
+
+		var broken []string
+		for _, v := range JudgeBy(r, OneOwner{}) {
+			broken = append(broken, v.Rule)
+		}
+		require.Contains(t, broken, c.want, name)
+		require.Equal(t, c.late > 0, slices.Contains(broken, rule.ClaimAfterLoss), name)
+	}
 }

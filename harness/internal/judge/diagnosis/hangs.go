@@ -42,6 +42,6 @@ func (f *failure) followsHang(began time.Duration) bool {
 	}
 
 	beganEarlier := f.v.At < began || slices.ContainsFunc(f.v.Violations, func(w record.Violation) bool { return w.From < began })
-	isUnsafe := f.fromCheck(rule.NothingLost, rule.NoWayBack) || f.hasRule(rule.TwoOwners, rule.WithoutKey)
+	isUnsafe := f.fromCheck(rule.NothingLost, rule.NoWayBack) || f.hasRule(rule.TwoOwners, rule.WithoutKey, rule.ClaimAfterLoss)
 	return !beganEarlier && !isUnsafe && !crashed(f)
 }
