@@ -150,6 +150,8 @@ func (r *Requests) ServerOptions(member string) []grpc.ServerOption {
 		switch info.FullMethod {
 		case pb.Watch_Watch_FullMethodName, pb.Lease_LeaseKeepAlive_FullMethodName:
 			return r.serve(member, s, func(s grpc.ServerStream) error { return handle(server, s) })
+		case pb.KV_RangeStream_FullMethodName:
+			return r.serveRange(member, s, func(s grpc.ServerStream) error { return handle(server, s) })
 		}
 		_, err := r.pass(s.Context(), member, info.FullMethod, nil, func(context.Context) (any, error) { return nil, handle(server, s) })
 		return err
@@ -161,10 +163,9 @@ func (r *Requests) ServerOptions(member string) []grpc.ServerOption {
 // lets etcd execute the request. method is empty for a message on a stream.
 func (r *Requests) pass(ctx context.Context, member, method string, message any, apply func(context.Context) (any, error)) (any, error) {
 	r.mu.Lock()
-	needed := r.counting || len(r.traps) > 0
 	observer := r.observer
 	r.mu.Unlock()
-	if !needed && !hasFailpoints() {
+	if !r.isNeeded() {
 		return apply(ctx)
 	}
 	described, known := request.OfCall(method, message)
@@ -189,6 +190,13 @@ func (r *Requests) pass(ctx context.Context, member, method string, message any,
 	response, err := action(call)
 	end(response, err)
 	return response, err
+}
+
+// isNeeded reports whether requests are being counted, or a fault may hit one.
+func (r *Requests) isNeeded() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.counting || len(r.traps) > 0 || hasFailpoints()
 }
 
 // pointPrefix begins the name of every failpoint for a request.

@@ -17,6 +17,8 @@ type Stats struct {
 	// First and Last are the arrival times of the first and the last request. Succeeded is the arrival time of the last request that
 	// succeeded, or zero if none did.
 	First, Last, Succeeded time.Duration
+	// Wrote is the arrival time of the last transaction that put or deleted a key, or zero if none did.
+	Wrote time.Duration
 	// Leased means that at least one of the requests tried to put a key under a lease.
 	Leased bool
 }
@@ -83,6 +85,9 @@ func (r *Requests) count(manager int, of Call) (end func(response any, err error
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.stats[i].Succeeded = max(r.stats[i].Succeeded, now)
+		if txn, ok := response.(*pb.TxnResponse); ok && request.Wrote(txn) {
+			r.stats[i].Wrote = max(r.stats[i].Wrote, now)
+		}
 		if grant, ok := response.(*pb.LeaseGrantResponse); ok {
 			const century = 100 * 365 * 24 * 60 * 60
 			ttl := time.Duration(min(grant.GetTTL(), century)) * time.Second // capped, so that adding it to a time cannot overflow

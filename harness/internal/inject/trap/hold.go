@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/rpc"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/internal/model/trial"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -100,17 +101,11 @@ func writtenAt(response any) int64 {
 			return r.GetHeader().GetRevision()
 		}
 	case *pb.TxnResponse:
-		if wrote(r) {
+		if request.Wrote(r) {
 			return r.GetHeader().GetRevision()
 		}
 	}
 	return 0
-}
-
-func wrote(txn *pb.TxnResponse) bool {
-	return slices.ContainsFunc(txn.GetResponses(), func(op *pb.ResponseOp) bool {
-		return op.GetResponsePut() != nil || op.GetResponseDeleteRange().GetDeleted() > 0 || wrote(op.GetResponseTxn())
-	})
 }
 
 // findHarm describes how the write at the given revision damaged one of the rival's keys, by deleting it or changing its lease. It returns

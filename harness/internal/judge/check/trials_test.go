@@ -12,6 +12,7 @@ import (
 var (
 	shopWatch   = trial.Item{Fact: trial.Watches, Name: "/shop/*"}
 	shopUpdates = trial.Item{Fact: trial.Updates, Name: "/shop/*"}
+	shopSource  = trial.Item{Fact: trial.NewSources, Name: "/shop/*"}
 	allWatches  = trial.Item{Fact: trial.AllWatches}
 	healthy     = trial.State{shopWatch: 1, shopUpdates: 1, allWatches: 1}
 )
@@ -49,7 +50,11 @@ func TestRecoveryRequiresTheHealthyState(t *testing.T) {
 		},
 		{
 			name:    "passes if the manager gets its updates by polling instead of a watch",
-			history: run(trialWith(sample(12, trial.State{shopUpdates: 1}))), want: record.Passed,
+			history: run(trialWith(sample(12, trial.State{shopUpdates: 1, shopSource: 1}))), want: record.Passed,
+		},
+		{
+			name:    "fails if the updates only arrive through an older watch",
+			history: run(trialWith(sample(12, trial.State{shopUpdates: 1}))), want: record.Failed, evidence: []string{"had no watch"},
 		},
 		{
 			name:    "fails if the watch is back but delivers no update",
@@ -63,7 +68,7 @@ func TestRecoveryRequiresTheHealthyState(t *testing.T) {
 		},
 		{
 			name:    "reports the lasting extra watch and not a brief loss of updates just before the limit",
-			history: run(trialWith(sample(12, trial.State{shopUpdates: 1, allWatches: 2}), sample(39.5, nil))),
+			history: run(trialWith(sample(12, trial.State{shopUpdates: 1, shopSource: 1, allWatches: 2}), sample(39.5, nil))),
 			want:    record.Failed, evidence: []string{"it had 2 open watches"},
 		},
 	})

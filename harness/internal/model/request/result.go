@@ -37,3 +37,10 @@ func DescribeResult(response any, err error) string {
 	}
 	return "ok"
 }
+
+// Wrote reports whether a transaction has put or deleted a key.
+func Wrote(txn *pb.TxnResponse) bool {
+	return slices.ContainsFunc(txn.GetResponses(), func(op *pb.ResponseOp) bool {
+		return op.GetResponsePut() != nil || op.GetResponseDeleteRange().GetDeleted() > 0 || Wrote(op.GetResponseTxn())
+	})
+}

@@ -26,7 +26,7 @@ func Learn(states []State, late State) Baseline {
 		// Require a write only if it occurred in both halves, since a single write may just be the last step of the startup.
 		case Writes:
 			n = min(middle[item], late[item])
-		case AllWatches, RenewedLeases:
+		case AllWatches, RenewedLeases, NewSources:
 			n = 0
 		}
 		if n > 0 {

@@ -63,6 +63,8 @@ type Hit struct {
 	Manager int
 	Kind    request.Kind
 	HitAt   time.Duration
+	// AtStartup means that the client was still starting then.
+	AtStartup bool
 	// Changed is the last write that ChangeAfterRead allowed before it stopped the workload, and ChangedAt is when etcd acknowledged that
 	// write.
 	Changed   delivery.Write

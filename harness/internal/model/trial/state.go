@@ -30,6 +30,7 @@ const (
 	Writes                    // new: 1 if a kind of write has succeeded
 	AllWatches                // open watches of any range
 	RenewedLeases             // leases that the client has recently renewed
+	NewSources                // new: instances with Updates that have polled the range, or opened a watch of it; never required
 )
 
 // Item is one thing that a trial counts, such as the watches of /shop/* in one cluster. Name is a key, a range or a kind of request. The
@@ -64,10 +65,11 @@ type Gap struct {
 // Gaps returns the items for which s is outside the baseline's limits, ordered by [Fact].
 func (b Baseline) Gaps(s State) (gaps []Gap) {
 	for item, least := range b.Least {
-		// A missing watch does not count if the client still receives the updates of that range, for example by polling or with fewer
-		// watches.
+		// A missing watch does not count if the client now gets the updates of that range by polling, or from a new watch. An older watch
+		// of a wider range is no replacement, because it serves other code.
 		updates := Item{Updates, item.Cluster, item.Name}
-		waived := item.Fact == Watches && b.Least[updates] > 0 && s[updates] >= b.Least[updates]
+		isReplaced := s[Item{NewSources, item.Cluster, item.Name}] > 0
+		waived := item.Fact == Watches && isReplaced && b.Least[updates] > 0 && s[updates] >= b.Least[updates]
 		if s[item] < least && !waived {
 			gaps = append(gaps, Gap{item, s[item], least})
 		}
@@ -100,6 +102,7 @@ var nouns = [...]string{
 	Leaders: "leader", Watches: "watch of %s", Change: "delivery of the change", Updates: "new update of %s",
 	Keys: "key %s under a lease", LiveKeys: "new or renewed lease for %s", RenewedKeys: "renewal of the lease of %s",
 	Probes: "successful probe", Views: "current view", Writes: "further %s", AllWatches: "open watches", RenewedLeases: "renewed leases",
+	NewSources: "new read or watch of %s",
 }
 
 // String names the item: "watch of /shop/*".

@@ -155,11 +155,13 @@ not judged.
 
 - A failure must repeat with three members, since a client may recover by moving to the next endpoint.
   A schedule that you give to try keeps its members.
+- A failure that shows once, and not again with the same members, stands in virtual time. In real time
+  the trial is not judged, since a busy machine may be to blame.
 - With a probe, updates pause after StallRead and CompactWatch, until the probe succeeds or the program
   reads again. Otherwise the next update would fill a cache that a failed read has left empty, which
   in production may take days.
 - A program may exit if etcd fails while it starts, since a supervisor would start it again. It is then
-  restarted, and gets a note. A runtime error such as a nil dereference still fails.
+  restarted, and gets a note. A later exit fails, and so does a runtime error such as a nil dereference.
 - A trial without a verdict is repeated with fewer at once, so that a busy machine fails no program.
 
 | the trials | the scenario |

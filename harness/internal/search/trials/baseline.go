@@ -3,6 +3,7 @@ package trials
 import (
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
@@ -18,6 +19,8 @@ type baseline struct {
 	aborted *Result
 
 	profile *Profile
+	// lasting returns what the client does in a long run without a fault. The first call measures it.
+	lasting func() (_ Profile, isMeasured bool)
 	// job is nil unless the client is a job.
 	job *trial.JobPlan
 	// control is the result of a trial without a fault.
@@ -50,6 +53,7 @@ func (s *series) measureBaseline(clusters []engine.Spec, prefix string) *baselin
 		}
 	}
 	b.keepCommon(profiles[0], profiles[1])
+	b.lasting = sync.OnceValues(func() (Profile, bool) { return s.measureLasting(b, prefix) })
 
 	b.control = s.run(noFault, prefix+"control", &Run{Profile: b.profile})
 	if endedEarly(b.control) {

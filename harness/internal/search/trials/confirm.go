@@ -37,6 +37,7 @@ func (s *series) confirm(a attempt, first *Result) *Result {
 		return s.repeat(a, first)
 	}
 
+	small := a
 	a.baseline = s.largeBaseline()
 	if a.baseline.aborted != nil {
 		return unconfirmed(first, "a run with three members and no fault ended early: "+reasonOf(a.baseline.aborted))
@@ -57,12 +58,17 @@ func (s *series) confirm(a attempt, first *Result) *Result {
 		return unconfirmed(first, "with three members, the same happens without a fault")
 	}
 
+	// Either the client needs a second member, or its bug shows only sometimes.
+	small.name += "-again"
+	if third := s.runAttempt(small); third.Outcome == record.Passed {
+		return s.failedOnce(first)
+	}
 	second.addNote("passed with three members, but not with one: " + reasonOf(first))
 
 	return second
 }
 
-// repeat runs a failed attempt again on the same clusters, and returns a failure only if both runs show it.
+// repeat runs a failed attempt again on the same clusters, and returns the trial's final result.
 func (s *series) repeat(a attempt, first *Result) *Result {
 	a.name += "-again"
 	second := s.runAttempt(a)
@@ -76,10 +82,20 @@ func (s *series) repeat(a attempt, first *Result) *Result {
 		return unconfirmed(first, second.Cause)
 	}
 
-	second.Unconfirmed = slices.Concat(first.Failed(), second.Failed())
-	second.withdraw(record.Skipped, "it failed once, and not again: "+reasonOf(first))
+	return s.failedOnce(first)
+}
 
-	return second
+// failedOnce returns the result of a trial whose failure has not repeated. In virtual time the failure stands, because only the client can
+// have caused it. In real time a busy machine may be to blame, so the trial is not judged.
+func (s *series) failedOnce(first *Result) *Result {
+	if s.Virtual {
+		return first
+	}
+
+	r := *first
+	r.Unconfirmed = first.Failed()
+	r.withdraw(record.NotJudged, "it failed once, and not again: "+reasonOf(first))
+	return &r
 }
 
 // confirms reports whether run one also shows the first failure of run other, which is the failure that would be reported.

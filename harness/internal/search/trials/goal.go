@@ -41,11 +41,14 @@ func (r *Run) describeHit(hit *trial.Hit, fault Fault) {
 	hit.Fault = fault.Name
 	hit.Event = cmp.Or(hit.Event, fault.Text)
 
-	started := slices.Max(r.starts) + 2*r.Startup + r.usualLag() // with a margin for a slower start than in the healthy runs
-	if r.managers.Starting.Load() && hit.HitAt <= started {
+	hit.AtStartup = r.managers.Starting.Load() && hit.HitAt <= r.startupEnd()
+	if hit.AtStartup {
 		hit.Event += " at startup"
 	}
 }
+
+// startupEnd returns when the client should have finished starting, with a margin for a slower start than in the healthy runs.
+func (r *Run) startupEnd() time.Duration { return slices.Max(r.starts) + 2*r.Startup + r.usualLag() }
 
 // baselineAfterChange returns the baseline for a trial whose fault changed a key in cluster and then stopped the workload. The client must
 // receive that last change. It need not show anything that depends on further updates or on a heartbeat.

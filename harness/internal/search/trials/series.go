@@ -293,7 +293,13 @@ func (s *series) runAttempt(a attempt) *Result {
 	if s.atOnce == 1 && s.Host.TrialBegan != nil {
 		s.Host.TrialBegan(a.schedule())
 	}
+	again := *t
 	r := s.run(a.scenario, a.name, t)
+	if a.baseline.job == nil {
+		if again.Profile = a.baseline.correctedProfile(r, s.Virtual); again.Profile != nil {
+			r = s.run(a.scenario, a.name+"-corrected", &again)
+		}
+	}
 	r.Schedule = a.schedule()
 
 	hit := trialOf(r)

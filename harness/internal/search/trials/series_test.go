@@ -96,7 +96,8 @@ func TestOutcomesOfTrials(t *testing.T) {
 	type outcomes = []record.Outcome
 
 	// script lists the outcome of each run in order, as words for scriptedResult. The prefix "3:" means that the run must have three
-	// members. If trials is nil, the series runs one saved schedule instead of generated trials.
+	// members. The first word "virtual" selects virtual time. If trials is nil, the series runs one saved schedule instead of generated
+	// trials.
 	for _, c := range []struct {
 		script string
 		trials outcomes
@@ -110,23 +111,28 @@ func TestOutcomesOfTrials(t *testing.T) {
 		{"pass stall stall stall", outcomes{passed, unjudged}, unjudged, "1 of 2 trials got no verdict: stall"},
 		{"stalled-miss pass fail 3:fail", outcomes{failed, passed}, failed, "schedule: cluster alpha 3; trial startup"},
 		{"stall fail 3:fail stall stall", outcomes{unjudged, failed}, failed, "no leader"},
-		{"fail 3:pass", outcomes{passed}, passed, "passed with three members, but not with one: no leader"},
+		{"fail 3:pass fail", outcomes{passed}, passed, "passed with three members, but not with one: no leader"},
 		{"fail 3:stall 3:fail", outcomes{failed}, failed, "no leader"},
 		{"fail 3:miss 3:miss 3:miss", outcomes{unjudged}, unjudged, "failed once (no leader), which could not be confirmed"},
 		{"fail 3:empty-pass 3:fail", outcomes{failed}, failed, "no leader"},
 		{"fail 3:crash 3:crash", outcomes{failed}, failed, "it crashed"},
-		{"fail 3:crash 3:pass", outcomes{skipped}, skipped, "it failed once, and not again"},
+		{"fail 3:pass pass 3:pass pass 3:pass pass", outcomes{unjudged}, unjudged, "it failed once, and not again"},
+		{"virtual fail 3:pass pass", outcomes{failed}, failed, "no leader"},
+		{"virtual fail 3:crash 3:pass", outcomes{failed}, failed, "it crashed"},
 		{"fail 3:fail interrupt", outcomes{failed, unjudged, unjudged}, failed, "no leader"},
 		{"pass fail 3:interrupt", outcomes{passed, unjudged}, unjudged, "interrupted"},
 		{"fail fail", nil, failed, "no leader"},
-		{"fail pass", nil, skipped, "it failed once, and not again"},
+		{"fail pass pass pass", nil, unjudged, "it failed once, and not again"},
+		{"fail pass fail", nil, failed, "no leader"},
+		{"virtual fail pass", nil, failed, "no leader"},
 		{"fail stall stall stall", nil, unjudged, "could not be confirmed: stall"},
 	} {
 		t.Run(c.script, func(t *testing.T) {
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
 
-			script := strings.Fields(c.script)
+			words, isVirtual := strings.CutPrefix(c.script, "virtual ")
+			script := strings.Fields(words)
 			s := scriptedSeries(ctx, len(c.trials), func(one Scenario) string {
 				require.NotEmpty(t, script, "one run too many")
 				word, large := strings.CutPrefix(script[0], "3:")
@@ -138,6 +144,7 @@ func TestOutcomesOfTrials(t *testing.T) {
 				}
 				return word
 			})
+			s.Virtual = isVirtual
 			if c.trials == nil {
 				s.Trials = nil
 			}

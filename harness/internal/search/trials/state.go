@@ -1,6 +1,7 @@
 package trials
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"regexp"
@@ -37,6 +38,10 @@ func stateOf(g *managers.Group, since time.Duration) (trial.State, bool) {
 			if kind.Class()&(request.Write|request.Swap) != 0 && kind.Succeeded > since {
 				s[itemOf(g, trial.Writes, c, kind.Phrase())] = 1
 			}
+			// A comparison that fails is no error, but a client whose comparisons always fail makes no progress.
+			if kind.Class() == request.Swap && kind.Wrote > since {
+				s[itemOf(g, trial.Writes, c, "successful "+kind.Phrase())] = 1
+			}
 		}
 		followed := g.Followed(c)
 		for _, m := range g.Running() {
@@ -62,9 +67,10 @@ func stateOf(g *managers.Group, since time.Duration) (trial.State, bool) {
 var instanceNumber = regexp.MustCompile(`\d+`)
 
 // itemOf returns the item for a fact about a cluster. If the managers compete for a lock, it replaces the numbers in name with *, because
-// the instances may swap roles after a fault.
+// the instances may swap roles after a fault. It always does so for a leased key, whose name may count the client's sessions.
 func itemOf(g *managers.Group, fact trial.Fact, c *cluster.Cluster, name string) trial.Item {
-	if len(g.Workload.Locks) > 0 {
+	isLeasedKey := fact == trial.Keys || fact == trial.LiveKeys || fact == trial.RenewedKeys
+	if len(g.Workload.Locks) > 0 || isLeasedKey {
 		name = request.Pattern(delivery.Range{Key: instanceNumber.ReplaceAllString(name, "*")})
 	}
 	return trial.Item{Fact: fact, Cluster: c.Name(), Name: name}
@@ -127,6 +133,9 @@ func countUpdates(
 				return commit.Cluster != c.Name() || commit.Begun <= since || commit.Key == "" || !keys.Has(commit.Key)
 			})) {
 				add(trial.Updates, request.Pattern(keys))
+				if hasNewSource(log, keys, min(since, cmp.Or(r.Trial.HitAt, since))) {
+					add(trial.NewSources, request.Pattern(keys))
+				}
 			}
 		}
 	})
@@ -187,19 +196,28 @@ func wasUpdated(g *managers.Group, item trial.Item, from, to time.Duration) (wri
 func hasRead(g *managers.Group, c *cluster.Cluster, manager int, keys delivery.Range, since time.Duration) bool {
 	return runstate.FromRecord(g.Run.Recorder.Of(manager), func(r *record.Record) bool {
 		log := r.DeliveryLog(c.Name())
-		if log == nil {
-			return false
-		}
-
-		for _, u := range slices.Backward(log.Updates) {
-			if u.At <= since {
-				break
-			}
-			overlaps := u.Has(keys.Key) || keys.Has(u.Key)
-			if overlaps && u.Source != delivery.Event {
-				return true
-			}
-		}
-		return false
+		return log != nil && numReads(log, keys, since) > 0
 	})
+}
+
+// numReads counts the responses to reads of any part of a range, after an instant.
+func numReads(log *delivery.Log, keys delivery.Range, since time.Duration) (n int) {
+	for _, u := range slices.Backward(log.Updates) {
+		if u.At <= since {
+			break
+		}
+		overlaps := u.Has(keys.Key) || keys.Has(u.Key)
+		if overlaps && u.Source != delivery.Event {
+			n++
+		}
+	}
+	return n
+}
+
+// hasNewSource reports whether a manager has polled a part of a range after an instant, or has opened a watch of it. One read is no poll.
+func hasNewSource(log *delivery.Log, keys delivery.Range, since time.Duration) bool {
+	isNewWatch := func(start delivery.Start) bool {
+		return start.At >= since && (start.Has(keys.Key) || keys.Has(start.Key))
+	}
+	return slices.ContainsFunc(log.Starts, isNewWatch) || numReads(log, keys, since) > 1
 }

@@ -73,7 +73,7 @@ func (r *Run) learn() {
 		r.world.StartRival()
 	}
 
-	length := steadyTime
+	length := max(steadyTime, r.MinLength)
 	if r.run.Timing().Virtual() { // virtual time is cheap
 		length = max(length, r.run.Timing().Refresh+r.run.Bounds().DeliveryTime())
 	}
@@ -90,6 +90,7 @@ func (r *Run) learn() {
 
 	r.Setup = r.managers.Setup()
 	r.Baseline = trial.Learn(states, late)
+	r.Last = states[len(states)-1]
 	r.Length = r.run.Elapsed() - r.starts[0]
 	r.Sites = sitesOf(r.managers, ready)
 	r.Startup = r.startupTime(ready)
@@ -228,7 +229,14 @@ func (r *Run) awaitHit() bool {
 
 	lingers := r.lastFault().Lingers
 	isOver := func() bool { return lingers == nil || !lingers() }
-	r.await(timeout, func() bool { return isOver() || r.isHit() })
+	r.await(timeout, func() bool {
+		isHit := r.isHit()
+		// A fault that is still waiting after the startup hits a running client, which may not give up.
+		if !isHit && !isOver() && r.run.Elapsed() > r.startupEnd() {
+			r.managers.Starting.Store(false)
+		}
+		return isOver() || isHit
+	})
 
 	ended := false
 	if r.isHit() {

@@ -63,6 +63,8 @@ type Profile struct {
 	Setup *managers.Setup
 	// Baseline is the state that the client has to get back to.
 	Baseline trial.Baseline
+	// Last is the state at the end of the healthy run.
+	Last trial.State
 	// Sites are the requests that a fault can hit.
 	Sites []trial.Site
 	// Startup is how long a manager took to send all of its startup requests, and Length is how long the whole run took.
@@ -83,6 +85,8 @@ type Profile struct {
 type Run struct {
 	// Healthy means that the run has no fault, and writes the Profile. A trial only reads the Profile.
 	Healthy bool
+	// MinLength is how long a healthy run lasts at least, after the client has started.
+	MinLength time.Duration
 	*Profile
 	SkipCheck bool // skip the user's check, since it fails even without a fault
 	Repeat    bool // the same trial has just failed
