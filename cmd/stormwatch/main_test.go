@@ -28,5 +28,5 @@ func TestListMarksThePullRequestScenarios(t *testing.T) {
 		compacted-while-away compacted-at-deletion compacted-then-isolated quiet-minutes registration-lease-lost
 		registration-lease-revoked close-while-everything-hangs long-outages auth-token-expired request-faults
 		registration-deleted reads-fail owner-blackholed standby-takes-over no-leader compacted-then-reads-fail
-		registration-lease-revoked-often`), marked)
+		registration-lease-revoked-often half-open-connection`), marked)
 }
