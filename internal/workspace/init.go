@@ -25,8 +25,8 @@ const (
 
   1. In stormwatch/main.go, write the function run, which starts your etcd code, and list its keys.
   2. cd stormwatch
-  3. go test                                      # finds problems; the first build takes minutes
-     go run . run --against HEAD pull-request     # fails only on problems that HEAD does not have
+  3. go test    # finds problems; the first build takes minutes
+     go build && ./stormwatch run --against HEAD pull-request    # fails only on problems that HEAD does not have
   4. Commit the folder. In each new clone, run stormwatch init again.
 
 If your code does not compile with etcd's client 3.7, see stormwatch/.clone/` + editsPage + "\n"

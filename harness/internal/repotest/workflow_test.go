@@ -34,17 +34,19 @@ func newAdapterJob(t *testing.T) *adapterJob {
 	return &adapterJob{gateway: g, settings: map[string]string{}}
 }
 
-// fakeGo is a script that replaces the go command. It prints its arguments, and fails if it is asked to run the Stormwatch subcommand in
-// $FAILING. For "go build", it writes a fake stormwatch that prints its own arguments and then runs $INIT. For "go test", it runs $REAL_GO
-// if that is set.
+// fakeGo is a script that replaces the go command, and prints its arguments. For "go build", it writes a fake that does the same.
+// The fake of the adapter fails for the subcommand in $FAILING, and the fake of the stormwatch command runs $INIT. For "go test", fakeGo
+// runs $REAL_GO if that is set.
 const fakeGo = `#!/bin/sh
 echo "$GOTOOLCHAIN: $*"
 if [ "$1" = test ] && [ -n "$REAL_GO" ]; then exec "$REAL_GO" "$@"; fi
-if [ "$1" = build ]; then
+if [ "$*" = build ]; then
+	printf '#!/bin/sh\necho "adapter $*"\n[ "$1" != "$FAILING" ]\n' > stormwatch
+	chmod +x stormwatch
+elif [ "$1" = build ]; then
 	printf '#!/bin/sh\necho "stormwatch $*"\neval "$INIT"\n' > "$5"
 	chmod +x "$5"
 fi
-[ "$3" != "$FAILING" ]
 `
 
 // newFakeAdapterJob returns a job whose folder "stormwatch" is committed. The job uses fakeGo, so it compiles nothing.
@@ -157,7 +159,7 @@ func TestDocumentedWorkflowFindsEachEventsBase(t *testing.T) {
 		"a manual run is compared with the commit where the branch left the default branch": {"workflow_dispatch", "", "", fork},
 	} {
 		output := j.run(0, j.steps(c.event, map[string]string{c.field: c.value, "repository.default_branch": "trunk"}))
-		require.Contains(t, output, "auto: run . run --against "+c.base+" pull-request\n", name)
+		require.Contains(t, output, "auto: build\nadapter run --against "+c.base+" pull-request\n", name)
 		require.NotContains(t, output, "soak", name)
 	}
 	require.NotContains(t, j.run(128, j.steps("push", nil)), "--against", "without any base, the job fails")
@@ -237,7 +239,7 @@ func TestDocumentedNightSoaksAfterAllScenarios(t *testing.T) {
 	require.Contains(t, j.run(0, "sh against.sh"), "soak --against "+first, "without a tag")
 
 	j.run(0, "git tag v1")
-	const allThenSoak = `run \. run --against v1 --report \S+ --junit \S+\n\w*: run \. soak --against v1 `
+	const allThenSoak = `adapter run --against v1 --report \S+ --junit \S+\nadapter soak --against v1 `
 	for failing, status := range map[string]int{"neither": 0, "run": 1, "soak": 1} {
 		require.Regexp(t, allThenSoak, j.run(status, "FAILING="+failing+" sh against.sh"), failing)
 	}
@@ -260,7 +262,7 @@ func TestDocumentedWorkflowComparesWithTheOldCode(t *testing.T) {
 	require.NoError(t, os.Remove(j.dir))
 	output, code := runStormwatch(t, filepath.Dir(j.dir), nil, "init", "--clone", root)
 	require.Zero(t, code, output)
-	shortNight := strings.NewReplacer("--seeds today", "--seeds 7-7", "go run . run ", "go run . run leader-moved ")
+	shortNight := strings.NewReplacer("--seeds today", "--seeds 7-7", "./stormwatch run ", "./stormwatch run leader-moved ")
 	writeFiles(t, j.dir, map[string]string{"main.go": j.files[exampleFile], "against.sh": shortNight.Replace(j.files["against.sh"])})
 	j.run(0, "sed s/pull-request/hung-leader-disk/ main_test.go > short && mv short main_test.go")
 	commit := j.commit("adapter")
