@@ -45,9 +45,10 @@ type resultLine struct {
 	Again    *string `json:"again"`
 	Digest   *string `json:"digest"`
 	Harm     *struct {
-		View    *float64        `json:"view_ms"`
-		Faults  *float64        `json:"faults_ms"`
-		Follows map[string]bool `json:"follows"`
+		View         *float64        `json:"view_ms"`
+		Faults       *float64        `json:"faults_ms"`
+		Follows      map[string]bool `json:"follows"`
+		FirstFollows []string        `json:"first_follows"`
 	} `json:"harm"`
 }
 

@@ -41,11 +41,29 @@ func TestHarmSaysWhichKeysAreFollowed(t *testing.T) {
 			{Range: prefix("/once")},
 			{Range: delivery.Range{Key: "/app/key"}, Source: delivery.Event},
 			{Range: prefix("/again")},
-			{Range: prefix("/again"), At: 5 * time.Second},
+			{Range: prefix("/again"), At: 30 * time.Second},
+			{Range: prefix("/twice")},
+			{Range: prefix("/twice"), At: 2 * time.Second},
 		},
 	}
-	require.Equal(t, map[string]bool{"/app/*": true, "/app/flags/*": true, "/once/*": false}, HarmOf(r, nil).Follows)
+	want := map[string]bool{"/again/*": true, "/app/*": true, "/app/flags/*": true, "/once/*": false, "/twice/*": false}
+	require.Equal(t, want, HarmOf(r, nil).Follows)
 
 	r.Timing.Poll = time.Minute
-	require.NotContains(t, HarmOf(r, nil).Follows, "/once/*", "the run ended before the next poll")
+	require.True(t, HarmOf(r, nil).Follows["/once/*"], "the run ended before the next poll")
+}
+
+func TestFirstFollowsLeaveOutLocksAndLateWatches(t *testing.T) {
+	r := recorder.New(bound.Production()).Finish()
+	r.End = time.Minute
+	r.ManagerStart, r.ManagerReady = 0, time.Second
+	r.Clusters = []record.Cluster{{Name: "alpha"}}
+	r.Faults = []record.Fault{{From: 5 * time.Second, To: 10 * time.Second}}
+	log := &delivery.Log{Locks: []delivery.Range{{Key: "/lock/", End: "/lock0"}}}
+	r.Deliveries["alpha"] = log
+	for key, from := range map[string]time.Duration{"/config": 0, "/lock/other": 0, "/late": 20 * time.Second} {
+		log.Follows = append(log.Follows, delivery.FollowPeriod{Range: delivery.Range{Key: key}, From: from, To: delivery.Never})
+		r.Commits = append(r.Commits, record.Commit{Cluster: "alpha", Key: key, At: 30 * time.Second})
+	}
+	require.Equal(t, []string{"/config"}, HarmOf(r, nil).FirstFollows)
 }

@@ -57,10 +57,15 @@ type Build struct {
 	// proofLocks maps each claim to a *sync.Mutex, which a worker holds while it proves that claim.
 	proofLocks sync.Map
 
-	mu sync.Mutex
+	mu sync.Mutex // guards the fields below
 	// keys holds the number of leased keys that the baseline maintains, for each key pattern. It is nil until a baseline run has shown
 	// them.
 	keys map[string]int
+	// follows holds the patterns of the ranges that the baseline has followed. It is nil until a scenario has shown them.
+	follows map[string]bool
+	// fixed maps the name of each problem that the current build has cured to its scenarios.
+	fixed      map[string][]string
+	uncompared []uncompared
 }
 
 // entry is one object in the output of the baseline's list --json.

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
@@ -32,21 +34,22 @@ func (b *Build) collect(ctx context.Context, s Subject, c *comparison) {
 	for c.skipped+c.undecided == "" {
 		c.needs = b.proofFor(s, c)
 		suspects := c.suspects()
-		isRepeated := func(v record.Verdict) bool { return c.timesShown(v) >= quickProof.ownShown }
-		needsRerun := func(v record.Verdict) bool { return c.timesShown(v) < c.needs.ownShown }
+		isRepeated := func(v record.Verdict) bool {
+			return c.timesShown(v) >= quickProof.ownShown && !rule.IsDifference(v.Rule)
+		}
 		switch {
 		case len(suspects) == 0:
 			return
-		case len(c.old) < quickProof.oldRuns:
+		case len(c.old) < quickProof.oldRuns && c.numOld() < fullProof.oldRuns:
 			runs.runOld(ctx)
 		case c.needs == fullProof && !isProving && slices.ContainsFunc(suspects, isRepeated):
 			// A full proof takes dozens of runs, so only one worker attempts it at a time. If another worker completes its proof first,
 			// this comparison needs only a quick one.
 			defer b.lockProof(s, suspects)()
 			isProving = true
-		case slices.ContainsFunc(suspects, needsRerun):
+		case slices.ContainsFunc(suspects, c.needsOwnRun):
 			runs.runOwn(suspects)
-		case len(c.old) < c.needs.oldRuns:
+		case slices.ContainsFunc(suspects, c.needsOldRun):
 			runs.runOld(ctx)
 		default:
 			b.noteProof(s, c)
@@ -79,18 +82,16 @@ func (c *collector) runOwn(suspects []record.Verdict) {
 
 func (c *collector) runOld(ctx context.Context) {
 	s := c.subject
-	defer s.Progress.Begin(fmt.Sprintf("old build, run %d", len(c.old)+1))()
+	defer s.Progress.Begin(fmt.Sprintf("old build, run %d", c.numOld()+1))()
 	s.Spec.Seed = c.oldSeed
 	c.oldSeed++
 
 	r, err := c.build.run(ctx, s)
-	// A rare problem needs a proof even if this run of the baseline tested nothing, because its next seed may show the problem. The harm
-	// of such a run means nothing, since no fault hit the client.
+	// A rare problem needs a proof even if this run of the baseline tested nothing, because its next seed may show the problem.
 	if r.isUntestedPass() {
-		r.Outcome, r.Harm = record.Passed, nil
-		c.comparesHarm = false
-	}
-	if hasVerdict(r.Outcome) {
+		c.misses = 0
+		c.untested++
+	} else if hasVerdict(r.Outcome) {
 		c.misses = 0
 		c.old = append(c.old, r)
 	} else if c.misses++; c.misses == maxMisses || err != nil || runner.IsTimeout(r.Cause) {
@@ -105,7 +106,7 @@ func (c *collector) giveUp(last sample, err error) {
 	case err != nil:
 		cause = err.Error()
 	case last.Outcome == record.Skipped:
-		c.skipped = cause
+		c.skipped = cmp.Or(cause, "it gave no reason")
 		return
 	case runner.IsStuck(cause):
 		cause += ". If a mutex is to blame, make it a replay build, as docs/soak.md#the-replay-build shows"
@@ -148,8 +149,10 @@ func (b *Build) noteProof(s Subject, c *comparison) {
 		return
 	}
 	for _, v := range c.suspects() {
-		b.proven.LoadOrStore(problemOf(v), s.Name)
-		b.proven.LoadOrStore(s.claim(v), s.Name)
+		if !rule.IsDifference(v.Rule) {
+			b.proven.LoadOrStore(problemOf(v), s.Name)
+			b.proven.LoadOrStore(s.claim(v), s.Name)
+		}
 	}
 }
 

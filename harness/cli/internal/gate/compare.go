@@ -3,7 +3,6 @@ package gate
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
-	"github.com/stormwatch/stormwatch/internal/format"
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
@@ -24,6 +22,8 @@ type Subject struct {
 	// Name labels the run in the progress display. Scenario is the name under which a list of known failures refers to it.
 	Name, Scenario string
 	IsSoak         bool
+	// NeedsLease means that the scenario is skipped for a client that keeps no key under a lease.
+	NeedsLease bool
 	// First ends the comparison of trials at the first new failure.
 	First bool
 	Spec  runner.Spec
@@ -39,7 +39,7 @@ type Subject struct {
 
 // Compare sets the Baseline field of each failure in r that is not already known, to mark it as new or old, for example. It also fails r if
 // a view was stale, or a key was missing, for much longer than in the baseline. If r has a failure and the baseline gives no verdict, r
-// becomes not judged. Each trial is compared separately. Compare blocks for up to 41 further runs, for r and for each of its trials.
+// becomes not judged. Each trial is compared separately. Compare blocks for dozens of further runs of r and of each trial.
 func (b *Build) Compare(ctx context.Context, s Subject, r *harness.Result) {
 	s.Spec.Seed = r.Seed
 	if r.Outcome == record.Skipped && !r.Usage {
@@ -60,10 +60,6 @@ func (b *Build) Compare(ctx context.Context, s Subject, r *harness.Result) {
 	old = b.compare(ctx, s, r, nil)
 	b.compareTrials(ctx, s, r, firstOld)
 
-	if len(old) > 0 {
-		noteDroppedWatches(r, old[0])
-	}
-
 	// A restart can hide a bug, so compare how often the client exited. If it never exited, that is not worth an extra run of the baseline.
 	exits, isKnown := sampleOf(r).exits()
 	isWorthComparing := exits > 0 || len(old) > 0
@@ -71,6 +67,8 @@ func (b *Build) Compare(ctx context.Context, s Subject, r *harness.Result) {
 	if isComparable && isWorthComparing {
 		noteExits(r, exits, firstOld())
 	}
+
+	b.lookForFixes(ctx, s, r, old)
 
 	status := rank.RunStatus(r.Verdicts)
 	if status != "" && r.Outcome == record.Passed {
@@ -102,39 +100,15 @@ func noteExits(r *harness.Result, now int, old sample) {
 	}
 }
 
-// noteDroppedWatches adds a note for the keys that the baseline follows, and that the current build only reads. No check notices such a
-// change if the client is judged by its traffic. It is only a note, because a client may stop following keys on purpose.
-func noteDroppedWatches(r *harness.Result, old sample) {
-	if !sampleOf(r).hasFullHarm() || old.Harm == nil {
-		return
-	}
-
-	for _, pattern := range slices.Sorted(maps.Keys(r.Harm.Follows)) {
-		if old.Harm.Follows[pattern] && !r.Harm.Follows[pattern] {
-			text := "the old build follows " + format.Value(pattern) + " with a watch or a poll, but this build reads it only once"
-			note := runstate.NewNote(text)
-			note.Trigger = rule.NotFollowed
-			r.Verdicts = append(r.Verdicts, note)
-		}
-	}
-}
-
-// compareSkip adds a note to a skipped result if the baseline did not skip the scenario. That can reveal that the client has stopped doing
-// something, such as registering its key.
-func (b *Build) compareSkip(ctx context.Context, s Subject, r *harness.Result) {
-	if old, _ := b.run(ctx, s); hasVerdict(old.Outcome) {
-		r.Verdicts = append(r.Verdicts, record.Verdict{
-			Check: runstate.Apply.String(), Outcome: record.Skipped, Evidence: r.Cause, BaselineNote: "The old build did not skip this.",
-		})
-	}
-}
-
 // leaveUnjudged makes a result not judged, and describes its undecided failures in the cause.
 func leaveUnjudged(r *harness.Result) {
 	undecided := slices.DeleteFunc(r.Failed(), func(v record.Verdict) bool { return v.Baseline != rank.Undecided })
 	r.Outcome = record.NotJudged
 	r.Known = false
-	r.Cause = fmt.Sprintf("it fails with %s, but whether that is new is undecided. %s", quoted(undecided), undecided[0].BaselineNote)
+	r.Cause = "it differs from the old build, perhaps on purpose."
+	if i := slices.IndexFunc(undecided, func(v record.Verdict) bool { return !rule.IsDifference(v.Rule) }); i >= 0 {
+		r.Cause = fmt.Sprintf("it fails with %s, but whether that is new is undecided. %s", quoted(undecided), undecided[i].BaselineNote)
+	}
 	for _, v := range undecided {
 		v.BaselineNote = ""
 		r.Cause += "\n  " + rank.Describe(v).Text("    ")
@@ -164,14 +138,16 @@ func (b *Build) compareTrials(ctx context.Context, s Subject, r *harness.Result,
 			return slices.DeleteFunc(slices.Clone(oldSeries().Trials), isUseless)
 		})
 		if len(old) == 0 && rank.RunStatus(trial.Verdicts) == rank.New {
-			markUnreachedAsOld(trial, oldSeries())
+			excuseUnreached(trial, oldSeries())
 		}
 		if hasNote(trial, harmNotCompared) && !hasNote(r, harmNotCompared) {
 			r.Verdicts = append(r.Verdicts, harmNotCompared)
 		}
 		if trial.Outcome == record.Passed && len(trial.Failed()) > 0 {
 			trial.Outcome = record.Failed
-			worse++
+			if slices.ContainsFunc(trial.Failed(), func(v record.Verdict) bool { return !rule.IsDifference(v.Rule) }) {
+				worse++
+			}
 		}
 		failures = append(failures, trial.Failed()...)
 	}
@@ -181,11 +157,11 @@ func (b *Build) compareTrials(ctx context.Context, s Subject, r *harness.Result,
 		r.Verdicts = append(r.Verdicts, runstate.NewNote(note))
 	}
 
-	mayLackKey := func(trial *harness.Result) bool {
-		return trial.Outcome == record.Passed && b.mayLackKey(sampleOf(trial))
+	mayDoLess := func(trial *harness.Result) bool {
+		return trial.Outcome == record.Passed && b.mayDoLess(sampleOf(trial))
 	}
-	if slices.ContainsFunc(r.Trials, mayLackKey) && oldSeries().isUnjudged() {
-		r.Verdicts = append(r.Verdicts, keysNotCompared)
+	if slices.ContainsFunc(r.Trials, mayDoLess) && oldSeries().isUnjudged() {
+		r.Verdicts = append(r.Verdicts, habitsNotCompared)
 	}
 
 	urgency := func(v record.Verdict) int { return slices.Index(rank.Statuses, rank.Status(v)) }
@@ -197,27 +173,41 @@ func (b *Build) compareTrials(ctx context.Context, s Subject, r *harness.Result,
 		}
 	}
 	for _, f := range failures {
-		if rule.NeedsOldBuild(f.Rule) && !shows(r.Verdicts, f) {
+		if rule.NeedsOldBuild(f.Rule) && !shows(r.Verdicts, f, 1) {
 			r.Verdicts = rank.Verdicts(append(r.Verdicts, f))
 		}
 	}
 }
 
-// markUnreachedAsOld marks the failures of a trial that the baseline has skipped. They are old if the trial has a second fault, the
-// baseline already fails after the first, and the baseline has the same problem in another trial. Otherwise a change that recovers from the
-// first fault would fail the gate just because it reaches the second.
-func markUnreachedAsOld(trial *harness.Result, oldSeries sample) {
+// excuseUnreached marks the failures of a trial that the baseline has skipped, if the trial has a second fault and the baseline already
+// fails after the first. A failure is then old if the baseline has the same problem in another trial. It is uncovered if the baseline fails
+// the same check after the first fault. Otherwise a change that recovers from the first fault would fail the gate just because it reaches
+// the second.
+func excuseUnreached(trial *harness.Result, oldSeries sample) {
 	_, steps, _ := strings.Cut(trial.Schedule, "trial ") // the clusters may differ, because a failure is confirmed with three members
-	failsEarlier := slices.ContainsFunc(oldSeries.Trials, func(old sample) bool {
+	first := slices.IndexFunc(oldSeries.Trials, func(old sample) bool {
 		_, oldSteps, _ := strings.Cut(old.Schedule, "trial ")
 		return old.Outcome == record.Failed && strings.HasPrefix(steps, oldSteps+"; ")
 	})
+	if first < 0 {
+		return
+	}
 
 	for i, v := range trial.Verdicts {
-		if failsEarlier && v.Baseline == rank.New && shows(oldSeries.Verdicts, v) {
-			v.Known, v.Baseline, v.BaselineNote = true, rank.Old, "The old build does not reach this trial, but has it in another one."
-			trial.Verdicts[i] = v
+		switch {
+		case v.Baseline != rank.New:
+			continue
+		case shows(oldSeries.Verdicts, v, 1):
+			v.Baseline = rank.Old
+			v.BaselineNote = "The old build does not reach this trial, but has it in another one."
+		case oldSeries.Trials[first].fails(v.Check):
+			v.Baseline = rank.Uncovered
+			v.BaselineNote = fmt.Sprintf("The old build does not reach this trial, since its first fault already fails “%s”.", v.Check)
+		default:
+			continue
 		}
+		v.Known = true
+		trial.Verdicts[i] = v
 	}
 }
 
@@ -236,30 +226,32 @@ func dropTrials(r *harness.Result, from int, compared []record.Verdict) {
 // returns baseline runs that already exist. compare returns all baseline runs that it used.
 func (b *Build) compare(ctx context.Context, s Subject, r *harness.Result, firstOld func() []sample) []sample {
 	c := &comparison{
-		own: []sample{sampleOf(r)}, needs: fullProof, comparesHarm: len(r.Trials) == 0,
+		own: []sample{sampleOf(r)}, needs: fullProof, comparesHarm: len(r.Trials) == 0, isSoak: s.IsSoak,
 		isAccepted: func(v record.Verdict) bool { return s.Known.Accepts(rank.Failure{Verdict: v, Scenario: s.Scenario}) },
 	}
-	isSuspect, mayLackKey := len(c.suspects()) > 0, b.mayLackKey(c.own[0])
-	if firstOld != nil && (isSuspect || mayLackKey) {
+	isSuspect := len(c.suspects()) > 0
+	mayDoLess := b.mayDoLess(c.own[0])
+	if firstOld != nil && (isSuspect || mayDoLess) {
 		c.old = firstOld()
-	} else if !isSuspect && mayLackKey {
+	} else if !isSuspect && mayDoLess {
 		switch old, _ := b.run(ctx, s); {
 		case hasVerdict(old.Outcome):
 			c.old = []sample{old}
 		case old.isUnjudged():
-			r.Verdicts = append(r.Verdicts, keysNotCompared)
+			r.Verdicts = append(r.Verdicts, habitsNotCompared)
 		}
 	}
 	b.collect(ctx, s, c)
-	b.noteKeys(c.old)
+	b.noteHabits(c)
 	if c.metOtherFault(c.own[0]) {
 		r.Verdicts = append(r.Verdicts, harmNotCompared)
 	}
 
 	isInterruptedProof := ctx.Err() != nil && len(c.old) > 0
-	for _, v := range c.suspects() {
+	for _, v := range c.greaterHarms(c.own[0]) {
+		excuse, _ := c.excuse(v)
 		switch {
-		case !rule.NeedsOldBuild(v.Rule), c.skipped != "":
+		case excuse != "" && excuse != rank.Undecided, c.skipped != "":
 		case c.undecided != "" && !isInterruptedProof:
 			r.Verdicts = append(r.Verdicts, record.Verdict{
 				Check: v.Check, Outcome: record.Skipped, Rule: rule.Untested,
@@ -287,44 +279,9 @@ var harmNotCompared = record.Verdict{
 	Evidence: "whether EndWatch does more harm than before, since a watch requires a leader in only one of the builds",
 }
 
-var keysNotCompared = record.Verdict{
+var habitsNotCompared = record.Verdict{
 	Check: rule.OwnKeys, Outcome: record.Skipped, Rule: rule.Untested,
-	Evidence: "whether it has dropped a leased key, since the old build was not judged",
-}
-
-// mayLackKey reports whether own, a run of the current build, may maintain fewer leased keys than the baseline does. No check notices a key
-// that the client has stopped writing altogether. So until a baseline run has shown its keys, the result is true, and even a run that
-// passed is compared.
-func (b *Build) mayLackKey(own sample) bool {
-	if !own.hasFullHarm() {
-		return false
-	}
-
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for pattern, n := range b.keys {
-		if own.Harm.KeyCounts[pattern] < n {
-			return true
-		}
-	}
-	return b.keys == nil
-}
-
-// noteKeys records in b.keys how many leased keys of each pattern the baseline maintained in the given runs.
-func (b *Build) noteKeys(runs []sample) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, old := range runs {
-		if b.keys == nil && !old.isCutShort() {
-			b.keys = map[string]int{}
-		}
-		if b.keys == nil || old.Harm == nil {
-			continue
-		}
-		for pattern := range old.Harm.Keys {
-			b.keys[pattern] = max(b.keys[pattern], old.Harm.FirstKeys[pattern], 1)
-		}
-	}
+	Evidence: "whether it has dropped a leased key or a watch, since the old build was not judged",
 }
 
 // mark returns the failure v with its status relative to the baseline, and a note that explains the status.

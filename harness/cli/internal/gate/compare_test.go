@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -38,7 +39,7 @@ func TestPassingTrialsSayWhenTheirKeysWereNotCompared(t *testing.T) {
 
 		old.Compare(t.Context(), Subject{Spec: spec}, r)
 
-		isNote := func(v record.Verdict) bool { return v.Evidence == keysNotCompared.Evidence }
+		isNote := func(v record.Verdict) bool { return v.Evidence == habitsNotCompared.Evidence }
 		require.Equal(t, record.Passed, r.Outcome, answer)
 		require.Equal(t, saysSo, slices.ContainsFunc(r.Verdicts, isNote), answer)
 	}
@@ -110,14 +111,6 @@ func TestSeriesSaysWhyPassedTrialsFailIt(t *testing.T) {
 	require.True(t, hasNote(r, runstate.NewNote("1 of the trials that passed their checks did much more harm than in the old build")), r)
 }
 
-func TestDroppedWatchGetsOnlyANote(t *testing.T) {
-	const answer = `{"outcome":"passed","harm":{"follows":{"/dropped/*":true,"/kept/*":true,"/read":false,"/gone/*":true}}}`
-	r := &harness.Result{Harm: &judge.Harm{Follows: map[string]bool{"/dropped/*": false, "/kept/*": true, "/read": false, "/new": false}}}
-
-	want := []string{"the old build follows /dropped/* with a watch or a poll, but this build reads it only once"}
-	require.Equal(t, want, notesAfterComparing(t, r, answer))
-}
-
 // failedTrial returns a trial that has failed the check "leaks". leak is the name of the broken rule.
 func failedTrial(schedule, leak string) *harness.Result {
 	v := record.Verdict{Check: rule.Leaks, Outcome: record.Failed, Rule: leak, Trial: schedule}
@@ -144,14 +137,6 @@ func compareSeries(t *testing.T, script string, first bool, trials ...*harness.R
 	spec := runner.Spec{Scenario: runner.ScenarioRef{Name: "series"}, Workload: "documents"}
 	old.Compare(t.Context(), Subject{Spec: spec, First: first, Rerun: rerun, Progress: terminal.NewProgress(io.Discard, 1)}, r)
 	return r
-}
-
-func TestBaselineThatFailedOnceHasTheProblem(t *testing.T) {
-	const answer = `{"outcome":"not asked","unconfirmed":[{"oracle":"leaks","outcome":"failed","rule":"` + rule.LeaseLeft + `"}]}`
-
-	r := compareSeries(t, "echo '"+answer+"'", false, failedTrial("a", rule.LeaseLeft), failedTrial("b", rule.WatchLeft))
-	require.Equal(t, "new: leaks: watch-left; old: leaks: lease-left", rank.ByStatus(r.Failed()))
-	require.Contains(t, r.Failed()[1].BaselineNote, "ran 32 times", "another problem still needs its proof")
 }
 
 func TestFirstStopsComparingTrials(t *testing.T) {
@@ -205,4 +190,62 @@ fi
 	old.Compare(t.Context(), Subject{Spec: spec, Rerun: rerun, Progress: terminal.NewProgress(io.Discard, 1)}, r)
 
 	require.Equal(t, "old: leaks: lease-left", rank.ByStatus(r.Failed()))
+}
+
+func TestSecondFaultThatTheBaselineNeverReachesIsUncovered(t *testing.T) {
+	for check, want := range map[string]string{rule.Leaks: rank.Uncovered, rule.Recovery: rank.New} {
+		series := `{"outcome":"failed","trials":[{"outcome":"failed","schedule":"trial running; LoseLease(alpha)",` +
+			`"verdicts":[{"oracle":"` + check + `","outcome":"failed"}]}]}`
+		script := `if [ $1 = run ]; then echo '` + series + `'; else echo '{"outcome":"not asked"}'; fi`
+
+		r := compareSeries(t, script, false, failedTrial("trial running; LoseLease(alpha); Compact(alpha)", rule.LeaseLeft))
+		require.Equal(t, want, rank.RunStatus(r.Verdicts), "the baseline fails %s after the first fault", check)
+	}
+}
+
+// scriptedBuild returns a baseline that prints usual, except with the seeds in others.
+func scriptedBuild(t *testing.T, usual string, others map[int]string) *Build {
+	t.Helper()
+	old := &Build{
+		Path: filepath.Join(t.TempDir(), "old"), workloads: []string{"documents"},
+		lists: map[string][]entry{"scenarios": {{Name: "one"}}},
+	}
+	script := "#!/bin/sh\necho >> \"$0.runs\"\ncase \"$*\" in\n"
+	for seed, answer := range others {
+		script += fmt.Sprintf("*'--seeds %d-'*) echo '%s';;\n", seed, answer)
+	}
+	require.NoError(t, os.WriteFile(old.Path, []byte(script+"*) echo '"+usual+"';;\nesac\n"), 0o700))
+	return old
+}
+
+// compareWith compares the scenario "one" with a baseline. rerun gives the current build's result for a seed, and the first seed is 1.
+func compareWith(t *testing.T, old *Build, s Subject, rerun func(seed uint64) *harness.Result) *harness.Result {
+	t.Helper()
+	s.Scenario = "one"
+	s.Spec = runner.Spec{Scenario: runner.ScenarioRef{Name: "one"}, Workload: "documents"}
+	s.Rerun = func(spec runner.Spec) *harness.Result { return rerun(spec.Seed) }
+	s.Progress = terminal.NewProgress(io.Discard, 1)
+
+	r := rerun(1)
+	r.Seed = 1
+	old.Compare(t.Context(), s, r)
+	return r
+}
+
+func TestBaselineRunThatTestedNothingChangesNoVerdict(t *testing.T) {
+	const missed = `{"outcome":"not asked","verdicts":[{"oracle":"leaks","outcome":"passed"}],"harm":{}}`
+
+	quick := scriptedBuild(t, `{"outcome":"passed","harm":{"view_ms":100}}`, map[int]string{3: missed})
+	r := compareWith(t, quick, Subject{}, func(uint64) *harness.Result {
+		return &harness.Result{Outcome: record.Passed, MaxStaleness: 20 * time.Second, Harm: &judge.Harm{View: 20_000}}
+	})
+	require.Equal(t, "new: freshness: staler-than-before", rank.ByStatus(r.Failed()))
+
+	const hung = `{"outcome":"failed","harm":{},"verdicts":[{"oracle":"leaks","outcome":"failed","rule":"` + rule.HungClose + `"}]}`
+	r = compareWith(t, scriptedBuild(t, hung, map[int]string{3: missed}), Subject{}, func(uint64) *harness.Result {
+		leak := failedTrial("", rule.LeaseLeft)
+		leak.Harm = &judge.Harm{}
+		return leak
+	})
+	require.Equal(t, rank.Uncovered, rank.RunStatus(r.Verdicts))
 }

@@ -28,11 +28,14 @@ var (
 // comparison holds the runs of both builds for one scenario, schedule or trial, and decides from them which failures are new. It executes
 // no runs itself.
 type comparison struct {
-	own   []sample // the current build's runs; the first is the one being judged
-	old   []sample // the baseline's runs that have a verdict
-	needs proof
+	own []sample // the current build's runs; the first is the one being judged
+	old []sample // the baseline's runs that have a verdict
+	// untested counts the baseline's runs that tested nothing. They count towards a proof, but show neither a harm nor a stuck client.
+	untested int
+	needs    proof
+	isSoak   bool
 	// comparesHarm is set if the harm, which is how long views were stale and keys were missing, is compared too. It is false for a result
-	// that only sums up trials, and if the baseline may not report the harm.
+	// that only sums up trials.
 	comparesHarm bool
 	// isAccepted reports whether a failure is in the --known list.
 	isAccepted func(record.Verdict) bool
@@ -43,16 +46,19 @@ type comparison struct {
 
 func problemOf(v record.Verdict) string { return rank.NarrowestEntry(v).String() }
 
-// shows reports whether verdicts include a failure with the same problem as failure. A failure that ended does not show one that never
-// did: a false claim that ends 350 ms late has the same name as an endless one, but is far less harmful. The endless one must
-// also have lasted much longer, because a claim of 60 s can end in one run, and be cut off after 36 s in a shorter run.
-func shows(verdicts []record.Verdict, failure record.Verdict) bool {
+// shows reports whether verdicts include the problem of failure, in a form that is not much milder. One name can cover a recovery that is
+// only slow, and no recovery at all, so the check must be the same or a worse one. A false claim or a vacancy that ended must not have been
+// much shorter: a claim of 1 s has the same name as one of 80 s. faultRatio is that of [isMuchWorse].
+func shows(verdicts []record.Verdict, failure record.Verdict, faultRatio float64) bool {
 	return slices.ContainsFunc(verdicts, func(v record.Verdict) bool {
-		hasEnded := v.Ending == rule.EndedLate && failure.Ending == rule.NeverEnded
-		isMilder := hasEnded && isMuchWorse(failure.LastedMs, v.LastedMs, 1)
+		isShorter := v.Ending == rule.EndedLate && isMuchWorse(failure.LastedMs, v.LastedMs, faultRatio)
+		isMilder := isShorter || rank.HasMilderCheck(v, failure)
 		return v.Outcome == record.Failed && problemOf(v) == problemOf(failure) && !isMilder
 	})
 }
+
+// numOld returns how often the baseline has run without a reason to doubt its result.
+func (c *comparison) numOld() int { return len(c.old) + c.untested }
 
 // inEachOldRun reports whether holds is true for every baseline run. It returns true if there are none.
 func (c *comparison) inEachOldRun(holds func(old sample) bool) bool {
@@ -60,7 +66,9 @@ func (c *comparison) inEachOldRun(holds func(old sample) bool) bool {
 }
 
 func (c *comparison) isOld(failure record.Verdict) bool {
-	return slices.ContainsFunc(c.old, func(old sample) bool { return shows(old.Verdicts, failure) })
+	return slices.ContainsFunc(c.old, func(old sample) bool {
+		return shows(old.Verdicts, failure, faultRatio(c.own[0], old, failure.Check))
+	})
 }
 
 // isHidden reports whether a busy loop may have ended a baseline run before the failure could occur, or may be the same loop under another
@@ -94,8 +102,10 @@ func (c *comparison) failures(own sample) []record.Verdict {
 // repeats.
 func (c *comparison) timesShown(failure record.Verdict) (n int) {
 	isOtherName := func(v record.Verdict) bool { return c.isOtherName(v, failure) }
+	isNewForm := func(v record.Verdict) bool { return !c.isOld(v) } // a milder form counts too, unless the baseline has it
 	for _, own := range c.own {
-		if shows(c.failures(own), failure) || slices.ContainsFunc(own.Verdicts, isOtherName) {
+		forms := withProblems(c.failures(own), []record.Verdict{failure})
+		if shows(forms, failure, 1) || slices.ContainsFunc(forms, isNewForm) || slices.ContainsFunc(own.Verdicts, isOtherName) {
 			n++
 		}
 	}
@@ -107,7 +117,7 @@ func (c *comparison) timesShown(failure record.Verdict) (n int) {
 // itself be absent from the baseline. Otherwise a rare failure would be confirmed by the repeats of an old one.
 func (c *comparison) isOtherName(v, failure record.Verdict) bool {
 	needsRepeats := !rule.NeedsOldBuild(failure.Rule) && !c.isOld(failure)
-	isNewName := v.Check == failure.Check && !shows(c.own[0].Verdicts, v)
+	isNewName := v.Check == failure.Check && !shows(c.own[0].Verdicts, v, 1)
 	if !needsRepeats || !isNewName {
 		return false
 	}
@@ -117,11 +127,32 @@ func (c *comparison) isOtherName(v, failure record.Verdict) bool {
 	return !c.isOld(v) && !mayBeOld && !c.isAccepted(v)
 }
 
-// isDoubtful reports whether a failure has repeated so rarely in the current build that the remaining runs cannot complete its proof.
-func (c *comparison) isDoubtful(failure record.Verdict) bool {
-	shown := c.timesShown(failure)
-	runsLeft := max(c.needs.ownRuns-len(c.own), 0)
-	return shown+runsLeft < c.needs.ownShown
+// proofOf returns the proof that a failure needs. A difference cannot fail the command, so a quick one is enough.
+func (c *comparison) proofOf(failure record.Verdict) proof {
+	if rule.IsDifference(failure.Rule) {
+		return quickProof
+	}
+	return c.needs
+}
+
+// isRare reports whether a failure has repeated so rarely in the current build that the remaining runs cannot complete its proof.
+func (c *comparison) isRare(failure record.Verdict) bool {
+	needs := c.proofOf(failure)
+	runsLeft := max(needs.ownRuns-len(c.own), 0)
+	return c.timesShown(failure)+runsLeft < needs.ownShown
+}
+
+// needsOwnRun reports whether another run of the current build may complete the proof of a failure.
+func (c *comparison) needsOwnRun(failure record.Verdict) bool {
+	return c.timesShown(failure) < c.proofOf(failure).ownShown && !c.isRare(failure)
+}
+
+// needsOldRun reports whether the baseline has not yet run often enough without a failure. A rare failure needs more runs, so that an old
+// bug that is just as rare is unlikely to stay hidden. For example, if it has shown twice instead of five times, it needs 80 instead of 32.
+func (c *comparison) needsOldRun(failure record.Verdict) bool {
+	needs := c.proofOf(failure)
+	shown := min(c.timesShown(failure), needs.ownShown)
+	return c.numOld()*shown < needs.oldRuns*needs.ownShown
 }
 
 // suspects returns the failures that may still turn out to be new.
@@ -150,11 +181,19 @@ func (c *comparison) excuse(failure record.Verdict) (status, note string) {
 	case isUncovered:
 		return rank.Uncovered, fmt.Sprintf("%s, but was always stuck in “%s”, which is worse. "+
 			"Check whether your fix has added this problem.", c.describeOldRuns(), rank.FullName(cured))
-	case c.isDoubtful(failure):
-		shown := c.timesShown(failure)
-		return rank.Doubtful, fmt.Sprintf("%s, but this one showed it in only %d of %d runs.", c.describeOldRuns(), shown, len(c.own))
+	case !c.isRare(failure):
+		return "", ""
 	}
-	return "", ""
+
+	note = fmt.Sprintf("%s, but this one showed it in only %d of %d runs.", c.describeOldRuns(), c.timesShown(failure), len(c.own))
+	switch {
+	// With a quick proof, the command has failed already. In a soak, some of the many schedules would hide any rare old bug by chance.
+	case c.proofOf(failure) == quickProof, c.isSoak:
+		return rank.Doubtful, note
+	case c.needsOldRun(failure):
+		return "", ""
+	}
+	return rank.Undecided, note
 }
 
 // status returns the final status of a failure, such as new or old, and a note on what the baseline did.
@@ -163,35 +202,53 @@ func (c *comparison) status(failure record.Verdict) (status, note string) {
 		return status, note
 	}
 
-	late := failure
-	late.Ending = rule.EndedLate
+	milder, hasMilder := c.milderForm(failure)
 	switch {
 	case c.undecided != "":
 		return rank.Undecided, c.undecided + "."
+	case rule.IsDifference(failure.Rule):
+		return rank.Undecided, ""
 	case c.skipped != "":
 		return rank.New, fmt.Sprintf("It counts as new, since the old build skipped this: %s.", c.skipped)
-	case c.isOld(late):
-		return rank.New, fmt.Sprintf("Here it never ended. The old build ran %s, and there it always ended much sooner.", times(len(c.old)))
+	case hasMilder && milder.Check != failure.Check:
+		return rank.New, fmt.Sprintf("Here it fails “%s”. The old build ran %s, and there it failed only “%s”.",
+			failure.Check, times(c.numOld()), milder.Check)
+	case hasMilder && failure.Ending == rule.NeverEnded:
+		return rank.New, fmt.Sprintf("Here it never ended. The old build ran %s, and there it always ended much sooner.", times(c.numOld()))
+	case hasMilder:
+		return rank.New, fmt.Sprintf("The old build ran %s, and there it always ended much sooner.", times(c.numOld()))
 	case len(c.gone()) > 0:
 		return rank.New, fmt.Sprintf("%s, but always had %s there, which has gone.", c.describeOldRuns(), quoted(c.gone()))
 	}
 	return rank.New, c.describeOldRuns() + "."
 }
 
-func (c *comparison) describeOldRuns() string {
-	return "The old build ran " + times(len(c.old)) + " without it"
+// milderForm returns a failure of the baseline with the same problem as a failure that is not old.
+func (c *comparison) milderForm(failure record.Verdict) (milder record.Verdict, isFound bool) {
+	for _, old := range c.old {
+		if same := withProblems(old.Verdicts, []record.Verdict{failure}); len(same) > 0 {
+			return same[0], true
+		}
+	}
+	return record.Verdict{}, false
 }
 
-// gone returns the failures that occurred in every baseline run and in no run of the current build. It leaves out a failure if the current
-// build still breaks the same rule, because that may be the same bug under another name.
-func (c *comparison) gone() []record.Verdict {
-	return slices.DeleteFunc(slices.Clone(c.old[0].Verdicts), func(v record.Verdict) bool {
-		wasAlwaysThere := c.inEachOldRun(func(old sample) bool { return shows(old.Verdicts, v) })
-		hasSameRule := func(own record.Verdict) bool { return own.Check == v.Check && own.Rule == v.Rule }
-		mayBeRenamed := slices.ContainsFunc(c.own[0].Verdicts, hasSameRule)
-		isStillThere := mayBeRenamed || c.timesShown(v) > 0
-		return v.Outcome != record.Failed || !wasAlwaysThere || isStillThere
-	})
+func (c *comparison) describeOldRuns() string {
+	return "The old build ran " + times(c.numOld()) + " without it"
+}
+
+// gone returns the failures that occurred in every baseline run and in no run of the current build.
+func (c *comparison) gone() (failures []record.Verdict) {
+	for i, old := range c.old {
+		if i == 0 {
+			failures = old.Verdicts
+		}
+		failures = withProblems(failures, old.Verdicts)
+	}
+	for _, own := range c.own {
+		failures = withoutProblems(failures, own.Verdicts)
+	}
+	return failures
 }
 
 // quoted returns the names of failures for use in a sentence. Each is quoted, because a name such as "no crash: crash" would be unreadable

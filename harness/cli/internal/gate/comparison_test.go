@@ -29,7 +29,7 @@ func TestPanicsAreMatchedByFunction(t *testing.T) {
 		},
 		"a call of os.Exit does not match a panic": {crash("", "os.Exit(1) ended the process"), false},
 	} {
-		require.Equal(t, c.same, shows([]record.Verdict{c.old}, failure), name)
+		require.Equal(t, c.same, shows([]record.Verdict{c.old}, failure, 1), name)
 	}
 }
 
@@ -96,7 +96,8 @@ func runs(n, few int, one, other sample) []sample {
 	return append(slices.Repeat([]sample{one}, few), slices.Repeat([]sample{other}, n-few)...)
 }
 
-func always(s sample) []sample { return runs(fullProof.oldRuns, 0, s, s) }
+// always returns as many copies of a run as even the rarest failure needs.
+func always(s sample) []sample { return runs(fullProof.oldRuns*fullProof.ownShown, 0, s, s) }
 
 func TestStatusFollowsFromNamesAndHarm(t *testing.T) {
 	const (
@@ -132,8 +133,8 @@ func TestStatusFollowsFromNamesAndHarm(t *testing.T) {
 		"a failure in 5 of 10 runs is new if the baseline never has it": {
 			always(fresh), runs(10, 5, stale, fresh), "new: a",
 		},
-		"a failure in only 4 of 10 runs is doubtful": {
-			always(fresh), runs(10, 4, stale, fresh), "doubtful: a",
+		"a failure in only 4 of 10 runs is undecided": {
+			always(fresh), runs(10, 4, stale, fresh), "not judged: a",
 		},
 		"a failure is old if the baseline has it in 1 of 32 runs": {
 			runs(32, 31, fresh, stale), always(stale), "old: a",
@@ -210,7 +211,7 @@ func TestStatusFollowsFromNamesAndHarm(t *testing.T) {
 			always(cleanedUp), always(keyRun(keys{"/a": never}, "a")), "no worse: a",
 		},
 		"lacking a key that the baseline keeps is a new problem": {
-			always(keyRun(keys{"/a": 0})), always(keyRun(keys{"/b": 0})), "new: " + missing,
+			always(keyRun(keys{"/a": 0})), always(keyRun(nil)), "new: " + missing,
 		},
 		"keeping one key of a pattern is a new problem if the baseline keeps two": {
 			always(twoKeys), always(keyRun(keys{"/a": 0})), "new: " + missing,
@@ -270,12 +271,12 @@ func TestRepeatsMayHaveAnotherName(t *testing.T) {
 
 	require.Equal(t, rank.New, firstStatus(leaks(), slow, hung))
 	require.Equal(t, rank.New, firstStatus(leaks(rule.GoroutineLeft), slow, hung), "beside an old leak")
-	require.Equal(t, rank.Doubtful, firstStatus(hung, slow, hung), "the other name is old")
-	require.Equal(t, rank.Doubtful, firstStatus(leaks(), slow, leaks(rule.KeyLeft)), "the other name is accepted")
-	require.Equal(t, rank.Doubtful, firstStatus(leaks(), leaks(rule.SlowClose, rule.HungClose), hung), "the first run has both")
-	require.Equal(t, rank.Doubtful, firstStatus(leaks(), slow, viewRun(1, 14, "a")), "another check")
-	require.Equal(t, rank.Doubtful, firstStatus(viewRun(9, 14, "a"), viewRun(13, 14, "b"), viewRun(9, 14, "c")), "the others are no worse")
-	require.Equal(t, rank.Doubtful, firstStatus(viewRun(1, 14), viewRun(13, 14), viewRun(3, 14, "a")), "the others do little harm")
+	require.Equal(t, rank.Undecided, firstStatus(hung, slow, hung), "the other name is old")
+	require.Equal(t, rank.Undecided, firstStatus(leaks(), slow, leaks(rule.KeyLeft)), "the other name is accepted")
+	require.Equal(t, rank.Undecided, firstStatus(leaks(), leaks(rule.SlowClose, rule.HungClose), hung), "the first run has both")
+	require.Equal(t, rank.Undecided, firstStatus(leaks(), slow, viewRun(1, 14, "a")), "another check")
+	require.Equal(t, rank.Undecided, firstStatus(viewRun(9, 14, "a"), viewRun(13, 14, "b"), viewRun(9, 14, "c")), "the others are no worse")
+	require.Equal(t, rank.Undecided, firstStatus(viewRun(1, 14), viewRun(13, 14), viewRun(3, 14, "a")), "the others do little harm")
 }
 
 func TestMovedPanicIsDoubtful(t *testing.T) {
@@ -288,7 +289,7 @@ func TestMovedPanicIsDoubtful(t *testing.T) {
 
 	require.Equal(t, rank.Doubtful, firstStatus(old, moved, moved))
 	require.Equal(t, rank.New, firstStatus(old, other, other))
-	require.Equal(t, rank.Doubtful, firstStatus(old, other, moved), "a rare panic does not borrow the repeats of a moved one")
+	require.Equal(t, rank.Undecided, firstStatus(old, other, moved), "a rare panic does not borrow the repeats of a moved one")
 }
 
 func TestHarmOfEndWatchNeedsTheSameWatches(t *testing.T) {
@@ -351,7 +352,7 @@ func TestEndlessFailureIsNotALateOne(t *testing.T) {
 
 	require.Equal(t, rank.New, firstStatus(late, endless, endless))
 	require.Equal(t, rank.Old, firstStatus(endless, late, late))
-	require.Equal(t, rank.Doubtful, firstStatus(late, endless, late), "late claims do not confirm a rare endless one")
+	require.Equal(t, rank.Undecided, firstStatus(late, endless, late), "late claims do not confirm a rare endless one")
 
 	longClaim := lateClaim
 	longClaim.LastedMs = 60_000
@@ -421,5 +422,51 @@ func TestOnlyAWorseEndlessFailureUncoversAnother(t *testing.T) {
 	}
 	require.Equal(t, rank.New, firstStatus(failing(hung), failing(leak), failing(leak, hung)), "it was cured with one seed only")
 	crashed := failing(runstate.Crash(rule.Crash, "f", ""))
-	require.Equal(t, rank.Doubtful, firstStatus(failing(hung), failing(leak), crashed), "a crash does not show that the hang is cured")
+	require.Equal(t, rank.Undecided, firstStatus(failing(hung), failing(leak), crashed), "a crash does not show that the hang is cured")
+}
+
+func TestMilderFormOfAProblemIsNotOld(t *testing.T) {
+	slow := failing(record.Verdict{Check: rule.Gentleness, Rule: rule.DeadConnection, Diagnosis: "no-keepalive"})
+	stale := failing(record.Verdict{Check: rule.Freshness, Rule: rule.StaleView, Diagnosis: "no-keepalive"})
+	require.Equal(t, rank.New, firstStatus(slow, stale, stale))
+	require.Equal(t, rank.Old, firstStatus(stale, slow, slow))
+
+	claim := func(seconds, fault float64) sample {
+		v := lateClaim
+		v.LastedMs = seconds * 1000
+		s := failing(v)
+		s.Harm.Faults = fault * 1000
+		return s
+	}
+	require.Equal(t, rank.New, firstStatus(claim(1, 20), claim(80, 20), claim(80, 20)))
+	require.Equal(t, rank.Old, firstStatus(claim(1, 20), claim(7, 20), claim(7, 20)), "twice as long, plus 5 s")
+	require.Equal(t, rank.Old, firstStatus(claim(10, 20), claim(60, 120), claim(60, 120)), "the claim has grown with its fault")
+}
+
+func TestRareFailureNeedsMoreRunsOfTheBaseline(t *testing.T) {
+	leak := failing(record.Verdict{Check: rule.Leaks, Rule: rule.LeaseLeft})
+	status := func(oldRuns int, needs proof, isSoak bool) string {
+		both := comparison{old: runs(oldRuns, 0, leak, failing()), own: runs(8, 2, leak, failing()), needs: needs, isSoak: isSoak}
+		excuse, _ := both.excuse(leak.Verdicts[0])
+		return excuse
+	}
+
+	require.Empty(t, status(79, fullProof, false))
+	require.Equal(t, rank.Undecided, status(80, fullProof, false))
+	require.Equal(t, rank.Doubtful, status(4, quickProof, false), "another problem has failed the gate")
+	require.Equal(t, rank.Doubtful, status(4, fullProof, true))
+}
+
+func TestMilderRepeatsProveAProblemUnlessTheBaselineHasThem(t *testing.T) {
+	claim := func(seconds float64) sample {
+		failure := record.Verdict{
+			Check: rule.OneOwner, Outcome: record.Failed, Rule: rule.WithoutKey, Ending: rule.EndedLate, LastedMs: seconds * 1000,
+		}
+		return sample{Outcome: record.Failed, Verdicts: []record.Verdict{failure}}
+	}
+	c := comparison{needs: fullProof, own: []sample{claim(60), claim(15), claim(15)}, old: []sample{{Outcome: record.Passed}}}
+	require.Equal(t, 3, c.timesShown(c.own[0].Verdicts[0]))
+
+	c.old = append(c.old, claim(15))
+	require.Equal(t, 1, c.timesShown(c.own[0].Verdicts[0]))
 }

@@ -106,25 +106,29 @@ func (c *comparison) isNoWorse(failure record.Verdict) bool {
 }
 
 // greaterHarms returns a failure if the view in own was stale for much longer than in every baseline run, and another if own's keys were
-// missing for much longer or were dropped. While there are no baseline runs yet, it returns a failure for any harm above marginMs, so that
-// the baseline gets run.
+// missing for much longer or were dropped. It also returns one for each kind of difference; see [rule.IsDifference]. While there are no
+// baseline runs yet, it returns a failure for any harm above marginMs, so that the baseline gets run.
 func (c *comparison) greaterHarms(own sample) (failures []record.Verdict) {
-	if !c.comparesHarm || slices.ContainsFunc(c.old, sample.isCutShort) || c.metOtherFault(own) {
+	isRarelyTested := c.numOld() >= fullProof.oldRuns && len(c.old) < quickProof.oldRuns
+	if !c.comparesHarm || isRarelyTested || slices.ContainsFunc(c.old, sample.isCutShort) || c.metOtherFault(own) {
 		return nil
 	}
 
+	dropped, renamed := c.droppedKeys(own)
 	for _, v := range []record.Verdict{
 		{Check: rule.Freshness, Rule: rule.Staler, Evidence: c.describeStalerView(own)},
-		{
-			Check: rule.OwnKeys, Rule: rule.MissingLonger,
-			Evidence: strings.Join(append(c.droppedKeys(own), c.laterKeys(own)...), "; "),
-		},
+		{Check: rule.OwnKeys, Rule: rule.MissingLonger, Evidence: strings.Join(append(dropped, c.laterKeys(own)...), "; ")},
+		{Check: rule.OwnKeys, Rule: rule.KeyRenamed, Evidence: renamed},
+		{Check: rule.Freshness, Rule: rule.WatchDropped, Evidence: c.describeDroppedWatches(own)},
 	} {
 		v.Outcome, v.Trial = record.Failed, c.own[0].Schedule
-		if v.Evidence != "" && !c.isAccepted(v) {
-			v.Evidence += own.describeCause(v.Check)
-			failures = append(failures, v)
+		if v.Evidence == "" || c.isAccepted(v) {
+			continue
 		}
+		if !rule.IsDifference(v.Rule) {
+			v.Evidence += own.describeCause(v.Check)
+		}
+		failures = append(failures, v)
 	}
 	return failures
 }
@@ -190,7 +194,7 @@ func (c *comparison) laterKeys(own sample) (texts []string) {
 		now, _ := keyHarm(own, pattern)
 		longestBefore := 0.0
 		isLater := now > marginMs && c.inEachOldRun(func(old sample) bool {
-			before, wasKept := keyHarm(old, pattern)
+			before, wasKept := formerKeyHarm(old, own, pattern)
 			longestBefore = max(longestBefore, before)
 			return wasKept && isMuchWorse(now, before, faultRatio(own, old, rule.OwnKeys))
 		})
@@ -204,23 +208,6 @@ func (c *comparison) laterKeys(own sample) (texts []string) {
 		}
 		texts = append(texts, fmt.Sprintf("its key %s %s, and in the old build was missing for at most %s",
 			format.Value(pattern), how, formatMs(longestBefore)))
-	}
-	return texts
-}
-
-// droppedKeys returns a sentence for each key pattern of which the baseline always maintains more keys than own does. It counts only the
-// keys that the baseline wrote before any fault, because a later key may merely replace one that was lost.
-func (c *comparison) droppedKeys(own sample) (texts []string) {
-	if len(c.old) == 0 || c.old[0].Harm == nil || !own.hasFullHarm() {
-		return nil
-	}
-
-	for _, pattern := range slices.Sorted(maps.Keys(c.old[0].Harm.FirstKeys)) {
-		now := own.Harm.KeyCounts[pattern]
-		if c.inEachOldRun(func(old sample) bool { return old.Harm != nil && old.Harm.FirstKeys[pattern] > now }) {
-			texts = append(texts, fmt.Sprintf("it keeps %s like %s under a lease, and the old build kept %d",
-				format.Plural(now, "key", "keys"), format.Value(pattern), c.old[0].Harm.FirstKeys[pattern]))
-		}
 	}
 	return texts
 }

@@ -64,7 +64,6 @@ func runProgram(ctx context.Context, path string, s Subject) (sample, error) {
 	if runs[0].Outcome == "" {
 		return sample{}, fmt.Errorf("its command %s printed no outcome", args[0])
 	}
-	runs[0].countUnconfirmed()
 	return runs[0], nil
 }
 

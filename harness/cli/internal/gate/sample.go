@@ -22,18 +22,6 @@ type sample struct {
 	MaxStaleness float64          `json:"max_staleness_ms"`
 	Harm         *judge.Harm      `json:"harm"` // nil after a crash
 	Trials       []sample         `json:"trials"`
-	Unconfirmed  []record.Verdict `json:"unconfirmed"`
-}
-
-// countUnconfirmed turns each trial of the baseline that failed once, and not again, into an ordinary failed run. Such a trial is reported
-// as skipped, but it shows that the baseline has the problem. If it counted as skipped, any failure would be new without a proof.
-func (s *sample) countUnconfirmed() {
-	if len(s.Unconfirmed) > 0 {
-		s.Outcome, s.Verdicts = record.Failed, s.Unconfirmed
-	}
-	for i := range s.Trials {
-		s.Trials[i].countUnconfirmed()
-	}
 }
 
 // sampleOf converts a result of the current build to a sample. The failures of its trials appear only under Trials.

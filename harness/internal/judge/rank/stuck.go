@@ -39,3 +39,10 @@ func weightOf(v record.Verdict) []int {
 	}
 	return []int{harm, place, ends}
 }
+
+// HasMilderCheck reports whether the check of the failure a has a lower rank than that of b. For example, a slow recovery may fail only
+// gentleness, where no recovery at all fails freshness.
+func HasMilderCheck(a, b record.Verdict) bool {
+	rankOf := func(v record.Verdict) int { return harmOf(record.Verdict{Check: v.Check, Outcome: record.Failed}) }
+	return rankOf(a) != int(rule.Unranked) && rankOf(a) > rankOf(b)
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
+	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -34,7 +35,7 @@ func GateCounts(results []*harness.Result, noun string) string {
 	if slices.ContainsFunc(all, isOld) {
 		text += "; where one did not, an old problem can hide a new one"
 	}
-	if outcomes[record.Passed] > 0 || len(all) == 0 {
+	if outcomes[record.Passed] > 0 || len(all) == 0 || rule.IsDifference(all[0].Verdict.Rule) {
 		return text
 	}
 

@@ -53,16 +53,10 @@ func lockDuration(v record.Verdict) string {
 	return ""
 }
 
-// Untested returns "not tested" lines for the runs and trials that an old or known failure ended early, and for the runs that this build
-// skips although the baseline ran them.
+// Untested returns "not tested" lines for the runs and trials that an old or known failure ended early.
 func Untested(results []*harness.Result) (lines []string) {
-	hasNote := func(v record.Verdict) bool { return v.BaselineNote != "" }
 	runs := map[string][]*harness.Result{}
 	for _, r := range results {
-		if r.Outcome == record.Skipped && slices.ContainsFunc(r.Verdicts, hasNote) {
-			why := "this build skips what the old one ran: " + rank.Headline(r.Cause)
-			runs[why] = append(runs[why], r)
-		}
 		if why := rank.Untested(r.Verdicts); why != "" && r.Outcome == record.Failed {
 			runs[why] = append(runs[why], r)
 		}
@@ -99,7 +93,13 @@ func Undecided(results []*harness.Result) error {
 	lines := map[string]bool{}
 	for _, r := range results {
 		for _, v := range r.Verdicts {
-			if v.Baseline == rank.Undecided {
+			switch {
+			case v.Baseline != rank.Undecided:
+			case v.Rule == rule.Skipped:
+				lines[rank.KnownEntry{Scope: r.Scenario, Name: rank.Name(v)}.String()] = true
+			case rule.IsDifference(v.Rule):
+				lines[rank.Name(v)] = true
+			default:
 				lines[rank.NarrowestEntry(v).String()] = true
 			}
 		}
