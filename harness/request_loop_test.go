@@ -2,6 +2,7 @@ package harness_test
 
 import (
 	"context"
+	"strconv"
 	"testing"
 	"time"
 
@@ -23,8 +24,8 @@ func TestTightRequestLoopFailsGentleness(t *testing.T) {
 		asking := make(chan struct{})
 		go func() {
 			defer close(asking)
-			for ctx.Err() == nil {
-				_, _ = client.Get(ctx, "/nothing")
+			for i := 0; ctx.Err() == nil; i++ {
+				_, _ = client.Get(ctx, "/nothing/"+strconv.Itoa(i)) // reads of one key would soon be reported as a busy loop
 			}
 		}()
 		err := counters.Watch(ctx, client, publish)
