@@ -45,16 +45,18 @@ func (b *Build) FindFixes(ctx context.Context, workers int) {
 	runner.ParallelInOrder(ctx, workers, len(b.uncompared), find, func(int, bool) bool { return true })
 }
 
-// lookForFixes records the problems that only the baseline has in the scenario of r. old are the baseline's runs so far. If there are none,
-// it leaves the scenario to [Build.FindFixes].
+// lookForFixes records the problems that only the baseline has in the scenario of r. old are the baseline's runs so far. If the baseline
+// was not run, it leaves the scenario to [Build.FindFixes].
 func (b *Build) lookForFixes(ctx context.Context, s Subject, r *harness.Result, old []sample) {
 	// A problem also disappears if the run ends early, or if the code that had it was removed.
 	mayHide := func(v record.Verdict) bool { return rank.MayHideFaults(v) || rule.IsDifference(v.Rule) }
+	// The baseline may have been run without giving a verdict. If it has hung, another run would wait for as long again.
+	wasRun := hasNote(r, habitsNotCompared) || slices.ContainsFunc(r.Failed(), func(v record.Verdict) bool { return v.Baseline != "" })
 	switch {
 	case s.IsSoak, slices.ContainsFunc(r.Failed(), mayHide):
 	case len(old) > 0:
 		b.noteFixes(ctx, s, r.Failed(), old...)
-	default:
+	case !wasRun:
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.uncompared = append(b.uncompared, uncompared{s, r.Failed()})
