@@ -342,14 +342,14 @@ func TestTrialDiagnosesSpareTheirNeighbours(t *testing.T) {
 	}
 }
 
-func TestTrialFailsOnlyIfTheSameFailureRepeats(t *testing.T) {
+func TestTrialFailsInVirtualTimeAlthoughItsFailureVaries(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
 	// After a lost lease, this client puts only one of its two keys again. If step is 0, the same key is missing when the trial is
-	// repeated, so the trial fails. If step is 1, the other key is missing, so the trial is skipped.
-	for step, want := range []record.Outcome{record.Failed, record.Skipped} {
+	// repeated. If step is 1, the other key is missing.
+	for step := range 2 {
 		next := 0
 		fickle := harness.NewClient("fickle", func(ctx context.Context, client *clientv3.Client) error {
 			for keys := []string{"/a", "/b"}; ctx.Err() == nil; pause(ctx, time.Second) {
@@ -367,7 +367,7 @@ func TestTrialFailsOnlyIfTheSameFailureRepeats(t *testing.T) {
 			return nil
 		}, harness.Keys(nil))
 		r := runTrial(t, "trial running; LoseLease(alpha)", fickle)
-		require.Equal(t, want, r.Outcome, r)
+		require.Equal(t, record.Failed, r.Outcome, r)
 	}
 }
 

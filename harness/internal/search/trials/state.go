@@ -196,28 +196,36 @@ func wasUpdated(g *managers.Group, item trial.Item, from, to time.Duration) (wri
 func hasRead(g *managers.Group, c *cluster.Cluster, manager int, keys delivery.Range, since time.Duration) bool {
 	return runstate.FromRecord(g.Run.Recorder.Of(manager), func(r *record.Record) bool {
 		log := r.DeliveryLog(c.Name())
-		return log != nil && numReads(log, keys, since) > 0
+		if log == nil {
+			return false
+		}
+		reads, _ := countDeliveries(log, keys, since)
+		return reads > 0
 	})
 }
 
-// numReads counts the responses to reads of any part of a range, after an instant.
-func numReads(log *delivery.Log, keys delivery.Range, since time.Duration) (n int) {
+// countDeliveries counts the responses to reads of any part of a range after an instant, and the watch events in that range.
+func countDeliveries(log *delivery.Log, keys delivery.Range, since time.Duration) (reads, events int) {
 	for _, u := range slices.Backward(log.Updates) {
-		if u.At <= since {
-			break
-		}
-		overlaps := u.Has(keys.Key) || keys.Has(u.Key)
-		if overlaps && u.Source != delivery.Event {
-			n++
+		switch overlaps := u.Has(keys.Key) || keys.Has(u.Key); {
+		case u.At <= since:
+			return reads, events
+		case overlaps && u.Source == delivery.Event:
+			events++
+		case overlaps:
+			reads++
 		}
 	}
-	return n
+	return reads, events
 }
 
-// hasNewSource reports whether a manager has polled a part of a range after an instant, or has opened a watch of it. One read is no poll.
+// hasNewSource reports whether a manager has polled a part of a range after an instant, or has opened a watch of it. While an older watch
+// still delivers the range, one read is no poll, since it may belong to other code.
 func hasNewSource(log *delivery.Log, keys delivery.Range, since time.Duration) bool {
 	isNewWatch := func(start delivery.Start) bool {
 		return start.At >= since && (start.Has(keys.Key) || keys.Has(start.Key))
 	}
-	return slices.ContainsFunc(log.Starts, isNewWatch) || numReads(log, keys, since) > 1
+	reads, events := countDeliveries(log, keys, since)
+	isPolled := reads > 1 || reads == 1 && events == 0
+	return isPolled || slices.ContainsFunc(log.Starts, isNewWatch)
 }
