@@ -130,7 +130,7 @@ func TestElectionsLeaseIsNotThatOfTheKey(t *testing.T) {
 
 func TestGoroutineThatWindsDownIsNoLeak(t *testing.T) {
 	testutil.SkipIfShort(t)
-	for lingers, want := range map[time.Duration][]string{250 * time.Millisecond: nil, 3 * time.Second: {"leaks"}} {
+	for lingers, want := range map[time.Duration][]string{250 * time.Millisecond: nil, time.Minute: {"leaks"}} {
 		c := harness.NewClient("lingering", func(ctx context.Context, client *clientv3.Client) error {
 			defer func() { go time.Sleep(lingers) }()
 			return announcer{}.announce(ctx, client)
