@@ -22,11 +22,16 @@ import (
 // because a fault can miss a client by chance.
 const skipRuns = 8
 
+// hasBothHarms reports whether own and the first run of the baseline both say what their clients did.
+func (c *comparison) hasBothHarms(own sample) bool {
+	return len(c.old) > 0 && c.old[0].Harm != nil && own.hasFullHarm()
+}
+
 // droppedKeys returns a sentence for each key pattern of which the baseline always maintains more keys than own does. It counts only the
 // keys that the baseline wrote before any fault, because a later key may merely replace one that was lost. If own has as many keys with
 // other names instead, droppedKeys returns only renamed, which describes that.
 func (c *comparison) droppedKeys(own sample) (dropped []string, renamed string) {
-	if len(c.old) == 0 || c.old[0].Harm == nil || !own.hasFullHarm() {
+	if !c.hasBothHarms(own) {
 		return nil, ""
 	}
 
@@ -61,7 +66,7 @@ func (c *comparison) droppedKeys(own sample) (dropped []string, renamed string) 
 // describeDroppedWatches returns a sentence that names the ranges that the baseline always follows and own does not, or "" if there are
 // none. A soak is exempt, because its workloads have different keys.
 func (c *comparison) describeDroppedWatches(own sample) string {
-	if len(c.old) == 0 || c.old[0].Harm == nil || !own.hasFullHarm() || c.isSoak {
+	if !c.hasBothHarms(own) || c.isSoak {
 		return ""
 	}
 

@@ -110,7 +110,8 @@ func (c *comparison) isNoWorse(failure record.Verdict) bool {
 // baseline runs yet, it returns a failure for any harm above marginMs, so that the baseline gets run.
 func (c *comparison) greaterHarms(own sample) (failures []record.Verdict) {
 	isRarelyTested := c.numOld() >= fullProof.oldRuns && len(c.old) < quickProof.oldRuns
-	if !c.comparesHarm || isRarelyTested || slices.ContainsFunc(c.old, sample.isCutShort) || c.metOtherFault(own) {
+	lacksOldHarm := isRarelyTested || slices.ContainsFunc(c.old, sample.isCutShort)
+	if !c.comparesHarm || lacksOldHarm || c.metOtherFault(own) {
 		return nil
 	}
 
