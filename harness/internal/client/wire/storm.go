@@ -20,7 +20,7 @@ const (
 	maxReadsInRow  = 100_000
 	maxWritesInRow = 40_000 // all requests other than reads
 	maxLeasesOfKey = 500    // how often one key is put under a new lease
-	maxRepeats     = 2000   // how often one key is read, or put, with no other request in between
+	maxRepeats     = 8000   // how often one key is read, or put, with no other request in between; that takes 4 s
 )
 
 // storm counts the successful requests of one kind that a client makes without a pause.

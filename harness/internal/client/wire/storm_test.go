@@ -76,7 +76,12 @@ func TestOnlyAnUnbrokenStormOfSuccessesIsABusyLoop(t *testing.T) {
 		"reports more successful reads in a row than the limit for reads": {
 			send: func(w *Wire) { sendMany(w, maxReadsInRow+2*burst, true, nil) }, isLoop: true,
 		},
-		"reports a repeated read of one key":        {send: repeat(read), isLoop: true},
+		"reports a repeated read of one key": {send: repeat(read), isLoop: true},
+		"accepts a batch of 5,000 reads of one key": {send: func(w *Wire) {
+			for range 5000 {
+				read(w)
+			}
+		}},
 		"accepts a lookup between other reads":      {send: repeat(read, readOther)},
 		"accepts a marker in each transaction":      {send: repeat(putWithOther)},
 		"reports a repeated put of one key":         {send: repeat(put), isLoop: true},
