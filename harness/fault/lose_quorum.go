@@ -40,7 +40,8 @@ var loseQuorum = define("LoseQuorum", "members are killed, followers first, unti
 // keeps leading until it notices. Healing restarts them in reverse order. Each kill is recorded as a separate fault.
 func LoseQuorum(c *harness.Cluster) Fault { return loseQuorum.onCluster(c) }
 
-// quorumVictims returns the running members that must be killed for the cluster to lose its majority, followers first.
+// quorumVictims returns the running members that must be killed for the cluster to lose its majority, followers first. It does not count on
+// members that are already down, because their faults may be healed first.
 func quorumVictims(c *cluster.Cluster) []*cluster.Member {
 	all := c.Members()
 	var leaders, others []*cluster.Member
@@ -54,5 +55,5 @@ func quorumVictims(c *cluster.Cluster) []*cluster.Member {
 		}
 	}
 	running := append(others, leaders...)
-	return running[:len(running)-len(all)/2]
+	return running[:min(len(running), len(all)-len(all)/2)]
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -173,26 +174,6 @@ func TestRenewalDelaysDoNotAddUp(t *testing.T) {
 	}, etcdtest.Options{Members: 1})
 }
 
-func TestEachRenewalOfAStreamIsDelayed(t *testing.T) {
-	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
-		c := etcd.Client()
-		lease, err := c.Grant(t.Context(), 60)
-		require.NoError(t, err)
-		stream, err := pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(t.Context())
-		require.NoError(t, err)
-		inject(t, etcd, `Failpoint(alpha, stormwatch/alpha/m1/lease-keepalive, return("3s"))`)
-
-		for range 3 {
-			began := time.Now()
-			require.NoError(t, stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease.ID)}))
-			response, err := stream.Recv()
-			require.NoError(t, err)
-			require.EqualValues(t, lease.ID, response.ID)
-			require.InDelta(t, 3*time.Second, time.Since(began), float64(tolerance))
-		}
-	}, etcdtest.Options{Members: 1})
-}
-
 func TestHungApplyUsesUpNoOtherCount(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		c := etcd.Client()
@@ -212,4 +193,97 @@ func TestIsolatedOnlyMemberIsCutOffFromANewMember(t *testing.T) {
 		inject(t, etcd, "AddMember(alpha)")
 		require.False(t, canWrite(t, etcd.Client()))
 	}, etcdtest.Options{Members: 1})
+}
+
+// Each message is sent a second after the previous one, and delayed by 2 s. If a delay began only when the previous one had ended, the last
+// response would take ten seconds.
+func TestDelaysCountFromArrival(t *testing.T) {
+	type exchange struct{ send, receive func() error }
+	renewals := func(t *testing.T, c *clientv3.Client) exchange {
+		stream, err := pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(t.Context())
+		require.NoError(t, err)
+		return exchange{
+			send:    func() error { return stream.Send(&pb.LeaseKeepAliveRequest{ID: 1}) },
+			receive: func() error { _, err := stream.Recv(); return err },
+		}
+	}
+	watching := func(request *pb.WatchRequest) func(*testing.T, *clientv3.Client) exchange {
+		return func(t *testing.T, c *clientv3.Client) exchange {
+			stream, err := pb.NewWatchClient(c.ActiveConnection()).Watch(t.Context())
+			require.NoError(t, err)
+			e := exchange{
+				send:    func() error { return stream.Send(request) },
+				receive: func() error { _, err := stream.Recv(); return err },
+			}
+			require.NoError(t, stream.Send(createRequest))
+			require.NoError(t, e.receive())
+			return e
+		}
+	}
+
+	for at, open := range map[string]func(*testing.T, *clientv3.Client) exchange{
+		"lease-keepalive": renewals, "request/1/LeaseKeepAlive": renewals, "watch-create": watching(createRequest),
+		"progress-request": watching(progressRequest), "progress-response": watching(progressRequest),
+	} {
+		t.Run(at, func(t *testing.T) {
+			etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+				const messages = 9
+				stream := open(t, etcd.Client())
+				inject(t, etcd, "Failpoint(alpha, stormwatch/alpha/m1/"+at+`, return("2s"))`)
+				began := time.Now()
+				for i := range time.Duration(messages) {
+					time.AfterFunc(i*time.Second, func() { assert.NoError(t, stream.send()) })
+				}
+				for i := range time.Duration(messages) {
+					require.NoError(t, stream.receive())
+					require.InDelta(t, (i+2)*time.Second, time.Since(began), float64(tolerance))
+				}
+			}, etcdtest.Options{Members: 1})
+		})
+	}
+}
+
+var (
+	createRequest = &pb.WatchRequest{
+		RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("/key")}},
+	}
+	progressRequest = &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
+)
+
+func TestEventsOvertakeADelayedProgressResponse(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := etcd.Client()
+		responses := c.Watch(t.Context(), "/key", clientv3.WithCreatedNotify())
+		<-responses
+		inject(t, etcd, `Failpoint(alpha, stormwatch/alpha/m1/progress-response, return("2s"))`)
+		require.NoError(t, c.RequestProgress(t.Context()))
+		time.Sleep(time.Second)
+		etcd.Put("/key", "value")
+
+		event, progress := <-responses, <-responses
+		require.Len(t, event.Events, 1)
+		require.True(t, progress.IsProgressNotify())
+		require.Equal(t, event.Header.Revision, progress.Header.Revision, "a client would resume its watch before the event")
+	}, etcdtest.Options{Members: 1})
+}
+
+func TestRequestFaultWaitsForAHang(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		c := etcd.Client()
+		time.AfterFunc(time.Minute, inject(t, etcd, `Failpoint(alpha, stormwatch/alpha/m1/request/1/Put, return("hang"))`))
+		inject(t, etcd, "LoseResponse(alpha, 1, Put)")
+
+		began := time.Now()
+		_, err := c.Put(t.Context(), "/key", "value")
+		require.ErrorContains(t, err, "request timed out")
+		require.GreaterOrEqual(t, time.Since(began), time.Minute)
+	}, etcdtest.Options{Members: 1})
+}
+
+func TestRoleInAGroupStandsForAnotherMember(t *testing.T) {
+	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
+		leader, follower := etcd.Cluster().Leader(), etcd.Cluster().Followers()[0]
+		inject(t, etcd, "Partition([alpha/leader], ["+follower.String()+" alpha/follower])")
+		require.False(t, canWrite(t, etcd.Client(leader)), "the leader has kept its quorum")
+	})
 }

@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -28,19 +27,13 @@ const tolerance = 250 * time.Millisecond
 
 // The test first runs each fault alone, to see which client operations the fault delays or blocks. Two faults form a pair if they affect
 // the same operation. The first fault of a pair lasts 20 s, and the second one either lies within that time or outlasts it. Under both
-// faults, the operation must not succeed earlier than under either fault alone.
+// faults, the operation must not succeed earlier than under either fault alone, nor may etcd carry it out earlier.
 func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
 	testutil.SkipIfShort(t)
-	// Much of a finished run's memory survives one more garbage collection. With the high GOGC that the Makefile sets, the heap would keep
-	// growing without a memory limit.
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30))
 
 	var pairs [][2]period
 	for _, first := range holdingFaults(4 * time.Second) {
 		for _, second := range holdingFaults(6 * time.Second) {
-			if first == second {
-				continue // TestSettingLastsUntilTheLastHeal covers a fault that overlaps with itself
-			}
 			long := period{first, 0, 20 * time.Second}
 			pairs = append(pairs,
 				[2]period{long, {second, 6 * time.Second, 7 * time.Second}},
@@ -52,13 +45,15 @@ func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
 
 	runs, shared := timings{}, map[[2]period][]string{}
 	for _, pair := range pairs {
-		if len(shared) == sampledPairs && !testutil.IsNightly() {
-			break
+		isSampled := len(shared) < sampledPairs
+		isWanted := testutil.IsNightly() || isAlwaysTried(pair)
+		if !isSampled && !isWanted {
+			continue
 		}
 		first, second := runs.heldBy(t, pair[0].fault), runs.heldBy(t, pair[1].fault)
-		// Outside the nightly run, try only pairs whose faults delay exactly the same probes. Such faults often share a failpoint, so they
-		// are the most likely to interfere with each other.
-		if !slices.Equal(first, second) && !testutil.IsNightly() {
+		// The sample has only pairs whose faults delay exactly the same probes. Such faults often share a failpoint, so they are the most
+		// likely to interfere with each other.
+		if !slices.Equal(first, second) && !isWanted {
 			continue
 		}
 		if both := slices.DeleteFunc(first, func(probe string) bool { return !slices.Contains(second, probe) }); len(both) > 0 {
@@ -75,13 +70,28 @@ func TestSecondFaultNeverWeakensTheFirst(t *testing.T) {
 	}
 }
 
+// isAlwaysTried reports whether both faults of a pair stop members, pause the workload, or act on lease renewals. Each of these groups has
+// a mechanism of its own and only a few faults, so a sample would rarely include it.
+func isAlwaysTried(pair [2]period) bool {
+	both := func(is func(fault string) bool) bool { return is(pair[0].fault) && is(pair[1].fault) }
+	stopsMembers := func(fault string) bool { return kindOf(fault).Is(faultkind.Restarts) }
+	pausesWorkload := func(fault string) bool { return fault == rest }
+	hitsRenewals := func(fault string) bool { return strings.Contains(strings.ToLower(fault), "keepalive") }
+	return both(stopsMembers) || both(pausesWorkload) || both(hitsRenewals)
+}
+
 // checkPair runs both faults of a pair together. Each probe in shared must succeed no earlier than under either fault alone, and must be
 // fast again after both faults are healed.
 func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
 	tls := needsTLS(pair[:]...)
 	healthy := runs.of(t, tls)
 	alone := []successTimes{runs.of(t, tls, pair[0]), runs.of(t, tls, pair[1])}
-	both := measure(t, tls, pair[:]...)
+	both, err := measure(t, tls, pair[:]...)
+	if err != nil {
+		// A schedule leaves such a step out, and says so.
+		require.Regexp(t, `is down|has no quorum`, err)
+		t.Skipf("the second fault is refused: %v", err)
+	}
 
 	for _, probe := range shared {
 		late := operation{probe, lateStart}
@@ -125,15 +135,17 @@ func earliest(op operation, fault period, alone successTimes) time.Duration {
 	return at
 }
 
-// holdingFaults returns an expression for each fault in faultkind.All that may delay or block an operation. Faults with a delay parameter
-// get the given delay. In an expression, $M is a follower, $L the leader, $F the other follower, and $T the length of the fault's period.
+// holdingFaults returns an expression for Rest, and for each fault in faultkind.All that may delay or block an operation. Faults with a
+// delay parameter get the given delay.
+//
+// In an expression, $M is a follower, $L the leader, $F the other follower, and $T the length of the fault's period.
 func holdingFaults(delay time.Duration) (all []string) {
+	all = []string{rest}
 	for _, k := range faultkind.All {
-		endsConnections := k.Is(faultkind.Restarts | faultkind.Rebuilds)
 		needsProgram := k.Is(faultkind.Job|faultkind.Trial) || strings.HasPrefix(k.Arguments, "MANAGER")
 		isInstant := k.Is(faultkind.Once) && !strings.Contains(k.Arguments, "DELAY")
 		// The probes send no password, so they cannot notice a fault on authentication.
-		if endsConnections || needsProgram || isInstant || k.Is(faultkind.Auth) {
+		if k.Is(faultkind.Rebuilds) || needsProgram || isInstant || k.Is(faultkind.Auth) {
 			continue
 		}
 
@@ -176,6 +188,7 @@ func failpointArguments(delay time.Duration) (all []string) {
 		point.WALSave, point.Apply, point.Resolve, point.ClientAccept, point.ClientRead, point.ClientWrite, point.ProgressRequest,
 		point.ProgressResponse, point.WatchEvent, point.WatchEvent.OfKey(watchedKey), point.WatchCreate, point.LeaseKeepAlive,
 		point.Unary("Range"), point.Unary("Put"), point.PeerRecv("$P"), "request/1/Put", "request/1/Put:/written/*",
+		"request/1/LeaseKeepAlive",
 	} {
 		for _, kind := range name.Kinds() {
 			d := point.Decision{Kind: kind}
@@ -196,7 +209,9 @@ type timings map[string]successTimes
 func (m timings) of(t *testing.T, tls bool, faults ...period) successTimes {
 	key := fmt.Sprint(tls, faults)
 	if m[key] == nil {
-		m[key] = measure(t, tls, faults...)
+		var err error
+		m[key], err = measure(t, tls, faults...)
+		require.NoError(t, err)
 	}
 	return m[key]
 }

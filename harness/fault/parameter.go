@@ -242,7 +242,7 @@ func (g groupParameter) parse(text string, into *arguments) error {
 
 func (g groupParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) error {
 	for _, r := range *g.field(&a) {
-		m, err := resolveInGroup(w, r, a, into)
+		m, err := resolveInGroup(w, r, into)
 		if err != nil {
 			return err
 		}
@@ -262,8 +262,8 @@ func resolveMember(w *harness.World, r harness.Ref) (*cluster.Member, error) {
 }
 
 // resolveInGroup finds the member that the next reference r in a fault's two groups stands for. resolved holds the members found so far.
-// If the groups repeat a role, each repetition stands for another member with that role.
-func resolveInGroup(w *harness.World, r harness.Ref, a arguments, resolved *resolvedArgs) (*cluster.Member, error) {
+// A role stands for a member that is not among them, so [alpha/m2 alpha/follower] means m2 and another follower.
+func resolveInGroup(w *harness.World, r harness.Ref, resolved *resolvedArgs) (*cluster.Member, error) {
 	c, err := w.Find(r.Cluster)
 	if err != nil {
 		return nil, err
@@ -276,14 +276,10 @@ func resolveInGroup(w *harness.World, r harness.Ref, a arguments, resolved *reso
 		return all[0], nil
 	}
 
-	unused, refs := slices.Clone(all), slices.Concat(a.group, a.others)
-	for i, found := range slices.Concat(resolved.group, resolved.others) {
-		if refs[i] == r {
-			unused = slices.DeleteFunc(unused, func(m *cluster.Member) bool { return m == found })
-		}
-	}
+	taken := slices.Concat(resolved.group, resolved.others)
+	unused := slices.DeleteFunc(slices.Clone(all), func(m *cluster.Member) bool { return slices.Contains(taken, m) })
 	if len(unused) == 0 {
-		return nil, fmt.Errorf("%s is repeated too often: that role fits only %s", r, strings.Join(memberNames(all), " and "))
+		return nil, fmt.Errorf("%s fits only %s, which the groups already have", r, strings.Join(memberNames(all), " and "))
 	}
 	return unused[0], nil
 }

@@ -26,14 +26,12 @@ func checkGroups(on resolvedArgs) error {
 		return errors.New("a group is empty: a partition needs members on both sides")
 	}
 	all := slices.Concat(on.group, on.others)
-	for _, m := range all {
+	for i, m := range all {
+		if slices.Contains(all[:i], m) {
+			return fmt.Errorf("%s is in the groups twice", m)
+		}
 		if m.Cluster() != all[0].Cluster() {
 			return fmt.Errorf("%s and %s are in different clusters, so there is no link to cut", all[0], m)
-		}
-	}
-	for _, m := range on.group {
-		if slices.Contains(on.others, m) {
-			return fmt.Errorf("%s is on both sides", m)
 		}
 	}
 	return checkRunning(all...)

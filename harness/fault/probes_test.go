@@ -2,6 +2,7 @@ package fault_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,7 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
-	"github.com/stormwatch/stormwatch/harness/fault"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
 	"github.com/stormwatch/stormwatch/harness/internal/model/faultkind"
 )
 
@@ -30,11 +31,16 @@ type period struct {
 
 func (p period) String() string { return fmt.Sprintf("%v-%v %s", p.from, p.to, p.fault) }
 
+// rest is the step of a schedule that pauses the workload.
+const rest = "Rest(alpha)"
+
+func kindOf(fault string) faultkind.Kind {
+	name, _, _ := strings.Cut(fault, "(")
+	return faultkind.Of(name)
+}
+
 func needsTLS(faults ...period) bool {
-	return slices.ContainsFunc(faults, func(p period) bool {
-		name, _, _ := strings.Cut(p.fault, "(")
-		return faultkind.Of(name).Is(faultkind.TLS)
-	})
+	return slices.ContainsFunc(faults, func(p period) bool { return kindOf(p.fault).Is(faultkind.TLS) })
 }
 
 // operation identifies one execution of a probe, by the probe's name in [probes] and the time at which the execution starts.
@@ -57,6 +63,9 @@ const lateStart, runLength = 50 * time.Second, 52 * time.Second
 // probeGap is the pause between probes that have the same start time. Without it, chance would decide whether a read has to wait for a
 // write.
 const probeGap = 10 * time.Millisecond
+
+// patience is how long the probes of abandoned operations wait before they give up.
+const patience = 1500 * time.Millisecond
 
 // watchedKey is the only key that the probes watch, so that SilenceWatch hits it.
 const watchedKey = "/watched"
@@ -95,19 +104,50 @@ var probes = map[string]func(prober) func() error{
 	},
 	"the effect of a write": func(p prober) func() error {
 		c, key := p.connect(), "/written/"+p.value
-		committed := p.etcd.direct.Watch(p.ctx, key)
 		return func() error {
 			go func() { _, _ = c.Put(p.ctx, key, "") }()
-			<-committed
+			return p.etcd.awaitKey(p.ctx, key)
+		}
+	},
+	"the effect of an abandoned write": func(p prober) func() error {
+		c, key := p.connect(), "/written/"+p.value
+		return func() error {
+			ctx, cancel := context.WithTimeout(p.ctx, patience)
+			defer cancel()
+			_, _ = c.Put(ctx, key, "")
+			return p.etcd.awaitKey(p.ctx, key)
+		}
+	},
+	"the effect of an abandoned renewal": func(p prober) func() error {
+		c := p.connect()
+		renewed, control := p.grant(c), p.grant(c)
+		return func() error {
+			ctx, cancel := context.WithTimeout(p.ctx, patience)
+			defer cancel()
+			if _, err := c.KeepAliveOnce(ctx, renewed); err == nil {
+				return nil
+			}
+			// A new leader extends all leases, so compare the lease with one that nobody renews.
+			time.Sleep(probeGap)
+			if p.timeToLive(renewed) <= p.timeToLive(control)+1 {
+				return errors.New("etcd has not renewed the lease")
+			}
+			return nil
+		}
+	},
+	"an update of the workload": func(p prober) func() error {
+		pace := cluster.NewPace((*cluster.Cluster)(p.etcd.Cluster))
+		return func() error {
+			defer pace.End()
+			pace.NextAfter(p.ctx, 0)
 			return p.ctx.Err()
 		}
 	},
 	"a renewal": func(p prober) func() error {
 		c := p.connect()
-		lease, err := c.Grant(p.ctx, 600)
-		require.NoError(p.t, err)
+		lease := p.grant(c)
 		return func() error {
-			_, err := c.KeepAliveOnce(p.ctx, lease.ID)
+			_, err := c.KeepAliveOnce(p.ctx, lease)
 			return err
 		}
 	},
@@ -130,11 +170,11 @@ var probes = map[string]func(prober) func() error{
 	},
 	"an event": func(p prober) func() error {
 		responses := p.watch(p.connect())
-		leader, err := p.etcd.Leader().Direct()
-		require.NoError(p.t, err)
 		isOwn := func(e *clientv3.Event) bool { return string(e.Kv.Value) == p.value }
 		return func() error {
-			go func() { _, _ = leader.Put(p.ctx, watchedKey, p.value) }()
+			if leader, err := p.etcd.firstLeader.Direct(); err == nil {
+				go func() { _, _ = leader.Put(p.ctx, watchedKey, p.value) }()
+			}
 			return awaitMatch(responses, func(r *clientv3.WatchResponse) bool { return slices.ContainsFunc(r.Events, isOwn) })
 		}
 	},
@@ -148,6 +188,23 @@ func (p prober) connect() *clientv3.Client {
 	_, err := c.MemberList(p.ctx)
 	require.NoError(p.t, err)
 	return c
+}
+
+func (p prober) grant(c *clientv3.Client) clientv3.LeaseID {
+	lease, err := c.Grant(p.ctx, 600)
+	require.NoError(p.t, err)
+	return lease.ID
+}
+
+// timeToLive returns the seconds that a lease has left, or zero if etcd cannot say.
+func (p prober) timeToLive(id clientv3.LeaseID) int64 {
+	ctx, cancel := context.WithTimeout(p.ctx, probeGap)
+	defer cancel()
+	lease, err := p.etcd.direct.TimeToLive(ctx, id)
+	if err != nil {
+		return 0
+	}
+	return lease.TTL
 }
 
 // watch opens a watch, and waits until the member has confirmed it.
@@ -166,10 +223,11 @@ func awaitMatch(responses clientv3.WatchChan, isAwaited func(*clientv3.WatchResp
 	return context.Canceled
 }
 
-// measure runs all probes against a follower under the given faults, and returns the time at which each execution succeeded.
-func measure(t *testing.T, tls bool, faults ...period) successTimes {
+// measure runs all probes against a follower under the given faults, and returns the time at which each execution succeeded. It returns an
+// error if a fault could not begin.
+func measure(t *testing.T, tls bool, faults ...period) (times successTimes, refused error) {
 	var mu sync.Mutex
-	times := successTimes{}
+	times = successTimes{}
 	runBare(t, tls, func(etcd *bareCluster) {
 		leader, followers := etcd.Leader(), etcd.Followers()
 		ctx, cancel := context.WithCancel(context.Background())
@@ -193,18 +251,19 @@ func measure(t *testing.T, tls bool, faults ...period) successTimes {
 			}
 		}
 		for _, one := range faults {
-			f, err := fault.Parse(strings.NewReplacer(
+			text := strings.NewReplacer(
 				"$M", followers[0].String(), "$F", followers[1].String(), "$L", leader.String(), "$P", leader.Name(),
 				"$T", (one.to - one.from).String(),
-			).Replace(one.fault))
-			require.NoError(t, err)
+			).Replace(one.fault)
 			steps = append(steps, func() {
 				time.Sleep(one.from)
-				heal, err := etcd.world.BeginFault(f)
-				if assert.NoError(t, err) {
-					time.Sleep(time.Until(origin.Add(one.to)))
-					assert.NoError(t, heal())
+				heal, err := etcd.begin(text)
+				if err != nil {
+					refused = err
+					return
 				}
+				time.Sleep(time.Until(origin.Add(one.to)))
+				assert.NoError(t, heal())
 			})
 		}
 
@@ -212,10 +271,13 @@ func measure(t *testing.T, tls bool, faults ...period) successTimes {
 		// a key shortly before the last round of probes.
 		steps = append(steps, func() {
 			time.Sleep(lateStart - time.Second)
-			_, err := etcd.direct.Put(ctx, "/other", "value")
-			assert.NoError(t, err)
+			assert.NoError(t, etcd.Do(ctx, func(ctx context.Context, d harness.Direct) error {
+				_, err := d.Put(ctx, "/other", "value")
+				return err
+			}))
 		})
 
+		time.Sleep(2 * time.Second) // a lease's TTL has whole seconds, so a renewal shows only after that
 		origin = time.Now()
 		time.AfterFunc(runLength, cancel)
 		var running sync.WaitGroup
@@ -224,5 +286,5 @@ func measure(t *testing.T, tls bool, faults ...period) successTimes {
 		}
 		running.Wait()
 	})
-	return times
+	return times, refused
 }

@@ -107,7 +107,7 @@ func TestNewMemberOutsideAPartitionIsNamed(t *testing.T) {
 
 func TestStepWithTooFewMembersForARoleIsLeftOut(t *testing.T) {
 	r := playForResult(t, "0s Compact(alpha); 1s for 5s Partition([alpha/follower], [alpha/follower alpha/follower])")
-	const want = `not tested: a step was left out: .*alpha/follower is repeated too often: that role fits only m\d and m\d`
+	const want = `not tested: a step was left out: .*alpha/follower fits only m\d and m\d, which the groups already have`
 	require.Regexp(t, want, r.String())
 }
 

@@ -47,7 +47,7 @@ func (c *Cluster[M]) add(ctx context.Context, name string, learner bool) error {
 			return err
 		}
 		c.join(m)
-		return c.start(ctx, m)
+		return c.startListed(ctx, m)
 	})
 }
 
@@ -76,8 +76,18 @@ func (c *Cluster[M]) Wipe(ctx context.Context, name string) error {
 		if err := c.addToMemberList(ctx, m, false); err != nil {
 			return err
 		}
-		return c.start(ctx, m)
+		return c.startListed(ctx, m)
 	})
+}
+
+// startListed starts a member that has just been added to etcd's member list, and blocks until it serves or ctx ends. The member is started
+// even if ctx has already ended, because etcd would otherwise keep a dead voter of which the harness knows nothing.
+func (c *Cluster[M]) startListed(ctx context.Context, m M) error {
+	serving, err := m.Begin(context.WithoutCancel(ctx))
+	if err != nil {
+		return err
+	}
+	return serving(ctx)
 }
 
 // addToMemberList adds a member without data to etcd's member list, and prepares it to start. If m is being added again after a wipe, it

@@ -31,14 +31,7 @@ type Conn struct {
 	ahead  chan chunk // the member's data, once a read has been delayed; see readAhead
 	unread chunk      // the rest of the chunk that last passed the failpoints
 
-	mu     sync.Mutex
-	queued []heldWrite // the write that a failpoint holds, and the writes behind it
-}
-
-// heldWrite is a write that has reached the failpoints, and has not been sent yet.
-type heldWrite struct {
-	data []byte
-	*point.Operation
+	writes point.Queue // the write that a failpoint holds, and the writes behind it
 }
 
 // Unseen excludes the connection from [Link.Open] and [Link.Stranded]. The harness calls it for its own connections.
@@ -50,49 +43,23 @@ func (c *Conn) Write(b []byte) (int, error) {
 		return len(b), nil
 	}
 	write := c.link.board.Arrive(time.Now(), c.link.writePoints...)
-	if c.queue(b, write) {
+	if c.writes.Holds(write) {
+		held := slices.Clone(b)
+		c.writes.Add(c.done, write, func(k point.Kind) bool {
+			_, err := c.write(k, held)
+			return err == nil && !c.writeLost.Load()
+		})
 		return len(b), nil
 	}
-	if pass, err := c.apply(write.Wait(c.done), c.link.writePoints, &c.writeLost); !pass {
+	return c.write(write.Wait(c.done), b)
+}
+
+// write sends b, unless the failpoints have decided otherwise.
+func (c *Conn) write(k point.Kind, b []byte) (int, error) {
+	if pass, err := c.apply(k, c.link.writePoints, &c.writeLost); !pass {
 		return len(b), err
 	}
 	return c.send(b)
-}
-
-// queue queues a write if a failpoint holds it or an earlier write, and reports whether it did so.
-func (c *Conn) queue(b []byte, write *point.Operation) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.queued) == 0 && !write.Waits() {
-		return false
-	}
-	c.queued = append(c.queued, heldWrite{slices.Clone(b), write})
-	if len(c.queued) == 1 {
-		go c.sendQueued(c.queued[0])
-	}
-	return true
-}
-
-// sendQueued sends the queued writes, each when the failpoints release it, beginning with next. If a write is lost, it stays in the queue,
-// so all later writes are lost too.
-func (c *Conn) sendQueued(next heldWrite) {
-	for {
-		if pass, _ := c.apply(next.Wait(c.done), c.link.writePoints, &c.writeLost); !pass {
-			return
-		}
-		if _, err := c.send(next.data); err != nil {
-			return
-		}
-
-		c.mu.Lock()
-		c.queued = c.queued[1:]
-		rest := c.queued
-		c.mu.Unlock()
-		if len(rest) == 0 {
-			return
-		}
-		next = rest[0]
-	}
 }
 
 // send writes b to the underlying connection.
@@ -126,6 +93,8 @@ func (c *Conn) apply(k point.Kind, points []point.Path, lost *atomic.Bool) (bool
 	case point.Reset, point.Refuse:
 		c.cut()
 		return false, ErrCut
+	case point.Abandoned:
+		return false, c.mapError(io.ErrClosedPipe)
 	}
 	return !lost.Load(), nil
 }

@@ -72,7 +72,7 @@ func PeerPoints(b *point.Board, cluster, from, to string) []point.Path {
 }
 
 // Admit evaluates the failpoints for a new connection. It blocks while a failpoint holds the connection, or until done is closed. It
-// returns [ErrRefused] or [ErrCut] if the connection must not be made.
+// returns an error if the connection must not be made.
 func (l *Link) Admit(done <-chan struct{}) error {
 	l.mu.Lock()
 	down := l.down
@@ -86,6 +86,8 @@ func (l *Link) Admit(done <-chan struct{}) error {
 			return ErrRefused
 		case point.Reset:
 			return ErrCut
+		case point.Abandoned:
+			return net.ErrClosed
 		}
 	}
 	return nil

@@ -165,9 +165,9 @@ func TestHangReleaseConditions(t *testing.T) {
 			},
 			within: poll, want: Drop,
 		},
-		"the operation is reset at once when its caller gives up": {
+		"the operation is abandoned at once when its caller gives up": {
 			release: func(_ *testing.T, _ *Board, _ Path, _ *Thrown, done chan struct{}) { close(done) },
-			want:    Reset,
+			want:    Abandoned,
 		},
 		"the operation passes at once when the Board is closed": {
 			release: func(_ *testing.T, b *Board, _ Path, _ *Thrown, _ chan struct{}) { b.Close() },
@@ -244,8 +244,8 @@ func TestDelayEndsOnTimeOrHeal(t *testing.T) {
 		enable(t, b, p, `return("1h")`)
 		done := make(chan struct{})
 		close(done)
-		if kind := b.Pass(done, p); kind != Reset {
-			t.Errorf("its caller is done: %v, want reset", kind)
+		if kind := b.Pass(done, p); kind != Abandoned {
+			t.Errorf("its caller is done: %v, want abandoned", kind)
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // Pass evaluates a failpoint for an operation that has just arrived, and blocks while any of its terms delay or hang the operation. It
-// returns what the caller must do next: Pass, Drop, Refuse, Reset or Fail. It returns Reset if done was closed while it blocked.
+// returns what the caller must do next: Pass, Drop, Refuse, Reset or Fail. It returns Abandoned if done was closed while it blocked.
 func (b *Board) Pass(done <-chan struct{}, p Path) Kind { return b.Arrive(time.Now(), p).Wait(done) }
 
 // Decide evaluates a failpoint once, and returns what to do with the current operation. It draws probabilities and jitter, and uses up
@@ -40,7 +40,7 @@ func (b *Board) Hold(done <-chan struct{}, p Path, d Decision) error {
 
 // Operation is a message, a write or a new connection on its way through some failpoints. Each set of terms at those failpoints decides on
 // the operation once, and that decision stands until the terms are healed. So a new fault can only keep the operation waiting for longer,
-// and a heal releases the operation only if no other fault holds it.
+// and a heal releases the operation only if no other fault holds it. A nil Operation has no failpoints to pass.
 type Operation struct {
 	board *Board
 	paths []Path
@@ -112,17 +112,17 @@ func (o *Operation) rejection() ruling {
 }
 
 // Waits reports whether a failpoint delays or hangs the operation.
-func (o *Operation) Waits() bool { return o.left() > 0 }
+func (o *Operation) Waits() bool { return o != nil && o.left() > 0 }
 
 // Wait blocks while a failpoint delays or hangs the operation. Its result is that of [Board.Pass]. The operation may have been in a queue
 // since it arrived, so Wait first lets any new terms decide.
 func (o *Operation) Wait(done <-chan struct{}) Kind {
-	if len(o.rulings) == 0 {
+	if o == nil || len(o.rulings) == 0 {
 		return Pass
 	}
 	o.update()
 	if o.Waits() && o.hold(done) != nil {
-		return Reset
+		return Abandoned
 	}
 	return o.rejection().Kind
 }

@@ -49,9 +49,10 @@ const (
 	ClientRead Name = "client-read"
 	// ClientWrite is evaluated for bytes from the member to clients.
 	ClientWrite Name = "client-write"
-	// ProgressRequest is evaluated for each progress request of a watch, before the member receives it.
+	// ProgressRequest is evaluated for each progress request of a watch, before the member receives it. Later requests on the
+	// stream wait behind it.
 	ProgressRequest Name = "progress-request"
-	// ProgressResponse is evaluated for each progress response, before the client receives it.
+	// ProgressResponse is evaluated for each progress response, before the client receives it. Events do not wait behind it.
 	ProgressResponse Name = "progress-response"
 	// WatchEvent is evaluated for each watch response with events, before the client receives it.
 	WatchEvent Name = "watch-event"
@@ -149,13 +150,16 @@ const (
 	Reset
 	// Fail returns an error. A write to the raft log fails with [ErrFailed], and a request fails with etcd's timeout error.
 	Fail
+	// Abandoned is not a decision of a failpoint, but a result of [Operation.Wait]: the operation's caller has left while a failpoint held
+	// the operation. It must not be carried out, or a caller could get past a hang or a drop by giving up.
+	Abandoned
 )
 
 // ErrFailed is the error of a write that a failpoint made fail.
 var ErrFailed = errors.New("input/output error from a fault point")
 
 var kindNames = map[Kind]string{
-	Pass: "pass", Drop: "drop", Delay: "delay", Hang: "hang", Refuse: "refuse", Reset: "reset", Fail: "fail",
+	Pass: "pass", Drop: "drop", Delay: "delay", Hang: "hang", Refuse: "refuse", Reset: "reset", Fail: "fail", Abandoned: "abandoned",
 }
 
 func (k Kind) String() string { return kindNames[k] }

@@ -38,6 +38,6 @@ func (r *Requests) Stall(c Call) (any, error) {
 	case <-timer.C:
 		return nil, rpctypes.ErrGRPCTimeout
 	case <-c.Context.Done():
-		return nil, status.FromContextError(c.Context.Err()).Err()
+		return nil, contextError(c.Context)
 	}
 }

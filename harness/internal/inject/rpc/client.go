@@ -38,7 +38,7 @@ func Refusal(r request.Request, wait func(context.Context)) error {
 func DropResponse(ctx context.Context, send func() error) error {
 	_, err := LoseResponse(Call{Apply: func(context.Context) (any, error) { return nil, send() }})
 	if ctx.Err() != nil {
-		return status.FromContextError(ctx.Err()).Err()
+		return contextError(ctx)
 	}
 	return err
 }

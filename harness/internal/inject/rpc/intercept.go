@@ -105,8 +105,8 @@ func (r *Requests) TrapAll(manager int, condition func(Call) bool, action Action
 	return r.addTrap(&trap{manager: manager, matches: condition, action: action, lasting: true})
 }
 
-// Observe registers f to be called with each request that arrives after [Requests.Count] was called. f may modify the call before a fault's
-// action receives it.
+// Observe registers f to be called with each request that gets past its failpoints after [Requests.Count] was called. f may modify the
+// call before a fault's action receives it.
 func (r *Requests) Observe(f func(c *Call, trapped bool)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,7 +144,8 @@ func (r *Requests) takeTrap(matches func(*trap) bool) *trap {
 // ServerOptions returns the options for a member's gRPC server.
 func (r *Requests) ServerOptions(member string) []grpc.ServerOption {
 	unary := func(ctx context.Context, message any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-		return r.pass(ctx, member, info.FullMethod, message, func(ctx context.Context) (any, error) { return handle(ctx, message) })
+		held := r.arrive(ctx, member, info.FullMethod, message)
+		return r.pass(ctx, info.FullMethod, message, held, func(ctx context.Context) (any, error) { return handle(ctx, message) })
 	}
 	streams := func(server any, s grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 		switch info.FullMethod {
@@ -153,19 +154,36 @@ func (r *Requests) ServerOptions(member string) []grpc.ServerOption {
 		case pb.KV_RangeStream_FullMethodName:
 			return r.serveRange(member, s, func(s grpc.ServerStream) error { return handle(server, s) })
 		}
-		_, err := r.pass(s.Context(), member, info.FullMethod, nil, func(context.Context) (any, error) { return nil, handle(server, s) })
+		held := r.arrive(s.Context(), member, info.FullMethod, nil)
+		_, err := r.pass(s.Context(), info.FullMethod, nil, held, func(context.Context) (any, error) { return nil, handle(server, s) })
 		return err
 	}
 	return []grpc.ServerOption{grpc.ChainUnaryInterceptor(unary), grpc.ChainStreamInterceptor(streams)}
 }
 
-// pass handles one request: it gives the request to a matching trap if there is one, and otherwise evaluates the request's failpoint. apply
+// arrive evaluates the failpoints for a request that has just reached a member. It returns nil if the request has none. The creation of a
+// watch never has any, because a watch's failpoints apply to its events; see [stream.SendMsg].
+func (r *Requests) arrive(ctx context.Context, member, method string, message any) *point.Operation {
+	if !hasFailpoints() {
+		return nil
+	}
+	described, _ := request.OfCall(method, message)
+	if described.Method == "" || described.Class() == request.Watch {
+		return nil
+	}
+	paths := r.paths(member, wire.Caller(ctx), described.Kind)
+	if len(paths) == 0 {
+		return nil
+	}
+	return r.Run.Board.Arrive(time.Now(), paths...)
+}
+
+// pass handles one request. The request must first get past its failpoints, which held stands for, and only then can a trap catch it. apply
 // lets etcd execute the request. method is empty for a message on a stream.
-func (r *Requests) pass(ctx context.Context, member, method string, message any, apply func(context.Context) (any, error)) (any, error) {
-	r.mu.Lock()
-	observer := r.observer
-	r.mu.Unlock()
-	if !r.isNeeded() {
+func (r *Requests) pass(
+	ctx context.Context, method string, message any, held *point.Operation, apply func(context.Context) (any, error),
+) (any, error) {
+	if held == nil && !r.isNeeded() {
 		return apply(ctx)
 	}
 	described, known := request.OfCall(method, message)
@@ -173,30 +191,41 @@ func (r *Requests) pass(ctx context.Context, member, method string, message any,
 	if described.Method == "" || manager < 0 {
 		return apply(ctx)
 	}
+
 	call := Call{Request: described, Lease: request.LeaseOf(message), Context: ctx, Apply: apply}
-	action := r.actionAt(r.paths(member, manager, described.Kind))
-	t := r.takeTrap(func(t *trap) bool { return t.manager == manager && t.matches(call) })
-	if t != nil {
-		action = t.action
-	}
-	if observer != nil {
-		observer(&call, t != nil)
-	}
+	trapped := call
+	trapped.Apply = func(context.Context) (any, error) { return r.passTraps(manager, call) }
 	if !known {
-		return action(call)
+		return r.passFailpoints(held, trapped)
 	}
 
 	end := r.count(manager, call)
-	response, err := action(call)
+	response, err := r.passFailpoints(held, trapped)
 	end(response, err)
 	return response, err
 }
 
-// isNeeded reports whether requests are being counted, or a fault may hit one.
+// passTraps gives a request to a matching trap, or to etcd if there is none.
+func (r *Requests) passTraps(manager int, c Call) (any, error) {
+	r.mu.Lock()
+	observer := r.observer
+	r.mu.Unlock()
+
+	t := r.takeTrap(func(t *trap) bool { return t.manager == manager && t.matches(c) })
+	if observer != nil {
+		observer(&c, t != nil)
+	}
+	if t != nil {
+		return t.action(c)
+	}
+	return c.Apply(c.Context)
+}
+
+// isNeeded reports whether requests are being counted, or a trap may catch one.
 func (r *Requests) isNeeded() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.counting || len(r.traps) > 0 || hasFailpoints()
+	return r.counting || len(r.traps) > 0
 }
 
 // pointPrefix begins the name of every failpoint for a request.
@@ -231,36 +260,25 @@ func includes(text string, kind request.Kind) bool {
 	return err == nil && strings.HasPrefix(text, kind.Method+":") && wider.Includes(kind)
 }
 
-// actionAt returns an action that evaluates the given failpoints and carries out their decisions. The creation of a watch is exempt,
-// because a watch's failpoints apply to its events; see [stream.SendMsg].
-func (r *Requests) actionAt(paths []point.Path) Action {
-	return func(c Call) (any, error) {
-		if c.Class() == request.Watch || len(paths) == 0 {
-			return c.Apply(c.Context)
-		}
-		call := r.Run.Board.Arrive(time.Now(), paths...)
-		if c.Class() == request.Read && call.Waits() {
-			// Delay a read after executing it, so that keys can change between the read and a watch that follows it.
-			response, err := c.Apply(c.Context)
-			if call.Wait(r.Run.Context.Done()) == point.Fail {
-				return r.Stall(c)
-			}
-			return response, err
-		}
-
-		switch call.Wait(r.Run.Context.Done()) {
-		case point.Refuse:
-			return Refuse(c)
-		case point.Drop:
-			return LoseResponse(c)
-		case point.Fail:
-			return r.Stall(c)
-		}
-		if c.Class() == request.Read {
-			return c.Apply(c.Context)
-		}
-		return c.Apply(context.WithoutCancel(c.Context))
+// passFailpoints waits while the failpoints hold a request, and then carries out their decision.
+func (r *Requests) passFailpoints(held *point.Operation, c Call) (any, error) {
+	if c.Class() == request.Read && held.Waits() {
+		// Delay a read after executing it, so that keys can change between the read and a watch that follows it.
+		response, err := c.Apply(c.Context)
+		c.Apply = func(context.Context) (any, error) { return response, err }
 	}
+
+	switch kind, err := await(c.Context, held); kind {
+	case point.Abandoned:
+		return nil, err
+	case point.Refuse:
+		return Refuse(c)
+	case point.Drop:
+		return LoseResponse(c)
+	case point.Fail:
+		return r.Stall(c)
+	}
+	return c.Apply(c.Context)
 }
 
 // Timeout returns how long etcd waits for a request before it gives up, as its ServerConfig.ReqTimeout does.

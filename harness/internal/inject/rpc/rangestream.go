@@ -12,7 +12,7 @@ import (
 // serveRange passes the one request of a RangeStream like a unary read, so that faults can select it by its keys. It holds the responses
 // back until the fault has ended, because a fault may change a key after the read and before the client's watch.
 func (r *Requests) serveRange(member string, client grpc.ServerStream, handle func(grpc.ServerStream) error) error {
-	if !r.isNeeded() {
+	if !r.isNeeded() && !hasFailpoints() {
 		return handle(client)
 	}
 
@@ -23,7 +23,8 @@ func (r *Requests) serveRange(member string, client grpc.ServerStream, handle fu
 
 	held := &heldRange{ServerStream: client, read: read}
 	apply := func(context.Context) (any, error) { return nil, handle(held) }
-	if _, err := r.pass(client.Context(), member, pb.KV_RangeStream_FullMethodName, read, apply); err != nil {
+	atFailpoints := r.arrive(client.Context(), member, pb.KV_RangeStream_FullMethodName, read)
+	if _, err := r.pass(client.Context(), pb.KV_RangeStream_FullMethodName, read, atFailpoints, apply); err != nil {
 		return err
 	}
 

@@ -24,6 +24,7 @@ type stream struct {
 	manager  int
 	ctx      context.Context
 	end      context.CancelCauseFunc
+	inbox    inbox
 	// sendLock is a channel because a send may wait for a frozen client, and waiting for a mutex stops virtual time.
 	sendLock chan struct{}
 
@@ -65,6 +66,7 @@ func (r *Requests) serve(member string, inner grpc.ServerStream, handle func(grp
 		return handle(inner)
 	}
 	s := &stream{ServerStream: inner, requests: r, member: member, manager: manager, sendLock: make(chan struct{}, 1)}
+	s.inbox = inbox{stream: inner, arrive: func(m any) *point.Operation { return r.arrive(inner.Context(), member, "", m) }}
 	s.open = map[int64]*Watch{}
 	s.ctx, s.end = context.WithCancelCause(inner.Context())
 	defer s.end(nil)
@@ -91,7 +93,8 @@ func (c streamContext) Err() error { return cmp.Or(c.inner.Err(), c.Context.Err(
 
 // RecvMsg receives the next request. If a fault refuses it, the stream ends.
 func (s *stream) RecvMsg(m any) error {
-	if err := s.ServerStream.RecvMsg(m); err != nil {
+	held, err := s.inbox.next(m)
+	if err != nil {
 		return err
 	}
 	if watch, ok := m.(*pb.WatchRequest); ok && watch.GetCreateRequest() != nil {
@@ -103,7 +106,7 @@ func (s *stream) RecvMsg(m any) error {
 			m = create
 		}
 	}
-	_, err := s.requests.pass(s.ctx, s.member, "", m, func(context.Context) (any, error) { return nil, nil })
+	_, err = s.requests.pass(s.ctx, "", m, held, func(context.Context) (any, error) { return nil, nil })
 	if err != nil {
 		s.end(err)
 	}

@@ -6,7 +6,6 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/wire"
 	"github.com/stormwatch/stormwatch/harness/internal/inject/point"
@@ -16,9 +15,10 @@ import (
 // caller waits until its deadline or until its connection ends.
 func (m Member) interceptUnary(ctx context.Context, request any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	m.Recorder.Of(wire.Caller(ctx)).Asked(m.Cluster, m.Name)
-	kind := m.pass(ctx, point.Unary(path.Base(info.FullMethod)))
-	if kind == point.Reset && ctx.Err() != nil {
-		return nil, status.FromContextError(ctx.Err()).Err()
+	at := point.Unary(path.Base(info.FullMethod))
+	kind, err := m.wait(ctx, at, m.arrive(at))
+	if err != nil {
+		return nil, err
 	}
 	if kind == point.Fail {
 		return nil, rpctypes.ErrGRPCTimeout
@@ -26,7 +26,7 @@ func (m Member) interceptUnary(ctx context.Context, request any, info *grpc.Unar
 	response, err := handle(ctx, request)
 	if kind == point.Drop {
 		<-ctx.Done()
-		return nil, status.FromContextError(ctx.Err()).Err()
+		return nil, contextError(ctx)
 	}
 	return response, err
 }

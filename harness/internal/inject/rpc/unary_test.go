@@ -117,7 +117,8 @@ func TestHeldCallIsRecordedForALaterFault(t *testing.T) {
 		time.AfterFunc(time.Second, func() { m.Recorder.Fault(record.Fault{Scope: record.Scope{Cluster: "alpha"}}) })
 		time.AfterFunc(time.Minute, hang.Heal)
 
-		m.pass(t.Context(), point.Unary("Put"))
+		_, err = m.wait(t.Context(), point.Unary("Put"), m.arrive(point.Unary("Put")))
+		require.NoError(t, err)
 		messages := m.Recorder.Copy().DeliveryLog("alpha").Messages
 		require.Equal(t, time.Minute, messages[len(messages)-1].At)
 	})

@@ -5,6 +5,8 @@ package rpc
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,25 +39,34 @@ func (m Member) recordMessage(ctx context.Context, at point.Name) {
 	m.Recorder.Of(wire.Caller(ctx)).UpdateDeliveryLog(m.Cluster, func(l *delivery.Log) { l.RecordMessage(m.Name, string(at)) })
 }
 
-// pass takes a message through a failpoint, as [point.Board.Pass] does.
-func (m Member) pass(ctx context.Context, at point.Name) point.Kind {
-	return m.wait(ctx, at, m.Board.Arrive(time.Now(), m.path(at)))
-}
+// arrive evaluates a failpoint for a message that has just reached it.
+func (m Member) arrive(at point.Name) *point.Operation { return m.Board.Arrive(time.Now(), m.path(at)) }
 
-// wait blocks while a failpoint holds a message. It records a held message twice, because a fault that begins meanwhile hits it too.
-func (m Member) wait(ctx context.Context, at point.Name, message *point.Operation) point.Kind {
+// wait is [await] for a message at one of the member's failpoints. It records a held message twice, because a fault that begins meanwhile
+// hits it too.
+func (m Member) wait(ctx context.Context, at point.Name, message *point.Operation) (point.Kind, error) {
 	m.recordMessage(ctx, at)
 	if message.Waits() {
 		defer m.recordMessage(ctx, at)
 	}
-	return message.Wait(ctx.Done())
+	return await(ctx, message)
+}
+
+// await blocks while the failpoints hold a message, and returns their decision. If the message's caller has left meanwhile, await also
+// returns the error with which the call must end.
+func await(ctx context.Context, message *point.Operation) (point.Kind, error) {
+	kind := message.Wait(ctx.Done())
+	if kind == point.Abandoned {
+		return kind, contextError(ctx)
+	}
+	return kind, nil
 }
 
 func (m Member) interceptStream(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	switch info.FullMethod {
 	case pb.Watch_Watch_FullMethodName:
 	case pb.Lease_LeaseKeepAlive_FullMethodName:
-		return handle(srv, &keepAliveStream{ServerStream: ss, member: m})
+		return handle(srv, newKeepAliveStream(m, ss))
 	default:
 		return handle(srv, ss)
 	}
@@ -66,29 +77,33 @@ func (m Member) interceptStream(srv any, ss grpc.ServerStream, info *grpc.Stream
 		done:         make(chan struct{}),
 		sendLock:     make(chan struct{}, 1),
 		open:         map[int64]servedWatch{},
-		held:         map[int64][]heldEvents{},
+		events:       map[int64]*point.Queue{},
 	}
+	w.requests = inbox{stream: ss, arrive: w.arrive}
 	defer w.close()
 	return handle(srv, w)
 }
 
 // watchStream wraps the server side of a gRPC watch stream, and passes each request and response through the member's failpoints. Events
 // that a failpoint holds wait in a queue for their watch, and other responses can overtake them. The member then looks alive although its
-// events do not arrive.
+// events do not arrive. Progress responses have a queue of their own.
 type watchStream struct {
 	grpc.ServerStream
-	member  Member
-	manager int // the number of the manager that calls
-	done    chan struct{}
+	member   Member
+	manager  int // the number of the manager that calls
+	done     chan struct{}
+	requests inbox
+	progress point.Queue
 	// sendLock is held while a message is sent. It is a channel, not a mutex: a send may wait for a frozen client, and a
 	// goroutine that waits for a mutex stops virtual time.
 	sendLock chan struct{}
 
-	mu        sync.Mutex
-	pending   []*pb.WatchCreateRequest // the create requests without a response yet, in order
-	open      map[int64]servedWatch
-	held      map[int64][]heldEvents // the queued event responses, by watch ID
-	releasers sync.WaitGroup
+	mu      sync.Mutex
+	pending []*pb.WatchCreateRequest // the create requests without a response yet, in order
+	open    map[int64]servedWatch
+	events  map[int64]*point.Queue // the responses with events that wait at a failpoint, by watch ID
+	created int                    // how many watches have been created
+	newest  int64                  // the highest revision of an event that has been sent
 }
 
 // servedWatch is a watch that the member serves.
@@ -97,56 +112,116 @@ type servedWatch struct {
 	key string
 }
 
-// heldEvents is a watch response with events that is held at a failpoint.
-type heldEvents struct {
-	response *pb.WatchResponse
-	*point.Operation
+// pointOf returns the failpoint that a request must pass, or "" if there is none.
+func pointOf(request *pb.WatchRequest) point.Name {
+	switch create := request.GetCreateRequest(); {
+	case create != nil && !wire.OfNothing(create):
+		return point.WatchCreate
+	case request.GetProgressRequest() != nil:
+		return point.ProgressRequest
+	}
+	return ""
+}
+
+func (w *watchStream) arrive(request any) *point.Operation {
+	if at := pointOf(request.(*pb.WatchRequest)); at != "" {
+		return w.member.arrive(at)
+	}
+	return nil
 }
 
 // RecvMsg receives the next request that the failpoints let through.
 func (w *watchStream) RecvMsg(m any) error {
+	request := m.(*pb.WatchRequest)
 	for {
-		if err := w.ServerStream.RecvMsg(m); err != nil {
+		held, err := w.requests.next(request)
+		if err != nil {
 			return err
 		}
-		request, ok := m.(*pb.WatchRequest)
-		if !ok {
-			return nil
-		}
-		if create := request.GetCreateRequest(); create != nil {
-			if !wire.OfNothing(create) && w.member.pass(w.Context(), point.WatchCreate) == point.Drop {
-				continue
+		kind := point.Pass
+		if held != nil {
+			if kind, err = w.member.wait(w.Context(), pointOf(request), held); err != nil {
+				return err
 			}
-			w.mu.Lock()
-			w.pending = append(w.pending, create)
-			w.mu.Unlock()
 		}
-		if request.GetProgressRequest() != nil && w.member.pass(w.Context(), point.ProgressRequest) == point.Drop {
-			continue
+		if kind != point.Drop {
+			break
 		}
-		return nil
 	}
+
+	if create := request.GetCreateRequest(); create != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.pending = append(w.pending, create)
+	}
+	return nil
 }
 
 // SendMsg sends a response, drops it, or queues it, as the failpoints decide.
 func (w *watchStream) SendMsg(m any) error {
-	response, ok := m.(*pb.WatchResponse)
-	if !ok {
-		return w.ServerStream.SendMsg(m)
-	}
+	response := m.(*pb.WatchResponse)
 	switch {
 	case response.GetCreated() || response.GetCanceled():
 		w.recordOpenClose(response)
+		return w.send(response)
 	case len(response.GetEvents()) == 0:
-		if w.member.pass(w.Context(), point.ProgressResponse) == point.Drop {
-			return nil
-		}
-	default:
-		if w.dropOrQueue(response) {
-			return nil
-		}
+		return w.sendProgress(response)
 	}
-	return w.send(response)
+	return w.sendEvents(response)
+}
+
+// sendEvents passes a response with events through the watch-event failpoints.
+func (w *watchStream) sendEvents(r *pb.WatchResponse) error {
+	id := r.GetWatchId()
+	w.mu.Lock()
+	if w.events[id] == nil {
+		w.events[id] = new(point.Queue)
+	}
+	queue, key := w.events[id], w.open[id].key
+	w.mu.Unlock()
+
+	events := w.member.Board.Arrive(time.Now(), w.member.path(point.WatchEvent), w.member.path(point.WatchEvent.OfKey(key)))
+	if queue.Holds(events) {
+		queue.Add(w.done, events, func(k point.Kind) bool { return w.sendIfPassed(k, r) == nil })
+		return nil
+	}
+	return w.sendIfPassed(events.Wait(w.done), r)
+}
+
+// sendProgress passes a progress response through its failpoint.
+//
+// A response that was held must still be true when it is sent, since clientv3 resumes its watches from that revision. So its revision is
+// raised to that of the events that have overtaken it. If a watch was created meanwhile, the response is dropped, just as etcd ignores a
+// progress request while a watch is catching up.
+func (w *watchStream) sendProgress(r *pb.WatchResponse) error {
+	w.member.recordMessage(w.Context(), point.ProgressResponse)
+	progress := w.member.arrive(point.ProgressResponse)
+	if !w.progress.Holds(progress) {
+		return w.sendIfPassed(progress.Wait(w.done), r)
+	}
+
+	createdBefore, _ := w.position()
+	w.progress.Add(w.done, progress, func(k point.Kind) bool {
+		w.member.recordMessage(w.Context(), point.ProgressResponse)
+		created, newest := w.position()
+		r.Header.Revision = max(r.Header.Revision, newest)
+		return created > createdBefore || w.sendIfPassed(k, r) == nil
+	})
+	return nil
+}
+
+// position returns how many watches the stream has created, and the revision of its newest event.
+func (w *watchStream) position() (created int, newest int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.created, w.newest
+}
+
+func (w *watchStream) sendIfPassed(k point.Kind, r *pb.WatchResponse) error {
+	if k != point.Pass {
+		return nil
+	}
+	return w.send(r)
 }
 
 // send sends one response. It blocks while another is being sent.
@@ -157,51 +232,14 @@ func (w *watchStream) send(r *pb.WatchResponse) error {
 		return w.Context().Err()
 	}
 	defer func() { <-w.sendLock }()
+
+	if events := r.GetEvents(); len(events) > 0 {
+		w.mu.Lock()
+		w.newest = max(w.newest, events[len(events)-1].GetKv().GetModRevision())
+		w.mu.Unlock()
+	}
 	w.recordResponse(r)
 	return w.ServerStream.SendMsg(r)
-}
-
-// dropOrQueue applies the watch-event failpoints to a response with events. It drops the response, or queues it if it is delayed or if
-// earlier events of its watch are still queued. It returns false if the caller should send the response now.
-func (w *watchStream) dropOrQueue(r *pb.WatchResponse) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	id := r.GetWatchId()
-	// A delay counts from now, and not from when the response reaches the head of the queue. Delays therefore do not add up.
-	all, ofKey := w.member.path(point.WatchEvent), w.member.path(point.WatchEvent.OfKey(w.open[id].key))
-	events := w.member.Board.Arrive(time.Now(), all, ofKey)
-	if !events.Waits() && len(w.held[id]) == 0 {
-		return events.Wait(w.done) == point.Drop
-	}
-
-	w.held[id] = append(w.held[id], heldEvents{r, events})
-	if len(w.held[id]) == 1 {
-		w.releasers.Go(func() { w.release(id) })
-	}
-	return true
-}
-
-// release sends the queued responses of a watch, each when its failpoints release it, until the queue is empty.
-func (w *watchStream) release(id int64) {
-	for {
-		w.mu.Lock()
-		next := w.held[id][0]
-		w.mu.Unlock()
-		kind := next.Wait(w.done)
-		if kind == point.Reset {
-			return // the stream has ended
-		}
-		if kind != point.Drop && w.send(next.response) != nil {
-			return
-		}
-		w.mu.Lock()
-		w.held[id] = w.held[id][1:]
-		empty := len(w.held[id]) == 0
-		w.mu.Unlock()
-		if empty {
-			return
-		}
-	}
 }
 
 // recordOpenClose records that a watch was opened or closed.
@@ -215,6 +253,7 @@ func (w *watchStream) recordOpenClose(r *pb.WatchResponse) {
 		if wire.OfNothing(create) {
 			return
 		}
+		w.created++
 		ahead := create.GetStartRevision() > r.GetHeader().GetRevision()
 		key := string(create.GetKey())
 		w.open[r.GetWatchId()] = servedWatch{w.member.Recorder.Of(w.manager).Watch(w.member.Cluster, w.member.Name, key, ahead), key}
@@ -244,10 +283,17 @@ func (w *watchStream) recordResponse(r *pb.WatchResponse) {
 	}
 }
 
-// close stops the goroutines that send queued events, and then records that the stream's watches are closed.
+// close stops the goroutines that send queued responses, and then records that the stream's watches are closed.
 func (w *watchStream) close() {
 	close(w.done)
-	w.releasers.Wait()
+	w.progress.Wait()
+	w.mu.Lock()
+	queues := slices.Collect(maps.Values(w.events))
+	w.mu.Unlock()
+	for _, queue := range queues {
+		queue.Wait()
+	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, watch := range w.open {
