@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
@@ -251,6 +253,36 @@ func TestTimeoutDuringBackoffIsNoFalseAlarm(t *testing.T) {
 
 	r := runFollower(t, client.candidate(), onAllMembers("5s for 11s Reset($)")+"until 40s")
 	require.NotContains(t, r.FailedChecks(), "idle timeout", r.String())
+}
+
+// The watcher needs its gRPC keepalive to leave the blackholed member, also if that fault begins just before an outage ends.
+func TestKeepaliveBoundOutlastsAnOutage(t *testing.T) {
+	testutil.Long(t)
+	w := &loggingWatcher{prefix: "/services/"}
+	client := w.candidate()
+	client.New = harness.Mirror{
+		Follow: func(ctx context.Context, c *clientv3.Client, _ func(harness.View)) error { return w.run(ctx, c) },
+		Client: func(c *clientv3.Config) { c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, 3*time.Second },
+	}.New
+
+	steps, err := schedule.Parse("watch alpha/m1; " + onAllMembers("5s for 40s WithholdEvents($)") + "44.9s for 60s Blackhole(alpha/m1)")
+	require.NoError(t, err)
+	r := executeBriefly(t, 1, steps.Scenario("pair"), client)
+	require.Equal(t, record.Passed, r.Outcome, r)
+}
+
+// etcd accepts the new member just before the step's deadline. If the harness then did not start the member, etcd would have a dead voter,
+// and the hung disk would take the quorum and so excuse the stale watch. That depended on a coin toss, hence the seeds.
+func TestMemberThatJoinsLateIsStarted(t *testing.T) {
+	testutil.Long(t)
+	steps, err := schedule.Parse("watch alpha/m1; 1s MoveLeader(alpha/m1); 4s for 20s SlowApply(alpha/m2, 5s); " +
+		"4s for 8.8s Isolate(alpha/m3); 5s AddMember(alpha); 50s for 40s HangDisk(alpha/m1)")
+	require.NoError(t, err)
+	for seed := range uint64(6) {
+		w := &loggingWatcher{prefix: "/services/"}
+		r := executeBriefly(t, seed+1, steps.Scenario("pair"), w.candidate())
+		require.Contains(t, r.FailedChecks(), "freshness", r)
+	}
 }
 
 // extraSteps returns the schedule steps for the extra faults. Each extra fault starts once before the long fault and once during it. It

@@ -12,7 +12,6 @@ import (
 	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/fault"
-	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -30,7 +29,7 @@ type series struct {
 	// wrongViews holds the first failure of each check that found wrong data in the view. The recovery times would not reveal these
 	// failures.
 	wrongViews []wrongView
-	// problem names the client's main problem in the first run that never recovered.
+	// problem names the cause of the staleness in the first run that never recovered.
 	problem string
 	// shortLimit explains the first measured run in which even etcd missed the user's limit.
 	shortLimit string
@@ -45,9 +44,7 @@ type wrongView struct {
 func (s *series) add(r *harness.Result) {
 	m := bench.Of(r)
 	s.Measured = append(s.Measured, m)
-	if i := rank.FirstFailure(r.Verdicts); m.Took < 0 && i >= 0 {
-		s.problem = cmp.Or(s.problem, rank.FullName(r.Verdicts[i]))
-	}
+	s.problem = cmp.Or(s.problem, m.Problem)
 	if m.NotJudged && m.Failure == "" {
 		s.shortLimit = cmp.Or(s.shortLimit, r.Cause)
 	}
@@ -120,7 +117,7 @@ func (b *benchmark) runsOn(e runner.Engine) int {
 }
 
 // chosenManagers returns the clients to measure: the user's program, if there is one, and the managers that --manager names. Without
-// either, it returns the managers that have no known bug and support the workload, or the whole catalogue if there are none.
+// either, it returns the catalogue's default managers that support the workload, or the whole catalogue if there are none.
 func (b *benchmark) chosenManagers() ([]harness.Candidate, error) {
 	var list []harness.Candidate
 	if b.client.Program != nil {
@@ -135,7 +132,7 @@ func (b *benchmark) chosenManagers() ([]harness.Candidate, error) {
 	}
 	if len(list) == 0 {
 		list = slices.DeleteFunc(slices.Clone(b.catalogue.Candidates), func(m harness.Candidate) bool {
-			return m.Caught != "" || checkWorkload(m, b.workload) != nil
+			return !b.catalogue.isBenchDefault(m) || checkWorkload(m, b.workload) != nil
 		})
 	}
 	if len(list) == 0 {
@@ -150,6 +147,14 @@ func (b *benchmark) chosenManagers() ([]harness.Candidate, error) {
 		}
 	}
 	return list, nil
+}
+
+// isBenchDefault reports whether bench measures a manager if --manager is not given.
+func (c Catalogue) isBenchDefault(m harness.Candidate) bool {
+	if len(c.ForBench) > 0 {
+		return slices.Contains(c.ForBench, m.Name)
+	}
+	return m.Caught == ""
 }
 
 // chosenCases returns the cases named by --case and --fault, or the default ones.

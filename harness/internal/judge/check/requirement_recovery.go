@@ -1,8 +1,6 @@
 package check
 
 import (
-	"slices"
-	"sort"
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
@@ -24,7 +22,7 @@ const (
 )
 
 // recoveryState decides whether the view has recovered from q's fault by the end of the record. The scenarios and the benchmark both wait
-// for this decision and report it. Whether the recovery was in time is a separate question; see worstRecovery.
+// for this decision and report it. Whether the recovery was in time is a separate question; see reportedRecovery.
 //
 // last is the recovery after the latest start or end of a fault, or the zero value if the fault does not concern the cluster.
 func recoveryState(r *record.Record, q requirement.Requirement, last disruption.Recovery) state {
@@ -48,22 +46,6 @@ func recoveryState(r *record.Record, q requirement.Requirement, last disruption.
 }
 
 // HasUpdate reports whether the cluster has committed an update that began after since, and with which the view can prove that it is fresh.
-//
-// For a manager that is judged by its traffic, etcd must also have delivered the update. The view that the harness derives for such a
-// manager shows the updates of the keys that the manager does not follow at once, even if the manager's watch is dead.
 func HasUpdate(r *record.Record, cluster string, since time.Duration) bool {
-	var log delivery.Log
-	if whole := r.DeliveryLog(cluster); whole != nil {
-		// recordAt does not rewind the log, so leave out the deliveries from the end of r on. In virtual time, those at the very end may
-		// be the effect of the scenario's next step, such as healing the fault.
-		n := sort.Search(len(whole.Updates), func(i int) bool { return whole.Updates[i].At >= r.End })
-		log.Updates = whole.Updates[:n]
-	}
-
-	return slices.ContainsFunc(r.Commits, func(c record.Commit) bool {
-		if c.Cluster != cluster || c.Begun <= since {
-			return false
-		}
-		return !r.Viewless || log.HasSeen(delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun})
-	})
+	return r.FirstUpdate(cluster, since) != delivery.Never
 }

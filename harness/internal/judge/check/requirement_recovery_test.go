@@ -79,7 +79,7 @@ func TestFaultThatEndsAfterTheRecovery(t *testing.T) {
 		"a scenario reports the longer wait for an update after the end": {requirement: runstate.Recovery, want: 900 * ms},
 		"a benchmark reports the recovery from the fault's start":        {requirement: runstate.Measured, want: 200 * ms},
 		"a benchmark reports a stall that follows the fault's end": {
-			requirement: runstate.Measured, stalls: []record.Silence{{From: 21100 * ms, To: 26 * s}}, want: 4900 * ms,
+			requirement: runstate.Measured, stalls: []record.Silence{{From: 21100 * ms, To: 26 * s}}, want: 5200 * ms,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -27,13 +27,15 @@ func Stopwatch(whole *record.Record, q requirement.Requirement) Reading {
 }
 
 func stopwatch(r *record.Record, q requirement.Requirement) Reading {
-	all := slices.DeleteFunc(r.AllRecoveries(q.Cluster), func(one disruption.Recovery) bool { return one.From < q.Fault.From })
+	all := slices.DeleteFunc(r.AllRecoveries(q.Cluster), func(one disruption.Recovery) bool {
+		return one.From < q.Fault.From || one.End() <= q.Since
+	})
 	var last disruption.Recovery
 	if n := len(all); n > 0 && all[n-1].End() == r.End {
 		last = all[n-1]
 	}
 
-	reading := Reading{state: recoveryState(r, q, last), Recovery: worstRecovery(r, q, all)}
+	reading := Reading{state: recoveryState(r, q, last), Recovery: reportedRecovery(r, q, all)}
 	if reading.state != recovered {
 		reading.Took = -1
 	}
@@ -95,63 +97,77 @@ func (r Reading) describe(rec *record.Record, q requirement.Requirement) record.
 	return e
 }
 
-// worstRecovery chooses the time and the limit to report from all recoveries since q's fault began: those of the first late recovery, or
-// else of the slowest. If the fault does not concern the cluster, the view has until the requirement's deadline.
-func worstRecovery(rec *record.Record, q requirement.Requirement, all []disruption.Recovery) disruption.Recovery {
-	took := func(since time.Duration) time.Duration {
-		from := max(since, q.Fault.Active)
-		if took, fresh := rec.Recovery(q.Cluster, from); fresh {
-			return took + from - since
-		}
-		return -1
+// reportedRecovery chooses the period to report from all recoveries since q's fault began, and measures it.
+func reportedRecovery(rec *record.Record, q requirement.Requirement, all []disruption.Recovery) disruption.Recovery {
+	start := max(q.Fault.From, q.Since)
+
+	// If the fault does not concern the cluster, the view has until the requirement's deadline.
+	whole := disruption.Recovery{Cluster: q.Cluster, From: start, Limit: q.Deadline - start, Waited: rec.End - start}
+	whole = rec.TimeRecovery(whole, q.Fault.Active)
+	if limit := q.Fault.UserLimit; limit > 0 && whole.Took <= limit {
+		whole.Limit = limit
 	}
-	whole := disruption.Recovery{Limit: q.Deadline - q.Fault.From, Took: took(q.Fault.From), Waited: rec.End - q.Fault.From}
-	if promised := q.Fault.UserLimit; promised > 0 && whole.Took <= promised {
-		whole.Limit = promised
-	}
-
-	isBenchmark := q.Name == runstate.Measured.String()
-	worst := disruption.Recovery{Took: -1}
-	for _, r := range all {
-		// A benchmark measures from the start of its fault. HalfOpen can end by itself after the view has recovered. If the view then
-		// stays fresh, the time until its next update does not count as another recovery.
-		endedAfterRecovery := r.Healed && worst.Took >= 0 && r.Since == r.From
-		staysFresh := len(r.Stalls) == 0 && !r.Late
-		if isBenchmark && endedAfterRecovery && staysFresh {
-			continue
-		}
-
-		r.Took = r.Lasting()
-		last := r.End() == rec.End
-		switch {
-		// The view was late, and may have recovered only after a later fault started or ended. Report that whole time.
-		case r.Late && !last:
-			r.Took = max(r.Took, took(r.From))
-			return r
-		case r.Late, last && r.Took < 0 && len(r.Stalls) > 0:
-			return r
-		// The last recovery also includes the time since earlier starts and ends of faults. The limit grows by the same amount, unless it
-		// is a user limit.
-		case last:
-			since := max(r.Since, q.Fault.From)
-			total := took(since)
-			if total > r.Limit && r.Bound != record.UserLimit {
-				r.Limit += r.From - since
-			}
-			if 0 <= total && total <= r.Limit {
-				r.Took = total
-			}
-		}
-
-		if r.Took > worst.Took {
-			worst = r
-		}
-	}
-
-	if worst.Took < 0 || whole.Took < 0 {
+	if len(all) == 0 {
 		return whole
 	}
-	return worst
+
+	// A benchmark always measures from the start, even if its fault has several steps. Its limit is that of the first step by whose
+	// deadline the view had recovered or was late.
+	if q.Name == runstate.Measured.String() {
+		step := all[len(all)-1]
+		for _, r := range slices.Backward(all) {
+			inTime := whole.Took >= 0 && start+whole.Took <= r.From+r.Limit
+			if inTime || r.Late {
+				step = r
+			}
+		}
+		step.Limit += max(0, step.From-start)
+		step.From, step.Waited = whole.From, whole.Waited
+		return rec.TimeRecovery(step, q.Fault.Active)
+	}
+
+	// A scenario reports the first late recovery, or else the slowest.
+	slowest := disruption.Recovery{Took: -1}
+	for _, r := range all {
+		isLast := r.End() == rec.End
+		isStalled := r.Lasting() < 0 && len(r.Stalls) > 0
+		switch {
+		case r.Late, isLast && isStalled:
+			r.Waited = rec.End - r.From // the view may have recovered only after a later fault started or ended
+			return rec.TimeRecovery(r, q.Fault.Active)
+		case isLast:
+			r = withEarlierSteps(rec, q, r)
+		case r.Lasting() >= 0:
+			r = rec.TimeRecovery(r, q.Fault.Active)
+		default:
+			continue
+		}
+		if r.Took > slowest.Took {
+			slowest = r
+		}
+	}
+	if slowest.Took < 0 || whole.Took < 0 {
+		return whole
+	}
+	return slowest
+}
+
+// withEarlierSteps measures a recovery from the first start or end of a fault from which the view had not yet recovered. If the view needs
+// it, the limit grows by the same time. A user limit does not grow, so the earlier steps count only if they fit into it.
+func withEarlierSteps(rec *record.Record, q requirement.Requirement, r disruption.Recovery) disruption.Recovery {
+	earlier := r.From - max(r.Since, q.Fault.From)
+	longer := r
+	longer.From -= earlier
+	longer.Waited += earlier
+
+	if total := rec.TimeRecovery(longer, q.Fault.Active); total.Took >= 0 && total.Took <= total.Limit {
+		return total
+	}
+	if r.Bound == record.UserLimit {
+		return rec.TimeRecovery(r, q.Fault.Active)
+	}
+	longer.Limit += earlier
+	return rec.TimeRecovery(longer, q.Fault.Active)
 }
 
 // StillStalling returns a "not judged" outcome for a view that kept stalling, and whose limit was too long for the run to wait for.

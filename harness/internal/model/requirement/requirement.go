@@ -66,7 +66,8 @@ type Requirement struct {
 
 	// Deadline is when a recovery is due if the fault does not concern the cluster.
 	Deadline time.Duration
-	// Since is the time from which the idle timeout is measured. Repeated means that the same fault has already caused an idle timeout.
+	// Since is the time from which the idle timeout, or the recovery from a healed fault, is measured. Repeated means that the same fault
+	// has already caused an idle timeout.
 	Since    time.Duration
 	Repeated bool
 }

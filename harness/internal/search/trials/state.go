@@ -123,7 +123,7 @@ func countUpdates(
 		}
 		if t := r.Trial; t.Changed.Key != "" {
 			since, due = t.Changed.Begun-1, t.ChangedAt
-			if m.Number == t.Manager && log.HasSeen(t.Changed) {
+			if m.Number == t.Manager && log.FirstSeen(t.Changed) != delivery.Never {
 				add(trial.Change, "")
 			}
 		}
@@ -173,7 +173,7 @@ func hasUpdate(log *delivery.Log, commits []record.Commit) bool {
 		commits = slices.Delete(commits, few, len(commits)-few)
 	}
 	return slices.ContainsFunc(commits, func(c record.Commit) bool {
-		return log.HasSeen(delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun})
+		return log.FirstSeen(delivery.Write{Key: c.Key, Revision: c.Revision, Begun: c.Begun}) != delivery.Never
 	})
 }
 
