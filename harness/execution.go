@@ -93,7 +93,7 @@ func inNewWorld(ctx context.Context, e Engine, s Scenario, c Candidate, o Option
 		if check.DropsFacts(ran.record) {
 			ran.record.Requirements, _ = check.JudgeRequirements(ran.record)
 		}
-		ran.invalid = w.run.Cause()
+		ran.invalid = runstate.WithResourceAdvice(w.run.Cause(), w.run.Dir)
 		ran.stalled = w.withStarvation(ran.record, stalled)
 		if s.onEnd != nil {
 			s.onEnd(ran.record)

@@ -111,7 +111,7 @@ func TestAttendJudgesOnlyWithWrites(t *testing.T) {
 	written := attend("/app/", "--record", kept)
 	require.Equal(t, exitPassed, written.code, "%s%s", written.stdout, written.stderr)
 	require.Regexp(t, `\ANo member was silent or behind for more than 2s, so this does not show`, written.stdout)
-	runs, err := readRuns(kept)
+	runs, err := readAllRuns(kept)
 	require.NoError(t, err)
 	require.Equal(t, "external", runs[0].Engine)
 	end()

@@ -28,10 +28,13 @@ type Catalogue struct {
 	ForControllers []string
 	// ForProbes names the scenarios that are added to the defaults if a program has both --probe and --write.
 	ForProbes []string
+	// ForBench names the candidates that bench compares by default. If empty, it compares all that have no known bug.
+	ForBench []string
 
-	keys *keys.Loader
-	gate *gateSummary
-	args []string // the command line, without the program's name
+	keys   *keys.Loader
+	gate   *gateSummary
+	stderr io.Writer
+	args   []string // the command line, without the program's name
 }
 
 // check reports every mistake that makes the catalogue unusable.

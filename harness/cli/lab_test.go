@@ -125,7 +125,7 @@ func TestLabFaultHealAndVerdict(t *testing.T) {
 	require.Regexp(t, `(?m)^\S+ for \S+ Blackhole\(alpha/(leader|watched)\)$`, string(done))
 	c = call(t.Context(), "replay", schedule, "--plain")
 	require.Equal(t, exitPassed, c.code, "what was done runs again, in virtual time: %s%s", c.stdout, c.stderr)
-	runs, err := readRuns(kept)
+	runs, err := readAllRuns(kept)
 	require.NoError(t, err)
 	require.Len(t, runs, 1)
 	require.Equal(t, string(done), runs[0].Schedule)

@@ -54,6 +54,7 @@ func (f *mergeFlags) run(cmd *cobra.Command, c Catalogue, dirs []string) (err er
 	f.gate = c.gate
 	f.gate.baseline = baselinesOf(dirs)
 	f.saveFlags.baseline = f.gate.baseline
+	defer saveMemory()()
 	summary, notes, err := soak.Merge(dirs...)
 	if err != nil {
 		return wrapSoakError(err)

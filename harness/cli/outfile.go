@@ -141,6 +141,8 @@ func (o *outputs) openJSON(c *cobra.Command, name string) (results *jsonOutput, 
 	if err != nil {
 		return nil, nil, err
 	}
-	f.Lines = true
+	if err := f.SetLines(); err != nil {
+		return nil, nil, fmt.Errorf("--json: %w", err)
+	}
 	return &jsonOutput{f}, c.OutOrStdout(), nil
 }

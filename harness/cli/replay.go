@@ -14,7 +14,7 @@ import (
 )
 
 func newReplay(c Catalogue) *cobra.Command {
-	var a runFlags
+	a := runFlags{replays: true}
 	replay := &cobra.Command{
 		Use:   "replay FILE|SCHEDULE",
 		Short: "Rerun a schedule that failed, and report whether it fails again",
@@ -32,7 +32,6 @@ func newReplay(c Catalogue) *cobra.Command {
 				return err
 			}
 			p.failingCheck = s.Run.Fails
-			p.replays = true
 			return p.run(cmd)
 		},
 	}

@@ -40,11 +40,6 @@ func (s *saveFlags) addJUnit(f *pflag.FlagSet) {
 	f.StringVar(&s.junit, "junit", "", "write the outcomes to this `file` as JUnit XML, for CI")
 }
 
-// maxFullRecords is the number of runs that an HTML report can show in full. The saver keeps the records of the first maxFullRecords runs,
-// and of up to as many later runs that have a new failure or no verdict. For other runs it keeps only the outcome, which takes a few
-// megabytes per thousand runs.
-const maxFullRecords = 200
-
 // saver saves the runs of a command. A nil saver saves nothing. Its methods are safe for concurrent use.
 type saver struct {
 	page     io.Writer // the HTML report, or nil
@@ -53,14 +48,13 @@ type saver struct {
 	junit    *outFile  // the --junit file, or nil
 	baseline string    // a description of the baseline; empty without --against
 
-	mu           sync.Mutex // guards the fields below
-	cases        junit.Report
-	summary      string // the HTML report's summary line; empty for the default
-	count        int
-	last         struct{ Manager, Engine string } // of the run that was saved last
-	pageRuns     []report.Run                     // the runs that the HTML report will show
-	extraRecords int                              // the number of runs after the first maxFullRecords that kept their record
-	writeErr     error                            // the first error from writing the --record file
+	mu       sync.Mutex // guards the fields below
+	cases    junit.Report
+	summary  string // the HTML report's summary line; empty for the default
+	count    int
+	last     struct{ Manager, Engine string } // of the run that was saved last
+	pageRuns page.Collector
+	writeErr error // the first error from writing the --record file
 }
 
 // open opens the files that the flags name. Any error is a usage error.
@@ -93,11 +87,12 @@ func (s *saveFlags) open(o *outputs) (*saver, error) {
 		k.page = page
 	}
 	if k.runs != nil {
-		k.runs.Lines = true
-		if s.appendRuns {
-			if err := k.runs.SetAppend(); err != nil {
-				return nil, fmt.Errorf("--record: %w", err)
-			}
+		err := k.runs.SetLines()
+		if err == nil && s.appendRuns {
+			err = k.runs.SetAppend()
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--record: %w", err)
 		}
 	}
 	return k, nil
@@ -126,6 +121,11 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 	}
 	run := report.NewRun(r, schedule)
 	run.Inevitable = inevitable
+	s.add(run)
+}
+
+// add adds a run to the output files.
+func (s *saver) add(run report.Run) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.count++
@@ -137,19 +137,9 @@ func (s *saver) save(r *harness.Result, schedule string, inevitable *report.Inev
 	if s.junit != nil {
 		s.cases.Add(run)
 	}
-	if s.page == nil {
-		return
+	if s.page != nil {
+		s.pageRuns.Add(run)
 	}
-	if len(s.pageRuns) >= maxFullRecords {
-		notable := run.Outcome == record.Failed && !r.Known || run.Outcome == record.NotJudged
-		if notable && s.extraRecords < maxFullRecords {
-			s.extraRecords++
-		} else {
-			run.Record = nil
-			run.Trials = nil
-		}
-	}
-	s.pageRuns = append(s.pageRuns, run)
 }
 
 // addError adds a test case with an error to the JUnit XML, for a reason why the command as a whole is not judged.
@@ -174,7 +164,7 @@ func (s *saver) replace(summary string, cases junit.Report, pageRuns func(saved 
 	s.cases = cases
 	s.summary = summary
 	if s.page != nil {
-		s.pageRuns = pageRuns(s.pageRuns)
+		s.pageRuns.Runs = pageRuns(s.pageRuns.Runs)
 	}
 }
 
@@ -192,8 +182,8 @@ func (s *saver) write() error {
 	defer s.mu.Unlock()
 	title := s.title
 	if s.baseline != "" {
-		if len(s.pageRuns) == 1 {
-			title = cmp.Or(title, lanes.Title(s.pageRuns[0]))
+		if len(s.pageRuns.Runs) == 1 {
+			title = cmp.Or(title, lanes.Title(s.pageRuns.Runs[0]))
 		}
 		title = cmp.Or(title, "Stormwatch") + ", against " + s.baseline
 		s.cases.Note = "Compared against " + s.baseline
@@ -201,7 +191,7 @@ func (s *saver) write() error {
 
 	err := s.writeErr
 	if s.page != nil {
-		err = errors.Join(err, page.Write(s.page, s.pageRuns, page.Options{Title: title, Summary: s.summary, Most: maxFullRecords}))
+		err = errors.Join(err, page.Write(s.page, s.pageRuns.Runs, page.Options{Title: title, Summary: s.summary}))
 	}
 	if s.junit != nil {
 		err = errors.Join(err, s.cases.Write(s.junit))

@@ -11,6 +11,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/report"
+	"github.com/stormwatch/stormwatch/harness/report/page"
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 )
@@ -18,7 +19,7 @@ import (
 // mustReadRuns returns the runs of a file that --record has written.
 func mustReadRuns(t *testing.T, file string) []report.Run {
 	t.Helper()
-	runs, err := readRuns(file)
+	runs, err := readAllRuns(file)
 	require.NoError(t, err)
 	return runs
 }
@@ -226,7 +227,7 @@ func TestSaverLimitsRecordsInMemory(t *testing.T) {
 		k.save(r, "", nil)
 	}
 	held, failures := 0, 0
-	for _, r := range k.pageRuns {
+	for _, r := range k.pageRuns.Runs {
 		if r.Record == nil {
 			continue
 		}
@@ -234,8 +235,8 @@ func TestSaverLimitsRecordsInMemory(t *testing.T) {
 			failures++
 		}
 	}
-	require.Equal(t, 2*maxFullRecords, held)
-	require.Greater(t, failures, maxFullRecords)
+	require.Less(t, held, 2*page.DefaultMost)
+	require.Equal(t, page.DefaultMost, failures)
 	k.close(&err)
 	files.close(&err)
 	require.NoError(t, err)
@@ -259,4 +260,9 @@ func TestReportReplacesOnlyItsOwnDefaultPage(t *testing.T) {
 	require.Contains(t, c.stderr, "report.html exists, and this command did not write it: name the page with --out")
 	require.Equal(t, exitPassed, call(t.Context(), "report", "runs.jsonl", "--out", "report.html").code)
 	require.Equal(t, exitPassed, call(t.Context(), "report", "runs.jsonl").code)
+}
+
+func readAllRuns(name string) (runs []report.Run, err error) {
+	err = readRuns(name, func(r report.Run) { runs = append(runs, r) })
+	return runs, err
 }

@@ -20,24 +20,29 @@ func Write(w io.Writer, r Run) error {
 
 // Read reads runs that [Write] has written. At an invalid entry, it returns the runs so far and an error with the entry's number. If
 // the last entry is incomplete, that error wraps [io.ErrUnexpectedEOF].
-func Read(from io.Reader) ([]Run, error) {
-	var runs []Run
+func Read(from io.Reader) (runs []Run, err error) {
+	err = ReadEach(from, func(r Run) { runs = append(runs, r) })
+	return runs, err
+}
+
+// ReadEach is like [Read], but passes each run to a function instead of keeping it.
+func ReadEach(from io.Reader, each func(Run)) error {
 	lines := json.NewDecoder(text.Reader(from))
-	for {
+	for number := 1; ; number++ {
 		var r Run
 		err := lines.Decode(&r)
 		switch {
 		case errors.Is(err, io.EOF):
-			return runs, nil
+			return nil
 		case errors.Is(err, io.ErrUnexpectedEOF):
-			return runs, fmt.Errorf("run %d is truncated: its writer was killed (%w)", len(runs)+1, err)
+			return fmt.Errorf("run %d is truncated: its writer was killed (%w)", number, err)
 		case err != nil:
-			return runs, fmt.Errorf("run %d was not written by --record: %w", len(runs)+1, text.ExplainJSON(lines, err))
+			return fmt.Errorf("run %d was not written by --record: %w", number, text.ExplainJSON(lines, err))
 		case r.Format != Format:
-			return runs, fmt.Errorf("run %d: %w", len(runs)+1, formatError(r.Format))
+			return fmt.Errorf("run %d: %w", number, formatError(r.Format))
 		}
 		r.migrate()
-		runs = append(runs, r)
+		each(r)
 	}
 }
 

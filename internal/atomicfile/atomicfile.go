@@ -16,10 +16,7 @@ import (
 // File is an output file. Its old content stays until Close, and also afterwards if nothing was written or a write failed. Devices and
 // pipes get each write at once.
 type File struct {
-	// Lines means that each write is useful by itself, such as a line of results. The first write replaces the file immediately, and later
-	// ones are appended.
-	Lines bool
-
+	lines        bool   // see SetLines
 	name, path   string // path is name with its symbolic links resolved
 	file         *os.File
 	stat         fs.FileInfo
@@ -81,6 +78,28 @@ func (f *File) Same(other fs.FileInfo) bool {
 	return f.stat.Mode().IsRegular() && os.SameFile(f.stat, other)
 }
 
+// SetLines declares that each write is useful by itself, such as a line of results. The first write then replaces the file immediately, and
+// later ones are appended. SetLines returns an error if another process is writing lines to the file, since one of them would lose its own.
+func (f *File) SetLines() error {
+	f.lines = true
+	if f.direct {
+		return nil
+	}
+	return f.lock()
+}
+
+// lock locks the file until it is closed. It also fails if another writer has just replaced the file.
+func (f *File) lock() error {
+	isLocked := tryLock(f.file)
+	locked, _ := f.file.Stat()
+	current, _ := os.Stat(f.path)
+	if !isLocked || !os.SameFile(locked, current) {
+		f.created = false // the file belongs to the other writer
+		return fmt.Errorf("another command is writing to %s: give each command a file of its own", f.name)
+	}
+	return nil
+}
+
 // SetAppend makes writes append after the file's last complete line. Any text after that line is discarded, since it is the partial line of
 // a program that was killed.
 func (f *File) SetAppend() (err error) {
@@ -100,7 +119,7 @@ func (f *File) Write(b []byte) (n int, err error) {
 		}
 		n, f.writeErr = to.Write(b)
 	}
-	if f.writeErr == nil && f.Lines && !f.direct {
+	if f.writeErr == nil && f.lines && !f.direct {
 		f.writeErr = f.replace()
 	}
 	return n, f.withName(f.writeErr)
@@ -146,6 +165,9 @@ func (f *File) replace() error {
 		_ = f.file.Close() // nothing was written to the old file
 		var err error
 		f.file, err = os.OpenFile(f.path, os.O_WRONLY|os.O_APPEND, 0)
+		if err == nil && f.lines {
+			err = f.lock()
+		}
 		return err
 	}
 	// The rename failed, because the folder is not writable or the file is a mount point. Copy the content instead.

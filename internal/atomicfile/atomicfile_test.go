@@ -3,6 +3,7 @@ package atomicfile
 import (
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -14,7 +15,9 @@ func writeAll(t *testing.T, name string, lines bool, texts ...string) (writing, 
 	t.Helper()
 	f, err := Open(name)
 	require.NoError(t, err)
-	f.Lines = lines
+	if lines {
+		require.NoError(t, f.SetLines())
+	}
 	for _, text := range texts {
 		_, writing = f.Write([]byte(text))
 	}
@@ -117,4 +120,28 @@ func TestLastLineEndHandlesLongLines(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, end)
 	}
+}
+
+func TestSecondWriterOfLinesIsRefused(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("files are locked only on Unix")
+	}
+	name := filepath.Join(t.TempDir(), "runs.jsonl")
+	first, err := Open(name)
+	require.NoError(t, err)
+	require.NoError(t, first.SetLines())
+
+	for _, line := range []string{"one\n", "two\n"} { // the first line replaces the file
+		second, err := Open(name)
+		require.NoError(t, err)
+		require.ErrorContains(t, second.SetLines(), "another command is writing to "+name)
+		require.NoError(t, second.Close())
+		_, err = first.Write([]byte(line))
+		require.NoError(t, err)
+	}
+	require.NoError(t, first.Close())
+
+	text, err := os.ReadFile(name)
+	require.NoError(t, err)
+	require.Equal(t, "one\ntwo\n", string(text))
 }

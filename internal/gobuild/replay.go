@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	_ "unsafe" // for go:linkname
 )
@@ -35,11 +36,14 @@ func IsReplayBuild() bool { return built }
 // allowedEnv are the environment variables that a run may depend on.
 var allowedEnv = []string{"GO_FAILPOINTS", "GODEBUG", "GOCOVERDIR"}
 
+// ReplayMemoryLimit is the size in bytes up to which a process of a replay build collects no garbage.
+const ReplayMemoryLimit = 4 << 30
+
 // ReplayEnvironment returns the environment that a process of a replay build needs in order to replay exactly. It selects one processor,
-// and turns off garbage collection below 4 GiB. Of the given variables it keeps only those that a run may depend on, because the runtime
-// copies every variable, and their lengths would shift heap addresses.
+// and turns off garbage collection below the memory limit. Of the given variables it keeps only those that a run may depend on, because
+// the runtime copies every variable, and their lengths would shift heap addresses.
 func ReplayEnvironment(of []string) []string {
-	only := []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=4GiB"}
+	only := []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=" + strconv.FormatInt(ReplayMemoryLimit, 10)}
 	for _, variable := range of {
 		if name, _, _ := strings.Cut(variable, "="); slices.Contains(allowedEnv, name) {
 			only = append(only, variable)

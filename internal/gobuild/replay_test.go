@@ -31,7 +31,7 @@ func TestBuiltDetectsReplayBuild(t *testing.T) {
 
 func TestEnvironmentKeepsOnlyAllowedVariables(t *testing.T) {
 	of := []string{"PATH=/bin", "GO_FAILPOINTS=a=return(1)", "GOMAXPROCS=8", "GOTRACEBACK=all"}
-	require.Equal(t, []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=4GiB", "GO_FAILPOINTS=a=return(1)"}, ReplayEnvironment(of))
+	require.Equal(t, []string{"GOMAXPROCS=1", "GOGC=off", "GOMEMLIMIT=4294967296", "GO_FAILPOINTS=a=return(1)"}, ReplayEnvironment(of))
 }
 
 func TestChildProcessHidesExecutablePath(t *testing.T) {

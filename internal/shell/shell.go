@@ -2,9 +2,13 @@
 package shell
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
+	"unicode/utf8"
+
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 // failpointsEnv is the environment variable with which failpoints are enabled from outside the program.
@@ -34,4 +38,22 @@ func Quote(w string) string {
 	return quote(w)
 }
 
-func quote(w string) string { return "'" + strings.ReplaceAll(w, "'", `'\''`) + "'" }
+// quote quotes a word. Our output escapes the characters that a terminal would act on, so printf produces those.
+func quote(w string) string {
+	var quoted strings.Builder
+	for len(w) > 0 {
+		_, size := utf8.DecodeRuneInString(w)
+		switch char := w[:size]; {
+		case char == "'":
+			quoted.WriteString(`'\''`)
+		case format.Text(char) == char:
+			quoted.WriteString(char)
+		default:
+			for _, b := range []byte(char) {
+				fmt.Fprintf(&quoted, `'"$(printf '\%03o')"'`, b)
+			}
+		}
+		w = w[size:]
+	}
+	return "'" + quoted.String() + "'"
+}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/stormwatch/stormwatch/internal/format"
 )
 
 func TestLineRoundTripsThroughShell(t *testing.T) {
@@ -18,6 +20,13 @@ func TestLineRoundTripsThroughShell(t *testing.T) {
 		require.Equal(t, []string{"a", word, "b"}, Split("a "+Quote(word)+" b"))
 	}
 	require.Equal(t, "stormwatch run hung-leader-disk --within=30s", Line("stormwatch", "run", "hung-leader-disk", "--within=30s"))
+}
+
+func TestLineSurvivesTheEscapingOfOutput(t *testing.T) {
+	const word = "\x1b[1m\r\xff\u202e"
+	out, err := exec.Command("sh", "-c", format.Text(Line("printf", "%s", word))).Output()
+	require.NoError(t, err)
+	require.Equal(t, word, string(out))
 }
 
 func TestLineIncludesFailpointsVariable(t *testing.T) {

@@ -79,7 +79,7 @@ func sortedTrials(r report.Run) []report.Run {
 func detailsOf(r report.Run, id string, live bool) (details, error) {
 	d := details{
 		Title: lanes.Title(r), Sentence: lanes.Sentence(r), Words: lanes.Words(r), Verdicts: r.Verdicts,
-		Problems: problemsOf(r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: outcomeText(r), Job: r.Job,
+		Problems: problemsOf(&r), Again: r.Again, Schedule: r.Schedule, Log: [][4]any{}, Outcome: outcomeText(r), Job: r.Job,
 	}
 	reruns := batch.SeedSummary{Outcome: r.Outcome, Seed: r.Seed, Runs: r.Runs, LaterRuns: r.LaterRuns}
 	if note := reruns.Note(); note != "" {

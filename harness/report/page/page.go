@@ -35,6 +35,9 @@ var (
 
 var layout = template.Must(template.New("page").Parse(pageHTML))
 
+// DefaultMost is how many runs a page shows by default.
+const DefaultMost = 200
+
 // Options say how a page is made. The zero value is ready to use.
 type Options struct {
 	// Title is the heading. Empty: "Stormwatch", or the name of the run if there is only one.
@@ -60,7 +63,7 @@ func Write(w io.Writer, runs []report.Run, o Options) error {
 	}
 	o.Title = cmp.Or(o.Title, title)
 	if o.Most <= 0 {
-		o.Most = 200
+		o.Most = DefaultMost
 	}
 	problems, groups := problemsOf(withoutShrunk(runs)...), groupByCause(selectRuns(runs, o.Most))
 	if len(problems) > 0 {

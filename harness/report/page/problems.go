@@ -33,28 +33,43 @@ type problem struct {
 
 // withoutShrunk drops the runs of shrunk schedules, so that a failure is not counted twice. If none of the remaining runs failed or was not
 // judged, it returns all runs.
-func withoutShrunk(runs []report.Run) []report.Run {
-	originals := slices.DeleteFunc(slices.Clone(runs), func(r report.Run) bool { return r.Inevitable != nil })
-	if !slices.ContainsFunc(originals, needsAttention) {
-		return runs
+func withoutShrunk(runs []report.Run) []*report.Run {
+	all := pointersTo(runs)
+	originals := slices.DeleteFunc(slices.Clone(all), func(r *report.Run) bool { return r.Inevitable != nil })
+	if !slices.ContainsFunc(originals, func(r *report.Run) bool { return needsAttention(*r) }) {
+		return all
 	}
 	return originals
 }
 
+// pointersTo returns a pointer to each run. With very many runs, the lists of problems would otherwise take hundreds of megabytes.
+func pointersTo(runs []report.Run) []*report.Run {
+	all := make([]*report.Run, len(runs))
+	for i := range runs {
+		all[i] = &runs[i]
+	}
+	return all
+}
+
+// rankProblems groups the failures of runs into problems.
+func rankProblems(runs []*report.Run) []*rank.Problem[*report.Run] {
+	return rank.Problems(runs, func(r *report.Run) []record.Verdict { return failures(*r) })
+}
+
 // problemsOf returns the problems in the runs, with the new ones first. For a single run it returns none unless they add something to the
 // run's verdicts, such as a diagnosis or a status.
-func problemsOf(runs ...report.Run) []problem {
+func problemsOf(runs ...*report.Run) []problem {
 	list := []problem{}
-	all := rank.Problems(runs, failures)
-	hasStatuses := slices.ContainsFunc(all, func(p *rank.Problem[report.Run]) bool { return p.IsKnown() || p.Verdict.Baseline != "" })
-	someDescribed := slices.ContainsFunc(all, func(p *rank.Problem[report.Run]) bool { return p.Verdict.Diagnosis != "" || p.Worst.Job })
+	all := rankProblems(runs)
+	hasStatuses := slices.ContainsFunc(all, func(p *rank.Problem[*report.Run]) bool { return p.IsKnown() || p.Verdict.Baseline != "" })
+	someDescribed := slices.ContainsFunc(all, func(p *rank.Problem[*report.Run]) bool { return p.Verdict.Diagnosis != "" || p.Worst.Job })
 	if len(runs) == 1 && !hasStatuses && !someDescribed {
 		return list
 	}
-	severalManagers := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Manager != runs[0].Manager })
-	differInSeeds := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Seed != runs[0].Seed })
-	severalScenarios := slices.ContainsFunc(runs, func(r report.Run) bool { return r.Scenario != runs[0].Scenario })
-	runName := func(r report.Run) string {
+	severalManagers := slices.ContainsFunc(runs, func(r *report.Run) bool { return r.Manager != runs[0].Manager })
+	differInSeeds := slices.ContainsFunc(runs, func(r *report.Run) bool { return r.Seed != runs[0].Seed })
+	severalScenarios := slices.ContainsFunc(runs, func(r *report.Run) bool { return r.Scenario != runs[0].Scenario })
+	runName := func(r *report.Run) string {
 		switch {
 		case severalManagers:
 			return r.Scenario + " with " + r.Manager
@@ -66,7 +81,7 @@ func problemsOf(runs ...report.Run) []problem {
 
 	for _, p := range all {
 		p.Verdict.Evidence = rank.Headline(p.Verdict.Evidence) // the full evidence is shown with the run's verdicts
-		one := problem{Description: rank.Describe(p.Verdict), Name: p.Verdict.Diagnosis, Trial: p.Verdict.Trial, worst: p.Worst}
+		one := problem{Description: rank.Describe(p.Verdict), Name: p.Verdict.Diagnosis, Trial: p.Verdict.Trial, worst: *p.Worst}
 		if len(p.Verdict.Story) > 0 {
 			one.Title = "The" + strings.TrimPrefix(one.Title, "the")
 			one.Symptom, one.Details, _ = strings.Cut(p.Verdict.Symptom, "\n")
@@ -78,7 +93,7 @@ func problemsOf(runs ...report.Run) []problem {
 			one.Remedies = remediesOf(p, runName)
 		}
 		if len(runs) > 1 {
-			one.Seen = rank.Names(append([]report.Run{p.Worst}, p.Runs...), runName)
+			one.Seen = rank.Names(append([]*report.Run{p.Worst}, p.Runs...), runName)
 			one.Again = cmp.Or(p.Verdict.Again, p.Worst.Again)
 		}
 		if hasStatuses {
@@ -97,7 +112,7 @@ type remedy struct {
 	Except string `json:"-"` // the runs in which it does not help
 }
 
-func remediesOf(p *rank.Problem[report.Run], runName func(report.Run) string) []remedy {
+func remediesOf(p *rank.Problem[*report.Run], runName func(*report.Run) string) []remedy {
 	except, helps := rank.HAProxyHelps(p)
 	if !helps {
 		return nil

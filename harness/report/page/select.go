@@ -18,18 +18,76 @@ func selectRuns(runs []report.Run, limit int) []report.Run {
 	if len(runs) <= limit {
 		return runs
 	}
-	priority := func(r report.Run) int {
-		switch {
-		case r.Outcome == record.Failed && !isKnown(r):
-			return 0
-		case needsAttention(r):
-			return 1
-		case r.Record != nil:
-			return 2
-		}
-		return 3
+	sorted := pointersTo(runs)
+	slices.SortStableFunc(sorted, func(a, b *report.Run) int { return priority(*a) - priority(*b) })
+	selected := make([]report.Run, limit)
+	for i := range selected {
+		selected[i] = *sorted[i]
 	}
-	return slices.SortedStableFunc(slices.Values(runs), func(a, b report.Run) int { return priority(a) - priority(b) })[:limit]
+	return selected
+}
+
+// The priorities of runs for a page, the highest first.
+const (
+	newFailure = iota
+	knownOrUnjudged
+	withRecord
+	withoutRecord
+	priorities
+)
+
+func priority(r report.Run) int {
+	switch {
+	case r.Outcome == record.Failed && !isKnown(r):
+		return newFailure
+	case needsAttention(r):
+		return knownOrUnjudged
+	case r.Record != nil:
+		return withRecord
+	}
+	return withoutRecord
+}
+
+// Collector collects the runs for a page. It keeps a run whole only if the page may show it. Of the other runs it keeps only what the page
+// needs to count them, which is a few hundred bytes each. The zero value is empty.
+type Collector struct {
+	Runs []report.Run
+
+	counts [priorities]int
+	// failures has the failed verdicts of the first run with each combination of problems.
+	failures map[string][]record.Verdict
+}
+
+// Add adds a run.
+func (c *Collector) Add(r report.Run) {
+	own := priority(r)
+	ahead := 0
+	for _, n := range c.counts[:own+1] {
+		ahead += n
+	}
+	c.counts[own]++
+
+	failed := failures(r)
+	problems := rank.Signature(failed)
+	first, isSeen := c.failures[problems]
+	if !isSeen {
+		if c.failures == nil {
+			c.failures = map[string][]record.Verdict{}
+		}
+		c.failures[problems] = failed
+	}
+
+	switch {
+	case ahead < DefaultMost:
+	case !isSeen: // the list of problems may quote this run
+		r.Record, r.Trials = nil, nil
+	default:
+		r = report.Run{
+			Scenario: r.Scenario, Engine: r.Engine, Manager: r.Manager, Seed: r.Seed, Outcome: r.Outcome, Inevitable: r.Inevitable,
+			Verdicts: first,
+		}
+	}
+	c.Runs = append(c.Runs, r)
 }
 
 // needsAttention reports whether a run failed or could not be judged.
@@ -73,7 +131,7 @@ func summary(runs []report.Run) string {
 	if len(parts) == 0 {
 		return "No runs."
 	}
-	problems := rank.Count(rank.Problems(withoutShrunk(runs), failures))
+	problems := rank.Count(rankProblems(withoutShrunk(runs)))
 	return fmt.Sprintf("%s: %s%s.", format.Plural(len(runs), "run", "runs"), strings.Join(parts, ", "), problems)
 }
 

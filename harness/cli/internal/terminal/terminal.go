@@ -14,7 +14,7 @@ import (
 
 // IsTerminal reports whether a writer is a terminal.
 func IsTerminal(out io.Writer) bool {
-	f, isFile := out.(*os.File)
+	f, isFile := Underlying(out).(*os.File)
 	return isFile && term.IsTerminal(int(f.Fd()))
 }
 
@@ -43,11 +43,7 @@ func OutcomeText(o record.Outcome) string {
 
 // Width returns the width of the terminal behind a command's output, or zero if there is none.
 func Width(out io.Writer) int {
-	out = Unescaped(out)
-	if sticky, ok := out.(*StickyWriter); ok {
-		out = sticky.To
-	}
-	if f, ok := out.(*os.File); ok {
+	if f, ok := Underlying(out).(*os.File); ok {
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
 			return width
 		}

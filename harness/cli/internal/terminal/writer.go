@@ -1,7 +1,10 @@
 package terminal
 
 import (
+	"errors"
 	"io"
+	"sync/atomic"
+	"syscall"
 
 	"github.com/stormwatch/stormwatch/internal/format"
 )
@@ -38,15 +41,40 @@ func Unescaped(w io.Writer) io.Writer {
 // StickyWriter is the writer that a command prints to. It remembers the first write error, so that callers need not check each
 // write, and writes nothing after it.
 type StickyWriter struct {
-	To  io.Writer
-	Err error
+	To io.Writer
+	// OnClosedPipe is called when the reader of a pipe has left, as head does.
+	OnClosedPipe func()
+
+	err atomic.Pointer[error]
 }
 
 func (w *StickyWriter) Write(b []byte) (int, error) {
-	if w.Err != nil {
-		return 0, w.Err
+	if err := w.Err(); err != nil {
+		return 0, err
 	}
 	n, err := w.To.Write(b)
-	w.Err = err
+	if err != nil {
+		w.err.Store(&err)
+	}
+	if errors.Is(err, syscall.EPIPE) {
+		w.OnClosedPipe()
+	}
 	return n, err
+}
+
+// Err returns the first write error, or nil.
+func (w *StickyWriter) Err() error {
+	if err := w.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Underlying returns the writer behind a [TextWriter] or a [StickyWriter].
+func Underlying(w io.Writer) io.Writer {
+	w = Unescaped(w)
+	if sticky, ok := w.(*StickyWriter); ok {
+		return sticky.To
+	}
+	return w
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"syscall"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
@@ -34,6 +35,31 @@ var (
 	runName  = regexp.MustCompile(`^` + runPrefix + `\d{6}$`)
 	deadName = regexp.MustCompile(`^` + deadPrefix + `[0-9a-f]{16}$`)
 )
+
+// MemoryDir returns /dev/shm, whose files are kept in memory, or "" if that directory is not writable.
+func MemoryDir() string {
+	const memory = "/dev/shm"
+	probe, err := os.MkdirTemp(memory, "stormwatch-probe-")
+	if err != nil || os.Remove(probe) != nil {
+		return ""
+	}
+	return memory
+}
+
+// WithResourceAdvice adds advice to the error of a run that has run out of space in its directory dir, or out of memory. It looks at the
+// error's text, because etcd reports most such errors only through its log.
+func WithResourceAdvice(err error, dir string) error {
+	switch {
+	case err == nil:
+		return nil
+	case strings.Contains(err.Error(), syscall.ENOSPC.Error()):
+		return fmt.Errorf("%s is too small for etcd's data, so set TMPDIR to a folder with more room: %w", filepath.Dir(dir), err)
+	case strings.Contains(err.Error(), syscall.ENOMEM.Error()):
+		return fmt.Errorf("etcd maps gigabytes of address space for each member, so limit memory with ulimit -d or a cgroup, "+
+			"and not with ulimit -v: %w", err)
+	}
+	return err
+}
 
 // MakeDir creates and locks a new directory for a run in parent, or in the temporary directory if parent is empty. release removes the
 // directory.

@@ -2,11 +2,13 @@ package runstate_test
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -127,4 +129,12 @@ func TestMakeDirReportsUnusableParent(t *testing.T) {
 	require.NoError(t, os.Chmod(readOnly, 0o500))
 	_, _, err = runstate.MakeDir(readOnly)
 	require.ErrorIs(t, err, os.ErrPermission)
+}
+
+func TestAdviceNamesTheExhaustedResource(t *testing.T) {
+	const dir = "/dev/shm/stormwatch-run-000000"
+	full := runstate.WithResourceAdvice(errors.New("failed to create WAL: "+syscall.ENOSPC.Error()), dir)
+	require.Regexp(t, "^/dev/shm is too small .* set TMPDIR .*: failed to create WAL", full)
+	require.ErrorContains(t, runstate.WithResourceAdvice(syscall.ENOMEM, dir), "not with ulimit -v")
+	require.Equal(t, os.ErrClosed, runstate.WithResourceAdvice(os.ErrClosed, dir))
 }

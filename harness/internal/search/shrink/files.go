@@ -68,9 +68,10 @@ func (f Found) goTest(pkg, base string) []byte {
 	name += strings.ReplaceAll(strings.TrimPrefix(base, f.baseName()), "-", "_")
 	run := f.Schedule
 	run.About, run.Run = nil, schedule.Run{}
+	rawString := strings.ReplaceAll(run.String(), "`", "` + \"`\" + `")
 	var text bytes.Buffer
 	if err := testTemplate.Execute(&text, map[string]any{
-		"Of": pkg, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": run.String(),
+		"Of": pkg, "Name": name, "Slug": base, "About": f.Schedule.About, "Schedule": rawString,
 		"Manager": f.Result.Manager, "Workload": f.Result.Workload, "Seed": f.Result.Seed, "Package": engine, "Engine": call,
 	}); err != nil {
 		return fmt.Appendf(nil, "// no test could be made: %v\n", err)

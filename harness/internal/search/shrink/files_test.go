@@ -129,3 +129,10 @@ func TestGoTestKeepsUserLimits(t *testing.T) {
 	found.Schedule = found.annotate(parse(t, "within 3s Kill=5s; until 1s"))
 	require.Contains(t, string(found.GoTest()), "\nwithin 3s Kill=5s\n")
 }
+
+func TestGoTestMayContainABacktick(t *testing.T) {
+	found := example(t, "virtual")
+	found.Schedule = parse(t, "1s for 2s Failpoint(alpha, example.com/shop/x, return(\"a`b\"))")
+	_, err := format.Source(found.GoTest())
+	require.NoError(t, err)
+}

@@ -21,7 +21,13 @@ const noCause = "no cause found"
 
 // failureCase is one failure of one run.
 type failureCase struct {
-	group   Group // the group that this failure would have on its own
+	seed uint64
+	*caseDetails
+}
+
+// caseDetails describes a failure. Several runs may share them; see [tally.addFailure].
+type caseDetails struct {
+	group   Group // the group that the failure would have on its own
 	failure Failure
 	known   bool
 }
@@ -29,17 +35,23 @@ type failureCase struct {
 // firstCase rebuilds a group's first failure from the group's fields.
 func (g Group) firstCase() failureCase {
 	f := Failure{Check: g.Check, Evidence: g.Evidence, Diagnosis: g.Diagnosis, Symptom: g.Symptom, Rule: g.Rule, Baseline: g.Baseline}
-	return failureCase{group: g, failure: f}
+	return failureCase{g.Seed, &caseDetails{group: g, failure: f}}
 }
 
 func (c failureCase) isShrunk() bool { return c.group.Key != c.group.Check }
 
 // cases returns all failures, by seed.
 func (t *tally) cases() (all []failureCase) {
+	details := map[*failure][]*caseDetails{}
 	for _, seed := range slices.Sorted(maps.Keys(t.failures)) {
 		f := t.failures[seed]
-		for _, v := range f.failed {
-			all = append(all, failureCase{group: f.group(seed, v), failure: v, known: v.isExcused()})
+		if details[f] == nil {
+			for _, v := range f.failed {
+				details[f] = append(details[f], &caseDetails{group: f.group(seed, v), failure: v, known: v.isExcused()})
+			}
+		}
+		for _, d := range details[f] {
+			all = append(all, failureCase{seed, d})
 		}
 	}
 	return all
@@ -116,11 +128,12 @@ func groupBy(cases []failureCase, key func(Group) string) []Group {
 		_, begun := index[k]
 		if !begun {
 			index[k], list = len(list), append(list, c.group)
+			list[index[k]].Count = 0
 		}
-		if !begun || lastSeed[k] != c.group.Seed {
+		if !begun || lastSeed[k] != c.seed {
 			list[index[k]].Count++
 		}
-		lastSeed[k] = c.group.Seed
+		lastSeed[k] = c.seed
 	}
 	slices.SortFunc(list, func(a, b Group) int {
 		return cmp.Or(b.Count-a.Count, cmp.Compare(a.Key, b.Key), cmp.Compare(a.Diagnosis, b.Diagnosis))

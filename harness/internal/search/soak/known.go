@@ -41,11 +41,13 @@ func (s *Summary) Compare(lines []string) {
 		isNew[c.group.Key], isNew[keyAndProblem(c.group)] = true, true
 		// Leave out a failure that was not shrunk if a shrunk failure shows the same problem.
 		if c.isShrunk() || !shrunk[p] {
-			c.group.Status, c.group.Count = New, 0
 			newCases = append(newCases, c)
 		}
 	}
 	s.NewFailures = groupBy(newCases, keyAndProblem)
+	for i := range s.NewFailures {
+		s.NewFailures[i].Status = New
+	}
 	status := map[bool]Status{true: New, false: Known}
 	for i, g := range s.Failures {
 		s.Failures[i].Status = status[isNew[g.Key]]

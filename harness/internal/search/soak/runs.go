@@ -19,12 +19,27 @@ func (s *Summary) Results() []*harness.Result {
 	}
 
 	results := make([]*harness.Result, len(s.results))
-	cases := s.cases // sorted by seed, like s.results
+	cases := s.cases                                // sorted by seed, like s.results
+	verdicts := map[*caseDetails][]record.Verdict{} // by a run's first failure, so that runs with the same details share their verdicts
 	for i, r := range s.results {
-		for ; len(cases) > 0 && cases[0].group.Seed == r.Seed; cases = cases[1:] {
-			r.Verdicts = append(r.Verdicts, cases[0].verdict())
+		results[i] = r
+		n := 0
+		for n < len(cases) && cases[n].seed == r.Seed {
+			n++
 		}
-		results[i] = &r
+		if n == 0 {
+			continue
+		}
+
+		first := cases[0]
+		if verdicts[first.caseDetails] == nil {
+			for _, c := range cases[:n] {
+				verdicts[first.caseDetails] = append(verdicts[first.caseDetails], c.verdict())
+			}
+		}
+		failed := *r
+		failed.Verdicts, failed.Again = verdicts[first.caseDetails], first.group.Again
+		results[i], cases = &failed, cases[n:]
 	}
 	return results
 }
@@ -49,14 +64,14 @@ func (s *Summary) resultsOfGroups() (results []*harness.Result) {
 	return results
 }
 
-// resultOf converts a line into a result, without the verdicts that Summary.cases holds. To save memory in a long soak, a run that passed
-// does not keep the command that repeats it.
-func resultOf(l Line) harness.Result {
-	r := harness.Result{
+// resultOf converts a line into a result, without what Summary.cases holds of a failed run. To save memory in a long soak, a run that
+// passed does not keep the command that repeats it.
+func resultOf(l Line) *harness.Result {
+	r := &harness.Result{
 		Scenario: "schedule", Engine: l.Engine, Manager: l.Manager, Workload: l.Workload, Seed: l.Seed, Outcome: l.Outcome, Cause: l.Cause,
 		Wall: time.Duration(l.Wall * float64(time.Millisecond)),
 	}
-	if l.Outcome != record.Passed {
+	if l.Outcome != record.Passed && l.Outcome != record.Failed {
 		r.Again = l.Again
 	}
 	for _, f := range l.Failed {
@@ -69,7 +84,7 @@ func resultOf(l Line) harness.Result {
 	return r
 }
 
-func bySeed(a, b harness.Result) int { return cmp.Compare(a.Seed, b.Seed) }
+func bySeed(a, b *harness.Result) int { return cmp.Compare(a.Seed, b.Seed) }
 
 // verdict returns the failure as a verdict, with the cause and the shrunk file appended to its evidence.
 func (c failureCase) verdict() record.Verdict {
@@ -90,7 +105,9 @@ func (c failureCase) verdict() record.Verdict {
 func (s *Summary) PageRuns(saved []report.Run) (runs []report.Run) {
 	bySeed := map[uint64][]report.Run{}
 	for _, run := range saved {
-		bySeed[run.Seed] = append(bySeed[run.Seed], run)
+		if run.Record != nil || run.Inevitable != nil {
+			bySeed[run.Seed] = append(bySeed[run.Seed], run)
+		}
 	}
 
 	for _, r := range s.Results() {

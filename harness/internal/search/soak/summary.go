@@ -47,8 +47,8 @@ type Summary struct {
 	// CutOff lists the directories whose soak has ended, but whose results file lacks some of its runs.
 	CutOff []string `json:"-"`
 
-	results []harness.Result // sorted by seed; their failed verdicts are in cases
-	cases   []failureCase    // sorted by seed
+	results []*harness.Result // sorted by seed; their failed verdicts are in cases
+	cases   []failureCase     // sorted by seed
 }
 
 // Outcomes counts the runs by outcome.

@@ -3,6 +3,7 @@ package soak
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -223,4 +224,28 @@ func TestMergeReportsMissingShards(t *testing.T) {
 func TestLateRecoveryUsesWholeBound(t *testing.T) {
 	s := Summary{Recoveries: []FaultRecovery{{Fault: "HangApply", N: 1, Late: 1, Bound: 1000}}}
 	require.Contains(t, s.recoveryTable().Rows[0], ">100 %")
+}
+
+// A summary drops the details of runs that no output shows. Which runs those are must not depend on the order of the lines.
+func TestFirstFailuresKeepTheirDetails(t *testing.T) {
+	const total = 3 * detailedRuns
+	all := newTally()
+	for _, i := range rand.New(rand.NewPCG(1, 0)).Perm(total) {
+		l := failedLine(uint64(i), "freshness")
+		l.Failed[0].Evidence, l.Again = fmt.Sprint("evidence ", i), fmt.Sprint("again ", i)
+		require.NoError(t, all.add("night", l))
+	}
+	s := all.summary()
+	require.Equal(t, total, s.Failures[0].Count)
+
+	kept := map[string]bool{}
+	for i, r := range s.Results() {
+		require.EqualValues(t, i, r.Seed)
+		kept[r.Again] = true
+		if i < detailedRuns {
+			require.Equal(t, fmt.Sprint("evidence ", i), r.Verdicts[0].Evidence)
+			require.Equal(t, fmt.Sprint("again ", i), r.Again)
+		}
+	}
+	require.Less(t, len(kept), total)
 }

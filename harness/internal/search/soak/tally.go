@@ -11,19 +11,21 @@ import (
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/report/page"
 )
 
 // tally adds up the lines of the shards of one soak. The order of the lines does not matter.
 type tally struct {
-	digests    map[uint64]source  // by seed
-	failures   map[uint64]failure // by seed
+	digests    map[uint64]source   // by seed
+	failures   map[uint64]*failure // by seed
+	alike      map[string][]uint64 // the smallest seeds with each combination of problems, in order; see addFailure
 	unjudged   map[string]*Unjudged
 	seeds      map[string]map[uint64]bool // the seeds that have a line, by directory
 	situations map[string]bool
 	outlasted  map[string]bool        // Line.Outlasted, merged over all runs
 	recoveries map[string]*recoveries // by FaultRecovery.Fault
 	margins    map[string][]float64   // by bound
-	results    []harness.Result
+	results    []*harness.Result
 	outcomes   Outcomes
 	virtual    int64 // total run time in microseconds; an integer, so that the sum does not depend on the order
 	busy       float64
@@ -49,9 +51,9 @@ type recoveries struct {
 
 func newTally() *tally {
 	return &tally{
-		digests: map[uint64]source{}, failures: map[uint64]failure{}, unjudged: map[string]*Unjudged{}, situations: map[string]bool{},
+		digests: map[uint64]source{}, failures: map[uint64]*failure{}, unjudged: map[string]*Unjudged{}, situations: map[string]bool{},
 		recoveries: map[string]*recoveries{}, margins: map[string][]float64{}, outlasted: map[string]bool{},
-		seeds: map[string]map[uint64]bool{},
+		seeds: map[string]map[uint64]bool{}, alike: map[string][]uint64{},
 	}
 }
 
@@ -100,7 +102,7 @@ func (t *tally) count(dir string, l Line) {
 		return
 	case record.Failed:
 		t.outcomes.Failed++
-		t.failures[l.Seed] = failureOf(dir, l)
+		t.addFailure(dir, l)
 		return
 	case record.Skipped:
 		t.outcomes.Skipped++
@@ -119,10 +121,43 @@ func (t *tally) count(dir string, l Line) {
 	}
 }
 
-func failureOf(dir string, l Line) failure {
-	f := failure{explained: l.Explained, again: l.Again, dir: dir}
+// detailedRuns is for how many runs with the same problems a summary keeps the details. No output shows more.
+const detailedRuns = page.DefaultMost
+
+// addFailure adds a failed run. To save memory in a long soak, a run that no output can show shares the details of an earlier seed with the
+// same problems.
+func (t *tally) addFailure(dir string, l Line) {
+	t.failures[l.Seed] = failureOf(dir, l)
+	if len(l.Explained) > 0 {
+		return
+	}
+
+	var verdicts []record.Verdict
+	for _, f := range l.Failed {
+		verdicts = append(verdicts, f.verdict())
+	}
+	problems := rank.Signature(verdicts)
+	seeds := t.alike[problems]
+	i, _ := slices.BinarySearch(seeds, l.Seed)
+	seeds = slices.Insert(seeds, i, l.Seed)
+	if len(seeds) > detailedRuns {
+		t.share(seeds[detailedRuns], seeds[detailedRuns-1])
+		seeds = seeds[:detailedRuns]
+	}
+	t.alike[problems] = seeds
+}
+
+// share lets a seed use the details of another, unless the causes of either have been found meanwhile.
+func (t *tally) share(seed, other uint64) {
+	if len(t.failures[seed].explained)+len(t.failures[other].explained) == 0 {
+		t.failures[seed] = t.failures[other]
+	}
+}
+
+func failureOf(dir string, l Line) *failure {
+	f := &failure{explained: l.Explained, again: l.Again, dir: dir}
 	for _, v := range l.Failed {
-		v.Evidence = firstLine(v.Evidence)
+		v.Evidence = strings.Clone(firstLine(v.Evidence))
 		f.failed = append(f.failed, v)
 	}
 	return f
