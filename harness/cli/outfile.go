@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -20,6 +21,17 @@ import (
 type outFile struct {
 	*atomicfile.File
 	flag string
+	// interrupt stops the command. It may be nil.
+	interrupt func()
+}
+
+// Write interrupts the command if the file is a pipe whose reader has left.
+func (f *outFile) Write(b []byte) (int, error) {
+	n, err := f.File.Write(b)
+	if errors.Is(err, syscall.EPIPE) && f.interrupt != nil {
+		f.interrupt()
+	}
+	return n, err
 }
 
 // finish closes the file.
@@ -37,12 +49,17 @@ type outputs struct {
 	inputs []string
 	stdin  fs.FileInfo // nil if standard input is not a file
 	// newDirs are the directories that makeDir has created, the innermost first.
-	newDirs []string
+	newDirs   []string
+	interrupt func() // see outFile
 }
 
 // newOutputs returns an empty set of output files for a command. It will refuse to open any of inputs, or any file from commandInputs.
 func newOutputs(cmd *cobra.Command, inputs ...string) outputs {
-	return outputs{inputs: append(commandInputs(cmd), inputs...), stdin: statStdin(cmd)}
+	o := outputs{inputs: append(commandInputs(cmd), inputs...), stdin: statStdin(cmd)}
+	if stdout, ok := terminal.Unescaped(cmd.OutOrStdout()).(*terminal.StickyWriter); ok {
+		o.interrupt = stdout.OnClosedPipe
+	}
+	return o
 }
 
 // makeDir creates a directory and its parents. The close method later removes the new directories that are still empty.
@@ -63,7 +80,7 @@ func (o *outputs) open(flag, name string) (*outFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", flag, err)
 	}
-	f := &outFile{file, flag}
+	f := &outFile{file, flag, o.interrupt}
 	if err := o.checkConflict(f); err != nil {
 		return nil, errors.Join(err, f.finish())
 	}
@@ -71,7 +88,7 @@ func (o *outputs) open(flag, name string) (*outFile, error) {
 	return f, nil
 }
 
-// checkConflict returns an error if a file is already an input or an output.
+// checkConflict returns an error if a file is already an input or an output, also of another command.
 func (o *outputs) checkConflict(f *outFile) error {
 	for _, other := range o.files {
 		if f.Same(other.Stat()) {
@@ -85,6 +102,9 @@ func (o *outputs) checkConflict(f *outFile) error {
 	}
 	if f.Same(o.stdin) {
 		return fmt.Errorf("%s: %s is a file that the command reads as standard input; name another file", f.flag, f.Name())
+	}
+	if err := f.Lock(); err != nil {
+		return fmt.Errorf("%s: %w", f.flag, err)
 	}
 	return nil
 }
@@ -141,8 +161,6 @@ func (o *outputs) openJSON(c *cobra.Command, name string) (results *jsonOutput, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := f.SetLines(); err != nil {
-		return nil, nil, fmt.Errorf("--json: %w", err)
-	}
+	f.Lines = true
 	return &jsonOutput{f}, c.OutOrStdout(), nil
 }

@@ -87,12 +87,11 @@ func (s *saveFlags) open(o *outputs) (*saver, error) {
 		k.page = page
 	}
 	if k.runs != nil {
-		err := k.runs.SetLines()
-		if err == nil && s.appendRuns {
-			err = k.runs.SetAppend()
-		}
-		if err != nil {
-			return nil, fmt.Errorf("--record: %w", err)
+		k.runs.Lines = true
+		if s.appendRuns {
+			if err := k.runs.SetAppend(); err != nil {
+				return nil, fmt.Errorf("--record: %w", err)
+			}
 		}
 	}
 	return k, nil

@@ -283,7 +283,7 @@ func TestRequestFaultWaitsForAHang(t *testing.T) {
 func TestRoleInAGroupStandsForAnotherMember(t *testing.T) {
 	etcdtest.Run(t, func(t *testing.T, etcd *etcdtest.Cluster) {
 		leader, follower := etcd.Cluster().Leader(), etcd.Cluster().Followers()[0]
-		inject(t, etcd, "Partition([alpha/leader], ["+follower.String()+" alpha/follower])")
+		inject(t, etcd, "Partition([alpha/leader], [alpha/follower "+follower.String()+"])")
 		require.False(t, canWrite(t, etcd.Client(leader)), "the leader has kept its quorum")
 	})
 }

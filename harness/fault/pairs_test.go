@@ -76,17 +76,18 @@ func isAlwaysTried(pair [2]period) bool {
 	both := func(is func(fault string) bool) bool { return is(pair[0].fault) && is(pair[1].fault) }
 	stopsMembers := func(fault string) bool { return kindOf(fault).Is(faultkind.Restarts) }
 	pausesWorkload := func(fault string) bool { return fault == rest }
-	hitsRenewals := func(fault string) bool { return strings.Contains(strings.ToLower(fault), "keepalive") }
 	return both(stopsMembers) || both(pausesWorkload) || both(hitsRenewals)
 }
+
+func hitsRenewals(fault string) bool { return strings.Contains(strings.ToLower(fault), "keepalive") }
 
 // checkPair runs both faults of a pair together. Each probe in shared must succeed no earlier than under either fault alone, and must be
 // fast again after both faults are healed.
 func checkPair(t *testing.T, runs timings, pair [2]period, shared []string) {
-	tls := needsTLS(pair[:]...)
-	healthy := runs.of(t, tls)
-	alone := []successTimes{runs.of(t, tls, pair[0]), runs.of(t, tls, pair[1])}
-	both, err := measure(t, tls, pair[:]...)
+	in := setting{tls: needsTLS(pair[:]...), onLeader: hitsRenewals(pair[0].fault) && hitsRenewals(pair[1].fault)}
+	healthy := runs.of(t, in)
+	alone := []successTimes{runs.of(t, in, pair[0]), runs.of(t, in, pair[1])}
+	both, err := measure(t, in, pair[:]...)
 	if err != nil {
 		// A schedule leaves such a step out, and says so.
 		require.Regexp(t, `is down|has no quorum`, err)
@@ -206,11 +207,11 @@ func failpointArguments(delay time.Duration) (all []string) {
 // timings caches the results of measure for runs with no fault or one fault, since many pairs of faults need the same runs.
 type timings map[string]successTimes
 
-func (m timings) of(t *testing.T, tls bool, faults ...period) successTimes {
-	key := fmt.Sprint(tls, faults)
+func (m timings) of(t *testing.T, in setting, faults ...period) successTimes {
+	key := fmt.Sprint(in, faults)
 	if m[key] == nil {
 		var err error
-		m[key], err = measure(t, tls, faults...)
+		m[key], err = measure(t, in, faults...)
 		require.NoError(t, err)
 	}
 	return m[key]
@@ -219,8 +220,8 @@ func (m timings) of(t *testing.T, tls bool, faults ...period) successTimes {
 // heldBy returns the names of the probes that the fault blocks, or delays by more than a second, when no other fault is active.
 func (m timings) heldBy(t *testing.T, fault string) (held []string) {
 	long := period{fault, 0, 20 * time.Second}
-	tls := needsTLS(long)
-	healthy, alone := m.of(t, tls), m.of(t, tls, long)
+	in := setting{tls: needsTLS(long)}
+	healthy, alone := m.of(t, in), m.of(t, in, long)
 	for _, probe := range probeNames {
 		isLate := func(start time.Duration) bool {
 			op := operation{probe, start}

@@ -242,7 +242,7 @@ func (g groupParameter) parse(text string, into *arguments) error {
 
 func (g groupParameter) resolve(w *harness.World, a arguments, into *resolvedArgs) error {
 	for _, r := range *g.field(&a) {
-		m, err := resolveInGroup(w, r, into)
+		m, err := resolveInGroup(w, r, a, into)
 		if err != nil {
 			return err
 		}
@@ -262,8 +262,8 @@ func resolveMember(w *harness.World, r harness.Ref) (*cluster.Member, error) {
 }
 
 // resolveInGroup finds the member that the next reference r in a fault's two groups stands for. resolved holds the members found so far.
-// A role stands for a member that is not among them, so [alpha/m2 alpha/follower] means m2 and another follower.
-func resolveInGroup(w *harness.World, r harness.Ref, resolved *resolvedArgs) (*cluster.Member, error) {
+// A role stands for a member that the groups do not have otherwise, so [alpha/m2 alpha/follower] means m2 and another follower.
+func resolveInGroup(w *harness.World, r harness.Ref, a arguments, resolved *resolvedArgs) (*cluster.Member, error) {
 	c, err := w.Find(r.Cluster)
 	if err != nil {
 		return nil, err
@@ -276,8 +276,10 @@ func resolveInGroup(w *harness.World, r harness.Ref, resolved *resolvedArgs) (*c
 		return all[0], nil
 	}
 
-	taken := slices.Concat(resolved.group, resolved.others)
-	unused := slices.DeleteFunc(slices.Clone(all), func(m *cluster.Member) bool { return slices.Contains(taken, m) })
+	taken, refs := slices.Concat(resolved.group, resolved.others), slices.Concat(a.group, a.others)
+	unused := slices.DeleteFunc(slices.Clone(all), func(m *cluster.Member) bool {
+		return slices.Contains(taken, m) || slices.Contains(refs, m.Ref())
+	})
 	if len(unused) == 0 {
 		return nil, fmt.Errorf("%s fits only %s, which the groups already have", r, strings.Join(memberNames(all), " and "))
 	}

@@ -223,13 +223,23 @@ func awaitMatch(responses clientv3.WatchChan, isAwaited func(*clientv3.WatchResp
 	return context.Canceled
 }
 
-// measure runs all probes against a follower under the given faults, and returns the time at which each execution succeeded. It returns an
+// setting is what the runs of one pair of faults have in common.
+type setting struct {
+	tls bool
+	// onLeader aims the probes and the faults at the leader, instead of a follower. A follower would not forward an abandoned renewal.
+	onLeader bool
+}
+
+// measure runs all probes against a member under the given faults, and returns the time at which each execution succeeded. It returns an
 // error if a fault could not begin.
-func measure(t *testing.T, tls bool, faults ...period) (times successTimes, refused error) {
+func measure(t *testing.T, in setting, faults ...period) (times successTimes, refused error) {
 	var mu sync.Mutex
 	times = successTimes{}
-	runBare(t, tls, func(etcd *bareCluster) {
+	runBare(t, in.tls, func(etcd *bareCluster) {
 		leader, followers := etcd.Leader(), etcd.Followers()
+		if in.onLeader {
+			leader, followers[0] = followers[0], leader
+		}
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
 

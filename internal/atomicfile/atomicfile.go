@@ -16,7 +16,10 @@ import (
 // File is an output file. Its old content stays until Close, and also afterwards if nothing was written or a write failed. Devices and
 // pipes get each write at once.
 type File struct {
-	lines        bool   // see SetLines
+	// Lines means that each write is useful by itself, such as a line of results. The first write replaces the file immediately, and later
+	// ones are appended.
+	Lines bool
+
 	name, path   string // path is name with its symbolic links resolved
 	file         *os.File
 	stat         fs.FileInfo
@@ -78,18 +81,12 @@ func (f *File) Same(other fs.FileInfo) bool {
 	return f.stat.Mode().IsRegular() && os.SameFile(f.stat, other)
 }
 
-// SetLines declares that each write is useful by itself, such as a line of results. The first write then replaces the file immediately, and
-// later ones are appended. SetLines returns an error if another process is writing lines to the file, since one of them would lose its own.
-func (f *File) SetLines() error {
-	f.lines = true
-	if f.direct {
+// Lock locks the file until it is closed. It returns an error if another process has locked the file or has just replaced it, since one of
+// the two would lose what it writes. Devices and pipes are not locked.
+func (f *File) Lock() error {
+	if f.path == "" || !f.stat.Mode().IsRegular() || f.file == os.Stdout || f.file == os.Stderr {
 		return nil
 	}
-	return f.lock()
-}
-
-// lock locks the file until it is closed. It also fails if another writer has just replaced the file.
-func (f *File) lock() error {
 	isLocked := tryLock(f.file)
 	locked, _ := f.file.Stat()
 	current, _ := os.Stat(f.path)
@@ -119,7 +116,7 @@ func (f *File) Write(b []byte) (n int, err error) {
 		}
 		n, f.writeErr = to.Write(b)
 	}
-	if f.writeErr == nil && f.lines && !f.direct {
+	if f.writeErr == nil && f.Lines && !f.direct {
 		f.writeErr = f.replace()
 	}
 	return n, f.withName(f.writeErr)
@@ -165,8 +162,8 @@ func (f *File) replace() error {
 		_ = f.file.Close() // nothing was written to the old file
 		var err error
 		f.file, err = os.OpenFile(f.path, os.O_WRONLY|os.O_APPEND, 0)
-		if err == nil && f.lines {
-			err = f.lock()
+		if err == nil && f.Lines {
+			err = f.Lock()
 		}
 		return err
 	}

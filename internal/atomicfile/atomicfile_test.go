@@ -15,9 +15,7 @@ func writeAll(t *testing.T, name string, lines bool, texts ...string) (writing, 
 	t.Helper()
 	f, err := Open(name)
 	require.NoError(t, err)
-	if lines {
-		require.NoError(t, f.SetLines())
-	}
+	f.Lines = lines
 	for _, text := range texts {
 		_, writing = f.Write([]byte(text))
 	}
@@ -122,19 +120,20 @@ func TestLastLineEndHandlesLongLines(t *testing.T) {
 	}
 }
 
-func TestSecondWriterOfLinesIsRefused(t *testing.T) {
+func TestSecondWriterIsRefused(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("files are locked only on Unix")
 	}
 	name := filepath.Join(t.TempDir(), "runs.jsonl")
 	first, err := Open(name)
 	require.NoError(t, err)
-	require.NoError(t, first.SetLines())
+	first.Lines = true
+	require.NoError(t, first.Lock())
 
 	for _, line := range []string{"one\n", "two\n"} { // the first line replaces the file
 		second, err := Open(name)
 		require.NoError(t, err)
-		require.ErrorContains(t, second.SetLines(), "another command is writing to "+name)
+		require.ErrorContains(t, second.Lock(), "another command is writing to "+name)
 		require.NoError(t, second.Close())
 		_, err = first.Write([]byte(line))
 		require.NoError(t, err)

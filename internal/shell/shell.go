@@ -55,5 +55,10 @@ func quote(w string) string {
 		}
 		w = w[size:]
 	}
-	return "'" + quoted.String() + "'"
+
+	text := quoted.String()
+	if format.Text(text) != text { // an empty quotation breaks up what a CI system would take for a command
+		text = strings.NewReplacer("##", "#''#", "::", ":'':").Replace(text)
+	}
+	return "'" + text + "'"
 }

@@ -23,7 +23,7 @@ func TestLineRoundTripsThroughShell(t *testing.T) {
 }
 
 func TestLineSurvivesTheEscapingOfOutput(t *testing.T) {
-	const word = "\x1b[1m\r\xff\u202e"
+	const word = "\x1b[1m\r\xff\u202e ##[x]\n::y"
 	out, err := exec.Command("sh", "-c", format.Text(Line("printf", "%s", word))).Output()
 	require.NoError(t, err)
 	require.Equal(t, word, string(out))

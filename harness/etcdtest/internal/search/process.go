@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/internal/shell"
 )
 
@@ -91,6 +92,7 @@ func runProcess(ctx context.Context, o ChildOrder) error {
 		orderVariable+"="+string(order),
 		// All runs have the same seed, and so generate the same temporary file names. Each therefore needs its own directory.
 		"TMPDIR="+o.Dir,
+		runstate.FastDirEnv+"="+runstate.FastDir(),
 		"GOMAXPROCS=1",
 		"GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"),
 	)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -78,6 +79,7 @@ func (m Member) interceptStream(srv any, ss grpc.ServerStream, info *grpc.Stream
 		sendLock:     make(chan struct{}, 1),
 		open:         map[int64]servedWatch{},
 		events:       map[int64]*point.Queue{},
+		newest:       map[int64]int64{},
 	}
 	w.requests = inbox{stream: ss, arrive: w.arrive}
 	defer w.close()
@@ -97,14 +99,17 @@ type watchStream struct {
 	// sendLock is held while a message is sent. It is a channel, not a mutex: a send may wait for a frozen client, and a
 	// goroutine that waits for a mutex stops virtual time.
 	sendLock chan struct{}
+	newest   map[int64]int64 // by watch ID, the revision of the last event that was sent; guarded by sendLock
+	created  atomic.Int64    // how many watches have been created
 
 	mu      sync.Mutex
 	pending []*pb.WatchCreateRequest // the create requests without a response yet, in order
 	open    map[int64]servedWatch
 	events  map[int64]*point.Queue // the responses with events that wait at a failpoint, by watch ID
-	created int                    // how many watches have been created
-	newest  int64                  // the highest revision of an event that has been sent
 }
+
+// allWatches is the watch ID of the response to a progress request, which applies to all watches of the stream.
+const allWatches = -1
 
 // servedWatch is a watch that the member serves.
 type servedWatch struct {
@@ -190,9 +195,8 @@ func (w *watchStream) sendEvents(r *pb.WatchResponse) error {
 
 // sendProgress passes a progress response through its failpoint.
 //
-// A response that was held must still be true when it is sent, since clientv3 resumes its watches from that revision. So its revision is
-// raised to that of the events that have overtaken it. If a watch was created meanwhile, the response is dropped, just as etcd ignores a
-// progress request while a watch is catching up.
+// A response that was held must still be true when it is sent; see also noteRevision. If a watch was created meanwhile, the response is
+// dropped, just as etcd ignores a progress request while a watch is catching up.
 func (w *watchStream) sendProgress(r *pb.WatchResponse) error {
 	w.member.recordMessage(w.Context(), point.ProgressResponse)
 	progress := w.member.arrive(point.ProgressResponse)
@@ -200,21 +204,24 @@ func (w *watchStream) sendProgress(r *pb.WatchResponse) error {
 		return w.sendIfPassed(progress.Wait(w.done), r)
 	}
 
-	createdBefore, _ := w.position()
+	createdBefore := w.created.Load()
 	w.progress.Add(w.done, progress, func(k point.Kind) bool {
 		w.member.recordMessage(w.Context(), point.ProgressResponse)
-		created, newest := w.position()
-		r.Header.Revision = max(r.Header.Revision, newest)
-		return created > createdBefore || w.sendIfPassed(k, r) == nil
+		return w.created.Load() > createdBefore || w.sendIfPassed(k, r) == nil
 	})
 	return nil
 }
 
-// position returns how many watches the stream has created, and the revision of its newest event.
-func (w *watchStream) position() (created int, newest int64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.created, w.newest
+// noteRevision remembers the revision of the events in a response. It raises the revision of a progress response to that of the events
+// which have overtaken it, since clientv3 would otherwise resume its watch before those events. The caller holds sendLock.
+func (w *watchStream) noteRevision(r *pb.WatchResponse) {
+	id := r.GetWatchId()
+	if events := r.GetEvents(); len(events) > 0 {
+		w.newest[id] = events[len(events)-1].GetKv().GetModRevision()
+		w.newest[allWatches] = max(w.newest[allWatches], w.newest[id])
+	} else if !r.GetCreated() && !r.GetCanceled() {
+		r.Header.Revision = max(r.Header.Revision, w.newest[id])
+	}
 }
 
 func (w *watchStream) sendIfPassed(k point.Kind, r *pb.WatchResponse) error {
@@ -232,12 +239,7 @@ func (w *watchStream) send(r *pb.WatchResponse) error {
 		return w.Context().Err()
 	}
 	defer func() { <-w.sendLock }()
-
-	if events := r.GetEvents(); len(events) > 0 {
-		w.mu.Lock()
-		w.newest = max(w.newest, events[len(events)-1].GetKv().GetModRevision())
-		w.mu.Unlock()
-	}
+	w.noteRevision(r)
 	w.recordResponse(r)
 	return w.ServerStream.SendMsg(r)
 }
@@ -253,7 +255,7 @@ func (w *watchStream) recordOpenClose(r *pb.WatchResponse) {
 		if wire.OfNothing(create) {
 			return
 		}
-		w.created++
+		w.created.Add(1)
 		ahead := create.GetStartRevision() > r.GetHeader().GetRevision()
 		key := string(create.GetKey())
 		w.open[r.GetWatchId()] = servedWatch{w.member.Recorder.Of(w.manager).Watch(w.member.Cluster, w.member.Name, key, ahead), key}
@@ -266,8 +268,8 @@ func (w *watchStream) recordOpenClose(r *pb.WatchResponse) {
 	}
 }
 
-// recordResponse records that a response was sent on its watch. The response to a progress request has watch ID -1, and counts for all
-// watches of the stream. Nothing is recorded while a network fault blocks all data to the client.
+// recordResponse records that a response was sent on its watch. The response to a progress request counts for all watches of the
+// stream. Nothing is recorded while a network fault blocks all data to the client.
 func (w *watchStream) recordResponse(r *pb.WatchResponse) {
 	if w.member.Board.Stops(w.member.path(point.ClientWrite)) || w.member.Board.Stops(w.member.path(point.ClientWrite.Of(w.manager))) {
 		return
@@ -276,7 +278,7 @@ func (w *watchStream) recordResponse(r *pb.WatchResponse) {
 	defer w.mu.Unlock()
 	if watch, ok := w.open[r.GetWatchId()]; ok {
 		watch.Sent()
-	} else if r.GetWatchId() == -1 { // a response to a progress request applies to all watches of the stream
+	} else if r.GetWatchId() == allWatches {
 		for _, watch := range w.open {
 			watch.Sent()
 		}

@@ -36,6 +36,18 @@ var (
 	deadName = regexp.MustCompile(`^` + deadPrefix + `[0-9a-f]{16}$`)
 )
 
+// FastDirEnv is the variable in which a process passes the result of its [FastDir] to a child that gets a TMPDIR of its own.
+const FastDirEnv = "STORMWATCH_FAST_DIR"
+
+// FastDir returns the directory for the data of runs in virtual time. That is [MemoryDir] unless the user has set TMPDIR. "" stands for
+// the system's temporary directory.
+func FastDir() string {
+	if dir := os.Getenv(FastDirEnv); dir != "" || os.Getenv("TMPDIR") != "" {
+		return dir
+	}
+	return MemoryDir()
+}
+
 // MemoryDir returns /dev/shm, whose files are kept in memory, or "" if that directory is not writable.
 func MemoryDir() string {
 	const memory = "/dev/shm"

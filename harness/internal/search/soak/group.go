@@ -77,7 +77,7 @@ func (f failure) group(seed uint64, v Failure) Group {
 }
 
 // scheduleArgument matches the start of a run's command, up to and including the quoted schedule.
-var scheduleArgument = regexp.MustCompile(`^(.*? (?:try|replay) )'(?:'\\''|[^'])*'`)
+var scheduleArgument = regexp.MustCompile(`^(.*? (?:try|replay) )'(?:'\\''|''|'"\$\(printf '\\\d+'\)"'|[^'])*'`)
 
 // command returns the run's command with a shrunk file in place of its schedule, or "" if there is no such file. The path is not saved
 // with the run, because the directory may have moved since, as when it was downloaded from CI.
