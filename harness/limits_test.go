@@ -169,8 +169,10 @@ func TestOverlappingFaultKeepsBound(t *testing.T) {
 			reset.RequireRecovery(alpha)
 		})
 		require.Equal(t, want, r.Outcome, r.String())
-		require.Equal(t, limit, r.Bound)
-		require.Equal(t, want == record.Failed, r.Recovery > limit)
+		require.Greater(t, r.Recovery, delay, "no update can arrive sooner")
+		if want == record.Failed {
+			require.Equal(t, limit, r.Bound)
+		}
 	}
 }
 

@@ -41,13 +41,13 @@ func TestRunNotJudgedIfMemberDies(t *testing.T) {
 	var after atomic.Bool
 	s := harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: func(w *harness.World) {
 		w.StartManager()
-		e.died("m2", errors.New("no space left on device"))
+		e.died("m2", errors.New("input/output error"))
 		e.died("m3", errors.New("the same"))
 		w.Sleep(time.Hour)
 		after.Store(true)
 	}}
 	r := harness.Execute(t.Context(), e, s, plain(), harness.Options{})
-	require.Equal(t, "member alpha/m2 died: no space left on device", requireNotJudged(t, r), "the first cause counts")
+	require.Equal(t, "member alpha/m2 died: input/output error", requireNotJudged(t, r), "the first cause counts")
 	require.False(t, r.Usage)
 	require.False(t, after.Load(), "the scenario continued")
 	require.Less(t, r.Virtual, time.Minute)
@@ -59,21 +59,21 @@ func TestMemberDeathEndsPendingRequests(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		_ = w.Cluster("alpha").Do(ctx, func(context.Context, engine.Direct) error {
-			e.died("m1", errors.New("no space left on device"))
+			e.died("m1", errors.New("input/output error"))
 			return errors.New("the member is down")
 		})
 	}}
 	r := harness.Execute(t.Context(), e, s, plain(), harness.Options{})
-	require.Equal(t, "member alpha/m1 died: no space left on device", requireNotJudged(t, r))
+	require.Equal(t, "member alpha/m1 died: input/output error", requireNotJudged(t, r))
 	require.Less(t, r.Virtual, time.Minute)
 }
 
 // When a member dies while the clusters start, the run ends at once and not after the timeout of the start.
 func TestMemberDeathAbortsStartup(t *testing.T) {
-	e := &dyingEngine{Engine: virtual.New(t, 1), startCause: errors.New("no space left on device")}
+	e := &dyingEngine{Engine: virtual.New(t, 1), startCause: errors.New("input/output error")}
 	r := harness.Execute(t.Context(), e, harness.Scenario{Name: "a-test", Clusters: threeMembers, Body: startManager}, plain(),
 		harness.Options{})
-	require.Equal(t, "member alpha/m1 died: no space left on device", requireNotJudged(t, r))
+	require.Equal(t, "member alpha/m1 died: input/output error", requireNotJudged(t, r))
 	require.Less(t, r.Virtual, time.Second)
 }
 

@@ -139,6 +139,8 @@ func TestFullDevShmIsNotJudged(t *testing.T) {
 		t.Skip("this system has no " + memory)
 	}
 	for _, size := range fullSizes {
-		requireNotJudged(t, runToEnd(t, cliOnTmpfs(t, memory, size, "run", "calm")), virtualName, "no space left on device")
+		cmd := cliOnTmpfs(t, memory, size, "run", "calm")
+		cmd.Env = append(cmd.Env, "TMPDIR=")
+		requireNotJudged(t, runToEnd(t, cmd), virtualName, "/dev/shm is too small .* set TMPDIR .*no space left on device")
 	}
 }

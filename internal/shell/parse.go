@@ -2,12 +2,15 @@ package shell
 
 import (
 	"regexp"
+	"strconv"
 	"strings"
 )
 
 var (
 	// tokenPattern matches a comment, a word with its quotes, or an operator that ends a simple command.
 	tokenPattern = regexp.MustCompile(`#.*|(?:'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|\\(?s:.)|[<>]&|[^\s;&|()])+|[;&|()\n]`)
+	// printedByte matches what Quote inserts into a quotation for a byte that a terminal would act on.
+	printedByte = regexp.MustCompile(`'"\$\(printf '\\([0-3][0-7]{2})'\)"'`)
 	// quotedPart matches a part of a shell word that is in quotes or escaped, and quotedEscape an escape in double quotes.
 	quotedPart   = regexp.MustCompile(`'[^']*'|"(?:\\.|[^"\\])*"|\\.`)
 	quotedEscape = regexp.MustCompile("\\\\([$`\"\\\\])")
@@ -28,7 +31,7 @@ func SimpleCommands(line string) [][]string {
 
 // Unquote returns a shell word as the program receives it.
 func Unquote(word string) string {
-	return quotedPart.ReplaceAllStringFunc(word, func(part string) string {
+	return quotedPart.ReplaceAllStringFunc(withPrintedBytes(word), func(part string) string {
 		switch part[0] {
 		case '\\':
 			return part[1:]
@@ -39,8 +42,17 @@ func Unquote(word string) string {
 	})
 }
 
+// withPrintedBytes replaces each call of printf that Quote has inserted with its byte.
+func withPrintedBytes(text string) string {
+	return printedByte.ReplaceAllStringFunc(text, func(call string) string {
+		b, _ := strconv.ParseUint(printedByte.FindStringSubmatch(call)[1], 8, 8) // the pattern matches only octal bytes
+		return string([]byte{byte(b)})
+	})
+}
+
 // Split splits a line of words that were quoted by [Quote].
 func Split(line string) (words []string) {
+	line = withPrintedBytes(line)
 	var word strings.Builder
 	quoted, begun := false, false
 	for i := 0; i < len(line); i++ {

@@ -65,7 +65,10 @@ func WithResourceAdvice(err error, dir string) error {
 	case err == nil:
 		return nil
 	case strings.Contains(err.Error(), syscall.ENOSPC.Error()):
-		return fmt.Errorf("%s is too small for etcd's data, so set TMPDIR to a folder with more room: %w", filepath.Dir(dir), err)
+		path, _ := filepath.Abs(dir) // fails only without a working directory
+		// The process of a run may itself work in the directory of a run.
+		parent, _, _ := strings.Cut(path, string(filepath.Separator)+runPrefix)
+		return fmt.Errorf("%s is too small for etcd's data, so set TMPDIR to a folder with more room: %w", parent, err)
 	case strings.Contains(err.Error(), syscall.ENOMEM.Error()):
 		return fmt.Errorf("etcd maps gigabytes of address space for each member, so limit memory with ulimit -d or a cgroup, "+
 			"and not with ulimit -v: %w", err)
