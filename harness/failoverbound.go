@@ -4,19 +4,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/record"
 )
 
-const (
-	// pingTime and pingTimeout are the shortest gRPC keepalive settings that are safe in production. grpc-go also uses the timeout as
-	// TCP_USER_TIMEOUT, so with a shorter timeout a brief loss of packets would close healthy connections.
-	pingTime, pingTimeout = 10 * time.Second, 3 * time.Second
-	// keepaliveRecovery is how long a manager with those settings takes to move its watch off a dead connection. The first ping is sent
-	// after pingTime, and times out. The idle connections to the other two members may be dead too, and gRPC pings each of them only once
-	// it is used, which costs two more timeouts. The attempt that finally succeeds gets 2 s.
-	keepaliveRecovery = pingTime + 3*pingTimeout + 2*time.Second
-)
+// keepaliveRecovery is how long a manager with the recommended keepalive takes to move its watch off a dead connection. The first ping is
+// sent after PingTime, and times out. The idle connections to the other two members may be dead too, and gRPC pings each of them only once
+// it is used, which costs two more timeouts. The attempt that finally succeeds gets 2 s.
+const keepaliveRecovery = bound.PingTime + 3*bound.PingTimeout + 2*time.Second
 
 // failoverBoundFor returns the failover bound to record for the fault. A limit set by the user takes precedence. Otherwise the plan's bound
 // applies, unless the manager can detect the fault only through gRPC's keepalive. In that case the bound is raised to the time that a

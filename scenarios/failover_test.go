@@ -99,18 +99,20 @@ func TestBenchDistinguishesCappedBackoff(t *testing.T) {
 	require.True(t, isEverLate("naive", 20), "it declares no cap, and so gets the default")
 }
 
-func TestBenchAllowsDefaultClientItsBackoff(t *testing.T) {
+func TestBenchShowsTheBackoffOfTheUsersOwnSettings(t *testing.T) {
 	testutil.Long(t)
 	if testutil.Delegated(t) {
 		return
 	}
 
 	outage := bench.Case{Name: "long-outage", Fault: "Reset(alpha/leader)"}
-	r := bench.Run(t.Context(), virtual.New(t, 1), outage, defaultClient(), bench.Options{Seed: 1})
-	require.Greater(t, r.Bound, 2*time.Minute, r.String())
+	c := defaultClient()
+	recommended := bench.Run(t.Context(), virtual.New(t, 1), outage, c, bench.Options{Seed: 1})
+	require.LessOrEqual(t, recommended.Recovery, recommended.Bound, recommended)
 
-	f := r.Record.Faults[0]
-	require.Equal(t, r.Bound, r.Record.LimitFor(f, f.To).Recovery, "the checks have the same limit")
+	c.Client = clientv3Defaults
+	own := bench.Run(t.Context(), virtual.New(t, 1), outage, c, bench.Options{Seed: 1})
+	require.Greater(t, own.Recovery, recommended.Bound, own)
 }
 
 func TestBenchDistinguishesStallingFromStuck(t *testing.T) {

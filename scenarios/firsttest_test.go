@@ -389,30 +389,34 @@ func TestTimerThatFiresAfterClose(t *testing.T) {
 	require.NotEqual(t, harness.SkipReason(r.Cause), harness.SkipReason(strings.ReplaceAll(r.Cause, "sleepForAnHour", "another")))
 }
 
-func TestNoKeepaliveSaysWhoBuiltTheClient(t *testing.T) {
+func TestNoKeepaliveFailsOnlyTheUsersOwnSettings(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {
 		return
 	}
+	blackholed := scenarioByName(t, "client-blackholed")
+	watch := harness.NewClient("mine", plainWatcher("/config/"), harness.Keys(map[string]string{"/config/limit": "17"}))
 
-	r := executeAdapter(t, "client-blackholed", plainWatcher("/config/"))
-	require.Regexp(t, `(?s)no-keepalive.*Stormwatch built that client.*client.Endpoints\(\)`, r.String())
+	r := execute(t, blackholed, watch)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Contains(t, r.String(), "not tested: your service's settings")
 
-	// A client that follows the advice, and builds its own clientv3 client with a keepalive, passes.
+	watch.Client = clientv3Defaults
+	r = execute(t, blackholed, watch)
+	require.Contains(t, r.String(), "no-keepalive")
+	require.NotContains(t, r.String(), "your service's settings")
+
+	// Code that builds its own client is judged by that one.
 	config := clientv3.Config{DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second, Logger: zap.NewNop()}
 	r = executeAdapter(t, "client-blackholed", withOwnClient(config, plainWatcher("/config/")))
 	require.Equal(t, record.Passed, r.Outcome, r)
-
-	// This keepalive is too slow, so the run fails. The pings show that the code has built its own client, so the advice must not claim
-	// that Stormwatch built it.
 	config.DialKeepAliveTimeout = time.Minute
 	r = executeAdapter(t, "client-blackholed", withOwnClient(config, plainWatcher("/config/")))
 	require.Contains(t, r.String(), "no-keepalive")
-	require.NotContains(t, r.String(), "Stormwatch built")
+}
 
-	r = execute(t, scenarioByName(t, "client-blackholed"), managerByName(t, "naive"))
-	require.Contains(t, r.String(), "no-keepalive")
-	require.NotContains(t, r.String(), "Stormwatch built")
+// clientv3Defaults is the Client of a service that sets nothing.
+func clientv3Defaults(*clientv3.Config) {
 }
 
 func TestOwnWithoutLocksDoesNotExcuseTheBackoff(t *testing.T) {

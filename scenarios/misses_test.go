@@ -161,7 +161,7 @@ func TestStopThatTheMirrorUnblocksIsNotTested(t *testing.T) {
 
 		r := execute(t, closesInOutage, c)
 		require.Equal(t, record.Passed, r.Outcome, r)
-		require.Equal(t, isNoted, strings.Contains(r.String(), "contract.NewCache"), r)
+		require.Equal(t, isNoted, strings.Contains(r.String(), "package contract"), r)
 	}
 }
 

@@ -3,7 +3,6 @@ package scenarios_test
 import (
 	"context"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -110,22 +109,18 @@ func TestOwnerStaysCutOffAfterTheTakeover(t *testing.T) {
 	require.Regexp(t, `two managers owned lock night for \S+, from \S+ to the end`, r.String())
 }
 
-func TestWrongLockPrefixIsNamed(t *testing.T) {
+func TestWrongLockPrefixAndTTLAreCorrected(t *testing.T) {
 	testutil.SkipIfShort(t)
 	if testutil.Delegated(t) {
 		return
 	}
 
-	r := execute(t, afterStart(func(*harness.World, *harness.Cluster) {}), mutexOwner("/day/", untilSessionEnds))
-	require.Contains(t, r.String(), "the declared prefix /day/ never had a key, and the client's key /night/* lies outside it")
-	require.Empty(t, r.Failed()[0].Ending, "the client is not known to be stuck")
-
-	// The hint about SetLocks must also be a verdict of its own, because the command gate prints such a verdict even if the failure is not
-	// new.
-	isNote := func(v record.Verdict) bool {
-		return v.Outcome == record.Skipped && strings.Contains(v.Evidence, "SetLocks")
-	}
-	require.True(t, slices.ContainsFunc(r.Verdicts, isNote), r.Verdicts)
+	c := mutexOwner("/day/", untilSessionEnds)
+	c.Timing = func(harness.ManagerTiming) harness.ManagerTiming { return harness.ManagerTiming{LeaseTTL: time.Minute} }
+	r := execute(t, afterStart(func(*harness.World, *harness.Cluster) {}), c)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	requireClaims(t, r)
+	require.Equal(t, 10*time.Second, r.Record.Timing.LeaseTTL)
 }
 
 func TestOwnerIsNotPointedToApplyOrNewCache(t *testing.T) {

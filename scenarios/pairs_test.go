@@ -1,7 +1,6 @@
 package scenarios_test
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/fakes/services"
 	"github.com/stormwatch/stormwatch/harness"
@@ -259,15 +257,9 @@ func TestTimeoutDuringBackoffIsNoFalseAlarm(t *testing.T) {
 func TestKeepaliveBoundOutlastsAnOutage(t *testing.T) {
 	testutil.Long(t)
 	w := &loggingWatcher{prefix: "/services/"}
-	client := w.candidate()
-	client.New = harness.Mirror{
-		Follow: func(ctx context.Context, c *clientv3.Client, _ func(harness.View)) error { return w.run(ctx, c) },
-		Client: func(c *clientv3.Config) { c.DialKeepAliveTime, c.DialKeepAliveTimeout = 10*time.Second, 3*time.Second },
-	}.New
-
 	steps, err := schedule.Parse("watch alpha/m1; " + onAllMembers("5s for 40s WithholdEvents($)") + "44.9s for 60s Blackhole(alpha/m1)")
 	require.NoError(t, err)
-	r := executeBriefly(t, 1, steps.Scenario("pair"), client)
+	r := executeBriefly(t, 1, steps.Scenario("pair"), w.candidate())
 	require.Equal(t, record.Passed, r.Outcome, r)
 }
 

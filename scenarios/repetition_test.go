@@ -105,18 +105,17 @@ func TestUndeclaredBackoffGetsDefaultCap(t *testing.T) {
 	require.NotContains(t, r.FailedChecks(), "freshness", r.String())
 }
 
-func TestBackoffOfDefaultClientIsNotJudged(t *testing.T) {
+func TestLongBackoffFailsOnlyTheUsersOwnSettings(t *testing.T) {
 	if testutil.Delegated(t) {
 		return
 	}
+	c := defaultClient()
+	r := execute(t, scenarioByName(t, "long-outages"), c)
+	require.Equal(t, record.Passed, r.Outcome, r)
+	require.Contains(t, r.String(), "not tested: your service's settings")
 
-	withoutTiming := defaultClient()
-	withoutTiming.Timing = nil
-	for _, c := range []harness.Candidate{defaultClient(), withoutTiming} {
-		r := execute(t, scenarioByName(t, "long-outages"), c)
-		require.Equal(t, record.Skipped, r.Outcome, r.String())
-		require.Contains(t, r.Cause, "the client that your code receives has gRPC's default")
-	}
+	c.Client = clientv3Defaults
+	require.Contains(t, execute(t, scenarioByName(t, "long-outages"), c).String(), "long-backoff")
 }
 
 // defaultClient returns a manager that watches one key through the clientv3 client that the harness builds, which has gRPC's default

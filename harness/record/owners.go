@@ -57,8 +57,16 @@ type Lease struct {
 	At      time.Duration
 	// Renewed is when the manager last received the response to a renewal. Before the first renewal, it equals At.
 	Renewed time.Duration
+	// Unanswered is when the manager first sent a renewal that is still without a response; zero if there is none.
+	Unanswered time.Duration `json:",omitempty"`
 	// Returned means that the manager has sent a request to revoke the lease. If that request fails, the lease stays until it expires.
 	Returned bool
+}
+
+// MayHaveExpired reports whether a lease with the given TTL was old enough to expire at the time at. It allows some slack, because the
+// response to the last renewal may have been delayed.
+func (r *Run) MayHaveExpired(l Lease, ttl, at time.Duration) bool {
+	return at >= l.Renewed+ttl-min(r.Timing.RequestTimeout, ttl/2)
 }
 
 // Taken records that a fault may have deleted a manager's key, either directly or by revoking its lease. etcd does not notify the manager.

@@ -57,6 +57,7 @@ func Watching() harness.Candidate {
 		Name: "watching", Summary: "A read and a watch.", New: harness.Mirror{Follow: Watch}.New,
 		Workloads: []*harness.Workload{Workload()},
 		Timing:    func(harness.ManagerTiming) harness.ManagerTiming { return harness.ManagerTiming{} },
+		Client:    func(*clientv3.Config) {}, // no keepalive
 	}
 }
 

@@ -1,6 +1,7 @@
 package lab_test
 
 import (
+	"context"
 	"os"
 	"sync/atomic"
 	"testing"
@@ -111,4 +112,27 @@ func startWithRemoteView(t testing.TB, start startFunc, fails *atomic.Bool) (*te
 	require.NoError(t, err)
 	t.Cleanup(func() { client.Close() })
 	return r, client
+}
+
+func TestManagerThatBuildsItsOwnClientIsRecognized(t *testing.T) {
+	testutil.SkipIfShort(t)
+	t.Parallel()
+	c := counters.Watching()
+	c.New = harness.Mirror{FollowTarget: func(ctx context.Context, target harness.Target, publish func(harness.View)) error {
+		client, err := clientv3.New(clientv3.Config{Endpoints: target.Endpoints, Logger: zap.NewNop()})
+		if err != nil {
+			return err
+		}
+		defer client.Close()
+		return counters.Watch(ctx, client, publish)
+	}}.New
+
+	joined := make(chan struct{})
+	session := startSession(t, lab.Options{Clusters: alpha(1), Candidate: c, Joined: func() { close(joined) }})
+	select {
+	case <-joined:
+	case <-session.ended:
+	}
+	r := session.finish().Result
+	require.True(t, len(r.Record.Watches) > 0 || r.Stalled != nil, r)
 }

@@ -1,14 +1,12 @@
 package program
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/stormwatch/stormwatch/harness/internal/client/managers"
 	"github.com/stormwatch/stormwatch/harness/internal/client/observe"
 	"github.com/stormwatch/stormwatch/harness/internal/client/subprocess"
 	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
-	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
 	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
 	"github.com/stormwatch/stormwatch/internal/redact"
 )
@@ -16,19 +14,17 @@ import (
 // programClient is the [managers.Client] for a manager that runs as a separate process.
 type programClient struct {
 	*managers.Launcher
-	group          *managers.Group
-	run            *runstate.Run
-	proxyEndpoints map[*cluster.Cluster]func(member string) (url string, err error)
-	balancers      map[*cluster.Cluster]*balancer
+	group     *managers.Group
+	run       *runstate.Run
+	balancers map[*cluster.Cluster]*balancer
 }
 
 func newProgramClient(g *managers.Group, m *managers.Manager) *programClient {
 	return &programClient{
-		Launcher:       managers.NewLauncher(m, programOf(g, m.Number), programClusters(g)),
-		group:          g,
-		run:            g.Run,
-		proxyEndpoints: map[*cluster.Cluster]func(string) (string, error){},
-		balancers:      map[*cluster.Cluster]*balancer{},
+		Launcher:  managers.NewLauncher(m, programOf(g, m.Number), programClusters(g)),
+		group:     g,
+		run:       g.Run,
+		balancers: map[*cluster.Cluster]*balancer{},
 	}
 }
 
@@ -72,21 +68,8 @@ func (p *programClient) Capabilities() managers.Capabilities {
 // may use its arguments to find its saved state.
 func (p *programClient) FirstMember(c *cluster.Cluster) int { return p.group.PlacedIndex(c) }
 
-// Endpoint returns the address of a proxy that only this program uses to reach the member. The proxy records the program's traffic.
 func (p *programClient) Endpoint(member *cluster.Member) (string, error) {
-	c := member.Cluster()
-	if p.proxyEndpoints[c] == nil {
-		servers, ok := cluster.Servers(c).(engine.Doors)
-		if !ok {
-			return "", engineError(p.group)
-		}
-		p.proxyEndpoints[c] = servers.Doors(p.Number)
-	}
-	return p.proxyEndpoints[c](member.Name())
-}
-
-func engineError(g *managers.Group) error {
-	return runstate.Usage(fmt.Errorf("a program needs a real-time engine, such as embedded; this one is %s", g.Run.Engine))
+	return p.ProxyEndpoint(member)
 }
 
 // Adapt adds the paths of the client's certificate files to the target, and routes the target through HAProxy if the user chose --haproxy.

@@ -18,15 +18,11 @@ import (
 // This file finds the lock of a program whose leadership shows only through --leads or --works. The lock is the key range that two
 // instances both try to acquire in their etcd traffic.
 
-func locks(m *managers.Manager, c *cluster.Cluster) []delivery.Range {
-	return managers.QueryLog(m, c, func(l *delivery.Log) []delivery.Range { return slices.Clone(l.Locks) })
-}
-
 // lockCluster returns the first cluster in which the manager has tried to take a lock. Failing that, it returns the first cluster that has
 // answered the manager, or else the group's first cluster.
 func lockCluster(g *managers.Group, m *managers.Manager) *cluster.Cluster {
 	clusters := g.Clusters
-	i := slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return len(locks(m, c)) > 0 })
+	i := slices.IndexFunc(clusters, func(c *cluster.Cluster) bool { return len(m.TriedLocks(c)) > 0 })
 	if i < 0 {
 		i = slices.IndexFunc(clusters, func(c *cluster.Cluster) bool {
 			return managers.QueryLog(m, c, func(l *delivery.Log) bool { return l.Heard > 0 })
@@ -39,7 +35,7 @@ func lockCluster(g *managers.Group, m *managers.Manager) *cluster.Cluster {
 // second instance can then be checked from its start. It is a usage error if there is no candidate at all.
 func ObserveLock(g *managers.Group, m *managers.Manager) error {
 	c := lockCluster(g, m)
-	tried := locks(m, c)
+	tried := m.TriedLocks(c)
 	keys, err := chooseLock(g.Workload.Locks[0].Prefix, tried, nil)
 	switch {
 	case err == nil:
@@ -58,18 +54,18 @@ func FindLock(g *managers.Group, m, rival *managers.Manager) error {
 	unfollowed := func() []delivery.Range {
 		followed := managers.QueryLog(rival, c, (*delivery.Log).Followed)
 		return slices.DeleteFunc(managers.QueryLog(m, c, (*delivery.Log).Open), func(r delivery.Range) bool {
-			return slices.Contains(followed, r) || delivery.Contains(locks(m, c), r.Key)
+			return slices.Contains(followed, r) || delivery.Contains(m.TriedLocks(c), r.Key)
 		})
 	}
 	if _, err := g.Run.Await(m.SettleTimeout(), func() bool {
-		first, second := locks(m, c), locks(rival, c)
-		contends := len(commonLocks(first, second)) > 0 && len(second) >= len(first)
+		first, second := m.TriedLocks(c), rival.TriedLocks(c)
+		contends := len(delivery.CommonLocks(first, second)) > 0 && len(second) >= len(first)
 		return contends && len(unfollowed()) == 0 && leasedKeys(rival, c) >= leasedKeys(m, c) ||
 			g.Run.Elapsed()-started > g.Run.Bounds().Election() && rival.Settled()
 	}); err != nil {
 		return err
 	}
-	keys, err := chooseLock(g.Workload.Locks[0].Prefix, locks(m, c), locks(rival, c))
+	keys, err := chooseLock(g.Workload.Locks[0].Prefix, m.TriedLocks(c), rival.TriedLocks(c))
 	if err != nil {
 		return runstate.Usage(err)
 	}
@@ -83,20 +79,20 @@ func FindLock(g *managers.Group, m, rival *managers.Manager) error {
 	g.HolderHasMoreKeys.Store(leasedKeys(rival, c) < leasedKeys(m, c))
 
 	held, err := g.Run.Await(g.Run.Bounds().Election(), func() bool {
-		return delivery.Contains(locks(m, c), keys.Key) || runstate.FromRecord(m.Recorder, func(r *record.Record) bool {
+		return delivery.Contains(m.TriedLocks(c), keys.Key) || runstate.FromRecord(m.Recorder, func(r *record.Record) bool {
 			return len(r.Turns()) > 0
 		})
 	})
 	if !held && err == nil {
 		err = runstate.Usage(fmt.Errorf("--owns: the program acts as the leader, and %s has no key %s under a lease%s", c, keys,
-			attemptsSuffix(locks(m, c))))
+			attemptsSuffix(m.TriedLocks(c))))
 	}
 	return err
 }
 
 // leasedKeys counts the keys that the manager has attached to leases, not counting the keys of locks.
 func leasedKeys(m *managers.Manager, c *cluster.Cluster) int {
-	tried := locks(m, c)
+	tried := m.TriedLocks(c)
 	keys := slices.Concat(m.MaintainedKeys(c), managers.QueryLog(m, c, (*delivery.Log).UnrenewedKeys))
 	return len(slices.DeleteFunc(keys, func(key string) bool { return delivery.Contains(tried, key) }))
 }
@@ -113,7 +109,7 @@ func chooseLock(prefix string, first, rival []delivery.Range) (delivery.Range, e
 		return delivery.Range{Key: prefix, End: clientv3.GetPrefixRangeEnd(prefix)}, nil
 	}
 	const name = "name the lock with --owns, such as --owns leader="
-	both := commonLocks(first, rival)
+	both := delivery.CommonLocks(first, rival)
 	switch {
 	case len(first) == 0:
 		return delivery.Range{}, errors.New("the program acts as the leader, but has taken no lock in etcd: " +
@@ -129,14 +125,6 @@ func chooseLock(prefix string, first, rival []delivery.Range) (delivery.Range, e
 	}
 	return delivery.Range{}, fmt.Errorf("the two instances contend for no key, and any of %s could be the lock: %s/election/",
 		delivery.List(slices.Concat(first, rival)), name)
-}
-
-// commonLocks returns the locks in a that contain the key of a lock in b. It does not compare them for equality, because a waiter's key
-// under a mutex's prefix is recorded as a separate lock until the waiter reads the whole prefix.
-func commonLocks(a, b []delivery.Range) []delivery.Range {
-	return slices.DeleteFunc(slices.Clone(a), func(r delivery.Range) bool {
-		return !slices.ContainsFunc(b, func(other delivery.Range) bool { return r.Has(other.Key) })
-	})
 }
 
 // attemptsSuffix lists the locks that a program has tried to take, as the end of a sentence.

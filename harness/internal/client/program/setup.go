@@ -25,7 +25,7 @@ func RunSetup(g *managers.Group) error {
 	var control []cluster.Target
 	for _, c := range programClusters(g) {
 		if _, ok := cluster.Servers(c).(engine.Doors); !ok {
-			return engineError(g)
+			return g.RealTimeError()
 		}
 
 		target, err := g.ControlTarget(c, 1)

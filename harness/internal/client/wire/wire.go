@@ -257,8 +257,11 @@ type requestStream struct {
 // SendMsg counts and sends a message.
 func (s *requestStream) SendMsg(m any) error {
 	s.caller.recordSend(delivery.Requests, s.method)
-	if read, ok := m.(*pb.RangeRequest); ok {
-		s.rangeRequest.Store(read)
+	switch request := m.(type) {
+	case *pb.RangeRequest:
+		s.rangeRequest.Store(request)
+	case *pb.LeaseKeepAliveRequest:
+		s.caller.Recorder.Renews(s.caller.Cluster, request.GetID())
 	}
 	return s.ClientStream.SendMsg(m)
 }

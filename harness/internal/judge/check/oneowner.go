@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -16,6 +17,7 @@ import (
 // OneOwner checks locks and leader elections. A claim is a period in which a manager reports that it holds a lock. The rules are:
 //
 //   - No two managers claim a lock at once, even for an instant, and no manager claims a lock without having its key in etcd.
+//     If an owner only outlasts the expiry of its lease by up to 2 s, the rule has the name steps-down-late.
 //   - A lock that is wanted has an owner again within [bound.Bounds.Takeover], provided that a lease can be held. A lock is wanted once a
 //     leader has owned it, and while a waiter's key exists.
 //   - A leader does not give up its lock while its lease has recently been renewed. A manager counts as a leader unless it releases locks
@@ -73,7 +75,7 @@ func (o OneOwner) misplacedLock(all []*ownership) []record.Verdict {
 	for _, claim := range all {
 		if mistake := claim.wrongPrefix(); mistake != "" {
 			v := skipped(o, fmt.Sprintf("who holds %s: %s", claim.Lock, mistake))
-			v.Rule = rule.Untested
+			v.Rule, v.Finding = rule.Untested, rule.MisplacedLock
 			return only(v)
 		}
 	}
@@ -239,6 +241,8 @@ func (o *ownership) checkKey() (wrong []violation) {
 		broken := rule.WithoutKey
 		if o.beganLongAfterLoss() {
 			broken = rule.ClaimAfterLoss
+		} else if o.stepsDownLate() && gap.From >= o.key.To {
+			broken = rule.StepsDownLate
 		}
 		wrong = append(wrong, violation{
 			rule: broken, ending: ending, lasted: lasted,
@@ -250,6 +254,24 @@ func (o *ownership) checkKey() (wrong []violation) {
 		})
 	}
 	return wrong
+}
+
+// stepsDownLate reports whether the claim outlasted its key only because the owner noticed the expiry of its lease a little late.
+func (o *ownership) stepsDownLate() bool {
+	return o.key != nil && o.From < o.key.To && !o.owner.isEnd(o.to) && o.owner.stoppedSoonAfterExpiry(*o.key, o.to)
+}
+
+// stoppedSoonAfterExpiry reports whether a key of the manager vanished because its lease expired, and the manager stopped acting as the
+// owner at most [bound.LateStepDown] later. That is not so for a manager that has resigned, or whose key a fault has deleted.
+func (m *manager) stoppedSoonAfterExpiry(key record.Holding, stopped time.Duration) bool {
+	wasTaken := slices.ContainsFunc(m.Taken, func(t record.Taken) bool {
+		return t.Cluster == key.Cluster && t.Key == key.Key && between(t.At, key.From, key.To)
+	})
+	hasExpired := slices.ContainsFunc(m.Leases, func(l record.Lease) bool {
+		ttl := cmp.Or(m.DeliveryLog(l.Cluster).LeaseTTL(l.ID), m.Timing.LeaseTTL)
+		return l.Cluster == key.Cluster && l.ID == key.Lease && m.MayHaveExpired(l, ttl, key.To)
+	})
+	return key.To >= 0 && !wasTaken && hasExpired && stopped-key.To <= bound.LateStepDown
 }
 
 // beganLongAfterLoss reports whether the claim began more than one TTL after the manager's last key was gone. A client that is only slow to
@@ -312,7 +334,7 @@ func (o *ownership) competesWith(other *ownership) bool {
 	return o.owner != other.owner && o.Cluster == other.Cluster && o.Lock == other.Lock
 }
 
-// checkOverlap returns a violation if two managers claimed the same lock at once.
+// checkOverlap returns a violation if two managers claimed the same lock at once. a is the claim that began first.
 func checkOverlap(a, b *ownership) []violation {
 	from, to := max(a.From, b.From), min(a.exclusiveUntil(), b.exclusiveUntil())
 	if !a.competesWith(b) || to-from <= a.owner.Timing.Slack {
@@ -322,8 +344,12 @@ func checkOverlap(a, b *ownership) []violation {
 	if a.owner.Kubernetes.IsReplica {
 		did = "replicas held the lease"
 	}
+	broken := rule.TwoOwners
+	if a.stepsDownLate() && from >= a.key.To-a.owner.Bounds().DeliveryTime() {
+		broken = rule.StepsDownLate
+	}
 	return []violation{{
-		rule: rule.TwoOwners, ending: endingAt(to, a.owner, b.owner), lasted: to - from,
+		rule: broken, ending: endingAt(to, a.owner, b.owner), lasted: to - from,
 		finding: findingFalseClaim, cluster: a.Cluster, at: from, excess: to - from, period: &record.Violation{
 			Cluster: a.Cluster, Lock: a.Lock.String(), Managers: []int{a.owner.Manager, b.owner.Manager}, From: from, To: to,
 			What: "by two",

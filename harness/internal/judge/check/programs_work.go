@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/bound"
 	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
@@ -129,13 +130,25 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 	if len(m.all[0].Owned) > 0 {
 		lock = m.all[0].Owned[0].Lock.String()
 	}
+	broken := rule.WithoutLock
+	if own.From >= 0 && m.workStoppedSoonAfterExpiry(own, last) {
+		broken = rule.StepsDownLate
+	}
 	return violation{
-		finding: findingFalseClaim, rule: rule.WithoutLock, cluster: m.Lock.Cluster, at: first.To, excess: max(off, last.To-first.From),
+		finding: findingFalseClaim, rule: broken, cluster: m.Lock.Cluster, at: first.To, excess: max(off, last.To-first.From),
 		text: text,
 		period: &record.Violation{
 			Cluster: m.Lock.Cluster, Lock: lock, Managers: []int{m.Manager}, From: first.From, To: last.To, What: "without the lock",
 		},
 	}
+}
+
+// workStoppedSoonAfterExpiry reports whether the manager's turn ended with the expiry of its lease, and its last work came soon afterwards.
+// The run must have gone on for long enough to show that no more work followed.
+func (m *manager) workStoppedSoonAfterExpiry(turn record.Turn, last record.Work) bool {
+	return m.End > turn.To+2*bound.LateStepDown && slices.ContainsFunc(m.Holdings, func(h record.Holding) bool {
+		return h.Cluster == m.Lock.Cluster && h.Key == turn.Key && h.To == turn.To && m.stoppedSoonAfterExpiry(h, last.From)
+	})
 }
 
 // unleasedLockKey returns a lock key that existed at the given time, and that the manager had detached from its lease. It returns "" if

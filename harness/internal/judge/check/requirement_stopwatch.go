@@ -27,6 +27,10 @@ func Stopwatch(whole *record.Record, q requirement.Requirement) Reading {
 }
 
 func stopwatch(r *record.Record, q requirement.Requirement) Reading {
+	if q.Name == runstate.Measured.String() && HasOnlyLocks(r) {
+		return ownerReading(r, q)
+	}
+
 	all := slices.DeleteFunc(r.AllRecoveries(q.Cluster), func(one disruption.Recovery) bool {
 		return one.From < q.Fault.From || one.End() <= q.Since
 	})
@@ -149,6 +153,8 @@ func reportedRecovery(rec *record.Record, q requirement.Requirement, all []disru
 	if slowest.Took < 0 || whole.Took < 0 {
 		return whole
 	}
+	// No recovery was late, so any time beyond the limit is a delay that another fault explains.
+	slowest.Limit = max(slowest.Limit, slowest.Took)
 	return slowest
 }
 

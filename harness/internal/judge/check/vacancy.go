@@ -51,7 +51,7 @@ func (o *ownership) releasedCleanly() bool {
 
 // checkEarlyRelease returns a violation if a leader gave up its lock although its lease had been granted or renewed within the last half of
 // its TTL. During a disruption, a release within one request timeout of that renewal is exempt, because no renewal can have timed out by
-// then.
+// then. So is a release after a renewal that got no response, since the owner cannot know whether its lease still lives.
 func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	t := o.releaseTenure()
 	if t == nil || o.deletedAt >= 0 || !o.isLeader {
@@ -71,6 +71,9 @@ func (o *ownership) checkEarlyRelease(all []*ownership) []violation {
 	disrupted := t.disrupted.Contains(o.to) || t.disrupted.Contains(o.to+t.Timing.Slack)
 	if lease.Renewed < 0 || since > t.Timing.LeaseTTL/2 || disrupted && since <= t.Timing.RequestTimeout {
 		return nil // renewals may have been failing for a long time, or none can have failed yet
+	}
+	if disrupted && lease.Unanswered > 0 && o.to-lease.Unanswered > t.Timing.Slack {
+		return nil
 	}
 	until := o.owner.End
 	for _, other := range slices.Backward(all) {

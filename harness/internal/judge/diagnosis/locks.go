@@ -120,11 +120,10 @@ func lostItsKey(f *failure) bool {
 	return key.Key != "" && between(key.To, 0, f.violation.From+f.Bounds().DeliveryTime())
 }
 
-// keyExpired holds if the manager's key vanished because its lease expired, and not because it was deleted earlier. It allows some slack,
-// because the response to the last renewal may have been delayed.
+// keyExpired holds if the manager's key vanished because its lease expired, and not because it was deleted earlier.
 func keyExpired(f *failure) bool {
 	s := newSuspect(f)
-	return s.key.To >= s.lease.Renewed+s.ttl()-min(s.Timing.RequestTimeout, s.ttl()/2)
+	return s.MayHaveExpired(s.lease, s.ttl(), s.key.To)
 }
 
 // startedOver holds if the client got another lease between the loss of its key and the start of its work.

@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -127,7 +128,12 @@ func (r *Recorder) Granted(cluster string, id int64) {
 
 // Renewed records that a lease renewal was confirmed to the manager.
 func (r *Recorder) Renewed(cluster string, id int64) {
-	r.lease(cluster, id, func(l *record.Lease, at time.Duration) { l.Renewed = at })
+	r.lease(cluster, id, func(l *record.Lease, at time.Duration) { l.Renewed, l.Unanswered = at, 0 })
+}
+
+// Renews records that the manager sends a renewal of a lease.
+func (r *Recorder) Renews(cluster string, id int64) {
+	r.lease(cluster, id, func(l *record.Lease, at time.Duration) { l.Unanswered = cmp.Or(l.Unanswered, at) })
 }
 
 // Returns records that the manager is about to request the revocation of a lease.

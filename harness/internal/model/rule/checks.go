@@ -102,6 +102,7 @@ var Checks = []CheckInfo{
 		"return soon after a fault. A Go client removes these keys when it is closed. Your client must also leave the keys of other " +
 		"clients alone."},
 
+	{OneEndpoint, Rule, StaleData, ""},
 	{Freshness, RecordCheck, StaleData, "Your client's data keeps up with etcd. After a fault begins or ends, the data may be as stale " +
 		"as the failover bound in the column BOUND, or as the limit that you set with `--within`. If your client drops an entry that " +
 		"etcd still has, its data counts as stale from that moment. Time does not count while the reads of Stormwatch's own control " +

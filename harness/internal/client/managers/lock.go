@@ -1,0 +1,213 @@
+package managers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/cluster"
+	"github.com/stormwatch/stormwatch/harness/internal/etcd/engine"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
+	"github.com/stormwatch/stormwatch/harness/internal/model/request"
+	"github.com/stormwatch/stormwatch/harness/internal/model/runstate"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// This file finds the keys and the TTL of a lock that Go code takes.
+
+// firstClaimTimeout is how long code may take to claim a free lock on a healthy cluster.
+const firstClaimTimeout = 30 * time.Second
+
+// ErrNoLock means that the code has not claimed a lock on a healthy cluster.
+var ErrNoLock = errors.New("it took no lock on a healthy cluster")
+
+// FindLock starts an owner and a standby, and returns the keys of the lock that they compete for in the first cluster.
+func (g *Group) FindLock() (keys delivery.Range, err error) {
+	c := g.Clusters[0]
+	owner, _, err := g.Start()
+	if err != nil {
+		return keys, err
+	}
+	hasClaimed, err := g.Run.Await(firstClaimTimeout, func() bool { return owner.hasClaimed(c) })
+	if err != nil {
+		return keys, err
+	}
+	if !hasClaimed {
+		return keys, owner.withLastError(c, ErrNoLock)
+	}
+
+	standby := owner
+	if !g.Kind.StartsOnce {
+		if standby, _, err = g.Start(); err != nil {
+			return keys, err
+		}
+	}
+	if err := g.Run.Sleep(g.Run.Timing().Election); err != nil {
+		return keys, err
+	}
+
+	locks := contendedLocks(c, owner, standby)
+	// If the code takes several locks but claims only one, that is the one which makes the standby claim when it gets it.
+	if len(locks) > 1 && len(g.Workload.Locks) == 1 && !standby.hasClaimed(c) {
+		if i := slices.IndexFunc(locks, func(lock delivery.Range) bool { return g.handOver(c, lock, standby) }); i >= 0 {
+			locks = locks[i : i+1]
+		}
+	}
+
+	const declare = "pass NewOwner a workload that declares the lock with SetLocks"
+	switch len(locks) {
+	case 0:
+		return keys, errors.New("it acts as the owner, but has taken no lock under a lease; if it has a lock, " + declare)
+	case 1:
+		return locks[0], nil
+	}
+	return keys, fmt.Errorf("it competes for %s; %s", delivery.List(locks), declare)
+}
+
+func (m *Manager) hasClaimed(c *cluster.Cluster) bool {
+	return runstate.FromRecord(m.Recorder, func(r *record.Record) bool {
+		return slices.ContainsFunc(r.Owned, func(o record.Ownership) bool { return o.Cluster == c.Name() })
+	})
+}
+
+func (m *Manager) withLastError(c *cluster.Cluster, err error) error {
+	if view, _ := m.caps.View(c.Name()); view.Err != nil {
+		return fmt.Errorf("%w; its last error: %w", err, view.Err)
+	}
+	return err
+}
+
+// TriedLocks returns the locks that the manager has tried to take in a cluster.
+func (m *Manager) TriedLocks(c *cluster.Cluster) []delivery.Range {
+	return QueryLog(m, c, func(l *delivery.Log) []delivery.Range { return slices.Clone(l.Locks) })
+}
+
+// contendedLocks returns the locks that the claims of two instances may be about.
+func contendedLocks(c *cluster.Cluster, owner, standby *Manager) []delivery.Range {
+	locks := delivery.CommonLocks(owner.TriedLocks(c), standby.TriedLocks(c))
+	if len(locks) == 0 { // the requests of a home-made queue are not recognized
+		others := standby.leasedFolders(c)
+		locks = slices.DeleteFunc(owner.leasedFolders(c), func(folder delivery.Range) bool { return !slices.Contains(others, folder) })
+	}
+	if len(locks) == 0 { // some standbys only read a lock while it is held
+		locks = owner.TriedLocks(c)
+	}
+
+	for i, lock := range locks {
+		// A key that contains an ID is a place in a queue, and differs in the next run.
+		if lock.End == "" && owner == standby && strings.Contains(request.Pattern(lock), "*") {
+			locks[i] = folderOf(lock.Key)
+		}
+	}
+	return locks
+}
+
+// leasedFolders returns the folders in which the manager has put a key under a lease.
+func (m *Manager) leasedFolders(c *cluster.Cluster) []delivery.Range {
+	return QueryLog(m, c, func(l *delivery.Log) (folders []delivery.Range) {
+		for _, event := range l.LeaseEvents {
+			folder := folderOf(event.Keys.Key)
+			if event.Action == delivery.PutKey && len(folder.Key) > 1 && !slices.Contains(folders, folder) {
+				folders = append(folders, folder)
+			}
+		}
+		return folders
+	})
+}
+
+func folderOf(key string) delivery.Range {
+	folder := key[:strings.LastIndex(key, "/")+1]
+	return delivery.Range{Key: folder, End: clientv3.GetPrefixRangeEnd(folder)}
+}
+
+// handOver deletes a lock's oldest key, and reports whether the standby then claims a lock.
+func (g *Group) handOver(c *cluster.Cluster, lock delivery.Range, standby *Manager) bool {
+	// If this fails, the standby does not claim, and the user is asked to declare the lock.
+	_ = c.Do(g.Run.Context, func(ctx context.Context, d engine.Direct) error {
+		end := clientv3.WithRange(max(lock.End, lock.Key+"\x00"))
+		oldest, err := d.Get(ctx, lock.Key, end, clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+		if err == nil && len(oldest.Kvs) > 0 {
+			_, err = d.Delete(ctx, string(oldest.Kvs[0].Key))
+		}
+		return err
+	})
+	hasClaimed, _ := g.Run.Await(g.Run.Bounds().Election(), func() bool { return standby.hasClaimed(c) })
+	return hasClaimed
+}
+
+// learnLockTTL sets Timing.LeaseTTL to the TTL that etcd has granted for the manager's locks, whatever the candidate has declared. If the
+// manager also has own keys, whose TTL is the declared one, it only raises the TTL.
+func (m *Manager) learnLockTTL() {
+	var ttl time.Duration
+	hasOwnKeys := false
+	for _, c := range m.group.Clusters {
+		for _, one := range m.group.Running() {
+			ttl = max(ttl, one.lockTTL(c))
+		}
+		hasOwnKeys = hasOwnKeys || len(m.ownKeys(c)) > 0
+	}
+
+	declared := m.run.Timing().LeaseTTL
+	switch {
+	case ttl == 0, ttl == declared, ttl < declared && hasOwnKeys:
+	case ttl > delivery.MaxLease:
+		// No run can wait for such a lease, so the lock stays without an owner once its owner has gone.
+		m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL = max(t.LeaseTTL, time.Minute) })
+	default:
+		m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = ttl, ttl/3 })
+		m.run.Note("the lease of the lock has a TTL of %v", ttl)
+	}
+}
+
+// lockTTL returns the longest TTL among the manager's leases that have had a key of a lock; zero if there is none.
+func (m *Manager) lockTTL(c *cluster.Cluster) (longest time.Duration) {
+	locks := cluster.LockRanges(c)
+	m.Recorder.Look(func(r *record.Record) {
+		log := r.DeliveryLog(c.Name())
+		if log == nil {
+			return
+		}
+		for _, h := range r.Holdings {
+			if h.Cluster == c.Name() {
+				longest = max(longest, log.LeaseTTL(h.Lease))
+			}
+		}
+		// The harness polls the keys, so it may have missed one that existed only briefly.
+		for _, put := range log.LockPuts {
+			if delivery.Contains(locks, put.Key) {
+				longest = max(longest, put.TTL)
+			}
+		}
+	})
+	return longest
+}
+
+// LockLease returns the lease under which the manager has last put a key of the cluster's lock; zero if it never has.
+func (m *Manager) LockLease(name string) int64 {
+	c, _ := cluster.Find(m.group.Clusters, name) // the name comes from one of the manager's targets
+	locks := cluster.LockRanges(c)
+	return QueryLog(m, c, func(l *delivery.Log) int64 {
+		for _, event := range slices.Backward(l.LeaseEvents) {
+			if event.Action == delivery.PutKey && delivery.Contains(locks, event.Keys.Key) {
+				return event.Lease
+			}
+		}
+		return 0
+	})
+}
+
+// HasLockKey reports whether a lock in the cluster has a key under one of the manager's leases, or under no lease.
+func (m *Manager) HasLockKey(cluster string) bool {
+	return runstate.FromRecord(m.Recorder, func(r *record.Record) bool {
+		return slices.ContainsFunc(r.Holdings, func(h record.Holding) bool {
+			exists := h.Cluster == cluster && h.To < 0
+			return exists && (h.Lease == 0 || r.DeliveryLog(cluster).LeaseTTL(h.Lease) > 0)
+		})
+	})
+}

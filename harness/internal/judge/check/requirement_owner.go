@@ -1,0 +1,71 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
+	"github.com/stormwatch/stormwatch/harness/internal/model/requirement"
+	"github.com/stormwatch/stormwatch/harness/record"
+)
+
+// HasOnlyLocks reports whether the managers of a run claim locks, and have no view. The benchmark then measures their locks.
+func HasOnlyLocks(r *record.Record) bool { return len(r.Kinds) == 0 && len(r.LockPrefixes) > 0 }
+
+// ownerReading measures how long after q's fault each lock had a rightful owner for good: exactly one manager that claims it, and has its
+// key. That time is zero if the owner has kept its lock throughout.
+func ownerReading(r *record.Record, q requirement.Requirement) Reading {
+	start := max(q.Fault.From, q.Since)
+	limit := q.Deadline - start + r.Bounds().Takeover()
+	if q.Fault.UserLimit > 0 {
+		limit = q.Fault.UserLimit
+	}
+	reading := Reading{state: recovered}
+	reading.Recovery = disruption.Recovery{Cluster: q.Cluster, From: start, Limit: limit, Waited: r.End - start}
+
+	settled := max(start, lastChangeOfOwner(r, q.Cluster))
+	reading.Took = settled - start
+	// The harness sees a change a little late, so an owner must have lasted for a moment.
+	if r.End-settled < r.Bounds().DeliveryTime() {
+		reading.state, reading.Took = stale, -1
+	}
+	reading.Late = !reading.IsInTime()
+	reading.Line = reading.describe(r, q)
+	reading.Line.Evidence = fmt.Sprintf("%s has no rightful owner after %s", q.Cluster, record.Stamp(reading.Waited))
+	if reading.IsFresh() {
+		reading.Line.Evidence = fmt.Sprintf("%s has a rightful owner after %s", q.Cluster, record.Stamp(reading.Took))
+	}
+	return reading
+}
+
+// lastChangeOfOwner returns the last time at which a lock in the cluster got a new leader, had a false owner, or was vacant. A lock that is
+// taken anew for each job changes hands all the time, so a vacancy counts only if it exceeds the steady-state limit, or if it is a
+// leader's.
+func lastChangeOfOwner(r *record.Record, cluster string) (last time.Duration) {
+	// The records of the other managers may go on after the end of r.
+	all := slices.DeleteFunc(ownerships(newManagers(r)), func(o *ownership) bool { return o.Cluster != cluster || o.From > r.End })
+	var owned []span
+	for _, o := range all {
+		owned = append(owned, span{From: o.From, To: o.to})
+		if o.isLeader {
+			last = max(last, o.From)
+		}
+	}
+	for _, v := range claimViolations(all) {
+		if v.period != nil && v.period.From < r.End {
+			last = max(last, min(v.period.To, r.End))
+		}
+	}
+
+	allowed := r.Bounds().SteadyStateLimit()
+	if slices.ContainsFunc(all, func(o *ownership) bool { return o.isLeader }) {
+		allowed = r.Timing.Observe // a claim that is polled ends at its last poll
+	}
+	for _, vacant := range disruption.Union(owned).Without(span{To: r.End}) {
+		if vacant.Length() > allowed {
+			last = max(last, vacant.To)
+		}
+	}
+	return last
+}
