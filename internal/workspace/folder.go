@@ -36,8 +36,17 @@ type Folder struct {
 // IsFromInit reports whether Init has created the folder.
 func (f Folder) IsFromInit() bool { return f.fileContains("go.mod", createdMark) }
 
-// IsSkeleton reports whether the user has yet to write the function run in the folder's main.go.
-func (f Folder) IsSkeleton() bool { return f.fileContains("main.go", skeletonMark) }
+// IsSkeleton reports whether the user has yet to write the function that starts the code in the folder's main.go.
+func (f Folder) IsSkeleton() bool { return f.unwrittenFunction() != "" }
+
+// unwrittenFunction returns the name of that function, or "" if the user has written it.
+func (f Folder) unwrittenFunction() string {
+	content, _ := os.ReadFile(filepath.Join(f.Dir, "main.go")) // a missing file is no skeleton
+	if match := unwritten.FindSubmatch(content); match != nil {
+		return string(match[1])
+	}
+	return ""
+}
 
 func (f Folder) fileContains(name, text string) bool {
 	content, _ := os.ReadFile(filepath.Join(f.Dir, name)) // a missing file contains nothing
@@ -77,7 +86,7 @@ func CheckGate(ctx context.Context) error {
 	case !isFromInit:
 		return nil
 	case f.IsSkeleton():
-		return errors.New("write the function run in stormwatch/main.go first: it must start your etcd code")
+		return fmt.Errorf("write the function %s in stormwatch/main.go first: it must start your etcd code", f.unwrittenFunction())
 	case f.isIgnored(ctx, f.workPath()):
 		return errors.New("git ignores stormwatch/go.work, but the old build needs that of its own commit: add it with git add -f")
 	}
@@ -131,7 +140,7 @@ func (f Folder) renewedWork(ctx context.Context) (work []byte, changes []string,
 	}
 	content, err := os.ReadFile(f.workPath())
 	if errors.Is(err, os.ErrNotExist) {
-		content = []byte(skeletonFile("go.work"))
+		content = []byte(skeleton{}.file("go.work"))
 	} else if err != nil {
 		return nil, nil, err
 	}

@@ -2,28 +2,28 @@ package workspace
 
 import (
 	"context"
-	"embed"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
+	"github.com/stormwatch/stormwatch/internal/suggest"
 )
 
 const (
 	folderName = "stormwatch"
 	linkName   = ".clone"
 
-	// These texts identify the files that Init generates. Users have committed those files, so the texts must not change.
-	createdMark  = "// Created by stormwatch init"
-	skeletonMark = "\n\treturn errors.New(\"write the function run in stormwatch/main.go"
+	// createdMark identifies the go.mod that Init generates. Users have committed that file, so the text must not change.
+	createdMark = "// Created by stormwatch init"
 
-	nextSteps = `Created the folder stormwatch. Next:
+	nextSteps = `%s Next:
 
-  1. In stormwatch/main.go, write the function run, which starts your etcd code, and list its keys.
+  1. In stormwatch/main.go, %s.
   2. cd stormwatch
   3. go test    # finds problems; the first build takes minutes
      go build && ./stormwatch run --against HEAD pull-request    # fails only on problems that HEAD does not have
@@ -32,13 +32,15 @@ const (
 If your code does not compile with etcd's client 3.7, see stormwatch/.clone/` + editsPage + "\n"
 )
 
-//go:embed skeleton/*
-var skeleton embed.FS
-
 // Init creates the folder stormwatch beside the go.mod in dir, an absolute path. If Init has created that folder before, it updates only
 // the link to Stormwatch's source and go.work, and dir may also be the folder itself. clone is the path of Stormwatch's source. If it is
 // empty, Init uses the source that this program was built from.
-func Init(ctx context.Context, dir, clone string, out io.Writer) error {
+//
+// kind selects the adapter. If it is empty, Init guesses it. Otherwise Init also replaces the unedited adapter of an existing folder.
+func Init(ctx context.Context, dir, clone string, kind Kind, out io.Writer) error {
+	if kind != "" && !slices.Contains(Kinds(), string(kind)) {
+		return fmt.Errorf("--kind: %w", suggest.Unknown("kind", string(kind), Kinds()))
+	}
 	f := Folder{Dir: filepath.Join(dir, folderName)}
 	if (Folder{Dir: dir}).IsFromInit() {
 		f.Dir = dir
@@ -67,9 +69,8 @@ func Init(ctx context.Context, dir, clone string, out io.Writer) error {
 	}
 
 	report := "stormwatch/go.work is up to date\n"
-	if isNew {
-		report = nextSteps
-		err = f.writeSkeleton(service.Module.Path)
+	if isNew || kind != "" {
+		report, err = f.writeSkeleton(service.Module.Path, kind, isNew)
 	} else if len(changes) > 0 {
 		report = "changed stormwatch/go.work, which you should commit:\n  " + strings.Join(changes, "\n  ") + "\n"
 	}
@@ -104,18 +105,33 @@ func readService(dir string) (manifest, error) {
 	return m, err
 }
 
-func (f Folder) writeSkeleton(service string) error {
-	err := os.Mkdir(f.Dir, 0o755)
-	for _, name := range []string{"go.mod", "main.go", "main_test.go", ".gitignore"} {
-		content := strings.Replace(skeletonFile(name), "SERVICE", service, 1)
-		err = errors.Join(err, os.WriteFile(filepath.Join(f.Dir, name), []byte(content), 0o644))
+// writeSkeleton writes the files of a new folder, or the adapter of an existing one. It returns the text for the user.
+func (f Folder) writeSkeleton(service string, kind Kind, isNew bool) (report string, err error) {
+	found := surveyService(filepath.Dir(f.Dir))
+	s := skeleton{Service: service, Kind: kind, Config: found.config}
+	if kind == "" {
+		s.Kind, _ = found.kind()
+		report = found.evidence()
 	}
-	return err
-}
+	if found.lacksKeepalive {
+		report += found.config + " configures an etcd client without DialKeepAliveTime, so your service may never leave a dead " +
+			"connection. To test that, set c.Client in stormwatch/main.go.\n"
+	}
+	if report != "" {
+		report += "\n"
+	}
 
-func skeletonFile(name string) string {
-	content, _ := skeleton.ReadFile("skeleton/" + name + ".txt") // cannot fail, since the file is embedded
-	return string(content)
+	if !isNew {
+		if err := s.checkUnedited(f.Dir); err != nil {
+			return "", err
+		}
+		return report + fmt.Sprintf(nextSteps, "Replaced the adapter.", s.task()), s.write(f.Dir, adapterFiles...)
+	}
+	if err := os.Mkdir(f.Dir, 0o755); err != nil {
+		return "", err
+	}
+	err = errors.Join(s.write(f.Dir, "go.mod", ".gitignore"), s.write(f.Dir, adapterFiles...))
+	return report + fmt.Sprintf(nextSteps, "Created the folder stormwatch.", s.task()), err
 }
 
 // link points the folder's link at Stormwatch's source. It removes nothing but a link.

@@ -25,12 +25,14 @@ func enterShop(t *testing.T, files map[string]string) {
 	t.Setenv("GOPROXY", "off")
 }
 
-func runInit(t *testing.T) (string, error) {
+func runInit(t *testing.T) (string, error) { return initKind(t, "") }
+
+func initKind(t *testing.T, kind Kind) (string, error) {
 	dir, err := os.Getwd()
 	require.NoError(t, err)
 	top, _, _ := strings.Cut(dir, "/shop")
 	var out strings.Builder
-	err = Init(t.Context(), dir, filepath.Join(top, "clone"), &out)
+	err = Init(t.Context(), dir, filepath.Join(top, "clone"), kind, &out)
 	return out.String(), err
 }
 
@@ -67,9 +69,11 @@ func TestInitWritesAPortableWorkspace(t *testing.T) {
 
 func TestSkeletonPointsToExistingPages(t *testing.T) {
 	pageRE := regexp.MustCompile(`\.clone/(docs/\S+\.md)`)
-	for name, want := range map[string]string{"main.go": "docs/locks.md", "main_test.go": "docs/ci.md"} {
-		require.Contains(t, skeletonFile(name), linkName+"/"+want)
-		for _, match := range pageRE.FindAllStringSubmatch(skeletonFile(name), -1) {
+	for _, kind := range Kinds() {
+		s := skeleton{Kind: Kind(kind)}
+		matches := pageRE.FindAllStringSubmatch(s.file("main.go")+s.file("main_test.go"), -1)
+		require.NotEmpty(t, matches)
+		for _, match := range matches {
 			require.FileExists(t, filepath.Join("..", "..", match[1]))
 		}
 	}

@@ -27,7 +27,7 @@ func TestOldBuildOfInitsFolderHasTheOldService(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			top := t.TempDir()
 			shop := filepath.Join(top, "shop")
-			runInit := func() { require.NoError(t, Init(t.Context(), shop, "../sw", io.Discard)) }
+			runInit := func() { require.NoError(t, Init(t.Context(), shop, "../sw", "", io.Discard)) }
 			runShell(t, top, layout+fromLibrary+"depend .. v1.1.0; cd ..; mv own ..")
 			runInit()
 			runShell(t, shop, "git add . "+leftOut+`; git commit -qm base

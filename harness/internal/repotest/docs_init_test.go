@@ -70,7 +70,7 @@ func TestFolderOfInitRefusesAnOutdatedWorkspace(t *testing.T) {
 		"old/go.mod": "module example.com/lib\n",
 		"new/go.mod": "module example.com/lib\n",
 	})
-	require.NoError(t, workspace.Init(t.Context(), service, root, io.Discard))
+	require.NoError(t, workspace.Init(t.Context(), service, root, "", io.Discard))
 	folder := filepath.Join(service, "stormwatch")
 	run := func(script string) (output string, code int) { return execute(t, folder, nil, "sh", "-ec", script) }
 
@@ -93,5 +93,22 @@ func TestFolderOfInitRefusesAnOutdatedWorkspace(t *testing.T) {
 		output, code = run(command)
 		require.Contains(t, output, refusal)
 		require.Equal(t, want, code)
+	}
+}
+
+func TestSkeletonOfEachKindBuildsAndAsksToBeWritten(t *testing.T) {
+	testutil.Long(t)
+	service := t.TempDir()
+	writeFiles(t, service, map[string]string{"go.mod": "module example.com/shop\ngo 1.26\n"})
+	folder := filepath.Join(service, "stormwatch")
+	for _, kind := range workspace.Kinds() {
+		require.NoError(t, workspace.Init(t.Context(), service, root, workspace.Kind(kind), io.Discard))
+		require.True(t, workspace.Folder{Dir: folder}.IsSkeleton(), kind)
+
+		work, err := os.ReadFile(filepath.Join(folder, "go.work"))
+		require.NoError(t, err)
+		writeFiles(t, folder, map[string]string{"cached.work": strings.ReplaceAll(string(work), "./.clone", `"`+root+`"`)})
+		output, code := execute(t, folder, nil, "sh", "-ec", `test -z "$(gofmt -l *.go)"; GOWORK="$PWD/cached.work" go vet .`)
+		require.Zero(t, code, "%s: %s", kind, output)
 	}
 }

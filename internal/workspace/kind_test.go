@@ -1,0 +1,69 @@
+package workspace
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// calling returns a Go file that imports etcd's client, and whose fourth line is the given statement.
+func calling(statement string) string {
+	return "package p\nimport etcd \"go.etcd.io/etcd/client/v3\"\nfunc f() {\n" + statement + "\n}\n"
+}
+
+func TestInitGuessesTheKind(t *testing.T) {
+	for name, c := range map[string]struct {
+		files           map[string]string
+		adapter, output string
+	}{
+		"an election also watches": {
+			map[string]string{"shop/a/a.go": calling("c.Watch(ctx, k)"), "shop/a/b.go": calling("e.Campaign(ctx, me)")},
+			"contract.NewElection", "a/b.go:4 calls Campaign",
+		},
+		"a lock":         {map[string]string{"shop/a.go": calling("concurrency.NewMutex(s, k)")}, "contract.NewLock", "the kind lock"},
+		"a registration": {map[string]string{"shop/a.go": calling("etcd.WithLease(id)")}, "contract.NewRegistration", "calls WithLease"},
+		"several kinds": {
+			map[string]string{"shop/a/a.go": calling("c.Watch(ctx, k)"), "shop/b/b.go": calling("e.Campaign(ctx, me)")},
+			"harness.NewClient", "(?s)a/a.go:4 calls Watch.*b/b.go:4 calls Campaign.*several kinds",
+		},
+		"tests, other modules and other libraries do not count": {
+			map[string]string{
+				"shop/a_test.go": calling("e.Campaign(ctx, me)"), "shop/tools/a.go": calling("e.Campaign(ctx, me)"),
+				"shop/ads.go": "package p\nfunc f() { ads.Campaign() }\n",
+			},
+			"harness.NewClient", "No call shows",
+		},
+		"a config without a keepalive": {
+			map[string]string{"shop/a.go": calling("etcd.New(etcd.Config{})")},
+			"sets them in a.go:4", "a.go:4 .* without DialKeepAliveTime",
+		},
+		"a config with a keepalive": {
+			map[string]string{"shop/a.go": calling("etcd.New(etcd.Config{DialKeepAliveTime: d})")},
+			"sets them in a.go:4", "--kind \\S+\n\nCreated",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.files["shop/go.mod"] = shopGoMod
+			enterShop(t, c.files)
+			require.Regexp(t, c.output, mustInit(t))
+			require.Contains(t, sh(t, "cat stormwatch/main.go"), c.adapter)
+		})
+	}
+}
+
+func TestKindReplacesOnlyAnUneditedAdapter(t *testing.T) {
+	enterShop(t, map[string]string{"shop/go.mod": shopGoMod})
+	_, err := initKind(t, "lcok")
+	require.ErrorContains(t, err, "lock")
+	require.NoDirExists(t, "stormwatch")
+
+	mustInit(t)
+	_, err = initKind(t, Cache)
+	require.NoError(t, err)
+	require.Contains(t, sh(t, "cat stormwatch/main_test.go"), "contract.TestCache(t, entry, start")
+
+	edited := sh(t, "echo // mine >> stormwatch/main.go; cat stormwatch/main*.go")
+	_, err = initKind(t, Lock)
+	require.ErrorContains(t, err, "stormwatch/main.go, which has been edited")
+	require.Equal(t, edited, sh(t, "cat stormwatch/main*.go"))
+}
