@@ -32,19 +32,25 @@ func executeWithLock(ctx context.Context, e Engine, s Scenario, c Candidate, o O
 	}
 
 	began := time.Now()
+	isDeclared := !slices.Equal(w.Locks, []Lock{undeclaredLock})
+	// A session of the lab cannot be repeated, so there the search for an owner's lock always comes first.
+	isLab := o.OnWorkloadChange != nil
 	var declared *Result
-	if !slices.Equal(w.Locks, []Lock{undeclaredLock}) {
+	if isDeclared && (!isLab || c.noViewReason == "") {
 		declared = execute(c)
-		if !slices.ContainsFunc(declared.Verdicts, func(v record.Verdict) bool { return v.Finding == rule.MisplacedLock }) {
+		if isLab || !slices.ContainsFunc(declared.Verdicts, func(v record.Verdict) bool { return v.Finding == rule.MisplacedLock }) {
 			return declared
 		}
 	}
 
 	keys, err := findLock(ctx, e, s.Clusters, c, o)
-	if err != nil && declared != nil {
+	switch {
+	case err == nil:
+	case declared != nil:
 		return declared
-	}
-	if err != nil {
+	case isDeclared:
+		return execute(c)
+	default:
 		return NotJudged(*newResult(e, s, c, o), err)
 	}
 	c.foundLock = &Lock{Subject: Subject{Kind: "lock", Name: keys.String()}, Prefix: keys.Key}
@@ -68,9 +74,9 @@ func findLock(ctx context.Context, e Engine, clusters []Spec, c Candidate, o Opt
 	})
 
 	isSecure := func(s Spec) bool { return s.Auth || s.TLS }
-	switch {
-	case errors.Is(err, runstate.ErrOver):
-		return keys, errors.Join(ran.invalid, failedRequirement(ran.record))
+	switch failure := earlyFailure(ran.record); {
+	case errors.Is(err, runstate.ErrOver), err != nil && failure != nil:
+		return keys, errors.Join(ran.invalid, failure)
 	case errors.Is(err, managers.ErrNoLock) && slices.ContainsFunc(clusters, isSecure):
 		if _, err := findLock(ctx, e, []Spec{{Name: clusters[0].Name, Members: 1}}, c, o); err == nil {
 			return keys, runstate.SkipError("the scenario needs a password or TLS, and with them the code cannot take its lock even " +
@@ -83,8 +89,11 @@ func findLock(ctx context.Context, e Engine, clusters []Spec, c Candidate, o Opt
 	return keys, err
 }
 
-// failedRequirement returns a usage error for the first requirement that has ended a run, or nil if there is none.
-func failedRequirement(r *record.Record) error {
+// earlyFailure returns a usage error for the code's first panic, or for the requirement that has ended a run, or nil if there is none.
+func earlyFailure(r *record.Record) error {
+	if i := slices.IndexFunc(r.Answers, func(a record.Answer) bool { return a.Rule == rule.CallPanicked }); i >= 0 {
+		return runstate.Usage(errors.New(r.Answers[i].Problem))
+	}
 	if i := slices.IndexFunc(r.Requirements, runstate.IsUnmet); i >= 0 {
 		return runstate.Usage(errors.New(r.Requirements[i].Evidence))
 	}

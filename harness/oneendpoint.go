@@ -20,13 +20,15 @@ func usesOneEndpoint(ctx context.Context, e Engine, s Scenario, c Candidate, o O
 	if r.Outcome != record.Failed || c.OneEndpoint || c.kind().Separate || isLab || s.trial != nil || len(s.Clusters[0].Names()) == 1 {
 		return false
 	}
-	// Each change of the target may put another member first.
-	if len(connectedMembers(r.Record)) > 1+len(r.Record.TargetChanges) {
+	// Each change of the target may put another member first. With a password, the client that the code receives connects to all members
+	// in order to log in, even if the code never uses it.
+	first := s.Clusters[0]
+	if !first.Auth && len(connectedMembers(r.Record)) > 1+len(r.Record.TargetChanges) {
 		return false
 	}
 
 	o.Logs = ""
-	probe := Scenario{Name: "refuse-first-endpoint", Clusters: s.Clusters[:1]}
+	probe := Scenario{Name: "refuse-first-endpoint", Clusters: []Spec{{Name: first.Name, Members: first.Members}}}
 	ran := onEngine(ctx, e, probe, c, o, func(w *World) {
 		defer w.close()
 		if w.open(e) {

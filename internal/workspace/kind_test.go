@@ -52,12 +52,13 @@ func TestInitGuessesTheKind(t *testing.T) {
 }
 
 func TestKindReplacesOnlyAnUneditedAdapter(t *testing.T) {
-	enterShop(t, map[string]string{"shop/go.mod": shopGoMod})
+	enterShop(t, map[string]string{"shop/go.mod": shopGoMod, "shop/a.go": calling("etcd.New(etcd.Config{})")})
 	_, err := initKind(t, "lcok")
 	require.ErrorContains(t, err, "lock")
 	require.NoDirExists(t, "stormwatch")
 
 	mustInit(t)
+	sh(t, "mv a.go b.go")
 	_, err = initKind(t, Cache)
 	require.NoError(t, err)
 	require.Contains(t, sh(t, "cat stormwatch/main_test.go"), "contract.TestCache(t, entry, start")

@@ -65,13 +65,16 @@ func (s skeleton) file(name string) string {
 	return content.String()
 }
 
+// configLine matches the comment that names a line of the service, which may have moved since.
+var configLine = regexp.MustCompile(`\t// Your service sets them in .*\n`)
+
 // checkUnedited returns an error unless the adapter in dir is just as Init would write it for one of the kinds.
 func (s skeleton) checkUnedited(dir string) error {
 	for _, name := range adapterFiles {
 		content, _ := os.ReadFile(filepath.Join(dir, name)) // a missing file has nothing to lose
 		isOfKind := func(kind string) bool {
 			s.Kind = Kind(kind)
-			return s.file(name) == string(content)
+			return configLine.ReplaceAllString(s.file(name), "") == configLine.ReplaceAllString(string(content), "")
 		}
 		if len(content) > 0 && !slices.ContainsFunc(Kinds(), isOfKind) {
 			return fmt.Errorf("--kind would replace stormwatch/%s, which has been edited: move that file away first", name)

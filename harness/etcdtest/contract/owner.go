@@ -22,7 +22,8 @@ func NewElection(name string, start func(p Process) (leads func() bool, stop fun
 // NewLock turns the adapter of [TestLock] into a candidate, as [NewElection] does for an election. Each instance takes the lock, holds it
 // until it is lost, calls unlock, and begins again.
 //
-// If the lock has no channel lost, its holder cannot know when to stop. Stormwatch then ends the holder's work as soon as its key is gone.
+// If the lock has no channel lost, its holder cannot know when to stop. Stormwatch then ends the holder's work when its key is gone, or
+// shortly before its lease can expire.
 func NewLock(name string, start func(p Process) (lock LockFunc, stop func() error, err error)) harness.Candidate {
 	return newOwner(name, start == nil, func(s *supervisor, lock harness.Lock) harness.Manager {
 		h := &holder{supervisor: s, lock: lock}
@@ -98,16 +99,19 @@ func (h *holder) work(wanted context.Context, l *locker, g grant) (isLost bool) 
 	}
 }
 
-// awaitMissingKey blocks until the instance has no key of the lock, but for at least a second. It returns false if ctx ends first.
+// awaitMissingKey blocks until the instance has no key of the lock or is about to lose it, but for at least a second. It returns false if
+// ctx ends first.
 func (h *holder) awaitMissingKey(ctx context.Context, cluster string) (isMissing bool) {
 	began := time.Now()
-	err := runstate.PollUntil(ctx, h.timing.Observe, func() bool { return time.Since(began) >= time.Second && !h.host.HasLockKey(cluster) })
+	err := runstate.PollUntil(ctx, h.timing.Observe, func() bool {
+		return time.Since(began) >= time.Second && !h.host.HasSafeLockKey(cluster)
+	})
 	if err != nil {
 		return false
 	}
 	h.noteBlind.Do(func() {
 		h.host.NoteUntested(runstate.Owner, "whether the holder steps down: the lock has no way to report its loss, "+
-			"so Stormwatch ended the work when the key was gone")
+			"so Stormwatch ended the work itself")
 	})
 	return true
 }

@@ -108,12 +108,15 @@ func contendedLocks(c *cluster.Cluster, owner, standby *Manager) []delivery.Rang
 	return locks
 }
 
-// leasedFolders returns the folders in which the manager has put a key under a lease.
+// leasedFolders returns the folders in which the manager has put a key under a lease. A key that is in no folder stands for itself.
 func (m *Manager) leasedFolders(c *cluster.Cluster) []delivery.Range {
 	return QueryLog(m, c, func(l *delivery.Log) (folders []delivery.Range) {
 		for _, event := range l.LeaseEvents {
 			folder := folderOf(event.Keys.Key)
-			if event.Action == delivery.PutKey && len(folder.Key) > 1 && !slices.Contains(folders, folder) {
+			if len(folder.Key) <= 1 {
+				folder = event.Keys
+			}
+			if event.Action == delivery.PutKey && !slices.Contains(folders, folder) {
 				folders = append(folders, folder)
 			}
 		}
@@ -159,6 +162,10 @@ func (m *Manager) learnLockTTL() {
 	case ttl > delivery.MaxLease:
 		// No run can wait for such a lease, so the lock stays without an owner once its owner has gone.
 		m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL = max(t.LeaseTTL, time.Minute) })
+		if m.group.LongLeaseReason == "" {
+			m.group.LongLeaseReason = describeLongLease(m.group.Clusters[0], m.group.Workload.Locks[0].Prefix, ttl)
+			m.NoteUntested(runstate.Owner, "a takeover after the lease has expired: "+m.group.LongLeaseReason)
+		}
 	default:
 		m.run.UpdateTiming(func(t *bound.Timing) { t.LeaseTTL, t.Refresh = ttl, ttl/3 })
 		m.run.Note("the lease of the lock has a TTL of %v", ttl)
@@ -202,12 +209,17 @@ func (m *Manager) LockLease(name string) int64 {
 	})
 }
 
-// HasLockKey reports whether a lock in the cluster has a key under one of the manager's leases, or under no lease.
-func (m *Manager) HasLockKey(cluster string) bool {
+// HasSafeLockKey reports whether a lock in the cluster has a key under no lease, or under a lease of the manager that is not about to
+// expire.
+func (m *Manager) HasSafeLockKey(cluster string) bool {
 	return runstate.FromRecord(m.Recorder, func(r *record.Record) bool {
+		isSafe := func(id int64) bool {
+			ttl := r.DeliveryLog(cluster).LeaseTTL(id)
+			return slices.ContainsFunc(r.Leases, func(l record.Lease) bool { return l.ID == id && r.End-l.Renewed < ttl*3/4 })
+		}
 		return slices.ContainsFunc(r.Holdings, func(h record.Holding) bool {
 			exists := h.Cluster == cluster && h.To < 0
-			return exists && (h.Lease == 0 || r.DeliveryLog(cluster).LeaseTTL(h.Lease) > 0)
+			return exists && (h.Lease == 0 || isSafe(h.Lease))
 		})
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stormwatch/stormwatch/harness/bound"
+	"github.com/stormwatch/stormwatch/harness/internal/model/delivery"
 	"github.com/stormwatch/stormwatch/harness/internal/model/disruption"
 	"github.com/stormwatch/stormwatch/harness/internal/model/rule"
 	"github.com/stormwatch/stormwatch/harness/record"
@@ -271,7 +272,16 @@ func (m *manager) stoppedSoonAfterExpiry(key record.Holding, stopped time.Durati
 		ttl := cmp.Or(m.DeliveryLog(l.Cluster).LeaseTTL(l.ID), m.Timing.LeaseTTL)
 		return l.Cluster == key.Cluster && l.ID == key.Lease && m.MayHaveExpired(l, ttl, key.To)
 	})
-	return key.To >= 0 && !wasTaken && hasExpired && stopped-key.To <= bound.LateStepDown
+	return key.To >= 0 && !wasTaken && !m.hasResigned(key) && hasExpired && stopped-key.To <= bound.LateStepDown
+}
+
+// hasResigned reports whether the manager has removed its key itself.
+func (m *manager) hasResigned(key record.Holding) bool {
+	log := m.DeliveryLog(key.Cluster)
+	return log != nil && slices.ContainsFunc(log.LeaseEvents, func(e delivery.LeaseEvent) bool {
+		removes := e.Action == delivery.RevokeLease && e.Lease == key.Lease || e.Action == delivery.DeleteKeys && e.Keys.Has(key.Key)
+		return removes && between(e.At, key.From, key.To)
+	})
 }
 
 // beganLongAfterLoss reports whether the claim began more than one TTL after the manager's last key was gone. A client that is only slow to

@@ -144,9 +144,15 @@ func (m *manager) unlockedViolation(turns []record.Turn, work []record.Work) vio
 }
 
 // workStoppedSoonAfterExpiry reports whether the manager's turn ended with the expiry of its lease, and its last work came soon afterwards.
-// The run must have gone on for long enough to show that no more work followed.
+// The run must have gone on for long enough to show that no more work followed, also if the manager works only now and then.
 func (m *manager) workStoppedSoonAfterExpiry(turn record.Turn, last record.Work) bool {
-	return m.End > turn.To+2*bound.LateStepDown && slices.ContainsFunc(m.Holdings, func(h record.Holding) bool {
+	pause := bound.LateStepDown
+	for i := 1; i < len(m.Work); i++ {
+		if m.Work[i-1].From >= turn.From && m.Work[i].From <= last.From {
+			pause = max(pause, m.Work[i].From-m.Work[i-1].To)
+		}
+	}
+	return m.End > max(turn.To+2*bound.LateStepDown, last.To+pause*3/2) && slices.ContainsFunc(m.Holdings, func(h record.Holding) bool {
 		return h.Cluster == m.Lock.Cluster && h.Key == turn.Key && h.To == turn.To && m.stoppedSoonAfterExpiry(h, last.From)
 	})
 }
