@@ -18,6 +18,7 @@ import (
 	"github.com/stormwatch/stormwatch/harness/internal/judge/rank"
 	"github.com/stormwatch/stormwatch/harness/internal/report/explain/snippets"
 	"github.com/stormwatch/stormwatch/harness/record"
+	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/harness/virtual"
 	"github.com/stormwatch/stormwatch/internal/testutil"
 	"github.com/stormwatch/stormwatch/scenarios"
@@ -155,6 +156,9 @@ func TestOwnerWithoutALockIsRefused(t *testing.T) {
 		"has taken no lock under a lease": func(contract.Process) (func() bool, func() error, error) {
 			return func() bool { return true }, nil, nil
 		},
+		"nil pointer dereference": func(contract.Process) (func() bool, func() error, error) {
+			return (*atomic.Bool)(nil).Load, nil, nil
+		},
 		"its last error: no config": func(contract.Process) (func() bool, func() error, error) { return nil, nil, errors.New("no config") },
 	} {
 		r := runScenario(t, "leader-moved", contract.NewElection("mine", start), 1)
@@ -196,6 +200,9 @@ func TestFirstEndpointOnlyIsOneProblem(t *testing.T) {
 	r := runScenario(t, "leader-moved", c, 1)
 	require.Equal(t, []string{"one-endpoint"}, problemsOf(r), r)
 
+	r = runScenario(t, "auth-token-expired", c, 1)
+	require.Subset(t, []string{"one-endpoint"}, problemsOf(r), r)
+
 	c.OneEndpoint = true
 	r = runScenario(t, "leader-moved", c, 1)
 	require.Equal(t, record.Passed, r.Outcome, r)
@@ -222,4 +229,44 @@ func TestBenchMeasuresTheTimeUntilARightfulOwner(t *testing.T) {
 	require.InDelta(t, 10*time.Second, m.Took, float64(3*time.Second), "%+v", m)
 
 	require.Negative(t, measure(cutOff, bySession("/billing", time.Hour)).Took, "the first owner never steps down")
+}
+
+func TestLockThatCannotReportItsLossIsNotLate(t *testing.T) {
+	blind := contract.NewLock("mine", func(p contract.Process) (contract.LockFunc, func() error, error) {
+		return func(ctx context.Context) (func() error, <-chan struct{}, error) {
+			unlock, _, err := flawless.lockWith(p.Client, p)(ctx)
+			return unlock, nil, err
+		}, nil, nil
+	})
+	r := runScenario(t, "owner-blackholed", blind, 1)
+	require.NotContains(t, r.FailedChecks(), "one owner", r)
+	require.Contains(t, r.String(), "not tested: whether the holder steps down")
+}
+
+func TestGrantWithoutADeadlineIsDiagnosed(t *testing.T) {
+	r := runScenario(t, "registration-lease-revoked", contract.NewElection("mine", repeating(bySession("/billing", 0))), 1)
+	require.Contains(t, problemsOf(r), "no-retry", r)
+	require.Contains(t, r.String(), "without a deadline")
+}
+
+func TestWorkAfterRevokingNearTheExpiryIsNotJustLate(t *testing.T) {
+	testutil.SkipIfShort(t)
+	revokesFirst := func(ctx context.Context, p contract.Process, leads func(bool)) error {
+		defer leads(false)
+		err := byDeadline("/leader", asOffered)(ctx, p, func(bool) { leads(true) })
+		snippets.Pause(ctx, time.Second)
+		return err
+	}
+	steps, err := schedule.Parse("cluster alpha 1; 5s for 15s DropKeepAlives(alpha/m1)")
+	require.NoError(t, err)
+	c := contract.NewElection("mine", repeating(revokesFirst))
+	r := harness.Execute(t.Context(), virtual.New(t, 1), steps.Scenario("test"), c, harness.Options{Seed: 1})
+	require.Contains(t, r.FailedChecks(), "one owner", r)
+	require.NotContains(t, problemsOf(r), "steps-down-late", r)
+}
+
+func TestLeaseThatIsTooLongToWaitForIsNamed(t *testing.T) {
+	hours := byDeadline("/leader", func(time.Duration) time.Duration { return 2 * time.Hour })
+	r := runScenario(t, "leader-moved", contract.NewElection("mine", repeating(hours)), 1)
+	require.Contains(t, r.String(), "not tested: a takeover after the lease has expired")
 }

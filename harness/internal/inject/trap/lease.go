@@ -47,6 +47,6 @@ func RecordLeaseLoss(c *cluster.Cluster) {
 
 	r.Recorder.UpdateTrial(func(t *trial.Record) {
 		t.Hit = hit
-		t.WithoutLease = owners
+		t.WithoutLease, t.LeasesLostAt = owners, hit.HitAt
 	})
 }

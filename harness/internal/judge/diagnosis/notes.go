@@ -56,7 +56,7 @@ func (f *failure) adapterMistake() string {
 		return fmt.Sprintf("It follows %s, but entry gives the key %s.", delivery.List(followed), format.Value(missing.Key))
 	case !hasShownData && updateWasDelivered(f):
 		return "Its values never contained an address. Each must have the whole host:port that entry was given."
-	case f.log.Poll(missing.Key) > f.Timing.Poll:
+	case f.log.Poll(missing.Key) > f.Timing.Poll && !hadWatch(f):
 		return fmt.Sprintf("It polls every %s. If that is intended, declare it as Poll in its Timing.", rounded(f.log.Poll(missing.Key)))
 	}
 	return ""

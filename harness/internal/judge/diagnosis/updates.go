@@ -58,13 +58,13 @@ func (f *failure) readAgain(since time.Duration) bool {
 	})
 }
 
-// triedToRead reports whether a read of the keys that the view lacked failed or was slow, between the time since and the failure.
-func (f *failure) triedToRead(since time.Duration) bool {
+// troubledReads returns the reads of the keys that the view lacked which failed or were slow, between the time since and the failure.
+func (f *failure) troubledReads(since time.Duration) []delivery.Wait {
 	isLacked := f.lackedKeys()
-	return slices.ContainsFunc(f.waits(since, "range"), func(w delivery.Wait) bool {
-		return isLacked(w.Keys) && (w.Failed || f.lasted(w) > prompt)
-	})
+	return filter(f.waits(since, "range"), func(w delivery.Wait) bool { return isLacked(w.Keys) && (w.Failed || f.lasted(w) > prompt) })
 }
+
+func (f *failure) triedToRead(since time.Duration) bool { return len(f.troubledReads(since)) > 0 }
 
 var expiredToken = rules{
 	when(mayLackDataOrKey, mishandledRefusedToken).unless(gotDataAfterRefusal, loggedInAgain).say(func(f *failure) string {
@@ -119,13 +119,17 @@ func triedToReadAfterCompaction(f *failure) bool {
 
 var revisionWentBack = rules{when(wasStaleOrIncomplete).say(findWatchAheadOfRestore)}
 
-// findWatchAheadOfRestore looks for a watch that waited for a revision from before a restore, while the client tried no new read.
+// findWatchAheadOfRestore looks for a watch that waited for a revision from before a restore. Either the client tried no new read, or it
+// kept that watch whatever it read, as a client does that checks its watch only for being behind.
 func findWatchAheadOfRestore(f *failure) string {
 	for _, restore := range f.Restores {
-		waited := slices.ContainsFunc(f.watches(), func(w record.Watch) bool {
-			return w.Ahead && between(w.Opened, restore.At, f.v.At) && !f.triedToRead(w.Opened)
+		since := filter(f.watches(), func(w record.Watch) bool { return between(w.Opened, restore.At, f.v.At) })
+		neverRead := !f.readAgain(restore.At) && slices.ContainsFunc(since, func(w record.Watch) bool {
+			return w.Ahead && !f.triedToRead(w.Opened)
 		})
-		if waited && restore.Cluster == f.v.Cluster && !f.readAgain(restore.At) {
+		keptWatch := len(since) > 0 && !slices.ContainsFunc(since, func(w record.Watch) bool { return !w.Ahead }) &&
+			f.Ended(since[len(since)-1].Closed) > f.v.At
+		if restore.Cluster == f.v.Cluster && (neverRead || keptWatch) {
 			return fmt.Sprintf("etcd went back to revision %d at %s, and its watch waited for a later one.",
 				restore.Revision, record.Stamp(restore.At))
 		}
@@ -176,10 +180,29 @@ func (f *failure) skippingWatch() (start delivery.Start, had int64, ok bool) {
 func newWatchSkippedUpdate(f *failure) bool { _, _, ok := f.skippingWatch(); return ok }
 
 // triedToReadAfterNewWatch holds if a read failed or was slow after the new watch had started. The manager may be designed to watch first
-// and read afterwards.
+// and read afterwards. A read that ended just as the watch started does not count: it is what has made the manager move its watch.
 func triedToReadAfterNewWatch(f *failure) bool {
 	start, _, _ := f.skippingWatch()
-	return f.triedToRead(start.At)
+	return slices.ContainsFunc(f.troubledReads(start.At), func(w delivery.Wait) bool {
+		return w.From >= start.At-f.Bounds().DeliveryTime() || w.To > start.At+f.Bounds().DeliveryTime()
+	})
+}
+
+var errorNotRetried = rules{when(viewWasStale).unless(updateWasDelivered).say(findIgnoredRead)}
+
+// findIgnoredRead looks for a failed read, after which the manager started its watch, and never tried to read again.
+func findIgnoredRead(f *failure) string {
+	reads := f.troubledReads(0)
+	watch, hasWatch := f.lastWatch()
+	if len(reads) == 0 || !hasWatch {
+		return ""
+	}
+	last := reads[len(reads)-1]
+	missing, _ := f.missingUpdate()
+	if !last.Failed || last.To > watch.From || missing.At > watch.From || f.readAgain(last.From) {
+		return ""
+	}
+	return fmt.Sprintf("Its read of %s failed at %s. It watched from then on, and never read the keys.", watch.Range, record.Stamp(last.To))
 }
 
 var replayedEvents = rules{when(viewWentBack).say(findReplayingWatch)}

@@ -43,6 +43,8 @@ type Record struct {
 	RepeatedEarlier bool
 	// WithoutLease has the instances that have lost a lease to LoseLease, and have not requested one since.
 	WithoutLease []int
+	// LeasesLostAt is when that has happened.
+	LeasesLostAt time.Duration `json:",omitempty"`
 	// Exited means that a program has exited by itself at some point, or that a manager written in Go has returned.
 	Exited bool
 	// Exits counts how often the client exited while it was starting.

@@ -33,15 +33,17 @@ func (r *Run) sample() {
 	repeatedEarlier := slices.ContainsFunc(later, func(s rpc.Stats) bool {
 		return s.First <= t.HitAt && s.Method != "LeaseKeepAlive"
 	})
-	hasRepeated := func(manager int) bool {
-		return slices.ContainsFunc(later, func(s rpc.Stats) bool { return s.Kind == t.Kind && s.Manager == manager })
+	// A follow-up fault replaces t.Hit, so the requests for a lease are counted from the loss of the leases.
+	sinceLoss := r.requestsAfter(trial.Hit{HitAt: t.LeasesLostAt})
+	askedForLease := func(manager int) bool {
+		return slices.ContainsFunc(sinceLoss, func(s rpc.Stats) bool { return s.Method == "LeaseGrant" && s.Manager == manager })
 	}
 	returned := r.managers.Returned() != nil
 
 	r.run.Recorder.UpdateTrial(func(t *trial.Record) {
 		t.Repeated = repeated
 		t.RepeatedEarlier = repeatedEarlier
-		t.WithoutLease = slices.DeleteFunc(slices.Clone(t.WithoutLease), hasRepeated)
+		t.WithoutLease = slices.DeleteFunc(slices.Clone(t.WithoutLease), askedForLease)
 		if returned {
 			t.Exited = true
 		}
