@@ -24,6 +24,9 @@ type Suite struct {
 	// Briefs, if not nil, receives the few lines that say why a run of the current scenario fails its test, by seed. The runs then log
 	// nothing themselves, because only the caller knows which seed it will report.
 	Briefs map[uint64]string
+	// common has the names of the problems that every run with a verdict has had. hasVerdict means that there was such a run.
+	common     []string
+	hasVerdict bool
 	// Untested has a line for each thing that the last run with a seed has not tested.
 	Untested map[uint64][]string
 }

@@ -1,13 +1,16 @@
 package scenarios_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/embedded"
@@ -166,4 +169,29 @@ func TestGoTestOutput(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestProblemOfEveryScenarioIsPrintedOnce(t *testing.T) {
+	testutil.Long(t)
+	if os.Getenv(userTestVariable) != "" {
+		leaks := harness.NewClient("mine", func(ctx context.Context, given *clientv3.Client) error {
+			client, err := clientv3.New(clientv3.Config{Endpoints: given.Endpoints()}) // never closed
+			if err != nil {
+				return err
+			}
+			return plainWatcher("/config/")(ctx, client)
+		}, harness.Keys(map[string]string{"/config/limit": "17"}))
+		names := []string{"leader-moved", "leader-killed", "hung-leader-disk", "leader-restarted"}
+		scenarios.Test(t, leaks, scenarios.Options{Scenarios: names})
+		return
+	}
+
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), userTestVariable+"=yes")
+	output, _ := child.CombinedOutput() // the test fails on purpose
+	text := string(output)
+	require.Equal(t, 2, strings.Count(text, "stormwatch explain close-leak"), "want it in one subtest and in the summary: %s", text)
+	require.Equal(t, 2, strings.Count(text, "only close-leak, as in every scenario above"), text)
+	require.Regexp(t, `(?s)1\. stale-watch.*2\. close-leak`, text)
+	require.Contains(t, text, "close-leak shows in 4 scenarios, whatever their fault. 3 of them have no other problem.")
 }

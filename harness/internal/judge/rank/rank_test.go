@@ -139,3 +139,13 @@ func TestNumbersDoNotSplitACrash(t *testing.T) {
 	}
 	require.Len(t, problemsOf(crash("no revision 24"), crash("no revision 7"), crash("nil map")), 2)
 }
+
+func TestStaleDataRanksAboveAHungClose(t *testing.T) {
+	failures := []record.Verdict{
+		{Check: rule.Leaks, Rule: rule.HungClose, Outcome: record.Failed},
+		{Check: rule.Leaks, Rule: rule.SlowClose, Outcome: record.Failed},
+		{Check: rule.Freshness, Rule: rule.StaleView, Diagnosis: "stale-watch", Outcome: record.Failed},
+	}
+	problems := Problems([]int{1}, func(int) []record.Verdict { return failures })
+	require.Equal(t, "stale-watch", problems[0].Verdict.Diagnosis)
+}

@@ -73,7 +73,6 @@ type CheckInfo struct {
 // Checks lists the checks and requirements in order of severity. The worst failure comes first, also within a rank.
 var Checks = []CheckInfo{
 	{HungApply, Rule, Down, ""},
-	{HungClose, Rule, Down, ""},
 	{NoCrash, Requirement, Down, "Your client does not panic, exit, spin, or send an endless storm of requests. After a panic or an " +
 		"exit, no other check runs. A program may exit with status 0 once it has released everything. With `--restart`, a program may " +
 		"also exit because of a fault. A job may exit with any status, but it must not hang, take longer than your `--within`, or die " +
@@ -119,6 +118,7 @@ var Checks = []CheckInfo{
 	{IdleTimeout, RecordCheck, WrongReport, "If your client declares an idle timeout, the timeout fires once a watch has been silent for " +
 		"that long. The timeout never fires while etcd and the watch are healthy."},
 
+	{HungClose, Rule, Waste, ""},
 	{Leaks, RecordCheck, Waste, "Your client does not leave behind or accumulate goroutines, connections, watches, leases or old values. " +
 		"It also stops serving the data of a cluster that was removed from its configuration. A pool that fills up once is not a leak. " +
 		"In virtual time, your code must send no request through an etcd client that was closed more than two minutes earlier."},
