@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -28,6 +29,18 @@ func TestExplanationsFitATerminal(t *testing.T) {
 		for line := range lines {
 			require.LessOrEqual(t, utf8.RuneCountInString(line), columns, line)
 			require.NotContains(t, line, "](", "a terminal cannot follow a link")
+		}
+	}
+}
+
+func TestExplanationForGoHasNoOtherLanguage(t *testing.T) {
+	otherLanguage := regexp.MustCompile(`Python|Node|jetcd|Rust|JSON API`)
+	for _, d := range All() {
+		if text := d.ExplanationForGo(); strings.Contains(d.Explanation(), "\n- clientv3") {
+			require.Contains(t, text, "\n- clientv3", d.Name)
+			require.NotRegexp(t, otherLanguage, text, d.Name)
+		} else {
+			require.Equal(t, d.Explanation(), text)
 		}
 	}
 }

@@ -43,9 +43,19 @@ func PromiseNames() (names []string) {
 }
 
 // Explanation returns what the promise means, the usual mistake and its fix, in Markdown.
-func (p Promise) Explanation() string {
-	return codeRE.ReplaceAllStringFunc(p.text, func(line string) string {
-		const whole = "A whole cache, registration and election are in `harness/internal/report/explain/snippets` " +
+func (p Promise) Explanation() string { return withCode(p.text) }
+
+// OwnerWithDeadline returns an election and a lock in Go that stop before their lease can expire, in Markdown.
+func OwnerWithDeadline() string {
+	return withCode("In Go, `Lead` is an election with such a deadline; call it under `Retry`. `Lock` makes a lock of it.\n" +
+		"Neither moves away from a hung leader of etcd, which keeps getting a share of the requests. There is\n" +
+		"then still at most one owner, but the owner may step down, and a takeover may be slow.\n\n" +
+		"Code: Lead Lock")
+}
+
+func withCode(text string) string {
+	return codeRE.ReplaceAllStringFunc(text, func(line string) string {
+		const whole = "A whole cache, registration, election and lock are in `harness/internal/report/explain/snippets`\n" +
 			"in Stormwatch's repository."
 		return "```go\n" + codeOf(strings.Fields(line)[1:]) + "\n```\n\n" + whole
 	})

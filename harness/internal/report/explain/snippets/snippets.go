@@ -1,5 +1,6 @@
-// Package snippets has the code that the command explain shows for the promises: a cache (Follow), a registration (Register) and an
-// election (Lead). Run each under Retry, on a client with keepalives. Follow and Lead do not keep the promise hung-leader.
+// Package snippets has the code that the command explain shows for the promises: a cache (Follow), a registration (Register), an
+// election (Lead) and a lock (Lock). Run the first three under Retry. All need a client with keepalives. Follow does not keep the promise
+// hung-leader.
 package snippets
 
 import (
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -163,7 +165,7 @@ func Grant(ctx context.Context, c *clientv3.Client, ttl time.Duration) (*Lease, 
 
 // Revoke deletes the keys that still have this lease, and no others. It works after ctx has ended.
 func (l *Lease) Revoke(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
 	_, _ = l.client.Revoke(ctx, l.id) // if this fails, the lease expires
 }
@@ -180,14 +182,16 @@ func (l *Lease) Renew(ctx context.Context, key string) error {
 		return err
 	}
 
-	response, err := l.client.Get(ctx, key)
-	if err != nil {
-		return err
-	}
-	if len(response.Kvs) == 0 || response.Kvs[0].Lease != int64(l.id) {
+	// If this read fails, the lease is still renewed, and the next call checks the key again.
+	if response, err := l.client.Get(ctx, key); err == nil && !l.isOn(response.Kvs) {
 		return errLost
 	}
 	return nil
+}
+
+// isOn reports whether the result of a read is a key with this lease.
+func (l *Lease) isOn(keys []*mvccpb.KeyValue) bool {
+	return len(keys) > 0 && keys[0].Lease == int64(l.id)
 }
 
 // Hold renews the lease of a key. It returns when the key is lost, or shortly before it can expire.
@@ -229,10 +233,25 @@ func Register(ctx context.Context, c *clientv3.Client, key, value string, ttl ti
 func (l *Lease) Acquire(ctx context.Context, key string) (won bool, err error) {
 	ctx, cancel := context.WithDeadline(ctx, l.requested.Add(l.ttl/2))
 	defer cancel()
+	// Requests go to the members in turn, so if this one fails, a new call of Lead might send it
+	// to the same member again.
+	if won, err = l.create(ctx, key); err != nil {
+		won, err = l.create(ctx, key)
+	}
+	return won, err
+}
+
+// create is one attempt of Acquire. It also wins if an earlier attempt was applied after all.
+func (l *Lease) create(ctx context.Context, key string) (won bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, l.ttl/5)
+	defer cancel()
 	isFree := clientv3.Compare(clientv3.CreateRevision(key), "=", 0)
-	create := clientv3.OpPut(key, "", clientv3.WithLease(l.id))
-	response, err := l.client.Txn(ctx).If(isFree).Then(create).Commit()
-	return err == nil && response.Succeeded, err
+	put := clientv3.OpPut(key, "", clientv3.WithLease(l.id))
+	response, err := l.client.Txn(ctx).If(isFree).Then(put).Else(clientv3.OpGet(key)).Commit()
+	if err != nil {
+		return false, err
+	}
+	return response.Succeeded || l.isOn(response.Responses[0].GetResponseRange().Kvs), nil
 }
 
 // Lead tries once to win, and then works while it holds the key. work must run until its context
@@ -255,6 +274,27 @@ func Lead(ctx context.Context, c *clientv3.Client, key string, ttl time.Duration
 	stop := Start(ctx, work)
 	defer stop() // waits for the work, before the lease is revoked
 	return lease.Hold(ctx, key)
+}
+
+// Lock blocks until it holds the key. Do the work with held, which ends before the lease can
+// expire. Call unlock when the work has stopped, also if held has ended.
+func Lock(ctx context.Context, c *clientv3.Client, key string, ttl time.Duration) (held context.Context, unlock func(), err error) {
+	terms := make(chan context.Context, 1)
+	unlock = Start(context.WithoutCancel(ctx), func(wanted context.Context) {
+		work := func(term context.Context) {
+			terms <- term
+			<-wanted.Done()
+		}
+		Retry(wanted, func(ctx context.Context) error { return Lead(ctx, c, key, ttl, work) })
+	})
+
+	select {
+	case held = <-terms:
+		return held, unlock, nil
+	case <-ctx.Done():
+		unlock()
+		return nil, nil, ctx.Err()
+	}
 }
 
 // Campaign is Election.Campaign, but fails if its own key has gone while it waited.
