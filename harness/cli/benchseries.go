@@ -33,6 +33,8 @@ type series struct {
 	problem string
 	// shortLimit explains the first measured run in which even etcd missed the user's limit.
 	shortLimit string
+	// baseline is the same series in the build of --against, or nil.
+	baseline *series
 }
 
 type wrongView struct {
@@ -66,6 +68,18 @@ func (s *series) hasRuns() bool {
 func (s *series) lacksUpdates() bool {
 	hasOther := slices.ContainsFunc(s.Measured, func(m bench.Measurement) bool { return m.Failure != runstate.ErrNoUpdates.Error() })
 	return len(s.Measured) > 0 && !hasOther
+}
+
+// words returns the command and the flags that select the series' case and its swept value.
+func (s *series) words() []string {
+	words := []string{"bench", "--case", s.Case.Name}
+	if s.Case.Name == s.Case.Fault {
+		words[1] = "--fault"
+	}
+	if s.Set != nil {
+		words = append(words, "--sweep", s.Set.String())
+	}
+	return words
 }
 
 // title names the series in a line of progress or an error.

@@ -241,3 +241,26 @@ func refusingAddress(t testing.TB) string {
 	require.NoError(t, err)
 	return address
 }
+
+func TestLabPutsTheClientOnAStaleLeader(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	saved := filepath.Join(t.TempDir(), "steps.txt")
+	s := startLab(ctx, t, "for the verdict.", "--stale-leader", "--manager", "watching", "--schedule", saved)
+	match := regexp.MustCompile(`The client has (\S+) to`).FindStringSubmatch(s.stderr.String())
+	require.NotNil(t, match, s.stderr.String())
+	bound, err := time.ParseDuration(match[1])
+	require.NoError(t, err)
+
+	time.Sleep(bound + 2*time.Second)
+	stop()
+	<-s.done
+	require.Regexp(t, `(?s)watch alpha/leader.*HangDisk\(alpha/(leader|watched)\)`, readText(t, saved))
+	if s.code == exitNotJudged && strings.Contains(s.stdout.String(), "stalled") {
+		t.Skipf("the machine has stalled: %s", s.stdout.String())
+	}
+	require.Equal(t, exitFailed, s.code, s.stdout.String())
+	require.Contains(t, s.stdout.String(), "stale-watch")
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/stormwatch/stormwatch/harness/bench"
 	"github.com/stormwatch/stormwatch/harness/cli/internal/runner"
 	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
@@ -86,4 +87,13 @@ func (b *Build) lacks(spec runner.Spec) string {
 		}
 	}
 	return ""
+}
+
+// Measure runs the baseline's command bench with arguments that select one series, and returns the measurements.
+func (b *Build) Measure(ctx context.Context, args []string) ([]bench.Measurement, error) {
+	series, err := ask[bench.Series](ctx, b.Path, "", false, args...)
+	if err != nil {
+		return nil, err
+	}
+	return series[0].Measured, nil
 }

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/stormwatch/stormwatch/harness"
 	"github.com/stormwatch/stormwatch/harness/bound"
@@ -72,6 +73,9 @@ type Options struct {
 	Ready func(Ready)
 	// Joined, if not nil, is called when the manager has joined.
 	Joined func()
+	// StaleLeader, if not nil, makes the session start the manager on the leader of the first cluster, and then hang that leader's disk.
+	// It is called at that moment, with the manager's failover bound.
+	StaleLeader func(member string, bound time.Duration)
 }
 
 // Ready holds the addresses of a session that has started.

@@ -170,7 +170,11 @@ func (s *session) setWaiting(why string) {
 
 // startManager starts the manager. If its view does not become fresh within the startup limit, the run fails and the session ends.
 func (s *session) startManager(w *harness.World) {
-	w.StartManager()
+	var on []harness.Placement
+	if s.options.StaleLeader != nil {
+		on = append(on, harness.WatchOn(w.Clusters()[0].Leader()))
+	}
+	w.StartManager(on...)
 	s.mu.Lock()
 	s.waiting, s.joinedAt = "", w.Elapsed()
 	s.watch, s.watchNames = watchedMembers(w)
@@ -178,6 +182,18 @@ func (s *session) startManager(w *harness.World) {
 	if s.options.Joined != nil {
 		s.options.Joined()
 	}
+	if s.options.StaleLeader != nil {
+		s.hangLeader(w)
+	}
+}
+
+// hangLeader hangs the disk of the first cluster's leader.
+func (s *session) hangLeader(w *harness.World) {
+	leader := w.Clusters()[0].Leader()
+	if _, err := s.inject(w, fault.HangDisk(leader)); err != nil {
+		w.Abort(err)
+	}
+	s.options.StaleLeader(leader.String(), w.Bounds().FailoverBound(1))
 }
 
 // joinTime is when the manager joined; negative if it has not.
