@@ -40,7 +40,7 @@ test-module:
 	$(GO_TEST) -p $(TEST_JOBS) ./...
 
 test-examples:
-	cd examples && $(GO_TEST) -p 1 ./bugs ./settings
+	cd examples && $(GO_TEST) -p 1 ./bugs ./settings ./watchdog
 
 test-long: ## only the long tests: the proofs of the scenarios, the documents' commands, attend, the example's clients and other slow ones
 	$(MAKE) --no-print-directory -j 2 test-proofs test-commands

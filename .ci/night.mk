@@ -11,6 +11,7 @@ COMPUTING += test-properties    # a wrong verdict on a client whose timing is no
 COMPUTING += test-good-managers # a wrong verdict on a good manager, with another workload or seed
 COMPUTING += matrix-flawed      # a scenario that catches no manager any more
 COMPUTING += test-discovery     # a scenario in which an example client gets another verdict
+COMPUTING += test-watchdog      # a scenario in which the example watchdog does worse than a plain watch
 COMPUTING += test-contract      # a ready-made test that blames a correct component, or misses a flaw that needs a search
 COMPUTING += test-memory        # memory that grows for as long as attend runs
 COMPUTING += test-replay        # a seed that does not replay
@@ -85,6 +86,9 @@ twice = kept=$$(mktemp -d) && STORMWATCH_KEEP="$$kept" $(1) && go run ./harness/
 
 test-discovery: ## the clients of examples/discovery through every scenario
 	$(call twice,go -C examples test -count 1 -timeout 3h ./discovery/... -skip TestLibraryNeedsOnlyEndpoints)
+
+test-watchdog: ## examples/watchdog beside a plain watch, through every scenario
+	go -C examples test -count 1 -timeout 3h ./watchdog -run TestNoScenarioGetsWorseVerdict -v
 
 test-contract: ## the ready-made tests with their whole searches, on our own subjects and on real libraries
 	go test -count 1 -timeout 3h ./harness/etcdtest/contract -all

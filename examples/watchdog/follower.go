@@ -1,0 +1,164 @@
+// Package watchdog reads and watches a prefix with plain clientv3, and moves the watch off a member that has fallen behind.
+//
+// follower.go has the read and the watch, and watchdog.go decides when to move them. Copy both files. README.md lists the costs and limits.
+package watchdog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+)
+
+const (
+	// idleTimeout must be longer than the largest response takes to arrive, or that response is canceled and fetched again without end.
+	idleTimeout      = 10 * time.Second
+	progressInterval = 3 * time.Second
+	retryPause       = time.Second
+)
+
+var (
+	errIdle = errors.New("the watch was idle")
+	errMove = errors.New("another member works better")
+)
+
+// Follower follows the keys under a prefix. Its callbacks run one at a time, on the goroutine of Run.
+type Follower struct {
+	// Client provides the endpoints, the settings and the login. Each endpoint must be one member, and not a proxy or a load balancer.
+	Client *clientv3.Client
+	Prefix string
+	// Replace receives all keys, at the start and after each error.
+	Replace func(*clientv3.GetResponse)
+	// Apply receives each later change once, in order.
+	Apply func([]*clientv3.Event)
+
+	members  []*grpc.ClientConn // one connection for each endpoint
+	current  int                // the index of the member that serves the watch
+	revision atomic.Int64       // all changes up to this revision have been delivered; 0 until the keys have been read
+}
+
+// Run follows the keys until ctx ends. Call it once.
+func (f *Follower) Run(ctx context.Context) error {
+	// A client with several endpoints chooses the member itself, so each member needs its own connection. It opens on first use.
+	for _, endpoint := range f.Client.Endpoints() {
+		conn, err := f.Client.Dial(endpoint)
+		if err != nil {
+			return fmt.Errorf("dial %s: %w", endpoint, err)
+		}
+		defer conn.Close()
+		f.members = append(f.members, conn)
+	}
+
+	f.current = rand.IntN(len(f.members)) // spreads a fleet of clients over the members
+	for {
+		err := f.follow(ctx)
+		if !sleep(ctx, retryPause) {
+			return ctx.Err()
+		}
+		log.Print("reading again after: ", err)
+		f.current = (f.current + 1) % len(f.members)
+	}
+}
+
+// follow reads the keys once, and then watches them on one member after another, until the watch fails or is idle.
+func (f *Follower) follow(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	idle := time.AfterFunc(idleTimeout, func() { cancel(errIdle) })
+	defer idle.Stop()
+
+	f.revision.Store(0)
+	for {
+		err := f.followUntilMove(ctx, idle)
+		if !errors.Is(err, errMove) {
+			return err
+		}
+	}
+}
+
+// followUntilMove runs the watch on the current member, with the watchdog beside it. Whichever ends first stops the other.
+// It returns errMove if the watchdog ended first, and has then made the better member the current one.
+func (f *Follower) followUntilMove(ctx context.Context, idle *time.Timer) error {
+	ctx, stop := context.WithCancelCause(ctx)
+	next := f.current
+	var watchdog sync.WaitGroup
+	watchdog.Go(func() {
+		next = f.awaitBetterMember(ctx)
+		stop(errMove)
+	})
+
+	err := f.readAndWatch(ctx, f.members[f.current], idle)
+	stop(err)
+	watchdog.Wait()
+	f.current = next
+	return context.Cause(ctx)
+}
+
+// readAndWatch reads the keys unless they were read before a move, and then watches them.
+func (f *Follower) readAndWatch(ctx context.Context, member *grpc.ClientConn, idle *time.Timer) error {
+	if f.revision.Load() == 0 {
+		kv := clientv3.NewKVFromKVClient(pb.NewKVClient(member), f.Client)
+		list, err := kv.Get(ctx, f.Prefix, clientv3.WithPrefix())
+		if err != nil {
+			return err
+		}
+		f.Replace(list)
+		f.revision.Store(list.Header.Revision)
+	}
+	return f.watch(ctx, member, idle)
+}
+
+// watch delivers the changes after f.revision, until the watch fails or ctx ends. Each response resets the idle timer.
+func (f *Follower) watch(ctx context.Context, member *grpc.ClientConn, idle *time.Timer) error {
+	watcher := clientv3.NewWatchFromWatchClient(pb.NewWatchClient(member), f.Client)
+	defer watcher.Close()
+	var progress sync.WaitGroup
+	defer progress.Wait()
+	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
+	defer cancel()
+
+	responses := watcher.Watch(ctx, f.Prefix, clientv3.WithPrefix(), clientv3.WithRev(f.revision.Load()+1))
+	progress.Go(func() {
+		for sleep(ctx, progressInterval) {
+			_ = watcher.RequestProgress(ctx) // if this fails, the idle timer fires
+		}
+	})
+	for response := range responses {
+		if err := response.Err(); err != nil {
+			return err
+		}
+		idle.Reset(idleTimeout)
+		f.deliver(response)
+	}
+	return context.Cause(ctx)
+}
+
+// deliver applies the events of a response, and advances the revision after which the watch resumes.
+func (f *Follower) deliver(response clientv3.WatchResponse) {
+	switch {
+	case len(response.Events) > 0:
+		f.Apply(response.Events)
+		// During a backlog, the header's revision is ahead of the events. To resume from there would skip the rest of the backlog.
+		last := response.Events[len(response.Events)-1]
+		f.revision.Store(last.Kv.ModRevision)
+	case response.IsProgressNotify():
+		f.revision.Store(max(f.revision.Load(), response.Header.Revision))
+	}
+}
+
+// sleep waits for d, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
