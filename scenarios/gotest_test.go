@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -34,6 +35,16 @@ func TestGoTestOutput(t *testing.T) {
 		return func(t *testing.T) {
 			names := []string{"hung-leader-disk", "hung-follower-disk"}
 			scenarios.Test(t, managerByName(t, "naive"), scenarios.Options{Scenarios: names, Known: known})
+		}
+	}
+	const hang = "cluster alpha 3\nwatch alpha/leader\n0s for 30s HangDisk(alpha/leader)\n"
+	withSchedule := func(manager, text, known string) func(*testing.T) {
+		return func(t *testing.T) {
+			dir := t.TempDir()
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "last night.txt"), []byte(text), 0o600))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "README.md"), []byte("no schedule"), 0o600))
+			o := scenarios.Options{Scenarios: []string{"owner-blackholed"}, Workload: "services", Schedules: dir, Known: known}
+			scenarios.Test(t, managerByName(t, manager), o)
 		}
 	}
 	runBody := func(t *testing.T, e harness.Engine, last func(*harness.World)) {
@@ -107,6 +118,33 @@ func TestGoTestOutput(t *testing.T) {
 			test:   withKnown("hung-leader-dsk: stale-watch"),
 			want:   []string{`Options.Known: no scenario is called "hung-leader-dsk"; the nearest: hung-leader-disk`},
 			absent: `hung-follower-disk`,
+		},
+		{
+			name: "fails for a saved schedule and prints the line that accepts it",
+			test: withSchedule("naive", hang, ""),
+			want: []string{`--- FAIL: \S+/last_night`, `Options.Known:\n +last_night: stale-watch`},
+		},
+		{
+			name: "passes if the failure of a saved schedule is known",
+			test: withSchedule("naive", hang, "last_night: stale-watch, false-health"), passes: true,
+			want: []string{`last_night failed as known: stale-watch`},
+		},
+		{
+			name: "passes a saved schedule that the client survives",
+			test: withSchedule("reference", hang, ""), passes: true,
+			want: []string{`--- PASS: \S+/last_night`},
+		},
+		{
+			name: "applies the limit of a saved schedule",
+			test: withSchedule("reference", "within 1s\n"+hang, ""), want: []string{`--- FAIL: \S+/last_night`, "freshness"},
+		},
+		{
+			name: "applies the workload of a saved schedule",
+			test: withSchedule("reference", "workload tdib\n"+hang, ""), want: []string{`"tdib"`},
+		},
+		{
+			name: "names a saved schedule that cannot be parsed",
+			test: withSchedule("reference", "Hang(", ""), want: []string{`last night.txt: `},
 		},
 		{
 			name: "suggests the nearest name for a misspelt scenario",
@@ -194,4 +232,32 @@ func TestProblemOfEveryScenarioIsPrintedOnce(t *testing.T) {
 	require.Equal(t, 2, strings.Count(text, "only close-leak, as in every scenario above"), text)
 	require.Regexp(t, `(?s)1\. stale-watch.*2\. close-leak`, text)
 	require.Contains(t, text, "close-leak shows in 4 scenarios, whatever their fault. 3 of them have no other problem.")
+}
+
+func TestSavedScheduleKeepsItsSeed(t *testing.T) {
+	if testutil.Delegated(t) {
+		return
+	}
+	testutil.SkipIfShort(t)
+	var draws []float64 // the first random number of each run, which depends on its seed
+	c := scenarios.Reference()
+	start := c.New
+	c.New = func(s harness.Setup) (harness.Manager, error) {
+		draws = append(draws, s.Rand())
+		return start(s)
+	}
+	dir := filepath.Join(t.TempDir(), "failures")
+	one := []string{"leader-killed"}
+	scenarios.Test(t, c, scenarios.Options{Scenarios: one, Seed: 5, Schedules: dir}) // the folder is missing
+	require.NoError(t, os.Mkdir(dir, 0o755))
+	scenarios.Test(t, c, scenarios.Options{Scenarios: one, Seed: 17, Schedules: dir}) // the folder is empty
+	require.Len(t, draws, 2)
+	of5, of17 := draws[0], draws[1]
+	require.NotEqual(t, of5, of17)
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "a.txt"), []byte("seed 17; until 1s"), 0o600))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "b.txt"), []byte("until 1s"), 0o600))
+	draws = nil
+	scenarios.Test(t, c, scenarios.Options{Scenarios: one, Seed: 5, Schedules: dir})
+	require.Equal(t, []float64{of5, of17, of5}, draws)
 }

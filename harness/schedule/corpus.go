@@ -33,6 +33,7 @@ func Corpus(t *testing.T, files fs.FS, run func(t *testing.T, s Schedule)) {
 	}
 	for _, name := range names {
 		t.Run(strings.TrimSuffix(name, ".txt"), func(t *testing.T) {
+			t.Helper()
 			text, err := fs.ReadFile(files, name)
 			if err != nil {
 				t.Fatalf("read the corpus: %v", err)

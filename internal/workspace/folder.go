@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"go/version"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -35,6 +36,21 @@ type Folder struct {
 
 // IsFromInit reports whether Init has created the folder.
 func (f Folder) IsFromInit() bool { return f.fileContains("go.mod", createdMark) }
+
+// FailuresDir is the subfolder whose schedules the skeleton's test runs.
+const FailuresDir = "testdata/failures"
+
+// namesFailuresDir matches a line of Go that has FailuresDir as a string, outside a comment.
+var namesFailuresDir = regexp.MustCompile(`(?m)^(?:/?[^/\n])*"` + FailuresDir + `"`)
+
+// RunsFailures reports whether a test in the folder runs the schedules in [FailuresDir]. The test of an earlier Init does not.
+func (f Folder) RunsFailures() bool {
+	tests, _ := fs.Glob(os.DirFS(f.Dir), "*_test.go") // the pattern is valid
+	return slices.ContainsFunc(tests, func(name string) bool {
+		content, _ := os.ReadFile(filepath.Join(f.Dir, name)) // an unreadable test runs nothing
+		return namesFailuresDir.Match(content)
+	})
+}
 
 // IsSkeleton reports whether the user has yet to write the function that starts the code in the folder's main.go.
 func (f Folder) IsSkeleton() bool { return f.unwrittenFunction() != "" }

@@ -1,6 +1,8 @@
 package workspace
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -67,4 +69,16 @@ func TestKindReplacesOnlyAnUneditedAdapter(t *testing.T) {
 	_, err = initKind(t, Lock)
 	require.ErrorContains(t, err, "stormwatch/main.go, which has been edited")
 	require.Equal(t, edited, sh(t, "cat stormwatch/main*.go"))
+}
+
+func TestEachSkeletonRunsSavedFailures(t *testing.T) {
+	f := Folder{Dir: t.TempDir()}
+	for _, kind := range Kinds() {
+		require.NoError(t, skeleton{Kind: Kind(kind)}.write(f.Dir, "main_test.go"))
+		require.True(t, f.RunsFailures(), kind)
+	}
+	for _, old := range []string{`Scenarios: []string{"pull-request"},`, `// Schedules: "testdata/failures",`} {
+		require.NoError(t, os.WriteFile(filepath.Join(f.Dir, "main_test.go"), []byte(old), 0o600))
+		require.False(t, f.RunsFailures(), old)
+	}
 }
