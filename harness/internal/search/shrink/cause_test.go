@@ -242,3 +242,15 @@ func TestCauseOfCrashNamesStepsOfTheSchedule(t *testing.T) {
 		})
 	}
 }
+
+func TestCauseNamesOnlyTheSteps(t *testing.T) {
+	r := &harness.Result{Record: record.Empty()}
+	r.Record.Faults = []record.Fault{
+		{Name: "Restore", Text: "Restore(alpha)", From: time.Second, To: -1},
+		{Name: "Kill", Text: "Kill(alpha/m1)", From: time.Second, To: -1},
+	}
+	cause := explain(parse(t, "0s Backup(alpha); 1s Restore(alpha)"), r, time.Second+epsilon)
+	require.Contains(t, cause.Text, "Restore(alpha) just begun")
+	require.NotContains(t, cause.Text, "Kill")
+	require.Equal(t, "Restore and Kill", cause.Kind)
+}

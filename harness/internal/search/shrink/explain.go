@@ -71,7 +71,11 @@ func explain(s schedule.Schedule, r *harness.Result, from time.Duration) Cause {
 			clusters = append(clusters, h.cluster)
 			situation = append(situation, rec.Places(h.cluster, at))
 		}
+		name, _, _ := strings.Cut(h.text, "(")
+		isStep := slices.ContainsFunc(s.Steps, func(step schedule.Step) bool { return strings.HasPrefix(step.Action.String(), name+"(") })
 		switch {
+		case !isStep && len(what) > 0:
+			// The fault is part of an earlier step, as a Kill is part of a Restore. It stays in Kind, which lists of known failures quote.
 		case justBegun(h.from, at):
 			what = append(what, h.text+" just begun")
 		case !over:
