@@ -22,12 +22,14 @@ func OfSoak(results []*harness.Result) []*Problem {
 	return all
 }
 
-// preferShrunk makes the first shrunk failure of p its example, if there is one. In a soak, only a shrunk failure has its own command to
-// repeat it (Again).
+// preferShrunk makes the first shrunk failure of p its example, if there is one. In a soak, only a failure with a file has its own command
+// to repeat it (Again). The file of an old failure counts too, although it is not shrunk.
 func preferShrunk(p *Problem) {
 	for _, r := range p.Runs {
 		for _, v := range failures(r) {
 			isSame := v.Check == p.Verdict.Check && rank.Name(v) == rank.Name(p.Verdict)
+			// An old problem has only one file, whichever check has found it.
+			isSame = isSame || rank.IsExcused(v) && rank.FullName(v) == rank.FullName(p.Verdict)
 			isAsUrgent := rank.Status(v) == rank.Status(p.Verdict) && !strings.Contains(v.BaselineNote, rank.LessCertain)
 			if v.Again != "" && isSame && isAsUrgent {
 				p.Verdict = v
@@ -44,6 +46,9 @@ func PrintSoak(out io.Writer, problems []*Problem) {
 	for i, p := range problems {
 		if isOld(p) {
 			fmt.Fprintln(out, oldSoakLine(p))
+			if p.Verdict.Again != "" {
+				fmt.Fprintln(out, "  again:", p.Verdict.Again)
+			}
 			if !slices.ContainsFunc(problems[i+1:], isOld) {
 				fmt.Fprintln(out)
 			}

@@ -13,19 +13,30 @@ import (
 	"text/template"
 	"unicode"
 
+	"github.com/stormwatch/stormwatch/harness"
+	"github.com/stormwatch/stormwatch/harness/record"
 	"github.com/stormwatch/stormwatch/harness/schedule"
 	"github.com/stormwatch/stormwatch/internal/atomicfile"
+	"github.com/stormwatch/stormwatch/internal/workspace"
 )
 
 // annotate adds the settings of the failed run and a description of the failure to s, so that s can be saved as a standalone file.
 func (f Found) annotate(s schedule.Schedule) schedule.Schedule {
 	r := f.Result
 	s.Run = schedule.Run{Manager: r.Manager, Workload: r.Workload, Seed: r.Seed, ZeroSeed: r.Seed == 0, Fails: f.Check}
-	s.About = append(s.About, f.Check+" fails: "+f.evidence())
+	s.About = []string{f.Check + " fails: " + f.evidence()}
 	if f.Cause.Text != "" {
 		s.About = append(s.About, f.Cause.Text)
 	}
 	return s
+}
+
+// Unshrunk returns the failure v of a run, with the run's whole schedule, so that it can be written like a shrunk failure.
+func Unshrunk(s schedule.Schedule, r *harness.Result, v record.Verdict) Found {
+	f := Found{Check: v.Check, Finding: v.Finding, Result: r}
+	f.match = func(other record.Verdict) bool { return other.Evidence == v.Evidence }
+	f.Schedule = f.annotate(s)
+	return f
 }
 
 // evidence returns the first line of the evidence, cleaned up for use in a comment.
@@ -85,6 +96,8 @@ func (f Found) goTest(pkg, base string) []byte {
 
 // Write writes the schedule and the Go test into a directory, creating it if needed, and returns the name of the schedule's file. If
 // either file exists with other content, such as a test that the user has completed, it stays, and the new files get a number.
+//
+// A command that runs in the folder of stormwatch init writes no Go test, because that test could not reach the adapter in package main.
 func (f Found) Write(dir string) (file string, err error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
@@ -95,14 +108,15 @@ func (f Found) Write(dir string) (file string, err error) {
 		pkg = existing.Name
 	}
 	text := []byte(f.Schedule.String())
+	writesTest := !workspace.Folder{Dir: "."}.IsFromInit()
 	for base, n := f.baseName(), 2; ; base, n = fmt.Sprintf("%s-%d", f.baseName(), n), n+1 {
 		file = filepath.Join(dir, base+".txt")
 		testFile, test := filepath.Join(dir, strings.ReplaceAll(base, "-", "_")+"_test.go"), f.goTest(pkg, base)
-		if atomicfile.Differs(file, text) || atomicfile.Differs(testFile, test) {
+		if atomicfile.Differs(file, text) || writesTest && atomicfile.Differs(testFile, test) {
 			continue
 		}
-		if err := atomicfile.WriteFile(file, text); err != nil {
-			return "", err
+		if err := atomicfile.WriteFile(file, text); err != nil || !writesTest {
+			return file, err
 		}
 		return file, atomicfile.WriteFile(testFile, test)
 	}

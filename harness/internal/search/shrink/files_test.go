@@ -136,3 +136,24 @@ func TestGoTestMayContainABacktick(t *testing.T) {
 	_, err := format.Source(found.GoTest())
 	require.NoError(t, err)
 }
+
+func TestWriteInInitFolderOmitsGoTest(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.WriteFile("go.mod", []byte("// Created by stormwatch init\n"), 0o600))
+	file, err := example(t, "virtual").Write("failures")
+	require.NoError(t, err)
+	written, err := filepath.Glob("failures/*")
+	require.NoError(t, err)
+	require.Equal(t, []string{file}, written)
+}
+
+func TestSavedScheduleDropsItsEarlierComment(t *testing.T) {
+	s := parse(t, largeSchedule)
+	s.About = []string{"Drawn. A cluster may lose its quorum."}
+	hangs := func(s schedule.Schedule) bool { _, found := findStep(s, "HangDisk(alpha/m4)"); return found }
+	found, err := Shrinker{Try: fakeTry(hangs)}.Shrink(t.Context(), s, failingCheck)
+	require.NoError(t, err)
+	evidence := failingCheck + " fails: " + found.evidence()
+	require.Equal(t, []string{evidence, found.Cause.Text}, found.Schedule.About)
+	require.Equal(t, []string{evidence}, Unshrunk(s, found.Result, found.Verdict()).Schedule.About)
+}

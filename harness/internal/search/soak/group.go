@@ -30,6 +30,7 @@ type caseDetails struct {
 	group   Group // the group that the failure would have on its own
 	failure Failure
 	known   bool
+	dir     string // the directory of its soak
 }
 
 // firstCase rebuilds a group's first failure from the group's fields.
@@ -47,7 +48,7 @@ func (t *tally) cases() (all []failureCase) {
 		f := t.failures[seed]
 		if details[f] == nil {
 			for _, v := range f.failed {
-				details[f] = append(details[f], &caseDetails{group: f.group(seed, v), failure: v, known: v.isExcused()})
+				details[f] = append(details[f], &caseDetails{group: f.group(seed, v), failure: v, known: v.isExcused(), dir: f.dir})
 			}
 		}
 		for _, d := range details[f] {
@@ -61,7 +62,7 @@ func (t *tally) cases() (all []failureCase) {
 func (f failure) group(seed uint64, v Failure) Group {
 	g := Group{
 		Key: v.Check, Check: v.Check, Seed: seed, Evidence: v.Evidence, Diagnosis: v.Diagnosis, Symptom: v.Symptom, Again: f.again,
-		Rule: v.Rule, Baseline: v.Baseline,
+		Rule: v.Rule, Baseline: v.Baseline, File: v.File, againFromFile: f.command(v.File),
 	}
 	e, found := v.explanation(f.explained)
 	if !found {
@@ -79,9 +80,12 @@ func (f failure) group(seed uint64, v Failure) Group {
 // scheduleArgument matches the start of a run's command, up to and including the quoted schedule.
 var scheduleArgument = regexp.MustCompile(`^(.*? (?:try|replay) )'(?:'\\''|''|'"\$\(printf '\\\d+'\)"'|[^'])*'`)
 
-// command returns the run's command with a shrunk file in place of its schedule, or "" if there is no such file. The path is not saved
+// command returns the run's command with a saved file in place of its schedule, or "" if there is no such file. The path is not saved
 // with the run, because the directory may have moved since, as when it was downloaded from CI.
 func (f failure) command(file string) string {
+	if file == "" {
+		return ""
+	}
 	path := filepath.Join(f.dir, file)
 	info, err := os.Stat(path)
 	match := scheduleArgument.FindStringSubmatch(f.again)

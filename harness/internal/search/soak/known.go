@@ -107,7 +107,7 @@ func (s *Summary) applyEntries(entries []rank.KnownEntry, cases []failureCase) (
 	return accepted
 }
 
-// advice is a sentence, and the lines for the file of known failures that follow it.
+// advice is a sentence, and the lines that follow it, which the user can paste.
 type advice struct {
 	text  string
 	lines []string

@@ -75,6 +75,8 @@ type Failure struct {
 	BaselineNote string `json:"baseline_note,omitempty"`
 	BeforeFault  bool   `json:"before_fault,omitempty"`
 	EndedRun     bool   `json:"ended_run,omitempty"`
+	// File is the name of the unshrunk schedule in the soak's directory. One failure of each old or no worse problem has one.
+	File string `json:"file,omitempty"`
 }
 
 func failureFrom(v record.Verdict) Failure {

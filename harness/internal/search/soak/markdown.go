@@ -24,7 +24,7 @@ func (s *Summary) Markdown(out io.Writer) {
 	for _, note := range s.notes() {
 		fmt.Fprintf(out, "\n%s\n", format.EscapeInline(note))
 	}
-	for _, a := range s.knownAdvice() {
+	for _, a := range append(s.keepAdvice(), s.knownAdvice()...) {
 		fmt.Fprintf(out, "\n%s\n\n%s\n", format.EscapeInline(a.text), codeBlock(strings.Join(a.lines, "\n")))
 	}
 

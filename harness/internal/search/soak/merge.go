@@ -62,6 +62,7 @@ func Merge(dirs ...string) (s *Summary, notes []string, err error) {
 	}
 	s = t.summary()
 	s.Manager, s.Engine = cmp.Or(all[0].Program, all[0].Manager), all[0].Engine
+	s.isOfProgram = all[0].Program != ""
 	s.Speed.Elapsed, s.Speed.PerSecond = speed.Elapsed, speed.PerSecond
 	s.MissingShards = missingShards(all, present)
 	s.Unfinished = unfinished

@@ -23,7 +23,7 @@ func (s *Summary) Print(out io.Writer) {
 	for _, note := range s.notes() {
 		fmt.Fprintf(out, "%s\n\n", note)
 	}
-	for _, a := range s.knownAdvice() {
+	for _, a := range append(s.keepAdvice(), s.knownAdvice()...) {
 		fmt.Fprintf(out, "%s\n  %s\n\n", a.text, strings.Join(a.lines, "\n  "))
 	}
 

@@ -86,7 +86,7 @@ func resultOf(l Line) *harness.Result {
 
 func bySeed(a, b *harness.Result) int { return cmp.Compare(a.Seed, b.Seed) }
 
-// verdict returns the failure as a verdict, with the cause and the shrunk file appended to its evidence.
+// verdict returns the failure as a verdict, with the cause and the schedule's file appended to its evidence.
 func (c failureCase) verdict() record.Verdict {
 	v := c.failure.verdict()
 	v.Known = c.known
@@ -94,7 +94,11 @@ func (c failureCase) verdict() record.Verdict {
 		v.Evidence += "\nCause: " + c.group.Cause
 	}
 	if c.group.File != "" {
-		v.Evidence += "\nShrunk: " + c.group.File + ", in the soak's directory"
+		label := "Shrunk"
+		if !c.isShrunk() {
+			label = "Saved"
+		}
+		v.Evidence += "\n" + label + ": " + c.group.File + ", in the soak's directory"
 		v.Again = cmp.Or(c.group.againFromFile, c.group.Again)
 	}
 	return v

@@ -49,6 +49,9 @@ type Config struct {
 	// Explain, if not nil, looks for the cause of a failure. It must return promptly when ctx ends, and its result is then ignored. When
 	// the time for the search is up, ctx's error is [context.DeadlineExceeded], possibly from the start.
 	Explain func(ctx context.Context, seed uint64, s schedule.Schedule, f Failure) Explained
+	// Save, if not nil, writes the schedule of a failure that is not shrunk because the baseline has it too. It is called once for each
+	// such problem, and returns the name of the file in Dir, or "" if it could not write the file.
+	Save func(s schedule.Schedule, r *harness.Result, failure record.Verdict) string
 	// Enough, if not nil, reports whether a line ends the soak. Runs in progress are then dropped, and only that line's failures are
 	// explained. Enough is then called again with the explained line. If it now returns false, the soak continues.
 	Enough func(Line) bool
@@ -78,6 +81,7 @@ type runner struct {
 	completed map[uint64]bool // the seeds that have a line
 	failed    map[uint64]Line // the latest line of each seed that has failed
 	explained map[problem]int // how many failures are explained or being explained
+	saved     map[string]bool // the problems for which Save has written a file, by savedKey
 	stops     []Line          // the lines for which Enough has returned true, and that may end the soak
 	unjudged  int             // how many runs in a row could not be judged
 }
@@ -105,7 +109,7 @@ func Run(ctx context.Context, c Config) (err error) {
 	defer func() { err = errors.Join(err, results.close()) }()
 	r := &runner{
 		Config: c, results: results, start: time.Now(), completed: map[uint64]bool{}, failed: map[uint64]Line{},
-		explained: map[problem]int{},
+		explained: map[problem]int{}, saved: map[string]bool{},
 	}
 	if err := r.resume(); err != nil {
 		return err
@@ -183,6 +187,9 @@ func (r *runner) resume() error {
 		// Count each problem once per run, although a run with several managers may report it more than once.
 		counted := map[problem]bool{}
 		for _, f := range l.Failed {
+			if f.File != "" {
+				r.saved[f.savedKey()] = true
+			}
 			if _, found := f.explanation(l.Explained); found && !counted[f.problem()] {
 				counted[f.problem()] = true
 				r.explained[f.problem()]++
@@ -268,6 +275,7 @@ func (r *runner) runSeed(ctx context.Context, seed uint64) error {
 		return nil // the run was interrupted, so leave its seed for a resume
 	}
 	l := lineOf(seed, s, result)
+	r.saveOld(l.Failed, s, result)
 	if err := r.write(l); err != nil {
 		return err
 	}

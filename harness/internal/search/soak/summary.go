@@ -49,6 +49,8 @@ type Summary struct {
 
 	results []*harness.Result // sorted by seed; their failed verdicts are in cases
 	cases   []failureCase     // sorted by seed
+	// isOfProgram means that the manager is a separate program.
+	isOfProgram bool
 }
 
 // Outcomes counts the runs by outcome.
@@ -88,7 +90,7 @@ type Group struct {
 	Symptom   string `json:"symptom,omitempty"`
 	// Baseline is copied from the group's first [Failure].
 	Baseline string `json:"baseline,omitempty"`
-	// File is the shrunk schedule, in the soak's directory. Again is the command that repeats the whole run.
+	// File is the saved schedule, in the soak's directory. Again is the command that repeats the whole run.
 	File   string `json:"file,omitempty"`
 	Again  string `json:"again"`
 	Status Status `json:"status,omitempty"`
